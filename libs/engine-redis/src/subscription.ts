@@ -14,6 +14,7 @@ import {
   countsCrashes,
   historyOffset,
   partitionLeaseMs,
+  waitAtMost,
 } from '@trunkline/bus/engine';
 import { asError, sleep } from '@trunkline/kernel';
 import type { ChannelConfig } from './channels.js';
@@ -173,7 +174,7 @@ export class RedisSubscription implements Subscription {
       partitionsOf(channel, config, mode.partition).map((partition) => ({ channel, partition, config })),
     );
     if (mode.kind === 'history') await this.#readHistory(partitions, mode);
-    else if (mode.fromStart === true) await Promise.all(partitions.map((target) => this.#readFromStart(target)));
+    else if (mode.fromStart === true) await this.#readAllFromStart(partitions);
     else await Promise.all(partitions.map((target) => this.#readFromEnd(target)));
   }
 
@@ -196,6 +197,12 @@ export class RedisSubscription implements Subscription {
     for (let partition = before.partitions; partition < config.partitions; partition++) {
       void this.#readFromStart({ channel, partition, config });
     }
+  }
+
+  /** A closing bus waits for this, so after `requestTimeoutMs` the retries continue in the background. */
+  async #readAllFromStart(targets: readonly ChannelPartition[]): Promise<void> {
+    const { clock, requestTimeoutMs } = this.context.settings;
+    await waitAtMost(clock, requestTimeoutMs, Promise.all(targets.map((target) => this.#readFromStart(target))));
   }
 
   /** Retries until the partition is read or the subscription is closed. `status` reports the error meanwhile. */

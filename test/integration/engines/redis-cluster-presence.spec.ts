@@ -66,7 +66,6 @@ describeUnless(whyLeftOut('redis-server'), 'a process that subscribes on a new r
     await until('the rival works', () => takenOver.includes('next'));
     const unrelated = primaries.find((server) => server.cli('keys', 'tl:{renders/0}*').trim() === '')!;
     await Promise.all([owner.kill(), unrelated.kill()]);
-    fixture.defer(() => unrelated.start()); // The rival needs this shard to close.
     await until('the rival has the job', () => takenOver.includes('job'));
   }, 60_000);
 });

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { fnv1a } from '@trunkline/bus/engine';
+import { fnv1a, waitAtMost } from '@trunkline/bus/engine';
 import { type Timer, asError, ExponentialBackoff, sleep, alignedClock } from '@trunkline/kernel';
 import { ROUTED_MARK } from '../calls/routed-members.js';
 import type { ChannelConfig } from '../channels.js';
@@ -103,10 +103,13 @@ export class Membership {
     return this.#lastError;
   }
 
-  /** Resolves when the group exists in every partition and this member has acquired the free part of its share. */
+  /**
+   * Resolves when the group exists in every partition and this member has acquired the free part of its share. A closing
+   * bus waits for this, so after `requestTimeoutMs` the acquisition continues in the background.
+   */
   async start(): Promise<void> {
     const { group, from, channels } = this.options;
-    const { keys, reads, notifications, presence, heartbeat } = this.context;
+    const { keys, reads, notifications, presence, heartbeat, settings } = this.context;
     const joining = [...channels].flatMap(([channel, { partitions }]) =>
       Array.from({ length: partitions }, async (_, partition) => {
         const { log, end, groups } = keys.partition(channel, partition);
@@ -125,7 +128,8 @@ export class Membership {
       if (this.#isStopped) return unlisten();
       this.#unlisten.push(unlisten);
     }
-    await Promise.all([...channels.keys()].map((channel) => this.#balance(channel)));
+    const balanced = Promise.all([...channels.keys()].map((channel) => this.#balance(channel)));
+    await waitAtMost(settings.clock, settings.requestTimeoutMs, balanced);
   }
 
   /** Call before a message starts, and when the partitions or a lease have changed. */
