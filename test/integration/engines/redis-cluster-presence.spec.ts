@@ -2,6 +2,9 @@ import { setTimeout as yieldFor } from 'node:timers/promises';
 import { expect, it } from '@jest/globals';
 import { queue, text, topic } from '@trunkline/bus';
 import { describeUnless, freePort, startProcess, startRedisCluster, until, whyLeftOut } from '@trunkline/testing';
+import { Connection } from '../../../libs/engine-redis/src/connection/connection.js';
+import { withoutSubscriber } from '../../../libs/engine-redis/src/connection/subscribers.js';
+import { redisSettings } from '../../../libs/engine-redis/src/options.js';
 import { RedisFixture } from './redis-fixture.js';
 
 const GRACE_MS = 1_000;
@@ -51,6 +54,20 @@ describeUnless(whyLeftOut('redis-server'), 'a process that subscribes on a new r
     expect(takenOver).toEqual([]);
     await owner.kill();
     await until('the rival has both', () => takenOver.length === 2);
+  }, 60_000);
+
+  it('is not taken for crashed by a process that blocks while it connects to the replica', async () => {
+    const { primaries, replica } = await setUp();
+    const channels = replica.cli('pubsub', 'channels', 'tl:worker:*').trim().split('\n');
+    const settings = redisSettings({ nodes: [`127.0.0.1:${primaries[0]!.port}`], connectTimeoutMs: 2_000 });
+    const checker = new Connection(settings, 'checker');
+    await checker.open();
+    fixture.defer(() => checker.close());
+    const absent = withoutSubscriber(checker, channels);
+    setImmediate(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2_500));
+    expect(await absent).toEqual([]);
+    await until('every node responds', async () => (await withoutSubscriber(checker, ['nobody'])).length === 1);
+    expect(await withoutSubscriber(checker, [...channels, 'nobody'])).toEqual(['nobody']);
   }, 60_000);
 
   it('loses them before their leases end when it is killed together with the replica', async () => {

@@ -1,7 +1,9 @@
 import { promisify } from 'node:util';
-import { asError } from '@trunkline/kernel';
 import type { Cluster, Redis } from 'ioredis';
 import type { Connection } from './connection.js';
+
+/** Whether a node has refused this client's connection. ioredis creates a new client for each attempt. */
+const refusals = new WeakMap<Redis, boolean>();
 
 /** Returns the pub/sub channels that have no subscriber. The result is empty if Redis cannot tell. */
 export async function withoutSubscriber(
@@ -28,17 +30,27 @@ async function absentInCluster(cluster: Cluster, channels: readonly string[]): P
   return absentOnNodes(discovered, absent);
 }
 
-/** A node that accepts no connection is left out, because a dead one stays listed and would prevent every takeover. */
 async function absentOnNodes(nodes: readonly Redis[], channels: readonly string[]): Promise<readonly string[]> {
-  const responses = nodes.map((node) => {
-    const wasConnected = node.status === 'ready';
-    return absentOnNode(node, channels).catch((reason: unknown) => {
-      if (wasConnected || asError(reason).name === 'ReplyError') throw reason;
-      return channels;
-    });
-  });
-  const lists = await Promise.all(responses);
+  const lists = await Promise.all(nodes.map((node) => absentOnListedNode(node, channels)));
   return channels.filter((channel) => lists.every((absent) => absent.includes(channel)));
+}
+
+/**
+ * A dead node stays listed for a while, and would prevent every takeover. Only a refused connection shows that it is
+ * dead: a timeout can also mean that this process was blocked, or that it alone cannot reach the node.
+ */
+async function absentOnListedNode(node: Redis, channels: readonly string[]): Promise<readonly string[]> {
+  // ioredis rejects the command with a generic error, and only emits the cause.
+  if (!refusals.has(node)) {
+    refusals.set(node, false);
+    node.on('error', ({ code }: NodeJS.ErrnoException) => refusals.set(node, code === 'ECONNREFUSED'));
+  }
+  try {
+    return await absentOnNode(node, channels);
+  } catch (reason) {
+    if (refusals.get(node) === true) return channels;
+    throw reason;
+  }
 }
 
 async function absentOnNode(node: Redis, channels: readonly string[]): Promise<readonly string[]> {
