@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import type { JobWorkerOptions } from '@trunkline/bus/engine';
 import { describeUnless, until, whyLeftOut } from '@trunkline/testing';
-import { numbered } from './redis-fixture.js';
+import { numbered, publish } from './redis-fixture.js';
 import { NOW, claim, fixture, job, keyOf, leaseOf, openQueue, startRelay } from './redis-job-store-fixture.js';
 
 // These run with the default times, on a clock that the test moves.
@@ -161,5 +161,17 @@ describeUnless(whyLeftOut('redis-server'), 'a worker of the job store on Redis',
       await Promise.all([engine.close(), joining]);
       expect((await queue.stats()).workers).toBe(0);
     }
+  });
+
+  it('does not become a member while its closing engine finishes its writes', async () => {
+    const server = await fixture.server();
+    const [{ queue }, { engine, join }] = [await openQueue(server), await openQueue(server)];
+    await (await join()).close(); // Opens its connections.
+    await engine.ensure([{ channel: 'events' }]);
+    const closed = Promise.all([publish(engine, 'events', numbered('event', 50_000)), engine.close()]);
+    await queue.stats();
+    const [joined] = await Promise.all([join().catch((error: unknown) => error), closed]);
+    expect((await queue.stats()).workers).toBe(0);
+    expect(joined).toMatchObject({ code: 'CLOSED' });
   });
 });

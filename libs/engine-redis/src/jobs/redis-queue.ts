@@ -8,6 +8,7 @@ import {
   type StoredJob,
   type StoredKeys,
   type EngineQueue,
+  TrunklineError,
   locateJob,
   mergeJobPages,
   partitionQuery,
@@ -77,7 +78,10 @@ export class RedisQueue implements EngineQueue {
   readonly #lookups: JobLookups[] = [];
   readonly #updates: UpdateWaits;
 
-  constructor(readonly partitions: QueuePartitions) {
+  constructor(
+    readonly partitions: QueuePartitions,
+    private readonly isStoreClosed: () => boolean,
+  ) {
     this.#monitor = new QueueMonitor(partitions);
     this.#updates = new UpdateWaits(partitions.context, partitions.first);
     this.tenants = new RedisTenants(partitions.first);
@@ -85,6 +89,8 @@ export class RedisQueue implements EngineQueue {
   }
 
   async join(options: JobWorkerOptions): Promise<JobWorker> {
+    // The connections outlast the store, so a late worker could register, but would not leave.
+    if (this.isStoreClosed()) throw new TrunklineError('CLOSED', 'the engine is closed');
     const worker = new RedisJobWorker(this.partitions, this.#monitor, options, () => this.#workers.delete(worker));
     this.#workers.add(worker);
     try {

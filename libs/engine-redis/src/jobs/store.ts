@@ -107,7 +107,7 @@ export class RedisJobStore implements JobStore {
   #queueOf(channel: string, config: ChannelConfig): RedisQueue {
     let queue = this.#queues.get(channel);
     if (queue === undefined) {
-      queue = new RedisQueue(new QueuePartitions(this.context, channel, config));
+      queue = new RedisQueue(new QueuePartitions(this.context, channel, config), () => this.#isClosed);
       this.#queues.set(channel, queue);
     }
     if (this.#timer === undefined) this.#scheduleCheck();
