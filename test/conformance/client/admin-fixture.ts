@@ -11,6 +11,7 @@ import {
 import { until } from '@trunkline/testing';
 import { isDeepStrictEqual } from 'node:util';
 import { type RunningBroker, type TestedBroker, kafkaBrokers, nodePorts } from './brokers.js';
+import { waitForMarkers } from './transaction-markers.js';
 
 /** An admin client for a running broker. `close()` removes the topics, producers and clients that the specs created. */
 export class AdminFixture {
@@ -71,6 +72,7 @@ export class AdminFixture {
 
   async close(): Promise<void> {
     await Promise.all(this.#producers.map((producer) => producer.close({ timeoutMs: 1_000 }).catch(() => {})));
+    await waitForMarkers(this.client(), this.running.bootstrap);
     await this.admin.topics.delete(this.#topics);
     await this.admin.close();
     for (const client of this.#clients) await client.close();

@@ -5,6 +5,7 @@ import { CreatePartitions, CreateTopics, DeleteTopics, Produce } from '@trunklin
 import { type NewRecord, buildBatch } from '@trunkline/records';
 import { until } from '@trunkline/testing';
 import { type RunningBroker, type TestedBroker, nodePorts } from './brokers.js';
+import { waitForMarkers } from './transaction-markers.js';
 
 const REQUEST_TIMEOUT_MS = 10_000;
 const CONTROLLER = { kind: 'controller' } as const;
@@ -148,6 +149,7 @@ export class ClientFixture {
   }
 
   async close(): Promise<void> {
+    if (this.#topics.size > 0) await waitForMarkers(this.client, this.bootstrap);
     // A failed deletion is harmless: the topics disappear when the broker stops.
     if (this.#topics.size > 0) await this.#delete([...this.#topics]).catch(() => {});
     await this.client.close();
