@@ -72,7 +72,7 @@ export class AdminFixture {
 
   async close(): Promise<void> {
     await Promise.all(this.#producers.map((producer) => producer.close({ timeoutMs: 1_000 }).catch(() => {})));
-    await waitForMarkers(this.client(), this.running.bootstrap);
+    await waitForMarkers(this.running.bootstrap);
     await this.admin.topics.delete(this.#topics);
     await this.admin.close();
     for (const client of this.#clients) await client.close();

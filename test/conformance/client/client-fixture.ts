@@ -149,7 +149,7 @@ export class ClientFixture {
   }
 
   async close(): Promise<void> {
-    if (this.#topics.size > 0) await waitForMarkers(this.client, this.bootstrap);
+    if (this.#topics.size > 0) await waitForMarkers(this.bootstrap);
     // A failed deletion is harmless: the topics disappear when the broker stops.
     if (this.#topics.size > 0) await this.#delete([...this.#topics]).catch(() => {});
     await this.client.close();
