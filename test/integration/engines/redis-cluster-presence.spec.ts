@@ -66,8 +66,8 @@ describeUnless(whyLeftOut('redis-server'), 'a process that subscribes on a new r
     const absent = withoutSubscriber(checker, channels);
     setImmediate(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2_500));
     expect(await absent).toEqual([]);
-    await until('every node responds', async () => (await withoutSubscriber(checker, ['nobody'])).length === 1);
-    expect(await withoutSubscriber(checker, [...channels, 'nobody'])).toEqual(['nobody']);
+    await until('every node responds', async () => (await withoutSubscriber(checker, ['unused'])).length === 1);
+    expect(await withoutSubscriber(checker, [...channels, 'unused'])).toEqual(['unused']);
   }, 60_000);
 
   it('loses them before their leases end when it is killed together with the replica', async () => {
