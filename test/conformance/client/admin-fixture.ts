@@ -72,11 +72,14 @@ export class AdminFixture {
 
   async close(): Promise<void> {
     await Promise.all(this.#producers.map((producer) => producer.close({ timeoutMs: 1_000 }).catch(() => {})));
-    await waitForMarkers(this.running.bootstrap);
-    await this.admin.topics.delete(this.#topics);
-    await this.admin.close();
-    for (const client of this.#clients) await client.close();
-    await this.running.close();
+    try {
+      await waitForMarkers(this.running.bootstrap);
+      await this.admin.topics.delete(this.#topics);
+    } finally {
+      await this.admin.close();
+      for (const client of this.#clients) await client.close();
+      await this.running.close();
+    }
   }
 }
 

@@ -149,11 +149,15 @@ export class ClientFixture {
   }
 
   async close(): Promise<void> {
-    if (this.#topics.size > 0) await waitForMarkers(this.bootstrap);
-    // A failed deletion is harmless: the topics disappear when the broker stops.
-    if (this.#topics.size > 0) await this.#delete([...this.#topics]).catch(() => {});
-    await this.client.close();
-    await this.#running.close?.();
+    try {
+      if (this.#topics.size === 0) return;
+      await waitForMarkers(this.bootstrap);
+      // A failed deletion is harmless: the topics disappear when the broker stops.
+      await this.#delete([...this.#topics]).catch(() => {});
+    } finally {
+      await this.client.close();
+      await this.#running.close?.();
+    }
   }
 }
 
