@@ -2,7 +2,15 @@
 // With filters it prints only the lines that contain one of them. The exit code is 1 if it printed anything.
 import { readFileSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
-import { FIRST_RELEASE, FOURTH_RELEASE, REPOSITORY, SECOND_RELEASE, SourceTree, THIRD_RELEASE } from '../release.mjs';
+import {
+  FIFTH_RELEASE,
+  FIRST_RELEASE,
+  FOURTH_RELEASE,
+  REPOSITORY,
+  SECOND_RELEASE,
+  SourceTree,
+  THIRD_RELEASE,
+} from '../release.mjs';
 import { missingItems, programsOf } from './programs.mjs';
 import { TypeGraph } from './type-graph.mjs';
 
@@ -58,13 +66,13 @@ const readSnapshot = (name) => JSON.parse(readFileSync(new URL(`released/${name}
 /** One line for each item of a release that the working tree breaks. */
 async function checkReleases() {
   const graph = new TypeGraph(REPOSITORY);
-  const lines = [FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE, FOURTH_RELEASE].flatMap((commit) =>
+  const lines = [FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE, FOURTH_RELEASE, FIFTH_RELEASE].flatMap((commit) =>
     breakingChanges(readSnapshot(commit), graph).map((line) => `${commit}: ${line}`),
   );
   const tree = SourceTree.current();
   try {
     const programs = await programsOf(tree);
-    const missing = [SECOND_RELEASE, THIRD_RELEASE, FOURTH_RELEASE].flatMap((commit) =>
+    const missing = [SECOND_RELEASE, THIRD_RELEASE, FOURTH_RELEASE, FIFTH_RELEASE].flatMap((commit) =>
       missingItems(readSnapshot(`${commit}-programs`), programs).map((line) => `${commit}: ${line}`),
     );
     return [...lines, ...missing];

@@ -34,6 +34,7 @@ import { describePublishing } from '../../../libs/testing/src/conformance/port/p
 import { describeRetries } from '../../../libs/testing/src/conformance/port/retries.ts';
 import { expectRepairsUnsupported } from '../missing-repairs.mjs';
 import {
+  FIFTH_RELEASE,
   FIRST_RELEASE,
   FOURTH_RELEASE,
   REPOSITORY,
@@ -77,11 +78,8 @@ const WRAPPER = 'libs/nest/src/testing/tracked-engine.ts';
 await describeRelease(FIRST_RELEASE, SECTIONS, [ENGINE]);
 await describeRelease(SECOND_RELEASE, [...SECTIONS, ...LATER_SECTIONS], [ENGINE, WRAPPER]);
 await describeRelease(THIRD_RELEASE, [describeGroups, describeBusPubSub, ...JOB_STORE_SECTIONS], [ENGINE, WRAPPER]);
-await describeRelease(
-  FOURTH_RELEASE,
-  [describeGroups, describeBusQueues, ...ROUTER_AND_REPAIR_SECTIONS],
-  [ENGINE, WRAPPER],
-);
+for (const commit of [FOURTH_RELEASE, FIFTH_RELEASE])
+  await describeRelease(commit, [describeGroups, describeBusQueues, ...ROUTER_AND_REPAIR_SECTIONS], [ENGINE, WRAPPER]);
 
 async function describeRelease(commit, sections, files) {
   const name = `an engine written against ${commit}`;
@@ -98,8 +96,8 @@ async function describeRelease(commit, sections, files) {
 
     const kit = new Kit({
       features: new MemoryEngine().features,
-      hasJobStore: commit === THIRD_RELEASE || commit === FOURTH_RELEASE,
-      routesCalls: commit === FOURTH_RELEASE,
+      hasJobStore: [THIRD_RELEASE, FOURTH_RELEASE, FIFTH_RELEASE].includes(commit),
+      routesCalls: [FOURTH_RELEASE, FIFTH_RELEASE].includes(commit),
       open: async () => {
         const store = new MemoryStore();
         return {
