@@ -1,14 +1,18 @@
-import { execFileSync } from 'node:child_process';
-import { existsSync, readFileSync, readdirSync } from 'node:fs';
+import { readFileSync, readdirSync } from 'node:fs';
 import { describe, expect, it } from '@jest/globals';
 import { anchorsOf, brokenLinks, checkoutReferences, uncompiledCode } from './markdown.js';
 
 const read = (path: string): string => readFileSync(path, 'utf8');
 
-/** Tracked pages, and new ones that Git does not ignore. */
-function findPages(): string[] {
-  const args = ['ls-files', '-z', '--cached', '--others', '--exclude-standard', '*.md'];
-  return execFileSync('git', args, { encoding: 'utf8' }).split('\0').filter(existsSync);
+const GENERATED_FOLDER = /^(node_modules|dist|dist\.new|coverage|target|\.(?!github$).*)$/;
+
+/** Does not use Git, because `npm test` also runs in a source archive. */
+function findPages(folder = ''): string[] {
+  return readdirSync(`./${folder}`, { withFileTypes: true }).flatMap((entry) => {
+    const path = folder + entry.name;
+    if (entry.isDirectory()) return GENERATED_FOLDER.test(entry.name) ? [] : findPages(`${path}/`);
+    return path.endsWith('.md') ? [path] : [];
+  });
 }
 
 function readSources(folder: string): string[] {
