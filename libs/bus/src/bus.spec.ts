@@ -95,7 +95,7 @@ describe('a bus rejects at start-up', () => {
     shop.subscribe(Placed, () => {});
     shop.subscribe(Placed, () => {}, { group: 'second' });
     expect(() => shop.subscribe(Placed, () => {})).toThrow(
-      'subscribe orders.placed: registered twice in the service shop; set the group option on one of them',
+      'subscribe orders.placed: registered twice in the service shop; set the group option on the new handler',
     );
   });
 

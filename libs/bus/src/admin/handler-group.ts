@@ -42,7 +42,7 @@ const NO_REPORTS: DrainReports = { count: 0, keptLeases: 0 };
 
 interface GroupDependencies extends Pick<
   BusContext,
-  'service' | 'engine' | 'clock' | 'uniqueId' | 'shared' | 'logger'
+  'service' | 'groupService' | 'engine' | 'clock' | 'uniqueId' | 'shared' | 'logger'
 > {
   readonly channels: Channels;
   readonly batcher: SendBatcher;
@@ -65,7 +65,7 @@ export class HandlerGroup {
   ) {
     checkContract(contract);
     deps.channels.declare(contract);
-    this.name = handlerGroupName(deps.service, contract, group);
+    this.name = handlerGroupName(deps.groupService, contract, group);
     if (contract.kind === 'topic') deps.engine.capabilities.combination?.declareGroup(this.name, contract.name);
   }
 

@@ -48,7 +48,7 @@ export class Announcer {
     private readonly consumers: ReadonlyMap<string, HandlerConsumer>,
   ) {
     this.#writer = new TelemetryWriter(deps, deps.shared.announcements, 'announcements');
-    this.#handlers = new HandlerDescriptions(deps.service);
+    this.#handlers = new HandlerDescriptions(deps.groupService);
   }
 
   /** A bus whose handlers cannot start is announced too, after a full interval. */

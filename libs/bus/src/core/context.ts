@@ -8,6 +8,7 @@ import { channelName } from './contracts/contract.js';
 import { adaptEngine } from '../compat/aliases/engine-adapter.js';
 import type { BusEngine } from './engine.js';
 import { TrunklineError } from './errors/error.js';
+import { groupServiceOf } from './group-service.js';
 import type { Interceptor, SendInterceptor } from './interceptor.js';
 import { type BusLimits, resolveLimits } from './options/limits.js';
 import type { BusObserver } from './monitoring/observer.js';
@@ -17,6 +18,8 @@ import { type SharedChannels, sharedChannels } from './shared-channels.js';
 /** The ports and validated settings of one bus. Each component picks the ones that it uses. */
 export interface BusContext {
   readonly service: string;
+  /** The service name in the names of groups and schedules. */
+  readonly groupService: string;
   readonly engine: BusEngine;
   readonly clock: Clock;
   readonly random: Random;
@@ -48,6 +51,7 @@ export function createContext(options: BusOptions): BusContext {
   let ids = 0;
   return {
     service: names.prefix + channelName(`service "${options.service}"`, options.service),
+    groupService: groupServiceOf({ names, groupService: names.prefix + options.service }, options),
     engine,
     clock,
     random,

@@ -15,7 +15,7 @@ export class Declarations {
   /** The contract of each group, by its full name. */
   readonly manages = new Map<string, Contract>();
 
-  constructor(private readonly deps: Pick<BusContext, 'service' | 'names'> & { readonly channels: Channels }) {}
+  constructor(private readonly deps: Pick<BusContext, 'groupService' | 'names'> & { readonly channels: Channels }) {}
 
   /** Throws `MISUSE` for an unknown role, a contract that does not fit its role, or a name with two meanings. */
   add(declared: readonly Contract[] | ContractUsage): void {
@@ -40,8 +40,8 @@ export class Declarations {
 
   #addGroup(managed: Contract | NamedGroup): void {
     const [contract, group] = 'contract' in managed ? [managed.contract, managed.group] : [managed, undefined];
-    const { service, names } = this.deps;
-    const name = handlerGroupName(service, names.of(contract), group && names.prefix + group);
+    const { groupService, names } = this.deps;
+    const name = handlerGroupName(groupService, names.of(contract), group && names.prefix + group);
     this.manages.set(name, this.#claimed(contract));
   }
 

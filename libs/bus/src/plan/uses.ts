@@ -19,7 +19,7 @@ import type { TelemetrySettings } from '../telemetry/telemetry-options.js';
 import type { Declarations } from './declarations.js';
 
 /** The parts of a bus that decide which channels and groups it uses. */
-export interface UseSources extends Pick<BusContext, 'service' | 'engine' | 'shared' | 'claims'> {
+export interface UseSources extends Pick<BusContext, 'service' | 'groupService' | 'engine' | 'shared' | 'claims'> {
   readonly channels: Channels;
   readonly delays: Pick<Delays, 'logOf'>;
   /** Whether a queue, or the schedule with these ticks, is in the job store. */
@@ -148,9 +148,9 @@ export function channelsAtStart(sources: UseSources): ChannelSpec[] {
 }
 
 /** A queue of the engine's job store has one channel, and the schedules of a service share one. */
-function channelsUsed({ isStored, schedules, service }: UseSources, contract: Contract): readonly ChannelSpec[] {
+function channelsUsed({ isStored, schedules, groupService }: UseSources, contract: Contract): readonly ChannelSpec[] {
   if (!isStored(contract.name)) return channelsOf(contract);
-  if (schedules.has(contract.name)) return [{ channel: schedulesChannel(service), isWork: true }];
+  if (schedules.has(contract.name)) return [{ channel: schedulesChannel(groupService), isWork: true }];
   return channelsOf(contract).slice(0, 1);
 }
 

@@ -27,6 +27,8 @@ export interface JobFailureOptions {
   readonly concurrency?: number;
   /** Where the hook starts when it is first deployed. `earliest` includes the stored failures. Default: `earliest`. */
   readonly from?: 'earliest' | 'latest';
+  /** The service that the hook was moved from, whose position it keeps. Default: the bus's `groupService`. */
+  readonly groupService?: string;
   /**
    * Skips the jobs whose payload cannot be decoded, so that the hook's first argument always has its declared type.
    * Otherwise that argument is undefined for such a job. Default: false.

@@ -5,7 +5,7 @@ import { TrunklineError } from '../core/errors/error.js';
 import type { JobStore, EngineQueue } from '../core/port/job-store.js';
 import type { AnyQueue, MovingBackend, MovingStores, QueueBackend, JobStoreBackend } from './queue-backend.js';
 
-export interface SelectorDependencies extends Pick<BusContext, 'engine' | 'service' | 'clock' | 'logger'> {
+export interface SelectorDependencies extends Pick<BusContext, 'engine' | 'groupService' | 'clock' | 'logger'> {
   readonly logStore: QueueBackend;
   readonly movingStores: MovingStores;
   readonly serverStore: (channel: string, stored: EngineQueue) => JobStoreBackend;
@@ -148,9 +148,9 @@ export class StoreSelector {
 
   /** A schedule that already has a channel of its own is on the log-based store until that channel has moved. */
   async storeOfSchedule(name: string, ticks: AnyQueue): Promise<QueueBackend> {
-    const { logStore, service } = this.deps;
+    const { logStore, groupService } = this.deps;
     if (this.#jobs === undefined) return logStore;
-    const channel = schedulesChannel(service);
+    const channel = schedulesChannel(groupService);
     const onLog = (): QueueBackend => this.#movingStore(ticks, () => this.open(channel));
     let store = await this.find(channel).catch(async (reason: unknown) => {
       // Rights that were granted for the log-based store do not cover the service's queue.

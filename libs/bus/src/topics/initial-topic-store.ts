@@ -7,7 +7,7 @@ import { readHistory } from '../engine-kit/read-history.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 import { type TopicPattern, literalPrefix } from './topic-pattern.js';
 
-export interface InitialTopicStoreDependencies extends Pick<BusContext, 'service' | 'engine' | 'clock' | 'shared'> {
+export interface InitialTopicStoreDependencies extends Pick<BusContext, 'engine' | 'clock' | 'shared'> {
   readonly channels: Channels;
   readonly batcher: SendBatcher;
 }
@@ -30,11 +30,12 @@ export class InitialTopicStore {
   constructor(
     private readonly deps: InitialTopicStoreDependencies,
     pattern: TopicPattern<unknown>,
+    service: string,
     handler: string,
   ) {
-    this.#key = `${deps.service}/patterns/${handler}`;
+    this.#key = `${service}/patterns/${handler}`;
     this.#channel = deps.shared.pauses.channel;
-    this.#group = `${literalPrefix(pattern)}tl-pattern-${fnv1a(utf8(handler)).toString(16)}.${deps.service}`;
+    this.#group = `${literalPrefix(pattern)}tl-pattern-${fnv1a(utf8(handler)).toString(16)}.${service}`;
   }
 
   /** What to do if neither place can be written. */

@@ -13,6 +13,7 @@ import { type Topic, groupName } from '../core/contracts/contract.js';
 import { eventKindsOf } from '../core/contracts/event-kinds.js';
 import { kindNameOf, labelOf } from '../core/contracts/job-kinds.js';
 import { TrunklineError } from '../core/errors/error.js';
+import { type GroupNaming, groupServiceOf } from '../core/group-service.js';
 import type { Batched, IdempotentOptions, SubscribeOptions } from '../core/options/handler-options.js';
 import { handlerRetryPolicy } from '../core/options/retry.js';
 import { checkSharedOptions } from '../core/options/shared-options.js';
@@ -20,7 +21,9 @@ import { waitAtMost } from '../core/waiting.js';
 import { GroupRedrives } from '../redrives/group-redrives.js';
 import { EventRouter } from './event-router.js';
 
-export type SubscriberDependencies = RetryingConsumerDependencies & Pick<BusContext, 'service' | 'retry' | 'uniqueId'>;
+export type SubscriberDependencies = RetryingConsumerDependencies &
+  GroupNaming &
+  Pick<BusContext, 'service' | 'retry' | 'uniqueId'>;
 
 type AnyTopic = Topic<unknown, never>;
 
@@ -34,7 +37,8 @@ export interface EventHandler {
 }
 
 /** What to do about a second handler of a topic or kind. */
-export const SECOND_HANDLER_ADVICE = 'set the group option on one of them';
+export const SECOND_HANDLER_ADVICE =
+  'set the group option on the new handler, because the existing one would lose its position in another group';
 
 /** This process's member of one group of a topic. The handlers of the topic and of its kinds share its consumer. */
 export class Subscriber {
@@ -51,7 +55,7 @@ export class Subscriber {
     private readonly first: EventHandler,
   ) {
     const broadcast = first.options.broadcast ?? false;
-    const group = subscriberGroup(deps.service, topic, first.options);
+    const group = subscriberGroup(deps, topic, first.options);
     deps.channels.declare(topic); // A topic that a pattern has matched is not claimed.
     deps.engine.capabilities.combination?.declareGroup(group, topic.name);
     const router = new EventRouter(deps, topic, () => (this.#rejecting ??= this.#rejectingPipeline()));
@@ -162,8 +166,14 @@ function scopedToKind(options: IdempotentOptions, kind: string): IdempotentOptio
   return { ...options, key: scoped };
 }
 
+/** `<service>` or `<service>.<group>`, as in `bus.group`. */
+export function shortGroupName(naming: GroupNaming, options: SubscribeOptions): string {
+  const service = groupServiceOf(naming, options);
+  return options.group === undefined ? service : `${service}.${options.group}`;
+}
+
 /** The full name of a subscriber's group, which also names its dead letters. */
-export function subscriberGroup(service: string, topic: Topic<unknown, never>, options: SubscribeOptions): string {
-  const own = options.group === undefined ? service : `${service}.${options.group}`;
+export function subscriberGroup(naming: GroupNaming, topic: Topic<unknown, never>, options: SubscribeOptions): string {
+  const own = shortGroupName(naming, options);
   return groupName(topic, options.broadcast === true ? `${own}.broadcast` : own);
 }

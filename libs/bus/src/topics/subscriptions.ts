@@ -6,6 +6,7 @@ import type { Topic } from '../core/contracts/contract.js';
 import { lacksFeature } from '../compat/aliases/missing-features.js';
 import { TrunklineError } from '../core/errors/error.js';
 import type { Batched, RegisteredHandler, SubscribeOptions } from '../core/options/handler-options.js';
+import { groupServiceOf } from '../core/group-service.js';
 import { fnv1a } from '../engine-kit/partition-queue.js';
 import { SlidingWindowRates } from '../engine-kit/sliding-window-rates.js';
 import type { HandlerRegistry } from '../consume/handler-registry.js';
@@ -17,6 +18,7 @@ import {
   SECOND_HANDLER_ADVICE as ADVICE,
   Subscriber,
   type SubscriberDependencies,
+  shortGroupName,
   subscriberGroup,
 } from './subscriber.js';
 import { SubscriberSet } from './subscriber-set.js';
@@ -83,7 +85,7 @@ export class Subscriptions {
   /** Validates a handler of one topic or of some of its kinds, and returns the function that registers it. */
   #prepare(contracts: TopicList, added: EventHandler): () => readonly [HandlerConsumer, RegisteredHandler] {
     for (const contract of contracts) this.deps.channels.claim(contract);
-    const name = nameOf(contracts[0]!, added.options);
+    const name = this.#nameOf(contracts[0]!, added.options);
     const registered = this.registry.consumers.get(name);
     const found = registered && this.#subscribers.get(registered);
     const existing = found?.hasKinds === true || contracts.some(isEventKind) ? found : undefined;
@@ -110,17 +112,17 @@ export class Subscriptions {
     const names = checkedNames(topics);
     // The limits take the name of one of the groups, on which the service already has permissions.
     const first = topics.reduce((left, right) => (left.name < right.name ? left : right));
-    const limits = names.length > 1 ? sharedLimits(subscriberGroup(this.deps.service, first, options)) : undefined;
+    const limits = names.length > 1 ? sharedLimits(subscriberGroup(this.deps, first, options)) : undefined;
     const byTopic = names.map((name) => topics.filter((each) => each.name === name));
     const prepared = byTopic.map((contracts) => this.#prepare(contracts, { handler, options, limits }));
-    const set = new SubscriberSet(names.join(','), suffixOf(options));
+    const set = new SubscriberSet(names.join(','), this.#suffixOf(options));
     for (const register of prepared) set.add(...register());
     return set;
   }
 
   #subscribeToPattern(pattern: TopicPattern<unknown>, handler: Handler, options: Options): SubscriberSet {
     const { engine, service, logger } = this.deps;
-    const name = nameOf(pattern, options);
+    const name = this.#nameOf(pattern, options);
     if (engine.capabilities.listChannels === undefined) {
       const detail = `the ${engine.name} engine cannot list its topics; subscribe to a list of topics instead`;
       throw new TrunklineError('UNSUPPORTED', `${name}: ${detail}`);
@@ -131,30 +133,46 @@ export class Subscriptions {
     }
     // This subscriber is never started. It reports invalid options now, even if no topic matches yet.
     void new Subscriber(this.deps, matchedTopic(pattern, pattern.name), { handler, options });
-    const limits = sharedLimits(`${service}.pattern-${fnv1a(utf8(name)).toString(16)}`);
+    const hash = fnv1a(utf8(storedNameOf(pattern, options))).toString(16);
+    const limits = sharedLimits(`${groupServiceOf(this.deps, options)}.pattern-${hash}`);
     const subscribeTo: SubscribeTo = (topic, { isNewToService, isNewToProcess }) => {
-      if (this.registry.has(nameOf(topic, options))) return undefined;
+      if (this.registry.has(this.#nameOf(topic, options))) return undefined;
       // Every message of a new topic was published after the subscription started, including those before the listing.
       const own: Options = isNewToService ? { ...options, from: 'earliest' } : options;
       const create = (): HandlerConsumer =>
         new Subscriber(this.deps, topic, { handler, options: own, limits, fromStart: isNewToProcess }).consumer;
-      return this.registry.register(nameOf(topic, options), ADVICE, create);
+      return this.registry.register(this.#nameOf(topic, options), ADVICE, create);
     };
     const skipsHistory = options.from === 'latest' && options.broadcast !== true && !lacksFeature(engine, 'replay');
     const initial = skipsHistory ? this.#initialTopics(pattern, options) : undefined;
-    const subscriber = new PatternSubscriber(pattern, suffixOf(options), subscribeTo, logger, initial);
+    const subscriber = new PatternSubscriber(pattern, this.#suffixOf(options), subscribeTo, logger, initial);
     this.discovery.add(subscriber);
     return subscriber;
   }
 
   #initialTopics(pattern: TopicPattern<unknown>, options: Options): InitialTopics {
-    const name = nameOf(pattern, options);
-    const earlier = this.discovery.subscribers.filter((each) => each.name === nameOf(each.pattern, options));
+    const name = this.#nameOf(pattern, options);
+    const earlier = this.discovery.subscribers.filter((each) => each.name === this.#nameOf(each.pattern, options));
     const groupOf = (topic: string): string | undefined =>
-      this.registry.has(nameOf({ name: topic }, options)) || earlier.some((each) => matches(each.pattern, topic))
+      this.registry.has(this.#nameOf({ name: topic }, options)) || earlier.some((each) => matches(each.pattern, topic))
         ? undefined
-        : subscriberGroup(this.deps.service, matchedTopic(pattern, topic), options);
-    return new InitialTopics(new InitialTopicStore(this.deps, pattern, name), groupOf, this.deps.logger, name);
+        : subscriberGroup(this.deps, matchedTopic(pattern, topic), options);
+    const service = groupServiceOf(this.deps, options);
+    const store = new InitialTopicStore(this.deps, pattern, service, storedNameOf(pattern, options));
+    return new InitialTopics(store, groupOf, this.deps.logger, name);
+  }
+
+  #nameOf({ name }: { readonly name: string }, options: Options): string {
+    return `subscribe ${name}${this.#suffixOf(options)}`;
+  }
+
+  /** Options that spell one group in two ways get the same suffix. As two members, they would each miss events. */
+  #suffixOf(options: Options): string {
+    const own = this.deps.groupService;
+    const name = shortGroupName(this.deps, options);
+    const broadcast = options.broadcast === true;
+    if (name === own) return suffixOf({ broadcast });
+    return suffixOf({ broadcast, group: name.startsWith(`${own}.`) ? name.slice(own.length + 1) : `of ${name}` });
   }
 }
 
@@ -166,7 +184,8 @@ function sharedLimits(group: string): SharedLimits {
   return { group, windows: new SlidingWindowRates() };
 }
 
-function nameOf({ name }: { readonly name: string }, options: Options): string {
+/** The name in a pattern's stored state, which stays the same when its handler moves to another service. */
+function storedNameOf({ name }: TopicPattern<unknown>, options: Options): string {
   return `subscribe ${name}${suffixOf(options)}`;
 }
 

@@ -55,7 +55,8 @@ export class AsyncApiEndpoint implements OnModuleInit {
 
   /** Built for each request, because an undeclared contract becomes known only when its first message is sent. */
   #document({ title = this.bus.service, version = '1.0.0', description }: AsyncApiPage): AsyncApiDocument {
-    const { service } = this.bus;
+    const { channelNames, groupService = this.options.service } = this.options;
+    const service = (channelNames?.prefix ?? '') + groupService;
     const isTick = (name: string): boolean => name.startsWith(`${service}.`) && name.endsWith('.schedule');
     const contracts = this.bus.contracts.filter(({ name }) => !isTick(name));
     const handled = this.bus.health().lanes.map(({ channel }) => channel);

@@ -10,6 +10,11 @@ import type { RetryPolicy } from './retry.js';
 export interface BusOptions {
   /** The service name: its subscribers' group, its inbox's prefix and its `ce_source`. 1 to 150 of `[a-zA-Z0-9._-]`. */
   readonly service: string;
+  /**
+   * The service name in the groups of subscribers, failure hooks and schedules. When you rename a service, set it to the
+   * first name, so that they keep their positions and dead letters. Default: `service`.
+   */
+  readonly groupService?: string;
   readonly engine: AnyEngine;
   readonly clock: Clock;
   readonly random: Random;

@@ -89,6 +89,11 @@ interface ConsumingOptions extends HandlerOptions, RunTimes {
 export interface SubscribeOptions extends ConsumingOptions {
   /** Subscribes in a separate group. A second handler for the same topic in one service needs this, also with `broadcast`. */
   readonly group?: string;
+  /**
+   * The service that the handler was moved from. It stays in that service's group, with its position and dead letters.
+   * Move all handlers of a group together. Default: the bus's `groupService`.
+   */
+  readonly groupService?: string;
   /** Every process receives each new message. No offsets are committed. */
   readonly broadcast?: boolean;
 }

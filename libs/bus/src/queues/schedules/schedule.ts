@@ -22,13 +22,13 @@ function ticksOf(service: string, name: string): Queue<ScheduledRun> {
 
 /** Creates the consumer of a schedule's ticks. */
 export function createSchedule(
-  deps: WorkerDependencies & { readonly service: string },
+  deps: WorkerDependencies & { readonly groupService: string },
   name: string,
   recurrence: Recurrence,
   handler: ScheduleHandler,
   options: ScheduleOptions,
 ): HandlerConsumer {
-  const ticks = ticksOf(deps.service, name);
+  const ticks = ticksOf(deps.groupService, name);
   deps.channels.claim(ticks);
   let store: QueueBackend | undefined;
   let runner: ScheduleRunner | undefined;

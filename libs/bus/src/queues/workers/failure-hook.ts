@@ -12,6 +12,7 @@ import type { Delivery } from '../../core/engine.js';
 import { errorSummary } from '../../core/errors/error-text.js';
 import { Reject, RetryLater, TrunklineError, isStoreUnavailable } from '../../core/errors/error.js';
 import { isJobKind, kindInHeaders, labelOf, payloadCodec } from '../../core/contracts/job-kinds.js';
+import { type GroupNaming, groupServiceOf } from '../../core/group-service.js';
 import { positionOf } from '../../core/messages/log-position.js';
 import { exponential, retryDelayMs } from '../../core/options/retry.js';
 import { caught } from '../../core/errors/thrown-value.js';
@@ -30,7 +31,8 @@ const UNSETTLED_DELAY_MS = 10_000;
 const KIND_LABEL_LENGTH = 32;
 
 export type HookDependencies = ConsumerDependencies &
-  PipelineDependencies & { readonly service: string; readonly failures: FailureRecords };
+  PipelineDependencies &
+  GroupNaming & { readonly service: string; readonly failures: FailureRecords };
 
 /**
  * Calls a handler for each job that fails permanently. It reads the queue's dead letters and expiry notices in a group of
@@ -47,14 +49,15 @@ export class FailureHook {
     private readonly deps: HookDependencies,
     private readonly queue: AnyQueue,
     handler: Handler,
-    { concurrency = deps.limits.concurrency, from = 'earliest', skipUndecodable }: JobFailureOptions,
+    options: JobFailureOptions,
   ) {
+    const { concurrency = deps.limits.concurrency, from = 'earliest', skipUndecodable } = options;
     const name = hookName(queue);
     checkOrderAndFrom(name, 'none', from);
     const workers = workersGroup(queue.name);
     const [letters, notices] = [deadLetterSpec(workers), expirySpec(workers)];
     const { channel } = letters;
-    const group = groupName(queue, `failures.${deps.service}${kindSuffix(queue)}`);
+    const group = groupName(queue, `failures.${groupServiceOf(deps, options)}${kindSuffix(queue)}`);
     this.#check = deps.failures.checkFor(queue.name, isTracked(queue));
     this.#skipsUndecodable = booleanOption(`${name}: skipUndecodable`, skipUndecodable);
     this.#expiryChannel = notices.channel;

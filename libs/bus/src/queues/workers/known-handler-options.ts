@@ -31,7 +31,7 @@ const WORK: Names<WorkOptions & Batched> = {
   tenantRate: true,
   requireOutput: true,
 };
-const SUBSCRIBE: Names<SubscribeOptions & Batched> = { ...CONSUME, group: true, broadcast: true };
+const SUBSCRIBE: Names<SubscribeOptions & Batched> = { ...CONSUME, group: true, groupService: true, broadcast: true };
 const SCHEDULE: Names<ScheduleOptions> = {
   retry: true,
   interceptors: true,
@@ -39,7 +39,12 @@ const SCHEDULE: Names<ScheduleOptions> = {
   leaseMs: true,
   drainMs: true,
 };
-const FAILURE_HOOK: Names<JobFailureOptions> = { concurrency: true, from: true, skipUndecodable: true };
+const FAILURE_HOOK: Names<JobFailureOptions> = {
+  concurrency: true,
+  from: true,
+  groupService: true,
+  skipUndecodable: true,
+};
 
 const RETRY_ADVICE = [
   ['attempts', 'retry.attempts'],
