@@ -30,6 +30,7 @@ export function describeTrackedJobs(kit: Kit): void {
   describe('tracked jobs', () => {
     describeOutcomes(kit);
     describeIds(kit);
+    describeHungRuns(kit);
     describeOperations(kit);
     describePermitWaits(kit);
     describeOtherSenders(kit);
@@ -156,6 +157,25 @@ function describeOutcomes(kit: Kit): void {
     );
     expect(await Promise.all(['a', 'c'].map((id) => bus.job(reports, id).result()))).toEqual(['A', 'C']);
     await expect(bus.job(reports, 'bad').result()).rejects.toMatchObject({ details: { code: 'REJECTED' } });
+  });
+}
+
+function describeHungRuns(kit: Kit): void {
+  it('start without waiting for a replaced run that has passed its timeoutMs', async () => {
+    const [reports, bus, other] = [trackedQueue(kit), await started(kit, 'a'), await started(kit, 'b')];
+    const [gate, seen] = [new Gate(), [] as string[]];
+    const handler = async (input: string): Promise<string> => {
+      seen.push(input);
+      if (input === 'hung') await gate.passed;
+      return input;
+    };
+    const worker = bus.work(reports, handler, { timeoutMs: 500 });
+    await other.enqueue(reports, 'hung', { id: 'a' });
+    await atLeast(1, seen);
+    await other.enqueue(reports, 'new', { id: 'a', ifExists: 'replace' });
+    await atLeast(2, seen).finally(() => gate.open());
+    await worker.close();
+    expect({ result: await other.job(reports, 'a').result(), seen }).toEqual({ result: 'new', seen: ['hung', 'new'] });
   });
 }
 

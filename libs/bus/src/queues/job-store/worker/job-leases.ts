@@ -33,6 +33,8 @@ export interface JobLeasesDependencies {
   readonly slowed?: SlowedTenants | undefined;
   /** Runs before each claim that follows a failure, because the store may have lost the worker's settings. */
   readonly recover?: (() => Promise<void>) | undefined;
+  /** Called, possibly repeatedly, for a job that was cancelled or replaced. */
+  readonly onRevoked?: (job: LeasedJob) => void;
   /** Makes the dispatcher claim again. */
   readonly wake: () => void;
 }
@@ -99,7 +101,7 @@ export class JobLeases implements LeaseSource<LeasedJob> {
       const leases = this.settlesLate ? this.#held.resumeRuns(granted) : granted;
       for (const lease of leases) this.#hold(lease);
       if (leases.length === 0) wake();
-      for (const { partition, token } of this.#revokedEarly) this.#held.find(partition, token)?.revoke();
+      for (const { partition, token } of this.#revokedEarly) this.#revoke(this.#held.find(partition, token));
       return leases;
     } catch (reason) {
       this.#hasFailed = true;
@@ -129,6 +131,12 @@ export class JobLeases implements LeaseSource<LeasedJob> {
     for (const { lease } of settlements) this.#drop(lease);
   }
 
+  /** Ends the lease of a running job. The dispatcher must then be told that it is lost. */
+  async release(lease: LeasedJob): Promise<void> {
+    await this.sendSettlements([jobSettlement({ kind: 'release', lease })]);
+    this.#drop(lease);
+  }
+
   /** The dispatcher and the internal jobs share the one request that may be in flight. */
   sendSettlements(settlements: Parameters<JobWorker['settle']>[0]): Promise<void> {
     const send = (): Promise<void> => this.deps.worker.settle(settlements);
@@ -143,7 +151,7 @@ export class JobLeases implements LeaseSource<LeasedJob> {
   async renew(leases: readonly LeasedJob[]): Promise<readonly LeasedJob[]> {
     const sentMs = this.deps.clock.monotonicMs();
     const renewal = await this.deps.worker.renew(leases.map(({ partition, token }) => ({ partition, token })));
-    for (const { partition, token } of renewal.revoked) this.#held.find(partition, token)?.revoke();
+    for (const { partition, token } of renewal.revoked) this.#revoke(this.#held.find(partition, token));
     if (renewal.lost.length > 0) await this.#finishClaim();
     const lost = renewal.lost.flatMap(({ partition, token }) => this.#held.find(partition, token) ?? []);
     for (const lease of leases) lease.renewedMs = sentMs;
@@ -178,7 +186,7 @@ export class JobLeases implements LeaseSource<LeasedJob> {
 
   revoke(partition: number, token: number): void {
     const lease = this.#held.find(partition, token);
-    if (lease !== undefined) lease.revoke();
+    if (lease !== undefined) this.#revoke(lease);
     else if (this.#claiming !== undefined && this.#revokedEarly.push({ partition, token }) > JOB_LIMITS.batchSizeMax)
       this.#revokedEarly = []; // The next renewal reports them again.
   }
@@ -219,6 +227,12 @@ export class JobLeases implements LeaseSource<LeasedJob> {
     if (this.#claiming === undefined || !this.settlesLate) return;
     this.interrupt();
     await new Promise<void>((resolve) => this.#claimWaiters.push(resolve));
+  }
+
+  #revoke(lease: LeasedJob | undefined): void {
+    if (lease === undefined) return;
+    lease.revoke();
+    this.deps.onRevoked?.(lease);
   }
 
   #hold(lease: LeasedJob): void {

@@ -17,6 +17,7 @@ import { type InternalJobDependencies, InternalJobs, SpareClaims } from '../inte
 import { JobLeases } from './job-leases.js';
 import { type LeasedJob, withOwnKey } from './leased-job.js';
 import type { SlowedTenants } from './lease-tracker.js';
+import { ReplacedRuns } from './replaced-runs.js';
 import { TenantDefaultsWriter } from './tenant-defaults.js';
 import { UnhandledKinds } from './unhandled-kinds.js';
 
@@ -90,6 +91,7 @@ class JobSubscription implements Subscription {
   readonly #unhandled: UnhandledKinds | undefined;
   readonly #internal: InternalJobs | undefined;
   readonly #spare: SpareClaims | undefined;
+  readonly #replaced: ReplacedRuns;
   #closed: Promise<void> | undefined;
   #end: () => void = () => {};
   readonly ended = new Promise<void>((resolve) => (this.#end = resolve));
@@ -122,6 +124,8 @@ class JobSubscription implements Subscription {
       });
     const internal = this.#internal;
     const spare = (this.#spare = internal && new SpareClaims({ clock, worker, internal }));
+    const { hasTimedOut = () => false } = subscription;
+    this.#replaced = new ReplacedRuns({ clock, logger, stored, hasTimedOut, release: (job) => this.#release(job) });
     this.leases = new JobLeases({
       clock,
       stored,
@@ -132,6 +136,7 @@ class JobSubscription implements Subscription {
       spare,
       slowed,
       recover: deps.tenants?.renew,
+      onRevoked: (job) => this.#replaced.watch(job),
       wake: () => this.#dispatcher.wake(),
     });
     if (handled !== undefined) {
@@ -190,12 +195,19 @@ class JobSubscription implements Subscription {
     return this.#closed;
   }
 
+  /** The run keeps its slot until it returns. */
+  async #release(job: LeasedJob): Promise<void> {
+    await this.leases.release(job);
+    this.#dispatcher.lose((lease) => lease === job);
+  }
+
   async #close(deadlineMs: number): Promise<void> {
     const closing = this.#dispatcher.close(deadlineMs);
     this.leases.interrupt();
     this.deps.tenants?.stop();
     const claimed = this.#spare?.pause();
     await closing;
+    this.#replaced.stop();
     const idle = claimed?.then(() => this.#internal?.idle());
     if (idle !== undefined) await waitAtMost(this.deps.clock, LEAVE_MS, idle);
     this.#internal?.stop();
