@@ -1,9 +1,10 @@
-import { afterEach, expect, it } from '@jest/globals';
+import { afterEach, describe, expect, it } from '@jest/globals';
 import { silentLogger } from '@trunkline/kernel';
 import { BusWorld } from '@trunkline/testing';
 import { json, text } from '../core/contracts/codec.js';
 import { queue } from '../core/contracts/contract.js';
 import { allKinds } from '../core/contracts/job-kinds.js';
+import { TrunklineError } from '../core/errors/error.js';
 
 let harness: BusWorld;
 afterEach(() => harness.close());
@@ -40,4 +41,47 @@ it("stores a kind's result with its queue's codec, and fails the job only for a 
   expect(await run(Index, 'invalid')).toBeUndefined();
   expect(warnings).toEqual([expect.stringContaining('kind "index": a result is dropped')]);
   await expect(run(Count, 'invalid')).rejects.toThrow("the job's result cannot be stored");
+});
+
+describe('a result that its codec stores but cannot read', () => {
+  /** Like `dto()`, it validates only when it decodes. */
+  const failing = (error: Error) => ({ ...json(), decode: () => Promise.reject(error) });
+
+  async function resultOf(error: Error, hasOwnCodec: boolean) {
+    const { bus, warnings, settled } = await start();
+    const result = failing(error);
+    const Pages = queue('pages', text(), { tracked: true, result });
+    const Index = Pages.jobKind('index', text(), hasOwnCodec ? { result } : {});
+    bus.work(Index, () => ({ affectedRows: 1 }));
+    await settled(bus.enqueue(Index, 'home', { id: 'home' }));
+    const read = () => settled(bus.job(Index, 'home').result());
+    return { results: [await read(), await read()], warnings };
+  }
+
+  it.each([new Error('no title'), new TrunklineError('INVALID_PAYLOAD', 'no title')])(
+    'is undefined, with one warning, for a kind that inherits the codec: %s',
+    async (error) => {
+      expect(await resultOf(error, false)).toEqual({
+        results: [undefined, undefined],
+        warnings: [expect.stringMatching(/kind "index": a result is ignored.*no title/)],
+      });
+    },
+  );
+
+  it('is also undefined on a log-based queue', async () => {
+    const { bus, settled } = await start(false);
+    const Pages = queue('pages', text(), { tracked: true, result: failing(new Error('no title')) });
+    bus.work(Pages, () => ({ affectedRows: 1 }));
+    await settled(bus.enqueue(Pages, 'home', { id: 'home' }));
+    expect(await settled(bus.job(Pages.jobKind('index', text()), 'home').result())).toBeUndefined();
+  });
+
+  it("is an error for a kind's own codec", async () => {
+    await expect(resultOf(new Error('no title'), true)).rejects.toMatchObject({ code: 'DECODE_FAILED' });
+  });
+
+  it('is an error during an outage', async () => {
+    const outage = new TrunklineError('STORE_UNAVAILABLE', 'the registry is down');
+    await expect(resultOf(outage, false)).rejects.toBe(outage);
+  });
 });

@@ -2,10 +2,10 @@ import { JOB_LIMITS } from '@trunkline/jobs';
 import type { Logger } from '@trunkline/kernel';
 import type { Contract } from '../core/contracts/contract-types.js';
 import { inheritsResult, labelOf } from '../core/contracts/job-kinds.js';
-import { Reject } from '../core/errors/error.js';
+import { Reject, TrunklineError } from '../core/errors/error.js';
 import { errorMessage } from '../core/errors/thrown-value.js';
 
-/** Decides about the progress and results of one worker that cannot be stored. It warns once of each problem. */
+/** Decides about the progress and results that cannot be stored or read. It warns once of each problem. */
 export class InvalidValues {
   readonly #reported = new Set<string>();
 
@@ -30,6 +30,19 @@ export class InvalidValues {
     const problem = `the job's result cannot be stored: ${errorMessage(reason)}`;
     if (!inheritsResult(contract)) throw new Reject(problem, { cause: reason });
     this.#warn(`work ${labelOf(contract)}: a result is dropped`, `${problem}; give the kind its own result codec`);
+  }
+
+  /** Some codecs, such as `dto()`, validate only when they decode, so an accidental value may have been stored. */
+  async readResult(contract: Contract, decode: () => unknown): Promise<unknown> {
+    try {
+      return await decode();
+    } catch (reason) {
+      const { code, message } = TrunklineError.from(reason);
+      if (!inheritsResult(contract) || (code !== 'DECODE_FAILED' && code !== 'INVALID_PAYLOAD')) throw reason;
+      const problem = `the queue's result codec cannot read it: ${message}`;
+      this.#warn(`${labelOf(contract)}: a result is ignored`, `${problem}; give the kind its own result codec`);
+      return undefined;
+    }
   }
 
   #warn(subject: string, detail: string): void {

@@ -36,6 +36,7 @@ import { subscribeToJobs } from './worker/job-subscription.js';
 import { LeaseTracker, SlowedTenants } from './worker/lease-tracker.js';
 import { RemovedSchedules } from './schedules/removed-schedules.js';
 import { SentSuccessors } from './sent-successors.js';
+import { InvalidValues } from '../invalid-values.js';
 import { UnreadJobs } from '../unread-jobs.js';
 import { StoreClock } from './store-clock.js';
 import { StoredJobOperations } from './stored-job.js';
@@ -65,6 +66,7 @@ export class JobStoreAdapter implements JobStoreBackend {
     readonly order: CallOrder;
     readonly storeClock: StoreClock;
     readonly successors: SentSuccessors;
+    readonly invalid: InvalidValues;
     readonly unread: UnreadJobs;
   };
   readonly #removedSchedules: RemovedSchedules;
@@ -73,7 +75,17 @@ export class JobStoreAdapter implements JobStoreBackend {
     const storeClock = new StoreClock(deps.clock, stored);
     const successors = new SentSuccessors(stored);
     const unread = new UnreadJobs(deps.clock);
-    this.#deps = { ...deps, channel, stored, storeClock, successors, unread, order: new CallOrder(deps, channel) };
+    const invalid = new InvalidValues(deps.logger);
+    this.#deps = {
+      ...deps,
+      channel,
+      stored,
+      storeClock,
+      successors,
+      unread,
+      invalid,
+      order: new CallOrder(deps, channel),
+    };
     this.#removedSchedules = new RemovedSchedules(this.#deps);
     this.open = { stored, clock: storeClock, order: this.#deps.order, members: new PendingMembers() };
   }

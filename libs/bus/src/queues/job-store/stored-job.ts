@@ -13,6 +13,7 @@ import {
 import type { StoredJob, EngineQueue } from '../../core/port/job-store.js';
 import type { CallOrder } from '../call-order.js';
 import type { FailureRecords } from '../failure-records.js';
+import type { InvalidValues } from '../invalid-values.js';
 import { type Correction, type CorrectionDependencies, payloadCorrection } from '../job-correction.js';
 import { jobCancelled, jobFailed, jobNotFound } from '../job-errors.js';
 import { payloadOf } from '../job-payload.js';
@@ -29,6 +30,7 @@ interface StoredJobDependencies extends CorrectionDependencies {
   readonly batcher: SendBatcher;
   readonly stored: EngineQueue;
   readonly failures: FailureRecords;
+  readonly invalid: InvalidValues;
   readonly order: CallOrder;
   readonly successors: SentSuccessors;
   readonly unread: UnreadJobs;
@@ -69,7 +71,8 @@ export class StoredJobOperations implements JobOperations {
     }
     if (codec === undefined || job.result === undefined || job.result.length === 0) return undefined;
     const position = { channel: name, partition: 0, offset: job.offset, timestampMs: job.finishedAtMs };
-    return await decodePayload(codec, { ...position, ...decodeResult(name, job.result), key: null, attempt: 1 }, deps);
+    const record = { ...position, ...decodeResult(name, job.result), key: null, attempt: 1 };
+    return await deps.invalid.readResult(this.queue, () => decodePayload(codec, record, deps));
   }
 
   change(change: JobChange): Promise<boolean> {

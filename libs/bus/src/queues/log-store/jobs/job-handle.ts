@@ -5,6 +5,7 @@ import type { Delivery } from '../../../core/engine.js';
 import type { TrunklineError } from '../../../core/errors/error.js';
 import type { CallOrder } from '../../call-order.js';
 import type { FailureRecords } from '../../failure-records.js';
+import type { InvalidValues } from '../../invalid-values.js';
 import type { Correction } from '../../job-correction.js';
 import { jobCancelled, jobFailed, jobNotFound } from '../../job-errors.js';
 import type { JobOperations } from '../../queue-backend.js';
@@ -25,6 +26,7 @@ export interface JobHandleDependencies extends Pick<BusContext, 'clock' | 'limit
   readonly sender: JobSender;
   readonly correctionOf: (payload: unknown) => Correction;
   readonly failures: FailureRecords;
+  readonly invalid: InvalidValues;
   readonly order: CallOrder;
 }
 
@@ -50,13 +52,14 @@ export class LoggedJob implements JobOperations {
     const { state, error, result, run: enqueueId } = await this.#finished(signal);
     if (state === 'cancelled') throw jobCancelled(queue.name, this.id);
     if (error !== null) throw jobFailed(queue.name, this.id, error);
-    if (queue.result === undefined || result === null) return undefined;
+    const codec = queue.result;
+    if (codec === undefined || result === null) return undefined;
     const record =
       typeof result === 'string'
         ? inlineRecord(queue.name, result)
         : await reader.attachment(attachmentKey(result.attachment, enqueueId, this.id));
     if (record === undefined) throw this.#notFound();
-    return await decodePayload(queue.result, record, this.#deps);
+    return await this.#deps.invalid.readResult(queue, () => decodePayload(codec, record, this.#deps));
   }
 
   change(change: JobChange): Promise<boolean> {

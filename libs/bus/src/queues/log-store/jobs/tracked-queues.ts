@@ -39,6 +39,7 @@ interface QueueState {
   readonly writer: StateWriter;
   readonly reader: StateReader;
   readonly sender: JobSender;
+  readonly invalid: InvalidValues;
   readonly order: CallOrder;
 }
 
@@ -66,9 +67,9 @@ export class TrackedQueues {
   }
 
   createTracker(queue: AnyTrackedQueue, outputs?: AttemptOutputs, kinds?: HandledKinds): JobTracker {
-    const { writer, reader, sender } = this.#stateOf(queue);
-    const { encoder, clock, logger } = this.deps;
-    return new JobTracker(queue, writer, reader, sender, encoder, clock, new InvalidValues(logger), outputs, kinds);
+    const { writer, reader, sender, invalid } = this.#stateOf(queue);
+    const { encoder, clock } = this.deps;
+    return new JobTracker(queue, writer, reader, sender, encoder, clock, invalid, outputs, kinds);
   }
 
   job(queue: AnyTrackedQueue, id: string): JobOperations {
@@ -150,6 +151,7 @@ export class TrackedQueues {
       writer,
       reader: new StateReader(deps, writer),
       sender: new JobSender(deps, writer, keepPayloads),
+      invalid: new InvalidValues(this.deps.logger),
       order: new CallOrder(deps, name),
     };
     this.#states.set(name, state);
