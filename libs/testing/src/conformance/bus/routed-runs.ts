@@ -107,6 +107,21 @@ export function describeRoutedRuns(kit: Kit): void {
       expect({ read: read.flat(), peak }).toEqual({ read: requests, peak: 2 });
     });
 
+    it('keep more streams open than the default concurrency', async () => {
+      const contract = call.stream(kit.name('feed'), { request: json<number>(), item: json<number>() });
+      const requests = Array.from({ length: 10 }, (_, at) => at);
+      let open = 0;
+      const items = async function* (request: number): AsyncGenerator<number> {
+        open += 1;
+        yield request;
+        await until('all are open', () => open === requests.length, WAIT_MS);
+      };
+      await started('responder', { limits: { concurrency: 4 } }, (bus) => bus.respondStream(contract, items));
+      const caller = await started('caller');
+      const read = await Promise.all(requests.map((at) => itemsOf(caller.requestStream(contract, at))));
+      expect(read.flat()).toEqual(requests);
+    });
+
     it.each(['arrives in a later read', 'is lost'])('do not start after a stall if their abort %s', async (fate) => {
       const contract = call(kit.name('stalled'), NUMBERS);
       const [link, runs, giveUp] = [new CuttableLink(kit.world.engine()), [] as number[], new AbortController()];
