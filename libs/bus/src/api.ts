@@ -157,7 +157,7 @@ export {
 export type { JobFailure, JobFailureHandler, JobFailureOptions } from './queues/job-failure.js';
 export { type CloudEvent, cloudEvent } from './core/contracts/cloud-event.js';
 export { allKinds } from './core/contracts/job-kinds.js';
-export type { BusObserver, HandledBy, ObservedRun } from './core/monitoring/observer.js';
+export type { BusObserver, HandledBy, ObservedMessage, ObservedRun } from './core/monitoring/observer.js';
 export {
   type Backoff,
   type BackoffFunction,

@@ -147,6 +147,7 @@ export {
   type NamePage,
   type NamePageOptions,
   type Next,
+  type ObservedMessage,
   type ObservedRun,
   type Outcomes,
   type OutgoingMessage,

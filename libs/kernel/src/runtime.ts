@@ -15,4 +15,6 @@ export interface Runtime {
   readonly handling: AsyncContext;
   /** Wraps a function so that each call runs in a clean async context of its own. */
   readonly isolated?: <Input, Output>(run: (input: Input) => Output) => (input: Input) => Output;
+  /** Calls a function that must create no spans and propagate no trace. */
+  readonly untraced?: <T>(run: () => T) => T;
 }

@@ -1,4 +1,6 @@
 export * from './testing/cluster-link.js';
+export * from './process/cls-namespaces.js';
+export * from './process/untraced.js';
 export * from './process/end-with-parent.js';
 export * from './process/env-number.js';
 export * from './node-checksum.js';

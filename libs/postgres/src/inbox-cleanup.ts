@@ -1,5 +1,6 @@
 import { AsyncResource } from 'node:async_hooks';
 import type { Clock, Logger } from '@trunkline/kernel';
+import { inEmptyNamespaces, untraced } from '@trunkline/platform';
 import { driverError } from './database-errors.js';
 import { type Sql, type Transaction, rowsOf, tryLock } from './sql.js';
 
@@ -36,7 +37,8 @@ export class InboxCleanup {
   /** Starts a pass, unless one is running or ended less than ten minutes ago. */
   startIfDue(): void {
     if (this.#isClosed || this.options.clock.monotonicMs() < this.#nextAtMs) return;
-    this.#pass = this.#context.runInAsyncScope(() => this.#run());
+    const run = (): Promise<void> => untraced(() => this.#run());
+    this.#pass = inEmptyNamespaces(() => this.#context.runInAsyncScope(run), undefined);
   }
 
   /** Resolves once the transaction in flight has ended. No other is started. */

@@ -1,6 +1,7 @@
 import type { Bus } from '@trunkline/bus';
 import type { EngineRole } from '@trunkline/bus/engine';
 import { type Clock, ExponentialBackoff, type Logger, sleep } from '@trunkline/kernel';
+import { untraced } from '@trunkline/platform';
 import { DatabaseClock } from './database-clock.js';
 import { driverError } from './database-errors.js';
 import { HeldChannels } from './held-channels.js';
@@ -49,7 +50,8 @@ export class OutboxRelay {
     this.#filter = role && new RoleFilter(role, deps.clock);
     if (role !== undefined)
       void deps.bus.prepared.capabilities.combination?.connected(role).then(() => (this.#isConnected = true));
-    this.#relaying = this.#relay();
+    // An instrumented driver would start a trace for each query of each poll.
+    this.#relaying = untraced(() => this.#relay());
   }
 
   get lastError(): string | undefined {

@@ -1,5 +1,6 @@
 import { respondersGroup } from '@trunkline/kernel';
 import { type ConsumerDependencies, HandlerConsumer } from '../consume/handler-consumer.js';
+import { HandlerObserver } from '../consume/handler-observer.js';
 import { HandlerTimeout } from '../consume/handler-timeout.js';
 import { type Handle, withInterceptors } from '../consume/intercepted-handler.js';
 import { channelsOf } from '../core/channels.js';
@@ -75,15 +76,18 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
   ) {
     const interceptors = [...deps.interceptors, ...(options.interceptors ?? [])];
     const group = respondersGroup(call.name);
-    const timeout = HandlerTimeout.of(`respond ${call.name}`, options.timeoutMs, deps.clock);
+    const by = { kind: 'respond', channel: call.name, group } as const;
+    const observer = new HandlerObserver(deps, by);
+    const timeout = HandlerTimeout.of(`respond ${call.name}`, options.timeoutMs, deps.clock, observer);
     const timed = timeout?.wrapResponder(handler) ?? handler;
-    this.#handle = withInterceptors({ kind: 'respond', channel: call.name, group }, interceptors, timed);
+    this.#handle = withInterceptors(by, interceptors, timed);
     this.#shedder = isBroadcastCall(call) ? undefined : new LoadShedder(deps.clock, call.partitions !== 1);
     this.consumer = new HandlerConsumer(
       deps,
       {
         name: `respond ${call.name}`,
         channel: call.name,
+        observer,
         mode: isBroadcastCall(call) ? { kind: 'broadcast' } : { kind: 'group', group },
         order: 'none',
         concurrency: options.concurrency ?? REQUEST_CONCURRENCY,

@@ -12,11 +12,14 @@ import type { GroupRedrives } from '../redrives/group-redrives.js';
 import type { SourceChoice } from './delivery-source.js';
 import type { HandlerLimits } from './handler-limits.js';
 import type { SharedLease } from './shared-lease.js';
+import type { HandlerObserver } from './handler-observer.js';
 
 /** Describes the subscription of a consumer. */
 export interface ConsumerSpec {
   readonly name: string;
   readonly channel: string;
+  /** Set if it runs a handler of the application. */
+  readonly observer?: HandlerObserver;
   /** Further channels whose messages start first. */
   readonly preferred?: readonly string[];
   readonly mode: SubscriptionMode;

@@ -134,18 +134,15 @@ export class DeliveryPipeline {
     const { failures } = delivery;
     const crashes = crashCount(delivery);
     if (failures !== undefined && failures.count >= this.#retries.policyOf(delivery).attempts) {
-      const reason = new TrunklineError(
-        'HANDLER_FAILED',
-        `the message failed ${failures.count} times in another process`,
-      );
-      return await this.#giveUp(delivery, reason, failures.count, consumer);
+      const detail = `the message failed ${failures.count} times in another process`;
+      return await this.#giveUp(message, new TrunklineError('HANDLER_FAILED', detail), failures.count, consumer);
     }
     if (crashes >= CRASHES_MAX && crashes >= this.#retries.policyOf(delivery).attempts) {
       const reason = new TrunklineError(
         'HANDLER_FAILED',
         `${crashes} runs in a row were interrupted: the process crashed or blocked its event loop`,
       );
-      return await this.#giveUp(delivery, reason, crashes, consumer);
+      return await this.#giveUp(message, reason, crashes, consumer);
     }
     const expiresAtMs = headerNumber(delivery.headers, HEADER.expiresAt);
     if (expiresAtMs !== undefined) {
@@ -159,7 +156,7 @@ export class DeliveryPipeline {
     } catch (reason) {
       if (isStoreUnavailable(reason))
         return await this.#failed(delivery, this.#outageRetry(delivery, reason), message, consumer);
-      return await this.#giveUp(delivery, reason, 0, consumer);
+      return await this.#giveUp(message, reason, 0, consumer);
     }
     let postponement: RedeliverAfter | undefined;
     try {
@@ -183,6 +180,7 @@ export class DeliveryPipeline {
       }
       if (consumer.ignored?.delete(delivery) === true) return consumer.blockers.clear(positionOf(delivery));
       consumer.attempted(this.#options.kindName, startedMs, message.sentError);
+      if (message.sentError !== undefined) consumer.spec.observer?.failed(message, message.sentError);
     } catch (thrown) {
       const reason = caught(thrown);
       consumer.attempted(this.#options.kindName, startedMs, reason);
@@ -289,7 +287,7 @@ export class DeliveryPipeline {
     const isRetriable = isFinal !== true && requestedDelayMs === undefined;
     const breakerDelayMs = isRetriable ? consumer.breaker?.failed(delivery, reason, isLast) : undefined;
     if (isFinal === true || (isLast && breakerDelayMs === undefined)) {
-      return await this.#giveUp(delivery, reason, delivery.attempt, consumer, startedMs);
+      return await this.#giveUp(message, reason, delivery.attempt, consumer, startedMs);
     }
     consumer.counters.retried += 1;
     consumer.journal?.record(consumer, delivery, 'retried', startedMs, reason);
@@ -331,12 +329,14 @@ export class DeliveryPipeline {
 
   /** `startedMs` is absent if the handler did not run. */
   #giveUp(
-    delivery: Delivery,
+    message: DeliveredMessage,
     reason: unknown,
     attempts: number,
     consumer: HandlerConsumer,
     startedMs?: number,
   ): Promise<void> {
+    const { delivery } = message;
+    consumer.spec.observer?.failed(message, reason);
     consumer.journal?.record(consumer, delivery, 'dead-lettered', startedMs, reason);
     const times = { firstFailedMs: this.#firstFailedMs(delivery), lastFailedMs: this.#deps.clock.nowMs() };
     return this.#deadLetter(delivery, { reason, attempts, ...times }, consumer);

@@ -6,6 +6,7 @@ import { kindInHeaders } from '../core/contracts/job-kinds.js';
 import type { DeliveredMessage } from '../core/messages/message.js';
 import type { RepeatReason } from '../core/monitoring/observer.js';
 import { propertyOf } from '../core/errors/thrown-value.js';
+import type { HandlerObserver } from './handler-observer.js';
 
 const REPEAT_CAUSES: Readonly<Record<RepeatReason, string>> = {
   'lease-expired': 'its worker exited, was cut off, or blocked for longer than leaseMs',
@@ -15,7 +16,7 @@ const REPEAT_CAUSES: Readonly<Record<RepeatReason, string>> = {
 
 /**
  * Logs the failures and repeats of one handler: one line for each. The stack trace is logged once, when the failure is
- * final.
+ * final. It also reports to the observer each failure that is not a dead letter.
  */
 export class FailureLog {
   /** All messages of a batch fail with the same error object; its stack is logged with the first of them. */
@@ -27,6 +28,7 @@ export class FailureLog {
     private readonly handler: string,
     private readonly group: string | undefined,
     private readonly queue?: string,
+    private readonly observer?: HandlerObserver,
   ) {}
 
   /** The message will be delivered again. A plain `RetryLater` is not a failure; one with a cause is. */
@@ -36,26 +38,33 @@ export class FailureLog {
       this.logger.debug(`${this.handler}: attempt ${message.attempt} postponed: ${errorSummary(reason)}`, fields);
     } else {
       this.logger.warn(this.#attemptFailed(message, reason), fields);
+      this.observer?.failed(message, reason instanceof RetryLater ? reason.cause : reason);
     }
   }
 
   /** The run ended without an outcome after its signal was aborted. It uses no attempt. */
   interrupted(message: DeliveredMessage, reason: unknown): void {
     const fields = { ...this.#fields(message), reason: errorSummary(message.aborted) };
-    if (!isAbort(message, reason)) this.logger.warn(this.#attemptFailed(message, reason), fields);
-    else if (!message.isAbandoned)
+    if (!isAbort(message, reason)) {
+      this.logger.warn(this.#attemptFailed(message, reason), fields);
+      if (!(reason instanceof RetryLater)) this.observer?.failed(message, reason);
+    } else if (!message.isAbandoned)
       this.logger.warn(`${this.handler}: a run was aborted, so its ${this.#noun} may run again`, fields);
   }
 
   /** The message goes back to the engine while its handler is still running. */
   abandoned(message: DeliveredMessage, reason: string): void {
     const line = `${this.handler}: gave up a running ${this.#noun}, which may run again`;
-    this.logger.warn(line, { ...this.#fields(message), reason });
+    this.#warnInContextOf(message, line, { ...this.#fields(message), reason });
   }
 
   /** `after` names the limit that the run has passed, and the remedy. */
   hung(message: DeliveredMessage, after: string): void {
-    this.logger.warn(`${this.handler}: a ${this.#noun} is still running after ${after}`, this.#fields(message));
+    this.#warnInContextOf(
+      message,
+      `${this.handler}: a ${this.#noun} is still running after ${after}`,
+      this.#fields(message),
+    );
   }
 
   repeated(message: DeliveredMessage, reason: RepeatReason): void {
@@ -74,9 +83,15 @@ export class FailureLog {
   /** The caller receives the error. `CallFailed` and `Reject` are deliberate responses, so they have no stack trace. */
   requestFailed(message: DeliveredMessage, reason: unknown): void {
     if (isAbort(message, reason)) return;
+    this.observer?.failed(message, reason);
     const line = this.#attemptFailed(message, reason);
     if (reason instanceof CallFailed || reason instanceof Reject) this.logger.warn(line, this.#fields(message));
     else this.logger.error(line, { ...this.#fields(message), ...this.#stack(reason) });
+  }
+
+  #warnInContextOf(message: DeliveredMessage, line: string, fields: LogFields): void {
+    if (this.observer === undefined) this.logger.warn(line, fields);
+    else this.observer.inNewContext(message, () => this.logger.warn(line, fields));
   }
 
   #attemptFailed({ attempt }: DeliveredMessage, reason: unknown): string {

@@ -119,7 +119,8 @@ export class HandlerConsumer implements RegisteredHandler {
     const { concurrency, name, mode } = spec;
     this.#concurrency = concurrency;
     const queue = spec.isWork === true ? spec.channel : undefined;
-    this.failureLog = new FailureLog(deps.logger, name, mode.kind === 'group' ? mode.group : undefined, queue);
+    const group = mode.kind === 'group' ? mode.group : undefined;
+    this.failureLog = new FailureLog(deps.logger, name, group, queue, spec.observer);
     this.#hung = new HungRuns(deps.clock, spec, this.#running, this.failureLog);
     if (!Number.isInteger(concurrency) || concurrency < 1 || concurrency > CONCURRENCY_MAX) {
       throw new TrunklineError('MISUSE', `${name}: concurrency must be an integer from 1 to 10000, got ${concurrency}`);
@@ -459,7 +460,8 @@ export class HandlerConsumer implements RegisteredHandler {
         ...(this.spec.resumed !== undefined && { resumed: this.spec.resumed }),
       };
       const options = transactional ? { ...base, transactional } : base;
-      const held = this.#requests?.wrap(this.deliver) ?? this.deliver;
+      const observed = this.spec.observer?.wrap(this.deliver) ?? this.deliver;
+      const held = this.#requests?.wrap(observed) ?? observed;
       const deliver = this.deps.flowIds.tracking(held, this.spec.route !== undefined);
       const routed = this.spec.route?.(options, deliver);
       this.#subscription =

@@ -9,6 +9,7 @@ import type { DeliveredMessage } from '../core/messages/message.js';
 import type { RunController } from '../core/messages/run-signals.js';
 import { handlerTimedOut } from '../core/options/timeouts.js';
 import type { Handle, Handler } from './intercepted-handler.js';
+import type { HandlerObserver } from './handler-observer.js';
 
 /** How long a handler may take to react to its aborted signal before health reports it. */
 const REACTION_MS = 1_000;
@@ -30,13 +31,19 @@ export class HandlerTimeout {
     private readonly handlerName: string,
     private readonly timeoutMs: number,
     private readonly clock: Clock,
+    private readonly observer: HandlerObserver,
   ) {}
 
   /** Returns undefined if `timeoutMs` is. Throws `MISUSE` if it is invalid. */
-  static of(handlerName: string, timeoutMs: number | undefined, clock: Clock): HandlerTimeout | undefined {
+  static of(
+    handlerName: string,
+    timeoutMs: number | undefined,
+    clock: Clock,
+    observer: HandlerObserver,
+  ): HandlerTimeout | undefined {
     if (timeoutMs === undefined) return undefined;
     if (typeof timeoutMs !== 'number') throw wrongType(`${handlerName}: timeoutMs`, 'a number', timeoutMs);
-    return new HandlerTimeout(handlerName, checkedTimeout(handlerName, timeoutMs), clock);
+    return new HandlerTimeout(handlerName, checkedTimeout(handlerName, timeoutMs), clock, observer);
   }
 
   /** For health: describes the oldest run that ignores its aborted signal. */
@@ -46,16 +53,27 @@ export class HandlerTimeout {
     return `the handler of ${oldest.position} exceeded timeoutMs (${this.timeoutMs}) and is still running; it must observe message.signal`;
   };
 
-  /** A run that times out rejects only when the handler has returned, so that nothing with its key overlaps it. */
+  /**
+   * A run that times out rejects only when the handler has returned, so that nothing with its key overlaps it. It is
+   * reported immediately, because the handler may never return.
+   */
   wrap(handler: Handler): Handler {
     return (payload: unknown, message: DeliveredMessage) =>
-      this.#run([message], ([timed]) => (handler as Handle)(payload, timed!));
+      this.#run(
+        [message],
+        ([timed]) => (handler as Handle)(payload, timed!),
+        (error) => this.observer.failed(message, error),
+      );
   }
 
   /** Like {@link wrap}. The time counts from the start of the batch, and a timeout fails all of its messages. */
   wrapBatch(handler: BatchHandler<never>): BatchHandler<never> {
     return async (payloads, messages) => {
-      await this.#run(messages as DeliveredMessage[], (timed) => handler(payloads, timed));
+      const batch = messages as DeliveredMessage[];
+      const report = (error: TrunklineError): void => {
+        for (const message of batch) this.observer.inNewContext(message, () => this.observer.failed(message, error));
+      };
+      await this.#run(batch, (timed) => handler(payloads, timed), report);
     };
   }
 
@@ -96,7 +114,7 @@ export class HandlerTimeout {
   async #run(
     messages: readonly DeliveredMessage[],
     run: (timed: DeliveredMessage[]) => unknown,
-    onTimeout?: (error: TrunklineError) => void,
+    onTimeout: (error: TrunklineError) => void,
   ): Promise<unknown> {
     const links = messages.map(linkedCopy);
     const overdueMs = this.clock.monotonicMs() + this.timeoutMs + REACTION_MS;
@@ -105,7 +123,7 @@ export class HandlerTimeout {
     const end = this.start(messages[0]!, (error) => {
       timedOut = error;
       for (const { controller } of links) controller.abort(error);
-      onTimeout?.(error);
+      onTimeout(error);
     });
     try {
       const result = await run(links.map(({ copy }) => copy));

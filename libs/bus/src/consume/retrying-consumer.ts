@@ -34,6 +34,7 @@ import { MemoryDedupeStore } from './memory-dedupe-store.js';
 import { KindBreakers } from './kind-breakers.js';
 import { SharedLease } from './shared-lease.js';
 import { engineOf } from '../core/engine-roles.js';
+import { HandlerObserver } from './handler-observer.js';
 
 /** One handler of a consumer. There is one for each kind of job or event. */
 export interface HandlerDefinition {
@@ -106,6 +107,7 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
     {
       name,
       channel: contract.name,
+      observer: new HandlerObserver(deps, by),
       mode,
       order,
       concurrency: limits.capacity.concurrency,
@@ -139,8 +141,7 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
   );
   for (const each of [first.timeout, limits, redrives]) consumer.blockers.watch(each?.problem);
   consumer.blockers.watch(() => commits()?.problem());
-  for (const each of [limits, breaker, redrives]) consumer.onClose(() => each?.close());
-  consumer.onClose(() => commits()?.close());
+  consumer.onClose(() => [limits, breaker, redrives, commits()].forEach((each) => each?.close()));
   consumer.breaker = breaker;
   return consumer;
 }
@@ -232,8 +233,9 @@ function prepareHandler(
   const { contract, codec, retry, options } = definition;
   const interceptors = [...(options.interceptors ?? []), ...dedupeInterceptors(deps, name, options, lease)];
   const timeoutMs = options.timeoutMs ?? (contract.kind === 'queue' ? contract.timeoutMs : undefined);
-  const timeout = HandlerTimeout.of(name, timeoutMs, deps.clock);
-  const handler = singleMessageHandler(deps, name, by, definition, timeout);
+  const observer = new HandlerObserver(deps, by);
+  const timeout = HandlerTimeout.of(name, timeoutMs, deps.clock, observer);
+  const handler = singleMessageHandler(deps, name, observer, definition, timeout);
   return {
     contract,
     codec,
@@ -276,7 +278,7 @@ function checkTransactional(name: string, order: DeliveryOrder, { mode, options 
 function singleMessageHandler(
   deps: RetryingConsumerDependencies,
   name: string,
-  by: HandledBy,
+  observer: HandlerObserver,
   { handler, options }: HandlerDefinition,
   timeout: HandlerTimeout | undefined,
 ): Handler {
@@ -284,22 +286,14 @@ function singleMessageHandler(
   if (batch === undefined) return timeout?.wrap(handler) ?? handler;
   const batchHandler: BatchHandler<never> = (payloads, messages) =>
     deps.flowIds.inBatch(messages, () => (handler as BatchHandler<never>)(payloads, messages));
+  const timed = timeout?.wrapBatch(batchHandler) ?? batchHandler;
   const batches = new BatchCollector(
     name,
     batch,
-    observed(deps, by, timeout?.wrapBatch(batchHandler) ?? batchHandler),
+    (payloads, messages) => observer.runBatch(messages, async () => await timed(payloads, messages)),
     deps.clock,
   );
   return (payload, message) => batches.add(payload, message);
-}
-
-function observed(
-  { observer }: PipelineDependencies,
-  by: HandledBy,
-  handler: BatchHandler<never>,
-): BatchHandler<never> {
-  if (observer === undefined) return handler;
-  return (payloads, messages) => observer.batch(by, messages, async () => await handler(payloads, messages));
 }
 
 function dedupeInterceptors(

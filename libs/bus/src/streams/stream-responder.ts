@@ -4,6 +4,7 @@ import type { AnyCall } from '../calls/record-policy.js';
 import type { ResponderDependencies } from '../calls/responder.js';
 import { UnacknowledgedReplies } from '../calls/unacknowledged-replies.js';
 import { HandlerConsumer } from '../consume/handler-consumer.js';
+import { HandlerObserver } from '../consume/handler-observer.js';
 import { HandlerTimeout } from '../consume/handler-timeout.js';
 import { type Handle, type Handler, withInterceptors } from '../consume/intercepted-handler.js';
 import { channelsOf } from '../core/channels.js';
@@ -74,13 +75,16 @@ class StreamResponder {
     deps.routes.records.check(call);
     const interceptors = [...this.deps.interceptors, ...(options.interceptors ?? [])];
     const group = respondersGroup(call.name);
-    this.#handle = withInterceptors({ kind, channel: call.name, group }, interceptors, handler);
+    const by = { kind, channel: call.name, group };
+    const observer = new HandlerObserver(deps, by);
+    this.#handle = withInterceptors(by, interceptors, handler);
     this.#limit = new StreamLimit(deps.streamSlots, options.concurrency);
     this.consumer = new HandlerConsumer(
       this.deps,
       {
         name: `${kind} ${call.name}`,
         channel: call.name,
+        observer,
         mode: { kind: 'group', group },
         order: 'none',
         concurrency: options.concurrency ?? this.deps.limits.concurrency,
@@ -95,7 +99,7 @@ class StreamResponder {
       (delivery) => this.#deliver(delivery),
       () => this.#settle(),
     );
-    this.#timeout = HandlerTimeout.of(this.consumer.name, options.timeoutMs, deps.clock);
+    this.#timeout = HandlerTimeout.of(this.consumer.name, options.timeoutMs, deps.clock, observer);
     this.consumer.blockers.watch(this.#timeout?.problem);
   }
 
@@ -132,7 +136,10 @@ class StreamResponder {
 
   async #run(request: AcceptedRequest, onFirstFrame: OnFirstFrame): Promise<void> {
     reportRepeat(this.deps, this.consumer, this.kind, request.message);
-    const endTimeout = this.#timeout?.start(request.message, (error) => request.message.abort(error));
+    const endTimeout = this.#timeout?.start(request.message, (error) => {
+      request.message.abort(error);
+      this.consumer.spec.observer?.failed(request.message, error);
+    });
     try {
       const moving = this.deps.inbox.open(); // The caller's frames must reach an inbox partition that is not cut off.
       if (moving !== undefined) await moving;

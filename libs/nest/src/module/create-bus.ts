@@ -1,7 +1,7 @@
 import { Bus, type BusOptions, TrunklineError } from '@trunkline/bus';
 import { combineObservers } from '@trunkline/bus/engine';
+import type { Logger } from '@trunkline/kernel';
 import { nodeClock, nodeRandom, nodeVersionFault } from '@trunkline/platform';
-import { ISOLATED_BATCHES } from './async-context.js';
 import { drainMsOf } from './drain-option.js';
 import { exposeMetrics, registryFor } from '../metrics/prometheus.js';
 import type { TrunklineModuleOptions } from './module-options.js';
@@ -22,18 +22,20 @@ export function createBus(options: TrunklineModuleOptions): Bus {
   const { logger = nestLogger(), clock = nodeClock, random = nodeRandom, ...rest } = ofBus;
   const all: BusOptions = { ...rest, engine: sharedEngine(rest.engine), clock, random, logger };
   const api = openTelemetry(traces);
-  const tracer = api && new BusTracer(api, all.engine);
-  const observer = combineObservers([ISOLATED_BATCHES, tracer ?? {}, all.observer ?? {}], logger);
-  const bus = new Bus({ ...(tracer === undefined ? all : withTracing(all, tracer)), observer });
+  const bus = new Bus(api === undefined ? all : withTracing(all, logger, new BusTracer(api, all.engine)));
   const registry = registryFor(metrics);
   if (registry !== undefined) exposeMetrics(registry, bus);
   return bus;
 }
 
 /** The tracing interceptors come first, so that a rejection by another interceptor is part of the trace. */
-function withTracing(options: BusOptions, traces: BusTracer): BusOptions {
+function withTracing(options: BusOptions, logger: Logger, traces: BusTracer): BusOptions {
+  const { messageTrace } = traces;
+  const observer = combineObservers([messageTrace, traces, options.observer ?? {}], logger);
   return {
     ...options,
+    logger: messageTrace.logger(logger),
+    observer: { ...observer, messageFailed: (...args) => messageTrace.run(() => observer.messageFailed?.(...args)) },
     interceptors: [traces.handling, ...(options.interceptors ?? [])],
     sendInterceptors: [traces.sending, ...(options.sendInterceptors ?? [])],
   };

@@ -16,6 +16,7 @@ import {
 import { type AnyEngine, adaptEngine } from '@trunkline/bus/engine';
 import { utf8 } from '@trunkline/kernel';
 import { ATTRIBUTE, OPERATIONS, positionAttributes, systemByChannel } from './attributes.js';
+import { MessageTrace } from './message-trace.js';
 import { type OpenTelemetry, TRACER } from './open-telemetry.js';
 import { TracedStream, isIterable } from './traced-stream.js';
 
@@ -32,6 +33,7 @@ const WRITE: TextMapSetter<Map<string, Uint8Array>> = {
  * covers a whole chain of messages. A batch handler starts its own trace, with a link to each of its messages.
  */
 export class BusTracer implements BusObserver {
+  readonly messageTrace: MessageTrace;
   readonly #tracer: Tracer;
   readonly #systemOf: (channel: string) => string;
 
@@ -39,6 +41,7 @@ export class BusTracer implements BusObserver {
     readonly api: OpenTelemetry,
     engine: AnyEngine,
   ) {
+    this.messageTrace = new MessageTrace(api, (headers) => this.#contextOf(headers));
     this.#tracer = api.trace.getTracer(TRACER);
     this.#systemOf = systemByChannel(adaptEngine(engine));
   }
@@ -56,7 +59,8 @@ export class BusTracer implements BusObserver {
     const spanContext = trace.setSpan(parent, span);
     if (trace.isSpanContextValid(span.spanContext())) {
       for (const name of propagation.fields()) headers.delete(name);
-      propagation.inject(spanContext, headers, WRITE);
+      // Sentry's propagator injects only the active context.
+      context.with(spanContext, () => propagation.inject(context.active(), headers, WRITE));
     }
     try {
       return await context.with(spanContext, () => next(exchange));
@@ -74,13 +78,15 @@ export class BusTracer implements BusObserver {
     const { trace, context, SpanKind } = this.api;
     const { kind, message } = exchange;
     const isCall = OPERATIONS[kind] === 'respond';
-    const parent = this.#contextOf(message.headers);
+    // The active context has what `observer.runInContext` has added, such as Sentry's scope.
+    const parent = this.api.propagation.extract(context.active(), message.headers, READ);
     const spanKind = isCall ? SpanKind.SERVER : SpanKind.CONSUMER;
     const attributes = {
       [ATTRIBUTE.messageId]: message.id,
       ...positionAttributes(this.#systemOf(message.channel), message),
     };
     const span = this.#start(OPERATIONS[kind], 'process', exchange, spanKind, parent, attributes);
+    this.messageTrace.setSpan(span);
     const spanContext = trace.setSpan(parent, span);
     const endSpan = (reason?: unknown): void => {
       if (reason !== undefined) this.#fail(span, reason);
@@ -105,7 +111,7 @@ export class BusTracer implements BusObserver {
     const attributes = { [ATTRIBUTE.batchSize]: messages.length };
     const span = this.#start('process', 'process', by, SpanKind.CONSUMER, ROOT_CONTEXT, attributes, links);
     try {
-      await context.with(trace.setSpan(ROOT_CONTEXT, span), run);
+      await context.with(trace.setSpan(context.active(), span), run);
     } catch (reason) {
       this.#fail(span, reason);
       throw reason;
@@ -158,7 +164,7 @@ export class BusTracer implements BusObserver {
       [ATTRIBUTE.errorType]: errorType(reason),
       ...extra,
     };
-    const parent = this.#contextOf(delivery.headers);
+    const parent = this.messageTrace.withHandlerSpan(this.#contextOf(delivery.headers));
     this.#start(operation, 'settle', by, this.api.SpanKind.CLIENT, parent, attributes).end();
   }
 

@@ -2,6 +2,7 @@ import { type ArgumentsHost, Logger } from '@nestjs/common';
 import { BaseRpcExceptionFilter, KafkaRetriableException, RpcException } from '@nestjs/microservices';
 import { RpcExceptionsHandler } from '@nestjs/microservices/exceptions/rpc-exceptions-handler.js';
 import { Reject, RetryLater } from '@trunkline/bus';
+import { watchRequest } from '@trunkline/bus/engine';
 import { Observable, isObservable, of, throwError } from 'rxjs';
 import type { FilterChain } from '../pipeline/nest-internals.js';
 import { filtersOfOutcomes, isFailure, isTranslation, withFilters } from '../pipeline/outcome-filters.js';
@@ -62,6 +63,7 @@ function runFilters(
 ): Observable<unknown> {
   const error = unwrap(exception);
   const isEvent = events.has(context);
+  if (!isEvent && !isOutcome(error)) watchRequest(context.message).keepError?.(exception);
   const defaultFilter = chain.catch.bind(chain);
   const invoke = async (): Promise<unknown> => {
     const result = isOutcome(error)

@@ -1,6 +1,8 @@
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 import { hostname } from 'node:os';
 import type { Runtime } from '@trunkline/kernel';
+import { inEmptyNamespaces } from './cls-namespaces.js';
+import { untraced } from './untraced.js';
 
 /** All buses of the process share it, because a handler of one bus may send through another. */
 const storage = new AsyncLocalStorage<unknown>();
@@ -18,6 +20,7 @@ export const nodeRuntime: Runtime = {
     run: (value, run) => storage.run(value, run),
   },
   isolated: withIsolatedContext,
+  untraced,
 };
 
 /**
@@ -28,5 +31,5 @@ export function withIsolatedContext<Input, Output>(run: (input: Input) => Output
   // Before Node 24, `enterWith` writes to the current resource, so calls cannot share one.
   const inOwnScope = (input: Input): Output =>
     new AsyncResource('TrunklineDelivery').runInAsyncScope(run, undefined, input);
-  return (input) => ROOT.runInAsyncScope(inOwnScope, undefined, input);
+  return (input) => ROOT.runInAsyncScope(inEmptyNamespaces<Input, Output>, undefined, inOwnScope, input);
 }

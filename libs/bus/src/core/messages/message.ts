@@ -139,6 +139,8 @@ export class DeliveredMessage implements Message, Placed {
   isRequest = false;
   /** The error that its handler sent to a caller instead of throwing it. */
   declare sentError?: Error;
+  /** What its handler threw, if a framework replaces that with a response. */
+  declare maskedError?: unknown;
   #job: RunningJob | undefined;
   #key: string | null | undefined;
   #headers: MessageHeaders | undefined;

@@ -12,6 +12,8 @@ export interface RequestWatch {
   onAbort(listener: () => void): void;
   /** Counts the attempt as failed although its handler returns, because the caller was sent an error. */
   countFailure(error: Error): void;
+  /** Keeps what the handler threw. If the attempt fails, the observer receives it instead of the caller's error. */
+  keepError?(thrown: unknown): void;
 }
 
 /** Marks a message as a request, which a shutdown does not abort before its limit, and watches it. */
@@ -39,6 +41,10 @@ class DeliveredRequest implements RequestWatch {
 
   countFailure(error: Error): void {
     this.message.original.sentError = error;
+  }
+
+  keepError(thrown: unknown): void {
+    this.message.original.maskedError = thrown;
   }
 
   onAbort(listener: () => void): void {

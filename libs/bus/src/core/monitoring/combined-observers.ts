@@ -4,7 +4,8 @@ import { errorSummary } from '../errors/error-text.js';
 import { wrongType } from '../options/input-types.js';
 import type { BusObserver } from './observer.js';
 
-type Notification = Exclude<keyof BusObserver, 'batch'>;
+type Notification = Exclude<keyof BusObserver, 'batch' | 'runInContext'>;
+type RunInContext = NonNullable<BusObserver['runInContext']>;
 
 /**
  * Returns one observer that calls all of these in order. A notification that fails cannot affect its message: its first
@@ -15,7 +16,10 @@ export function combineObservers(observers: readonly Partial<BusObserver>[], log
     if (typeof each !== 'object' || each === null) throw wrongType('observer', 'an object', each);
   const notify = (name: Notification): ((...args: unknown[]) => void) => notifier(observers, name, logger);
   const seesRuns = observers.some((each) => 'started' in each || 'completed' in each || 'failed' in each);
+  const contexts = observers.filter((each) => each.runInContext !== undefined).map((each) => contextOf(each, logger));
   return {
+    ...(contexts.length > 0 && { runInContext: contexts.reduce(nested) }),
+    messageFailed: notify('messageFailed'),
     ...(seesRuns && { started: notify('started'), completed: notify('completed'), failed: notify('failed') }),
     batch: (by, messages, run) =>
       observers.reduceRight<typeof run>(
@@ -29,16 +33,45 @@ export function combineObservers(observers: readonly Partial<BusObserver>[], log
   };
 }
 
+function nested(outer: RunInContext, inner: RunInContext): RunInContext {
+  return (by, message, run) => outer(by, message, () => inner(by, message, run));
+}
+
+/** Calls `run` once and synchronously, whatever the observer does. A message could otherwise be lost or overtaken. */
+function contextOf(observer: Partial<BusObserver>, logger: Logger): RunInContext {
+  const report = firstErrorLog('runInContext', logger);
+  return (by, message, run) => {
+    let hasRun = false;
+    const runOnce = (): void => {
+      if (hasRun) return;
+      hasRun = true;
+      run();
+    };
+    try {
+      const returned: unknown = observer.runInContext?.(by, message, runOnce);
+      if (isPromise(returned)) void returned.then(undefined, report);
+      if (!hasRun) report(new Error('it returned before it called run, so the message ran outside its context'));
+    } catch (reason) {
+      report(reason);
+    }
+    runOnce();
+  };
+}
+
+function firstErrorLog(name: keyof BusObserver, logger: Logger): (reason: unknown) => void {
+  let isLogged = false;
+  return (reason) => {
+    if (!isLogged) logger.error(`observer.${name} failed: ${errorSummary(reason)}; its further errors are not logged`);
+    isLogged = true;
+  };
+}
+
 function notifier(
   observers: readonly Partial<BusObserver>[],
   name: Notification,
   logger: Logger,
 ): (...args: unknown[]) => void {
-  let isLogged = false;
-  const report = (reason: unknown): void => {
-    if (!isLogged) logger.error(`observer.${name} failed: ${errorSummary(reason)}; its further errors are not logged`);
-    isLogged = true;
-  };
+  const report = firstErrorLog(name, logger);
   return (...args) => {
     for (const observer of observers) {
       try {

@@ -22,11 +22,25 @@ export interface ObservedRun {
   readonly jobId: string | undefined;
 }
 
+/** What is known of a message before it is decoded. */
+export type ObservedMessage = Pick<Message, 'id' | 'rootId' | 'causeId' | 'key' | 'attempt' | 'headers' | 'header'>;
+
 /**
- * Observes the runs, batches, retries, dead letters and late replies of this process. Except for `batch`, the bus does
- * not wait for its methods, and only logs their errors.
+ * Observes the runs, failures, batches, retries, dead letters and late replies of this process. Except for `batch`, the
+ * bus does not wait for its methods, and only logs their errors.
  */
 export interface BusObserver {
+  /**
+   * Creates the async context of one delivery of an event, job or call, and must call `run` in it before returning. The
+   * context covers decoding, the handler, `messageFailed` and the bus's log lines. A batch handler gets one more context,
+   * without a `message`. It is not a count of runs: the bus also calls it for a message that it skips, or logs as hung.
+   */
+  runInContext?(by: HandledBy, message: ObservedMessage | undefined, run: () => void): void;
+  /**
+   * An attempt at an event, job or call has failed: it threw, exceeded `timeoutMs`, or had an invalid payload. Called once
+   * for the attempt, in the message's context. A cancellation and a `RetryLater` without a `cause` are not failures.
+   */
+  messageFailed?(by: HandledBy, message: Message, reason: unknown): void;
   /** The handler is about to run. Either `completed` or `failed` follows, with the same `run` object. */
   started?(by: HandledBy, run: ObservedRun): void;
   /** The handler has succeeded. The engine stores that afterwards. `result` is set if the queue has a `result` codec. */

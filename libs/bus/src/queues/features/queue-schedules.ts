@@ -21,10 +21,11 @@ import { payloadOf } from '../job-payload.js';
 import { storedRecurrence } from '../job-store/schedules/stored-recurrence.js';
 import { type UseQueue, nameQuery } from './feature-access.js';
 import { checkedSchedule, storedOptions } from './schedule-options.js';
+import { sendUntraced } from '../../telemetry/untraced.js';
 
 const CONCURRENT_READS = 20;
 
-export interface ScheduleDependencies extends Pick<BusContext, 'clock' | 'random' | 'limits' | 'claims'> {
+export interface ScheduleDependencies extends Pick<BusContext, 'engine' | 'clock' | 'random' | 'limits' | 'claims'> {
   readonly batcher: SendBatcher;
   readonly prepared: PreparedMessages;
 }
@@ -46,7 +47,9 @@ export class StoredQueueSchedules implements QueueSchedules {
     const internalId = internalScheduleId(name, id);
     const { contract, payload, options, ...timing } = checkedSchedule(scheduleName(name, id), this.#queue, job);
     await this.#inOrder(internalId, async (queue) => {
-      const { message } = await this.#deps.prepared.create(contract, payload as never, { ...options, newFlow: true });
+      const { message } = await sendUntraced(this.#deps.engine, () =>
+        this.#deps.prepared.create(contract, payload as never, { ...options, newFlow: true }),
+      );
       const headers = new Map(message.headers);
       for (const name of TRACE_HEADERS) headers.delete(name);
       await this.#records(queue).set(id, { message: { ...message, headers }, ...timing });

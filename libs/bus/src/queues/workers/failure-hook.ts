@@ -2,6 +2,7 @@ import { utf8, workersGroup } from '@trunkline/kernel';
 import type { PipelineDependencies } from '../../consume/delivery-pipeline.js';
 import { expirySpec } from '../../consume/expiry-notices.js';
 import { type ConsumerDependencies, HandlerConsumer } from '../../consume/handler-consumer.js';
+import { HandlerObserver } from '../../consume/handler-observer.js';
 import { type Handle, type Handler, interruptible } from '../../consume/intercepted-handler.js';
 import { checkOrderAndFrom } from '../../consume/retrying-consumer.js';
 import { groupName, isTracked } from '../../core/contracts/contract.js';
@@ -61,12 +62,14 @@ export class FailureHook {
     this.#check = deps.failures.checkFor(queue.name, isTracked(queue));
     this.#skipsUndecodable = booleanOption(`${name}: skipUndecodable`, skipUndecodable);
     this.#expiryChannel = notices.channel;
-    this.#handle = interruptible({ kind: 'subscribe', channel, group }, deps.interceptors, handler);
+    const by = { kind: 'subscribe', channel, group } as const;
+    this.#handle = interruptible(by, deps.interceptors, handler);
     this.consumer = new HandlerConsumer(
       deps,
       {
         name,
         channel,
+        observer: new HandlerObserver(deps, by),
         preferred: [notices.channel],
         channels: [letters, notices],
         mode: { kind: 'group', group },
@@ -129,8 +132,10 @@ export class FailureHook {
         place: position,
       });
     }
-    if (reason instanceof Reject || (isPersistent && failure.payloadError !== undefined))
+    if (reason instanceof Reject || (isPersistent && failure.payloadError !== undefined)) {
+      consumer.spec.observer?.failed(failure, reason);
       return deps.logger.error(`${consumer.name}: skipped a failed job: ${errorSummary(reason)}`, { place: position });
+    }
     if (isPersistent)
       consumer.blockers.set(position, `the hook keeps failing for ${position}: ${errorSummary(reason)}`, failure);
     const delayMs = reason instanceof RetryLater ? reason.delayMs : retryDelayMs(BACKOFF, failure.attempt, deps.random);

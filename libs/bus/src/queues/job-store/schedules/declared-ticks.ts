@@ -13,11 +13,12 @@ import type { SendBatcher } from '../../../send/send-batcher.js';
 import type { Sender } from '../../../send/sender.js';
 import { LeasedJob } from '../worker/leased-job.js';
 import { runId, runMessage, timeOfRun } from './runs.js';
+import { sendUntraced } from '../../../telemetry/untraced.js';
 
 /** On the retry of a run: its attempt, the number of its failures, and the time of the first one. */
 const RETRY_HEADER = 'tl-run-retry';
 
-export interface DeclaredTicksDependencies extends Pick<BusContext, 'clock'> {
+export interface DeclaredTicksDependencies extends Pick<BusContext, 'engine' | 'clock'> {
   readonly channel: string;
   readonly stored: EngineQueue;
   readonly sender: Sender;
@@ -48,14 +49,16 @@ export class DeclaredTicks {
 
   /** Does nothing if the tick exists, or if its time is too far away. */
   async add(atMs: number): Promise<void> {
-    const { clock, stored, sender } = this.deps;
+    const { engine, clock, stored, sender } = this.deps;
     const id = this.#idOf(atMs);
     if (atMs - clock.nowMs() > DELAY_MS_MAX) return;
     // The store skips the id of an unfinished job only. A process whose clock is behind must not repeat a run.
     if ((await stored.lookup(id).catch(ignoreRefusal)) !== undefined) return;
-    await sender.build(this.schedule.ticks, { atMs }, { at: new Date(atMs), newFlow: true }, async ({ message }) => {
-      await this.#send(runMessage(message, { jobId: id }), atMs);
-    });
+    await sendUntraced(engine, () =>
+      sender.build(this.schedule.ticks, { atMs }, { at: new Date(atMs), newFlow: true }, async ({ message }) => {
+        await this.#send(runMessage(message, { jobId: id }), atMs);
+      }),
+    );
   }
 
   /** Whether the tick of this time has started before. */

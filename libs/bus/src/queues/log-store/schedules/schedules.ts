@@ -11,6 +11,7 @@ import { type WatchedSchedule, ScheduleWatchdog } from '../../schedules/schedule
 import { DELAY_MS_MAX } from '../../../send/job-options.js';
 import type { Sender } from '../../../send/sender.js';
 import { EarlierTicks } from './earlier-ticks.js';
+import { sendUntraced } from '../../../telemetry/untraced.js';
 
 /** A postponed tick waits this much longer each time, so that its 1,000 deliveries last for days. */
 const RETRY_STEP_MS = 500;
@@ -87,7 +88,8 @@ export class Schedule implements ScheduleRunner {
 
   async #send(atMs: number): Promise<void> {
     if (atMs - this.deps.clock.nowMs() > DELAY_MS_MAX) return; // The watchdog sends it when it is near enough.
-    await this.deps.sender.send(this.schedule.ticks, { atMs }, { at: new Date(atMs), newFlow: true });
+    const { engine, sender } = this.deps;
+    await sendUntraced(engine, () => sender.send(this.schedule.ticks, { atMs }, { at: new Date(atMs), newFlow: true }));
     this.#sentMs = Math.max(this.#sentMs, atMs);
     this.schedule.consumer.blockers.clear(BLOCKER_ID);
   }

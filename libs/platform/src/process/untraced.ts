@@ -1,0 +1,18 @@
+/** The global under which every 1.x copy of `@opentelemetry/api` stores the registered SDK. */
+const REGISTRY = Symbol.for('opentelemetry.js.api.1');
+/** The context key that `suppressTracing` of `@opentelemetry/core` sets. */
+const SUPPRESS_TRACING = Symbol.for('OpenTelemetry SDK Context Key SUPPRESS_TRACING');
+
+interface ContextManager {
+  active(): { setValue(key: symbol, value: unknown): unknown };
+  with<T>(context: unknown, run: () => T): T;
+}
+
+/**
+ * Calls `run` so that OpenTelemetry creates no spans and propagates no trace, for it and for all that it starts. It uses
+ * the registry, because an application need not have OpenTelemetry's packages where Trunkline can import them.
+ */
+export function untraced<T>(run: () => T): T {
+  const manager = (globalThis as { [REGISTRY]?: { readonly context?: ContextManager } })[REGISTRY]?.context;
+  return manager === undefined ? run() : manager.with(manager.active().setValue(SUPPRESS_TRACING, true), run);
+}
