@@ -67,7 +67,7 @@ export const LAYERS: Readonly<Record<string, Layer>> = {
   'engine-embedded': { imports: ['kernel', 'bus', 'engine-kafka', 'broker', 'platform'], pure: false },
 
   console: {
-    imports: ['kernel', 'bus', 'client', 'nest', 'platform'],
+    imports: ['kernel', 'bus', 'client', 'engine-kafka', 'nest', 'platform'],
     pure: false,
     thirdParty: ['@nestjs/common', '@nestjs/core', '@bufbuild/protobuf', 'ajv', 're2js'],
   },

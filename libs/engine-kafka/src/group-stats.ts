@@ -8,6 +8,7 @@ import {
   readRecords,
 } from '@trunkline/client';
 import { asTrunklineError } from './errors.js';
+import { countUnfinished } from './group-progress.js';
 import { findShareGroup } from './leases/group-type.js';
 import { decodeProgress, ownMetadata } from './progress-codec.js';
 
@@ -119,11 +120,9 @@ async function partitionLags(
       };
     const commit = committed.get(partition)?.value;
     const offset = commit?.offset ?? start;
-    const { finished, summary } = decodeProgress(offset, ownMetadata(commit));
-    const listed = finished.reduce((sum, { from, until }) => sum + Math.max(0, until - Math.max(start, from)), 0);
-    const position = Math.max(start, offset);
-    const done = Math.max(listed, (summary?.finishedCount ?? 0) - (position - offset));
-    return { ...partition, position, end, lag: end - position - done, finished };
+    const progress = decodeProgress(offset, ownMetadata(commit));
+    const lag = countUnfinished({ ...partition, committed: offset, progress }, start, end);
+    return { ...partition, position: Math.max(start, offset), end, lag, finished: progress.finished };
   });
 }
 

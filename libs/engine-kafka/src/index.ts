@@ -1,4 +1,5 @@
 export { KafkaClient } from '@trunkline/client';
 export { type TopicCreation, createPlannedTopics } from './create-topics.js';
 export { type EnginePorts, KafkaEngine, kafka, kafkaOverLinks } from './engine.js';
+export { type PartitionProgress, countUnfinished, groupProgress, withUnreadPartitions } from './group-progress.js';
 export { type KafkaOptions, type OauthToken, type SaslOptions, type TlsOptions, KAFKA_DEFAULTS } from './options.js';

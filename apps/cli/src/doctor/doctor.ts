@@ -9,7 +9,8 @@ import {
 import { ApiVersions } from '@trunkline/protocol';
 import { queueOfWorkers, workersGroup } from '@trunkline/kernel';
 import { quorumHealth } from '../cluster/quorum-health.js';
-import { lagsOfGroups, sum } from '../core/lag.js';
+import { sum } from '../core/lag.js';
+import { unfinishedByGroup } from '../groups/unfinished.js';
 import type { Session } from '../core/session.js';
 import { escapeControls } from '../core/table.js';
 import { countDeadLetters } from '../dead/counts.js';
@@ -116,7 +117,7 @@ async function probeBroker(
 
 async function idleGroups(admin: Admin, groups: readonly GroupListing[]): Promise<readonly IdleGroup[]> {
   const empty = groups.filter(({ state }) => state === 'Empty');
-  const lags = await lagsOfGroups(admin, empty);
+  const lags = await unfinishedByGroup(admin, empty);
   return empty
     .map(({ groupId: group }) => ({ group, lag: sum((lags.get(group) ?? []).map(({ lag }) => lag)) }))
     .filter(({ lag }) => lag > 0);

@@ -1,17 +1,17 @@
 import { groupMembers } from '@trunkline/client';
 import { queueOfWorkers } from '@trunkline/kernel';
-import { lagsOfGroups } from '../core/lag.js';
 import type { Session } from '../core/session.js';
 import { storedQueues } from '../queues/stored.js';
 import { type DescribedGroup, formatGroup, groupsTable, listedGroups } from './format.js';
 import { describeStoredGroup, requireOwnOffsets, storedGroups } from './stored-groups.js';
+import { unfinishedByGroup } from './unfinished.js';
 
 export async function list(session: Session): Promise<void> {
   const admin = await session.admin();
   const stored = await storedQueues(session);
   // A queue that was moved into the job store may have left a group, whose offsets no longer advance.
   const groups = (await admin.groups.list()).filter(({ groupId }) => !stored.has(queueOfWorkers(groupId) ?? ''));
-  const listed = [...listedGroups(groups, await lagsOfGroups(admin, groups)), ...(await storedGroups(stored))];
+  const listed = [...listedGroups(groups, await unfinishedByGroup(admin, groups)), ...(await storedGroups(stored))];
   listed.sort((a, b) => (a.group < b.group ? -1 : 1));
   session.print.result(listed, () => groupsTable(listed));
 }
@@ -21,7 +21,7 @@ export async function describe(session: Session, groupId: string): Promise<void>
   const stored = await describeStoredGroup(session, groupId);
   if (stored !== undefined) return session.print.result(stored, () => formatGroup(stored, session.print.isColored));
   const group = (await admin.groups.describe([groupId])).value(groupId);
-  const lags = await lagsOfGroups(admin, [group]);
+  const lags = await unfinishedByGroup(admin, [group]);
   const described: DescribedGroup = {
     group: groupId,
     type: group.type,

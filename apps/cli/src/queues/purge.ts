@@ -1,7 +1,8 @@
 import { type Admin, KafkaError } from '@trunkline/client';
 import { workersGroup } from '@trunkline/kernel';
 import { CliError } from '../core/errors.js';
-import { lagsOfGroups, listOffsets, sum } from '../core/lag.js';
+import { listOffsets, sum } from '../core/lag.js';
+import { unfinishedByGroup } from '../groups/unfinished.js';
 import type { Session } from '../core/session.js';
 import { purge as cancelTracked } from '../jobs/jobs.js';
 import { isTracked } from '../jobs/tracked.js';
@@ -65,7 +66,7 @@ async function purgeTopics(
   const [starts, ends, lags] = await Promise.all([
     listOffsets(admin, partitions, 'earliest'),
     listOffsets(admin, partitions, 'latest', 'read_committed'),
-    lagsOfGroups(admin, [{ groupId, type }]),
+    unfinishedByGroup(admin, [{ groupId, type }]),
   ]);
   const known = new Map(lags.get(groupId)?.map(({ topic, partition, lag }) => [`${topic}/${partition}`, lag]));
   const targets = partitions.map(({ topic, partition }) => {

@@ -1,6 +1,7 @@
 import type { TopicPartition } from '@trunkline/client';
 import { queueOfWorkers, workersGroup } from '@trunkline/kernel';
-import { lagsOfGroups, listOffsets, sum } from '../core/lag.js';
+import { listOffsets, sum } from '../core/lag.js';
+import { unfinishedByGroup } from '../groups/unfinished.js';
 import type { Session } from '../core/session.js';
 import { countDeadLetters } from '../dead/counts.js';
 import type { DeadLetterCount } from '../dead/format.js';
@@ -67,7 +68,7 @@ async function queuesOfCluster(session: Session, stored: StoredQueues): Promise<
   const [startOffsets, ends, lags, described, dead, delayed, paused] = await Promise.all([
     listOffsets(admin, topicPartitions, 'earliest'),
     listOffsets(admin, topicPartitions),
-    lagsOfGroups(
+    unfinishedByGroup(
       admin,
       groups.filter(({ groupId }) => ids.includes(groupId)),
     ),

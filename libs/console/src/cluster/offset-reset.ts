@@ -49,9 +49,8 @@ export async function previewReset(
   const moves = partitions.flatMap(({ topic, partition, position: from, end, lag }) => {
     const to = targets.get(`${topic}/${partition}`);
     if (to === undefined) throw new HttpError(503, `The offsets of ${topic}/${partition} are unavailable.`);
-    // A group may have finished messages after its position, and a reset forgets that. A broker does not count a subscriber's.
-    const isUncounted = subscribers !== undefined && admin !== undefined;
-    const finished = Math.max(0, Math.min(end - from - (isUncounted ? 0 : lag), end - to));
+    // A group may have finished messages after its position, and a reset forgets that.
+    const finished = Math.max(0, Math.min(end - from - lag, end - to));
     replayed += Math.max(0, from - to) + finished;
     return to === from && finished === 0 ? [] : [{ topic, partition, from, to }];
   });

@@ -2,17 +2,15 @@ import { type Delivery, busTopics } from '@trunkline/bus/engine';
 import {
   type Admin,
   type BrokerDescription,
-  type GroupPosition,
   type KafkaClient,
   KafkaError,
   type TopicPartition,
   groupMembers,
-  groupPositions,
   jobStoreTopics,
-  lagAt,
   partitionOffsets,
   readRecords,
 } from '@trunkline/client';
+import { type PartitionProgress, countUnfinished, groupProgress, withUnreadPartitions } from '@trunkline/engine-kafka';
 import { type Clock, workersGroup } from '@trunkline/kernel';
 import type { BrokerView, GroupView, PartitionView, TopicView } from '../cluster/api-types.js';
 import { type ClusterState, type EndOffsets, type LogRange, type Source, isOffline, sum, sumEnds } from './source.js';
@@ -24,7 +22,7 @@ const SHORT_FETCH_BYTES = 65_536;
 
 /** A group before the end offsets are known. */
 interface PositionedGroup extends Omit<GroupView, 'lag' | 'partitions'> {
-  readonly positions: readonly GroupPosition[];
+  readonly positions: readonly PartitionProgress[];
 }
 
 /** The source for Kafka-protocol clusters. The number of its requests does not depend on the number of topics. */
@@ -58,14 +56,18 @@ export class KafkaSource implements Source {
     );
     const all = described.map((topic) => (internal.has(topic.name) ? { ...topic, isInternal: true } : topic));
     const read = new Set(groups.flatMap(({ positions }) => positions.map(({ topic }) => topic)));
-    const measured = await this.withOffsets(all.filter(({ name }) => read.has(name) || needsOffsets(name)));
+    const [measured, ends] = await Promise.all([
+      this.withOffsets(all.filter(({ name }) => read.has(name) || needsOffsets(name))),
+      // Unlike the readable end of a topic, a lag includes the records that wait after an open transaction.
+      partitionOffsets(this.admin, onlinePartitions(all.filter(({ name }) => read.has(name)))),
+    ]);
     const topics = new Map([...all, ...measured].map((topic) => [topic.name, topic]));
     return {
       takenAtMs: this.clock.nowMs(),
       clusterId: cluster.clusterId,
       brokers: brokersOf(cluster.brokers, all),
       topics,
-      groups: new Map(groups.map((group) => [group.name, withLag(group, topics)])),
+      groups: new Map(groups.map((group) => [group.name, withLag(group, topics, ends)])),
       groupsError,
     };
   }
@@ -131,13 +133,13 @@ export class KafkaSource implements Source {
     if (listed.length === 0) return [];
     const [descriptions, offsets] = await Promise.all([
       this.admin.groups.describe(listed.map(({ groupId }) => groupId)),
-      groupPositions(this.admin, listed),
+      groupProgress(this.admin, listed),
     ]);
     return listed.map(({ groupId: name, type = 'classic', state }) => {
       const [described, positions] = [descriptions.get(name), offsets.get(name)];
       const members = described?.value === undefined ? [] : groupMembers(described.value);
       const error = (described?.error ?? positions?.error)?.message;
-      return { name, type, state, members, memberCount: members.length, positions: positions?.value ?? [], error };
+      return { name, type, state, members, memberCount: members.length, positions: positions?.partitions ?? [], error };
     });
   }
 }
@@ -152,11 +154,19 @@ function onlinePartitions(
   );
 }
 
-function withLag({ positions, ...group }: PositionedGroup, topics: ReadonlyMap<string, TopicView>): GroupView {
-  const partitions = positions.flatMap((position) => {
+function withLag(
+  { positions, ...group }: PositionedGroup,
+  topics: ReadonlyMap<string, TopicView>,
+  ends: ReadonlyMap<string, number>,
+): GroupView {
+  const all = withUnreadPartitions(group.name, positions, (topic) => topics.get(topic)?.partitions.length);
+  const partitions = all.flatMap((position) => {
     const { topic, partition, committed } = position;
-    const { start = 0, end } = topics.get(topic)?.partitions[partition] ?? {};
-    return end === undefined ? [] : [{ topic, partition, position: committed, end, lag: lagAt(position, start, end) }];
+    const start = topics.get(topic)?.partitions[partition]?.start ?? 0;
+    const end = ends.get(`${topic}/${partition}`);
+    return end === undefined
+      ? []
+      : [{ topic, partition, position: committed, end, lag: countUnfinished(position, start, end) }];
   });
   partitions.sort((a, b) => a.topic.localeCompare(b.topic) || a.partition - b.partition);
   return { ...group, partitions, lag: sum(partitions.map(({ lag }) => lag)) };

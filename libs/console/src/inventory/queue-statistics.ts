@@ -18,9 +18,6 @@ import {
 import { SCHEDULE_SUFFIX, type StoredEntry, type StoredQueues } from './stored-queues.js';
 import { Timestamps } from './timestamps.js';
 
-/** How many queues get the exact count, which costs several requests each. */
-const EXACT_COUNTS_MAX = 10;
-
 /** What a queue's store knows about it. `added` is the sum of its end offsets. */
 type Measurement = Omit<ScheduleStats, 'name' | 'title' | 'group' | 'isPaused' | 'deadLetters'> & {
   readonly added?: number;
@@ -98,7 +95,7 @@ export class QueueStatistics {
     };
     const scheduleNames = names.filter((name) => name.endsWith(SCHEDULE_SUFFIX));
     const backlogs = new Map(names.map((name) => [name, backlogOf(state, name)]));
-    const [delayedOf, oldestOf, lastTickOf, exact] = await Promise.all([
+    const [delayedOf, oldestOf, lastTickOf] = await Promise.all([
       this.#delayed.count(state, signal).catch(unknown),
       this.#oldest.load([...backlogs.values()].flat(), signal).catch(unknown),
       this.#lastTicks
@@ -107,12 +104,11 @@ export class QueueStatistics {
           signal,
         )
         .catch(unknown),
-      this.#exactCounts(state, names),
     ]);
     return (name) => {
       const workers = state.groups.get(workersGroup(name));
       const backlog = backlogs.get(name) ?? [];
-      const unfinished = exact.get(name) ?? sum(backlog.map(({ lag }) => lag));
+      const unfinished = sum(backlog.map(({ lag }) => lag));
       const delayed = channelsOf(state, name).map(delayedOf);
       const last = name.endsWith(SCHEDULE_SUFFIX) ? lastOffsetOf(state, name) : undefined;
       const known: Measurement = {
@@ -131,23 +127,6 @@ export class QueueStatistics {
         added: sum(backlog.map(({ end }) => end)),
       };
     };
-  }
-
-  /** A committed offset stays at a slow job while later ones finish. Only the engine can subtract those. */
-  async #exactCounts(state: ClusterState, names: readonly string[]): Promise<ReadonlyMap<string, number>> {
-    const inexact = names.filter((name) => {
-      const group = state.groups.get(workersGroup(name));
-      return (group?.type === 'classic' || group?.type === 'consumer') && group.lag > 1;
-    });
-    const counts = await Promise.allSettled(
-      inexact.slice(0, EXACT_COUNTS_MAX).map(async (name) => {
-        const lags = channelsOf(state, name).map((channel) =>
-          this.context.engine.capabilities.lag!(channel, workersGroup(name)),
-        );
-        return [name, sum(await Promise.all(lags))] as const;
-      }),
-    );
-    return new Map(counts.flatMap((count) => (count.status === 'fulfilled' ? [count.value] : [])));
   }
 }
 
