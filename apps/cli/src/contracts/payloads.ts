@@ -59,7 +59,7 @@ export class PayloadConverter {
     try {
       if (headers.some(({ key }) => key === 'tl-claim-sha256')) throw new Error('the payload is in a claim store');
       const header = headers.findLast(({ key }) => key === 'content-type')?.value;
-      const type = header === undefined || header === null ? codec.contentType : (textOf(header) ?? '');
+      const type = header?.byteLength ? (textOf(header) ?? '') : codec.contentType;
       if (type !== codec.contentType && codec.accepts?.(type) === false) throw new Error(`its content type is ${type}`);
       return utf8(codec.jsonMapping.toJson(value));
     } catch (reason) {

@@ -30,7 +30,7 @@ export async function newPayload(queue: string, headers: MessageHeaders, options
   const input = payloadFile === undefined ? utf8(payload) : await readPayload(payloadFile);
   const converter = await messageConverter(queue, { ...options, kind: jobOptionsOf(headers).kind });
   const header = headers.get(HEADER.contentType);
-  const contentType = options.contentType ?? (header && textOf(header)) ?? converter?.contentType;
+  const contentType = options.contentType ?? ((header && textOf(header)) || converter?.contentType);
   if (converter !== undefined) return { value: await converter.encode(input), contentType };
   if (/[/+]json\s*(;|$)/i.test(contentType ?? '')) requireJson(input);
   if (contentType === undefined || isTextType(contentType) || payloadFile !== undefined)

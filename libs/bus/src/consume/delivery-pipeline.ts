@@ -190,6 +190,7 @@ export class DeliveryPipeline {
     }
     consumer.breaker?.succeeded(delivery);
     consumer.counters.handled += 1;
+    consumer.duplicates.record(message, this.#options.kindName);
     consumer.journal?.record(consumer, delivery, 'succeeded', startedMs);
     if (delivery.attempt > 1) consumer.blockers.clear(positionOf(delivery));
   }

@@ -26,17 +26,12 @@ import { HeldRequests } from './held-requests.js';
 import { HungRuns } from './hung-runs.js';
 import type { KindBreakers } from './kind-breakers.js';
 import { RejoiningSubscription, subscribe } from './rejoining-subscription.js';
+import { SkippedDuplicates } from './skipped-duplicates.js';
 import type { SkippedRuns } from './skipped-runs.js';
 import { engineOf } from '../core/engine-roles.js';
 
 /** A handler's counts since the process started. */
-export interface HandlerCounters {
-  handled: number;
-  retried: number;
-  repeated: number;
-  deadLettered: number;
-  expired: number;
-}
+export type HandlerCounters = Record<'handled' | 'retried' | 'repeated' | 'deadLettered' | 'expired', number>;
 
 const ABORT_SETTLES_MS = 1_000;
 
@@ -67,6 +62,7 @@ export class HandlerConsumer implements RegisteredHandler {
   /** Set if its positions are checkpointed. */
   positions: PositionListener | undefined;
   readonly losses: HandlerLosses;
+  readonly duplicates: SkippedDuplicates;
   readonly journal: Journal | undefined;
   readonly counters: HandlerCounters = { handled: 0, retried: 0, repeated: 0, deadLettered: 0, expired: 0 };
   /** The durations and outcomes of its handler. */
@@ -115,6 +111,7 @@ export class HandlerConsumer implements RegisteredHandler {
     this.journal = deps.journal;
     this.outcomes = new Outcomes(deps.clock);
     this.losses = new HandlerLosses(deps, this);
+    this.duplicates = new SkippedDuplicates(deps.logger, this);
     this.blockers = new Blockers(deps.clock);
     const { concurrency, name, mode } = spec;
     this.#concurrency = concurrency;
@@ -354,6 +351,7 @@ export class HandlerConsumer implements RegisteredHandler {
       ...(Object.keys(limits).length > 0 && { limits }),
       ...(this.breaker !== undefined && { breaker: this.breaker.state }),
       ...this.counters,
+      ...(this.duplicates.count > 0 && { duplicates: this.duplicates.count }),
       ...this.skippedRuns?.health(),
       ...this.eventKinds?.health(),
     });

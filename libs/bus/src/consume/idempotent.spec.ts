@@ -7,8 +7,8 @@ import type { Message } from '../core/messages/message.js';
 import { idempotent } from './idempotent.js';
 import { MemoryDedupeStore } from './memory-dedupe-store.js';
 
-function exchange(headers: Record<string, string>): Exchange {
-  const message = { header: (name: string) => headers[name] } as Message;
+function exchange(headers: Record<string, string>, position: Partial<Message> = {}): Exchange {
+  const message = { ...position, header: (name: string) => headers[name] } as Message;
   return { kind: 'work', channel: 'q', payload: 0, message, signal: new AbortController().signal };
 }
 
@@ -77,6 +77,23 @@ describe('an idempotent handler', () => {
     const id = `${nodeRandom.uuid()}.7`;
     await run(exchange({ ce_id: id, ce_source: '/shop' }));
     expect(store.claim(`q/${id}`, 1_000)).toBe('done');
+  });
+
+  it('does not mistake the event of a re-created topic for the one that had its position', async () => {
+    const seen: number[] = [];
+    const { run } = setUp(async ({ message }) => void seen.push(message.timestampMs));
+    for (const timestampMs of [5, 5, 9])
+      await run(exchange({}, { channel: 'q', partition: 0, offset: 0, timestampMs }));
+    expect(seen).toEqual([5, 9]);
+  });
+
+  it('treats an empty source as none, and still reads the keys that were stored with one', async () => {
+    const seen: unknown[] = [];
+    const { store, run } = setUp(async ({ message }) => void seen.push(message.header('ce_id')));
+    store.done('q ["","old"]', 1_000);
+    for (const id of ['old', 'new']) await run(exchange({ ce_id: id, ce_source: '' }));
+    await run(exchange({ ce_id: 'new' }));
+    expect(seen).toEqual(['new']);
   });
 
   it('holds a bounded number of keys', () => {

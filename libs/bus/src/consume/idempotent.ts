@@ -1,10 +1,12 @@
 import type { Claim, Claimant, DedupeStore } from '../core/dedupe-store.js';
 import { RetryLater, TrunklineError } from '../core/errors/error.js';
 import type { IdempotentOptions } from '../core/options/handler-options.js';
-import type { Interceptor } from '../core/interceptor.js';
+import type { Exchange, Interceptor } from '../core/interceptor.js';
 import { positionOf } from '../core/messages/log-position.js';
-import { type Message, DeliveredMessage } from '../core/messages/message.js';
+import { isBusId } from '../core/messages/message-ids.js';
+import { DeliveredMessage } from '../core/messages/message.js';
 import { errorMessage } from '../core/errors/thrown-value.js';
+import { reportDuplicateCheck } from './skipped-duplicates.js';
 
 /**
  * Runs the handler for only one of several messages with the same key, and acknowledges the others. If the handler
@@ -22,7 +24,6 @@ export function idempotentWithin(
   options: IdempotentOptions & { readonly store: DedupeStore },
 ): Interceptor {
   const { store, ttlMs } = options;
-  const keyOf = options.key ?? idOf;
   /** Outcomes that the store has not recorded. Until it has, their keys look as if a handler were still running. */
   const unwritten = new Map<string, 'done' | 'release'>();
   const write = async (key: string, outcome = unwritten.get(key)): Promise<void> => {
@@ -35,15 +36,13 @@ export function idempotentWithin(
     }
   };
   return (next) => async (exchange) => {
-    const id = keyOf(exchange.message, exchange.payload);
-    if (id === undefined) return await next(exchange);
-    const scope = exchange.group ?? exchange.channel;
-    const idKey = `${scope}/${id}`;
-    const source = options.key === undefined ? foreignSource(exchange.message, id) : undefined;
-    const key = source === undefined ? idKey : `${scope} ${JSON.stringify([source, id])}`;
+    const keys = keysOf(exchange, options.key);
+    if (keys === undefined) return await next(exchange);
+    const { key } = keys;
     if (unwritten.has(key)) await write(key);
     const claimant = { position: positionOf(exchange.message), leaseMs: lease.leaseMs };
-    const claim = await claimKey(store, key, ttlMs, claimant, source === undefined ? undefined : idKey);
+    const claim = await claimKey(store, keys, ttlMs, claimant);
+    reportDuplicateCheck(exchange.message, claim === 'done', options.key !== undefined);
     if (claim === 'done') return undefined;
     if (claim === 'running')
       throw new RetryLater(DUPLICATE_RUNNING_DELAY_MS, 'a message with the same key is being handled');
@@ -79,16 +78,18 @@ const STORE_RETRY_MS = 2_000;
 
 /** How long a lookup holds a key if the process dies before it releases it. */
 const LOOKUP_TTL_MS = 5_000;
-/** The ids that the bus generates: a version 4 UUID in base64url, a dot and a counter. They are unique without their source. */
-const BUS_ID = /^[\w-]{8}[Q-T][\w-]{12}[AQgw]\.\d+$/;
 
-/** `legacyKey` is the key without the source, under which earlier releases stored the same event. */
+interface Keys {
+  readonly key: string;
+  /** The key under which earlier releases stored the same event. */
+  readonly legacyKey?: string;
+}
+
 async function claimKey(
   store: DedupeStore,
-  key: string,
+  { key, legacyKey }: Keys,
   ttlMs: number,
   claimant: Claimant,
-  legacyKey: string | undefined,
 ): Promise<Claim> {
   try {
     if (legacyKey !== undefined) {
@@ -110,11 +111,24 @@ function storeOutage(reason: unknown): RetryLater {
   });
 }
 
-/** The `ce_source` of an event from another producer: CloudEvents ids are unique only within their source. */
-function foreignSource(message: Message, id: string): string | undefined {
-  return BUS_ID.test(id) || message.header('tl-dedupe-id') !== undefined ? undefined : message.header('ce_source');
-}
-
-function idOf(message: Message): string | undefined {
-  return message.header('tl-dedupe-id') ?? message.header('ce_id');
+function keysOf(
+  { kind, group, channel, message, payload }: Exchange,
+  ownKey: IdempotentOptions['key'],
+): Keys | undefined {
+  const scope = group ?? channel;
+  const given = ownKey === undefined ? message.header('tl-dedupe-id') : ownKey(message, payload);
+  if (given !== undefined) return { key: `${scope}/${given}` };
+  if (ownKey !== undefined) return undefined;
+  const id = message.header('ce_id');
+  if (!id) {
+    // A routed request has no position. The timestamp distinguishes the events of a topic that was created again.
+    const hasPosition = (kind === 'subscribe' || kind === 'work') && message.offset >= 0;
+    return hasPosition ? { key: `${scope} ${positionOf(message)}@${message.timestampMs}` } : undefined;
+  }
+  // The CloudEvents ids of other producers are unique only within their source.
+  const source = isBusId(id) ? undefined : message.header('ce_source');
+  const byId = `${scope}/${id}`;
+  if (source === undefined) return { key: byId };
+  const bySource = `${scope} ${JSON.stringify([source, id])}`;
+  return source === '' ? { key: byId, legacyKey: bySource } : { key: bySource, legacyKey: byId };
 }

@@ -63,7 +63,7 @@ export class FailedJob extends DeliveredMessage implements JobFailure {
     this.isTruncated = headerNumber(headers, HEADER.truncatedFrom) !== undefined;
     // A worker gives the job of an untracked sender its message id, or else its position.
     const position = [HEADER.originChannel, HEADER.originPartition, HEADER.originOffset].map(text).join('/');
-    if (isTracked) this.#jobId = headerText(headers, HEADER.jobId) ?? headerText(headers, HEADER.ceId) ?? position;
+    if (isTracked) this.#jobId = headerText(headers, HEADER.jobId) ?? (headerText(headers, HEADER.ceId) || position);
   }
 
   override get jobId(): string | undefined {

@@ -61,7 +61,15 @@ export class SubscriberSet implements RegisteredHandler {
     const noticed = all.find(({ notice }) => notice !== undefined);
     const sum = (
       count:
-        'inFlight' | 'handled' | 'retried' | 'repeated' | 'deadLettered' | 'expired' | 'missed' | 'expiredDeadLetters',
+        | 'inFlight'
+        | 'handled'
+        | 'retried'
+        | 'repeated'
+        | 'deadLettered'
+        | 'expired'
+        | 'duplicates'
+        | 'missed'
+        | 'expiredDeadLetters',
     ): number => all.reduce((total, each) => total + (each[count] ?? 0), 0);
     return {
       name: this.name,
@@ -78,6 +86,7 @@ export class SubscriberSet implements RegisteredHandler {
       repeated: sum('repeated'),
       deadLettered: sum('deadLettered'),
       expired: sum('expired'),
+      ...(sum('duplicates') > 0 && { duplicates: sum('duplicates') }),
       ...(sum('missed') > 0 && { missed: sum('missed') }),
       ...(sum('expiredDeadLetters') > 0 && { expiredDeadLetters: sum('expiredDeadLetters') }),
     };

@@ -122,7 +122,7 @@ function mayHoldProtobuf(channel: string, records: Buffer, decoder: Codecs): boo
 /** Undefined unless the message is protobuf of an announced type. */
 function protobufJson(message: StoredMessage, decoder: Codecs, withDefaults: boolean): string | undefined {
   const { value, headers } = message;
-  const contentType = headerText(headers, HEADER.contentType);
+  const contentType = headerText(headers, HEADER.contentType) || undefined;
   if (contentType?.startsWith('application/protobuf') === false) return undefined;
   if (value === null || value.byteLength > MAX_DECODED_BYTES || headers.has(HEADER.claimSha256)) return undefined;
   const schema = decoder.codecOf(message)?.protobuf;

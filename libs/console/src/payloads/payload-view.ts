@@ -50,7 +50,7 @@ export function payloadView(
     const note = `This dead letter holds only the beginning of a payload of ${Number(originalBytes)} bytes.`;
     return { ...undecoded(value, options, note), bytes };
   }
-  const contentType = headerText(headers, HEADER.contentType) ?? codec?.contentType;
+  const contentType = headerText(headers, HEADER.contentType) || codec?.contentType;
   return { ...decode(value, contentType, codec?.protobuf, options), bytes };
 }
 

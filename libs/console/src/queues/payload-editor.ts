@@ -20,7 +20,8 @@ export class PayloadEditor {
     private readonly message: Pick<StoredMessage, 'channel' | 'value' | 'headers'>,
   ) {
     const announced = decoder.codecOf(message);
-    const contentType = headerText(message.headers, HEADER.contentType) ?? announced?.contentType ?? 'application/json';
+    const contentType =
+      headerText(message.headers, HEADER.contentType) || (announced?.contentType ?? 'application/json');
     // The JSON Schema of a queue does not apply to its kinds. A protobuf type is named in the content type.
     const isOwn = jobOptionsOf(message.headers).kind === undefined || announced?.protobuf !== undefined;
     this.#codec = isOwn && announced?.contentType === contentType ? announced : { contentType };

@@ -122,5 +122,5 @@ async function copyOf(inspector: JobInspector, id: string): Promise<StoredMessag
 
 /** A job of an untracked sender has the id of its message. */
 export function jobIdOf({ headers }: Pick<Delivery, 'headers'>): string | undefined {
-  return headerText(headers, HEADER.jobId) ?? headerText(headers, HEADER.ceId);
+  return headerText(headers, HEADER.jobId) ?? (headerText(headers, HEADER.ceId) || undefined);
 }

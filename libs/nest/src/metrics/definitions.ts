@@ -70,6 +70,12 @@ export const METRICS: readonly MetricDefinition[] = [
   ),
   handlerMetric(
     'counter',
+    'trunkline_messages_duplicates_total',
+    'Messages that idempotent or the inbox skipped as duplicates',
+    ({ duplicates }) => duplicates ?? 0,
+  ),
+  handlerMetric(
+    'counter',
     'trunkline_messages_missed_total',
     'Messages deleted before the handler read them, or skipped because its position was lost',
     ({ missed }) => missed ?? 0,

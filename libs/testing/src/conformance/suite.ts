@@ -33,6 +33,7 @@ import { describeEventKinds } from './bus/event-kinds.js';
 import { describeRedrivenEvents } from './bus/redriven-events.js';
 import { describeRestarts } from './bus/restarts.js';
 import { describeDiscards } from './bus/discards.js';
+import { describeOtherProducers } from './bus/other-producers.js';
 import { describeDuplicates } from './bus/duplicates.js';
 import { describeEnvironments } from './bus/environments.js';
 import { describeGroups } from './port/groups.js';
@@ -110,6 +111,7 @@ export function describeEngine(name: string, tested: EngineUnderTest): void {
     if (tested.features.replay && tested.features.partitionedBroadcast) describeEnvironments(kit);
     describeBusOptions(kit);
     describeDuplicates(kit);
+    describeOtherProducers(kit);
     describeSlowHandlers(kit);
     describeBlockedKeys(kit);
     describeGroupMoves(kit);

@@ -29,7 +29,7 @@ export function indexed(record: Pick<Delivery, 'offset' | 'timestampMs' | 'key' 
     identity: identityOf(record),
     jobId: jobIdOf(headers),
     key: key === null ? undefined : fromUtf8(key),
-    messageId: headerText(headers, HEADER.ceId),
+    messageId: headerText(headers, HEADER.ceId) || undefined,
     enqueueId: headerText(headers, HEADER.jobRun),
     origin: originOf(headers),
     isTruncated: headers.has(HEADER.truncatedFrom),

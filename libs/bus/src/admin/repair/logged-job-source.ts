@@ -77,7 +77,7 @@ export class LoggedJobSource implements JobSource {
     const offset = Number(at);
     const range = { partition: Number(partition), since: { offset }, until: { offset: offset + 1 } };
     for await (const record of readHistory(this.deps, channel, range)) {
-      if (record.offset === offset) return headerText(record.headers, HEADER.ceId);
+      if (record.offset === offset) return headerText(record.headers, HEADER.ceId) || undefined;
     }
     return undefined;
   }

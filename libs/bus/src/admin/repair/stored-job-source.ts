@@ -27,7 +27,8 @@ export class StoredJobSource implements JobSource {
       state: job.state,
       finishedAtMs: job.finishedAtMs,
       isAt: ({ origin }) => origin === position,
-      messageId: () => stored.record(job.offset).then((record) => record && headerText(record.headers, HEADER.ceId)),
+      messageId: () =>
+        stored.record(job.offset).then((record) => record && (headerText(record.headers, HEADER.ceId) || undefined)),
       retry: () =>
         apply('retry').catch((reason: unknown) =>
           reason instanceof MissingJobAdmin ? stored.change(id, 'retry') : Promise.reject(reason),

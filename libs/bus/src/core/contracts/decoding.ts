@@ -20,7 +20,7 @@ export interface DecoderSettings {
  * the claim store or the codec.
  *
  * A content type that the codec does not accept is an error. A message without one is decoded with the contract's
- * codec, because other clients of the log need not set the header.
+ * codec, because other clients of the log need not set the header, or may leave it empty.
  */
 export function decodePayload<T>(
   codec: Codec<T, never>,
@@ -75,7 +75,7 @@ function decoded<T>(
 
 /** The message's content type if the codec does not accept it; otherwise undefined. */
 function rejectedContentType(codec: Codec<unknown, never>, header: Uint8Array | undefined): string | undefined {
-  if (header === undefined) return undefined;
+  if (header === undefined || header.byteLength === 0) return undefined;
   const contentType = fromUtf8(header);
   return acceptsContentType(codec, contentType) ? undefined : contentType;
 }

@@ -15,6 +15,11 @@ export function idOf(message: Identified): Uint8Array {
   );
 }
 
+/** Whether a bus generated the id: a version 4 UUID in base64url, a dot and a counter. It is unique without its source. */
+export function isBusId(id: string): boolean {
+  return /^[\w-]{8}[Q-T][\w-]{12}[AQgw]\.\d+$/.test(id);
+}
+
 /** The bytes of `message.rootId`. */
 export function rootIdOf(message: Identified): Uint8Array {
   return idHeader(message.headers, HEADER.rootId) ?? idOf(message);

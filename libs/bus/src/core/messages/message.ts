@@ -139,6 +139,8 @@ export class DeliveredMessage implements Message, Placed {
   isRequest = false;
   /** The error that its handler sent to a caller instead of throwing it. */
   declare sentError?: Error;
+  /** What `idempotent` or an inbox has found. */
+  declare duplicateCheck?: { readonly isDuplicate: boolean; readonly hasOwnKey: boolean };
   /** What its handler threw, if a framework replaces that with a response. */
   declare maskedError?: unknown;
   #job: RunningJob | undefined;
@@ -183,7 +185,7 @@ export class DeliveredMessage implements Message, Placed {
 
   get id(): string {
     const { channel, partition, offset } = this.delivery;
-    return this.header('ce_id') ?? this.header('tl-correlation-id') ?? `${channel}/${partition}/${offset}`;
+    return this.header('ce_id') || (this.header('tl-correlation-id') ?? `${channel}/${partition}/${offset}`);
   }
 
   get rootId(): string {

@@ -34,6 +34,8 @@ export interface HandlerHealth {
   readonly deadLettered: number;
   /** Messages that were dropped without running, because they had expired or were cancelled. */
   readonly expired: number;
+  /** Messages that `idempotent` or the inbox skipped. They count as `handled` too. Absent if there are none. */
+  readonly duplicates?: number;
   /** Messages that were deleted before it read them, or skipped because its position was lost. Absent if there are none. */
   readonly missed?: number;
   /** Dead letters that expired unresolved. One process of the group counts each. Absent if there are none. */

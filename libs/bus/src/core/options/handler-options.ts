@@ -10,7 +10,10 @@ import type { TenantLimitOptions } from './tenant-limits.js';
 
 /** Handles only one of several messages with the same key, for as long as the store remembers that key. */
 export interface IdempotentOptions {
-  /** Default: the `tl-dedupe-id` header, or else `ce_source` and `ce_id`. A message without a key is always handled. */
+  /**
+   * A message without a key is always handled. Default: the `tl-dedupe-id` header, or else `ce_source` and `ce_id`, or else
+   * the position and timestamp of an event or job.
+   */
   readonly key?: (message: Message, payload: unknown) => string | undefined;
   /** How long a handled key is remembered. */
   readonly ttlMs: number;

@@ -57,7 +57,7 @@ async function enqueueAsOrdinary(
 ): Promise<JobSettlement> {
   const headers = new Map(given);
   for (const name of [JOB_HEADER.id, JOB_HEADER.maxWaiting]) headers.delete(name);
-  if (!headers.has(HEADER.ceId)) headers.set(HEADER.ceId, utf8(`${channel}/${partition}@${offset}`));
+  if (!headerText(headers, HEADER.ceId)) headers.set(HEADER.ceId, utf8(`${channel}/${partition}@${offset}`));
   const message = { channel, value, headers, ...(key !== null && { key }) };
   await sendOnce(deps, deps.sendRun, { message }, RUN_DEDUPE_MS);
   const reason = `the reserved id ${JSON.stringify(id)} is not that of a schedule or a valid seal`;
