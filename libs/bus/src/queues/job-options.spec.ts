@@ -49,7 +49,7 @@ it('rejects a failure hook that could never run, or whose option would be ignore
   expect(() => bus.onJobFailed(undefined as never, () => {})).toThrow('must be a queue or kind, got undefined');
   expect(() => bus.onJobFailed(Media, undefined as never)).toThrow('the handler must be a function, got undefined');
   expect(() => bus.onJobFailed(Media, () => {}, { retry: { attempts: 1 } } as never)).toThrow(
-    'onJobFailed media has no option "retry"; use concurrency, from or skipUndecodable',
+    'onJobFailed media has no option "retry"; use concurrency, from, groupService or skipUndecodable',
   );
 });
 

@@ -68,7 +68,7 @@ export class Workers {
     const { name, kind } = contract as Contract;
     if (kind !== 'queue') throw new TrunklineError('MISUSE', `${name}: onJobFailed needs a queue, got a ${kind}`);
     if (typeof handler !== 'function') throw wrongType(`${hookName(contract)}: the handler`, 'a function', handler);
-    checkOptionNames(hookName(contract), options, ['concurrency', 'from', 'skipUndecodable']);
+    checkOptionNames(hookName(contract), options, ['concurrency', 'from', 'groupService', 'skipUndecodable']);
     this.deps.channels.claim(contract);
     const create = (): HandlerConsumer => new FailureHook(this.deps, contract, handler, options).consumer;
     return this.register(hookName(contract), 'call both functions from one hook', create);
