@@ -26,8 +26,9 @@ export function runOnTestNode(args, env = {}) {
 /** @returns {string} */
 function findNode() {
   if (process.env.TRUNKLINE_TEST_NODE) return resolve(process.env.TRUNKLINE_TEST_NODE);
-  if (Number.parseInt(process.versions.node) >= MIN_MAJOR) return process.execPath;
-  const spec = `${packageName()}@${DOWNLOADED_VERSION}`;
+  const version = process.env.TRUNKLINE_TEST_NODE_VERSION;
+  if (!version && Number.parseInt(process.versions.node) >= MIN_MAJOR) return process.execPath;
+  const spec = `${packageName()}@${version || DOWNLOADED_VERSION}`;
   const node = resolve('node_modules/.cache', spec, PROGRAM);
   const failure = existsSync(node) ? undefined : download(spec, node);
   return failure === undefined ? node : fail(`this is Node ${process.versions.node}, and ${failure}`);
@@ -48,7 +49,7 @@ function packageName() {
  * @returns {string | undefined} The reason for a failure.
  */
 function download(spec, target) {
-  console.error(`this command needs Node ${MIN_MAJOR}; downloading ${spec} into node_modules/.cache`);
+  console.error(`this command needs another version of Node; downloading ${spec} into node_modules/.cache`);
   mkdirSync(dirname(target), { recursive: true });
   const cwd = mkdtempSync(`${target}-`);
   try {

@@ -78,6 +78,7 @@ export const NIGHTLY = [
     name: 'wire-vectors',
     command: `npm run build && npm run wire:vectors -- ${existsSync(ALL_VECTORS) ? ALL_VECTORS : 'test/wire/golden'}`,
   },
+  { name: 'node-26', command: 'TRUNKLINE_TEST_NODE= TRUNKLINE_TEST_NODE_VERSION=26.15.1 npm test' },
   { name: 'slow', project: 'slow', command: 'npm run test:slow' },
   { name: 'guarantees', ...conformance, specs: ['test/conformance/engines/guarantees-*'] },
   { name: 'conformance-rest', ...engines, specs: ['test/conformance/engines/**'] },

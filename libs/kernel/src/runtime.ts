@@ -11,6 +11,8 @@ export interface AsyncContext {
 export interface Runtime {
   readonly host: string;
   readonly pid: number;
+  /** Whether its major version is newer than any that this release was tested on. Its internals are then not relied on. */
+  readonly isUntested?: boolean;
   /** Holds the message that is being handled. */
   readonly handling: AsyncContext;
   /** Wraps a function so that each call runs in a clean async context of its own. */

@@ -76,6 +76,7 @@ export class HandlerConsumer implements RegisteredHandler {
   });
   /** Set for a responder. */
   readonly #requests: HeldRequests | undefined;
+  readonly #isRuntimeUntested: boolean;
   readonly #hung: HungRuns;
   readonly #closeListeners: (() => void)[] = [];
   readonly #subscribedListeners: ((subscription: Subscription) => void)[] = [];
@@ -109,6 +110,7 @@ export class HandlerConsumer implements RegisteredHandler {
     this.name = spec.name;
     this.#requests = spec.control && new HeldRequests();
     this.journal = deps.journal;
+    this.#isRuntimeUntested = deps.engine.capabilities.runtime?.isUntested === true;
     this.outcomes = new Outcomes(deps.clock);
     this.losses = new HandlerLosses(deps, this);
     this.duplicates = new SkippedDuplicates(deps.logger, this);
@@ -262,6 +264,7 @@ export class HandlerConsumer implements RegisteredHandler {
 
   /** Tracks a running message, so that it can be aborted when a drain reaches its deadline. */
   track(message: DeliveredMessage): void {
+    message.isRuntimeUntested = this.#isRuntimeUntested;
     this.#running.add(message);
     this.#hung.watch();
     this.#stopping?.drain.add(message);

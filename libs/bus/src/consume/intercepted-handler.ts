@@ -52,7 +52,9 @@ const LAZY_SIGNAL: PropertyDescriptor = {
   enumerable: true,
   get(this: Exchange): AbortSignal {
     const { message } = this;
-    return message instanceof DeliveredMessage ? message.unreadSignal : message.signal;
+    if (!(message instanceof DeliveredMessage)) return message.signal;
+    message.signals.wasObtained = true;
+    return message.unreadSignal;
   },
 };
 

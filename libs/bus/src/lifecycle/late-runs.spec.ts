@@ -70,6 +70,7 @@ describe('a run that outlasts drainMs', () => {
 
   it.each<[string, (signal: AbortSignal) => unknown]>([
     ['aborted', (signal) => wait(3_000).then(() => signal.aborted)],
+    ['a signal that it derives after the abort', (signal) => wait(3_000).then(() => AbortSignal.any([signal]))],
     ['onabort', (signal) => Object.assign(signal, { onabort() {} })],
     ['addEventListener', (signal) => signal.addEventListener('abort', () => {})],
     [
@@ -93,6 +94,26 @@ describe('a run that outlasts drainMs', () => {
     const using: Interceptor = (next) => (exchange) => (use(exchange.signal), next(exchange));
     const interceptors = [spreading, timeout(60_000, world.clock), using];
     expect(await deploy(() => wait(5_000), { interceptors })).toMatchObject({ repeats: 1 });
+  });
+
+  describe('on a newer Node than any that is tested', () => {
+    const { node } = process.versions;
+    const setVersion = (value: string) => void Object.defineProperty(process.versions, 'node', { value });
+    beforeEach(() => setVersion('99.0.0'));
+    afterEach(() => setVersion(node));
+
+    it('is repeated if it obtained its signal', async () => {
+      const handler = (_job: unknown, { signal }: Message) => (signal.throwIfAborted(), wait(5_000));
+      expect(await deploy(handler, { timeoutMs: 60_000 })).toEqual({ repeats: 1, state: 'completed' });
+    });
+
+    it('is repeated if an interceptor obtained it', async () => {
+      expect(await deploy(() => wait(5_000), { interceptors: [spreading] })).toMatchObject({ repeats: 1 });
+    });
+
+    it('succeeds otherwise', async () => {
+      expect(await deploy(() => wait(5_000), { timeoutMs: 60_000 })).toEqual({ repeats: 0, state: 'completed' });
+    });
   });
 
   it('is repeated if an interceptor delayed its start and swallowed the abort', async () => {

@@ -9,11 +9,17 @@ const storage = new AsyncLocalStorage<unknown>();
 /** The async context in which this file was loaded, before the application has entered any `AsyncLocalStorage`. */
 const ROOT = new AsyncResource('Trunkline');
 
+/** Raise it together with the version of the part `node-26` in scripts/checks/parts.mjs. */
+const NEWEST_TESTED_MAJOR = 26;
+
 export const nodeRuntime: Runtime = {
   get host() {
     return hostname();
   },
   pid: process.pid,
+  get isUntested() {
+    return Number.parseInt(process.versions.node) > NEWEST_TESTED_MAJOR;
+  },
   handling: {
     current: () => storage.getStore(),
     enter: (value) => storage.enterWith(value),

@@ -137,6 +137,8 @@ export class DeliveredMessage implements Message, Placed {
   isPastDrain = false;
   /** A caller waits for it, so a shutdown does not abort it early. */
   isRequest = false;
+  /** See `Runtime.isUntested`. */
+  isRuntimeUntested = false;
   /** The error that its handler sent to a caller instead of throwing it. */
   declare sentError?: Error;
   /** What `idempotent` or an inbox has found. */
@@ -245,6 +247,7 @@ export class DeliveredMessage implements Message, Placed {
   }
 
   get signal(): AbortSignal {
+    this.signals.wasObtained = true;
     if (this.isAborted) this.signals.wasNoticed = true;
     return this.unreadSignal;
   }
@@ -321,7 +324,8 @@ export class DeliveredMessage implements Message, Placed {
     const reason = this.abortReason;
     if (reason === undefined) return false;
     const { original } = this;
-    return reason !== original.#aborted || original.#mustFail || this.#signals?.wasNoticed === true;
+    if (reason !== original.#aborted || original.#mustFail) return true;
+    return this.#signals?.mayHaveNoticed(original.isRuntimeUntested) === true;
   }
 
   get isAbandoned(): boolean {

@@ -1,7 +1,15 @@
+import { canDetectUses, hasObservers, watchUses } from './signal-uses.js';
+
 /** Aborts one of the signals of a run. */
 export interface RunController {
   readonly signal: AbortSignal;
   abort(reason: unknown): void;
+}
+
+interface OwnSignal {
+  readonly controller: AbortController;
+  readonly parent: AbortSignal | undefined;
+  reason: unknown;
 }
 
 /**
@@ -11,9 +19,16 @@ export interface RunController {
  */
 export class RunSignals {
   wasNoticed = false;
+  /** Whether a handler or an interceptor has obtained one of the signals. */
+  wasObtained = false;
   /** Called after every abort, also of a signal that was aborted before. */
   onAbort: (() => void) | undefined;
-  readonly #all: { readonly controller: AbortController; readonly parent: AbortSignal | undefined }[] = [];
+  readonly #all: OwnSignal[] = [];
+
+  /** Where the uses of a signal cannot be detected reliably, obtaining it is enough. */
+  mayHaveNoticed(isRuntimeUntested: boolean): boolean {
+    return this.wasNoticed || (this.wasObtained && (isRuntimeUntested || !canDetectUses()));
+  }
 
   owns(signal: AbortSignal): boolean {
     return this.#all.some(({ controller }) => controller.signal === signal);
@@ -23,11 +38,12 @@ export class RunSignals {
   create(parent?: AbortSignal): RunController {
     const controller = new AbortController();
     const signal = Object.defineProperty(controller.signal, 'throwIfAborted', THROW_IF_ABORTED);
-    this.#all.push({ controller, parent });
+    const own: OwnSignal = { controller, parent, reason: undefined };
+    this.#all.push(own);
     const inherited = parent && this.reasonOf(parent);
-    if (inherited !== undefined) this.#abort(controller, inherited);
+    if (inherited !== undefined) this.#abort(own, inherited);
     const abort = (reason: unknown): void => {
-      this.#abort(controller, reason);
+      this.#abort(own, reason);
       this.onAbort?.();
     };
     return { signal, abort };
@@ -35,16 +51,19 @@ export class RunSignals {
 
   /** Like `signal.reason`, without counting as a use of that signal. */
   reasonOf(signal: AbortSignal): unknown {
-    return this.owns(signal) ? Reflect.get(AbortSignal.prototype, 'reason', signal) : signal.reason;
+    const own = this.#all.find(({ controller }) => controller.signal === signal);
+    return own === undefined ? signal.reason : own.reason;
   }
 
-  #abort(controller: AbortController, reason: unknown): void {
-    const { signal } = controller;
-    if (this.reasonOf(signal) !== undefined) return;
-    if (!canFindObservers() || hasObservers(signal)) this.wasNoticed = true;
-    controller.abort(reason);
+  #abort(own: OwnSignal, reason: unknown): void {
+    if (own.reason !== undefined) return;
+    own.reason = reason;
+    const { signal } = own.controller;
+    if (hasObservers(signal)) this.wasNoticed = true;
+    own.controller.abort(reason);
+    own.reason = signal.reason; // It has a default.
     watchUses(signal, () => (this.wasNoticed = true));
-    for (const child of this.#all) if (child.parent === signal) this.#abort(child.controller, reason);
+    for (const child of this.#all) if (child.parent === signal) this.#abort(child, reason);
   }
 }
 
@@ -56,41 +75,3 @@ const THROW_IF_ABORTED: PropertyDescriptor = {
     if (this.aborted) throw this.reason;
   },
 };
-
-function watchUses(signal: AbortSignal, onUse: () => void): void {
-  for (const name of ['aborted', 'reason', 'addEventListener']) {
-    const get = (): unknown => {
-      onUse();
-      return Reflect.get(AbortSignal.prototype, name, signal);
-    };
-    Object.defineProperty(signal, name, { get, configurable: true });
-  }
-}
-
-/** No API lists derived signals. Node keeps them, like the listeners, in collections under symbols of the signal. */
-function hasObservers(signal: AbortSignal): boolean {
-  return Object.getOwnPropertySymbols(signal).some((key) => {
-    const { size = 0 }: { size?: number } = Object(Reflect.get(signal, key));
-    return size > 0;
-  });
-}
-
-let areObserversVisible: boolean | undefined;
-
-/** Tries each way to observe a signal, once. On a runtime that hides one, every abort of a signal counts as noticed. */
-function canFindObservers(): boolean {
-  const listen = (signal: AbortSignal): AbortSignal => (signal.addEventListener('abort', () => {}), signal);
-  const derive = (signal: AbortSignal): AbortSignal => AbortSignal.any([signal]);
-  areObserversVisible ??=
-    typeof AbortSignal.any === 'function' &&
-    [listen, derive, (signal: AbortSignal) => listen(derive(signal))].every((observe) => {
-      const controller = new AbortController();
-      const observed = observe(controller.signal);
-      let isFound = hasObservers(controller.signal);
-      controller.abort();
-      // Recent versions of Node link a derived signal only once it has a listener. Until then, it reads its source.
-      if (observe === derive) watchUses(controller.signal, () => (isFound = true));
-      return observed.aborted && isFound;
-    });
-  return areObserversVisible;
-}
