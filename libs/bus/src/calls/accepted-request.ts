@@ -12,6 +12,7 @@ import {
   idHeader,
   parseReplyTo,
 } from '../core/messages/headers.js';
+import { remainingWork } from '../core/messages/answered-runs.js';
 import { DeliveredMessage } from '../core/messages/message.js';
 import type { RepeatReason } from '../core/monitoring/observer.js';
 import type { CancellationListener } from './cancellation-listener.js';
@@ -126,7 +127,9 @@ export function watchCancellation(
     end: () => {
       timer?.cancel();
       cancellations.forget(id);
-      consumer.untrack(message);
+      const work = remainingWork(delivery);
+      if (work === undefined) consumer.untrack(message);
+      else void work.then(() => consumer.untrack(message));
     },
   };
 }

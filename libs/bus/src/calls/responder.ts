@@ -11,6 +11,8 @@ import { decodePayload } from '../core/contracts/decoding.js';
 import { skippingOthers } from '../core/contracts/mixed-channels.js';
 import type { Delivery, OutgoingMessage } from '../core/engine.js';
 import { CallFailed, Reject, TrunklineError } from '../core/errors/error.js';
+import { untilSlotIsFree } from '../core/messages/answered-runs.js';
+import type { DeliveredMessage } from '../core/messages/message.js';
 import type { RespondHandler, RespondOptions } from '../core/options/handler-options.js';
 import { isHandlerTimeout } from '../core/options/timeouts.js';
 import { caught } from '../core/errors/thrown-value.js';
@@ -63,6 +65,7 @@ export interface ReplyStreamer {
 export class Responder<Req, Rep, ReqIn, RepIn> {
   readonly consumer: HandlerConsumer;
   readonly #handle: Handle;
+  readonly #timeout: HandlerTimeout | undefined;
   readonly #unacknowledged = new UnacknowledgedReplies();
   /** Undefined for a broadcast call, whose caller takes whatever replies arrive in time. */
   readonly #shedder: LoadShedder | undefined;
@@ -79,6 +82,7 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
     const by = { kind: 'respond', channel: call.name, group } as const;
     const observer = new HandlerObserver(deps, by);
     const timeout = HandlerTimeout.of(`respond ${call.name}`, options.timeoutMs, deps.clock, observer);
+    this.#timeout = timeout;
     const timed = timeout?.wrapResponder(handler) ?? handler;
     this.#handle = withInterceptors(by, interceptors, timed);
     this.#shedder = isBroadcastCall(call) ? undefined : new LoadShedder(deps.clock, call.partitions !== 1);
@@ -99,12 +103,7 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
         control: [call.name],
         prepare: () => deps.routes.records.check(call),
       },
-      skippingOthers(
-        call,
-        timeout === undefined
-          ? (delivery) => this.#deliver(delivery)
-          : (delivery) => this.#deliver(delivery).finally(() => untilReturned(timeout, delivery)),
-      ),
+      skippingOthers(call, (delivery) => this.#deliver(delivery)),
       streams && (() => streams.settled()),
     );
     this.consumer.blockers.watch(timeout?.problem);
@@ -122,22 +121,37 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
       return await this.#publish(delivery, rejection);
     }
     reportRepeat(this.deps, this.consumer, 'respond', message);
-    const reply = await (shedder?.measure(() => this.#reply(request)) ?? this.#reply(request));
-    if (reply === undefined) return;
-    if (message.aborted?.code === 'CLOSED') {
-      if (message.isCutShort || message.isAbandoned) throw message.aborted; // Another responder will receive it.
-    } else if (message.aborted !== undefined) {
-      this.consumer.counters.expired += 1;
-      return this.deps.logger.debug(
-        `${this.consumer.name}: reply dropped because the request was cancelled or timed out`,
-        { id },
-      );
+    try {
+      const reply = await (shedder?.measure(() => this.#reply(request)) ?? this.#reply(request));
+      if (reply === undefined) return;
+      if (message.aborted?.code === 'CLOSED') {
+        if (message.isCutShort || message.isAbandoned) throw message.aborted; // Another responder will receive it.
+      } else if (message.aborted !== undefined) {
+        this.consumer.counters.expired += 1;
+        return this.deps.logger.debug(
+          `${this.consumer.name}: reply dropped because the request was cancelled or timed out`,
+          { id },
+        );
+      }
+      if (delivery instanceof RoutedRequest) {
+        delivery.reply = reply;
+        delivery.record = recordOfReply(this.deps.routes.records.of(this.call), delivery.headers);
+      } else await this.#publish(delivery, reply);
+      this.consumer.counters.handled += 1;
+    } finally {
+      const returned = this.#untilReturned(message);
+      if (returned !== undefined) await returned;
     }
-    if (delivery instanceof RoutedRequest) {
-      delivery.reply = reply;
-      delivery.record = recordOfReply(this.deps.routes.records.of(this.call), delivery.headers);
-    } else await this.#publish(delivery, reply);
-    this.consumer.counters.handled += 1;
+  }
+
+  /** A request that `timeoutMs` or an interceptor has ended is answered immediately, but keeps its slot while it runs. */
+  #untilReturned(message: DeliveredMessage): Promise<unknown> | undefined {
+    const { delivery } = message;
+    const returned =
+      this.#timeout?.returned(delivery)?.then(() => untilSlotIsFree(message)) ?? untilSlotIsFree(message);
+    if (returned !== undefined && delivery instanceof RoutedRequest && delivery.reply !== undefined)
+      delivery.route.replyEarly(delivery);
+    return returned;
   }
 
   /** Returns the response for a request whose reply would be stored, although `record` forbids that. */
@@ -206,14 +220,6 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
       watching?.end();
     }
   }
-}
-
-/** A request that exceeded `timeoutMs` is answered immediately, but keeps its slot until its handler has returned. */
-function untilReturned(timeout: HandlerTimeout, delivery: Delivery): Promise<unknown> | undefined {
-  const returned = timeout.returned(delivery);
-  if (returned !== undefined && delivery instanceof RoutedRequest && delivery.reply !== undefined)
-    delivery.route.replyEarly(delivery);
-  return returned;
 }
 
 const REPLY_ATTEMPTS_MAX = 5;

@@ -7,6 +7,7 @@ import type { UploadCall } from '../core/contracts/contract.js';
 import { decodePayload } from '../core/contracts/decoding.js';
 import type { Delivery, OutgoingMessage } from '../core/engine.js';
 import { TrunklineError } from '../core/errors/error.js';
+import { remainingWork } from '../core/messages/answered-runs.js';
 import { HEADER, headerNumber } from '../core/messages/headers.js';
 import { headerText } from '../core/messages/message.js';
 import { caught } from '../core/errors/thrown-value.js';
@@ -60,6 +61,11 @@ export class UploadResponse<Req, Part, Rep, ReqIn, PartIn, RepIn> {
       this.#heartbeatTimer?.cancel();
       this.deps.inbox.forget(this.#id);
       message.signals.onAbort = undefined;
+      // No more parts will arrive, so a method that still reads them would keep its slot indefinitely.
+      if (remainingWork(message.delivery) !== undefined && !this.#parts.isComplete)
+        this.#parts.fail(
+          new TrunklineError('ABORTED', `${this.call.name}: the response was sent before the last part`),
+        );
     }
   }
 

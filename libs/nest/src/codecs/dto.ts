@@ -1,15 +1,17 @@
 import { createRequire } from 'node:module';
 import { type Codec, type PayloadIssue, TrunklineError, invalidPayload, json } from '@trunkline/bus';
-import type { Type } from '@nestjs/common';
+import { Logger, type Type } from '@nestjs/common';
 import { plainToInstance } from 'class-transformer';
 import type { ValidationError } from 'class-validator';
 import { schemaOfClass } from '../async-api/class-schema.js';
 import { ExposedNames } from './exposed-names.js';
+import { isPlainClass } from './plain-classes.js';
 
 /** Validation errors that are nested deeper than this are not listed. */
 const DEPTH_MAX = 16;
 /** A property rather than a map, so that it survives when a codec is extended with a spread. */
 const DECODED_CLASS = Symbol('trunkline:dto');
+const warned = new WeakSet<Type<object>>();
 
 interface DtoCodec<T> extends Codec<T> {
   readonly [DECODED_CLASS]: Type<T>;
@@ -18,7 +20,8 @@ interface DtoCodec<T> extends Codec<T> {
 /**
  * A JSON codec that decodes to an instance of a class and validates it with its class-validator decorators. Properties
  * without a decorator are removed (`whitelist`), and values are not converted (`"1"` is not a number). A property with
- * `@Expose({ name })` is sent under that name.
+ * `@Expose({ name })` is sent under that name. A class without any validation decorator keeps all properties, and its
+ * first payload logs a warning.
  *
  * An invalid payload is a decoding error that names each field, and its message is never retried. With
  * `validateOnSend`, the same check runs before a payload is sent, on plain objects as well as instances.
@@ -49,6 +52,10 @@ export function dto<T extends object>(type: Type<T>): Codec<T> {
         throw invalidPayload([{ path: '', message: `expected an object for ${type.name}` }]);
       }
       const value = plainToInstance(type, names.forDecoding(type, plain));
+      if (isPlainClass(type)) {
+        warnOfPlainClass(type);
+        return value;
+      }
       const errors = await validate(value, { whitelist: true, forbidUnknownValues: false });
       if (errors.length > 0) throw invalidPayload(errors.flatMap((error) => issuesOf(error, '', 0)));
       return value;
@@ -60,6 +67,15 @@ export function dto<T extends object>(type: Type<T>): Codec<T> {
 /** The class that was passed to `dto`. Undefined for any other codec. */
 export function decodedClass(codec: Codec<unknown, never> | undefined): Type<unknown> | undefined {
   return (codec as Partial<DtoCodec<unknown>> | undefined)?.[DECODED_CLASS];
+}
+
+function warnOfPlainClass(type: Type<object>): void {
+  if (warned.has(type)) return;
+  warned.add(type);
+  new Logger('Trunkline').warn(
+    `dto(${type.name}) validates nothing, because the class has no class-validator decorator. ` +
+      `Decorate each of its properties, or use a contract with json<${type.name}>()`,
+  );
 }
 
 function issuesOf(error: ValidationError, parent: string, depth: number): PayloadIssue[] {

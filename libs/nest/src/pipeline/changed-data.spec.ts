@@ -16,7 +16,7 @@ afterEach(() => app.close());
 async function start(providers: Provider[]) {
   const warnings: string[] = [];
   const test = await createTestBus();
-  const imports = [TrunklineModule.forRoot({ service: 'shop', engine: memory() })];
+  const imports = [TrunklineModule.forRoot({ service: 'shop', engine: memory(), globalEnhancers: true })];
   const logger = { log() {}, error() {}, warn: (text: string) => text.includes('global') && warnings.push(text) };
   app = await test.override(Test.createTestingModule({ imports, providers }).setLogger(logger)).compile();
   await app.init();

@@ -1,7 +1,8 @@
 import type { ExternalContextCreator } from '@nestjs/core';
 import { isObservable, lastValueFrom } from 'rxjs';
+import { InterceptedRun } from './intercepted-run.js';
 import type { NestInternals } from './nest-internals.js';
-import { preserveOutcome } from './outcome-interceptors.js';
+import { interceptedResult } from './outcome-interceptors.js';
 
 /** A handler parameter as Nest describes it. `type` is a number for Trunkline's decorators and a string for custom ones. */
 export interface NestParameter {
@@ -20,14 +21,14 @@ type Intercept = NestInternals['interceptorsConsumer']['intercept'];
 export function fastPathOverrides(
   contexts: ExternalContextCreator,
   { interceptorsConsumer: consumer }: NestInternals,
+  isCall: boolean,
 ): object {
-  const intercept: Intercept = (interceptors, args, instance, callback, next, type) =>
-    interceptors.length === 0
-      ? next()
-      : preserveOutcome(
-          (recording) => consumer.intercept(interceptors, args, instance, callback, recording, type),
-          next,
-        );
+  const intercept: Intercept = (interceptors, args, instance, callback, next, type) => {
+    if (interceptors.length === 0) return next();
+    const run = new InterceptedRun(interceptors, args, next);
+    const intercepted = consumer.intercept(run.interceptors, args, instance, callback, run.next, type);
+    return interceptedResult(run, intercepted, isCall ? args[1] : undefined);
+  };
   return {
     createPipesFn: (pipes: readonly unknown[], parameters: readonly NestParameter[]): unknown =>
       needNoPipes(pipes, parameters)

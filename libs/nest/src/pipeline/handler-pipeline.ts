@@ -51,7 +51,7 @@ function optimizedPipeline(
     getContextModuleKey: () => moduleKey,
     handlerMetadataStorage: singleEntryCache(),
     filtersContextCreator: outcomeFilters(internals.filtersContextCreator, filterRunner(handler.label)),
-    ...fastPathOverrides(contexts, internals),
+    ...fastPathOverrides(contexts, internals, handler.metadata.kind === 'respond'),
   });
   return {
     singleton: (instance, failed) => {
@@ -74,7 +74,7 @@ function publicPipeline(contexts: ExternalContextCreator, handler: PipedHandler,
       return (payload, message) =>
         run(payload, message).catch((reason: unknown) => {
           if (isOutcome(reason)) throw reason;
-          return runFilters(reason, () => filters(payload, message, reason));
+          return runFilters(reason, message, () => filters(payload, message, reason));
         });
     });
   return {

@@ -5,7 +5,7 @@ import { ChangedResultLog } from './changed-result-log.js';
 import { checkDeclaredEnhancers } from './declared-enhancers.js';
 import { misuse, toBusError } from '../errors.js';
 import { type DiscoveredHandler, type HostModule, type InstanceWrapper, isSingleton } from '../discovery/explorer.js';
-import type { ScopedGlobal, SelectedGlobals } from './global-enhancers.js';
+import type { ScopedGlobal, SelectedGlobals, WatchedHandler } from './global-enhancers.js';
 import { type HandlerPipeline, handlerPipeline } from './handler-pipeline.js';
 import type { RunHandler } from '../module/test-hooks.js';
 import { withoutSecondTransform } from './transformed-payload.js';
@@ -47,13 +47,14 @@ export class HandlerRunner {
     const { wrapper } = handler;
     const [moduleKey, host] = this.#hostOf(handler);
     checkDeclaredEnhancers(handler, host);
+    this.#globals.warnIfUnset();
     const scopedGlobals = unresolvedGlobals(handler, this.#globals);
-    const results = resultLogOf(handler);
+    const watched: WatchedHandler = { label: handler.label, results: resultLogOf(handler) };
     return withoutSecondTransform(handler, bus, (piped) => {
       const pipeline = handlerPipeline(this.#contexts, piped, moduleKey);
       if (isSingleton(wrapper) && scopedGlobals.length === 0)
-        return this.#globals.apply(() => pipeline.singleton(wrapper.instance, failed), results);
-      const run = requestScoped(handler, host, pipeline, this.#globals, scopedGlobals, results);
+        return this.#globals.apply(() => pipeline.singleton(wrapper.instance, failed), watched);
+      const run = requestScoped(handler, host, pipeline, this.#globals, scopedGlobals, watched);
       return (payload, message) => run(payload, message).catch(failed);
     });
   }
@@ -87,7 +88,7 @@ function requestScoped(
   pipeline: HandlerPipeline,
   globals: SelectedGlobals,
   scopedGlobals: readonly ScopedGlobal[],
-  results: ChangedResultLog | undefined,
+  watched: WatchedHandler,
 ): (payload: unknown, message: Message) => Promise<unknown> {
   const { wrapper } = handler;
   const moduleRef = moduleRefOf(host);
@@ -103,11 +104,11 @@ function requestScoped(
       moduleRefOf(provider.host ?? host).resolve<object>(provider.token, contextId, { strict: true });
     const instance: object = isSingleton(wrapper) ? wrapper.instance : await resolve(wrapper);
     const create = () => pipeline.scoped(instance, contextId);
-    if (scopedGlobals.length === 0) return globals.apply(create, results)(payload, message);
+    if (scopedGlobals.length === 0) return globals.apply(create, watched)(payload, message);
     const resolved = await Promise.all(
       scopedGlobals.map(async (enhancer) => ({ kind: enhancer.kind, instance: await resolve(enhancer.wrapper) })),
     );
-    return globals.apply(create, results, resolved)(payload, message);
+    return globals.apply(create, watched, resolved)(payload, message);
   };
 }
 

@@ -233,6 +233,7 @@ describe('a global enhancer that fails on messages', () => {
     await test.idle();
     expect(await test.deadLetters(Job)).toMatchObject([{ attempts: 1 }, { attempts: 1 }]);
     expect(warnings).toEqual([
+      expect.stringContaining('also run on message handlers: guard AuthGuard.'),
       expect.stringMatching(/guard AuthGuard .* Worker\.run\..*globalEnhancers: \{ guards: false/),
     ]);
   });
@@ -245,7 +246,10 @@ describe('a global enhancer that fails on messages', () => {
     const { test, bus } = await start([Worker, guard, { provide: APP_INTERCEPTOR, useClass: Audit }]);
     await bus.enqueue(Job, 'a');
     await test.time.advance(100);
-    expect(warnings).toEqual([expect.stringMatching(/interceptor Audit threw "TypeError.*\{ interceptors: false/)]);
+    expect(warnings).toEqual([
+      expect.stringContaining('also run on message handlers'),
+      expect.stringMatching(/interceptor Audit threw "TypeError.*\{ interceptors: false/),
+    ]);
   });
 });
 

@@ -2,7 +2,7 @@ import type { ArgumentsHost } from '@nestjs/common';
 import { describe, expect, it } from '@jest/globals';
 import { filterRunner, outcomeFilters } from './outcome-filters.js';
 
-const host = {} as ArgumentsHost;
+const host = { getArgByIndex: (_index) => ({}) } as ArgumentsHost;
 const rejection = new Error('invalid');
 
 function chainOf(unmatched: unknown, ...filters: (() => unknown)[]) {

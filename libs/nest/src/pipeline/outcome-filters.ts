@@ -4,11 +4,12 @@ import { types } from 'node:util';
 import { FilterResponse } from '../errors.js';
 import type { FilterChain, NestInternals } from './nest-internals.js';
 import { resultOf } from './fast-path.js';
+import { reportHandledError } from './reversed-outcome-log.js';
 
 type FiltersCreator = NestInternals['filtersContextCreator'];
 
 /** Resolves with a filter's result, or rejects with the error to report. `invoke` returns undefined if nothing handled it. */
-export type RunFilters = (reason: unknown, invoke: () => unknown) => Promise<unknown>;
+export type RunFilters = (reason: unknown, message: object, invoke: () => unknown) => Promise<unknown>;
 
 /** The errors that instruct the bus what to do with a message. */
 const OUTCOMES = [Reject, RetryLater, CallFailed, BatchFailed];
@@ -21,19 +22,23 @@ export function isOutcome(reason: unknown): boolean {
 /** Runs the filters of the handler named `label`, so that a filter's crash does not replace the handler's error. */
 export function filterRunner(label: string): RunFilters {
   let hasWarned = false;
-  return async (reason, invoke) => {
+  return async (reason, message, invoke) => {
     try {
       const result = await invoke();
       // Microservice filters return observables, and rethrow through them.
       const value = await resultOf(result);
-      if (result !== undefined && !isFailure(value, reason)) return value;
+      if (result !== undefined && !isFailure(value, reason)) {
+        reportHandledError(message);
+        return value;
+      }
     } catch (thrown) {
       if (thrown === reason) throw thrown;
       if (isTranslation(thrown)) throw isError(thrown) ? thrown : new FilterResponse(thrown, reason);
       if (!hasWarned) {
         new Logger('Trunkline').warn(
           `An exception filter of ${label} failed, so the handler's own error is used: ${String(thrown)}. ` +
-            `Check host.getType() in the filter, or set globalEnhancers: { filters: false }`,
+            `In the filter, rethrow the error when host.getType() is 'trunkline'. ` +
+            'To report every failure to an error tracker, see docs/existing-app.md',
         );
       }
       hasWarned = true;
@@ -66,7 +71,7 @@ export function outcomeFilters(creator: FiltersCreator, runFilters: RunFilters):
     create: (...args) => {
       const chain = creator.create(...args);
       chain.next = (reason, host) =>
-        runFilters(reason, () => {
+        runFilters(reason, host.getArgByIndex(1), () => {
           const applicable = isOutcome(reason) ? withFilters(chain, filtersOfOutcomes(chain)) : chain;
           const result = applicable.invokeCustomFilters(reason, host);
           return result === unhandledResult(chain, reason, host) ? undefined : result;

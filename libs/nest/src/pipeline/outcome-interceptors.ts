@@ -1,40 +1,37 @@
 import { Reject, RetryLater } from '@trunkline/bus';
+import { continueAfterResponse } from '@trunkline/bus/engine';
 import { isObservable, lastValueFrom } from 'rxjs';
-import { tapped } from './observables.js';
-
-type Next = () => Promise<unknown>;
+import type { InterceptedRun } from './intercepted-run.js';
 
 /**
- * Runs a handler's interceptors so that its `Reject` or `RetryLater` is preserved. Interceptors written for HTTP often
- * replace every error, or turn it into a response. An interceptor can still throw its own outcome, or call the handler
- * again.
+ * Returns the result of a handler's interceptors once its method has ended. The caller of a `request` does not wait for that.
+ *
+ * The method's `Reject` or `RetryLater` is preserved, because interceptors written for HTTP often replace every error, or
+ * turn it into a response. An interceptor can still throw its own outcome, or call the handler again.
  */
-export async function preserveOutcome(intercept: (next: Next) => Promise<unknown>, next: Next): Promise<unknown> {
-  let outcome: Reject | RetryLater | undefined;
-  const record = (reason: unknown): void => {
-    if (isFinal(reason)) outcome = reason;
-  };
-  const recording: Next = () => {
-    outcome = undefined;
-    return next().then(
-      (result) => (isObservable(result) ? tapped(result, { error: record }) : result),
-      (reason: unknown) => {
-        record(reason);
-        throw reason;
-      },
-    );
-  };
+export async function interceptedResult(
+  run: InterceptedRun,
+  intercepted: Promise<unknown>,
+  request: unknown,
+): Promise<unknown> {
   let result: unknown;
+  let failure: { readonly reason: unknown } | undefined;
   try {
-    result = await intercept(recording);
+    result = await intercepted;
     if (isObservable(result)) result = await lastValueFrom(result, { defaultValue: undefined });
   } catch (reason) {
-    throw isFinal(reason) ? reason : (outcome ?? reason);
+    failure = { reason };
   }
-  if (outcome !== undefined) throw outcome;
+  if (run.isRunning) {
+    if (request === undefined) await run.ended();
+    else continueAfterResponse(request, run.ended());
+  }
+  const { outcome } = run;
+  if (outcome?.isFailure === true && isPreserved(outcome.reason) && !isPreserved(failure?.reason)) throw outcome.reason;
+  if (failure !== undefined) throw failure.reason;
   return result;
 }
 
-function isFinal(reason: unknown): reason is Reject | RetryLater {
+export function isPreserved(reason: unknown): reason is Reject | RetryLater {
   return reason instanceof Reject || reason instanceof RetryLater;
 }

@@ -8,6 +8,7 @@ import { ListenersController } from '@nestjs/microservices/listeners-controller.
 import { TrunklineError } from '@trunkline/bus';
 import { transportName } from './replaces/replaced-transport.js';
 import { UNSUPPORTED_METHODS } from './replaces/rmq-channel.js';
+import type { RpcContexts } from './rpc-enhancers.js';
 
 interface AnyServer {
   readonly transportId?: unknown;
@@ -20,6 +21,7 @@ interface Controller {
 }
 
 interface Binder {
+  readonly contextCreator?: RpcContexts;
   readonly container?: { getModules(): ModulesContainer };
   registerPatternHandlers: (this: Binder, controller: unknown, server: object, ...rest: unknown[]) => unknown;
 }
@@ -28,16 +30,23 @@ const STRINGS_AND_COMMENTS = /(["'`])(?:\\.|[^\\])*?\1|\/\/[^\n]*|\/\*.*?\*\//gs
 
 const applications = new WeakMap<object, ModulesContainer>();
 const reported = new WeakSet<ModulesContainer>();
+const awaitingContexts = new WeakMap<object, (contexts: RpcContexts) => void>();
 let isInstalled = false;
 
-/** Nest gives a server only the handlers of its own transport, so this wraps Nest's binder to find the server's application. */
-export function watchHandlerBinding(): void {
+/**
+ * Nest gives a server only the handlers of its own transport, so this wraps Nest's binder to find the server's application.
+ * `onContexts` is called once, before the first handler of `watched` is bound.
+ */
+export function watchHandlerBinding(watched: object, onContexts: (contexts: RpcContexts) => void): void {
+  awaitingContexts.set(watched, onContexts);
   if (isInstalled) return;
   isInstalled = true;
   const prototype = ListenersController.prototype as unknown as Binder;
   const original = prototype.registerPatternHandlers;
   prototype.registerPatternHandlers = function (controller, server, ...rest) {
     if (this.container !== undefined) applications.set(server, this.container.getModules());
+    if (this.contextCreator !== undefined) awaitingContexts.get(server)?.(this.contextCreator);
+    awaitingContexts.delete(server);
     return original.call(this, controller, server, ...rest);
   };
 }

@@ -6,6 +6,7 @@ import { watchRequest } from '@trunkline/bus/engine';
 import { Observable, isObservable, of, throwError } from 'rxjs';
 import type { FilterChain } from '../pipeline/nest-internals.js';
 import { filtersOfOutcomes, isFailure, isTranslation, withFilters } from '../pipeline/outcome-filters.js';
+import { reportHandledError } from '../pipeline/reversed-outcome-log.js';
 import { type HandlerContext, isHandlerContext } from './handler-context.js';
 
 type Catch = (this: unknown, exception: unknown, host: ArgumentsHost, ...rest: never[]) => Observable<unknown>;
@@ -18,6 +19,10 @@ const warned = new Set<string>();
 /** Marks a message that has no caller. Its error goes to the log and the dead letter, so Nest must not mask it. */
 export function markAsEvent(context: HandlerContext): void {
   events.add(context);
+}
+
+export function isEventContext(context: HandlerContext): boolean {
+  return events.has(context);
 }
 
 /**
@@ -90,7 +95,11 @@ function runFilters(
           if (isHandled) subscriber.next(value);
         },
         error: (thrown: unknown) => (isEvent ? onFilterError(thrown) : subscriber.error(thrown)),
-        complete: () => (isHandled ? subscriber.complete() : useDefault()),
+        complete: () => {
+          if (!isHandled) return useDefault();
+          if (isEvent) reportHandledError(context);
+          subscriber.complete();
+        },
       });
       subscriber.add(subscription);
     };

@@ -11,7 +11,7 @@ import { NO_MESSAGE_HANDLER } from '@nestjs/microservices/constants.js';
 import { KafkaRequestDeserializer } from '@nestjs/microservices/deserializers/kafka-request.deserializer.js';
 import { KafkaRequestSerializer } from '@nestjs/microservices/serializers/kafka-request.serializer.js';
 import { type Bus, type BusHealth, HEADER, type Message, type RegisteredHandler } from '@trunkline/bus';
-import { ChannelNames } from '@trunkline/bus/engine';
+import { ChannelNames, untilSlotIsFree } from '@trunkline/bus/engine';
 import type { Timer } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { types } from 'node:util';
@@ -34,6 +34,7 @@ import { warnOfSharedPatterns } from './replaces/shared-patterns.js';
 import { type ReplyTo, replyToOf } from './reply-to.js';
 import { bindRoute } from './route-binding.js';
 import { type Route, createRoute, matchingHandlers } from './routes.js';
+import { watchRpcEnhancers } from './rpc-enhancers.js';
 import { preserveRpcOutcomes } from './rpc-outcomes.js';
 import type { TrunklineServerOptions } from './server-options.js';
 import { StartupGate } from './startup-gate.js';
@@ -86,7 +87,7 @@ export class TrunklineServer
     super();
     checkNeedsReplaces(options);
     preserveRpcOutcomes();
-    watchHandlerBinding();
+    watchHandlerBinding(this, (contexts) => watchRpcEnhancers(contexts, options.globalEnhancers));
     const { parser, replaces, transportId = replaces ?? Transport.KAFKA } = options;
     this.#options = options;
     this.#names = new ChannelNames(options.channelNames);
@@ -241,6 +242,8 @@ export class TrunklineServer
         else await this.#responder.sendAll(this.#responsesOf(handlers, data, context), replyTo, message);
       } finally {
         this.#endProcessing(context);
+        const held = untilSlotIsFree(message);
+        if (held !== undefined) await held;
       }
     });
   }

@@ -1,0 +1,215 @@
+// Handlers whose interceptor ends before their method does. The methods ignore `signal`.
+import { afterEach, describe, expect, it } from '@jest/globals';
+import { type NestInterceptor, UseInterceptors, applyDecorators } from '@nestjs/common';
+import { EventPattern, MessagePattern, Transport } from '@nestjs/microservices';
+import { type Bus, type Message, Reject, Respond, Subscribe, Work } from '@trunkline/nest';
+import { call, fixed, json, queue, topic } from '@trunkline/nest';
+import { until } from '@trunkline/testing';
+import { setTimeout as delay } from 'node:timers/promises';
+import { catchError, lastValueFrom, of, timeout } from 'rxjs';
+import type { System } from './transport/system.js';
+
+const WAIT_MS = 30_000;
+/** Long enough for a run to start, or a shutdown to end, if nothing held it back. */
+const QUIET_MS = 400;
+const retry = { attempts: 2, backoff: fixed(1) };
+const text = json<string>();
+const Jobs = queue('jobs', text, { retry });
+const Events = topic('events', text);
+const Ask = call('ask', { request: text, reply: text, timeoutMs: WAIT_MS });
+const List = call.stream('list', { request: text, item: text, timeoutMs: WAIT_MS });
+const Store = call.upload('store', { request: text, part: text, reply: text, timeoutMs: WAIT_MS });
+
+const timesOut: NestInterceptor = { intercept: (_, next) => next.handle().pipe(timeout(20)) };
+const fallsBack: NestInterceptor = { intercept: (_, next) => next.handle().pipe(catchError(() => of('early'))) };
+const detaches: NestInterceptor = {
+  intercept: (_, next) => {
+    next.handle().subscribe();
+    return of('early');
+  },
+};
+const startsLate: NestInterceptor = {
+  intercept: async (_, next) => of(await delay(60).then(() => lastValueFrom(next.handle()))),
+};
+
+const intercepted = (decorator: unknown, interceptors = [timesOut]): MethodDecorator =>
+  applyDecorators(UseInterceptors(...interceptors), decorator as MethodDecorator);
+
+/** A method that blocks until it is released. */
+class BlockedMethod {
+  readonly started: string[] = [];
+  release!: () => void;
+  readonly #released = new Promise<void>((resolve) => (this.release = resolve));
+
+  readonly run = async (payload: unknown): Promise<string[]> => {
+    this.started.push(String(payload));
+    await this.#released;
+    return [];
+  };
+
+  /** Expects that the run of `a` is alone until it is released, and that `later` follow it. */
+  async expectAloneBefore(...later: string[]): Promise<void> {
+    await until('a run starts', () => this.started.length > 0, WAIT_MS);
+    await delay(QUIET_MS);
+    expect(this.started).toEqual(['a']);
+    this.release();
+    await until('the others have run', () => this.started.length > later.length, WAIT_MS);
+    expect(this.started).toEqual(['a', ...later]);
+  }
+}
+
+let method = new BlockedMethod();
+
+export function earlyInterceptorCases(system: System): void {
+  describe('an interceptor that ends before the method', () => {
+    afterEach(() => {
+      method.release();
+      method = new BlockedMethod();
+    });
+    messageCases(system);
+    requestCases(system);
+    transportCases(system);
+  });
+}
+
+async function expectShutdownToWait(app: { close(): unknown }): Promise<void> {
+  await until('a run starts', () => method.started.length > 0, WAIT_MS);
+  const closed = Promise.resolve(app.close()).then(() => 'closed');
+  // A closing bus gives any delivery another second.
+  expect(await Promise.race([closed, delay(1_000 + QUIET_MS, 'waiting')])).toBe('waiting');
+  method.release();
+  await closed;
+}
+
+function messageCases(system: System): void {
+  const enqueue = (bus: Bus, payload: string) => bus.enqueue(Jobs, payload, { key: 'k' });
+  const publish = (bus: Bus, payload: string) => bus.publish(Events, payload, { key: 'k' });
+
+  it.each([
+    ['a job', Work(Jobs), enqueue],
+    ['a batch', Work(Jobs, { batch: { size: 1 } }), enqueue],
+    ['an event', Subscribe(Events, { retry }), publish],
+  ])('does not free the key of %s, on two instances', async (_, decorator, send) => {
+    await system.native([[intercepted(decorator), method.run]]);
+    const bus = await system.native([[intercepted(decorator), method.run]]);
+    for (const payload of ['a', 'b']) await send(bus, payload);
+    await method.expectAloneBefore('a', 'b');
+  });
+
+  it.each([
+    ['returns a fallback', [fallsBack, timesOut]],
+    ['does not wait for it', [detaches]],
+    ['times out before it starts', [fallsBack, timesOut, startsLate]],
+  ])('does not free the slot of a job if it %s', async (_, interceptors) => {
+    const bus = await system.native([[intercepted(Work(Jobs, { concurrency: 1 }), interceptors), method.run]]);
+    await bus.enqueue(Jobs, 'a');
+    await until('a run starts', () => method.started.length > 0, WAIT_MS);
+    await bus.enqueue(Jobs, 'b');
+    await method.expectAloneBefore('b');
+  });
+
+  it('keeps a Reject that the method throws afterwards', async () => {
+    const rejectLate = () => delay(100).then(() => Promise.reject(new Reject('no such order')));
+    const bus = await system.native([[intercepted(Work(Jobs), [fallsBack, timesOut]), rejectLate]]);
+    await bus.enqueue(Jobs, 'a');
+    const lane = () => bus.health().lanes.find(({ name }) => name === 'work jobs')!;
+    await until('it is settled', () => lane().handled + lane().deadLettered > 0, WAIT_MS);
+    expect(lane()).toMatchObject({ deadLettered: 1, retried: 0 });
+  });
+
+  it('lets a shutdown wait for a job', async () => {
+    const bus = await system.native([[intercepted(Work(Jobs)), method.run]]);
+    await bus.enqueue(Jobs, 'a');
+    await expectShutdownToWait(system.open.at(-1)!);
+  });
+}
+
+function requestCases(system: System): void {
+  const options = { concurrency: 1 };
+  const request = (bus: Bus, payload: string) => bus.request(Ask, payload);
+  const read = (bus: Bus, payload: string) => bus.requestStream(List, payload)[Symbol.asyncIterator]().next();
+
+  describe.each<[string, unknown, (bus: Bus, payload: string) => Promise<unknown>]>([
+    ['a call', Respond(Ask, options), request],
+    ['a call with timeoutMs', Respond(Ask, { ...options, timeoutMs: WAIT_MS }), request],
+    ['a stream', Respond(List, options), read],
+    ['an upload', Respond(Store, options), (bus, payload) => bus.upload(Store, payload, ['part'])],
+  ])('responds to %s immediately', (_, decorator, send) => {
+    async function start(): Promise<Bus> {
+      const bus = await system.native([[intercepted(decorator), method.run]]);
+      await expect(send(bus, 'a')).rejects.toThrow('Timeout has occurred');
+      return bus;
+    }
+
+    it('and keeps its slot', async () => {
+      await Promise.all([send(await start(), 'b'), method.expectAloneBefore('b')]);
+    });
+
+    it('and lets a shutdown wait', async () => {
+      await start();
+      await expectShutdownToWait(system.open.at(-1)!);
+    });
+
+    it('and does not repeat it when the shutdown stops waiting', async () => {
+      await (await start()).handlerControl.finishShutdown(50);
+      method.release();
+      await send(await system.native([[intercepted(decorator), method.run]]), 'b');
+      expect(method.started).toEqual(['a', 'b']);
+    });
+  });
+
+  it('fails the parts that the method of an upload still waits for', async () => {
+    let failure: unknown;
+    const readAll = (_: string, { parts }: Message & { parts: AsyncIterable<string> }) =>
+      parts[Symbol.asyncIterator]()
+        .next()
+        .catch((reason: unknown) => (failure = reason));
+    async function* stalled(): AsyncGenerator<string> {
+      yield* await method.run('source');
+    }
+    const bus = await system.native([[intercepted(Respond(Store)), readAll]]);
+    await expect(bus.upload(Store, 'a', stalled())).rejects.toThrow('Timeout has occurred');
+    await until('the method ends', () => failure !== undefined);
+    expect(failure).toMatchObject({ code: 'ABORTED' });
+  });
+}
+
+function transportCases(system: System): void {
+  describe.each([Transport.RMQ, undefined] as const)('on the transport, with replaces: %s,', (replaces) => {
+    async function start(decorator: MethodDecorator, drainMs = WAIT_MS) {
+      const handler = [intercepted(decorator, [fallsBack, timesOut]), method.run] as const;
+      const { app } = await system.serve([handler], { replaces, concurrency: 1, drainMs });
+      return { app, client: system.client({ replaces }) };
+    }
+
+    it('does not free the slot of an event', async () => {
+      const { client } = await start(EventPattern('seen'));
+      await lastValueFrom(client.emit('seen', 'a'));
+      await until('a run starts', () => method.started.length > 0, WAIT_MS);
+      await lastValueFrom(client.emit('seen', 'b'));
+      await method.expectAloneBefore('b');
+    });
+
+    it('responds immediately, and keeps the slot', async () => {
+      const { client } = await start(MessagePattern('get'));
+      expect(await lastValueFrom(client.send('get', 'a'))).toBe('early');
+      await Promise.all([lastValueFrom(client.send('get', 'b')), method.expectAloneBefore('b')]);
+    });
+
+    it('lets a shutdown wait for a request', async () => {
+      const { app, client } = await start(MessagePattern('get'));
+      await lastValueFrom(client.send('get', 'a'));
+      await expectShutdownToWait(app);
+    });
+
+    it('does not repeat a request that outlasts drainMs', async () => {
+      const { app, client } = await start(MessagePattern('get'), 50);
+      await lastValueFrom(client.send('get', 'a'));
+      await app.close();
+      method.release();
+      await start(MessagePattern('get'));
+      await lastValueFrom(client.send('get', 'b'));
+      expect(method.started).toEqual(['a', 'b']);
+    });
+  });
+}
