@@ -56,7 +56,7 @@ export class HandlerBinder {
     this.#handlers.push(...own);
     for (const handler of applySettings(own, this.options.handlers)) {
       if (handler.isEnabled) {
-        const registered = this.#bind(handler);
+        const registered = this.#bindOnce(handler);
         this.#registered.push(registered);
         this.#pending.push(() => logWhenBound(this.bus.logger, handler, registered));
       } else {
@@ -92,6 +92,22 @@ export class HandlerBinder {
     }
     if (this.options.connectInBackground !== true)
       await Promise.all(this.#registered.slice(first).map((registered) => registered.ready()));
+  }
+
+  /** The bus's advice for a duplicate is about options, which two instances of one class would share. */
+  #bindOnce(handler: DiscoveredHandler): RegisteredHandler {
+    try {
+      return this.#bind(handler);
+    } catch (reason) {
+      const { prototype, methodName, wrapper, label } = handler;
+      const first = this.#handlers.find((each) => each.prototype === prototype && each.methodName === methodName)!;
+      if (first.wrapper.host === wrapper.host || !String(reason).includes('registered twice')) throw reason;
+      const modules = `${first.wrapper.host?.name} and ${wrapper.host?.name}`;
+      throw misuse(
+        `${label}: registered twice, because both ${modules} list ${prototype.constructor.name}; ` +
+          'list it in one module, export it there, and import that module where it is needed',
+      );
+    }
   }
 
   #bind(handler: DiscoveredHandler): RegisteredHandler {

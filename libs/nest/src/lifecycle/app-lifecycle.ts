@@ -3,11 +3,14 @@ import { HttpAdapterHost, LazyModuleLoader, ModulesContainer } from '@nestjs/cor
 import { Bus, type BusHealth } from '@trunkline/bus';
 import { HandlerBinder, checkBuses } from '../discovery/binder.js';
 import { type DiscoveredHandler, HandlerExplorer } from '../discovery/explorer.js';
+import { isStub } from '../module/stub-bus.js';
 import { sweepIdleConnections } from './http-connections.js';
 import { LoadedModules } from './loaded-modules.js';
 
 /** The interval of a timer that only keeps the process alive. */
 const KEEP_ALIVE_MS = 60_000;
+const STUB_NOTICE =
+  'A stub has replaced a bus, so its handlers do not run. To run them, use createTestBus from trunkline/testing';
 
 /** A `TrunklineServer`. Importing the class would load `@nestjs/microservices`, which is optional. */
 interface TransportServer {
@@ -28,6 +31,7 @@ export class AppLifecycle {
   readonly #explorer = new HandlerExplorer((text) => new Logger('Trunkline').warn(text));
   readonly #servers = new Set<TransportServer>();
   #binders: readonly HandlerBinder[] = [];
+  #stubs: readonly HandlerBinder[] = [];
   #connected: Promise<void> | undefined;
   #consuming: Promise<void> | undefined;
   #isStopping = false;
@@ -60,6 +64,7 @@ export class AppLifecycle {
   connect(): Promise<void> {
     this.#connected ??= this.#startUpStep(async () => {
       this.#findBinders();
+      if (this.#stubs.length > 0) new Logger('Trunkline').log(STUB_NOTICE);
       for (const { startupGate } of this.#servers) startupGate.initStarted();
       for (const { bus } of this.#binders) bus.handlerControl.hold();
       this.#bindNewHandlers();
@@ -109,7 +114,9 @@ export class AppLifecycle {
 
   #findBinders(): void {
     const instances = this.#modules.all().map(({ providers }): unknown => providers.get(HandlerBinder)?.instance);
-    this.#binders = instances.filter((instance) => instance instanceof HandlerBinder);
+    const binders = instances.filter((instance) => instance instanceof HandlerBinder);
+    this.#binders = binders.filter(({ bus }) => !isStub(bus));
+    this.#stubs = binders.filter(({ bus }) => isStub(bus));
   }
 
   #bindNewHandlers(): void {
@@ -126,7 +133,7 @@ export class AppLifecycle {
 
   #newHandlers(): DiscoveredHandler[] {
     const handlers = this.#explorer.newHandlers(this.#modules.all());
-    checkBuses(handlers, this.#binders);
+    checkBuses(handlers, [...this.#binders, ...this.#stubs]);
     return handlers;
   }
 

@@ -18,6 +18,7 @@ import {
   type TrunklineModuleOptions,
 } from './module-options.js';
 import { offerPreview } from '../plan/preview.js';
+import { isStub } from './stub-bus.js';
 import { FEATURE_TOKEN, busToken } from './tokens.js';
 import { NO_HOOKS, TEST_HOOKS, type TestHooks } from './test-hooks.js';
 
@@ -54,7 +55,7 @@ export class TrunklineModule extends ConfigurableModuleClass {
       provide: Symbol(FEATURE_TOKEN),
       inject: [busToken(bus)],
       useFactory: (instance: Bus) => {
-        instance.declare(contracts);
+        if (!isStub(instance)) instance.declare(contracts);
         return contracts;
       },
     };
