@@ -71,6 +71,7 @@ export function assemble(
     cancellations: components.cancellations,
     pauses,
     losses,
+    peerKinds: components.peerKinds,
     inbox: components.inbox,
     drainInbox: components.drainInbox,
     checks: [new RetentionWatch(components), new MisplacedChannels(components), unmet],

@@ -489,6 +489,11 @@ export class Bus implements BusApi {
     return this.#assembly.lifecycle;
   }
 
+  /** @internal For a handler that the Nest module has disabled in this process. */
+  declareSubscriber(topic: Topic<unknown, never>, options: SubscribeOptions = {}): void {
+    this.#assembly.registrar.subscriptions.declare(this.#names.of(topic), options);
+  }
+
   /** @internal For `importBullMq`. */
   get backgroundTasks(): Pick<BackgroundTasks, 'add'> {
     return this.#assembly.tasks;

@@ -2,6 +2,7 @@ import { FailureRegistry } from './admin/repair/failure-registry.js';
 import { CancellationListener } from './calls/cancellation-listener.js';
 import { Inbox } from './calls/inbox.js';
 import { CallRoutes } from './calls/routed/call-routes.js';
+import { ReplayMarks } from './consume/replay-marks.js';
 import type { BusOptions } from './core/options/bus-options.js';
 import { Channels } from './core/channels.js';
 import { keepsJobPayloads } from './core/messages/claims.js';
@@ -14,6 +15,7 @@ import type { WorkerDependencies } from './queues/workers/worker.js';
 import { CodecPreparer } from './send/codec-preparer.js';
 import { Delays } from './queues/log-store/delays/delays.js';
 import { MessageBuilder } from './send/message-builder.js';
+import { OwnGroups } from './send/own-groups.js';
 import { PayloadEncoder } from './send/payload-encoder.js';
 import { PreparedMessages, sendOrThrow } from './send/prepared.js';
 import { propagatedHeaders } from './send/propagated-headers.js';
@@ -27,6 +29,7 @@ import { Semaphore } from './streams/semaphore.js';
 import { FlowIds } from './telemetry/flow-ids.js';
 import { Journal } from './telemetry/journal.js';
 import { type TelemetrySettings, telemetrySettings } from './telemetry/telemetry-options.js';
+import { PeerKinds } from './topics/peer-kinds.js';
 import { type Compat, createCompat } from './compat/index.js';
 import { engineFor } from './core/engine-roles.js';
 
@@ -43,6 +46,9 @@ export interface Components extends BusContext, Compat {
   readonly sendPipeline: SendPipeline;
   readonly delays: Delays;
   readonly sender: Sender;
+  readonly ownGroups: OwnGroups;
+  readonly peerKinds: PeerKinds;
+  readonly replayMarks: ReplayMarks;
   readonly logStore: LogStore;
   readonly stores: StoreSelector;
   readonly cleanUpPayloads: WorkerDependencies['cleanUpPayloads'];
@@ -78,7 +84,8 @@ export function createComponents(options: BusOptions): Components {
   const hasFlowIds = booleanOption('flowIds', options.flowIds ?? true);
   const flowIds = new FlowIds(engine.capabilities, limits, hasFlowIds, propagatedHeaders(options.propagateHeaders));
   const sendPipeline = new SendPipeline({ ...context, flowIds, validator, codecs });
-  const builder = new MessageBuilder({ ...context, encoder });
+  const ownGroups = new OwnGroups();
+  const builder = new MessageBuilder({ ...context, encoder, ownGroups });
   const delays: Delays = new Delays({ ...context, channels, batcher, toJobStore: (...job) => leftovers.copy(...job) });
   const telemetry = telemetrySettings(options);
   const sender = new Sender({ clock, channels, sendPipeline, builder, claimOrder, batcher, delays, flowIds });
@@ -100,24 +107,22 @@ export function createComponents(options: BusOptions): Components {
   const inbox = new Inbox({ ...context, channels });
   const home = engineFor(engine, 'topics');
   return {
-    ...context,
+    ...sending,
     ...compat,
-    channels,
-    batcher,
     fullChannels,
     codecs,
-    encoder,
     claimOrder,
     validator,
     sendPipeline,
     delays,
-    sender,
+    ownGroups,
+    replayMarks: new ReplayMarks(),
+    peerKinds: new PeerKinds({ ...context, telemetry }),
     logStore,
     stores,
     cleanUpPayloads: keepsJobPayloads(context)
       ? cleanUpPayloads.bind(undefined, { ...context, stores, logStore, delays })
       : undefined,
-    failures,
     router,
     prepared,
     inbox,

@@ -1,5 +1,6 @@
 import { backoffDelayMs, sleep, utf8 } from '@trunkline/kernel';
 import { MOVE_SUFFIX } from '../consume/group-pauses.js';
+import { writeReplayMark } from '../consume/replay-marks.js';
 import type { BusContext } from '../core/context.js';
 import { type Contract, checkedTimeout } from '../core/contracts/contract.js';
 import type { EngineAdmin } from '../core/engine.js';
@@ -62,9 +63,13 @@ export class GroupMover {
       skipsUnfinished: skipUnfinished,
       onNoPosition: ({ partition }) => void unread.add(partition),
     };
+    const attempt = async (): Promise<boolean> => {
+      await writeReplayMark(this.deps, contract.name, group); // Members commit their positions as they leave.
+      return await moveGroup(move);
+    };
     try {
       // The request is repeated for members that were busy, or have just started.
-      for (let round = 1; !(await moveGroup(move)); round++) {
+      for (let round = 1; !(await attempt()); round++) {
         if (clock.monotonicMs() >= untilMs) throw membersRemain(group, timeoutMs);
         await this.#request(LEAVE);
         await sleep(clock, backoffDelayMs(POLL_BACKOFF, round));

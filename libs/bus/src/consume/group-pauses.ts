@@ -19,6 +19,7 @@ import { errorMessage } from '../core/errors/thrown-value.js';
 import { readHistory } from '../engine-kit/read-history.js';
 import { groupOfNotice } from '../redrives/records.js';
 import type { HandlerConsumer } from './handler-consumer.js';
+import type { ReplayMarks } from './replay-marks.js';
 import { engineFor } from '../core/engine-roles.js';
 
 /** The number of records remembered. The oldest is dropped first. */
@@ -41,6 +42,7 @@ interface PauseState extends LogPosition {
 
 interface PauseDependencies extends Pick<BusContext, 'engine' | 'clock' | 'logger' | 'shared'> {
   readonly channels: Channels;
+  readonly replayMarks: ReplayMarks;
 }
 
 /**
@@ -147,6 +149,7 @@ export class GroupPauses {
     const group = fromUtf8(key);
     if (group.endsWith(MOVE_SUFFIX))
       return isNew ? this.#receiveMove(group.slice(0, -MOVE_SUFFIX.length), value) : DONE;
+    if (this.deps.replayMarks.receive(group, value)) return DONE;
     const redriven = groupOfNotice(group);
     if (redriven !== undefined) return value === null ? DONE : this.#receiveNotice(redriven, isNew);
     // Stored states are read while new ones arrive, so an older one may come second.

@@ -24,7 +24,7 @@ export interface BusContext {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  readonly limits: BusLimits;
+  readonly limits: Required<BusLimits>;
   readonly claims: ClaimCheck | undefined;
   readonly interceptors: readonly Interceptor[];
   readonly sendInterceptors: readonly SendInterceptor[];

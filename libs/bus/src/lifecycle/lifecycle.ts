@@ -67,6 +67,7 @@ export interface ManagedComponents {
   readonly routes: { close(): Promise<void> };
   readonly discovery: TopicDiscovery;
   readonly announcer: Announcer;
+  readonly peerKinds: { close(): void };
   readonly losses: { close(): Promise<void> };
   readonly jobs: { close(): void; endWatches(): void };
   /** The caller's side of requests and streams. */
@@ -402,6 +403,7 @@ export class Lifecycle implements HandlerControl {
     } finally {
       this.#deps.journal?.close();
       this.#components.announcer.close();
+      this.#components.peerKinds.close();
       await this.#deps.engine.close();
     }
     this.#state = 'closed';

@@ -6,6 +6,7 @@ import { type Channels, channelsOf } from '../core/channels.js';
 import { keepsJobPayloads } from '../core/messages/claims.js';
 import type { BusContext } from '../core/context.js';
 import { type Contract, isBroadcastCall, isCall, isTracked } from '../core/contracts/contract.js';
+import { eventKindsOf } from '../core/contracts/event-kinds.js';
 import { deadLetterChannels } from '../core/dead-letter-channels.js';
 import type { ChannelSpec, ResourceUse } from '../core/engine.js';
 import { stateChannels } from '../queues/log-store/jobs/state-writer.js';
@@ -110,11 +111,16 @@ function moveUses(sources: UseSources): ResourceUse[] {
 }
 
 /** The uses that a bus can do without. */
-export function optionalUsesOf({ telemetry, shared, consumers }: UseSources): ResourceUse[] {
+export function optionalUsesOf({ telemetry, shared, consumers, channels }: UseSources): ResourceUse[] {
+  const hasKinds = consumers.some(({ channel, mode }) => {
+    const contract = channels.contractOf(channel);
+    return mode.kind === 'group' && contract !== undefined && eventKindsOf(contract).size > 0;
+  });
   const features = ['announcements', 'journal'] as const;
   const enabled = features.filter((feature) => telemetry[feature] !== undefined);
   return [
     ...enabled.flatMap((feature) => writes(feature, [shared[feature]])),
+    ...(hasKinds && enabled.includes('announcements') ? reads('new event kinds', [shared.announcements]) : []),
     ...lossUses(shared.checkpoints, consumers),
   ];
 }

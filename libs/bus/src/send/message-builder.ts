@@ -5,10 +5,13 @@ import type { BusContext } from '../core/context.js';
 import type { Queue, Topic } from '../core/contracts/contract.js';
 import type { OutgoingMessage } from '../core/engine.js';
 import { TrunklineError } from '../core/errors/error.js';
+import { eventKindIn } from '../core/messages/event-kind.js';
+import { hasHeaderSpace } from '../core/messages/header-space.js';
 import { HEADER } from '../core/messages/headers.js';
 import type { SendExchange } from '../core/interceptor.js';
 import type { EnqueueOptions } from '../core/options/send-options.js';
 import { addJobHeaders, channelFor, dedupeOf, dueAt } from './job-options.js';
+import type { OwnGroups } from './own-groups.js';
 import { type PayloadEncoder, UNDEFINED_PAYLOAD, cachedUtf8, keyBytes } from './payload-encoder.js';
 import { checkHeaders, checkKeySize } from './send-checks.js';
 import { type EventKind, isEventKind } from '../core/contracts/event-kinds.js';
@@ -31,6 +34,7 @@ interface BuilderDependencies extends Pick<
   'service' | 'engine' | 'clock' | 'limits' | 'claims' | 'uniqueId'
 > {
   readonly encoder: PayloadEncoder;
+  readonly ownGroups: OwnGroups;
 }
 
 const CE_SPEC_VERSION = utf8('1.0');
@@ -80,21 +84,22 @@ export class MessageBuilder {
     }
     const isTombstone = payload === null && contract.kind === 'topic' && contract.tombstones;
     const packed = isTombstone ? null : encoder.pack(codec, name, payload as never, headers, dueAtMs, queue, onClaimed);
-    if (!isPromise(packed)) return this.#complete(name, message, packed, dueAtMs, needsCheck);
-    return packed.then((value) => this.#complete(name, message, value, dueAtMs, true));
+    if (!isPromise(packed)) return this.#complete(contract, message, packed, dueAtMs, needsCheck);
+    return packed.then((value) => this.#complete(contract, message, value, dueAtMs, true));
   }
 
   #complete(
-    name: string,
+    contract: OneWayContract,
     message: Draft,
     value: Uint8Array | null,
     dueAtMs: number | undefined,
     needsCheck: boolean,
   ): PreparedMessage {
-    requirePayload(name, value);
+    requirePayload(contract.name, value);
     message.value = value;
     if (needsCheck) checkHeaders(message, this.deps.limits, dueAtMs !== undefined);
     checkKeySize(message, this.deps.limits);
+    if (contract.kind === 'topic') this.#addHandledBy(message, contract, !needsCheck);
     return dueAtMs === undefined ? { message } : { message, dueAtMs };
   }
 
@@ -108,6 +113,19 @@ export class MessageBuilder {
     const kind = cachedUtf8(this.#eventTypes, kindName);
     headers.set(HEADER.ceType, kind).set(HEADER.eventKind, kind);
     if (kindHeader !== undefined) headers.set(kindHeader, kind);
+  }
+
+  /** Tells the earlier instances of this service not to skip a kind whose handler is being deployed. */
+  #addHandledBy(message: Draft, topic: Topic<unknown, never>, hasOwnHeadersOnly: boolean): void {
+    const headers = message.headers as Map<string, Uint8Array>;
+    const kind = isEventKind(topic) ? topic.kindName : topic.kindHeader && eventKindIn(headers, topic);
+    if (kind === undefined) return;
+    // An interceptor may have copied it from an event of another kind.
+    if (!hasOwnHeadersOnly) headers.delete(HEADER.handledBy);
+    const groups = this.deps.ownGroups.headerFor(topic.name, kind);
+    if (groups === undefined) return;
+    const bytes = HEADER.handledBy.length + groups.byteLength;
+    if (hasHeaderSpace(message, this.deps.limits, bytes, hasOwnHeadersOnly)) headers.set(HEADER.handledBy, groups);
   }
 
   #addCloudEvent(headers: Map<string, Uint8Array>, type: string): void {

@@ -1,19 +1,12 @@
 import type { AsyncContext } from '@trunkline/kernel';
 import type { Deliver, EngineCapabilities, OutgoingMessage } from '../core/engine.js';
+import { hasHeaderSpace } from '../core/messages/header-space.js';
 import { HEADER, idHeader } from '../core/messages/headers.js';
 import type { BusLimits } from '../core/options/limits.js';
 import { type Identified, idOf } from '../core/messages/message-ids.js';
 import { DeliveredMessage, type Message } from '../core/messages/message.js';
 import type { SendOptions } from '../core/options/send-options.js';
 
-/** Space for the headers that a job gains after it was built, by tracking and in a delay log. */
-const LATER_HEADERS = 3;
-const LATER_HEADER_BYTES = 512;
-/** By default, a Kafka topic accepts batches of just over 1 MiB, including the key, the headers and the framing. */
-const DEFAULT_BATCH_BYTES = 1_048_576;
-const NEAR_BATCH_LIMIT_BYTES = 2_048;
-/** Far more than all the headers that the bus itself gives a message. */
-const MAX_OWN_HEADER_BYTES = 16_384;
 const NAME_BYTES = HEADER.rootId.length + HEADER.causeId.length;
 
 /** Passes the ids and the propagated headers of the message that is being handled on to the messages that its handler sends. */
@@ -75,19 +68,8 @@ export class FlowIds {
     if (cause === undefined) return;
     const causeId = idOf(cause);
     const rootId = idHeader(cause.headers, HEADER.rootId) ?? causeId;
-    if (!this.#hasSpace(message, NAME_BYTES + rootId.byteLength + causeId.byteLength, hasOwnHeadersOnly)) return;
+    const idBytes = NAME_BYTES + rootId.byteLength + causeId.byteLength;
+    if (!hasHeaderSpace(message, this.limits, idBytes, hasOwnHeadersOnly)) return;
     (message.headers as Map<string, Uint8Array>).set(HEADER.rootId, rootId).set(HEADER.causeId, causeId);
-  }
-
-  #hasSpace({ key, value, headers }: OutgoingMessage, idBytes: number, hasOwnHeadersOnly: boolean): boolean {
-    const { maxHeaders, maxHeaderBytes } = this.limits;
-    if (headers.size + 2 + LATER_HEADERS > maxHeaders) return false;
-    const bodyBytes = (key?.byteLength ?? 0) + (value?.byteLength ?? 0);
-    const isSmall = bodyBytes + MAX_OWN_HEADER_BYTES < DEFAULT_BATCH_BYTES;
-    if (hasOwnHeadersOnly && isSmall && maxHeaderBytes >= MAX_OWN_HEADER_BYTES) return true;
-    let headerBytes = idBytes;
-    headers.forEach((header, name) => (headerBytes += name.length + header.byteLength));
-    if (headerBytes + LATER_HEADER_BYTES > maxHeaderBytes) return false;
-    return Math.abs(headerBytes + bodyBytes - DEFAULT_BATCH_BYTES) > NEAR_BATCH_LIMIT_BYTES;
   }
 }

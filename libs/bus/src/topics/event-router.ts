@@ -1,13 +1,13 @@
 import { printable } from '@trunkline/kernel';
 import type { DeliveryPipeline } from '../consume/delivery-pipeline.js';
 import type { HandlerConsumer } from '../consume/handler-consumer.js';
-import type { BusContext } from '../core/context.js';
 import type { Delivery } from '../core/engine.js';
 import { RedeliverAfter } from '../core/errors/engine-errors.js';
 import { type KindSource, eventKindIn } from '../core/messages/event-kind.js';
 import { HEADER } from '../core/messages/headers.js';
-import { historyOf } from '../core/messages/message.js';
+import { equalsAscii, historyOf } from '../core/messages/message.js';
 import type { HandlerHealth } from '../core/monitoring/health.js';
+import { type HeldEvents, type HeldEventsDependencies, isRedriven } from './held-events.js';
 
 /** A publisher chooses the kinds, so the others are counted together. */
 const COUNTED_KINDS_MAX = 60;
@@ -23,11 +23,12 @@ export class EventRouter {
   readonly #closed = new Map<string, boolean>();
   readonly #skipped = new Map<string, number>();
 
-  /** `rejecting` returns the pipeline that dead-letters an event without a handler. */
+  /** `rejecting` returns the pipeline that dead-letters an event without a handler. A broadcast group has no `held`. */
   constructor(
-    private readonly deps: Pick<BusContext, 'clock' | 'logger'>,
+    private readonly deps: HeldEventsDependencies,
     private readonly topic: KindSource,
-    private readonly rejecting: () => DeliveryPipeline,
+    private readonly rejecting: (kind: string) => DeliveryPipeline,
+    private readonly held: HeldEvents | undefined,
   ) {}
 
   get kinds(): readonly string[] {
@@ -35,7 +36,7 @@ export class EventRouter {
   }
 
   skips(kind: string): boolean {
-    return ![kind, ''].some((each) => this.#routes.has(each) || this.#closed.has(each));
+    return !(this.#routes.has(kind) || this.#routes.has('') || this.#closed.has(kind) || this.#closed.has(''));
   }
 
   add(kind: string, pipeline: DeliveryPipeline): void {
@@ -58,8 +59,10 @@ export class EventRouter {
     return route?.deliver(delivery, consumer) ?? this.#unhandled(kind, delivery, consumer);
   }
 
-  health(): Pick<HandlerHealth, 'eventKinds' | 'skippedKinds'> {
+  health(): Pick<HandlerHealth, 'eventKinds' | 'skippedKinds' | 'notice'> {
+    const notice = this.held?.notice;
     return {
+      ...(notice !== undefined && { notice }),
       ...(this.kinds.some((kind) => kind !== '') && { eventKinds: this.kinds }),
       ...(this.#skipped.size > 0 && { skippedKinds: Object.fromEntries(this.#skipped) }),
     };
@@ -67,7 +70,7 @@ export class EventRouter {
 
   readonly problem = (): string | undefined => {
     const [kind] = [...this.#closed].find(([, isAwaited]) => isAwaited) ?? [];
-    if (kind === undefined || this.#routes.has('')) return undefined;
+    if (kind === undefined || this.#routes.has('')) return this.held?.problem;
     const handler = kind === '' ? 'the topic itself' : `the kind ${JSON.stringify(kind)}`;
     return `events wait for the handler of ${handler}, which was closed; subscribe again, or close the group's other handlers`;
   };
@@ -77,12 +80,20 @@ export class EventRouter {
       this.#closed.set(this.#closed.has(kind) ? kind : '', true);
       throw new RedeliverAfter(CLOSED_RETRY_MS, {
         localState: historyOf(delivery).localState,
+        parksKey: true,
         until: (redeliver) => this.deps.clock.after(CLOSED_RETRY_MS, redeliver),
       });
     }
+    const { held } = this;
+    if (held !== undefined && kind !== '' && !isForOtherGroup(delivery, held.group)) {
+      const opening = this.deps.peerKinds.open();
+      if (opening !== undefined) await opening;
+      const verdict = held.check(kind, delivery);
+      if (verdict === 'hold') throw held.hold(kind, delivery);
+      if (verdict === 'overdue') return await this.rejecting(kind).deliver(delivery, consumer);
+    }
     // Skipping a redriven event would resolve its dead letter, although nothing has handled it.
-    const isRedriven = delivery.insertion !== undefined || delivery.headers.has(HEADER.forGroup);
-    if (kind === '' || isRedriven) return await this.rejecting().deliver(delivery, consumer);
+    if (kind === '' || isRedriven(delivery)) return await this.rejecting(kind).deliver(delivery, consumer);
     const counted = this.#skipped.has(kind) || this.#skipped.size < COUNTED_KINDS_MAX ? kind : OTHER_KINDS;
     const count = this.#skipped.get(counted) ?? 0;
     this.#skipped.set(counted, count + 1);
@@ -91,4 +102,9 @@ export class EventRouter {
         kind: printable(kind),
       });
   }
+}
+
+function isForOtherGroup({ headers }: Delivery, own: string): boolean {
+  const group = headers.get(HEADER.forGroup);
+  return group !== undefined && !equalsAscii(group, own);
 }

@@ -19,11 +19,14 @@ import { handlerRetryPolicy } from '../core/options/retry.js';
 import { checkSharedOptions } from '../core/options/shared-options.js';
 import { waitAtMost } from '../core/waiting.js';
 import { GroupRedrives } from '../redrives/group-redrives.js';
+import type { OwnGroups } from '../send/own-groups.js';
 import { EventRouter } from './event-router.js';
+import { HeldEvents, type HeldEventsDependencies } from './held-events.js';
 
 export type SubscriberDependencies = RetryingConsumerDependencies &
+  HeldEventsDependencies &
   GroupNaming &
-  Pick<BusContext, 'service' | 'retry' | 'uniqueId'>;
+  Pick<BusContext, 'service' | 'retry' | 'uniqueId'> & { readonly ownGroups: OwnGroups };
 
 type AnyTopic = Topic<unknown, never>;
 
@@ -40,12 +43,18 @@ export interface EventHandler {
 export const SECOND_HANDLER_ADVICE =
   'set the group option on the new handler, because the existing one would lose its position in another group';
 
+const WITHOUT_KIND =
+  'the event has no kind that this group handles; subscribe to the topic itself in this group, and redrive the event';
+const WITHOUT_HANDLER =
+  'the event has no kind that this group handles; deploy the handler of its kind and redrive it, or discard it if that handler was removed';
+
 /** This process's member of one group of a topic. The handlers of the topic and of its kinds share its consumer. */
 export class Subscriber {
   readonly consumer: HandlerConsumer;
   readonly #router: EventRouter;
   #pipelineOf!: (definition: HandlerDefinition) => DeliveryPipeline;
-  #rejecting: DeliveryPipeline | undefined;
+  /** By the text of their error. */
+  readonly #rejecting = new Map<string, DeliveryPipeline>();
   /** A topic without kinds bypasses the router. */
   #hasKinds: boolean;
 
@@ -58,7 +67,8 @@ export class Subscriber {
     const group = subscriberGroup(deps, topic, first.options);
     deps.channels.declare(topic); // A topic that a pattern has matched is not claimed.
     deps.engine.capabilities.combination?.declareGroup(group, topic.name);
-    const router = new EventRouter(deps, topic, () => (this.#rejecting ??= this.#rejectingPipeline()));
+    const held = broadcast ? undefined : new HeldEvents(deps, group);
+    const router = new EventRouter(deps, topic, (kind) => this.#rejectingPipeline(kind), held);
     this.#router = router;
     this.#hasKinds = eventKindsOf(topic).size > 0;
     this.consumer = createRetryingConsumer(deps, {
@@ -78,10 +88,19 @@ export class Subscriber {
     });
     this.consumer.eventKinds = router;
     this.consumer.blockers.watch(router.problem);
+    this.consumer.onClose(() => held?.close());
   }
 
   get hasKinds(): boolean {
     return this.#hasKinds;
+  }
+
+  /** Call once it is registered. The events that this process publishes then name its group, if that handles them. */
+  addToOwnGroups(): this {
+    const { mode } = this.consumer.spec;
+    if (mode.kind === 'group')
+      this.deps.ownGroups.set(this.topic.name, mode.group, (kind) => !this.#router.skips(kind));
+    return this;
   }
 
   /** Returns the function that adds a further handler. Throws `MISUSE` if it does not fit the others. */
@@ -139,13 +158,17 @@ export class Subscriber {
     };
   }
 
+  #rejectingPipeline(kind: string): DeliveryPipeline {
+    const problem = kind === '' ? WITHOUT_KIND : WITHOUT_HANDLER;
+    if (!this.#rejecting.has(problem)) this.#rejecting.set(problem, this.#failingPipeline(problem));
+    return this.#rejecting.get(problem)!;
+  }
+
   /** It fails while decoding, so that no interceptor sees an event that has no handler. */
-  #rejectingPipeline(): DeliveryPipeline {
+  #failingPipeline(problem: string): DeliveryPipeline {
     const { topic, first } = this;
     const reject = (): never => {
-      const problem = 'the event has no kind that this group handles';
-      const advice = 'subscribe to the topic itself in this group, and redrive the event';
-      throw new TrunklineError('DECODE_FAILED', `${topic.name}: ${problem}; ${advice}`);
+      throw new TrunklineError('DECODE_FAILED', `${topic.name}: ${problem}`);
     };
     const { leaseMs } = first.options;
     const contract = { ...topic, tombstones: false, codec: { ...bytes(), decode: reject } };

@@ -82,6 +82,12 @@ export class Subscriptions {
     return handle;
   }
 
+  /** Records a handler that only the service's other processes run. */
+  declare(topic: Topic<unknown, never>, options: SubscribeOptions): void {
+    if (options.broadcast === true) return;
+    this.deps.ownGroups.add(topic.name, subscriberGroup(this.deps, topic, options), kindNameOf(topic));
+  }
+
   /** Validates a handler of one topic or of some of its kinds, and returns the function that registers it. */
   #prepare(contracts: TopicList, added: EventHandler): () => readonly [HandlerConsumer, RegisteredHandler] {
     for (const contract of contracts) this.deps.channels.claim(contract);
@@ -97,6 +103,7 @@ export class Subscriptions {
       for (const add of additions) add();
       if (existing === undefined) this.registry.register(name, ADVICE, () => consumer);
       this.#subscribers.set(consumer, subscriber);
+      subscriber.addToOwnGroups();
       const close = (deadlineMs: number): Promise<void> => subscriber.remove(contracts.map(kindNameOf), deadlineMs);
       return [consumer, subscriber.hasKinds ? handleOf(consumer, () => consumer.ready(), close) : consumer];
     };
@@ -140,7 +147,8 @@ export class Subscriptions {
       // Every message of a new topic was published after the subscription started, including those before the listing.
       const own: Options = isNewToService ? { ...options, from: 'earliest' } : options;
       const create = (): HandlerConsumer =>
-        new Subscriber(this.deps, topic, { handler, options: own, limits, fromStart: isNewToProcess }).consumer;
+        new Subscriber(this.deps, topic, { handler, options: own, limits, fromStart: isNewToProcess }).addToOwnGroups()
+          .consumer;
       return this.registry.register(this.#nameOf(topic, options), ADVICE, create);
     };
     const skipsHistory = options.from === 'latest' && options.broadcast !== true && !lacksFeature(engine, 'replay');

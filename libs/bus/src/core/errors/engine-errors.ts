@@ -20,6 +20,8 @@ export class RedeliverAfter extends Error {
   readonly until: RedeliverOptions['until'];
   /** See {@link RedeliverOptions.isSelective}. */
   readonly isSelective: boolean;
+  /** See {@link RedeliverOptions.parksKey}. */
+  readonly parksKey: boolean;
   /** See {@link RedeliverOptions.postpone}. */
   readonly postpone: RedeliverOptions['postpone'];
 
@@ -34,6 +36,7 @@ export class RedeliverAfter extends Error {
     this.failures = options?.failures;
     this.until = options?.until;
     this.isSelective = options?.isSelective ?? false;
+    this.parksKey = options?.parksKey ?? false;
     this.postpone = options?.postpone;
   }
 }
@@ -55,6 +58,11 @@ export interface RedeliverOptions extends ErrorOptions {
    * subscription's look-ahead. Default: false.
    */
   readonly isSelective?: boolean;
+  /**
+   * With `until`: the wait may be long, so later messages with its key leave the look-ahead, as they do after a failure.
+   * Default: false.
+   */
+  readonly parksKey?: boolean;
   /**
    * With `until`: an engine may call this first, with the used share of its look-ahead from 0 to 1. If it
    * returns a number, the engine leaves the message in its store for that many milliseconds instead.

@@ -19,6 +19,8 @@ export const HEADER = {
   ceDataRef: 'ce_dataref',
   /** The kind of an event. */
   eventKind: 'tl-event-kind',
+  /** The groups in which the publisher's own service handles the event's kind, separated by commas. */
+  handledBy: 'tl-handled-by',
   /** On a prepared event: a relay must not create its topic. */
   external: 'tl-external',
   claimBytes: 'tl-claim-bytes',
@@ -167,6 +169,7 @@ export function idHeader(headers: MessageHeaders, name: string): Uint8Array | un
 /** The bus adds these to a message that was already accepted, so they do not count against the limits. */
 const UNCOUNTED_HEADERS = [
   HEADER.forGroup,
+  HEADER.handledBy,
   HEADER.firstPartition,
   HEADER.redrives,
   HEADER.rootId,

@@ -55,6 +55,11 @@ export interface BusLimits {
    * then, the service can be rolled back. Default: 60,000.
    */
   readonly moveQueuesAfterMs: number;
+  /**
+   * How long an event waits for the handler of its kind once no instance of its group is known to have one, as after a
+   * rollback. It then becomes a dead letter. Default: 120,000.
+   */
+  readonly unhandledKindWaitMs?: number;
 }
 
 /** The earlier names of the limits. If both names of a limit are given, the current one applies. */
@@ -88,7 +93,7 @@ export const RENAMED_LIMITS = {
 
 export type LimitOptions = Partial<BusLimits & RenamedLimits>;
 
-export const DEFAULT_BUS_LIMITS: BusLimits = Object.freeze({
+export const DEFAULT_BUS_LIMITS: Required<BusLimits> = Object.freeze({
   maxMessageBytes: 1_048_576,
   maxHeaders: 100,
   maxHeaderBytes: 65_536,
@@ -106,9 +111,10 @@ export const DEFAULT_BUS_LIMITS: BusLimits = Object.freeze({
   inboxPartitions: 16,
   inboxRetentionMs: 600_000,
   moveQueuesAfterMs: 60_000,
+  unhandledKindWaitMs: 120_000,
 });
 
-const UPPER_BOUNDS: BusLimits = {
+const UPPER_BOUNDS: Required<BusLimits> = {
   maxMessageBytes: 1_073_741_824,
   maxHeaders: 10_000,
   maxHeaderBytes: 16_777_216,
@@ -126,10 +132,11 @@ const UPPER_BOUNDS: BusLimits = {
   inboxPartitions: 1_000,
   inboxRetentionMs: 604_800_000,
   moveQueuesAfterMs: 31_536_000_000,
+  unhandledKindWaitMs: 86_400_000,
 };
 
 /** Applies `options` over the defaults. Throws `MISUSE` with the limit's name, its value and the allowed range. */
-export function resolveLimits(options: LimitOptions | undefined, engine: LimitingEngine): BusLimits {
+export function resolveLimits(options: LimitOptions | undefined, engine: LimitingEngine): Required<BusLimits> {
   const { maxMessageBytes, emptyGroupMs } = limitsOfEngine(engine);
   const limits = {
     ...DEFAULT_BUS_LIMITS,

@@ -20,7 +20,7 @@ export function retryAfter(
     failures: requested?.failures ?? retry?.failures,
     localState: requested === undefined ? retry?.localState : requested.localState,
     dueMs: isQueued ? nowMs : nowMs + delayMs,
-    isQueued,
+    isQueued: isQueued && !requested.parksKey,
     isSelective: requested?.isSelective ?? false,
     timer: undefined,
   };
