@@ -15,7 +15,7 @@ export function watchUses(signal: AbortSignal, onUse: () => void): void {
 }
 
 /** No API lists derived signals. Node keeps them, like the listeners, in collections under symbols of the signal. */
-function hasObservers(signal: AbortSignal): boolean {
+export function hasObservers(signal: AbortSignal): boolean {
   return Object.getOwnPropertySymbols(signal).some((key) => {
     const { size = 0 }: { size?: number } = Object(Reflect.get(signal, key));
     return size > 0;
