@@ -61,6 +61,7 @@ import { outageObserver } from './outage-observer.js';
 import { planKafka } from './plan.js';
 import { checkCompression } from './producer-options.js';
 import { Publisher } from './publisher.js';
+import { storageId } from './storage-id.js';
 import { thirdPartyBroker } from './third-party-broker.js';
 import { isCutOff } from './unreachable-leaders.js';
 
@@ -204,6 +205,7 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
       maxMessageBytes: settings.maxMessageBytes,
       defaultLeaseMs: settings.leaseMs,
       address: `kafka://${settings.bootstrap.toSorted().join(',')}`,
+      storageId: () => Promise.resolve(this.#running && storageId(this.#running.client.cluster.image)),
       clusterId: () => this.#running?.client.cluster.image.clusterId,
       durable: true,
       multiProcess: true,

@@ -45,6 +45,7 @@ import { offsetRanges } from './offset-ranges.js';
 import { ioredis } from './connection/ioredis.js';
 import { type RedisOptions, type RedisSettings, redisSettings } from './options.js';
 import { type ChannelOverview, hasChannel, listChannels, overviewOf } from './overview.js';
+import { storageId } from './storage-id.js';
 import type { RedisContext } from './context.js';
 import { checkPermissions, requireWrite } from './connection/permissions.js';
 import { Permits } from './permits.js';
@@ -105,6 +106,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
     const database = (url && new URL(url).pathname.slice(1)) || '0';
     this.capabilities = {
       address: `redis://${where}/${database}?prefix=${prefix}`,
+      storageId: () => this.#withContext(storageId),
       maxMessageBytes: this.#settings.maxMessageBytes,
       defaultLeaseMs: this.#settings.blockMs,
       durable: true,

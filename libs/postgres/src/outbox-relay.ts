@@ -132,9 +132,10 @@ export class OutboxRelay {
   }
 
   /** Sends the next batch, and the oldest row of each held channel that is due. Resolves with whether there may be more. */
-  #sendBatch(): Promise<boolean> {
+  async #sendBatch(): Promise<boolean> {
     const { bus, transaction, table, servers, batchSize } = this.deps;
-    return transaction(async (sql) => {
+    await servers.findAliases(this.deps.clock);
+    return await transaction(async (sql) => {
       const foreign = servers.foreignLabels();
       await this.#checkStranded(sql, foreign);
       if (!(await table.lock(sql, this.role))) return false;

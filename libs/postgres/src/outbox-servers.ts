@@ -1,10 +1,15 @@
 import { createHash } from 'node:crypto';
 import type { Bus } from '@trunkline/bus';
-import type { EngineCapabilities, EngineRole } from '@trunkline/bus/engine';
+import { type EngineCapabilities, type EngineRole, waitAtMost } from '@trunkline/bus/engine';
+import type { Clock } from '@trunkline/kernel';
 
 type OutboxBus = Pick<Bus, 'prepared' | 'health'>;
 
 const PROTOCOLS: readonly string[] = ['kafka:', 'redis:'];
+const ROLES: readonly EngineRole[] = ['topics', 'rest'];
+/** How long a relay waits for the first comparison of two servers, one of which may be down. */
+const COMPARE_WAIT_MS = 2_000;
+const COMPARE_AGAIN_MS = 30_000;
 
 interface TableUser {
   readonly bus: OutboxBus;
@@ -20,7 +25,7 @@ const busesByTable = new Map<string, Map<Bus['prepared'], TableUser>>();
  *
  * Another label does not prove another server, because a standalone relay or a later deploy may use another address for
  * the same one. So a relay leaves only the rows of a protocol that it does not speak, and those of the other buses in its
- * process.
+ * process, unless their engines prove to have the same server.
  */
 export class OutboxServers {
   readonly #buses: Map<Bus['prepared'], TableUser>;
@@ -28,6 +33,8 @@ export class OutboxServers {
   /** An embedded broker's address changes when it starts. */
   readonly #own = new Set<string>();
   readonly #labels = new Map<string, string>();
+  /** By the labels of two servers. */
+  readonly #comparisons = new Map<string, { readonly atMs: number; readonly first: Promise<unknown> }>();
 
   constructor(
     private readonly bus: OutboxBus,
@@ -43,12 +50,12 @@ export class OutboxServers {
 
   /** The roles of a combined engine. A single engine has none. */
   get roles(): readonly EngineRole[] | undefined {
-    return this.bus.prepared.capabilities.combination && ['topics', 'rest'];
+    return this.bus.prepared.capabilities.combination && ROLES;
   }
 
   /** The label of a new row. Undefined if the engine has no address; any relay sends such a row. */
-  labelOf(role: EngineRole, { prepared: { capabilities } }: OutboxBus = this.bus): string | undefined {
-    const { address }: EngineCapabilities = capabilities.combination?.engines[role].capabilities ?? capabilities;
+  labelOf(role: EngineRole, bus: OutboxBus = this.bus): string | undefined {
+    const { address } = serverOf(bus, role);
     if (address === undefined) return undefined;
     if (!this.#labels.has(address)) {
       const protocol = PROTOCOLS.find((each) => address.startsWith(each)) ?? 'other:';
@@ -65,6 +72,27 @@ export class OutboxServers {
     return [...PROTOCOLS, ...this.#others].filter((prefix) => !own.some((label) => label.startsWith(prefix)));
   }
 
+  /** Adopts the labels of the buses in this process that have another address for one of this bus's servers. */
+  async findAliases(clock: Clock): Promise<void> {
+    for (const [key, { bus }] of this.#buses) {
+      if (key === this.bus.prepared || bus.health().state !== 'running') continue;
+      for (const role of ROLES) await this.#compare(clock, bus, role);
+    }
+  }
+
+  /** Only the first comparison is awaited, so that this bus's rows do not overtake the other's. */
+  #compare(clock: Clock, other: OutboxBus, role: EngineRole): Promise<unknown> | undefined {
+    const [own, label] = [this.labelOf(role), this.labelOf(role, other)];
+    if (own === undefined || label === undefined || own === label || this.#own.has(label)) return undefined;
+    if (!PROTOCOLS.some((protocol) => own.startsWith(protocol) && label.startsWith(protocol))) return undefined;
+    const [earlier, atMs] = [this.#comparisons.get(own + label), clock.monotonicMs()];
+    if (earlier !== undefined && atMs - earlier.atMs < COMPARE_AGAIN_MS) return earlier.first;
+    const comparing = isSameServer(this.bus, other, role).then((isSame) => isSame && this.#own.add(label));
+    const first = earlier?.first ?? waitAtMost(clock, COMPARE_WAIT_MS, comparing);
+    this.#comparisons.set(own + label, { atMs, first });
+    return first;
+  }
+
   #noteLabels(): void {
     for (const label of this.#labelsOf(this.bus)) this.#own.add(label);
     for (const [key, other] of this.#buses) {
@@ -79,5 +107,19 @@ export class OutboxServers {
 
   #labelsOf(bus: OutboxBus): readonly string[] {
     return [this.labelOf('topics', bus), this.labelOf('rest', bus)].filter((label) => label !== undefined);
+  }
+}
+
+function serverOf({ prepared: { capabilities } }: OutboxBus, role: EngineRole): EngineCapabilities {
+  return capabilities.combination?.engines[role].capabilities ?? capabilities;
+}
+
+/** False if it is unknown. The relay then reports the rows that nobody sends. */
+async function isSameServer(one: OutboxBus, other: OutboxBus, role: EngineRole): Promise<boolean> {
+  try {
+    const [id, otherId] = await Promise.all([serverOf(one, role).storageId?.(), serverOf(other, role).storageId?.()]);
+    return id !== undefined && id === otherId;
+  } catch {
+    return false;
   }
 }

@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { cpSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
@@ -47,12 +47,18 @@ describeUnless(whyLeftOut('postgresql') ?? whyLeftOut('redis-server'), 'an outbo
     open.push(server);
     return server;
   }
-  async function newBroker() {
+  async function newBroker(copiedPath?: string) {
     const [port, path] = [await freePort(), mkdtempSync(join(tmpdir(), 'trunkline-outbox-'))];
+    if (copiedPath !== undefined) cpSync(copiedPath, path, { recursive: true });
     const run = () => startBrokerProcess(port, path, { 'http.listener': 'off' });
     let running = await run();
     open.push({ close: () => running.kill().then(() => rmSync(path, { recursive: true, force: true })) });
-    return { brokers: [`127.0.0.1:${port}`], kill: () => running.kill(), start: async () => (running = await run()) };
+    return {
+      path,
+      brokers: [`127.0.0.1:${port}`],
+      kill: () => running.kill(),
+      start: async () => (running = await run()),
+    };
   }
   /** A `relay` knows no contracts. */
   async function start(engine: BusEngine, service: 'shop' | 'relay' = 'shop', connectInBackground = false) {
@@ -111,6 +117,52 @@ describeUnless(whyLeftOut('postgresql') ?? whyLeftOut('redis-server'), 'an outbo
     const shop = await start(redis({ url }));
     shop.outbox.start();
     await shop.expectSeen([1, 2]);
+  });
+
+  it.each([
+    ['Redis', async () => (await newRedis()).url, (url: string) => redis({ url })],
+    ['broker', async () => (await newBroker()).brokers[0]!, (address: string) => kafka({ brokers: [address] })],
+  ])('relays the rows of a bus in its process that has another address of the same %s', async (_, serve, engineAt) => {
+    const address = await serve();
+    const [shop, writer] = [
+      await start(engineAt(address)),
+      await start(engineAt(address.replace('127.0.0.1', 'localhost')), 'relay'),
+    ];
+    await writer.write([1]);
+    await shop.write([2]);
+    shop.outbox.start();
+    await until('the later rows have arrived', () => shop.seen.orders.includes(2));
+    expect(shop.seen.orders).toEqual([1, 2]);
+    await writer.write([3]);
+    await shop.expectSeen([1, 2, 3]);
+  });
+
+  it('keeps apart two brokers that have the same cluster id', async () => {
+    const original = await newBroker();
+    await original.kill();
+    const [copy] = [await newBroker(original.path), await original.start()];
+    const [first, second] = [
+      await start(kafka({ brokers: original.brokers })),
+      await start(kafka({ brokers: copy.brokers })),
+    ];
+    expect(first.bus.prepared.capabilities.clusterId!()).toBe(second.bus.prepared.capabilities.clusterId!());
+    await first.write([1]);
+    await second.write([2]);
+    second.outbox.start();
+    await second.expectSeen([2]);
+  });
+
+  it('relays its own rows while the server of another bus is frozen', async () => {
+    const frozen = await newRedis();
+    const [shop, other] = [
+      await start(redis({ url: (await newRedis()).url })),
+      await start(redis({ url: frozen.url })),
+    ];
+    await other.write([1]);
+    await shop.write([2]);
+    process.kill(frozen.pid, 'SIGSTOP');
+    shop.outbox.start();
+    await shop.expectSeen([2]).finally(() => process.kill(frozen.pid, 'SIGCONT'));
   });
 
   it('relays the rows from before the start of an embedded broker, beside a second one', async () => {

@@ -17,6 +17,8 @@ export interface ServerCapabilities {
   readonly address?: string;
   /** The id that its servers report, under any address. Undefined while it is unknown. It does no I/O. */
   readonly clusterId?: () => string | undefined;
+  /** @internal Two engines that resolve with the same string at the same time store their messages in one place. */
+  readonly storageId?: () => Promise<string | undefined>;
   /** Acknowledged messages survive a restart of this process. */
   readonly durable?: true;
   /** Several processes share one engine. */
