@@ -16,6 +16,8 @@ export interface StartPolicy {
   readonly group: string;
   /** Where a group without a committed offset starts. */
   readonly from: 'earliest' | 'latest';
+  /** The bus warns if the group starts with old messages, so the engine does not. */
+  readonly isReplayReported?: boolean;
   /** Whether a partition was created after the group first ran. It is read from its start, whatever `from` is. */
   readonly isNew: (partition: TopicPartition) => boolean;
 }
@@ -24,7 +26,7 @@ export interface StartPolicy {
 export async function startOffsets(
   cluster: Cluster,
   partitions: readonly TopicPartition[],
-  { group, from, isNew }: StartPolicy,
+  { group, from, isNew, isReplayReported = false }: StartPolicy,
 ): Promise<ReadonlyMap<string, FoundOffset>> {
   const starts = new Map<string, FoundOffset>();
   const edges = partitions.map((partition) => (isNew(partition) ? 'earliest' : from));
@@ -34,7 +36,8 @@ export async function startOffsets(
     for (const { error } of found) if (error !== undefined) throw error;
     for (const start of found) starts.set(nameOfPartition(start), start);
     // It is awaited, because after the group's first commit no other member would warn.
-    if (edge === 'earliest') await warnAboutExpiredOffsets(cluster, group, some, LOOKUP_TIMEOUT_MS);
+    if (edge === 'earliest' && !isReplayReported)
+      await warnAboutExpiredOffsets(cluster, group, some, LOOKUP_TIMEOUT_MS);
   }
   return starts;
 }

@@ -243,6 +243,7 @@ export class KafkaSubscription implements Subscription {
       group: mode.group,
       topics: channels,
       from,
+      isReplayReported: this.options.noPosition !== undefined && this.options.isWork !== true,
       isNew: (partition) =>
         this.#topics!.isNew(partition) || partition.partition >= (covered?.get(partition.topic) ?? Infinity),
       dispatcher: this.#dispatcher,
@@ -251,6 +252,7 @@ export class KafkaSubscription implements Subscription {
       transactions: this.#transactions,
       started: ({ topic, partition }, offset, isCommitted) => {
         if (isCommitted) this.options.resumed?.(topic, partition, offset);
+        else this.options.noPosition?.(topic, partition);
         this.options.positions?.started(topic, partition, offset, isCommitted);
       },
       isRouted: this.options.isRouted,

@@ -95,6 +95,7 @@ export class MemoryEngine extends EngineWithAliases implements BusEngine {
     const { mode, channels, from } = options;
     const partitions = channels.flatMap((channel) => store.partitionsOf(channel));
     const group = mode.kind === 'group' ? store.group(mode.group) : undefined;
+    for (const each of partitions) if (group?.knows(each) === false) options.noPosition?.(each.channel, each.index);
     const closed = (ended: Subscription): void => void this.#subscriptions.delete(ended);
     if ('leases' in mode && options.order !== 'partition' && group?.ownsPartitions === false) {
       const leases = LeaseGroup.of(group);

@@ -183,14 +183,14 @@ return holds`);
 export const OFFSET_FOR_TIME = script(`
 return (find(KEYS[1], tonumber(ARGV[1])) or 0) - 1`);
 
-/** Creates a group if it is missing. Keys: log, end, groups. Arguments: group, `earliest` or `latest`. */
+/** Creates a missing group, and returns 1 if it is new. Keys: log, end, groups. Arguments: group, `earliest` or `latest`. */
 export const JOIN = workerScript(`
 restore_groups(KEYS[1], KEYS[3], end_of(KEYS[2]))
 local is_new = redis.call('SADD', KEYS[3], ARGV[1]) == 1
 local seq = is_new and ARGV[2] == 'latest' and end_of(KEYS[2]) or 0
 local created = redis.pcall('XGROUP', 'CREATE', KEYS[1], ARGV[1], up_to(seq), 'MKSTREAM', 'ENTRIESREAD', text(seq))
 if created.err and not string.find(created.err, 'BUSYGROUP') then return created end
-return 1`);
+return is_new and not created.err and 1 or 0`);
 
 /**
  * Lua that chooses where a partition's new owner starts, so that the reader finds a gap exactly if the group has missed

@@ -165,6 +165,7 @@ export class RedisSubscription implements Subscription {
         isRouted: this.options.isRouted === true,
         leaseMs: partitionLeaseMs(this.options, blockMs, leaseMs),
         abort: this.options.lost,
+        noPosition: this.options.noPosition,
         missed: this.options.missed,
       };
       this.#group = new GroupReaders(this.context, group, this.#dispatcher, this.#readers);

@@ -26,6 +26,8 @@ export interface ConsumerSpec {
   readonly order: DeliveryOrder;
   readonly concurrency: number;
   readonly from: 'earliest' | 'latest';
+  /** The handler did not set `from`, so a new group warns if it starts with earlier messages. */
+  readonly isFromDefault?: boolean;
   readonly transactional?: boolean;
   /**
    * Whether unfinished messages go to another process when their partition is revoked. Their signals are then aborted.

@@ -114,7 +114,7 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
       limits,
       lease,
       ...(contract.kind === 'queue' && contract.priorities && { preferred: [highChannel(contract.name)] }),
-      from: options.from ?? 'earliest',
+      ...(options.from ? { from: options.from } : { from: 'earliest', isFromDefault: true }),
       transactional: options.transactional ?? false,
       ...(options.transactional === true &&
         isTracked(contract) && { resumed: (...position) => commits()?.committedUpTo(...position) }),

@@ -82,6 +82,7 @@ async function openLeases(
   const partitions = partitionsOf(topics, undefined);
   const warnIfExpired = (): void => {
     if (type === undefined && options.from === 'earliest') {
+      for (const { topic, partition } of partitions) options.noPosition?.(topic, partition);
       void warnAboutExpiredOffsets(cluster, group, partitions, READY_TIMEOUT_MS);
     }
   };

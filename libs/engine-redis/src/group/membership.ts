@@ -21,6 +21,8 @@ export interface MembershipOptions {
   readonly from: 'earliest' | 'latest';
   readonly channels: ReadonlyMap<string, ChannelConfig>;
   readonly isRouted: boolean;
+  /** See `SubscriptionOptions`. */
+  readonly noPosition?: ((channel: string, partition: number) => void) | undefined;
   /** See `partitionLeaseMs`. */
   readonly leaseMs: number | undefined;
 }
@@ -113,7 +115,8 @@ export class Membership {
     const joining = [...channels].flatMap(([channel, { partitions }]) =>
       Array.from({ length: partitions }, async (_, partition) => {
         const { log, end, groups } = keys.partition(channel, partition);
-        await reads.run(JOIN, [log, end, groups], [group, from]);
+        const isNew = Number(await reads.run(JOIN, [log, end, groups], [group, from])) === 1;
+        if (isNew) this.options.noPosition?.(channel, partition);
       }),
     );
     await Promise.all(joining);

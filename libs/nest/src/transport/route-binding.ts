@@ -47,7 +47,8 @@ export function bindRoute(
 
 function subscribeOptions({ isEvent, isBroadcast }: Route, server: TrunklineServerOptions): SubscribeOptions {
   // The requests of Nest's Kafka client have no deadline, so old ones would run.
-  const { concurrency, order, from = isEvent || server.replaces !== undefined ? 'earliest' : 'latest' } = server;
+  const requestsFrom = server.replaces === undefined ? 'latest' : 'earliest';
+  const { concurrency, order, from = isEvent ? undefined : requestsFrom } = server;
   const shared = { ...(concurrency !== undefined && { concurrency }), ...(order !== undefined && { order }) };
-  return isBroadcast ? { ...shared, broadcast: true } : { ...shared, from };
+  return isBroadcast ? { ...shared, broadcast: true } : { ...shared, ...(from !== undefined && { from }) };
 }

@@ -42,6 +42,8 @@ export interface HandlerHealth {
   readonly expiredDeadLetters?: number;
   /** For a schedule: the times that were skipped because the previous run was still in progress. */
   readonly skipped?: number;
+  /** For a worker with kinds: those that it handles. The empty name stands for the jobs without a kind. */
+  readonly jobKinds?: readonly string[];
   /** For a group that subscribes by kind: the kinds that it handles. The empty name stands for the topic's own handler. */
   readonly eventKinds?: readonly string[];
   /** Events that had no handler, by kind. Beyond 60 kinds they count as `(other)`. Absent if there are none. */

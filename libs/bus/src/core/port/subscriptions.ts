@@ -92,6 +92,8 @@ export interface SubscriptionOptions {
   readonly missed?: (gap: LogGap) => void;
   /** For a group that owns partitions. Only an engine whose server may forget a group's position calls it. */
   readonly positions?: PositionListener;
+  /** Called for each partition in which this member starts its group without a stored position. An engine may ignore it. */
+  readonly noPosition?: ((channel: string, partition: number) => void) | undefined;
   /**
    * Its messages are an application's events. Those that wait for a failed or slow one with their key should not
    * stop other keys: see `DispatcherOptions.log`. An engine may ignore it.

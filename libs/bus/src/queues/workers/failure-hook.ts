@@ -76,6 +76,7 @@ export class FailureHook {
         order: 'none',
         concurrency,
         from,
+        isFromDefault: options.from === undefined,
         isRedelivered: true,
         failuresOf: queue,
       },

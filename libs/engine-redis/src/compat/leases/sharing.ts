@@ -32,13 +32,20 @@ export class GroupSharing {
   }
 
   /** Creates a missing group with leases. Returns false if the group owns partitions. */
-  async joinLeasing(from: 'earliest' | 'latest'): Promise<boolean> {
+  async joinLeasing(
+    from: 'earliest' | 'latest',
+    noPosition?: (channel: string, partition: number) => void,
+  ): Promise<boolean> {
     const found = await this.#runOnAll(SHARING);
     if (!found.includes('leases')) {
       if (found.includes('partitions')) return false;
       // The first partition decides between members of both kinds that start together.
       const first = await this.context.reads.run(START_LEASING, this.partitions[0]!, [this.group, from, 0]);
       if (first !== 'leases') return false;
+      for (const channel of this.channels) {
+        const { partitions } = await this.context.channels.find(channel);
+        for (let partition = 0; partition < partitions; partition++) noPosition?.(channel, partition);
+      }
     }
     await this.#runOnAll(START_LEASING, from, 1);
     return true;
