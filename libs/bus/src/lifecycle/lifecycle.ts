@@ -80,6 +80,8 @@ const NOTHING_FURTHER: FurtherUses = { declared: [], queuesAtStart: () => [], ch
 
 /** Lets a framework run handlers for a shorter time than the bus is connected. */
 export interface HandlerControl {
+  /** @internal What an error advises if the bus is used before it has started. */
+  startAdvice?: string;
   /**
    * Keeps handlers from consuming until `activate`, including those registered later; `start` does not wait for them. A
    * handler that the application waits for, through `ready()` or a request from this bus, starts early.
@@ -103,6 +105,7 @@ export interface HandlerControl {
 
 /** The state of a bus. It connects the engine, starts the handlers, and closes both. */
 export class Lifecycle implements HandlerControl {
+  startAdvice = 'await bus.start() first';
   readonly #deps: LifecycleDependencies;
   readonly #components: ManagedComponents;
   readonly #background: BackgroundStart | undefined;
@@ -234,7 +237,7 @@ export class Lifecycle implements HandlerControl {
   }
 
   notRunning(what: string): TrunklineError {
-    const state = this.#state === 'new' ? 'has not started; await bus.start() first' : `is ${this.#state}`;
+    const state = this.#state === 'new' ? `has not started; ${this.startAdvice}` : `is ${this.#state}`;
     return new TrunklineError('CLOSED', `${what}: the bus of ${this.#deps.service} ${state}`);
   }
 
