@@ -23,7 +23,7 @@ export const withPage = (engine: BusEngine) =>
   TrunklineModule.forRoot({ service: 'billing', engine, asyncApi: { path: '/asyncapi' } });
 
 export const withoutGlobalGuards = (engine: BusEngine) =>
-  TrunklineModule.forRoot({ service: 'billing', engine, globalEnhancers: { guards: false } });
+  TrunklineModule.forRoot({ service: 'billing', engine, globalEnhancers: { guards: false, interceptors: false } });
 
 /** Stands in for the class of `@nestjs/config`. test/integration/engines/migrating.spec.ts runs the sample with that. */
 abstract class ConfigService {

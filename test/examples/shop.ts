@@ -30,7 +30,7 @@ export class Shop {
 }
 
 @Module({
-  imports: [TrunklineModule.forRoot({ service: 'shop', engine: embedded({ memory: true }) })],
+  imports: [TrunklineModule.forRoot({ service: 'shop', engine: embedded({ memory: true }), globalEnhancers: false })],
   providers: [Shop],
 })
 export class ShopModule {}

@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { cpSync } from 'node:fs';
+import { cpSync, existsSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
@@ -59,11 +59,16 @@ export function gettingStartedTests(
     expect((await get('')).headers.get('content-type')).toContain('text/html');
     expect(await (await get('api/queues')).text()).toContain('receipts.send');
     await app.stop();
+    expect(existsSync(join(project.dir, '.trunkline'))).toBe(true);
   });
 
   it('passes the generated unit test', async () => {
     expect(await project.run('npm', 'test')).toMatch(/Tests:? +1 passed/);
   });
 
-  it('passes the generated end-to-end test and a second one', () => expectEndToEndTestsToPass(project));
+  it('passes the generated end-to-end test and a second one, without the data directory', async () => {
+    project.delete('.trunkline');
+    await expectEndToEndTestsToPass(project);
+    expect(existsSync(join(project.dir, '.trunkline'))).toBe(false);
+  });
 }

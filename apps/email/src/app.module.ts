@@ -53,7 +53,7 @@ export class AppModule implements NestModule {
     const handlers = { [SendEmail.name]: { concurrency: config.concurrency, rate } };
     return {
       module: AppModule,
-      imports: [TrunklineModule.forRoot({ service: 'email', engine, handlers, journal: true })],
+      imports: [TrunklineModule.forRoot({ service: 'email', engine, handlers, journal: true, globalEnhancers: false })],
       controllers: [
         OrdersController,
         ShipmentsController,

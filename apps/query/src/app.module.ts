@@ -32,7 +32,7 @@ export class AppModule {
     const engine = config.redisUrl === undefined ? topics : combined({ topics, rest: redis({ url: config.redisUrl }) });
     return {
       module: AppModule,
-      imports: [TrunklineModule.forRoot({ service: 'query', engine, journal: true })],
+      imports: [TrunklineModule.forRoot({ service: 'query', engine, journal: true, globalEnhancers: false })],
       controllers: [
         QueryController,
         QueriesController,

@@ -3,5 +3,14 @@ import { TrunklineModule } from 'trunkline';
 import { embedded } from 'trunkline/embedded';
 import { OrdersModule } from './orders.module.js';
 
-@Module({ imports: [TrunklineModule.forRoot({ service: 'shop', engine: embedded() }), OrdersModule] })
+@Module({
+  imports: [
+    TrunklineModule.forRoot({
+      service: 'shop',
+      engine: embedded({ memory: process.env['NODE_ENV'] === 'test' }),
+      globalEnhancers: false,
+    }),
+    OrdersModule,
+  ],
+})
 export class AppModule {}

@@ -5,7 +5,7 @@ import { embedded } from 'trunkline/embedded';
 import { Database, Responders, gatherVersions, importOrders, listOrders, overdraw, requestPrice } from './shop.js';
 
 @Module({
-  imports: [TrunklineModule.forRoot({ service: 'shop', engine: embedded({ memory: true }) })],
+  imports: [TrunklineModule.forRoot({ service: 'shop', engine: embedded({ memory: true }), globalEnhancers: false })],
   providers: [Responders, Database],
 })
 class AppModule {}

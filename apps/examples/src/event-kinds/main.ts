@@ -17,7 +17,12 @@ const printStock: Interceptor = (next) => async (exchange) => {
 
 @Module({
   imports: [
-    TrunklineModule.forRoot({ service: 'stock', engine: embedded({ memory: true }), interceptors: [printStock] }),
+    TrunklineModule.forRoot({
+      service: 'stock',
+      engine: embedded({ memory: true }),
+      interceptors: [printStock],
+      globalEnhancers: false,
+    }),
   ],
   providers: [Stock],
 })

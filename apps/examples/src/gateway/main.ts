@@ -13,7 +13,7 @@ import { Receipts, Users } from './users.js';
 
 const SERVICES = { users: [Users, Receipts], orders: [Orders] };
 const [service = 'gateway', broker = (await EmbeddedBroker.start({ memory: true })).bootstrap] = process.argv.slice(2);
-const imports = [TrunklineModule.forRoot({ service, engine: kafka({ brokers: [broker] }) })];
+const imports = [TrunklineModule.forRoot({ service, engine: kafka({ brokers: [broker] }), globalEnhancers: false })];
 
 if (service === 'users' || service === 'orders') {
   process.on('disconnect', () => process.exit()); // The broker has exited with the parent.

@@ -6,7 +6,7 @@ import { embedded } from 'trunkline/embedded';
 import { Caption, MediaService, Resize } from './media.js';
 
 @Module({
-  imports: [TrunklineModule.forRoot({ service: 'media', engine: embedded({ memory: true }) })],
+  imports: [TrunklineModule.forRoot({ service: 'media', engine: embedded({ memory: true }), globalEnhancers: false })],
   providers: [MediaService],
 })
 class AppModule {}

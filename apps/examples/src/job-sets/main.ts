@@ -6,7 +6,9 @@ import { embedded } from 'trunkline/embedded';
 import { Newsletters } from './newsletters.js';
 
 @Module({
-  imports: [TrunklineModule.forRoot({ service: 'newsletters', engine: embedded({ memory: true }) })],
+  imports: [
+    TrunklineModule.forRoot({ service: 'newsletters', engine: embedded({ memory: true }), globalEnhancers: false }),
+  ],
   providers: [Newsletters],
 })
 class AppModule {}

@@ -13,7 +13,7 @@ async function withTable<T extends PostgresInbox | PostgresOutbox>(box: T): Prom
 }
 
 @Module({
-  imports: [TrunklineModule.forRoot({ service: 'shop', engine: embedded({ memory: true }) })],
+  imports: [TrunklineModule.forRoot({ service: 'shop', engine: embedded({ memory: true }), globalEnhancers: false })],
   providers: [
     Orders,
     Stock,

@@ -26,7 +26,9 @@ class PageController {
 const slowDatabase: Database = { read: (line) => sleep(250, { line }) };
 
 @Module({
-  imports: [TrunklineModule.forRoot({ service: 'reports', engine: embedded({ memory: true }) })],
+  imports: [
+    TrunklineModule.forRoot({ service: 'reports', engine: embedded({ memory: true }), globalEnhancers: false }),
+  ],
   controllers: [PageController, ReportController],
   providers: [ReportWorker, { provide: Database, useValue: slowDatabase }],
 })

@@ -5,7 +5,7 @@ import { embedded } from 'trunkline/embedded';
 import { CountPrimes, Primes } from './primes.js';
 
 @Module({
-  imports: [TrunklineModule.forRoot({ service: 'math', engine: embedded({ memory: true }) })],
+  imports: [TrunklineModule.forRoot({ service: 'math', engine: embedded({ memory: true }), globalEnhancers: false })],
   providers: [Primes],
 })
 class AppModule {}

@@ -38,7 +38,9 @@ export interface TrunklineModuleOptions extends Omit<BusOptions, 'clock' | 'rand
   readonly handlers?: boolean | Readonly<Record<string, HandlerSettings>>;
   /**
    * Whether the application's global guards, interceptors, pipes and filters run on this bus's handlers. `false` turns off all
-   * of them, `{ guards: false }` one kind. Enhancers on a handler's class or method always run. Default: true.
+   * of them, `{ guards: false }` one kind. Enhancers on a handler's class or method always run. `true`, also for one kind, turns
+   * off the warning that an enhancer has reversed a handler's outcome. Default: all run, and start-up warns about guards and
+   * interceptors.
    */
   readonly globalEnhancers?: boolean | GlobalEnhancers;
   /**
