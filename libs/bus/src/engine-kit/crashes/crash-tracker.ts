@@ -43,6 +43,8 @@ interface TrackedPartition {
   remaining: number;
   running: number;
   isRevoking: boolean;
+  /** The `aliveUntilMs` of a crashed owner, until a message that it may have started is delivered. */
+  unreportedCrashMs: number | undefined;
 }
 
 /**
@@ -100,14 +102,13 @@ export class CrashTracker {
     if (wasGraceful) {
       for (const begun of record.begun) if (begun >= offset) repeats.interrupted.add(begun);
     } else {
-      this.#logRedelivery(name, offset, crashes);
       repeats.ownerCrashed(aliveUntilMs, retries);
     }
     const lastFinished = summary?.until ?? finished.at(-1)?.until ?? offset;
     const untilOffset = isTransactional ? Infinity : wasGraceful && crashes.size === 0 ? 0 : lastFinished + LOOK_AHEAD;
     const recorded = { untilOffset, lastFinished, remaining: LOOK_AHEAD };
     const tracked = { repeats, crashes, started: new Set<number>(), ...recorded, running: 0, isRevoking: false };
-    this.#partitions.set(name, tracked);
+    this.#partitions.set(name, { ...tracked, unreportedCrashMs: wasGraceful ? undefined : aliveUntilMs });
     this.#updateFastPath();
     return isTransactional ? undefined : this.recordOf(name);
   }
@@ -161,7 +162,12 @@ export class CrashTracker {
     return this.#partitions.get(`${channel}/${partition}`);
   }
 
-  #logRedelivery(name: string, offset: number, crashes: ReadonlyMap<number, number>): void {
+  /** Logs once per takeover. An owner that ended while it was idle has left nothing to warn about. */
+  #logRedelivery(tracked: TrackedPartition, { channel, partition, offset, timestampMs }: Delivery): void {
+    const { crashes, unreportedCrashMs } = tracked;
+    if (unreportedCrashMs === undefined || (timestampMs > unreportedCrashMs && !crashes.has(offset))) return;
+    tracked.unreportedCrashMs = undefined;
+    const name = `${channel}/${partition}`;
     const cause = 'its previous owner crashed or lost its session';
     const interruptions = [...crashes].map(([at, count]) => `${at}:${count}`).join(',');
     this.options.logger.warn(`redelivering the unfinished messages of ${name}: ${cause}`, { offset, interruptions });
@@ -183,6 +189,7 @@ export class CrashTracker {
       await exclusiveRun.admit(isAssigned, () => true);
       return await deliver(delivery); // The bus counts its crashes.
     }
+    if (tracked !== undefined) this.#logRedelivery(tracked, delivery);
     const crashes = tracked?.crashes.get(offset) ?? 0;
     if (tracked === undefined || crashes < EXCLUSIVE_FROM_CRASHES) {
       const hasCapacity = (): boolean =>
