@@ -58,6 +58,8 @@ import type {
   QueueJobs,
   UntrackedQueue,
 } from './queues/job-types.js';
+import type { IfResultIsOptional, IgnorableResult } from './compat/aliases/optional-result.js';
+import type { JobKind, TrackedJobKind } from './core/contracts/job-kinds.js';
 import type { OptionalBatch, SubscriberOf, WorkerOf } from './handler-overloads.js';
 import type { BackgroundTasks } from './lifecycle/background-tasks.js';
 import type { HandlerControl } from './lifecycle/lifecycle.js';
@@ -129,7 +131,14 @@ export class Bus implements BusApi {
     job: NoInfer<In>,
     options?: TrackedEnqueueOptions,
   ): Promise<EnqueuedJob>;
+  // With fewer than four overloads, the compiler would list the errors of all. See handler-overloads.ts.
+  enqueue<T, In>(kind: JobKind<T, In>, job: NoInfer<In>, options?: EnqueueOptions): Promise<void>;
   enqueue<T, In>(queue: Queue<T, In>, job: NoInfer<In>, options?: EnqueueOptions): Promise<void>;
+  enqueue<T, In, Tracked = false>(
+    queue: Queue<T, In> & { readonly tracked?: Tracked },
+    job: NoInfer<In>,
+    options?: [Tracked] extends [true] ? TrackedEnqueueOptions : EnqueueOptions,
+  ): Promise<void>;
   async enqueue(given: Queue<unknown>, job: unknown, options: EnqueueOptions = {}): Promise<EnqueuedJob | void> {
     const queue = this.#names.of(given);
     const connecting = this.#assembly.lifecycle.beforeSend(queue);
@@ -148,10 +157,15 @@ export class Bus implements BusApi {
    * const report = await bus.job(Reports, id).result({ timeoutMs: 60_000 });
    */
   job<Result, T = unknown, Output = unknown, In = never>(
+    queue: TrackedJobKind<T, In, Result, never, Output> & IfResultIsOptional<Result>,
+    id: string,
+  ): IgnorableResult<Result> & JobHandle<Result, T, Output, In>;
+  job<Result, T = unknown, Output = unknown, In = never>(
     queue: TrackedQueue<T, In, Result, never, Output>,
     id: string,
-  ): JobHandle<Result, T, Output, In> {
-    return this.#assembly.jobs.job(this.#names.of(queue), id) as JobHandle<Result, T, Output, In>;
+  ): JobHandle<Result, T, Output, In>;
+  job(queue: TrackedQueue<unknown, never, unknown, never>, id: string): unknown {
+    return this.#assembly.jobs.job(this.#names.of(queue), id);
   }
 
   /** Counts, lists and purges the jobs of a queue. Throws `MISUSE` for an untracked queue or a kind. */

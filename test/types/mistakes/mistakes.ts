@@ -30,3 +30,7 @@ bus.subscribe([Events], () => {}, { concurency: 3 }); // Did you mean to write '
 bus.subscribe(Pattern, (_texts: string[]) => {}, { batch: { size: 2 }, concurency: 3 }); // Did you mean to write 'concurrency'?
 bus.subscribe(Pattern, (_count: number) => {}); // Type 'string' is not assignable to type 'number'
 bus.subscribe(Jobs, () => {}); // missing the following properties from type 'Topic<
+
+void bus.enqueue(Plain, 7); // 'number' is not assignable to parameter of type 'string'
+void bus.enqueue(Plain, 'a', { delayMS: 7 }); // Did you mean to write 'delayMs'?
+void bus.enqueue(Sums, 'a', { id: 'a', delayMS: 7 }); // Did you mean to write 'delayMs'?

@@ -1,0 +1,31 @@
+// Programs of earlier releases, whose types later features must not break.
+import { type Bus, type JobHandle, type Topic, type TopicWithKinds, json, queue, topic } from 'trunkline';
+
+const Orders = topic('orders', json<string>());
+
+export function chooseTopic(other: Topic<string> | undefined): Topic<string> {
+  let chosen = Orders;
+  if (other !== undefined) chosen = other;
+  return chosen;
+}
+
+export const written: Topic<string> = { kind: 'topic', name: 'a', codec: json(), tombstones: false, compact: false };
+export const annotated: TopicWithKinds<string> = Orders;
+export const Counted: Topic<number> = annotated.eventKind('counted', json<number>());
+// @ts-expect-error The kind's payload is a number.
+export const Mistyped: Topic<string> = Orders.eventKind('mistyped', json<number>());
+
+const Pages = queue('pages', json(), { tracked: true, result: json<number>() });
+const Index = Pages.jobKind('index', json<string>());
+
+export const ignored = (bus: Bus): Promise<void> => bus.job(Index, 'home').result();
+export const awaited = async (bus: Bus): Promise<void> => await bus.job(Index, 'home').result();
+// @ts-expect-error The handler may have returned nothing.
+export const assumed = (bus: Bus): Promise<number> => bus.job(Index, 'home').result();
+
+export async function inherited(bus: Bus, other?: JobHandle<number | void, string, unknown, string>): Promise<string> {
+  let job = bus.job(Index, 'home');
+  if (other !== undefined) job = other;
+  const count = await job.result();
+  return typeof count === 'number' ? count.toFixed() : '';
+}
