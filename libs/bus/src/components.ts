@@ -4,6 +4,7 @@ import { Inbox } from './calls/inbox.js';
 import { CallRoutes } from './calls/routed/call-routes.js';
 import { ReplayMarks } from './consume/replay-marks.js';
 import type { BusOptions } from './core/options/bus-options.js';
+import { retryWarnings } from './core/options/unknown-option-log.js';
 import { Channels } from './core/channels.js';
 import { keepsJobPayloads } from './core/messages/claims.js';
 import { type BusContext, booleanOption, createContext } from './core/context.js';
@@ -72,7 +73,8 @@ export interface Components extends BusContext, Compat {
 export function createComponents(options: BusOptions): Components {
   const context = createContext(options);
   const { engine, clock, limits } = context;
-  const channels = new Channels(engine);
+  for (const text of retryWarnings('bus options', options.retry)) context.logger.warn(text);
+  const channels = new Channels(engine, context.logger);
   const fullChannels = new FullChannels(clock);
   const batcher = new SendBatcher(engine, limits, fullChannels.record.bind(fullChannels));
   const encoder = new PayloadEncoder(context);

@@ -204,3 +204,4 @@ export { replayWarnings } from './admin/replay-warnings.js';
 export { subscriberGroup } from './admin/subscriber-group.js';
 export type { ChannelPattern } from './core/engine.js';
 export { ENGINE_ROLES, describeRole, engineFor, engineOf } from './core/engine-roles.js';
+export { type Names, unknownOptionWarnings } from './core/options/unknown-option-log.js';

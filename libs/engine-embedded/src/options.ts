@@ -1,4 +1,4 @@
-import { TrunklineError } from '@trunkline/bus/engine';
+import { type Names, TrunklineError } from '@trunkline/bus/engine';
 import type { KafkaOptions } from '@trunkline/engine-kafka';
 import type { Logger } from '@trunkline/kernel';
 import type { DeprecatedMemoryLimits } from './compat/aliases/options.js';
@@ -42,6 +42,17 @@ export interface EmbeddedClusterOptions extends EmbeddedOptions {
    */
   readonly nodes: number;
 }
+
+export const OPTION_NAMES: Names<EmbeddedClusterOptions> = {
+  dataDir: true,
+  lockWaitMs: true,
+  memory: true,
+  listeners: true,
+  set: true,
+  logger: true,
+  client: true,
+  nodes: true,
+};
 
 const DATA_DIR = './.trunkline';
 /** Longer than a Nest application's shutdown waits for its handlers by default. */

@@ -40,11 +40,17 @@ export function createDisk(memoryBytesMax: number | undefined): Disk {
   return new NodeDisk({ descriptorsMax: Math.max(16, Math.floor(processLimits().descriptors / 4)) });
 }
 
+const SECOND_PROCESS_ADVICE =
+  'embedded() serves one process, so stop the other one. Several instances of an app, as in a PM2 cluster, ' +
+  'must share a server through kafka() or redis(). Only an unrelated app should set the option dataDir, which gives it a separate bus';
+
 /** Translates a broker's start-up error to a bus error. */
 export function asStartError(reason: unknown): Error {
   if (reason instanceof ConfigFault) return new TrunklineError('MISUSE', reason.message, { cause: reason });
   if (reason instanceof StartFault) {
-    const message = reason.message.replace('--data-dir (log.dirs)', 'the option dataDir');
+    const message = reason.message
+      .replace(/stop that process, or choose another directory.*/, SECOND_PROCESS_ADVICE)
+      .replace('--data-dir (log.dirs)', 'the option dataDir');
     return new TrunklineError('ENGINE_UNAVAILABLE', message, { cause: reason });
   }
   return asError(reason);

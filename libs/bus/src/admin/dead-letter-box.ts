@@ -14,6 +14,7 @@ import type {
   RedriveResult,
 } from './dead-letter.js';
 import type { EventRedriveDependencies } from './event-redrive.js';
+import { warnOfContractName, warnOfStoredQueue } from './mistaken-group.js';
 import { discardLetters } from './repair/discard.js';
 import { BATCH_SIZE, FailedJobs } from './repair/failed-jobs.js';
 import type { FailureRegistry } from './repair/failure-registry.js';
@@ -29,7 +30,7 @@ const RATE_MAX = 1_000_000;
 /** A paced batch ends once it has earned this delay. Each batch takes a lock, so single letters would miss a high rate. */
 const PACE_STEP_MS = 100;
 
-interface BoxDependencies extends EventRedriveDependencies, Pick<BusContext, 'clock'> {
+interface BoxDependencies extends EventRedriveDependencies, Pick<BusContext, 'clock' | 'logger'> {
   readonly failures: FailureRegistry;
 }
 
@@ -75,7 +76,12 @@ export class DeadLetterBox {
     const { ledger } = this.#failures;
     await ledger.createChannels();
     const markers = await ledger.resolutions.read();
-    for await (const delivery of readHistory(this.deps, this.channel, range)) yield toDeadLetter(delivery, markers);
+    let isEmpty = true;
+    for await (const delivery of readHistory(this.deps, this.channel, range)) {
+      isEmpty = false;
+      yield toDeadLetter(delivery, markers);
+    }
+    if (isEmpty) warnOfContractName(this.deps, this.group);
   }
 
   /**
@@ -167,6 +173,7 @@ export class DeadLetterBox {
       if (delayMs() > 0) await sleep(this.deps.clock, delayMs(), signal);
     }
     await flush();
+    if (report.matched === 0) await warnOfStoredQueue(this.deps, this.group);
     return report;
   }
 

@@ -61,7 +61,8 @@ export class ChannelNames {
     if (name === undefined && group.startsWith(this.prefix)) return group;
     if (queue !== undefined) return workersGroup(this.channelOf(queue));
     if (name !== undefined) return `${channel}.${this.prefix}${group.slice(name.length + 1)}`;
-    const advice = 'declare that topic, or pass bus.group(topic, service).name';
+    const advice =
+      'declare that topic, or pass bus.group(topic, service).name; the group of a queue is <queue>.workers';
     throw new TrunklineError('MISUSE', `${group}: channelNames cannot be applied without the group's topic; ${advice}`);
   }
 

@@ -20,6 +20,7 @@ import {
 import { offerPreview } from '../plan/preview.js';
 import { isStub } from './stub-bus.js';
 import { FEATURE_TOKEN, busToken } from './tokens.js';
+import { logUnknownOptions } from './unknown-options.js';
 import { NO_HOOKS, TEST_HOOKS, type TestHooks } from './test-hooks.js';
 
 /**
@@ -75,6 +76,7 @@ function withBus(definition: DynamicModule, name: string = DEFAULT_BUS, isGlobal
     inject: [MODULE_OPTIONS, TEST_HOOKS],
     useFactory: (options: TrunklineModuleOptions, hooks: TestHooks) => {
       const created = createBus(hooks.mapOptions(options));
+      logUnknownOptions(options, created.logger);
       hooks.onBusCreated(created);
       return created;
     },

@@ -92,6 +92,7 @@ export type JsonSchema = Readonly<Record<string, unknown>>;
  * JSON in UTF-8. A leading byte order mark is skipped; bytes that are not UTF-8 are a decoding error.
  *
  * The payload is not validated against `T`. Use `schema` or `dto` where the bytes come from elsewhere.
+ * Whatever `T` says, a `Date` arrives as a string, and a class instance as a plain object.
  */
 export function json<T>(): Codec<T> {
   return {

@@ -24,6 +24,7 @@ import type {
 } from './contract-types.js';
 import { type QueueWithKinds, type TrackedQueueWithKinds, withKinds } from './job-kinds.js';
 import { type TopicWithKinds, withEventKinds } from './event-kinds.js';
+import { optionWarnings } from './option-warnings.js';
 import { HEADER, isUserHeader } from '../messages/headers.js';
 import { wrongType } from '../options/input-types.js';
 
@@ -84,6 +85,7 @@ export function topic<T, In>(name: string, codec: Codec<T, In>, options: TopicOp
     compact: options.compact ?? false,
     ...foreignTopicOptions(name, options),
     ...channelOptions(name, options),
+    ...optionWarnings('topic', name, options),
   });
 }
 
@@ -116,6 +118,7 @@ export function queue<T, In>(name: string, codec: Codec<T, In>, options: QueueOp
     ...sharingOption(name, options),
     ...trackingOptions(name, options),
     ...channelOptions(name, options),
+    ...optionWarnings('queue', name, options),
   });
 }
 
@@ -148,6 +151,7 @@ function callWithOneReply<Request, Reply, RequestIn = Request, ReplyIn = Reply>(
     ...redeliveryOption(name, options.redeliver),
     ...recordOption(name, options.record),
     ...channelOptions(name, options),
+    ...optionWarnings('call', name, options),
   });
 }
 
@@ -165,6 +169,7 @@ function callWithStream<Request, Item, RequestIn = Request, ItemIn = Item>(
     ...redeliveryOption(name, options.redeliver),
     ...recordOption(name, options.record),
     ...channelOptions(name, options),
+    ...optionWarnings('stream', name, options),
   });
 }
 
@@ -183,6 +188,7 @@ function callWithParts<Request, Part, Reply, RequestIn = Request, PartIn = Part,
     ...redeliveryOption(name, options.redeliver),
     ...recordOption(name, options.record),
     ...channelOptions(name, options),
+    ...optionWarnings('upload', name, options),
   });
 }
 
@@ -213,6 +219,7 @@ export function contractName(kind: string, name: string): string {
 
 /** Validates and returns a string that becomes part of a channel's name. */
 export function channelName(what: string, name: string): string {
+  if (typeof name !== 'string') throw wrongType(`${what}: the name`, 'a string', name);
   if (name.length === 0 || name.length > NAME_LENGTH_MAX || !/^[a-zA-Z0-9._-]+$/.test(name)) {
     throw new TrunklineError(
       'MISUSE',

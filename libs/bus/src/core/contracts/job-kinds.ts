@@ -8,6 +8,7 @@ import { type RetryPolicy, retryPolicy } from '../options/retry.js';
 import { type RunTimes, checkedRunTimes } from '../options/run-times.js';
 import { checkedTimeout } from '../options/timeouts.js';
 import { trackingOptions } from '../options/tracking-options.js';
+import { optionWarnings } from './option-warnings.js';
 import { isEventKind } from './event-kinds.js';
 
 type AnyQueue = Queue<unknown, never>;
@@ -127,6 +128,7 @@ function defineKind(
     codec: bindCodec(codec, queue.name, 'value'),
     retry: retryPolicy(retry, queue.retry, subject),
     ...checkedRunTimes(subject, options),
+    ...optionWarnings('queue', `${queue.name}, kind ${JSON.stringify(kindName)}`, { retry }),
     ...(timeoutMs !== undefined && { timeoutMs: checkedTimeout(subject, timeoutMs) }),
   });
 }

@@ -1,4 +1,5 @@
 import type { Logger } from '@trunkline/kernel';
+import type { RetryPolicy } from './retry.js';
 
 /** The compiler checks that such a record names every option. */
 export type Names<Options> = Readonly<Record<keyof Options, true>>;
@@ -12,6 +13,7 @@ export interface KnownOptions {
 
 /** Option names may come from data, so the number of warnings is limited. */
 const WARNINGS_MAX = 1_000;
+const RETRY: Names<RetryPolicy> = { attempts: true, backoff: true, never: true };
 
 /** Logs each unknown option once per method and subject. TypeScript does not check the properties of a spread. */
 export class UnknownOptionLog<Method extends string> {
@@ -23,22 +25,45 @@ export class UnknownOptionLog<Method extends string> {
   ) {}
 
   check(method: Method, subject: string, options: object): void {
-    const { names } = this.known[method];
-    for (const name in options) {
-      if (names[name] !== true && Reflect.get(options, name) !== undefined) this.#warn(method, subject, name);
+    const known = this.known[method];
+    if (!('retry' in options) && !hasUnknownName(options, known)) return; // Each send passes here.
+    for (const text of unknownOptionWarnings(`${method} ${subject}`, options, known)) {
+      if (this.#logged.has(text) || this.#logged.size >= WARNINGS_MAX) continue;
+      this.#logged.add(text);
+      this.logger.warn(text);
     }
   }
+}
 
-  #warn(method: Method, subject: string, name: string): void {
-    const text = `${method} ${subject}: the option ${JSON.stringify(name)} is unknown and ignored`;
-    if (this.#logged.has(text) || this.#logged.size >= WARNINGS_MAX) return;
-    this.#logged.add(text);
-    const { names, advice } = this.known[method];
-    const known = Object.keys(names);
-    const similar = known.find((each) =>
-      [name, `${name}ms`].some((guess) => guess.toLowerCase() === each.toLowerCase()),
-    );
-    const instead = similar ?? advice?.get(name);
-    this.logger.warn(`${text}; ${instead === undefined ? `the options are ${known.join(', ')}` : `use ${instead}`}`);
+/** One warning for each unknown option, including those inside `retry`. */
+export function unknownOptionWarnings(subject: string, options: object, known: KnownOptions): string[] {
+  const warnings: string[] = [];
+  for (const name in options) {
+    const value: unknown = Reflect.get(options, name);
+    if (value === undefined) continue;
+    if (known.names[name] !== true) {
+      warnings.push(`${subject}: the option ${JSON.stringify(name)} is unknown and ignored; ${adviceFor(name, known)}`);
+    } else if (name === 'retry') {
+      warnings.push(...retryWarnings(subject, value));
+    }
   }
+  return warnings;
+}
+
+export function retryWarnings(subject: string, retry: unknown): string[] {
+  if (retry === undefined || retry === null) return [];
+  if (typeof retry === 'object') return unknownOptionWarnings(`${subject}: retry`, retry, { names: RETRY });
+  return [`${subject}: retry is a ${typeof retry} and is ignored; use an object such as { attempts: 3 }`];
+}
+
+function hasUnknownName(options: object, { names }: KnownOptions): boolean {
+  for (const name in options) if (names[name] !== true) return true;
+  return false;
+}
+
+function adviceFor(name: string, { names, advice }: KnownOptions): string {
+  const known = Object.keys(names);
+  const similar = known.find((each) => [name, `${name}ms`].some((guess) => guess.toLowerCase() === each.toLowerCase()));
+  const instead = similar ?? advice?.get(name);
+  return instead === undefined ? `the options are ${known.join(', ')}` : `use ${instead}`;
 }

@@ -1,0 +1,60 @@
+import { type Names, unknownOptionWarnings } from '../options/unknown-option-log.js';
+import type {
+  CallOptions,
+  Contract,
+  StreamCallOptions,
+  TopicOptions,
+  TrackedQueueOptions,
+  UploadCallOptions,
+} from './contract-types.js';
+
+const CHANNEL = { partitions: true, retentionMs: true } as const;
+const ANY_CALL = { ...CHANNEL, request: true, timeoutMs: true, redeliver: true, record: true, errors: true } as const;
+const NAMES = {
+  topic: {
+    ...CHANNEL,
+    tombstones: true,
+    compact: true,
+    external: true,
+    kindHeader: true,
+  } satisfies Names<TopicOptions>,
+  queue: {
+    ...CHANNEL,
+    retry: true,
+    priorities: true,
+    concurrency: true,
+    maxWaiting: true,
+    timeoutMs: true,
+    leaseMs: true,
+    drainMs: true,
+    sharing: true,
+    tracked: true,
+    result: true,
+    output: true,
+    keepFinishedMs: true,
+    keepFinishedCount: true,
+    keepFailedMs: true,
+    keepFailedCount: true,
+    keepPayloads: true,
+  } satisfies Names<TrackedQueueOptions>,
+  call: { ...ANY_CALL, reply: true, broadcast: true, everyone: true } satisfies Names<
+    CallOptions<never, never, never, never>
+  >,
+  stream: { ...ANY_CALL, item: true } satisfies Names<StreamCallOptions<never, never, never, never>>,
+  upload: { ...ANY_CALL, part: true, reply: true } satisfies Names<
+    UploadCallOptions<never, never, never, never, never, never>
+  >,
+};
+
+/** A contract is defined before there is a logger, so it carries its warnings to each bus that uses it. */
+const WARNINGS = Symbol('optionWarnings');
+
+/** The property to spread into a new contract. There is none if all options are known. */
+export function optionWarnings(kind: Contract['kind'], name: string, options: object): object {
+  const warnings = unknownOptionWarnings(`${kind} ${name}`, options, { names: NAMES[kind] });
+  return warnings.length === 0 ? {} : { [WARNINGS]: warnings };
+}
+
+export function optionWarningsOf(contract: Contract): readonly string[] | undefined {
+  return (contract as { readonly [WARNINGS]?: readonly string[] })[WARNINGS];
+}
