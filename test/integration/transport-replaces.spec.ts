@@ -8,6 +8,7 @@ import type { TrunklineContext, TrunklineServerOptions } from '@trunkline/nest/t
 import { until } from '@trunkline/testing';
 import { lastValueFrom } from 'rxjs';
 import { eventCases } from './transport/events.js';
+import { portedCases, prefetchCases } from './transport/ported.js';
 import { recordCases, requestCases } from './transport/requests.js';
 import { type Overrides, System } from './transport/system.js';
 
@@ -17,6 +18,10 @@ describe('the transport', () => {
   requestCases(system);
   recordCases(system);
   eventCases(system);
+  describe('of a ported service', () => {
+    prefetchCases(system);
+    portedCases(system);
+  });
 
   it('creates the topic of a @MessagePattern with the retention and flushing of events, on both sides', async () => {
     const engine = memory();
@@ -152,6 +157,10 @@ describe('what cannot work', () => {
     ['ackTimeoutMs must be', { noAck: false, ackTimeoutMs: NaN }, EventPattern('a')],
     ['channelNames needs replaces', { replaces: undefined, channelNames: { prefix: 'a.' } }, EventPattern('a')],
     ['record: false needs replaces', { replaces: undefined, record: false }, EventPattern('a')],
+    ['redeliver: false needs replaces', { replaces: undefined, redeliver: false }, EventPattern('a')],
+    ['redeliver must be true or false', { redeliver: 'no' as never }, EventPattern('a')],
+    ['prefetchCount must be', { prefetchCount: -1 }, EventPattern('a')],
+    ['breaker.failures must be', { breaker: { failures: 0 } }, EventPattern('a')],
     ['list its patterns', {}, MessagePattern('a.*')],
     ['remove broadcast', {}, MessagePattern('a', { broadcast: true })],
     ['only as its last segment', {}, EventPattern('a.>.b')],

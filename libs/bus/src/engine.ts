@@ -28,6 +28,8 @@ export { storedRecurrence } from './queues/job-store/schedules/stored-recurrence
 export { statusOf as storedJobStatus } from './queues/job-store/stored-job.js';
 export { manualTick } from './queues/log-store/schedules/manual-tick.js';
 export { continueAfterResponse, untilSlotIsFree } from './core/messages/answered-runs.js';
+export { SharedSlots } from './consume/shared-slots.js';
+export { reportDuplicateCheck } from './consume/skipped-duplicates.js';
 export { type RequestWatch, watchRequest } from './core/messages/request-watch.js';
 export { type DelayedMessage, delayedMessage, isDelayLog } from './admin/delayed-message.js';
 export { DeadLetterMarkers, toDeadLetter } from './admin/dead-letter-records.js';

@@ -12,6 +12,7 @@ import { join } from 'node:path';
 import { lastValueFrom } from 'rxjs';
 import { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } from '../../peers/opentelemetry.js';
 import { eventCases } from '../transport/events.js';
+import { portedCases, prefetchCases } from '../transport/ported.js';
 import { recordCases, requestCases } from '../transport/requests.js';
 import { System } from '../transport/system.js';
 
@@ -21,6 +22,10 @@ function serverCases(system: System, stop: () => Promise<void>, restart: () => P
   requestCases(system);
   recordCases(system);
   eventCases(system);
+  describe('of a ported service', () => {
+    prefetchCases(system);
+    portedCases(system);
+  });
 
   it('reports an outage and its end, to a server and to idle clients with and without replaces', async () => {
     const { server } = await system.serve([]);

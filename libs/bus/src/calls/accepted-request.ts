@@ -81,7 +81,8 @@ export function reportRepeat(
   observer?.repeated?.({ kind, channel, ...(mode.kind === 'group' && { group: mode.group }) }, delivery, reason);
 }
 
-function repeatReasonOf(delivery: Delivery): RepeatReason | undefined {
+/** Undefined unless a responder has had the request before. */
+export function repeatReasonOf(delivery: Delivery): RepeatReason | undefined {
   if (delivery instanceof RoutedRequest) return delivery.attempt > 1 ? 'crashed' : undefined;
   if (delivery.attempt > 1 || delivery.headers.has(HEADER.requeued)) return 'interrupted';
   return delivery.repeatReason;

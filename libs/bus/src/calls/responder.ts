@@ -8,7 +8,7 @@ import { isPromise } from '../core/contracts/codec.js';
 import type { BusContext } from '../core/context.js';
 import { type Call, isBroadcastCall } from '../core/contracts/contract.js';
 import { decodePayload } from '../core/contracts/decoding.js';
-import { skippingOthers } from '../core/contracts/mixed-channels.js';
+import { isMixed, skippingOthers } from '../core/contracts/mixed-channels.js';
 import type { Delivery, OutgoingMessage } from '../core/engine.js';
 import { CallFailed, Reject, TrunklineError } from '../core/errors/error.js';
 import { untilSlotIsFree } from '../core/messages/answered-runs.js';
@@ -23,6 +23,7 @@ import {
   type AcceptedRequest,
   type CancellationWatch,
   acceptRequest,
+  repeatReasonOf,
   replyHeaders,
   reportRepeat,
   watchCancellation,
@@ -33,6 +34,7 @@ import { LoadShedder } from './load-shedder.js';
 import { recordOfReply } from './record-policy.js';
 import type { CallRoutes } from './routed/call-routes.js';
 import { RoutedRequest } from './routed/routed-delivery.js';
+import { responderLost } from './routed/routed-exchange.js';
 import { StreamedReply } from './streamed-reply.js';
 import { UnacknowledgedReplies } from './unacknowledged-replies.js';
 
@@ -114,7 +116,7 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
     if (request === undefined) return;
     const { message, id } = request;
     const shedder = delivery instanceof RoutedRequest ? undefined : this.#shedder; // A router sheds its own requests.
-    const rejection = this.#rejectUnrouted(request) ?? shedder?.reject(request);
+    const rejection = this.#rejectUnrouted(request) ?? this.#rejectRepeat(request) ?? shedder?.reject(request);
     if (rejection !== undefined) {
       this.consumer.journal?.record(this.consumer, delivery, 'expired');
       this.consumer.counters.expired += 1;
@@ -159,6 +161,13 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
     const { records } = this.deps.routes;
     if (message.delivery instanceof RoutedRequest || records.allowsChannels(this.call)) return undefined;
     return errorFrame(to, replyHeaders(message, idBytes), records.violation(this.call, 'the caller uses no router'));
+  }
+
+  /** The callers of a transport's pattern share no contract with it, so they may not know that it must not run twice. */
+  #rejectRepeat({ message, idBytes, to }: AcceptedRequest): OutgoingMessage | undefined {
+    const { call } = this;
+    if (call.redeliver !== false || !isMixed(call) || repeatReasonOf(message.delivery) === undefined) return undefined;
+    return errorFrame(to, replyHeaders(message, idBytes), responderLost(call.name, 'the server has redeliver: false'));
   }
 
   async #publish(delivery: Delivery, reply: OutgoingMessage): Promise<void> {

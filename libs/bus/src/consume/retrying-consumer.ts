@@ -33,6 +33,7 @@ import type { Handler } from './intercepted-handler.js';
 import { MemoryDedupeStore } from './memory-dedupe-store.js';
 import { KindBreakers } from './kind-breakers.js';
 import { SharedLease } from './shared-lease.js';
+import { SharedSlots } from './shared-slots.js';
 import { engineOf } from '../core/engine-roles.js';
 import { HandlerObserver } from './handler-observer.js';
 
@@ -135,15 +136,18 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
       ...(limits.permitGroup !== undefined && { permitGroup: limits.permitGroup }),
       prepare: limits.checkFeatures,
     },
-    skippingOthers(contract, (delivery) =>
-      delivery.insertion instanceof RedrivenEvent ? delivery.insertion.deliver(delivery, deliver) : deliver(delivery),
-    ),
+    skippingOthers(contract, SharedSlots.limiting(options, withRedrives(deliver))),
   );
   for (const each of [first.timeout, limits, redrives]) consumer.blockers.watch(each?.problem);
   consumer.blockers.watch(() => commits()?.problem());
   consumer.onClose(() => [limits, breaker, redrives, commits()].forEach((each) => each?.close()));
   consumer.breaker = breaker;
   return consumer;
+}
+
+function withRedrives(deliver: Deliver): Deliver {
+  return (delivery) =>
+    delivery.insertion instanceof RedrivenEvent ? delivery.insertion.deliver(delivery, deliver) : deliver(delivery);
 }
 
 /** The console explains with these why a job waits. */

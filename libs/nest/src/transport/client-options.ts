@@ -20,7 +20,7 @@ type HandlerOption =
   | 'journal'
   | 'connectInBackground';
 
-/** Options for a `TrunklineClient`. Those of `TrunklineModule.forRoot` need `replaces`, except `traces` and `propagateHeaders`. */
+/** Options for a `TrunklineClient`. Those of `TrunklineModule.forRoot` need `replaces`, except `logger`, `traces` and `propagateHeaders`. */
 export interface TrunklineClientOptions extends PacketOptions, Omit<TrunklineModuleOptions, HandlerOption> {
   /** The name of the calling service. It names the topics of its responses. */
   readonly service: string;

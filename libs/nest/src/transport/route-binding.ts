@@ -7,6 +7,9 @@ import {
   topic,
   topicPattern,
 } from '@trunkline/bus';
+import { SharedSlots } from '@trunkline/bus/engine';
+import { nodeClock } from '@trunkline/platform';
+import { misuse } from '../errors.js';
 import { patternCall } from './replaces/pattern-contracts.js';
 import type { Route } from './routes.js';
 import type { TrunklineServerOptions } from './server-options.js';
@@ -16,10 +19,27 @@ interface RouteReceiver {
   /** An event, or the request of a caller without `replaces`. */
   readonly record: (value: Uint8Array | null, message: Message) => Promise<void>;
   readonly call: (data: unknown, message: Message) => unknown;
+  readonly slots?: SharedSlots | undefined;
 }
 
 /** The server parses the value itself, so that it can respond to a request that is not JSON. */
 const UNPARSED_JSON = { ...bytes(), contentType: 'application/json' };
+
+/** AMQP's limit. */
+const PREFETCH_COUNT_MAX = 65_535;
+const CONCURRENCY_MAX = 10_000;
+
+/** The slots that all routes of a server share, if it has a `prefetchCount`. Throws `MISUSE` if that is invalid. */
+export function prefetchSlots({
+  prefetchCount = 0,
+  clock = nodeClock,
+}: TrunklineServerOptions): SharedSlots | undefined {
+  if (!Number.isInteger(prefetchCount) || prefetchCount < 0 || prefetchCount > PREFETCH_COUNT_MAX)
+    throw misuse(
+      `prefetchCount must be an integer from 0 to ${PREFETCH_COUNT_MAX}, got ${JSON.stringify(prefetchCount)}`,
+    );
+  return prefetchCount === 0 ? undefined : new SharedSlots(prefetchCount, clock);
+}
 
 /** Registers a route's subscriber and, for requests with `replaces`, its responder. Each skips the other's messages. */
 export function bindRoute(
@@ -29,10 +49,15 @@ export function bindRoute(
   receiver: RouteReceiver,
 ): RegisteredHandler[] {
   const { topics, isEvent } = route;
-  const { replaces, concurrency, patterns } = server;
+  const { replaces, patterns } = server;
+  const { slots, call } = receiver;
+  // A responder accepts no more requests than could run, so that the router gives the others to free instances.
+  const concurrency =
+    slots === undefined ? server.concurrency : Math.min(server.concurrency ?? CONCURRENCY_MAX, slots.limit);
+  const limit = concurrency === undefined ? {} : { concurrency };
   const codec = replaces === undefined ? bytes() : UNPARSED_JSON;
   const mark = { ...(replaces !== undefined && { mixed: true }), ...(!isEvent && { hasCallers: true }) };
-  const options = subscribeOptions(route, server);
+  const options = { ...subscribeOptions(route, server), ...limit, ...slots?.subscribeOptions };
   if (typeof topics !== 'string') {
     const pattern = topicPattern(topics, codec, { ...patterns, tombstones: true });
     return [bus.subscribe({ ...pattern, ...mark }, receiver.record, options)];
@@ -40,7 +65,7 @@ export function bindRoute(
   const responders =
     replaces === undefined || isEvent
       ? []
-      : [bus.respond(patternCall(topics), receiver.call, concurrency === undefined ? {} : { concurrency })];
+      : [bus.respond(patternCall(topics, server), slots?.limitRequests(call) ?? call, limit)];
   const contract = { ...topic(topics, codec, { tombstones: true }), ...mark };
   return [...responders, bus.subscribe(contract, receiver.record, options)];
 }
@@ -48,7 +73,7 @@ export function bindRoute(
 function subscribeOptions({ isEvent, isBroadcast }: Route, server: TrunklineServerOptions): SubscribeOptions {
   // The requests of Nest's Kafka client have no deadline, so old ones would run.
   const requestsFrom = server.replaces === undefined ? 'latest' : 'earliest';
-  const { concurrency, order, from = isEvent ? undefined : requestsFrom } = server;
-  const shared = { ...(concurrency !== undefined && { concurrency }), ...(order !== undefined && { order }) };
+  const { breaker, order, from = isEvent ? undefined : requestsFrom } = server;
+  const shared = { ...(breaker !== undefined && { breaker }), ...(order !== undefined && { order }) };
   return isBroadcast ? { ...shared, broadcast: true } : { ...shared, ...(from !== undefined && { from }) };
 }

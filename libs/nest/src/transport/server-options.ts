@@ -1,5 +1,5 @@
 import type { Deserializer, Serializer, Transport } from '@nestjs/microservices';
-import type { DeliveryOrder, TopicPatternOptions } from '@trunkline/bus';
+import type { BreakerOptions, DeliveryOrder, TopicPatternOptions } from '@trunkline/bus';
 import type { TrunklineModuleOptions } from '../module/module-options.js';
 
 /** Options that the client and the server share. */
@@ -9,6 +9,11 @@ export interface PacketOptions {
    * handlers get that transport's context and wildcards. Default: none, which follows Nest's Kafka transport.
    */
   readonly replaces?: Transport.RMQ | Transport.NATS | Transport.REDIS | Transport.TCP;
+  /**
+   * With `replaces`: whether a request whose server dies goes to one other instance. With false, on the client or the
+   * server, it fails with `RESPONDER_LOST` instead. Apache Kafka alone cannot ensure that. Default: true.
+   */
+  readonly redeliver?: boolean;
   /**
    * With `json`, payloads, responses and errors are JSON, as on Nest's Redis, NATS and TCP transports. It cannot be
    * combined with `serializer`, `deserializer` or `parser`. Default: `kafka`, which follows Nest's Kafka transport:
@@ -29,8 +34,18 @@ export interface PacketOptions {
 /** Options for a `TrunklineServer`: those of `TrunklineModule.forRoot`, and settings for its handlers. */
 export interface TrunklineServerOptions
   extends Omit<TrunklineModuleOptions, 'name' | 'handlers' | 'asyncApi'>, PacketOptions {
-  /** The number of messages of one topic that are handled concurrently. Default: `limits.concurrency`; 64 for calls. */
+  /**
+   * The number of messages of one topic that are handled concurrently. Default: `prefetchCount`, or else
+   * `limits.concurrency`, and 64 for calls.
+   */
   readonly concurrency?: number;
+  /**
+   * The number of events and requests that this server handles concurrently, over all its patterns. At most 65,535.
+   * Default: 0, which means no limit.
+   */
+  readonly prefetchCount?: number;
+  /** Gives the events of each pattern a circuit breaker, so that an outage does not use up their attempts. Default: false. */
+  readonly breaker?: boolean | BreakerOptions;
   /**
    * With `replaces: Transport.RMQ` and false, an event finishes only when its handler calls `ack` or `nack`, or throws.
    * Default: true, so that a handler also succeeds by returning.

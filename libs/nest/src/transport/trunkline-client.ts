@@ -3,9 +3,12 @@ import { KafkaResponseDeserializer } from '@nestjs/microservices/deserializers/k
 import { KafkaRequestSerializer } from '@nestjs/microservices/serializers/kafka-request.serializer.js';
 import type { BusHealth, PublishOptions } from '@trunkline/bus';
 import { type AdaptedEngine, IdleWaiter, checkKey } from '@trunkline/bus/engine';
+import { nodeClock } from '@trunkline/platform';
 import { Observable, from } from 'rxjs';
+import { nestLogger } from '../module/nest-logger.js';
 import { type TrunklineClientOptions, checkClientOptions } from './client-options.js';
 import { ConnectionStatus } from './connection-status.js';
+import { FailedEmitLog } from './failed-emit-log.js';
 import { RecordClient } from './record-client.js';
 import { BusClient } from './replaces/bus-client.js';
 
@@ -27,6 +30,7 @@ export class TrunklineClient extends ClientProxy {
   readonly #options: TrunklineClientOptions;
   readonly #connection: ConnectionStatus;
   readonly #emitted = new IdleWaiter(() => this.#emitting === 0);
+  readonly #failedEmits: FailedEmitLog;
   #emitting = 0;
   #records: RecordClient;
   /** Set while a client with `replaces` is connected. */
@@ -38,6 +42,7 @@ export class TrunklineClient extends ClientProxy {
     super();
     checkClientOptions(options);
     this.#options = options;
+    this.#failedEmits = new FailedEmitLog(options.logger ?? nestLogger(), options.clock ?? nodeClock);
     this.#connection = new ConnectionStatus(options, (status) => this._status$?.next(status)); // Nest 10 has no status.
     this.#records = this.#createRecordClient();
     this.serializer = options.serializer ?? new KafkaRequestSerializer();
@@ -67,7 +72,10 @@ export class TrunklineClient extends ClientProxy {
 
   /** Fails pending requests with `CLOSED`, and waits until emitted events have been sent. A later send connects again. */
   close(): Promise<void> {
-    return (this.#closing ??= this.#close().finally(() => (this.#closing = undefined)));
+    return (this.#closing ??= this.#close().finally(() => {
+      this.#closing = undefined;
+      this.#failedEmits.flush();
+    }));
   }
 
   /** The health of its bus. Undefined without `replaces`, and while it is not connected. */
@@ -88,19 +96,22 @@ export class TrunklineClient extends ClientProxy {
     );
   }
 
-  /** Events of a pattern that have the same `key` are handled in order, one at a time. */
+  /** Events of a pattern that have the same `key` are handled in order, one at a time. A failure is also logged. */
   override emit<Result = Untyped, Input = unknown>(
     pattern: unknown,
     data: Input,
     options?: Pick<PublishOptions, 'key'>,
   ): Observable<Result> {
-    if (isIncomplete(pattern, data)) return super.emit(pattern, data);
-    return this.#emit(() => this.dispatchEvent({ ...this.#packetOf(pattern, data), ...options }));
+    if (isIncomplete(pattern, data)) {
+      this.#logFailedEmit(pattern, new Error('the pattern and the data must not be null or undefined'));
+      return super.emit(pattern, data);
+    }
+    return this.#emit(pattern, () => this.dispatchEvent({ ...this.#packetOf(pattern, data), ...options }));
   }
 
   /** Emits several events, like the method of Nest's Kafka client. */
   emitBatch<T = unknown>(pattern: unknown, { messages }: { readonly messages: readonly T[] }): Observable<void> {
-    return this.#emit(async () => {
+    return this.#emit(pattern, async () => {
       await Promise.all(messages.map((data) => this.dispatchEvent(this.#packetOf(pattern, data))));
     });
   }
@@ -127,7 +138,7 @@ export class TrunklineClient extends ClientProxy {
     return this.#records.send(route, this.assignPacketId(packet), callback);
   }
 
-  #emit<T>(dispatch: () => Promise<T>): Observable<T> {
+  #emit<T>(pattern: unknown, dispatch: () => Promise<T>): Observable<T> {
     const sent = this.connect().then(dispatch);
     // A sender that never pauses must not hold up `close`.
     const count = this.#closing === undefined ? 1 : 0;
@@ -136,8 +147,13 @@ export class TrunklineClient extends ClientProxy {
       this.#emitted.changed();
     };
     this.#emitting += count;
-    sent.then(settled, settled); // A subscriber receives the error, but subscribing is optional.
+    // A subscriber receives the error, but subscribing is optional.
+    sent.catch((reason: unknown) => this.#logFailedEmit(pattern, reason)).then(settled, settled);
     return from(sent);
+  }
+
+  #logFailedEmit(pattern: unknown, reason: unknown): void {
+    this.#failedEmits.add(this.normalizePattern(pattern as string), reason);
   }
 
   /** Earlier versions of Nest have no dispatch hook. */

@@ -11,7 +11,7 @@ import { NO_MESSAGE_HANDLER } from '@nestjs/microservices/constants.js';
 import { KafkaRequestDeserializer } from '@nestjs/microservices/deserializers/kafka-request.deserializer.js';
 import { KafkaRequestSerializer } from '@nestjs/microservices/serializers/kafka-request.serializer.js';
 import { type Bus, type BusHealth, HEADER, type Message, type RegisteredHandler } from '@trunkline/bus';
-import { ChannelNames, untilSlotIsFree } from '@trunkline/bus/engine';
+import { ChannelNames, type SharedSlots, untilSlotIsFree } from '@trunkline/bus/engine';
 import type { Timer } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { types } from 'node:util';
@@ -32,7 +32,7 @@ import { replyOf } from './replaces/observed-reply.js';
 import { checkNeedsReplaces } from './replaces/replaced-transport.js';
 import { warnOfSharedPatterns } from './replaces/shared-patterns.js';
 import { type ReplyTo, replyToOf } from './reply-to.js';
-import { bindRoute } from './route-binding.js';
+import { bindRoute, prefetchSlots } from './route-binding.js';
 import { type Route, createRoute, matchingHandlers } from './routes.js';
 import { watchRpcEnhancers } from './rpc-enhancers.js';
 import { preserveRpcOutcomes } from './rpc-outcomes.js';
@@ -69,6 +69,7 @@ export class TrunklineServer
   readonly joinsHealth: boolean;
   readonly #names: ChannelNames;
   readonly #options: TrunklineServerOptions;
+  readonly #slots: SharedSlots | undefined;
   readonly #parser: KafkaParser;
   readonly #responder: RecordResponder;
   readonly #events: EventRunner;
@@ -90,6 +91,7 @@ export class TrunklineServer
     watchHandlerBinding(this, (contexts) => watchRpcEnhancers(contexts, options.globalEnhancers));
     const { parser, replaces, transportId = replaces ?? Transport.KAFKA } = options;
     this.#options = options;
+    this.#slots = prefetchSlots(options);
     this.#names = new ChannelNames(options.channelNames);
     this.joinsHealth = replaces !== undefined;
     this.transportId = transportId;
@@ -173,6 +175,7 @@ export class TrunklineServer
     this.#routes.set(name, route);
     if (route.wildcard !== undefined) this.#wildcards.push(route);
     const registered = bindRoute(this.bus, route, this.#options, {
+      slots: this.#slots,
       record: (value, message) => this.#handleRecord(route, value, message),
       call: (data, message) => this.#handleCall(first, data, this.#createContext(name, data, message)),
     });

@@ -155,7 +155,7 @@ export class BusClient {
       target = {
         route,
         topic: patternTopic(name),
-        call: patternCall(name, timeoutMs),
+        call: patternCall(name, this.options, timeoutMs),
         isCall: record !== 'payloads',
         hasEmitted: false,
       };

@@ -1,9 +1,19 @@
 import { type Call, type Topic, call, json, topic } from '@trunkline/bus';
 import type { MayStream, Mixed } from '@trunkline/bus/engine';
+import type { PacketOptions } from '../server-options.js';
 
 /** The call of a pattern. Its copies omit payloads, because the replaced transports keep no requests. */
-export function patternCall(channel: string, timeoutMs?: number): Call<unknown, unknown> {
-  const plain = call(channel, { request: json(), reply: json(), ...(timeoutMs !== undefined && { timeoutMs }) });
+export function patternCall(
+  channel: string,
+  { redeliver = true }: Pick<PacketOptions, 'redeliver'>,
+  timeoutMs?: number,
+): Call<unknown, unknown> {
+  const plain = call(channel, {
+    request: json(),
+    reply: json(),
+    ...(!redeliver && { redeliver }),
+    ...(timeoutMs !== undefined && { timeoutMs }),
+  });
   const marks = { mixed: true, mayStream: true } satisfies Mixed & MayStream;
   return { ...plain, ...marks, defaultRecord: 'headers' };
 }

@@ -14,10 +14,12 @@ export function checkReplaces(replaces: unknown): void {
   throw misuse(`replaces must be Transport.RMQ, NATS, REDIS or TCP, got ${transportName(replaces)}${advice}`);
 }
 
-/** Throws `MISUSE` for an option that would be ignored without `replaces`. */
+/** Throws `MISUSE` for an invalid `redeliver`, and for an option that would be ignored without `replaces`. */
 export function checkNeedsReplaces(options: Pick<BusOptions, 'channelNames' | 'record'> & PacketOptions): void {
-  const { replaces, channelNames, record = 'payloads' } = options;
+  const { replaces, channelNames, record = 'payloads', redeliver = true } = options;
+  if (typeof redeliver !== 'boolean') throw misuse(`redeliver must be true or false, got ${JSON.stringify(redeliver)}`);
   if (replaces !== undefined) return;
+  if (!redeliver) throw misuse('redeliver: false needs replaces; without it, a request is redelivered like an event');
   if (channelNames !== undefined)
     throw misuse("channelNames needs replaces; without it, a topic has its pattern's name");
   if (record !== 'payloads')

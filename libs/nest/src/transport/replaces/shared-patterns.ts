@@ -41,5 +41,7 @@ async function check(bus: Bus, clock: Clock, signal: AbortSignal): Promise<void>
     );
   }
   for (const text of new Set([...byInstance.values()].flat()))
-    bus.logger.warn(`${text}, so each of the two gets a part of its requests; give them different patterns`);
+    bus.logger.warn(
+      `${text}, so each of the two gets a part of its requests; give them different patterns, or different channelNames`,
+    );
 }
