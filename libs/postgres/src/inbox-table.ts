@@ -70,7 +70,7 @@ function entriesOf(message: Message): Entries {
   if (dedupeId !== undefined) return { id: bounded(dedupeId) };
   const id = bounded(message.id);
   const source = message.header('ce_source');
-  if (source === undefined || GENERATED_ID.test(id)) return { id };
+  if (!source || GENERATED_ID.test(id)) return { id };
   return { id, bySource: { id: `source:${sha256(JSON.stringify([source, id]))}`, marker: `marker:${sha256(id)}` } };
 }
 

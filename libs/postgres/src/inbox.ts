@@ -1,4 +1,5 @@
 import { type Message, Reject, RetryLater, TrunklineError } from '@trunkline/bus';
+import { reportDuplicateCheck } from '@trunkline/bus/engine';
 import { type BackoffPolicy, type Clock, type Logger, backoffDelayMs, silentLogger } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { driverError, isOutage, sqlState } from './database-errors.js';
@@ -100,6 +101,7 @@ export class PostgresInbox<S extends Sql = Sql> {
     // Knex resolves, without waiting for the callback, when the handler calls `trx.rollback()`.
     if (isClaimed && !isCommittable) throw rolledBack(handler);
     this.#cleanup.startIfDue();
+    reportDuplicateCheck(message, !isClaimed);
     return isClaimed;
   }
 
@@ -111,6 +113,7 @@ export class PostgresInbox<S extends Sql = Sql> {
   async claim(sql: Sql, handler: string, message: Message): Promise<boolean> {
     const isNew = await this.#table.claim(sql, handler, message);
     this.#cleanup.startIfDue();
+    reportDuplicateCheck(message, !isNew);
     return isNew;
   }
 

@@ -1,7 +1,9 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
-import type { Message } from '@trunkline/bus';
-import { silentLogger } from '@trunkline/kernel';
+import { Bus, type Message, json, topic } from '@trunkline/bus';
+import { memory } from '@trunkline/engine-memory';
+import { nodeClock, nodeRandom } from '@trunkline/platform';
+import { silentLogger, utf8 } from '@trunkline/kernel';
 import { PostgresInbox, type Transaction, pgTransactions } from '@trunkline/postgres';
 import { type PostgresServer, describeUnless, startPostgres, until, whyLeftOut } from '@trunkline/testing';
 import pg from 'pg';
@@ -53,6 +55,24 @@ describeUnless(whyLeftOut('postgresql'), 'the inbox table', () => {
       .rowCount;
   const releasedClaim = async (id: string, database: pg.Pool | pg.PoolClient = pool) =>
     (await database.query(RELEASED.claim, [id])).rowCount === 1;
+
+  it('treats an empty id or source as absent, and has the bus count its duplicates', async () => {
+    const inbox = new PostgresInbox({ transaction: pgTransactions<pg.PoolClient>(pool) });
+    await pool.query(inbox.definition);
+    const engine = memory();
+    const bus = new Bus({ service: 'stock', engine, clock: nodeClock, random: nodeRandom, logger: silentLogger });
+    const handler = bus.subscribe(topic('lines', json(), { partitions: 1 }), async (_, message) => {
+      await inbox.once('stock', message, async () => {});
+    });
+    await bus.start();
+    for (const id of ['', '', 'a', 'a']) {
+      const headers = new Map(Object.entries({ ce_id: utf8(id), ce_source: utf8('') }));
+      await engine.publish([{ channel: 'lines', value: utf8('1'), headers }]);
+    }
+    await until('all are handled', () => handler.health().handled === 4).finally(() => bus.close());
+    expect(new Set(await ids())).toEqual(new Set(['lines/0/0', 'lines/0/1', 'a']));
+    expect(handler.health().duplicates).toBe(1);
+  });
 
   describe('cleanup', () => {
     it('deletes every expired entry of a new table, which has an index for it', async () => {
