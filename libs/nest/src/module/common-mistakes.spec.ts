@@ -32,6 +32,12 @@ it.each<[string, unknown]>([
   );
 });
 
+it('tells a sender to wait for app.init()', async () => {
+  const app = await Test.createTestingModule({ imports: [root()] }).compile();
+  await expect(app.get(Bus).enqueue(Jobs, 'a')).rejects.toThrow('has not started; await app.init() first');
+  await app.close();
+});
+
 it('starts and closes with a stub for one bus, and runs the handlers of another', async () => {
   @Injectable()
   class Handlers {

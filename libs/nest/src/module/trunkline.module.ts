@@ -77,6 +77,8 @@ function withBus(definition: DynamicModule, name: string = DEFAULT_BUS, isGlobal
     useFactory: (options: TrunklineModuleOptions, hooks: TestHooks) => {
       const created = createBus(hooks.mapOptions(options));
       logUnknownOptions(options, created.logger);
+      created.handlerControl.startAdvice =
+        'await app.init() first, or use it in onModuleInit instead of a constructor or factory';
       hooks.onBusCreated(created);
       return created;
     },
