@@ -26,7 +26,7 @@ import {
 import { Test, type TestingModule } from '@nestjs/testing';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { memory } from '@trunkline/engine-memory';
-import { catchError, of, throwError } from 'rxjs';
+import { catchError, of, throwError, timeout } from 'rxjs';
 import { BatchFailed, Bus, CallFailed, Reject, Respond, RetryLater, TrunklineModule, Work } from '../index.js';
 import { call, fixed, json, queue } from '../index.js';
 import { createTestBus } from '../testing/index.js';
@@ -173,6 +173,25 @@ it.each([
     runs: { reject: 1, later: 1 },
     dead: { reject: UNCHANGED.dead.reject },
   });
+});
+
+it('reports a responder that still hangs a minute after its interceptor has timed out', async () => {
+  let release: ((reply: string) => void) | undefined;
+
+  @Injectable()
+  class Hanging {
+    @Respond(Echo)
+    echo(): Promise<string> {
+      return new Promise((resolve) => (release = resolve));
+    }
+  }
+  const intercept = (_: unknown, next: CallHandler) => next.handle().pipe(timeout(1));
+  const { test, bus } = await start([Hanging, { provide: APP_INTERCEPTOR, useValue: { intercept } }]);
+  await expect(bus.request(Echo, 'a')).rejects.toThrow('Timeout has occurred');
+  await test.time.advance(70_000);
+  const health = JSON.stringify(bus.health());
+  release?.('late');
+  expect(health).toContain('still running after 60 s');
 });
 
 describe.each([Scope.DEFAULT, Scope.REQUEST])('globalEnhancers, for a handler of scope %d,', (scope) => {
