@@ -60,6 +60,7 @@ export class HandlerBinder {
         this.#registered.push(registered);
         this.#pending.push(() => logWhenBound(this.bus.logger, handler, registered));
       } else {
+        withHandlerLabel(handler, () => this.#declare(handler));
         logDisabled(this.bus.logger, handler);
       }
     }
@@ -107,6 +108,15 @@ export class HandlerBinder {
         `${label}: registered twice, because both ${modules} list ${prototype.constructor.name}; ` +
           'list it in one module, export it there, and import that module where it is needed',
       );
+    }
+  }
+
+  /** Other processes of the service run a disabled handler, and must not skip the kinds that this one publishes. */
+  #declare({ metadata }: DiscoveredHandler): void {
+    if (metadata.kind !== 'subscribe') return;
+    for (const target of isList(metadata.contract) ? metadata.contract : [metadata.contract]) {
+      if (typeof target === 'object' && 'kind' in target && target.kind === 'topic')
+        this.bus.declareSubscriber(target, metadata.options);
     }
   }
 

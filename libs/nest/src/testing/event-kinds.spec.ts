@@ -4,6 +4,7 @@ import { Injectable, type Provider, UsePipes, ValidationPipe } from '@nestjs/com
 import { Test, type TestingModule } from '@nestjs/testing';
 import { memory } from '@trunkline/engine-memory';
 import { silentLogger } from '@trunkline/kernel';
+import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { until } from '@trunkline/testing';
 import { Transform } from 'class-transformer';
 import { IsInt } from 'class-validator';
@@ -89,6 +90,23 @@ it("transforms the payload of a list's kind once when its topic is renamed", asy
   const { cents } = app.get(Shop);
   await until('the event', () => cents.length > 0);
   expect(cents).toEqual([200]);
+});
+
+it('names the groups of disabled handlers, so that earlier workers hold a new kind', async () => {
+  const { bus } = await start({ handlers: false });
+  const worker = new Bus({
+    ...bus.connection,
+    service: bus.service,
+    announcements: false,
+    clock: nodeClock,
+    random: nodeRandom,
+  });
+  const handle = worker.subscribe(Placed, () => {});
+  await worker.start();
+  await bus.publish(Cancelled, 'late');
+  await bus.prepared.send([await bus.prepared.create(Paid, { amount: 2 })]);
+  const isHeld = (kind: string): boolean => handle.health().notice?.includes(kind) === true;
+  await until('both events are held', () => ['cancelled', 'paid'].every(isHeld)).finally(() => worker.close());
 });
 
 it('disables the handlers of a group only together', async () => {
