@@ -202,6 +202,7 @@ export {
 } from './core/contracts/job-kinds.js';
 export { definedKinds, messageKind } from './core/contracts/kinds.js';
 export { eventKindIn } from './core/messages/event-kind.js';
+export { writeReplayMark } from './consume/replay-marks.js';
 export { replayWarnings } from './admin/replay-warnings.js';
 export { subscriberGroup } from './admin/subscriber-group.js';
 export type { ChannelPattern } from './core/engine.js';

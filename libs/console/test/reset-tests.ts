@@ -92,6 +92,21 @@ export function pausedResetTests(fixture: OperationsFixture): void {
     expect(await preview()).not.toHaveProperty('warnings');
   });
 
+  it('does not make a stopped group wait for a removed handler', async () => {
+    const { app, api } = fixture;
+    const Members = topic('members', json<number>(), { partitions: 1 });
+    const [Joined, Left] = [Members.eventKind('joined', json<number>()), Members.eventKind('left', json<number>())];
+    const before = app.subscribe(Left, () => {});
+    await app.publish(Left, 1);
+    await until('the event is handled', () => before.health().handled === 1, WAIT_MS);
+    await before.close(WAIT_MS);
+    const preview = () => api.get<ResetPreview>('/cluster/reset-preview?group=members.shop&to=earliest');
+    const { moves } = await preview();
+    await api.post('/cluster/reset', { group: 'members.shop', moves, confirm: true });
+    const after = app.subscribe(Joined, () => {});
+    await until('the event is skipped', () => after.health().skippedKinds?.['left'] === 1, WAIT_MS);
+  });
+
   it('resets running subscribers once they are paused', async () => {
     const { app, api } = fixture;
     const Ledger = topic('ledger', json<number>(), { partitions: 1 });

@@ -51,6 +51,19 @@ function backlogTests(backend: Backend): void {
     expect(handled).toEqual([0, 1, 0, 1, 1]);
   });
 
+  it("the CLI's reset of a stopped group does not make it wait for a removed handler", async () => {
+    const Users = topic('users', json<number>(), { partitions: 1 });
+    const [Created, Deleted] = [Users.eventKind('created', json<number>()), Users.eventKind('deleted', json<number>())];
+    await start();
+    const before = bus.subscribe(Deleted, () => {});
+    await bus.publish(Deleted, 1);
+    await until('the event is handled', () => before.health().handled === 1, WAIT_MS);
+    await before.close(WAIT_MS);
+    await new TestCli(() => backend.address()).output('groups', 'reset', 'users.billing', '--to', '0', '--yes');
+    const after = bus.subscribe(Created, () => {});
+    await until('the event is skipped', () => after.health().skippedKinds?.['deleted'] === 1, WAIT_MS);
+  });
+
   it('a move and the CLI warn if the replay starts after deleted events', async () => {
     const cli = new TestCli(() => backend.address());
     const Refunds = topic('refunds', json<number>(), { partitions: 1 });

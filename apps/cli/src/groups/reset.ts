@@ -1,5 +1,6 @@
 import type { HandlerGroup } from '@trunkline/bus';
-import { replayWarnings, subscriberGroup } from '@trunkline/bus/engine';
+import { replayWarnings, sharedChannels, subscriberGroup, writeReplayMark } from '@trunkline/bus/engine';
+import { silentLogger } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { CliError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
@@ -38,6 +39,7 @@ export async function reset(
     if (paused === undefined && positions.hasMembers) throw activeGroup(name);
     await session.confirm(`reset the offsets of group ${name} in ${changes.length} partitions`);
     const offsets = changes.map(({ partition, to: offset }) => ({ partition, offset }));
+    if (paused === undefined) await markReplay(session, name, positions.topics);
     await (paused?.moveTo(offsets, { skipUnfinished, timeoutMs: session.timeoutMs, onWarning: () => {} }) ??
       positions.write(changes));
   }
@@ -47,6 +49,14 @@ export async function reset(
   session.print.result({ group: name, isDryRun: dryRun, moves }, () => offsetChangesTable(moves));
   if (paused !== undefined && !dryRun)
     session.print.note(`${name} stays paused until you run "trunkline groups resume ${name}"`);
+}
+
+/** For a stopped group of subscribers. The move of a paused one does this itself. */
+async function markReplay(session: Session, group: string, [topic]: readonly string[]): Promise<void> {
+  if (topic === undefined || !group.startsWith(`${topic}.`)) return;
+  const shared = sharedChannels(session.options.sharedTopicPrefix);
+  const logger = { ...silentLogger, info: (text: string) => session.print.note(`warning: ${text}`) };
+  await writeReplayMark({ engine: await session.engine(), clock: nodeClock, shared, logger }, topic, group);
 }
 
 /** They are printed before the confirmation, so those of the move itself are not. */

@@ -1,5 +1,5 @@
 import { type HandlerGroup, TrunklineError } from '@trunkline/bus';
-import { replayWarnings, subscriberGroup } from '@trunkline/bus/engine';
+import { replayWarnings, sharedChannels, subscriberGroup, writeReplayMark } from '@trunkline/bus/engine';
 import { type Admin, KafkaError, type OffsetTarget, offsetsAt } from '@trunkline/client';
 import { queueOfWorkers } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
@@ -95,6 +95,12 @@ export async function applyReset(
   }
   const { context, inventory } = deps;
   const targets = moves.map(({ topic: channel, partition, to: offset }) => ({ channel, partition, offset }));
+  if (!isPaused && subscribers !== undefined)
+    await writeReplayMark(
+      { ...context, shared: sharedChannels(context.sharedTopicPrefix) },
+      subscribers.contract.name,
+      name,
+    );
   try {
     if (isPaused) await subscribers!.moveTo(targets, { skipUnfinished: !keepsUnfinished, timeoutMs: MOVE_TIMEOUT_MS });
     else if (inventory.admin !== undefined) await alterOffsets(inventory.admin, group, moves);

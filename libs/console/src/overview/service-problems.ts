@@ -45,7 +45,7 @@ function handlerProblem(instances: readonly KnownHandler[]): readonly Problem[] 
   return [{ ...common, kind: 'handler-paused', severity: 'warning', title: `${subject} is paused`, detail, action }];
 }
 
-/** An instance skips the kinds that it does not handle, even if the rest of its group handles them. */
+/** An instance cannot pass an event to another one that has its handler. */
 function kindsProblem(members: readonly KnownHandler[]): readonly Problem[] {
   const {
     service,
@@ -58,7 +58,7 @@ function kindsProblem(members: readonly KnownHandler[]): readonly Problem[] {
   const names = different.slice(0, NAMED_KINDS_MAX).map((kind) => (kind === '' ? 'the topic itself' : `"${kind}"`));
   const more = different.length > names.length ? ` and ${different.length - names.length} more` : '';
   const title = `The instances of ${group} handle different kinds`;
-  const detail = `Only some of its ${members.length} instances have a handler for ${names.join(', ')}${more}. The others skip those events, unless they subscribe to the topic itself.`;
+  const detail = `Only some of its ${members.length} instances have a handler for ${names.join(', ')}${more}. The others hold those events, unless they subscribe to the topic itself. They may skip them if they run Trunkline 0.4.0 or cannot read the announcements.`;
   return [
     { id: `kinds ${group}`, kind: 'group-kinds-differ', severity: 'warning', title, detail, action: inspect(service) },
   ];
