@@ -87,7 +87,7 @@ export class TelemetryWriter {
     if (this.#hasWarned) return;
     this.#hasWarned = true;
     const advice = `grant what "trunkline plan" lists as optional, or set ${this.option}: false`;
-    const text = `cannot write to ${this.spec.channel}, which only the console needs; ${advice}`;
+    const text = `cannot write to ${this.spec.channel}, which the bus can run without; ${advice}`;
     this.deps.logger.warn(text, { error: error.message });
   }
 }

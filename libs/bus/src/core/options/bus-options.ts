@@ -60,7 +60,8 @@ export interface BusOptions {
   /** The headers that pass from a handled message to all that its handler sends, such as `['x-tenant']`. Default: none. */
   readonly propagateHeaders?: readonly string[];
   /**
-   * Reports this process's contracts, handlers and metrics to `trunkline.announcements`, for the console. Default: true.
+   * Reports this process's contracts, handlers and metrics to `trunkline.announcements`, for the console. Subscribers
+   * also learn from them which kinds of event their group's other instances handle. Default: true.
    */
   readonly announcements?: boolean | AnnouncementOptions;
   /** Records the outcome and timing of attempts in `trunkline.journal`, for the console. Default: false. */

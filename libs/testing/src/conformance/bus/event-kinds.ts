@@ -4,6 +4,7 @@ import {
   type DeadLetter,
   type Message,
   Reject,
+  type SubscribeOptions,
   type TopicOptions,
   fixed,
   json,
@@ -165,6 +166,60 @@ export function describeEventKinds(kit: Kit): void {
       bus.subscribe(Placed, into(seen));
       expect(await atLeast(5, seen)).toEqual(['started', 'finished', 'closed', 'placed 1', 'paid 1']);
       await until('health is up again', () => bus.health().status === 'up', WAIT_MS);
+    });
+
+    it.each<[string, SubscribeOptions]>([
+      ['default options', {}],
+      ["order: 'partition'", { order: 'partition' }],
+      ...(kit.tested.features.transactions
+        ? [['transactions', { transactional: true }] as [string, SubscribeOptions]]
+        : []),
+    ])("wait for an instance with the handler that their publisher's service has, with %s", async (_, options) => {
+      const { Placed, Paid } = contracts();
+      const seen: string[] = [];
+      const record = (_id: number, { kind, attempt }: Message): void => void seen.push(`${kind} #${attempt}`);
+      const [old, next] = [kit.bus('shop'), kit.bus('shop')];
+      const handle = old.subscribe(Placed, record, options);
+      next.subscribe([Placed, Paid], record, options);
+      await old.start();
+      // An old instance may relay the outbox rows of a new one.
+      for (const kind of [Placed, Paid, Placed]) await old.prepared.send([await next.prepared.create(kind, 1, KEY)]);
+      await until('the event is held', () => handle.health().notice?.includes('"paid"') === true, WAIT_MS);
+      await next.start();
+      await old.drain();
+      expect(await atLeast(3, seen)).toEqual(['placed #1', 'paid #1', 'placed #1']);
+    });
+
+    it('become dead letters beside a batch handler if that instance never starts', async () => {
+      const { Placed, Paid, group } = contracts();
+      const seen: number[] = [];
+      const [old, next] = [kit.bus('shop', { limits: { unhandledKindWaitMs: 500 } }), kit.bus('shop')];
+      old.subscribe(Placed, (ids) => void seen.push(...ids), { batch: { size: 10 } });
+      next.subscribe(Paid, () => {});
+      await old.start();
+      for (const [id, kind] of [Paid, Paid, Placed].entries())
+        await old.prepared.send([await next.prepared.create(kind, id, KEY)]);
+      expect(await atLeast(1, seen)).toEqual([2]);
+      const error = { code: 'DECODE_FAILED', text: expect.stringContaining('deploy the handler') };
+      expect(await deadLetters(old, group, 2)).toMatchObject([{ error }, { error }]);
+    });
+
+    it('are skipped by a replay after their handler was removed', async () => {
+      const { Orders, Placed, Paid } = contracts();
+      const seen: string[] = [];
+      const [before, after] = [kit.bus('shop'), kit.bus('shop')];
+      before.subscribe([Placed, Paid], into(seen));
+      await before.start();
+      for (const kind of [Paid, Placed]) await before.publish(kind, 1, KEY);
+      await atLeast(2, seen);
+      await before.drain();
+      const handle = after.subscribe(Placed, into(seen));
+      await after.start();
+      await after.group(Orders).pause();
+      await after.group(Orders).moveTo('earliest');
+      await after.group(Orders).resume();
+      await atLeast(3, seen);
+      expect(handle.health()).toMatchObject({ deadLettered: 0, skippedKinds: { paid: 1 } });
     });
 
     it('pass through a relay without the contract, and are decoded by history', async () => {
