@@ -1,6 +1,7 @@
 // `@trunkline/bus/engine`: the engine port, and the building blocks that engines share.
 export { groupOfRedriveChannel, redriveRecordKey } from './redrives/records.js';
-export { busTopics, topicOfGroup } from './admin/bus-topics.js';
+export { busTopics } from './admin/bus-topics.js';
+export { topicOfGroup } from './core/topic-of-group.js';
 export { DEFAULT_MAX_REDRIVES, failedJobsOf } from './admin/dead-letter-box.js';
 export { deadLetterChannels, markedOffset } from './core/dead-letter-channels.js';
 export { type MayStream, StreamedReply } from './calls/streamed-reply.js';

@@ -185,7 +185,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
     const isolated = withIsolatedContext(deliver);
     if (mode.kind === 'group') {
       const sharing = await this.#sharingOf(channels, mode.group);
-      const leases = 'leases' in mode && order !== 'partition' && (await sharing.joinLeasing(from));
+      const leases = 'leases' in mode && order !== 'partition' && (await sharing.joinLeasing(from, options.noPosition));
       if (!leases) await sharing.requirePartitions();
       this.#requireRunning();
       if (leases) return await LeasingSubscription.open(context, options, mode.group, isolated, this.#subscriptions);

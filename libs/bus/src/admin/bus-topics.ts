@@ -1,4 +1,5 @@
 import { workersGroup } from '@trunkline/kernel';
+import { topicOfGroup } from '../core/topic-of-group.js';
 import { serviceOfSchedules } from '../queues/job-store/queue-summary.js';
 
 /**
@@ -24,12 +25,4 @@ export function busTopics(topics: readonly string[], groups: readonly string[]):
     return topicOfGroup(base, existing) !== undefined;
   };
   return new Set(topics.filter(isBusTopic));
-}
-
-/** The bus names a group `<topic>.<suffix>`. Returns the longest of `topics` that fits. */
-export function topicOfGroup(group: string, topics: { has(name: string): boolean }): string | undefined {
-  for (let end = group.lastIndexOf('.'); end > 0; end = group.lastIndexOf('.', end - 1)) {
-    if (topics.has(group.slice(0, end))) return group.slice(0, end);
-  }
-  return undefined;
 }

@@ -25,8 +25,10 @@ import { HandlerLosses } from './handler-losses.js';
 import { HeldRequests } from './held-requests.js';
 import { HungRuns } from './hung-runs.js';
 import type { KindBreakers } from './kind-breakers.js';
+import { NewGroupWarning } from './new-group-warning.js';
 import { RejoiningSubscription, subscribe } from './rejoining-subscription.js';
 import { SkippedDuplicates } from './skipped-duplicates.js';
+import { requireTransactions } from './require-transactions.js';
 import type { SkippedRuns } from './skipped-runs.js';
 import { engineOf } from '../core/engine-roles.js';
 
@@ -78,6 +80,7 @@ export class HandlerConsumer implements RegisteredHandler {
   readonly #requests: HeldRequests | undefined;
   readonly #isRuntimeUntested: boolean;
   readonly #hung: HungRuns;
+  readonly #newGroup: NewGroupWarning | undefined;
   readonly #closeListeners: (() => void)[] = [];
   readonly #subscribedListeners: ((subscription: Subscription) => void)[] = [];
   #subscription: Subscription | undefined;
@@ -120,6 +123,7 @@ export class HandlerConsumer implements RegisteredHandler {
     const queue = spec.isWork === true ? spec.channel : undefined;
     const group = mode.kind === 'group' ? mode.group : undefined;
     this.failureLog = new FailureLog(deps.logger, name, group, queue, spec.observer);
+    if (spec.isFromDefault && mode.kind === 'group') this.#newGroup = new NewGroupWarning(deps, spec, mode.group);
     this.#hung = new HungRuns(deps.clock, spec, this.#running, this.failureLog);
     if (!Number.isInteger(concurrency) || concurrency < 1 || concurrency > CONCURRENCY_MAX) {
       throw new TrunklineError('MISUSE', `${name}: concurrency must be an integer from 1 to 10000, got ${concurrency}`);
@@ -146,8 +150,7 @@ export class HandlerConsumer implements RegisteredHandler {
 
   /** Throws `UNSUPPORTED` if the handler needs transactions and the engine has none. */
   checkTransactions(): void {
-    const { capabilities, name } = engineOf(this.deps.engine, this.spec.channel);
-    if (this.spec.transactional === true && !capabilities.transactions) throw withoutTransactions(this.name, name);
+    if (this.spec.transactional === true) requireTransactions(this.name, engineOf(this.deps.engine, this.spec.channel));
   }
 
   async ready(): Promise<void> {
@@ -340,6 +343,7 @@ export class HandlerConsumer implements RegisteredHandler {
     const reason = failure ?? status?.reason ?? pausedBy;
     const notice = this.#limitsNotice() ?? status?.notice ?? this.#hung.notice;
     const limits = this.spec.limits?.stored ?? {};
+    const jobKinds = this.spec.source?.kinds?.names ?? [];
     return this.losses.addTo({
       name: this.name,
       channel,
@@ -353,6 +357,7 @@ export class HandlerConsumer implements RegisteredHandler {
       ...(status !== undefined && this.spec.isWork === true && { sharing: status.sharing ?? 'partitions' }),
       ...(Object.keys(limits).length > 0 && { limits }),
       ...(this.breaker !== undefined && { breaker: this.breaker.state }),
+      ...(jobKinds.some((kind) => kind !== '') && { jobKinds }),
       ...this.counters,
       ...(this.duplicates.count > 0 && { duplicates: this.duplicates.count }),
       ...this.skippedRuns?.health(),
@@ -449,6 +454,7 @@ export class HandlerConsumer implements RegisteredHandler {
         ...redelivery,
         ...(isRedelivered && { missed: this.losses.deleted, hasTimedOut: this.#hung.hasTimedOut }),
         ...(this.positions !== undefined && { positions: this.positions }),
+        ...(this.#newGroup !== undefined && { noPosition: this.#newGroup.noPosition }),
         ...(isWork && { leaseLost: this.#onLeaseLost }),
         ...('leases' in mode && waitingMax !== undefined && { waitingMax }),
         ...(leaseMs !== undefined && { leaseMs }),
@@ -480,12 +486,4 @@ export class HandlerConsumer implements RegisteredHandler {
       throw this.#failure;
     }
   }
-}
-
-function withoutTransactions(name: string, engine: string): TrunklineError {
-  const detail = `${name}: transactional: true needs transactions, which the ${engine} engine or its broker does not support`;
-  return new TrunklineError(
-    'UNSUPPORTED',
-    `${detail}; use a current Trunkline broker, embedded() or Apache Kafka, or the idempotent option instead`,
-  );
 }

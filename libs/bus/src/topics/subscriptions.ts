@@ -142,16 +142,18 @@ export class Subscriptions {
     void new Subscriber(this.deps, matchedTopic(pattern, pattern.name), { handler, options });
     const hash = fnv1a(utf8(storedNameOf(pattern, options))).toString(16);
     const limits = sharedLimits(`${groupServiceOf(this.deps, options)}.pattern-${hash}`);
+    const replays = options.broadcast !== true && !lacksFeature(engine, 'replay');
     const subscribeTo: SubscribeTo = (topic, { isNewToService, isNewToProcess }) => {
       if (this.registry.has(this.#nameOf(topic, options))) return undefined;
       // Every message of a new topic was published after the subscription started, including those before the listing.
-      const own: Options = isNewToService ? { ...options, from: 'earliest' } : options;
+      const isFromStart = isNewToService || (isNewToProcess && options.from === undefined && replays);
+      const own: Options = isFromStart ? { ...options, from: 'earliest' } : options;
       const create = (): HandlerConsumer =>
         new Subscriber(this.deps, topic, { handler, options: own, limits, fromStart: isNewToProcess }).addToOwnGroups()
           .consumer;
       return this.registry.register(this.#nameOf(topic, options), ADVICE, create);
     };
-    const skipsHistory = options.from === 'latest' && options.broadcast !== true && !lacksFeature(engine, 'replay');
+    const skipsHistory = options.from === 'latest' && replays;
     const initial = skipsHistory ? this.#initialTopics(pattern, options) : undefined;
     const subscriber = new PatternSubscriber(pattern, this.#suffixOf(options), subscribeTo, logger, initial);
     this.discovery.add(subscriber);

@@ -1,0 +1,168 @@
+import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
+import { Bus, type BusEngine, type BusOptions, Reject, json, queue, topic, topicPattern } from '@trunkline/bus';
+import { wrapEngine } from '@trunkline/bus/engine';
+import { EmbeddedBroker } from '@trunkline/engine-embedded';
+import { kafka } from '@trunkline/engine-kafka';
+import { MemoryStore, memory } from '@trunkline/engine-memory';
+import { redis } from '@trunkline/engine-redis';
+import { silentLogger } from '@trunkline/kernel';
+import { nodeClock, nodeRandom } from '@trunkline/platform';
+import { describeUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
+
+interface Server {
+  engine(): BusEngine;
+  close(): Promise<unknown>;
+}
+
+const WAIT_MS = 30_000;
+const COUNT = 40;
+
+async function startBroker(jobStore: boolean): Promise<Server> {
+  const broker = await EmbeddedBroker.start({ memory: true });
+  return { engine: () => kafka({ brokers: [broker.bootstrap], jobStore }), close: () => broker.close() };
+}
+
+const SERVERS: Record<string, () => Promise<Server>> = {
+  async memory() {
+    const store = new MemoryStore();
+    return { engine: () => memory({ store, clock: nodeClock }), close: async () => {} };
+  },
+  broker: () => startBroker(true),
+  'broker without a job store': () => startBroker(false),
+  async Redis() {
+    const redisServer = await startRedis();
+    return { engine: () => redis({ url: redisServer.url }), close: () => redisServer.close() };
+  },
+};
+
+let server: Server;
+let handled = 0;
+const handle = (): void => void (handled += 1);
+const buses: Bus[] = [];
+const warnings: string[] = [];
+
+async function start(service: string, register: (bus: Bus) => unknown, options?: Partial<BusOptions>): Promise<Bus> {
+  const logger = { ...silentLogger, warn: (text: string) => void warnings.push(text) };
+  const bus = new Bus({ service, engine: server.engine(), logger, clock: nodeClock, random: nodeRandom, ...options });
+  buses.push(bus);
+  register(bus);
+  await bus.start();
+  return bus;
+}
+
+async function sendAll(send: (id: number, options: { key: string }) => Promise<unknown>): Promise<void> {
+  await Promise.all(Array.from({ length: COUNT }, (_, id) => send(id, { key: `key-${id}` })));
+  const sentMs = Date.now();
+  await until('the messages are in the past', () => Date.now() > sentMs);
+}
+
+/** A topic whose events the service `shop` has handled before it stopped. */
+async function handledTopic(name: string) {
+  const contract = topic(name, json<number>());
+  const shop = await start('shop', (bus) => bus.subscribe(contract, handle));
+  await sendAll((id, options) => shop.publish(contract, id, options));
+  await until('the events are handled', () => handled === COUNT, WAIT_MS);
+  await shop.drain();
+  handled = 0;
+  return contract;
+}
+
+/** Waits for the runs and the expected warnings. A further start then gives unexpected ones the time to appear. */
+async function warningsAfter(runs: number, expected: number): Promise<string[]> {
+  const about = (): string[] => warnings.filter((text) => text.includes(' earlier '));
+  await until(`${runs} runs and ${expected} warnings`, () => handled === runs && about().length >= expected, WAIT_MS);
+  await start('idle', (bus) => bus.subscribe(topic('idle', json()), handle));
+  return about();
+}
+
+for (const [name, startServer] of Object.entries(SERVERS)) {
+  describeUnless(name === 'Redis' ? whyLeftOut('redis-server') : undefined, `on ${name}`, () => {
+    beforeAll(async () => void (server = await startServer()));
+    afterAll(() => server.close());
+    afterEach(async () => {
+      await Promise.all(buses.splice(0).map((bus) => bus.close()));
+      handled = warnings.length = 0;
+    });
+
+    it('three instances of a renamed service log one warning, with the number of events and the remedies', async () => {
+      const Orders = await handledTopic('renamed');
+      await Promise.all([1, 2, 3].map(() => start('store', (bus) => bus.subscribe(Orders, handle))));
+      expect(await warningsAfter(COUNT, 1)).toEqual([
+        expect.stringMatching(/renamed.store is new.* 40 earlier event.*groupService.*from: 'latest'/),
+      ]);
+    });
+
+    it('an explicit from, groupService and a broadcast subscriber log nothing', async () => {
+      const Orders = await handledTopic('explicit');
+      await start('store', (bus) => {
+        bus.subscribe(Orders, handle, { from: 'earliest' });
+        bus.subscribe(Orders, handle, { from: 'latest', group: 'late' });
+        bus.subscribe(Orders, handle, { groupService: 'shop' });
+        bus.subscribe(Orders, handle, { broadcast: true });
+      });
+      await warningsAfter(COUNT, 0);
+      expect(warnings).toEqual([]);
+    });
+
+    it('a group that has never had an event logs nothing when it returns to a backlog', async () => {
+      const Orders = topic('returning', json<number>());
+      const register = (bus: Bus): void => {
+        bus.subscribe(Orders, handle);
+        bus.subscribe(Orders, handle, { group: 'ledger', transactional: name.startsWith('broker') });
+      };
+      await (await start('shop', register)).drain();
+      const web = await start('web', () => {});
+      await sendAll((id, options) => web.publish(Orders, id, options));
+      await start('shop', register);
+      await warningsAfter(2 * COUNT, 0);
+      expect(warnings).toEqual([]);
+    });
+
+    it('instances that publish during their first start log nothing, also for a pattern', async () => {
+      const [Orders, Tenant] = [topic('first', json<number>()), topic('tenant.a', json<number>())];
+      const Tenants = topicPattern(/^tenant\.\w$/, json<number>(), { refreshMs: 200 });
+      const instances = [1, 2, 3].map(async () => {
+        const bus = await start('shop', (each) => [each.subscribe(Orders, handle), each.subscribe(Tenants, handle)]);
+        await sendAll((id, options) => bus.publish(id % 2 === 0 ? Orders : Tenant, id, options));
+      });
+      await Promise.all(instances);
+      await warningsAfter(3 * COUNT, 0);
+      expect(warnings).toEqual([]);
+    });
+
+    it('a topic that becomes a queue logs one warning', async () => {
+      await handledTopic('converted');
+      await start('shop', (bus) => bus.work(queue('converted', json<number>()), handle));
+      expect(await warningsAfter(COUNT, 1)).toEqual([expect.stringMatching(/been a topic.* 40 earlier.*new name/)]);
+    });
+
+    it("jobs that wait for their first worker log nothing, but a new hook's stored failures do", async () => {
+      const Mail = queue('mail', json<number>());
+      const web = await start('web', () => {});
+      await sendAll((id, options) => web.enqueue(Mail, id, options));
+      const shop = await start('shop', (bus) =>
+        bus.work(Mail, (id) => (id === 0 ? Promise.reject(new Reject('no address')) : handle())),
+      );
+      await until('a job has failed', () => shop.health().lanes[0]?.deadLettered === 1, WAIT_MS);
+      expect(await warningsAfter(COUNT - 1, 0)).toEqual([]);
+      await sendAll(async () => {});
+      await start('alerts', (bus) => bus.onJobFailed(Mail, handle));
+      expect(await warningsAfter(COUNT, 1)).toEqual([expect.stringContaining('up to 1 earlier failure')]);
+    });
+
+    it.each([
+      ['fails', () => Promise.reject(new Error('denied'))],
+      ['hangs', () => new Promise<never>(() => {})],
+    ])('a new group starts although the count %s', async (label, offsetRanges) => {
+      const Orders = await handledTopic(label);
+      const inner = server.engine();
+      const engine = wrapEngine(inner, {
+        get capabilities() {
+          return { ...inner.capabilities, admin: { offsetRanges } };
+        },
+      });
+      await start('store', (bus) => bus.subscribe(Orders, handle), { engine });
+      expect(await warningsAfter(COUNT, 0)).toEqual([]);
+    });
+  });
+}
