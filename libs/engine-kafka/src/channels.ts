@@ -8,7 +8,8 @@ import { requireTopics } from './missing-topics.js';
 import type { KafkaSettings } from './options.js';
 import { checkTopicConfigs } from './topic-config-check.js';
 import { FLUSH_CONFIG, MIN_JOB_RETENTION_MS, type TopicConfigOptions, topicConfigs } from './topic-configs.js';
-import { checkStatedSettings } from './stated-settings.js';
+import { isRaised } from './size-limit.js';
+import { checkSizeLimits, checkStatedSettings } from './stated-settings.js';
 
 const INITIAL_BACKOFF_MS = 10;
 const MAX_BACKOFF_MS = 500;
@@ -43,6 +44,7 @@ export class Channels {
   /** The topics that are created as queues of the job store if they are missing. */
   readonly #queues = new Set<string>();
   readonly #created = new WeakSet<ChannelSpec>();
+  readonly #sizeChecked = new Set<string>();
   readonly #restoring = new Set<string>();
   #isClosed = false;
 
@@ -92,6 +94,7 @@ export class Channels {
    */
   async ensure(specs: readonly ChannelSpec[]): Promise<void> {
     await this.#createMissing(specs.filter(({ isExternal }) => isExternal !== true));
+    this.#checkSizeLimits(specs);
     const stated = specs.filter(
       (spec) => spec.isStated && !this.#ensured.has(spec.channel) && !this.#created.has(spec),
     );
@@ -124,6 +127,16 @@ export class Channels {
     const wanted = creates ? specs : specs.filter((spec) => !isMissing(spec));
     for (const { channel } of wanted) this.#queues.add(channel);
     await this.#createMissing(wanted, true);
+    this.#checkSizeLimits(wanted);
+  }
+
+  /** Checks each existing topic once, in the background. */
+  #checkSizeLimits(specs: readonly ChannelSpec[]): void {
+    const { maxMessageBytes } = this.settings;
+    if (!isRaised(maxMessageBytes)) return;
+    const existing = specs.filter((spec) => !this.#sizeChecked.has(spec.channel) && !this.#created.has(spec));
+    for (const { channel } of specs) this.#sizeChecked.add(channel);
+    void checkSizeLimits({ admin: this.#admin, logger: this.logger }, existing, maxMessageBytes);
   }
 
   /** The topic is a queue of the job store, so `ensure` does not check its configs, and `restore` keeps it one. */

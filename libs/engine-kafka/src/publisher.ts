@@ -16,6 +16,7 @@ import {
 } from '@trunkline/client';
 import { bestEffortProducer } from './best-effort-producer.js';
 import { asTrunklineError } from './errors.js';
+import { withSizeLimitFix } from './size-limit.js';
 import type { AdmissionReader } from './jobs/admission-reader.js';
 import { digestOf } from './limits/digest.js';
 import type { KafkaSettings } from './options.js';
@@ -241,7 +242,7 @@ export class Publisher {
       const detail = `the send buffer is full; send more slowly or raise maxBufferBytes (${this.settings.maxBufferBytes})`;
       return new TrunklineError('OVERLOADED', detail, { cause: error });
     }
-    return asTrunklineError(error);
+    return asTrunklineError(withSizeLimitFix(error, this.settings.maxMessageBytes));
   }
 }
 

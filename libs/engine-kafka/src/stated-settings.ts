@@ -1,6 +1,7 @@
 import type { ChannelSpec } from '@trunkline/bus/engine';
 import type { Admin, Cluster } from '@trunkline/client';
 import type { Logger } from '@trunkline/kernel';
+import { SIZE_CONFIGS, sizeLimitFix } from './size-limit.js';
 
 const DESCRIBE_TIMEOUT_MS = 5_000;
 
@@ -34,6 +35,35 @@ export async function checkStatedSettings(
     );
   }
   for (const warning of warnings) logger.warn(warning);
+}
+
+/** Warns about topics that would reject a message of `maxMessageBytes`. Never rejects, and does not report a denial. */
+export async function checkSizeLimits(
+  { admin, logger }: { readonly admin: Admin; readonly logger: Logger },
+  specs: readonly ChannelSpec[],
+  maxMessageBytes: number,
+): Promise<void> {
+  const names = new Set(specs.filter(carriesPayloads).map(({ channel }) => channel));
+  if (names.size === 0) return;
+  const resources = [...names].map((name) => ({ type: 'topic', name }) as const);
+  const options = { names: SIZE_CONFIGS, timeoutMs: DESCRIBE_TIMEOUT_MS };
+  const described = await admin.configs.describe(resources, options).catch(() => undefined);
+  for (const topic of resources) {
+    const outcome = described?.get(topic);
+    if (outcome?.ok !== true) continue;
+    const valueOf = (config: string): number => Number(outcome.value.get(config)?.value ?? Infinity);
+    const low = SIZE_CONFIGS.filter((config) => valueOf(config) < maxMessageBytes);
+    if (low.length === 0) continue;
+    const actual = low.map((config) => `${config}=${valueOf(config)}`).join(' and ');
+    const fix = sizeLimitFix(topic.name, maxMessageBytes, low);
+    logger.warn(`topic ${topic.name} has ${actual}, but the engine allows ${maxMessageBytes}; ${fix}`);
+  }
+}
+
+/** An external topic's limit is its owner's choice. Of the bus's own topics, these hold replies, results and events. */
+function carriesPayloads({ channel, isExternal, isInternal }: ChannelSpec): boolean {
+  if (isExternal === true || channel.endsWith('.tl-schedules')) return false;
+  return isInternal !== true || /\.(inbox|replies|tl-jobs|tl-retry)$/.test(channel);
 }
 
 function partitionsFix({ channel, partitions = 0, compact }: ChannelSpec, actual: number): string {

@@ -189,7 +189,8 @@ function storable(settlement: JobSettlement, { jobs: { partition } }: QueueEndpo
   const bytes = settlement.kind === 'complete' ? (settlement.result?.length ?? 0) : 0;
   const bytesMax = partition.config.messageBytesMax - RESULT_OVERHEAD_BYTES;
   if (bytes <= bytesMax || bytes <= RESULT_OVERHEAD_BYTES) return settlement;
-  const text = `its result of ${bytes} bytes does not fit into max.message.bytes of topic ${partition.topic}`;
+  const fix = `trunkline topics alter ${partition.topic} --set max.message.bytes=${bytes + RESULT_OVERHEAD_BYTES}`;
+  const text = `its result of ${bytes} bytes does not fit into max.message.bytes of topic ${partition.topic}; to allow this size, run: ${fix}`;
   return { token: settlement.token, kind: 'fail', error: { code: 'MESSAGE_TOO_LARGE', text } };
 }
 

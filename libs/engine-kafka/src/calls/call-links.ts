@@ -3,6 +3,7 @@ import type { RouterFrame } from '@trunkline/calls';
 import { CallClient, type KafkaCluster } from '@trunkline/client';
 import { withIsolatedContext } from '@trunkline/platform';
 import { asTrunklineError } from '../errors.js';
+import { frameWithSizeLimitFix } from '../size-limit.js';
 
 /** A socket keeps the async context in which it was opened, and an in-process link that of its writer. */
 const isolated = withIsolatedContext((run: () => void) => run());
@@ -11,7 +12,10 @@ const isolated = withIsolatedContext((run: () => void) => run());
 export class CallLinks {
   readonly #open = new Set<CallLink>();
 
-  constructor(private readonly cluster: KafkaCluster) {}
+  constructor(
+    private readonly cluster: KafkaCluster,
+    private readonly maxMessageBytes: number,
+  ) {}
 
   connect(id: string, listener: CallLinkListener): CallLink {
     const client = new CallClient(this.cluster, id, {
@@ -19,7 +23,7 @@ export class CallLinks {
       down: (call, error) => isolated(() => listener.down(call, asTrunklineError(error))),
       unrouted: (call) => isolated(() => listener.unrouted(call)),
       receive: withIsolatedContext((frames: readonly RouterFrame[]) => {
-        for (const frame of frames) listener.receive(frame);
+        for (const frame of frames) listener.receive(frameWithSizeLimitFix(frame, this.maxMessageBytes));
       }),
     });
     const link: CallLink = {

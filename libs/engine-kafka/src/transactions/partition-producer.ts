@@ -10,6 +10,7 @@ import {
 import { backoffDelayMs, sleep } from '@trunkline/kernel';
 import { asTrunklineError } from '../errors.js';
 import { producerOptions } from '../producer-options.js';
+import { withSizeLimitFix } from '../size-limit.js';
 import { headersOf } from '../publisher.js';
 import type { TransactionContext } from './context.js';
 
@@ -75,7 +76,9 @@ export class PartitionProducer {
   async send(producer: Producer, messages: readonly OutgoingMessage[]): Promise<void> {
     const { topics } = this.context.cluster.image;
     const unknown = new Set(messages.filter(({ channel }) => !topics.has(channel)).map(({ channel }) => channel));
-    const sent = producer.sendAll(messages.map((message) => this.#recordOf(message)));
+    const sent = producer.sendAll(messages.map((message) => this.#recordOf(message))).catch((reason: unknown) => {
+      throw withSizeLimitFix(reason, this.context.settings.maxMessageBytes);
+    });
     await Promise.race([sent, ...[...unknown].map((topic) => this.#requireTopic(topic).then(() => sent))]);
   }
 
