@@ -18,8 +18,12 @@ const PREVIEW = Symbol.for('trunkline.previewApplication');
 /** An engine needs an address, although planning never connects. */
 const UNUSED_ADDRESS = '127.0.0.1:9092';
 
-/** Loads the Nest module or the bus that a compiled module exports. */
-export async function loadApplication(path: string, exportName: string | undefined): Promise<Application> {
+/** Loads the Nest module or the bus that a compiled module exports. For a plan, it replaces the engines that have none. */
+export async function loadApplication(
+  path: string,
+  exportName: string | undefined,
+  purpose: 'plan' | 'handlers' = 'plan',
+): Promise<Application> {
   await rejectEntryPoint(path);
   const root = chooseExport(path, await loadModule(path, 'the root Nest module or a Bus'), exportName);
   if (isBus(root)) return { buses: [{ name: 'default', bus: root }], warnings: [] };
@@ -27,7 +31,7 @@ export async function loadApplication(path: string, exportName: string | undefin
   const replaced = new Set<string>();
   const application = await preview?.(root, (engine) => {
     const { admin, combination } = adaptEngine(engine).capabilities;
-    if (admin?.plan !== undefined) return engine;
+    if (purpose !== 'plan' || admin?.plan !== undefined) return engine;
     const { name } = combination?.engines.topics ?? engine;
     replaced.add(`the application uses the ${name} engine here, so the plan assumes kafka() with its defaults`);
     const topics = kafka({ brokers: [UNUSED_ADDRESS] });
