@@ -85,6 +85,22 @@ export function prefetchCases(system: System): void {
     expect({ runs, logs: system.logs }).toEqual({ runs: ['event', 'next'], logs: [] });
   });
 
+  it('reports a stall while one pattern uses up prefetchCount and another waits', async () => {
+    const { handle, started, release } = blocking();
+    const { server, count } = await system.serve(
+      ['a', 'b'].map((each): Handler => [EventPattern(each), handle]),
+      { prefetchCount: 1 },
+    );
+    const isStalled = () => server.health().lanes.some(({ stalledMs }) => stalledMs > 0);
+    system.client().emit('a', 1);
+    await started();
+    const wasStalled = isStalled();
+    system.client().emit('b', 2);
+    await until('health shows the stall', isStalled, WAIT_MS).finally(release);
+    await until('both are handled', () => count('handled') === 2, WAIT_MS);
+    expect({ before: wasStalled, after: isStalled() }).toEqual({ before: false, after: false });
+  });
+
   it('leaves the events that prefetchCount holds back to another instance in a shutdown', async () => {
     const [old, next] = [blocking(), blocking()];
     const patterns = ['a', 'b', 'c'];

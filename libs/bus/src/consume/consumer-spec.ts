@@ -39,6 +39,8 @@ export interface ConsumerSpec {
   readonly hasCallers?: boolean;
   /** For a subscriber or worker. Its `capacity` replaces `concurrency`. */
   readonly limits?: HandlerLimits;
+  /** A limit that it shares with other handlers. */
+  readonly slots?: { readonly stalledMs: number } | undefined;
   readonly lease?: SharedLease;
   /** See `SubscriptionOptions`. */
   readonly finishing?: FinishingDeliveries | undefined;

@@ -352,7 +352,7 @@ export class HandlerConsumer implements RegisteredHandler {
       ...(reason !== undefined && { reason }),
       ...(notice !== undefined && { notice }),
       inFlight: status?.inFlight ?? 0,
-      stalledMs: status?.stalledMs ?? 0,
+      stalledMs: Math.max(status?.stalledMs ?? 0, this.spec.slots?.stalledMs ?? 0),
       assigned: status?.assigned ?? [],
       ...(status !== undefined && this.spec.isWork === true && { sharing: status.sharing ?? 'partitions' }),
       ...(Object.keys(limits).length > 0 && { limits }),

@@ -113,6 +113,7 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
       order,
       concurrency: limits.capacity.concurrency,
       limits,
+      slots: SharedSlots.of(options),
       lease,
       ...(contract.kind === 'queue' && contract.priorities && { preferred: [highChannel(contract.name)] }),
       ...(options.from ? { from: options.from } : { from: 'earliest', isFromDefault: true }),
@@ -136,7 +137,7 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
       ...(limits.permitGroup !== undefined && { permitGroup: limits.permitGroup }),
       prepare: limits.checkFeatures,
     },
-    skippingOthers(contract, SharedSlots.limiting(options, withRedrives(deliver))),
+    skippingOthers(contract, SharedSlots.of(options)?.limitEvents(withRedrives(deliver)) ?? withRedrives(deliver)),
   );
   for (const each of [first.timeout, limits, redrives]) consumer.blockers.watch(each?.problem);
   consumer.blockers.watch(() => commits()?.problem());

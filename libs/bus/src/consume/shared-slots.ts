@@ -20,16 +20,23 @@ export class SharedSlots {
   readonly #rotation = new Set<Waiters>();
   readonly #reservations = new Set<Timer>();
   #inUse = 0;
+  /** Since when messages have had to wait without any run ending. */
+  #blockedSinceMs: number | undefined;
 
   constructor(
     readonly limit: number,
     private readonly clock: Clock,
   ) {}
 
-  /** Applies the limit in a subscriber's options, if they have one. */
-  static limiting(options: object, deliver: Deliver): Deliver {
-    const slots: unknown = Reflect.get(options, OPTION);
-    return slots instanceof SharedSlots ? slots.#limitEvents(deliver) : deliver;
+  /** The slots in a subscriber's options, if any. */
+  static of(options: object): SharedSlots | undefined {
+    return Reflect.get(options, OPTION) as SharedSlots | undefined;
+  }
+
+  /** For health: how long the running messages have kept all others from starting. */
+  get stalledMs(): number {
+    if (this.#blockedSinceMs === undefined || this.#inUse < this.limit) return 0;
+    return this.clock.monotonicMs() - this.#blockedSinceMs;
   }
 
   /** Wraps the handler of a responder. A request waits until it has a slot or is aborted. */
@@ -43,7 +50,7 @@ export class SharedSlots {
   }
 
   /** A waiting event stays with its engine, so it uses no attempt and delays neither a shutdown nor a partition's move. */
-  #limitEvents(deliver: Deliver): Deliver {
+  limitEvents(deliver: Deliver): Deliver {
     const waiters: Waiters = new Set();
     /** The reservations of woken events. A redelivery in this process has the same headers. */
     const woken = new WeakMap<MessageHeaders, Timer>();
@@ -79,6 +86,7 @@ export class SharedSlots {
     } finally {
       this.#inUse -= 1;
       this.#wake();
+      this.#blockedSinceMs = this.#rotation.size === 0 ? undefined : this.clock.monotonicMs();
     }
   }
 
@@ -112,6 +120,7 @@ export class SharedSlots {
 
   #wait(waiters: Waiters, wake: () => void): Timer {
     this.#rotation.add(waiters.add(wake));
+    this.#blockedSinceMs ??= this.clock.monotonicMs();
     // A slot may have been released since the message was rejected.
     if (this.#hasFreeSlot) void Promise.resolve().then(() => this.#wake());
     return {
