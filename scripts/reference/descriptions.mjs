@@ -21,7 +21,7 @@ export const DESCRIPTIONS = {
   },
   RequestOptions: { timeoutMs: "The longest wait for a response, up to one day. Default: the contract's." },
   IdempotentOptions: {
-    key: 'Returns the id of a message; one without an id is always handled. Default: `dedupeId`, or else `ce_source` and `ce_id`.',
+    key: 'Returns the id of a message; one without an id is always handled. Default: `dedupeId`, or else `ce_source` and `ce_id`, or else the position and timestamp.',
     store: 'Remembers the handled ids. Default: an in-memory store for each handler.',
   },
   HistoryOptions: {
