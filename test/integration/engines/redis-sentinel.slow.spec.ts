@@ -1,13 +1,32 @@
-import { expect, it } from '@jest/globals';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { describe, expect, it } from '@jest/globals';
 import { queue, text, topic } from '@trunkline/bus';
 import type { RedisOptions } from '@trunkline/engine-redis';
-import { type RedisServer, describeUnless, startRedisSentinel, until, whyLeftOut } from '@trunkline/testing';
+import {
+  type RedisSentinel,
+  type RedisServer,
+  describeUnless,
+  startRedisSentinel,
+  until,
+  whyLeftOut,
+} from '@trunkline/testing';
 import { RedisFixture, numbered, publish } from './redis-fixture.js';
 
 const WAIT_MS = 45_000;
 const Mail = queue('mail', text());
 const Orders = topic('orders', text());
 const lengthOn = (server: RedisServer) => Number(server.cli('xlen', 'tl:{orders/0}:log'));
+
+async function setLastPriority({ servers, sentinels, address }: RedisSentinel, priority: number): Promise<void> {
+  servers.at(-1)!.cli('config', 'set', 'replica-priority', String(priority));
+  const isKnown = () => sentinels[0]!.cli('sentinel', 'replicas', address.name).includes(`priority\n${priority}\n`);
+  await until('the sentinel knows the priority', isKnown, WAIT_MS);
+}
+
+async function whileFrozen({ pid }: RedisServer, action: () => Promise<void>): Promise<void> {
+  process.kill(pid, 'SIGSTOP');
+  await action().finally(() => process.kill(pid, 'SIGCONT'));
+}
 
 describeUnless(whyLeftOut('redis-server'), 'Redis with Sentinel', () => {
   const fixture = new RedisFixture();
@@ -27,8 +46,10 @@ describeUnless(whyLeftOut('redis-server'), 'Redis with Sentinel', () => {
   it.each([
     { replicas: 1, sentinels: 1 },
     { replicas: 2, sentinels: 3 },
+    { replicas: 2, sentinels: 1, lastPriority: 0 },
   ])('neither loses nor repeats work in a planned failover with %j', async (counts) => {
     const group = await start(counts);
+    if (counts.lastPriority !== undefined) await setLastPriority(group, counts.lastPriority);
     // With several, this is not the sentinel that runs the failover.
     const sentinel = { ...group.address, nodes: group.address.nodes.slice(-1) };
     const seen = { jobs: [] as string[], events: [] as string[] };
@@ -95,6 +116,58 @@ describeUnless(whyLeftOut('redis-server'), 'Redis with Sentinel', () => {
       });
     }
     expect(lengthOn(replica)).toBe(lengthOn(group.primary()));
+  });
+
+  describe('with a replica of priority 0', () => {
+    /** A send that has waited for a frozen replica logs that it continues without it. */
+    const untilAwaited = (replica: RedisServer, send: () => Promise<void>, counts: string) =>
+      until(
+        'a send has waited for the replica',
+        async () => {
+          await whileFrozen(replica, send);
+          await sleep(100);
+          return fixture.warnings.includes(`only ${counts} replicas respond`);
+        },
+        WAIT_MS,
+      );
+
+    it('waits only for the other replica, whichever responds first', async () => {
+      const group = await start({ replicas: 2 });
+      await setLastPriority(group, 0);
+      const send = await senderOn({ sentinel: group.address });
+      await whileFrozen(group.servers[2]!, send);
+      expect(fixture.warnings).toBe('');
+      await untilAwaited(group.servers[1]!, send, '0 of 1');
+    });
+
+    it('follows changes of the priority', async () => {
+      const group = await start();
+      const [primary, replica] = [group.servers[0]!, group.servers[1]!];
+      const send = await senderOn({ sentinel: group.address });
+      await setLastPriority(group, 0);
+      await until(
+        'sends no longer wait',
+        async () => {
+          primary.cli('config', 'resetstat');
+          for (let count = 0; count < 50; count++) await send();
+          return Number(/cmdstat_wait:calls=(\d+)/.exec(primary.cli('info', 'commandstats'))?.[1] ?? 0) < 50;
+        },
+        WAIT_MS,
+      );
+      expect(fixture.warnings).toBe('');
+      await setLastPriority(group, 1);
+      await untilAwaited(replica, send, '0 of 1');
+    });
+
+    it.each(['info', 'sentinel|replicas'])('waits for every replica if it may not run %s', async (command) => {
+      const group = await start({ replicas: 2 });
+      await setLastPriority(group, 0);
+      group.primary().cli('acl', 'setuser', 'app', 'on', '>secret', '~*', '&*', '+@all');
+      const [server, user] = command === 'info' ? [group.primary(), 'app'] : [group.sentinels[0]!, 'default'];
+      server.cli('acl', 'setuser', user, `-${command}`);
+      const send = await senderOn({ sentinel: group.address, username: 'app', password: 'secret' });
+      await untilAwaited(group.servers[2]!, send, '1 of 2');
+    });
   });
 
   it('starts and sends without a replica', async () => {

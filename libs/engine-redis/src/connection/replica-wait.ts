@@ -3,6 +3,7 @@ import { TrunklineError } from '@trunkline/bus/engine';
 import { type Logger, asError } from '@trunkline/kernel';
 import type { RedisSettings } from '../options.js';
 import { Connection, type Replication } from './connection.js';
+import { PromotableReplicas, isDenied } from './promotable-replicas.js';
 import { standingOf } from './sentinels.js';
 
 /** A replica that takes longer to acknowledge a write counts as missing. */
@@ -18,8 +19,8 @@ const UNCOUNTED = 1_000_000;
 type Follower = Pick<Connection, 'server' | 'reconnect'>;
 
 /**
- * Waits until the healthy replicas of Sentinel's primary have all that it has done so far. Sentinel may promote any of
- * them. `WAIT` blocks its connection, so it has its own, and concurrent callers share one.
+ * Waits until the healthy replicas that Sentinel may promote have all that the primary has done so far.
+ * `WAIT` blocks its connection, so it has its own, and concurrent callers share one.
  *
  * In a planned failover the old primary loses a replica, and accepts writes for seconds that are then discarded. So a
  * replica is given up only after a query of the sentinels.
@@ -27,6 +28,7 @@ type Follower = Pick<Connection, 'server' | 'reconnect'>;
 export class ReplicaWait implements Replication {
   readonly #waits: Connection;
   readonly #probes: Connection;
+  readonly #promotable: PromotableReplicas;
   readonly #followers: Follower[] = [];
   #replicas = UNCOUNTED;
   #running: Promise<unknown> = Promise.resolve();
@@ -42,6 +44,7 @@ export class ReplicaWait implements Replication {
     const blocking = { ...settings, requestTimeoutMs: settings.requestTimeoutMs + REPLICA_TIMEOUT_MS };
     this.#waits = new Connection({ ...blocking, isFollower: true }, 'replica-waits');
     this.#probes = new Connection(blocking, 'replica-probes');
+    this.#promotable = new PromotableReplicas(settings, () => (this.#replicas = UNCOUNTED));
     this.#waits.client.on('close', () => (this.#replicas = UNCOUNTED));
     this.#probes.client.on('ready', () => this.#strays().forEach((each) => each.reconnect()));
     this.lead([this.#waits]);
@@ -56,12 +59,13 @@ export class ReplicaWait implements Replication {
   }
 
   async open(): Promise<void> {
-    await Promise.all([this.#waits.open(), this.#probes.open()]);
+    await Promise.all([this.#waits.open(), this.#probes.open(), this.#promotable.refresh()]);
     void this.#probe();
   }
 
   close(): void {
     this.#isOff = true;
+    this.#promotable.stop();
     this.#waits.close();
     this.#probes.close();
   }
@@ -89,15 +93,20 @@ export class ReplicaWait implements Replication {
     const wanted = this.#replicas;
     if (wanted === 0 || this.#isOff) return server;
     try {
-      const count = await this.#acknowledged(this.#waits, wanted, wanted === UNCOUNTED ? COUNT_MS : REPLICA_TIMEOUT_MS);
+      const count = await this.#promotable.acknowledged(
+        this.#waits,
+        wanted,
+        wanted === UNCOUNTED ? COUNT_MS : REPLICA_TIMEOUT_MS,
+      );
       if (count < wanted) await this.#continueWith(count, server!);
     } catch (reason) {
       const { message } = asError(reason);
       if (message.includes('WAIT cannot be used with replica')) throw this.#leave(server);
-      if (!/: (NOPERM|ERR unknown command) /.test(message)) throw reason;
+      if (!isDenied(reason)) throw reason;
       const rules = `+wait +publish &${this.settings.prefix}:replicas`;
       this.logger.warn(`cannot wait for replicas (ACL rules: ${rules}), so a failover may lose messages: ${message}`);
       this.#isOff = true;
+      this.#promotable.stop();
     }
     return server;
   }
@@ -122,23 +131,13 @@ export class ReplicaWait implements Replication {
         if (this.#strays().length > 0) this.#probes.reconnect();
         if (this.#replicas === UNCOUNTED) await this.#nextWait();
         const known = this.#replicas;
-        const count = await this.#acknowledged(this.#probes, known + 1, PROBE_MS);
+        const count = await this.#promotable.acknowledged(this.#probes, known + 1, PROBE_MS);
         if (this.#probes.server !== this.#waits.server) await delay(COUNT_MS, undefined, { ref: false });
         else if (count > known) this.#replicas = Math.max(this.#replicas, count);
       } catch {
         await delay(PROBE_MS, undefined, { ref: false }); // The waits report errors.
       }
     }
-  }
-
-  /** `WAIT` covers all up to its connection's last write. `PUBLISH` counts as one, and needs neither memory nor disk. */
-  async #acknowledged(connection: Connection, replicas: number, timeoutMs: number): Promise<number> {
-    connection.combineWrites();
-    const [, count] = await Promise.all([
-      connection.command('publish', [`${this.settings.prefix}:replicas`, '']),
-      connection.command('wait', [replicas, timeoutMs]),
-    ]);
-    return Number(count);
   }
 
   /** The connections that are on another server than the probe. */

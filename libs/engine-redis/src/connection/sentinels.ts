@@ -36,15 +36,26 @@ export async function standingOf(settings: RedisSettings, server: string): Promi
   return current.some(({ primary }) => primary.includes(server)) ? 'primary' : 'replaced';
 }
 
-async function viewOf(settings: RedisSettings, where: string): Promise<View> {
-  const { name, username, password } = settings.sentinel!;
-  const target = { url: `redis://${where}`, where, sentinel: undefined, username, password };
-  const timeouts = { connectTimeoutMs: TIMEOUT_MS, requestTimeoutMs: TIMEOUT_MS };
-  const connection = new Connection({ ...settings, ...target, ...timeouts }, 'sentinel');
-  // The check needs INFO, which the documented ACL rules for Sentinel's clients deny.
-  connection.client.options.enableReadyCheck = false;
-  try {
-    await connection.open();
+/** The `ip:port` of the replicas with priority 0, from the first sentinel that responds. Empty if none does. */
+export async function unpromotableReplicas(settings: RedisSettings): Promise<readonly string[]> {
+  const { name, nodes } = settings.sentinel!;
+  const query = (connection: Connection): Promise<unknown> => connection.command('sentinel', ['replicas', name]);
+  for (const { host, port } of nodes) {
+    try {
+      const replicas = (await withSentinel(settings, hostAndPort(host, port), query)) as string[][];
+      return replicas
+        .filter((replica) => field(replica, 'slave-priority') === '0')
+        .map((replica) => `${field(replica, 'ip')}:${field(replica, 'port')}`);
+    } catch {
+      // Waiting for every replica is safe, so this needs no warning.
+    }
+  }
+  return [];
+}
+
+function viewOf(settings: RedisSettings, where: string): Promise<View> {
+  const { name } = settings.sentinel!;
+  return withSentinel(settings, where, async (connection) => {
     connection.combineWrites();
     const [state, [host, port], others] = (await Promise.all(
       ['master', 'get-master-addr-by-name', 'sentinels'].map((each) => connection.command('sentinel', [each, name])),
@@ -57,6 +68,23 @@ async function viewOf(settings: RedisSettings, where: string): Promise<View> {
       isPromoting: field(state, 'flags').includes('failover_in_progress') && !isPromoted,
       peers: others.filter((other) => !/s_down|disconnected/.test(field(other, 'flags'))).map(addressIn),
     };
+  });
+}
+
+async function withSentinel<T>(
+  settings: RedisSettings,
+  where: string,
+  query: (connection: Connection) => Promise<T>,
+): Promise<T> {
+  const { username, password } = settings.sentinel!;
+  const target = { url: `redis://${where}`, where, sentinel: undefined, username, password };
+  const timeouts = { connectTimeoutMs: TIMEOUT_MS, requestTimeoutMs: TIMEOUT_MS };
+  const connection = new Connection({ ...settings, ...target, ...timeouts }, 'sentinel');
+  // The check needs INFO, which the documented ACL rules for Sentinel's clients deny.
+  connection.client.options.enableReadyCheck = false;
+  try {
+    await connection.open();
+    return await query(connection);
   } finally {
     connection.close();
   }
