@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import type { GlobalConcurrency } from '@trunkline/bus/engine';
-import { PERMIT_GRACE_MS_MIN } from '@trunkline/kernel';
+import { PERMIT_GRACE_MS_MIN, PERMIT_RENEW_MS } from '@trunkline/kernel';
 import { withoutSubscriber } from './connection/subscribers.js';
 import type { RedisContext } from './context.js';
 import { UPDATE_PERMITS } from './permit-script.js';
@@ -25,7 +25,8 @@ export class Permits {
   async update(update: GlobalConcurrency): Promise<number> {
     const { group, holderId, sequence, limit, inUse, wanted, leaseMs } = update;
     const { keys, reads, settings } = this.context;
-    const graceMs = Math.max(PERMIT_GRACE_MS_MIN, Math.ceil(settings.leaseMs));
+    // Redis counts from the last update, and the connection may close as late as the next one.
+    const graceMs = PERMIT_RENEW_MS + Math.max(PERMIT_GRACE_MS_MIN, Math.ceil(settings.leaseMs));
     const presence = update.endsWithProcess === true && (await this.#listen()) ? ` ${graceMs} ${this.#processId}` : '';
     const connectedForMs = Math.floor(settings.clock.monotonicMs() - this.#connectedMs);
     const args = [

@@ -32,6 +32,9 @@ export interface PermitHolder {
 /** A waiting holder loses its position if it does not repeat its request within this time. */
 export const PERMIT_WAIT_MS = 1_000;
 
+/** How often a holder renews its permits. */
+export const PERMIT_RENEW_MS = 2_000;
+
 /** The shortest grace period of permits. A holder may reconnect only with its next renewal, up to 2 s later. */
 export const PERMIT_GRACE_MS_MIN = 4_000;
 

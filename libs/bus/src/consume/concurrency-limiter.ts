@@ -1,4 +1,4 @@
-import type { Clock, Logger, Timer } from '@trunkline/kernel';
+import { type Clock, type Logger, PERMIT_RENEW_MS, type Timer } from '@trunkline/kernel';
 import { RedeliverAfter } from '../core/errors/engine-errors.js';
 import type { Delivery, GlobalConcurrency } from '../core/engine.js';
 import { TrunklineError } from '../core/errors/error.js';
@@ -29,7 +29,6 @@ export interface ConcurrencyLimiterOptions {
 
 /** The bounds of the time after which permits that are not renewed return. The broker accepts at most an hour. */
 const LEASE_MS = { min: 15_000, max: 3_600_000 };
-const RENEW_MS = 2_000;
 /** While messages wait, the interval between requests doubles from the first value to the second. */
 const POLL_MS = { first: 5, max: 100 };
 const RETRY_MS = 500;
@@ -108,7 +107,7 @@ export class ConcurrencyLimiter {
   /** Permits outlast a block of `leaseMs` that starts just before a renewal, unless their runs have been given up. */
   #leaseMs(): number {
     if (this.#hasGivenUp()) return LEASE_MS.min;
-    return Math.max(LEASE_MS.min, Math.min(LEASE_MS.max, this.options.lease.effectiveMs + 2 * RENEW_MS));
+    return Math.max(LEASE_MS.min, Math.min(LEASE_MS.max, this.options.lease.effectiveMs + 2 * PERMIT_RENEW_MS));
   }
 
   /** Such runs may continue after the bus has disconnected. */
@@ -183,15 +182,20 @@ export class ConcurrencyLimiter {
   }
 
   #scheduleUpdate(): void {
-    const isIdle = this.#held() + this.#spare + this.#wanted() === 0;
-    if (isIdle) this.#leaseTimer?.cancel();
+    // Other processes would wait for the rest of the lease, if a run has ended during an outage.
+    const mustGiveBack = this.#failure !== undefined && this.#leaseTimer !== undefined && !this.#isClosed;
+    const isIdle = !mustGiveBack && this.#held() + this.#spare + this.#wanted() === 0;
+    if (isIdle) {
+      this.#leaseTimer?.cancel();
+      this.#leaseTimer = undefined;
+    }
     if (this.#failure !== undefined) {
       if (isIdle)
         this.#failure = undefined; // The engine takes the permits back when their lease ends.
       else if (!this.#isClosed || this.#leaseTimer !== undefined) this.#updateIn(RETRY_MS);
     } else if (this.#spare > 0) this.#updateIn(POLL_MS.first);
     else if (this.#isOutdated) void this.#update();
-    else if (!isIdle) this.#updateIn(this.#wanted() > 0 ? this.#pollMs : RENEW_MS);
+    else if (!isIdle) this.#updateIn(this.#wanted() > 0 ? this.#pollMs : PERMIT_RENEW_MS);
   }
 
   #onLeaseEnded(dueMs: number): void {
@@ -200,9 +204,9 @@ export class ConcurrencyLimiter {
     this.#spare = 0;
     if (this.#isRetired) return;
     const nowMs = clock.monotonicMs();
-    if (nowMs - dueMs > RENEW_MS && this.#failure === undefined) {
+    if (nowMs - dueMs > PERMIT_RENEW_MS && this.#failure === undefined) {
       // The process was blocked. Its overdue renewal registers the permits again.
-      this.#leaseTimer = clock.after(RENEW_MS, () => this.#onLeaseEnded(nowMs + RENEW_MS));
+      this.#leaseTimer = clock.after(PERMIT_RENEW_MS, () => this.#onLeaseEnded(nowMs + PERMIT_RENEW_MS));
       return;
     }
     const detail = `${handlerName}: its globalConcurrency permit could not be renewed for ${this.#leaseMs()} ms`;
