@@ -60,6 +60,7 @@ export interface TrackedEnqueueOptions extends EnqueueOptions {
   /**
    * What happens if an unfinished job has this id. `skip` keeps that job. `replace` discards it; with `delayMs`, that is
    * a debounce. A running job has its signal aborted, and in the job store its replacement waits until it has returned.
+   * If neither job has a key, that wait also ends once the run has passed its `timeoutMs`.
    * `after` acts like `skip`, unless that job has started: then the new one runs after it, and replaces any other that
    * waits to. `after` needs the job store. Default: `skip`.
    */
