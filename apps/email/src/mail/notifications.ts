@@ -16,22 +16,22 @@ export class Notifications {
     private readonly composer: EmailComposer,
   ) {}
 
-  @Subscribe(OrderPlaced)
+  @Subscribe(OrderPlaced, { from: 'earliest' })
   async confirmOrder(order: OrderPlacedEvent): Promise<void> {
     await this.emails.add(this.composer.confirmation(order));
   }
 
-  @Subscribe(Dispatched)
+  @Subscribe(Dispatched, { from: 'earliest' })
   async announceDispatch(event: Dispatch): Promise<void> {
     await this.emails.add(this.composer.shipment(event, 'dispatched', event.trackingCode));
   }
 
-  @Subscribe(Delivered)
+  @Subscribe(Delivered, { from: 'earliest' })
   async announceDelivery(event: Delivery): Promise<void> {
     await this.emails.add(this.composer.shipment(event, 'delivered', event.leftAt));
   }
 
-  @Subscribe(QueryFinished)
+  @Subscribe(QueryFinished, { from: 'earliest' })
   async sendQueryResult(query: QueryFinishedEvent): Promise<void> {
     if (!isEmail(query.email)) throw new Reject(`${JSON.stringify(query.email)} is not an e-mail address`);
     await this.emails.add(this.composer.queryResult(query));

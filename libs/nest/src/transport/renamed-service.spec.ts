@@ -1,0 +1,39 @@
+import 'reflect-metadata';
+import { afterEach, expect, it } from '@jest/globals';
+import { Transport } from '@nestjs/microservices';
+import { memory } from '@trunkline/engine-memory';
+import { silentLogger } from '@trunkline/kernel';
+import { until } from '@trunkline/testing';
+import { lastValueFrom } from 'rxjs';
+import { type PacketOptions, TrunklineClient, TrunklineServer } from './index.js';
+
+const open: { close(): Promise<void> }[] = [];
+afterEach(async () => {
+  for (const each of open.splice(0)) await each.close();
+});
+
+it.each<PacketOptions>([{}, { replaces: Transport.NATS }])(
+  'a renamed server with %j keeps its position with groupService, and warns without it',
+  async (packets) => {
+    const [runs, warnings]: [string[], string[]] = [[], []];
+    const logger = { ...silentLogger, warn: (text: string) => void warnings.push(text) };
+    const shared = { ...packets, engine: memory(), logger };
+    const client = new TrunklineClient({ ...shared, service: 'web' });
+    open.push(client);
+    const deploy = async (id: string, names: { service: string; groupService?: string }): Promise<void> => {
+      const server = new TrunklineServer({ ...shared, ...names });
+      open.push(server);
+      server.addHandler('placed', async (order: { id: string }) => runs.push(order.id), true);
+      await new Promise((resolve) => void server.listen(resolve));
+      await lastValueFrom(client.emit('placed', { id }));
+      const sentMs = Date.now();
+      await until('the event is handled, and in the past', () => runs.includes(id) && Date.now() > sentMs);
+      await server.close();
+    };
+    await deploy('a', { service: 'shop' });
+    await deploy('b', { service: 'store', groupService: 'shop' });
+    expect({ runs, warnings }).toEqual({ runs: ['a', 'b'], warnings: [] });
+    await deploy('c', { service: 'store' });
+    expect(warnings).toEqual([expect.stringMatching(/placed.store is new.* 2 earlier event/)]);
+  },
+);
