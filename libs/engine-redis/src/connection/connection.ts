@@ -1,5 +1,6 @@
 import { type OutageLog, TrunklineError } from '@trunkline/bus/engine';
 import { ExponentialBackoff, asError } from '@trunkline/kernel';
+import { untraced } from '@trunkline/platform';
 import type { Cluster, Redis } from 'ioredis';
 import { RETRY_BACKOFF, createClient } from './client.js';
 import { CONNECTION_MARK } from './release-mark.js';
@@ -189,7 +190,10 @@ export class Connection {
   #call(command: string, args: readonly Argument[], asBytes: boolean): Promise<unknown> {
     // ioredis would send a SUBSCRIBE ahead of its own handshake, which then fails in subscriber mode.
     if (this.client.status === 'connect') return Promise.reject(new Error('the connection is not ready yet'));
-    return asBytes ? this.client.callBuffer(command, [...args]) : this.client.call(command, [...args]);
+    // Polls and batches run in the context of whichever request started them, and would extend its trace indefinitely.
+    return untraced(() =>
+      asBytes ? this.client.callBuffer(command, [...args]) : this.client.call(command, [...args]),
+    );
   }
 
   #translateError(reason: unknown): TrunklineError {

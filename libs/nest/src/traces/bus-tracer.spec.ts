@@ -12,17 +12,19 @@ import {
 } from '../../../../test/peers/opentelemetry.js';
 import { wrapEngine } from '@trunkline/bus/engine';
 import { memory } from '@trunkline/engine-memory';
-import { utf8 } from '@trunkline/kernel';
+import { silentLogger, utf8 } from '@trunkline/kernel';
 import { until } from '@trunkline/testing';
 import {
   Bus,
   type BusEngine,
+  Reject,
   Respond,
   Subscribe,
   TrunklineModule,
   Work,
   call,
   combined,
+  every,
   fixed,
   json,
   queue,
@@ -127,6 +129,29 @@ describe('with an SDK', () => {
     const all = await ended(...names);
     expect(names.map((name) => all[name]!.attributes[ATTRIBUTE.system])).toEqual(['kafka', 'redis']);
   });
+
+  it.each([true, false])(
+    'each run of a schedule has its own trace, as do its log line and report (jobStore: %s)',
+    async (jobStore) => {
+      const seen: Record<'runs' | 'logs' | 'reports', unknown[]> = { runs: [], logs: [], reports: [] };
+      const record = (list: unknown[]) => (): void => void list.push(trace.getActiveSpan()?.spanContext().traceId);
+      const logger = { ...silentLogger, error: record(seen.logs) };
+      const observer = { messageFailed: record(seen.reports) };
+      const imports = [TrunklineModule.forRoot({ service: 'shop', engine: memory({ jobStore }), logger, observer })];
+      app = await (await Test.createTestingModule({ imports }).compile()).init();
+      const schedule = app.get(Bus).schedule('sweep', every(1_000), () => {
+        record(seen.runs)();
+        throw new Reject('nothing to sweep');
+      });
+      await until('two runs have failed', () => seen.logs.length >= 2, 30_000);
+      await schedule.close();
+      const letters = spans.getFinishedSpans().filter(({ name }) => name.startsWith('dead_letter'));
+      const runs = [...new Set(seen.runs)];
+      expect(seen).toEqual({ runs, logs: runs, reports: runs });
+      expect(letters.map((span) => span.spanContext().traceId)).toEqual(runs);
+    },
+    60_000,
+  );
 
   it('one trace covers the first message and the last handler', async () => {
     await start();

@@ -15,6 +15,7 @@ import {
 } from '@trunkline/bus';
 import { type AnyEngine, adaptEngine } from '@trunkline/bus/engine';
 import { utf8 } from '@trunkline/kernel';
+import { SUPPRESS_TRACING } from '@trunkline/platform';
 import { ATTRIBUTE, OPERATIONS, positionAttributes, systemByChannel } from './attributes.js';
 import { MessageTrace } from './message-trace.js';
 import { type OpenTelemetry, TRACER } from './open-telemetry.js';
@@ -52,6 +53,7 @@ export class BusTracer implements BusObserver {
     const { kind, channel, headers } = exchange;
     const isCall = OPERATIONS[kind] === 'request';
     const active = context.active();
+    if (active.getValue(SUPPRESS_TRACING) === true) return await next(exchange); // Sentry would still propagate a trace.
     // If no span is active, the parent comes from the headers, which carry the trace of the message's `cause`.
     const parent = trace.getSpan(active) === undefined ? propagation.extract(active, headers, READ) : active;
     const spanKind = isCall ? SpanKind.CLIENT : SpanKind.PRODUCER;
@@ -185,7 +187,9 @@ export class BusTracer implements BusObserver {
       ...(group !== undefined && { [ATTRIBUTE.group]: group }),
       ...extra,
     };
-    return this.#tracer.startSpan(`${operation} ${channel}`, { kind, attributes, links }, parent);
+    // Without `root`, Sentry puts all spans without a parent into one trace for the process.
+    const root = operationType !== 'send' && this.api.trace.getSpan(parent) === undefined;
+    return this.#tracer.startSpan(`${operation} ${channel}`, { kind, attributes, links, root }, parent);
   }
 
   #contextOf(headers: MessageHeaders): Context {

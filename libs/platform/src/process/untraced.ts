@@ -1,11 +1,18 @@
 /** The global under which every 1.x copy of `@opentelemetry/api` stores the registered SDK. */
 const REGISTRY = Symbol.for('opentelemetry.js.api.1');
 /** The context key that `suppressTracing` of `@opentelemetry/core` sets. */
-const SUPPRESS_TRACING = Symbol.for('OpenTelemetry SDK Context Key SUPPRESS_TRACING');
+export const SUPPRESS_TRACING = Symbol.for('OpenTelemetry SDK Context Key SUPPRESS_TRACING');
+/** Sentry's own instrumentation ignores that key, but needs an active span. */
+const SPAN = Symbol.for('OpenTelemetry Context Key SPAN');
+
+interface Context {
+  setValue(key: symbol, value: unknown): Context;
+  deleteValue(key: symbol): Context;
+}
 
 interface ContextManager {
-  active(): { setValue(key: symbol, value: unknown): unknown };
-  with<T>(context: unknown, run: () => T): T;
+  active(): Context;
+  with<T>(context: Context, run: () => T): T;
 }
 
 /**
@@ -14,5 +21,6 @@ interface ContextManager {
  */
 export function untraced<T>(run: () => T): T {
   const manager = (globalThis as { [REGISTRY]?: { readonly context?: ContextManager } })[REGISTRY]?.context;
-  return manager === undefined ? run() : manager.with(manager.active().setValue(SUPPRESS_TRACING, true), run);
+  if (manager === undefined) return run();
+  return manager.with(manager.active().deleteValue(SPAN).setValue(SUPPRESS_TRACING, true), run);
 }
