@@ -46,6 +46,7 @@ import { countUnroutedMembers } from './calls/unrouted-members.js';
 import { Channels } from './channels.js';
 import { isVisibleTopic } from './missing-topics.js';
 import { moveGroup } from './move-group.js';
+import { isReadDenied } from './read-access.js';
 import { offsetRanges } from './offset-ranges.js';
 import { deniedSubscribers } from './denied-subscribers.js';
 import { asTrunklineError } from './errors.js';
@@ -234,6 +235,7 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
         return topics.map(({ name }) => ({ channel: name }));
       },
       hasChannel: (channel) => this.#withAdmin((cluster) => isVisibleTopic(cluster, channel)),
+      isReadDenied: (channel) => this.#withAdmin((_, admin) => isReadDenied(admin, channel)),
       ...(settings.createTopics && { createsChannels: true }),
       negotiates: true,
       retriableStart: true,

@@ -10,8 +10,6 @@ import {
   queue,
   topic as defineTopic,
 } from '@trunkline/bus';
-import type { AclBinding } from '@trunkline/client';
-import { type KafkaEngine, kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { describeUnless, startApacheKafka, startRedis, until } from '@trunkline/testing';
@@ -26,9 +24,9 @@ import {
   TRUNKLINE_FEATURES,
   largePayloads,
 } from './planned-features.js';
+import { type Right, SecuredCluster, TRIALS_MAX, WAIT_MS } from './secured-cluster.js';
 
 const ROLES = ['client', 'server'] as const;
-const TRIALS_MAX = 400;
 const USERS = Array.from({ length: TRIALS_MAX }, (_, trial) => ROLES.map((role) => `t${trial}.${role}`)).flat();
 const PROPERTIES = {
   'listener.security.protocol.map': 'CONTROLLER:PLAINTEXT,PLAINTEXT:SASL_PLAINTEXT',
@@ -41,7 +39,6 @@ const PROPERTIES = {
   'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
   'super.users': 'User:admin;User:ANONYMOUS',
 };
-const WAIT_MS = 60_000;
 /** How long a scenario may take before a missing right counts as the cause. */
 const STALL_MS = 15_000;
 /** Snapshots and config checks may warn after a scenario has finished. */
@@ -53,52 +50,6 @@ const EXPECTED_WARNING = /poison|different priorities can run concurrently/;
 /** `kafka-plan` runs an application with default settings on the topics and rights that it has planned for Apache Kafka. */
 type Setup = 'default' | 'log-store' | 'kafka-plan';
 type Role = (typeof ROLES)[number];
-type Right = Pick<AclBinding, 'resourceType' | 'resourceName' | 'patternType' | 'operation'>;
-
-/** A secured broker and an operator's connection to it. */
-class SecuredCluster {
-  #trials = 0;
-  readonly operator: KafkaEngine;
-
-  constructor(
-    readonly server: RunningBroker,
-    readonly brokerType: 'kafka' | 'trunkline',
-  ) {
-    this.operator = this.engine('admin');
-  }
-
-  get admin() {
-    return this.operator.native().admin();
-  }
-
-  engine(username: string, jobStore = true): KafkaEngine {
-    const sasl = { mechanism: 'PLAIN', username, password: 'pw' } as const;
-    const options = { partitions: 1, heartbeatMs: 300, connectTimeoutMs: WAIT_MS, createTopics: false };
-    return kafka({ brokers: [this.server.bootstrap], sasl, jobStore, ...options });
-  }
-
-  nextPrefix(): string {
-    expect(this.#trials).toBeLessThan(TRIALS_MAX); // An unknown user would look like a missing right.
-    return `t${this.#trials++}.`;
-  }
-
-  async grant(user: string, rights: readonly Right[]): Promise<void> {
-    if (rights.length === 0) return;
-    const entry = { principal: `User:${user}`, host: '*', permission: 'allow' } as const;
-    const before = (await this.admin.acls.describe(entry)).length;
-    (await this.admin.acls.create(rights.map((right) => ({ ...right, ...entry })))).check();
-    await until(
-      'the ACLs apply',
-      async () => (await this.admin.acls.describe(entry)).length === before + rights.length,
-      WAIT_MS,
-    );
-  }
-
-  async close(): Promise<void> {
-    await this.operator.close();
-    await this.server.close();
-  }
-}
 
 /** One run of a scenario, with its own names and principals. */
 class Trial {
@@ -265,6 +216,37 @@ async function expectRedrivesAfterUpgrade(cluster: SecuredCluster): Promise<void
   }
 }
 
+/** Only the optional right to read announcements lets an instance hold a kind that another service publishes. */
+async function expectNewKind(cluster: SecuredCluster, mayRead: boolean): Promise<void> {
+  const prefix = cluster.nextPrefix();
+  const events = defineTopic(`${prefix}events`, json<number>());
+  const [known, added] = [events.eventKind('known', json<number>()), events.eventKind('added', json<number>())];
+  const warnings: string[] = [];
+  const record = (text: string): void => void warnings.push(text);
+  const logger = { debug: () => {}, info: () => {}, warn: record, error: record };
+  const options = { clock: nodeClock, random: nodeRandom, sharedTopicPrefix: prefix, logger };
+  const busOf = (service: string): Bus => new Bus({ ...options, service, engine: cluster.engine(service) });
+  const [old, next, admin] = [busOf(`${prefix}server`), busOf(`${prefix}server`), busOf('admin')];
+  const handler = old.subscribe(known, () => {});
+  next.subscribe([known, added], () => {});
+  const { topics, acls, optional } = old.plan();
+  const granted = optional!.acls.filter(({ neededBy }) => mayRead || !neededBy.includes('new event kinds'));
+  const isDecided = async (): Promise<boolean> => {
+    await admin.publish(added, 1);
+    const { notice = '', skippedKinds } = handler.health();
+    return mayRead ? notice.includes('"added"') : skippedKinds !== undefined;
+  };
+  try {
+    (await cluster.admin.topics.create([...topics, ...optional!.topics])).check();
+    await cluster.grant(old.service, [...acls, ...granted]);
+    for (const bus of [old, next, admin]) await bus.start();
+    await until(`the kind is ${mayRead ? 'held' : 'skipped'}`, isDecided, WAIT_MS);
+    expect({ warnings, status: old.health().status }).toEqual({ warnings: [], status: 'up' });
+  } finally {
+    await Promise.all([old, next, admin].map((bus) => bus.close()));
+  }
+}
+
 /** A bus whose start is still being retried takes over a minute to close, so the next trial does not wait. */
 const closing: Promise<void>[] = [];
 
@@ -331,6 +313,10 @@ describeUnless(ownKafkaSkipReason, 'the planned topics and rights on Apache Kafk
     await expectRedrivesAfterUpgrade(cluster());
   });
 
+  it.each([true, false])('hold a new kind only with the right to read announcements: %s', (mayRead) =>
+    expectNewKind(cluster(), mayRead),
+  );
+
   it('suffice to clean up large payloads', async () => {
     await expectToWork(new Trial(cluster(), largePayloads));
   });
@@ -376,6 +362,10 @@ describe('the planned topics and rights on our broker', () => {
   it('of an earlier release let subscribers start, and a redrive names the missing ones', async () => {
     await expectRedrivesAfterUpgrade(cluster());
   });
+
+  it.each([true, false])('hold a new kind only with the right to read announcements: %s', (mayRead) =>
+    expectNewKind(cluster(), mayRead),
+  );
 
   it('include Read on the dead letters, without which a worker warns that it cannot clean up large payloads', async () => {
     const trial = new Trial(cluster(), largePayloads);

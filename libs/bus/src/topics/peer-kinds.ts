@@ -1,6 +1,7 @@
 import { lacksFeature } from '../compat/aliases/missing-features.js';
 import type { BusContext } from '../core/context.js';
 import type { Subscription } from '../core/engine.js';
+import { engineFor } from '../core/engine-roles.js';
 import { TrunklineError } from '../core/errors/error.js';
 import { waitAtMost } from '../core/waiting.js';
 import { readHistory } from '../engine-kit/read-history.js';
@@ -51,34 +52,41 @@ export class PeerKinds {
     return this.#firstRead;
   }
 
-  /** The engine closes the subscription. */
   close(): void {
     this.#closed.abort();
+    this.#unsubscribe();
   }
 
   async #read(): Promise<void> {
     const { engine, clock, shared, limits } = this.deps;
     const { channel } = shared.announcements;
     await engine.ensure([shared.announcements]);
+    if ((await engineFor(engine, 'topics').capabilities.isReadDenied?.(channel)) === true)
+      throw new TrunklineError('ENGINE_REFUSED', 'Read is not allowed; grant what "trunkline plan" lists as optional');
     const options = { order: 'partition', concurrency: 1, from: 'latest', isQuiet: true, paused: true } as const;
     this.#subscription = await engine.subscribe(
       { ...options, channels: [channel], mode: { kind: 'broadcast' } },
       async ({ value }) => this.announced.add(value, clock.nowMs()),
     );
+    if (this.#closed.signal.aborted) return this.#unsubscribe();
     if (!lacksFeature(engine, 'replay')) {
       // After a rollback, this process may inherit events that wait for an instance which stopped before it started.
       const timeMs = Math.max(0, clock.nowMs() - 2 * (limits.unhandledKindWaitMs + silenceMs(this.#intervalMs)));
       for await (const each of readHistory(this.deps, channel, { since: { timeMs } }, this.#closed.signal))
         this.announced.add(each.value, Math.min(each.timestampMs, clock.nowMs()));
     }
-    this.#subscription.resume();
+    this.#subscription?.resume();
+  }
+
+  #unsubscribe(): void {
+    this.#subscription?.close(0).catch(() => {});
+    this.#subscription = undefined;
   }
 
   #failed(reason: unknown): void {
     const { clock, logger, shared } = this.deps;
     const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
-    this.#subscription?.close(0).catch(() => {});
-    this.#subscription = undefined;
+    this.#unsubscribe();
     this.#dueMs = clock.monotonicMs() + (error.retriable ? UNAVAILABLE_RETRY_MS : REJECTED_RETRY_MS);
     if (this.#hasFailed || this.#closed.signal.aborted) return;
     this.#hasFailed = true;

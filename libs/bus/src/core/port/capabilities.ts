@@ -85,6 +85,8 @@ export interface ServerCapabilities {
    * the target of a seal itself.
    */
   readonly requireWrite?: (channel: string) => Promise<void>;
+  /** Whether ACLs forbid this process to read an existing channel. For an engine whose subscriptions would keep retrying. */
+  readonly isReadDenied?: (channel: string) => Promise<boolean>;
   /** `ensure` creates missing channels. Otherwise it only checks them, and the bus passes all its channels at start. */
   readonly createsChannels?: true;
   /** For an engine in a test, where no owner runs: `ensure` also creates the topics that have `external: true`. */
