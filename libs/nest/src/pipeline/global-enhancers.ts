@@ -10,7 +10,7 @@ import { misuse } from '../errors.js';
 import type { InstanceWrapper } from '../discovery/explorer.js';
 import type { ChangedResultLog } from './changed-result-log.js';
 import { GlobalFailureLog } from './global-failure-log.js';
-import { CONTEXT_TYPE } from './handler-pipeline.js';
+import { CONTEXT_TYPE } from './context-type.js';
 import { whileOverridden, withOverrides } from './nest-internals.js';
 import { isPreserved } from './outcome-interceptors.js';
 import { keepingPlainPayloads } from './plain-payloads.js';

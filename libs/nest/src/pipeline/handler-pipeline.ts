@@ -1,6 +1,7 @@
 import type { ContextId, ExternalContextCreator } from '@nestjs/core';
 import type { Message } from '@trunkline/bus';
 import { PARAMETERS_METADATA } from '../decorators/handler-metadata.js';
+import { CONTEXT_TYPE } from './context-type.js';
 import { EnhancerRecorder } from './enhancer-recorder.js';
 import { methodOf } from './handler-method.js';
 import { type NestInternals, internalsOf, whileOverridden, withOverrides } from './nest-internals.js';
@@ -9,9 +10,6 @@ import { parametersFactory } from '../decorators/parameter-decorators.js';
 import { fastPathOverrides } from './fast-path.js';
 import type { RunHandler } from '../module/test-hooks.js';
 import { type PipedHandler, withParameterTypes } from './transformed-payload.js';
-
-/** The value of `ExecutionContext.getType()` for a handler. */
-export const CONTEXT_TYPE = 'trunkline';
 
 type Run = (payload: unknown, message: Message) => Promise<unknown>;
 type Stages = Parameters<ExternalContextCreator['create']>[7];

@@ -10,7 +10,7 @@ import { type HandlerPipeline, handlerPipeline } from './handler-pipeline.js';
 import type { RunHandler } from '../module/test-hooks.js';
 import { withoutSecondTransform } from './transformed-payload.js';
 
-export { CONTEXT_TYPE } from './handler-pipeline.js';
+export { CONTEXT_TYPE } from './context-type.js';
 
 /** The value that a request-scoped provider receives when it injects Nest's `REQUEST`. */
 export interface TrunklineRequest {
