@@ -176,7 +176,7 @@ function requestCases(system: System): void {
 
 function transportCases(system: System): void {
   describe.each([Transport.RMQ, undefined] as const)('on the transport, with replaces: %s,', (replaces) => {
-    async function start(decorator: MethodDecorator, drainMs = WAIT_MS) {
+    async function start(decorator: unknown, drainMs = WAIT_MS) {
       const handler = [intercepted(decorator, [fallsBack, timesOut]), method.run] as const;
       const { app } = await system.serve([handler], { replaces, concurrency: 1, drainMs });
       return { app, client: system.client({ replaces }) };

@@ -12,7 +12,7 @@ import { Bus, Reject, Respond, TrunklineModule, Work, call, json, queue } from '
 import { TrunklineClient, TrunklineServer } from '../transport/index.js';
 
 const Jobs = queue('jobs', json<string>(), { retry: { attempts: 1 } });
-const Ask = call('ask', { request: json<string>(), reply: json<unknown>() });
+const Ask = call('ask', { request: json<string>(), reply: json<void>() });
 const HIDES = 'a failure of Handlers.run into a success';
 const FAILS = 'a success of Handlers.run into a failure';
 
@@ -64,12 +64,11 @@ class Handlers {
   @Work(Jobs, { concurrency: 1 })
   @Respond(Ask)
   @EventPattern<string>('event')
-  async run(outcome: string): Promise<unknown> {
+  async run(outcome: string): Promise<void> {
     await delay(20);
     if (outcome === 'rejects') throw new Reject('no such order');
     if (outcome === 'crashes') throw new TypeError('not a function');
     if (outcome === 'fails' || (outcome === 'fails once' && this.#runs++ === 0)) throw new RangeError('declined');
-    return null;
   }
 
   @MessagePattern('request')

@@ -14,7 +14,7 @@ const SENT = { id: 'a7', address: { city: 'Oslo' } };
 const whitelist = true;
 
 class Plain {
-  id!: string;
+  id?: string;
 }
 class Validated {
   @IsString({ groups: ['create'] }) id!: string;
@@ -27,7 +27,7 @@ afterEach(() => app.close());
 /** Returns what a subscriber, a worker and a responder receive, if their parameter has that type. */
 async function received(type: Type, pipes: PipeTransform[], codec: Codec<object> = json()): Promise<object[]> {
   const [Events, Jobs] = [topic('events', codec), queue('jobs', codec)];
-  const Ask = call('ask', { request: codec, reply: json<number>() });
+  const Ask = call('ask', { request: codec, reply: json<void>() });
   const payloads: object[] = [];
 
   @Injectable()
@@ -35,8 +35,8 @@ async function received(type: Type, pipes: PipeTransform[], codec: Codec<object>
     @Subscribe(Events)
     @Work(Jobs)
     @Respond(Ask)
-    run(payload: object): number {
-      return payloads.push(payload);
+    run(payload: object): void {
+      payloads.push(payload);
     }
   }
   Reflect.defineMetadata('design:paramtypes', [type], Handlers.prototype, 'run');
