@@ -53,7 +53,7 @@ it('a table and a group read a log whose values and tombstones were removed', as
   const bus = fixture.bus();
   const table = bus.table(Prices);
   const seen: unknown[] = [];
-  bus.subscribe(Prices, (price) => void seen.push(price), { order: 'partition' });
+  bus.subscribe(Prices, (price) => void seen.push(price), { order: 'partition', from: 'earliest' });
   await bus.start();
   await table.ready();
   expect(Object.fromEntries(table)).toEqual({ 'item-0': '298', 'item-1': '299', tea: 'last' });

@@ -121,7 +121,9 @@ describeDeploys((current) => {
     moved.fromMs = Date.now() + 1;
     await system.runLoad();
     await system.audit('shipped');
-    await system.deploy({ register: (bus, ledger) => bus.subscribe(Packed, ledger.handler('packed')) });
+    await system.deploy({
+      register: (bus, ledger) => [bus.subscribe(Packed, ledger.handler('packed')), bus.subscribe(Shipped, () => {})],
+    });
 
     await system.deploy(shipping(false));
     moved.untilMs = Date.now() + 1;
