@@ -2,6 +2,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { type PipeTransform, ValidationPipe } from '@nestjs/common';
 import type { ValidatorOptions } from 'class-validator';
 import { isPlainClass } from '../codecs/plain-classes.js';
+import { withOverrides } from './nest-internals.js';
 
 /** A protected method of `ValidationPipe`. */
 type Validate = (value: object, options?: ValidatorOptions) => unknown;
@@ -16,15 +17,14 @@ const adapted = new WeakSet<ValidationPipe>();
 /** Keeps a `ValidationPipe` from applying its whitelist to a payload whose class has no validation decorator. */
 export function keepingPlainPayloads(pipe: PipeTransform): PipeTransform {
   if (!(pipe instanceof ValidationPipe)) return pipe;
-  return {
-    transform: (value, metadata) => {
-      const { type, metatype } = metadata;
-      if (type !== 'body' || typeof metatype !== 'function' || BUILT_IN.has(metatype) || !isPlainClass(metatype))
-        return pipe.transform(value, metadata);
-      adapt(pipe);
-      return payloadClass.run(metatype, () => pipe.transform(value, metadata));
-    },
+  const transform: PipeTransform['transform'] = (value, metadata) => {
+    const { type, metatype } = metadata;
+    if (type !== 'body' || typeof metatype !== 'function' || BUILT_IN.has(metatype) || !isPlainClass(metatype))
+      return pipe.transform(value, metadata);
+    adapt(pipe);
+    return payloadClass.run(metatype, () => pipe.transform(value, metadata));
   };
+  return withOverrides(pipe, { transform }); // Nest recognizes the class, to warn of missing parameter types.
 }
 
 /** Changes the pipe itself, because a copy with other options would lack the `#private` fields of a subclass. */
