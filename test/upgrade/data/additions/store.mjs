@@ -28,8 +28,9 @@ export async function openStore({ store: name, url, saslPort }, brokerSettings, 
     newClient: () => newClient(host.bootstrap, 'upgrade'),
     async startBus(service, options) {
       const engine = host?.engine() ?? redisEngine(url);
-      // Announcements name the host.
-      if (engine.runtime !== undefined) engine.runtime = { ...engine.runtime, host: 'shop-1' };
+      // Announcements name the host. An engine whose deprecated members were replaced cannot move groups.
+      if (engine.runtime !== undefined && options?.announcements !== false)
+        engine.runtime = { ...engine.runtime, host: 'shop-1' };
       const claims = claimCheck({ store: folder('claims'), overBytes: 8_192 });
       const ports = { clock: nodeClock, random: nodeRandom, logger: stderrLogger('warn') };
       const bus = new Bus({ service, engine, claims, ...ports, ...options });

@@ -13,6 +13,7 @@ import * as earlyOutput from './scenarios/early-output.mjs';
 import * as eventKinds from './scenarios/event-kinds.mjs';
 import * as expiredJobs from './scenarios/expired-jobs.mjs';
 import * as flows from './scenarios/flows.mjs';
+import * as handledBy from './scenarios/handled-by.mjs';
 import * as headerCopies from './scenarios/header-copies.mjs';
 import * as inbox from './scenarios/inbox.mjs';
 import * as initialCopy from './scenarios/initial-copy.mjs';
@@ -37,6 +38,7 @@ import * as paddedIndex from './scenarios/padded-index.mjs';
 import * as partitionedQueue from './scenarios/partitioned-queue.mjs';
 import * as pattern from './scenarios/pattern.mjs';
 import * as patternNote from './scenarios/pattern-note.mjs';
+import * as positionKeys from './scenarios/position-keys.mjs';
 import * as recordedCalls from './scenarios/recorded-calls.mjs';
 import * as redrivenEvents from './scenarios/redriven-events.mjs';
 import * as repairs from './scenarios/repairs.mjs';
@@ -117,4 +119,5 @@ export const VERSIONS = {
   },
   v14: { stores: { redis: { stateCopy }, postgres: { outboxServer } } },
   v15: { stores: { 'single-node': { jobPacing }, redis: { jobPacing, importCheckpoint } } },
+  v16: { stores: { 'single-node': { handledBy }, redis: { handledBy, positionKeys } } },
 };
