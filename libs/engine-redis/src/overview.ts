@@ -1,4 +1,5 @@
 import type { ListedChannel } from '@trunkline/bus/engine';
+import { untraced } from '@trunkline/platform';
 import type { Redis } from 'ioredis';
 import { workersGroup } from '@trunkline/kernel';
 import { ioredis } from './connection/ioredis.js';
@@ -76,11 +77,11 @@ async function channelsAt(node: Redis, { keys, settings }: RedisContext): Promis
   const channels: string[] = [];
   let cursor = '0';
   do {
-    const [next, names] = await node
-      .scan(cursor, 'MATCH', keys.config('*'), 'COUNT', SCAN_COUNT)
-      .catch((reason: unknown) => {
+    const [next, names] = await untraced(() => node.scan(cursor, 'MATCH', keys.config('*'), 'COUNT', SCAN_COUNT)).catch(
+      (reason: unknown) => {
         throw asTrunklineError(reason, settings.where);
-      });
+      },
+    );
     channels.push(...names.map((name) => name.slice(before.length, -after.length)));
     cursor = next;
   } while (cursor !== '0');

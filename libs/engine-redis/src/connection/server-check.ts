@@ -1,5 +1,6 @@
 import { TrunklineError } from '@trunkline/bus/engine';
 import { type Logger, asError } from '@trunkline/kernel';
+import { untraced } from '@trunkline/platform';
 import type { Cluster } from 'ioredis';
 import type { Connection } from './connection.js';
 import { asTrunklineError, isPermissionError } from '../errors.js';
@@ -40,7 +41,13 @@ export class ServerCheck {
       const where = `${node.options.host}:${node.options.port}`;
       if (this.#checked.has(where)) return [];
       this.#checked.add(where);
-      return [this.#check(where, node.info(), true)];
+      return [
+        this.#check(
+          where,
+          untraced(() => node.info()),
+          true,
+        ),
+      ];
     });
   }
 

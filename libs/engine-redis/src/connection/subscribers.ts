@@ -1,4 +1,5 @@
 import { promisify } from 'node:util';
+import { untraced } from '@trunkline/platform';
 import type { Cluster, Redis } from 'ioredis';
 import type { Connection } from './connection.js';
 
@@ -54,7 +55,7 @@ async function absentOnListedNode(node: Redis, channels: readonly string[]): Pro
 }
 
 async function absentOnNode(node: Redis, channels: readonly string[]): Promise<readonly string[]> {
-  const counts = (await node.call('pubsub', ['numsub', ...channels])) as readonly unknown[];
+  const counts = (await untraced(() => node.call('pubsub', ['numsub', ...channels]))) as readonly unknown[];
   return channels.filter((_, index) => counts[2 * index + 1] === 0);
 }
 

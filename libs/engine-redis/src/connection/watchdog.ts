@@ -1,4 +1,5 @@
 import { nodeClock } from '@trunkline/platform';
+import { untraced } from '@trunkline/platform';
 import type { Cluster, Redis } from 'ioredis';
 import { SharedInterval } from '../shared-interval.js';
 
@@ -48,7 +49,7 @@ export class Watchdog {
     } else if (node.condition?.subscriber) {
       // A subscriber sends nothing by itself, so it would stay with a frozen server. Even a rejection is a response.
       silence.idleChecks += 1;
-      if (silence.idleChecks > CHECKS_PER_TIMEOUT) node.ping().catch(() => {});
+      if (silence.idleChecks > CHECKS_PER_TIMEOUT) untraced(() => node.ping()).catch(() => {});
     }
   }
 }

@@ -2,7 +2,7 @@
 const REGISTRY = Symbol.for('opentelemetry.js.api.1');
 /** The context key that `suppressTracing` of `@opentelemetry/core` sets. */
 export const SUPPRESS_TRACING = Symbol.for('OpenTelemetry SDK Context Key SUPPRESS_TRACING');
-/** Sentry's own instrumentation ignores that key, but needs an active span. */
+/** Sentry's instrumentation of pg ignores that key, but needs an active span. */
 const SPAN = Symbol.for('OpenTelemetry Context Key SPAN');
 
 interface Context {

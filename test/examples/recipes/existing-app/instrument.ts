@@ -13,9 +13,15 @@ import * as Sentry from '@sentry/nestjs';
 const collector = `127.0.0.1:${process.env['COLLECTOR_PORT']}`;
 const provider = process.env['TRACING'] === 'sentry' ? undefined : registerSdk();
 
+const tracing: Sentry.NodeOptions = {
+  enableOpenTelemetrySetup: true,
+  tracesSampler: ({ attributes, inheritOrSampleWith }) =>
+    attributes?.['db.system.name'] === 'redis' ? 0 : inheritOrSampleWith(1),
+};
+
 Sentry.init({
   dsn: `http://key@${collector}/1`,
-  ...(provider === undefined && { enableOpenTelemetrySetup: true, tracesSampleRate: 1 }),
+  ...(provider === undefined && tracing),
   integrations: (defaults) => [
     ...defaults.filter(({ name }) => name !== 'Dedupe'), // It drops an error that equals the previous one.
     ...(provider === undefined ? [] : [Sentry.openTelemetryIntegration()]),
