@@ -9,7 +9,7 @@ import { historyOf } from '../core/messages/message.js';
 import type { PeerKinds } from './peer-kinds.js';
 
 const CHECK_MS = 1_000;
-/** Kafka's own tools replay a group without a replay mark, so an older event counts as history too. */
+/** Kafka's own tools replay a group without a replay mark, so the header of an older event is ignored. */
 const RECENT_MS = 86_400_000;
 /** A shorter wait is an ordinary part of a deploy, which health reports only as a notice. */
 const STUCK_MS = 60_000;
@@ -105,8 +105,8 @@ export class HeldEvents {
     const { headers, timestampMs } = delivery;
     if (handledUntilMs === Infinity) return true;
     if (isRedriven(delivery) || timestampMs < this.deps.replayMarks.of(this.group)) return false;
-    if (this.#expected.has(headers)) return true;
-    if (timestampMs > handledUntilMs && !isHandledBy(headers, this.group)) return false;
+    if (this.#expected.has(headers) || timestampMs <= handledUntilMs) return true;
+    if (!isHandledBy(headers, this.group)) return false;
     return timestampMs >= Math.min(this.#startedMs, this.deps.clock.nowMs() - RECENT_MS);
   }
 

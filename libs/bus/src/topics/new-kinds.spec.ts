@@ -158,6 +158,20 @@ it("treats the events of an earlier day as history, unless they were published i
   expect(outcomes(await start([Created]))).toEqual({ isHolding: false, dead: 0, skipped: 1 });
 });
 
+it('becomes a dead letter if a deploy is rolled back after more than a day', async () => {
+  const { old, next } = await startDeploy();
+  await old.group(Users).pause();
+  await harness.pass(1_000);
+  await publish(next, Deleted, 'ada');
+  await harness.pass(25 * 3_600_000);
+  const announced = await start([Created, Deleted], ANNOUNCING);
+  for (const bus of [announced, next, old]) await stop(bus);
+  const restored = await start([Created], ANNOUNCING);
+  await restored.group(Users).resume();
+  await harness.pass(WAIT_MS + 5_000);
+  expect(outcomes(restored)).toEqual({ isHolding: false, dead: 1, skipped: 0 });
+});
+
 it('is skipped immediately by broadcast groups, and by groups in which no instance handles it', async () => {
   const [old, next] = [harness.bus('shop', ANNOUNCING), harness.bus('shop', ANNOUNCING)];
   const handles = [{}, { broadcast: true }].map((options) => old.subscribe(Created, ignore, options));
