@@ -75,6 +75,28 @@ it('warns of a renamed group, but not of an added or removed subscriber', async 
   expect(await warningsOf(app([Core, Workers]))).toEqual([]);
 });
 
+it('warns of a kind of event that changes its group, but not of an added or removed kind', async () => {
+  const Users = topic('users', json());
+  const [Created, Deleted] = [Users.eventKind('created', json()), Users.eventKind('deleted', json())];
+  class Welcome {
+    @Subscribe(Created) send(): void {}
+  }
+  class Farewell {
+    @Subscribe(Deleted) send(): void {}
+  }
+  class GroupedFarewell {
+    @Subscribe(Deleted, { group: 'mail' }) send(): void {}
+  }
+  const both = [Welcome, Farewell];
+  expect(await warningsOf(app([Welcome, GroupedFarewell]), app(both))).toEqual([
+    expect.stringContaining('the kind "deleted" was moved from the group users.shop to users.shop.mail'),
+  ]);
+  expect(await warningsOf(app(both, { service: 'store' }), app(both))).toEqual([
+    expect.stringContaining('users.shop was replaced by users.store, so'),
+  ]);
+  expect(await warningsOf(app([Farewell]), app([Welcome]))).toEqual([]);
+});
+
 it('warns of the removed worker of a queue or kind', async () => {
   expect(await warningsOf(app([Core, Receipts]))).toEqual([
     expect.stringContaining('mail: its worker was removed'),

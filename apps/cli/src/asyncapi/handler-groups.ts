@@ -11,15 +11,18 @@ export interface HandlerGroup {
   readonly group: string;
   /** A worker has one entry for each kind of job. */
   readonly kind?: string;
+  /** For a group that subscribes by kind. */
+  readonly eventKinds?: readonly string[];
 }
 
 /** Lists the groups that have a stored position. */
 export function groupsOf({ buses }: Application): HandlerGroup[] {
   const handlers = buses.flatMap(({ bus }) => bus.health().lanes);
-  const groups = handlers.flatMap(({ name, channel, group, jobKinds = [''] }) => {
+  const groups = handlers.flatMap<HandlerGroup>(({ name, channel, group, eventKinds, jobKinds = [''] }) => {
     const [verb = ''] = name.split(' ');
     if (group === undefined || verb === 'respond') return [];
     const role = verb === 'work' && channel.endsWith('.schedule') ? 'schedule' : verb;
+    if (eventKinds !== undefined) return { role, channel, group, eventKinds: eventKinds.toSorted() };
     return jobKinds.map((kind) => ({ role, channel, group, ...(kind !== '' && { kind }) }));
   });
   return groups.toSorted((left, right) => (idOf(left) < idOf(right) ? -1 : 1));
@@ -27,12 +30,19 @@ export function groupsOf({ buses }: Application): HandlerGroup[] {
 
 export function isGroupList(value: unknown): value is readonly HandlerGroup[] {
   const isGroup = (each: unknown): boolean =>
-    isRecord(each) && ['role', 'channel', 'group'].every((field) => typeof each[field] === 'string');
+    isRecord(each) &&
+    ['role', 'channel', 'group'].every((field) => typeof each[field] === 'string') &&
+    Array.isArray(each['eventKinds'] ?? []);
   return Array.isArray(value) && value.every(isGroup);
 }
 
-/** Describes the changes that repeat messages or leave jobs waiting. A group counts as renamed if a new one replaces it. */
+/** Describes the changes that repeat messages or leave jobs waiting. */
 export function groupWarnings(before: readonly HandlerGroup[], after: readonly HandlerGroup[]): string[] {
+  return [...removedGroups(before, after), ...movedKinds(before, after)];
+}
+
+/** A group counts as renamed if a new one replaces it. */
+function removedGroups(before: readonly HandlerGroup[], after: readonly HandlerGroup[]): string[] {
   const added = without(after, before);
   return without(before, after).flatMap(({ role, channel, group, kind }) => {
     if (role === 'work') {
@@ -45,6 +55,22 @@ export function groupWarnings(before: readonly HandlerGroup[], after: readonly H
     const effect = role === 'schedule' ? 'both run during the deploy' : 'messages may be repeated or skipped';
     return `${channel}: ${change}, so ${effect}; keep its name, and set groupService if the service was renamed`;
   });
+}
+
+/** The kinds of event whose handler has left a remaining group for another one. */
+function movedKinds(before: readonly HandlerGroup[], after: readonly HandlerGroup[]): string[] {
+  const remaining = before.filter(({ group }) => after.some((each) => each.group === group));
+  return remaining.flatMap(({ channel, group, eventKinds }) =>
+    (eventKinds ?? []).flatMap((kind) => {
+      const handles = (each: HandlerGroup): boolean =>
+        each.channel === channel && (each.eventKinds ?? ['']).includes(kind);
+      const current = after.filter(handles);
+      const [successor] = without(current, before.filter(handles));
+      if (successor === undefined || current.some((each) => each.group === group)) return [];
+      const subject = kind === '' ? 'its own handler' : `the kind ${JSON.stringify(kind)}`;
+      return `${channel}: ${subject} was moved from the group ${group} to ${successor.group}, so events may be repeated or skipped; keep its group`;
+    }),
+  );
 }
 
 function without(groups: readonly HandlerGroup[], others: readonly HandlerGroup[]): HandlerGroup[] {
