@@ -57,6 +57,19 @@ function serverCases(system: System, stop: () => Promise<void>, restart: () => P
     await until('it warns', () => system.logs.some((line) => line.includes('"users" serves this pattern')), WAIT_MS);
     expect(system.logs.filter((line) => line.includes('.get'))).toEqual([]);
   });
+
+  it('does not take the earlier name of a renamed service for another service', async () => {
+    const serve = (options: { service: string; groupService?: string }, ...patterns: string[]) =>
+      system.serve(
+        patterns.map((pattern) => [MessagePattern(pattern), () => {}]),
+        options,
+      );
+    await serve({ service: 'carts' }, 'carts.get');
+    await serve({ service: 'prices' }, 'ping');
+    await serve({ service: 'baskets', groupService: 'carts' }, 'carts.get', 'ping');
+    await until('it warns', () => system.logs.some((line) => line.includes('"prices" serves this pattern')), WAIT_MS);
+    expect(system.logs.filter((line) => line.includes('"carts" serves'))).toEqual([]);
+  });
 }
 
 describe('the transport on the broker', () => {

@@ -121,7 +121,7 @@ export class TrunklineServer
    * prevented it.
    */
   async listen(callback: (error?: unknown) => void): Promise<void> {
-    const { replaces, clock = nodeClock } = this.#options;
+    const { replaces, groupService, clock = nodeClock } = this.#options;
     try {
       if (replaces !== undefined) checkContextUse(this);
       for (const text of unboundHandlerWarnings(this)) this.bus.logger.warn(text);
@@ -129,7 +129,8 @@ export class TrunklineServer
     } catch (reason) {
       return callback(reason);
     }
-    if (replaces !== undefined) this.#sharedPatternCheck = warnOfSharedPatterns(this.bus, clock);
+    const formerName = groupService && this.#names.prefix + groupService;
+    if (replaces !== undefined) this.#sharedPatternCheck = warnOfSharedPatterns(this.bus, clock, formerName);
     this.#connection.opened();
     callback();
   }

@@ -9,13 +9,13 @@ const RECENT_MS = 15_000;
 
 /**
  * Warns soon after start-up if another service responds to one of the bus's calls. A queue or an address kept the two
- * apart on the replaced transport, but here they share the requests.
+ * apart on the replaced transport, but here they share the requests. Its own instances may still run as `formerName`.
  */
-export function warnOfSharedPatterns(bus: Bus, clock: Clock): Timer {
+export function warnOfSharedPatterns(bus: Bus, clock: Clock, formerName: string | undefined): Timer {
   const cancelled = new AbortController();
   const timer = clock.after(CHECK_DELAY_MS, () => {
     // The check is advisory, and this service may lack the right to read announcements.
-    check(bus, clock, cancelled.signal).catch(() => {});
+    check(bus, clock, formerName, cancelled.signal).catch(() => {});
   });
   return {
     cancel: () => {
@@ -25,7 +25,7 @@ export function warnOfSharedPatterns(bus: Bus, clock: Clock): Timer {
   };
 }
 
-async function check(bus: Bus, clock: Clock, signal: AbortSignal): Promise<void> {
+async function check(bus: Bus, clock: Clock, formerName: string | undefined, signal: AbortSignal): Promise<void> {
   const own = new Set(bus.contracts.filter(({ kind }) => kind === 'call').map(({ name }) => `respond ${name}`));
   const { engine, sharedTopicPrefix } = bus.connection;
   const { channel } = sharedChannels(sharedTopicPrefix).announcements;
@@ -34,7 +34,8 @@ async function check(bus: Bus, clock: Clock, signal: AbortSignal): Promise<void>
   const recent = { since: { timeMs: Math.max(0, clock.nowMs() - RECENT_MS) } };
   for await (const { value } of readHistory({ engine, clock }, channel, recent, signal)) {
     const { service, instance, status, handlers } = JSON.parse(fromUtf8(value!)) as Announcement;
-    const shared = service === bus.service || status === 'closed' ? [] : handlers.filter(({ name }) => own.has(name));
+    const isOwn = service === bus.service || service === formerName;
+    const shared = isOwn || status === 'closed' ? [] : handlers.filter(({ name }) => own.has(name));
     byInstance.set(
       instance,
       shared.map(({ name }) => `${name}: the service ${JSON.stringify(service)} serves this pattern too`),
