@@ -15,7 +15,8 @@ import { type LogLine, Shop, installShop } from './http-app/shop.js';
 import { Project } from './project.js';
 
 const WAIT_MS = 90_000;
-const USERS = Array.from({ length: 12 }, (_, index) => `user-${index}`);
+const CONCURRENT = 12;
+const USERS = Array.from({ length: CONCURRENT + 12 }, (_, index) => `user-${index}`);
 const COMMITTING = USERS.filter((_, index) => index % 3 === 0);
 /** Few enough that Sentry's send buffer holds their reports. */
 const FAILING = USERS.slice(0, 3);
@@ -112,7 +113,9 @@ describeUnless(whyLeftOut('postgresql'), 'an existing HTTP application', () => {
             commits: COMMITTING.includes(user),
             price: 0,
           });
-        responses = await Promise.all(USERS.map(place));
+        // After the first burst, single requests find the engine idle, and wake it from inside their transactions.
+        responses = await Promise.all(USERS.slice(0, CONCURRENT).map(place));
+        for (const user of USERS.slice(CONCURRENT)) responses.push(await place(user, responses.length));
         await until('every handler has run', () => labels().length >= expectedRuns.length, WAIT_MS);
         await scheduledRuns(2);
       });
