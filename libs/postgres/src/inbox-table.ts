@@ -12,6 +12,7 @@ const GENERATED_ID = /^[\w-]{22}\.\d+$/;
  * Every message has an entry under its id alone, which is all that version 0.1.0 reads and writes. The id of a foreign
  * CloudEvent is unique only within its source, so such a message has two more entries: one for its source and id, and a
  * marker that records that this id is tracked by source. An id without the marker counts as handled for every source.
+ * Likewise, a position that serves as an id is unique only with its timestamp, because a topic can be created again.
  */
 export class InboxTable {
   constructor(
@@ -32,19 +33,28 @@ export class InboxTable {
 
   /** Records the message and resolves with whether it was new. Waits for another transaction that is recording it. */
   async claim(sql: Sql, handler: string, message: Message): Promise<boolean> {
-    const { id, bySource } = entriesOf(message);
+    const { id, bySource, byTimestamp } = entriesOf(message);
+    const qualified = [bySource, byTimestamp].filter((each) => each !== undefined);
     const isNewId = await this.#insert(sql, handler, id);
-    if (bySource === undefined) return isNewId;
-    if (isNewId) await this.#insert(sql, handler, bySource.marker);
-    else if (!(await this.#isTrackedBySource(sql, handler, id, bySource.marker))) return false;
-    return await this.#insert(sql, handler, bySource.id);
+    let isNew = isNewId;
+    for (const each of qualified) {
+      if (isNew) await this.#insert(sql, handler, each.marker);
+      else if (!(await this.#isTracked(sql, handler, id, each.marker))) continue;
+      isNew = await this.#insert(sql, handler, each.id);
+    }
+    if (isNew && !isNewId && byTimestamp !== undefined) {
+      // Earlier releases know this event only by the entries of the previous one, which would expire too soon.
+      const ofSource = bySource === undefined ? [] : [bySource.marker, bySource.id];
+      for (const each of [id, ...ofSource, byTimestamp.marker]) await this.#renew(sql, handler, each);
+    }
+    return isNew;
   }
 
   /** Whether the transaction sees the entry that {@link claim} wrote. */
   async has(sql: Sql, handler: string, message: Message): Promise<boolean> {
-    const { id, bySource } = entriesOf(message);
+    const { id, bySource, byTimestamp } = entriesOf(message);
     const text = `SELECT 1 FROM ${this.name} WHERE handler = $1 AND id = $2`;
-    return (await rowsOf(sql, text, [handler, bySource?.id ?? id])).length > 0;
+    return (await rowsOf(sql, text, [handler, (byTimestamp ?? bySource)?.id ?? id])).length > 0;
   }
 
   async #insert(sql: Sql, handler: string, id: string): Promise<boolean> {
@@ -52,26 +62,48 @@ export class InboxTable {
     return (await rowsOf(sql, text, [handler, id])).length > 0;
   }
 
+  /** The inbox's role may lack the UPDATE privilege. */
+  async #renew(sql: Sql, handler: string, id: string): Promise<void> {
+    await sql.query(`DELETE FROM ${this.name} WHERE handler = $1 AND id = $2`, [handler, id]);
+    await this.#insert(sql, handler, id);
+  }
+
   /** An expired id counts as tracked, because the cleanup may have deleted its marker first. */
-  async #isTrackedBySource(sql: Sql, handler: string, id: string, marker: string): Promise<boolean> {
+  async #isTracked(sql: Sql, handler: string, id: string, marker: string): Promise<boolean> {
     const text = `SELECT 1 FROM ${this.name} WHERE handler = $1
   AND (id = $2 OR (id = $3 AND handled_at < now() - $4 * interval '1 millisecond'))`;
     return (await rowsOf(sql, text, [handler, marker, id, this.retentionMs])).length > 0;
   }
 }
 
+interface QualifiedId {
+  readonly id: string;
+  readonly marker: string;
+}
+
 interface Entries {
   readonly id: string;
-  readonly bySource?: { readonly id: string; readonly marker: string };
+  readonly bySource?: QualifiedId | undefined;
+  readonly byTimestamp?: QualifiedId | undefined;
 }
 
 function entriesOf(message: Message): Entries {
   const dedupeId = message.header('tl-dedupe-id');
   if (dedupeId !== undefined) return { id: bounded(dedupeId) };
   const id = bounded(message.id);
+  return { id, bySource: withSource(id, message), byTimestamp: withTimestamp(id, message) };
+}
+
+function withSource(id: string, message: Message): QualifiedId | undefined {
   const source = message.header('ce_source');
-  if (!source || GENERATED_ID.test(id)) return { id };
-  return { id, bySource: { id: `source:${sha256(JSON.stringify([source, id]))}`, marker: `marker:${sha256(id)}` } };
+  if (!source || GENERATED_ID.test(id)) return undefined;
+  return { id: `source:${sha256(JSON.stringify([source, id]))}`, marker: `marker:${sha256(id)}` };
+}
+
+function withTimestamp(id: string, message: Message): QualifiedId | undefined {
+  const { channel, partition, offset, timestampMs } = message;
+  if (message.header('ce_id') || message.id !== `${channel}/${partition}/${offset}`) return undefined;
+  return { id: `${id}@${timestampMs}`, marker: `${id}@` };
 }
 
 /** An id is untrusted, and PostgreSQL rejects keys that are too long or contain a NUL character. */

@@ -70,8 +70,43 @@ describeUnless(whyLeftOut('postgresql'), 'the inbox table', () => {
       await engine.publish([{ channel: 'lines', value: utf8('1'), headers }]);
     }
     await until('all are handled', () => handler.health().handled === 4).finally(() => bus.close());
-    expect(new Set(await ids())).toEqual(new Set(['lines/0/0', 'lines/0/1', 'a']));
+    const { rows } = await pool.query(`SELECT id FROM trunkline_inbox WHERE id NOT LIKE 'lines/0/_@%'`);
+    expect(new Set(rows.map(({ id }) => id))).toEqual(new Set(['lines/0/0', 'lines/0/1', 'a']));
     expect(handler.health().duplicates).toBe(1);
+  });
+
+  describe.each([undefined, '/billing'])('events without an id, whose source is %s', (source) => {
+    const POSITION = 'lines/0/7';
+    async function once(timestampMs: number): Promise<boolean> {
+      const header = (name: string) => (name === 'ce_source' ? source : undefined);
+      const message = { id: POSITION, channel: 'lines', partition: 0, offset: 7, timestampMs, header } as Message;
+      const inbox = new PostgresInbox({ transaction: pgTransactions<pg.PoolClient>(pool) });
+      return await inbox.once('stock', message, async () => {}).finally(() => inbox.close());
+    }
+
+    it('are each handled once when a re-created topic uses their position again', async () => {
+      await pool.query(createInbox().definition);
+      for (const timestampMs of [2_000, 3_000, 1_000]) {
+        const results = await Promise.all([once(timestampMs), once(timestampMs), once(timestampMs)]);
+        expect(results.filter(Boolean)).toHaveLength(1);
+      }
+      expect([await once(1_000), await once(2_000), await once(3_000)]).toEqual([false, false, false]);
+    });
+
+    it('are not repeated after an upgrade, whatever their timestamp', async () => {
+      await pool.query(RELEASED.definition);
+      await createInbox().once(POSITION, source); // The entries of 0.4.0.
+      expect(await once(Date.now() + 86_400_000)).toBe(false);
+    });
+
+    it('are not repeated after a rollback, once the earlier event of their position has expired', async () => {
+      await pool.query(RELEASED.definition);
+      const age = () => pool.query(`UPDATE trunkline_inbox SET handled_at = handled_at - interval '4 days'`);
+      await once(1_000).then(age);
+      await once(2_000).then(age);
+      await once(2_000); // Its cleanup deletes the expired entries.
+      expect([await releasedClaim(POSITION), await createInbox().once(POSITION, source)]).toEqual([false, false]);
+    });
   });
 
   describe('cleanup', () => {
