@@ -1,11 +1,12 @@
 // The options that keep the behavior of a replaced transport.
 import { expect, it } from '@jest/globals';
+import { UseInterceptors, applyDecorators } from '@nestjs/common';
 import { EventPattern, MessagePattern, type RmqContext, Transport } from '@nestjs/microservices';
 import { fixed } from '@trunkline/nest';
 import type { TrunklineContext } from '@trunkline/nest/transport';
 import { until } from '@trunkline/testing';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ReplaySubject, firstValueFrom, lastValueFrom } from 'rxjs';
+import { ReplaySubject, firstValueFrom, lastValueFrom, timeout } from 'rxjs';
 import type { Handler, System } from './system.js';
 
 const WAIT_MS = 30_000;
@@ -83,6 +84,31 @@ export function prefetchCases(system: System): void {
     await until('it is dropped', () => count('expired') === 1, WAIT_MS).finally(release);
     await lastValueFrom(client.send('get', 'next'));
     expect({ runs, logs: system.logs }).toEqual({ runs: ['event', 'next'], logs: [] });
+  });
+
+  it.each(['answered', 'cancelled'])('counts a method behind an interceptor after its request is %s', async (end) => {
+    const { runs, handle, started, release } = blocking();
+    const limit = timeout(end === 'answered' ? 5 : WAIT_MS);
+    const intercepted = UseInterceptors({ intercept: (_, next) => next.handle().pipe(limit) });
+    const { server } = await system.serve(
+      [
+        [applyDecorators(MessagePattern('slow'), intercepted), handle],
+        [MessagePattern('get'), handle],
+      ],
+      { prefetchCount: 1 },
+    );
+    const client = system.client();
+    const request = client.send('slow', 'first').subscribe({ error: () => {} });
+    await started();
+    if (end === 'cancelled') request.unsubscribe();
+    await until('the request has ended', () => request.closed, WAIT_MS);
+    const reply = lastValueFrom(client.send('get', 'second'));
+    const hasWaited = () =>
+      server.health().lanes.some(({ name, stalledMs }) => name === 'subscribe get' && stalledMs > 100);
+    await until('the next one waits or runs', () => hasWaited() || runs.length > 1, WAIT_MS);
+    const concurrent = [...runs];
+    release();
+    expect({ concurrent, reply: await reply }).toEqual({ concurrent: ['first'], reply: 'done' });
   });
 
   it('reports a stall while one pattern uses up prefetchCount and another waits', async () => {

@@ -1,7 +1,8 @@
 import type { Clock, Timer } from '@trunkline/kernel';
 import type { Deliver, MessageHeaders } from '../core/engine.js';
 import { RedeliverAfter } from '../core/errors/engine-errors.js';
-import { type Message, historyOf, isAborted } from '../core/messages/message.js';
+import { remainingWork } from '../core/messages/answered-runs.js';
+import { DeliveredMessage, type Message, historyOf, isAborted } from '../core/messages/message.js';
 import { watchRequest } from '../core/messages/request-watch.js';
 
 /** How long a slot is kept for an event that was woken. The event does not return if its handler is paused or busy. */
@@ -45,7 +46,14 @@ export class SharedSlots {
     return async (data, message) => {
       if (this.#admitsNewcomer) this.#inUse += 1;
       else await this.#acquire(waiters, message);
-      return await this.#runAndRelease(() => handle(data, message));
+      try {
+        return await handle(data, message);
+      } finally {
+        // An interceptor may respond while the method is still running.
+        const work = message instanceof DeliveredMessage ? remainingWork(message.delivery) : undefined;
+        if (work === undefined) this.#release();
+        else void work.then(() => this.#release());
+      }
     };
   }
 
@@ -61,7 +69,11 @@ export class SharedSlots {
       if (reservation !== undefined && this.#reservations.delete(reservation)) reservation.cancel();
       if (reservation === undefined ? this.#admitsNewcomer : this.#inUse < this.limit) {
         this.#inUse += 1;
-        return await this.#runAndRelease(() => deliver(delivery));
+        try {
+          return await deliver(delivery);
+        } finally {
+          this.#release();
+        }
       }
       const until = (redeliver: () => void): Timer =>
         this.#wait(waiters, () => {
@@ -80,14 +92,10 @@ export class SharedSlots {
     return this.#hasFreeSlot && this.#rotation.size === 0;
   }
 
-  async #runAndRelease<T>(run: () => T | Promise<T>): Promise<T> {
-    try {
-      return await run();
-    } finally {
-      this.#inUse -= 1;
-      this.#wake();
-      this.#blockedSinceMs = this.#rotation.size === 0 ? undefined : this.clock.monotonicMs();
-    }
+  #release(): void {
+    this.#inUse -= 1;
+    this.#wake();
+    this.#blockedSinceMs = this.#rotation.size === 0 ? undefined : this.clock.monotonicMs();
   }
 
   #acquire(waiters: Waiters, message: Message): Promise<void> {
