@@ -21,7 +21,7 @@ export class SharedSlots {
   readonly #rotation = new Set<Waiters>();
   readonly #reservations = new Set<Timer>();
   #inUse = 0;
-  /** Since when messages have had to wait without any run ending. */
+  /** Since when messages have had to wait without any run starting. */
   #blockedSinceMs: number | undefined;
 
   constructor(
@@ -44,7 +44,7 @@ export class SharedSlots {
   limitRequests<T>(handle: (data: T, message: Message) => unknown): (data: T, message: Message) => Promise<unknown> {
     const waiters: Waiters = new Set();
     return async (data, message) => {
-      if (this.#admitsNewcomer) this.#inUse += 1;
+      if (this.#admitsNewcomer) this.#take();
       else await this.#acquire(waiters, message);
       try {
         return await handle(data, message);
@@ -68,7 +68,7 @@ export class SharedSlots {
       woken.delete(headers);
       if (reservation !== undefined && this.#reservations.delete(reservation)) reservation.cancel();
       if (reservation === undefined ? this.#admitsNewcomer : this.#inUse < this.limit) {
-        this.#inUse += 1;
+        this.#take();
         try {
           return await deliver(delivery);
         } finally {
@@ -92,10 +92,14 @@ export class SharedSlots {
     return this.#hasFreeSlot && this.#rotation.size === 0;
   }
 
+  #take(): void {
+    this.#inUse += 1;
+    this.#blockedSinceMs = this.#rotation.size === 0 ? undefined : this.clock.monotonicMs();
+  }
+
   #release(): void {
     this.#inUse -= 1;
     this.#wake();
-    this.#blockedSinceMs = this.#rotation.size === 0 ? undefined : this.clock.monotonicMs();
   }
 
   #acquire(waiters: Waiters, message: Message): Promise<void> {
@@ -103,7 +107,7 @@ export class SharedSlots {
       const request = watchRequest(message);
       const waiting = this.#wait(waiters, () => {
         request.onAbort(() => {});
-        this.#inUse += 1;
+        this.#take();
         resolve();
       });
       const giveUp = (): void => {
