@@ -12,6 +12,7 @@ export function chooseTopic(other: Topic<string> | undefined): Topic<string> {
 export const written: Topic<string> = { kind: 'topic', name: 'a', codec: json(), tombstones: false, compact: false };
 export const annotated: TopicWithKinds<string> = Orders;
 export const Counted: Topic<number> = annotated.eventKind('counted', json<number>());
+export const OfFrozen: Topic<number> = Object.freeze(Orders).eventKind('frozen', json<number>());
 // @ts-expect-error The kind's payload is a number.
 export const Mistyped: Topic<string> = Orders.eventKind('mistyped', json<number>());
 
