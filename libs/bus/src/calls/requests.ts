@@ -262,6 +262,7 @@ export class Requests {
     const { inbox, channels, batcher, routes } = this.deps;
     if (!routes.records.allowsChannels(call))
       return pending.fail(routes.records.violation(call, 'its broker or its responders use no router'));
+    routes.reportUnrouted(call);
     inbox.receive(pending.id, pending.onReply);
     this.#after(pending, inbox.open(), channels.ready(call), () => {
       (message.headers as Map<string, Uint8Array>).set(HEADER.replyTo, inbox.address); // Opening may change it.

@@ -41,9 +41,9 @@ export class Channels {
       throw new TrunklineError('MISUSE', `${contract.name}: ${difference}; ${advice}`);
     }
     this.declare(contract);
-    if (known !== undefined) return;
-    this.#contracts.set(contract.name, contract);
-    this.#onContract?.(contract);
+    if (known === undefined) this.#contracts.set(contract.name, contract);
+    // A transport's pattern is both a topic and a call.
+    if (known?.kind !== contract.kind) this.#onContract?.(contract);
   }
 
   /** Calls `listener` for each contract that is registered, now or later. It replaces the previous listener. */

@@ -3,6 +3,7 @@ import { type AcceptedRequest, acceptRequest, reportRepeat, watchCancellation } 
 import type { AnyCall } from '../calls/record-policy.js';
 import type { ResponderDependencies } from '../calls/responder.js';
 import { UnacknowledgedReplies } from '../calls/unacknowledged-replies.js';
+import { RoutedRequest } from '../calls/routed/routed-delivery.js';
 import { HandlerConsumer } from '../consume/handler-consumer.js';
 import { HandlerObserver } from '../consume/handler-observer.js';
 import { HandlerTimeout } from '../consume/handler-timeout.js';
@@ -107,6 +108,7 @@ class StreamResponder {
   async #deliver(delivery: Delivery): Promise<void> {
     const request = acceptRequest(this.deps, this.consumer, this.call.name, delivery);
     if (request === undefined) return;
+    if (!(delivery instanceof RoutedRequest)) this.deps.routes.reportUnrouted(this.call);
     const watching = watchCancellation(this.deps, this.consumer, request);
     const release = await this.#limit.acquire(request.message);
     if (release === undefined) {

@@ -11,6 +11,7 @@ import { SharedSlots } from '@trunkline/bus/engine';
 import { nodeClock } from '@trunkline/platform';
 import { misuse } from '../errors.js';
 import { patternCall } from './replaces/pattern-contracts.js';
+import { replyToOf } from './reply-to.js';
 import type { Route } from './routes.js';
 import type { TrunklineServerOptions } from './server-options.js';
 
@@ -51,6 +52,7 @@ export function bindRoute(
   const { topics, isEvent } = route;
   const { replaces, patterns } = server;
   const { slots, call } = receiver;
+  const record = server.redeliver === false ? warningOfRequests(bus, route, receiver.record) : receiver.record;
   // A responder accepts no more requests than could run, so that the router gives the others to free instances.
   const concurrency =
     slots === undefined ? server.concurrency : Math.min(server.concurrency ?? CONCURRENCY_MAX, slots.limit);
@@ -60,14 +62,27 @@ export function bindRoute(
   const options = { ...subscribeOptions(route, server), ...limit, ...slots?.subscribeOptions };
   if (typeof topics !== 'string') {
     const pattern = topicPattern(topics, codec, { ...patterns, tombstones: true });
-    return [bus.subscribe({ ...pattern, ...mark }, receiver.record, options)];
+    return [bus.subscribe({ ...pattern, ...mark }, record, options)];
   }
   const responders =
     replaces === undefined || isEvent
       ? []
       : [bus.respond(patternCall(topics, server), slots?.limitRequests(call) ?? call, limit)];
   const contract = { ...topic(topics, codec, { tombstones: true }), ...mark };
-  return [...responders, bus.subscribe(contract, receiver.record, options)];
+  return [...responders, bus.subscribe(contract, record, options)];
+}
+
+/** A request that arrives as a record is redelivered like an event. */
+function warningOfRequests(bus: Bus, { name }: Route, receive: RouteReceiver['record']): RouteReceiver['record'] {
+  let hasWarned = false;
+  return (value, message) => {
+    if (!hasWarned && replyToOf(message.headers) !== undefined) {
+      hasWarned = true;
+      const advice = 'set replaces on its callers, and handle it with a @MessagePattern that has no wildcard';
+      bus.logger.warn(`${name}: a request is not routed, so it can run twice despite redeliver: false; ${advice}`);
+    }
+    return receive(value, message);
+  };
 }
 
 function subscribeOptions({ isEvent, isBroadcast }: Route, server: TrunklineServerOptions): SubscribeOptions {

@@ -1,5 +1,6 @@
 import { MessageEncoder, type RouterFrame } from '@trunkline/calls';
 import type { BusContext } from '../../core/context.js';
+import { isBroadcastCall } from '../../core/contracts/contract.js';
 import type {
   CallLink,
   CallRouting,
@@ -11,7 +12,7 @@ import type {
 import type { TrunklineError } from '../../core/errors/error.js';
 import { HEADER } from '../../core/messages/headers.js';
 import { headerText } from '../../core/messages/message.js';
-import { RecordPolicy } from '../record-policy.js';
+import { type AnyCall, RecordPolicy } from '../record-policy.js';
 import { CallConnection } from './call-connection.js';
 import { CallRecorder } from './call-recorder.js';
 import { RecentReplies } from './recent-replies.js';
@@ -40,6 +41,7 @@ export class CallRoutes {
   readonly records: RecordPolicy;
   readonly #deps: RoutesDependencies & RoutedCallerDependencies & RoutedSubscriptionDependencies;
   readonly #calls = new Map<string, RoutedCall>();
+  readonly #reportedUnrouted = new Set<string>();
   #link: CallLink | undefined;
   #isClosed = false;
 
@@ -62,6 +64,16 @@ export class CallRoutes {
   /** The call's channel must exist. Returns undefined if the request must be published there instead. */
   send(request: OutgoingRequest): RequestRoute | undefined {
     return this.#open(request.message.channel)?.caller.send(request);
+  }
+
+  /** Warns once that a request in a channel can run twice. `UnmetOptions` reports an engine without routers. */
+  reportUnrouted(call: AnyCall): void {
+    if (call.redeliver !== false || !this.isAvailable || this.#reportedUnrouted.has(call.name)) return;
+    if (call.kind === 'call' && isBroadcastCall(call)) return;
+    this.#reportedUnrouted.add(call.name);
+    const problem = 'redeliver: false cannot hold, because a caller, a responder or the broker uses no router';
+    const advice = 'use a current Trunkline without push: false everywhere, or make the handler idempotent';
+    this.#deps.logger.warn(`call ${call.name}: ${problem}, so a request can run twice; ${advice}`);
   }
 
   /** The request to this call whose handler is the current caller, if any. */

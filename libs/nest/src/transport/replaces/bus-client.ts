@@ -124,7 +124,8 @@ export class BusClient {
       target.isCall = !isPlain;
       if (!isPlain || !isFirst) return;
       const advice = 'handle it with @MessagePattern on a server that has replaces';
-      this.bus.logger.warn(`${target.route}: its requests are stored in full and are not routed; ${advice}`);
+      const effect = this.options.redeliver === false ? ', so they can run twice despite redeliver: false' : '';
+      this.bus.logger.warn(`${target.route}: its requests are stored in full and are not routed${effect}; ${advice}`);
     });
     target.lookup = { atMs, done };
     return done;
