@@ -98,7 +98,7 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
         order: 'none',
         concurrency: options.concurrency ?? REQUEST_CONCURRENCY,
         from: 'earliest',
-        ...(!isBroadcastCall(call) && { route: deps.routes.subscription }),
+        route: isBroadcastCall(call) ? undefined : deps.routes.subscription,
         isExclusive: call.partitions === 1,
         finishing: this.#unacknowledged,
         channels: channelsOf(call),

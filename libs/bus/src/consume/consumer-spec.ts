@@ -14,14 +14,14 @@ import type { HandlerLimits } from './handler-limits.js';
 import type { SharedLease } from './shared-lease.js';
 import type { HandlerObserver } from './handler-observer.js';
 
-/** Describes the subscription of a consumer. */
+/** Describes the subscription of a consumer. Do not build it with spreads, in which a misspelt key compiles. */
 export interface ConsumerSpec {
   readonly name: string;
   readonly channel: string;
   /** Set if it runs a handler of the application. */
   readonly observer?: HandlerObserver;
   /** Further channels whose messages start first. */
-  readonly preferred?: readonly string[];
+  readonly preferred?: readonly string[] | undefined;
   readonly mode: SubscriptionMode;
   readonly order: DeliveryOrder;
   readonly concurrency: number;
@@ -48,16 +48,15 @@ export interface ConsumerSpec {
    * For a responder in a group: creates its subscription, which is opened next. Returns undefined if the engine does not
    * route requests.
    */
-  readonly route?: (
-    options: SubscriptionOptions,
-    deliver: Deliver,
-  ) => (Subscription & { open(): Promise<void> }) | undefined;
+  readonly route?:
+    | ((options: SubscriptionOptions, deliver: Deliver) => (Subscription & { open(): Promise<void> }) | undefined)
+    | undefined;
   /** Runs no application code, so it keeps reading until the bus closes. */
   readonly isTable?: boolean;
   /** See `SubscriptionOptions`. */
   readonly recreated?: (channel: string) => void;
   /** See `SubscriptionOptions`. */
-  readonly resumed?: (channel: string, partition: number, offset: number) => void;
+  readonly resumed?: SubscriptionOptions['resumed'];
   /** For a worker: where its jobs come from. `channels` and `finishing` depend on it. */
   readonly source?: SourceChoice | undefined;
   /** Channels that must exist before it consumes. */
@@ -69,7 +68,7 @@ export interface ConsumerSpec {
   /** For a failure hook: its queue. */
   readonly failuresOf?: Contract;
   /** The group of its global rate or concurrency limit. */
-  readonly permitGroup?: string;
+  readonly permitGroup?: string | undefined;
   /** Calls whose cancellations it needs. */
   readonly control?: readonly string[];
   /** Further options of its handler, which the process announces. */

@@ -1,6 +1,5 @@
 import type { Channels } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
-import { crashOptions } from '../compat/aliases/renamed-fields.js';
 import type { Delivery, PositionListener, Subscription, SubscriptionCapacity } from '../core/engine.js';
 import { TrunklineError } from '../core/errors/error.js';
 import { CONCURRENCY_MAX, type GroupLimits } from '../core/options/group-limits.js';
@@ -30,6 +29,7 @@ import { RejoiningSubscription, subscribe } from './rejoining-subscription.js';
 import { SkippedDuplicates } from './skipped-duplicates.js';
 import { requireTransactions } from './require-transactions.js';
 import type { SkippedRuns } from './skipped-runs.js';
+import { subscriptionOptions } from './subscription-options.js';
 import { engineOf } from '../core/engine-roles.js';
 
 /** A handler's counts since the process started. */
@@ -427,9 +427,7 @@ export class HandlerConsumer implements RegisteredHandler {
 
   async #start(): Promise<void> {
     if (this.#closed) return;
-    const { channel, preferred = [], mode, order, from, source, transactional = false } = this.spec;
-    const { isRedelivered = false, isWork = false } = this.spec;
-    const redelivery = isRedelivered && { lost: this.#onPartitionLost, ...crashOptions(mode.kind === 'group'), isWork };
+    const { source } = this.spec;
     try {
       await this.spec.prepare?.();
       await source?.choose(); // A sender may have created the queue on another store since the bus chose one at start.
@@ -439,34 +437,18 @@ export class HandlerConsumer implements RegisteredHandler {
       // `close` does not wait for a background join, so nothing may run during it. A responder serves its router meanwhile.
       const paused = this.#mustPause() || (this.#retries !== undefined && this.spec.route === undefined);
       const capacity = this.#capacity;
-      const { concurrency, waitingMax, tenants } = capacity;
-      this.#concurrency = concurrency;
+      this.#concurrency = capacity.concurrency;
       this.checkTransactions();
-      const leaseMs = this.spec.lease?.fix();
-      const base = {
-        channels: [channel, ...preferred],
-        preferred,
-        mode,
-        order,
-        concurrency,
-        from,
+      const options = subscriptionOptions(this.spec, capacity, {
         paused,
-        ...redelivery,
-        ...(isRedelivered && { missed: this.losses.deleted, hasTimedOut: this.#hung.hasTimedOut }),
-        ...(this.positions !== undefined && { positions: this.positions }),
-        ...(this.#newGroup !== undefined && { noPosition: this.#newGroup.noPosition }),
-        ...(isWork && { leaseLost: this.#onLeaseLost }),
-        ...('leases' in mode && waitingMax !== undefined && { waitingMax }),
-        ...(leaseMs !== undefined && { leaseMs }),
-        ...(tenants !== undefined && { tenants }),
-        ...(finishing !== undefined && { finishing }),
-        ...(this.spec.route !== undefined && { isRequests: this.spec.isExclusive !== true }),
-        ...(this.spec.hasCallers === true && { hasCallers: true }),
-        ...(this.spec.recreated !== undefined && { recreated: this.spec.recreated }),
-        ...(this.spec.redrives !== undefined && { isEvents: true, assigned: this.spec.redrives.assigned }),
-        ...(this.spec.resumed !== undefined && { resumed: this.spec.resumed }),
-      };
-      const options = transactional ? { ...base, transactional } : base;
+        finishing,
+        lost: this.#onPartitionLost,
+        leaseLost: this.#onLeaseLost,
+        missed: this.losses.deleted,
+        hasTimedOut: this.#hung.hasTimedOut,
+        positions: this.positions,
+        noPosition: this.#newGroup?.noPosition,
+      });
       const observed = this.spec.observer?.wrap(this.deliver) ?? this.deliver;
       const held = this.#requests?.wrap(observed) ?? observed;
       const deliver = this.deps.flowIds.tracking(held, this.spec.route !== undefined);
