@@ -201,7 +201,11 @@ export class StoreSelector {
   async #create(jobs: JobStore, spec: ChannelSpec): Promise<EngineQueue | undefined> {
     const stored = await jobs.open(spec);
     if (stored === undefined && jobs.moves?.takesQueues === true && !(await this.#exists(spec.channel))) {
-      const cause = 'a process of an earlier release may be connected';
+      const { checkError } = jobs.moves;
+      const cause =
+        checkError === undefined
+          ? 'a process of an earlier release may be connected'
+          : `the server did not report its clients: ${checkError}`;
       this.deps.logger.warn(`${spec.channel}: the new queue is log-based until its workers move it, because ${cause}`);
     }
     return stored;

@@ -12,7 +12,7 @@ import type { BrokerResponse, BodyOf } from '../cluster/cluster.js';
 import { CLIENT_DEFAULTS, type ClientSettings } from '../config.js';
 import { KafkaError } from '../error.js';
 import type { ClientPorts } from '../ports.js';
-import { formatAddress } from './address.js';
+import { formatAddress, sameAddress } from './address.js';
 import type { BatchListener, BatchSink } from './batch-channel.js';
 import { Connection } from './connection.js';
 import { Request } from './request.js';
@@ -101,7 +101,9 @@ export class BrokerConnection {
       link = await ports.network.connect(via ?? address, config.connectTimeoutMs);
     } catch (reason) {
       const about = nodeId < 0 ? formatAddress(address) : `broker ${nodeId} at ${formatAddress(address)}`;
-      throw new KafkaError('UNREACHABLE', asError(reason).message, { about, cause: reason });
+      const isAdvertised = !config.bootstrap.some((given) => sameAddress(given, via ?? address));
+      const origin = isAdvertised ? " (this address comes from the broker's advertised.listeners)" : '';
+      throw new KafkaError('UNREACHABLE', asError(reason).message + origin, { about, cause: reason });
     }
     const opened = new BrokerConnection(link, nodeId, address, config, ports);
     onLinked(opened);

@@ -1,10 +1,12 @@
 import type { MoveStage, PartitionRange, QueueMoves } from '@trunkline/bus/engine';
 import { type Admin, type JobClient, JobPartitionClient, KafkaError, earlierClients } from '@trunkline/client';
+import { asTrunklineError } from '../errors.js';
 import { unfinishedRanges } from '../group-stats.js';
 import { rethrow } from '../jobs/store-errors.js';
 
 /** Moves plain topics into the job store of Trunkline's broker. See docs/internals/job-store-broker.md#moves. */
 export class KafkaQueueMoves implements QueueMoves {
+  checkError: string | undefined;
   /** The check that the calls of this tick share. */
   #nextCheck: Promise<readonly string[]> | undefined;
 
@@ -19,9 +21,16 @@ export class KafkaQueueMoves implements QueueMoves {
   }
 
   earlierClients(): Promise<readonly string[]> {
-    return (this.#nextCheck ??= Promise.resolve().then(() => {
+    return (this.#nextCheck ??= Promise.resolve().then(async () => {
       this.#nextCheck = undefined;
-      return earlierClients(this.client.cluster).catch(rethrow);
+      try {
+        const clients = await earlierClients(this.client.cluster);
+        this.checkError = undefined;
+        return clients;
+      } catch (reason) {
+        this.checkError = asTrunklineError(reason).detail;
+        return rethrow(reason);
+      }
     }));
   }
 

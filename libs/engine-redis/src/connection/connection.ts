@@ -3,12 +3,17 @@ import { ExponentialBackoff, asError } from '@trunkline/kernel';
 import { untraced } from '@trunkline/platform';
 import type { Cluster, Redis } from 'ioredis';
 import { RETRY_BACKOFF, createClient } from './client.js';
+import { watchHandshake } from './handshake.js';
 import { CONNECTION_MARK } from './release-mark.js';
 import { withSlotGuard } from './slot-guard.js';
 import { Watchdog } from './watchdog.js';
 import { asTrunklineError } from '../errors.js';
 import type { RedisSettings } from '../options.js';
 import { type Script, isStoring } from '../script.js';
+
+const NOT_CONNECTED = 'not connected yet';
+/** A plain port ignores a TLS handshake, responds to it in plain text, or disconnects. */
+const NO_TLS_RESPONSE = /^no response within|connect ETIMEDOUT|wrong version number|before secure TLS connection/;
 
 export interface Replication {
   /** Resolves once a failover would keep all that the server at this `ip:port` has done so far. */
@@ -21,10 +26,13 @@ export interface Replication {
  */
 export class Connection {
   readonly client: Redis | Cluster;
-  #lastError: string | undefined = 'not connected yet';
+  #lastError: string | undefined = NOT_CONNECTED;
+  /** Why Redis has not accepted the current attempt to connect. It explains the socket errors that follow. */
+  #obstacle: string | undefined;
   readonly #restartBackoff = new ExponentialBackoff(RETRY_BACKOFF);
   #restartTimer: NodeJS.Timeout | undefined;
   #watchdog: Watchdog | undefined;
+  #wasReady = false;
   #isClosed = false;
   #isDemoted = false;
 
@@ -36,11 +44,19 @@ export class Connection {
     this.client = createClient(settings, `trunkline-${name}${CONNECTION_MARK}`);
     this.client.on('ready', () => {
       if (isReady(this.client)) this.#lastError = undefined;
+      this.#obstacle = undefined;
+      this.#wasReady = true;
       this.#restartBackoff.reset();
     });
     this.client.on('end', () => this.#restart());
-    this.client.on('error', (reason: unknown) => (this.#lastError = describeError(reason)));
+    this.client.on('error', (reason: unknown) => (this.#lastError = this.#describe(reason)));
     this.client.on('close', () => (this.#lastError ??= 'the connection was closed'));
+    if ('nodes' in this.client) return;
+    this.client.on('connecting', () => (this.#obstacle = undefined));
+    watchHandshake(this.client, (obstacle) => {
+      this.#obstacle = obstacle;
+      this.client.emit('error', new Error(obstacle));
+    });
   }
 
   /** The number of the selected database. A cluster has only one. */
@@ -64,11 +80,13 @@ export class Connection {
   async open(): Promise<void> {
     const { clock, connectTimeoutMs, requestTimeoutMs } = this.settings;
     this.#watchdog ??= new Watchdog(this.client, requestTimeoutMs);
+    const timedOut = `no response within ${connectTimeoutMs} ms`;
     let expire: () => void = () => {};
     const expired = new Promise<void>((resolve) => (expire = resolve));
     const timer = clock.after(connectTimeoutMs, expire);
     try {
       await Promise.race([this.client.connect(), expired]);
+      if (this.#lastError === NOT_CONNECTED) this.#lastError = this.#describe(new Error(timedOut));
     } catch (reason) {
       this.#lastError ??= describeError(reason);
     } finally {
@@ -76,10 +94,7 @@ export class Connection {
     }
     if (isReady(this.client)) return;
     this.close();
-    throw asTrunklineError(
-      new Error(this.#lastError ?? `no response within ${connectTimeoutMs} ms`),
-      this.settings.where,
-    );
+    throw asTrunklineError(new Error(this.#lastError ?? timedOut), this.settings.where);
   }
 
   /** Calls `listener` whenever the connection is back after it has left a server that had become a replica. */
@@ -94,7 +109,7 @@ export class Connection {
   reportOutages(outages: OutageLog): void {
     const { client } = this;
     const report = (server: string, reason: unknown): void => {
-      if (!this.#isClosed) outages.unreachable(server, describeError(reason));
+      if (!this.#isClosed) outages.unreachable(server, this.#describe(reason));
     };
     const server = `Redis at ${this.settings.where}`;
     client.on('error', (reason: unknown) => report(server, reason));
@@ -194,6 +209,14 @@ export class Connection {
     return untraced(() =>
       asBytes ? this.client.callBuffer(command, [...args]) : this.client.call(command, [...args]),
     );
+  }
+
+  #describe(reason: unknown): string {
+    const message = this.#obstacle ?? describeError(reason);
+    const { tls, url = '' } = this.settings;
+    const awaitsTls = (tls !== undefined || url.startsWith('rediss:')) && this.client.status !== 'connect';
+    const mayBePlain = awaitsTls && !this.#wasReady && NO_TLS_RESPONSE.test(message);
+    return mayBePlain ? `${message.trim()} (no TLS handshake, so this port may not use TLS)` : message;
   }
 
   #translateError(reason: unknown): TrunklineError {

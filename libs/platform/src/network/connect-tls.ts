@@ -3,6 +3,9 @@ import tls from 'node:tls';
 import { type Address, type Link, asError } from '@trunkline/kernel';
 import { NodeLink } from './node-link.js';
 
+/** A plain port ignores a TLS handshake, responds to it in plain text, or disconnects. */
+const NO_TLS_RESPONSE: ReadonlySet<unknown> = new Set(['ETIMEDOUT', 'ERR_SSL_WRONG_VERSION_NUMBER', 'ECONNRESET']);
+
 /** Opens a TLS connection to a server whose certificate must name `host`, unless `verifiesHostname` is false. */
 export function connectTls(
   address: Address,
@@ -21,10 +24,13 @@ export function connectTls(
       failed(Object.assign(new Error(text), { code: 'ETIMEDOUT' }));
     }, timeoutMs);
     const ended = (): void => failed(new Error(`${where} closed the connection during the TLS handshake`));
-    const failed = (error: unknown): void => {
+    const failed = (reason: unknown): void => {
       clearTimeout(timer);
       (socket ?? transport).destroy();
-      reject(asError(error));
+      const error = asError(reason);
+      if (socket !== undefined && NO_TLS_RESPONSE.has(Reflect.get(error, 'code')))
+        error.message = `${error.message.trim()} (no TLS handshake, so this port may not use TLS)`;
+      reject(error);
     };
     const secured = (secure: tls.TLSSocket): void => {
       clearTimeout(timer);

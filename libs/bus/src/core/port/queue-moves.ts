@@ -31,6 +31,8 @@ export interface QueueMoves {
    * before the server had a job store. It rejects if part of the server cannot be asked.
    */
   earlierClients(): Promise<readonly string[]>;
+  /** @internal The error message of the latest `earlierClients`, if it has rejected. */
+  readonly checkError?: string | undefined;
   /** What must happen before the server has room for the copies of a queue's jobs; undefined if it has. */
   obstacle?(channel: string): Promise<string | undefined>;
   /** Rejects if the server is too full for the queue's jobs now. An engine needs it if `publish` waits for space. */

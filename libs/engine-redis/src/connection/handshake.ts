@@ -1,0 +1,25 @@
+import { asError } from '@trunkline/kernel';
+import type { Redis } from 'ioredis';
+import { CLIENT_LIMIT, STILL_LOADING } from '../errors.js';
+
+/** Reports the obstacles that ioredis sees in its handshake, but does not emit: `maxclients`, and a Redis that is loading. */
+export function watchHandshake(client: Redis, onObstacle: (message: string) => void): void {
+  const send = client.sendCommand.bind(client);
+  const onReply = (reply: unknown): void => {
+    if (typeof reply === 'string' && /^loading:1/m.test(reply)) onObstacle(STILL_LOADING);
+  };
+  const onError = (reason: unknown): void => {
+    const { message } = asError(reason);
+    if (CLIENT_LIMIT.test(message)) onObstacle(message);
+  };
+  client.sendCommand = (command, pipeline): unknown => {
+    if (client.status === 'connect') {
+      // At its limit, Redis sends an error and disconnects. A second write would fail before that error is read.
+      const { stream } = client;
+      stream.cork();
+      process.nextTick(() => stream.uncork());
+      command.promise.then(onReply, onError);
+    }
+    return send(command, pipeline);
+  };
+}
