@@ -17,8 +17,12 @@ const MAX_BACKOFF_MS = 500;
 /** How long a broker may take to learn about a topic that was created through another broker. */
 const PROPAGATION_MS = 5_000;
 
-/** Looks up a topic that was created earlier. Rejects with ENGINE_REFUSED if no broker knows it. */
-export async function existingTopic(cluster: Cluster, channel: string): Promise<TopicImage> {
+/** Looks up a topic that was created earlier. Rejects with ENGINE_REFUSED if no broker knows it, despite `restore`. */
+export async function existingTopic(
+  cluster: Cluster,
+  channel: string,
+  restore?: (channel: string) => void,
+): Promise<TopicImage> {
   const { clock } = cluster.ports;
   const untilMs = clock.monotonicMs() + PROPAGATION_MS;
   for (;;) {
@@ -27,6 +31,7 @@ export async function existingTopic(cluster: Cluster, channel: string): Promise<
     if (clock.monotonicMs() >= untilMs) {
       throw new TrunklineError('ENGINE_REFUSED', `topic ${channel} does not exist; create it first with ensure()`);
     }
+    restore?.(channel);
     await sleep(cluster, MAX_BACKOFF_MS);
   }
 }
@@ -85,6 +90,16 @@ export class Channels {
    */
   restoreInternal(channel: string): void {
     if (this.#ensured.get(channel)?.isInternal === true) this.restore(channel);
+  }
+
+  /** Restores a call's topic, and those that calls use but may not be reading, such as the inbox. */
+  restoreCall(call: string): void {
+    const transient = [...this.#ensured.values()].filter(({ isInternal, flush }) => isInternal && flush === 'os');
+    const names = [call, ...transient.map(({ channel }) => channel)];
+    this.cluster.refresh(names).then(
+      () => names.filter((name) => !this.#exists(name)).forEach((name) => this.restore(name)),
+      () => {}, // The next request restores what it needs.
+    );
   }
 
   /**

@@ -309,7 +309,7 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
     const channels = new Channels(client.cluster, this.#settings, logger);
     const publisher = new Publisher(client.cluster, this.#settings, (topic) => channels.restore(topic));
     const jobs = hasJobs ? new KafkaJobStore(client.cluster, this.#settings, channels, publisher) : undefined;
-    const calls = new CallLinks(client.cluster, this.#settings.maxMessageBytes);
+    const calls = new CallLinks(client.cluster, this.#settings.maxMessageBytes, (call) => channels.restoreCall(call));
     const limits = new GlobalLimits(client.cluster, this.#settings.sessionTimeoutMs);
     warnAboutShortLeases(logger, 'sessionTimeoutMs', this.#settings.leaseMs);
     this.#running = { client, publisher, limits, channels, outages, jobs, calls };

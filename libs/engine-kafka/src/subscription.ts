@@ -227,7 +227,9 @@ export class KafkaSubscription implements Subscription {
   async #start(): Promise<void> {
     const { channels, mode, from } = this.options;
     await this.cluster.refresh(channels, true); // With a cached count, old partitions would later look new.
-    const topics = await Promise.all(channels.map((channel) => existingTopic(this.cluster, channel)));
+    const topics = await Promise.all(
+      channels.map((name) => existingTopic(this.cluster, name, this.shared.restoreInternal)),
+    );
     if (mode.kind === 'history') return await this.#readHistory(partitionsOf(topics, mode.partition), mode);
     if (mode.kind === 'broadcast') {
       await this.#readFrom(mode.fromStart === true ? 'earliest' : 'latest', partitionsOf(topics, mode.partition));

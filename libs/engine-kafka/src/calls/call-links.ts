@@ -15,13 +15,23 @@ export class CallLinks {
   constructor(
     private readonly cluster: KafkaCluster,
     private readonly maxMessageBytes: number,
+    /** Called when the cluster is back after the connection to a call's router was lost. It may have returned empty. */
+    private readonly onReconnect: (call: string) => void,
   ) {}
 
   connect(id: string, listener: CallLinkListener): CallLink {
+    const disconnected = new Set<string>();
+    const reached = (call: string, state: 'up' | 'unrouted'): void => {
+      if (disconnected.delete(call)) this.onReconnect(call);
+      listener[state](call);
+    };
     const client = new CallClient(this.cluster, id, {
-      up: (call) => isolated(() => listener.up(call)),
-      down: (call, error) => isolated(() => listener.down(call, asTrunklineError(error))),
-      unrouted: (call) => isolated(() => listener.unrouted(call)),
+      up: (call) => isolated(() => reached(call, 'up')),
+      down: (call, error) => {
+        if (error.is('DISCONNECTED', 'UNREACHABLE', 'TIMED_OUT')) disconnected.add(call);
+        isolated(() => listener.down(call, asTrunklineError(error)));
+      },
+      unrouted: (call) => isolated(() => reached(call, 'unrouted')),
       receive: withIsolatedContext((frames: readonly RouterFrame[]) => {
         for (const frame of frames) listener.receive(frameWithSizeLimitFix(frame, this.maxMessageBytes));
       }),

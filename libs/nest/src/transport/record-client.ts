@@ -148,7 +148,7 @@ export class RecordClient {
       channel,
       preferred,
       subscription: { order: 'partition', concurrency: REPLY_CONCURRENCY },
-      createChannel: () => engine.ensure([spec]),
+      createChannel: () => engine.ensure([{ ...spec, isInternal: true }]),
       deliver: (response) => this.#receive(response),
       pendingIds: () => this.#pending.keys(),
     });
