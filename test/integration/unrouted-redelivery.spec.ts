@@ -43,7 +43,7 @@ describe('redeliver: false in a contract', () => {
   const Charge = call('charge', { request: json(), reply: json(), redeliver: false });
   const Export = call.stream('export', { request: json(), item: json(), redeliver: false });
 
-  it.each(['responder', 'nobody'])('warns once of each call when %s uses no router', async (unrouted) => {
+  it.each(['caller', 'responder', 'nobody'])('warns once of each call when %s uses no router', async (unrouted) => {
     const create = (service: string) => {
       const warn = (text: string) => void (service === unrouted || system.logs.push(text));
       const logger = { ...silentLogger, warn, child: () => logger };

@@ -122,6 +122,7 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
       this.consumer.counters.expired += 1;
       return await this.#publish(delivery, rejection);
     }
+    if (!(delivery instanceof RoutedRequest)) this.deps.routes.reportUnrouted(this.call);
     reportRepeat(this.deps, this.consumer, 'respond', message);
     try {
       const reply = await (shedder?.measure(() => this.#reply(request)) ?? this.#reply(request));
