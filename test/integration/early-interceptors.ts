@@ -1,12 +1,13 @@
-// Handlers whose interceptor ends before their method does. The methods ignore `signal`.
+// Handlers whose interceptor ends before their method does. Most methods ignore `signal`.
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { type NestInterceptor, UseInterceptors, applyDecorators } from '@nestjs/common';
 import { EventPattern, MessagePattern, Transport } from '@nestjs/microservices';
 import { type Bus, type Message, Reject, Respond, Subscribe, Work } from '@trunkline/nest';
 import { call, fixed, json, queue, topic } from '@trunkline/nest';
 import { until } from '@trunkline/testing';
+import { once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
-import { catchError, lastValueFrom, of, timeout } from 'rxjs';
+import { catchError, from, lastValueFrom, of, timeout } from 'rxjs';
 import type { System } from './transport/system.js';
 
 const WAIT_MS = 30_000;
@@ -108,6 +109,30 @@ function messageCases(system: System): void {
     await method.expectAloneBefore('b');
   });
 
+  it.each(['a job', 'an event of the transport'])('does not start a failed attempt at %s late', async (kind) => {
+    const pool = new BlockedMethod();
+    const transactions: Promise<unknown>[] = [];
+    // Its first call waits for a connection, in a promise that cannot be unsubscribed from.
+    const inTransaction: NestInterceptor = {
+      intercept: (_, next) => {
+        if (transactions.length > 0) return next.handle();
+        transactions.push(pool.run('connect').then(() => lastValueFrom(next.handle())));
+        return from(transactions[0]!);
+      },
+    };
+    const interceptors = [timesOut, inTransaction];
+    if (kind === 'a job') {
+      await enqueue(await system.native([[intercepted(Work(Jobs), interceptors), method.run]]), 'a');
+    } else {
+      await system.serve([[intercepted(EventPattern('seen'), interceptors), method.run]], { replaces: undefined });
+      await lastValueFrom(system.client({ replaces: undefined }).emit('seen', 'a'));
+    }
+    await until('the second attempt starts', () => method.started.length > 0, WAIT_MS);
+    pool.release();
+    await expect(Promise.race([transactions[0], delay(QUIET_MS)])).rejects.toMatchObject({ code: 'ABORTED' });
+    expect(method.started).toEqual(['a']);
+  });
+
   it('keeps a Reject that the method throws afterwards', async () => {
     const rejectLate = () => delay(100).then(() => Promise.reject(new Reject('no such order')));
     const bus = await system.native([[intercepted(Work(Jobs), [fallsBack, timesOut]), rejectLate]]);
@@ -155,6 +180,33 @@ function requestCases(system: System): void {
       method.release();
       await send(await system.native([[intercepted(decorator), method.run]]), 'b');
       expect(method.started).toEqual(['a', 'b']);
+    });
+  });
+
+  describe('whose method follows its signal', () => {
+    const limit = { timeoutMs: 1_000 };
+    const requestWithin = (bus: Bus, payload: string) => bus.request(Ask, payload, limit);
+    const follow = async (payload: string, { signal }: Message): Promise<void> => {
+      await Promise.race([method.run(payload), once(signal, 'abort')]);
+      if (signal.aborted) method.started.push('aborted');
+    };
+
+    it.each<[string, unknown, (bus: Bus, payload: string) => Promise<unknown>]>([
+      ['the timeoutMs of a call', Respond(Ask, limit), request],
+      ['the timeoutMs of a stream', Respond(List, limit), read],
+      ['the timeoutMs of an upload', Respond(Store, limit), (bus, payload) => bus.upload(Store, payload, [])],
+      ['the deadline of a failed call', Respond(Ask), requestWithin],
+    ])('still aborts it at %s', async (_, decorator, send) => {
+      const bus = await system.native([[intercepted(decorator), follow]]);
+      await expect(send(bus, 'a')).rejects.toThrow('Timeout has occurred');
+      await until('it is aborted', () => method.started.includes('aborted'), 5_000);
+    });
+
+    it('lets it pass the deadline after a successful response', async () => {
+      const bus = await system.native([[intercepted(Respond(Ask), [detaches]), follow]]);
+      expect(await requestWithin(bus, 'a')).toBe('early');
+      await delay(limit.timeoutMs + QUIET_MS);
+      expect(method.started).toEqual(['a']);
     });
   });
 

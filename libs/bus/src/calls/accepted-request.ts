@@ -12,7 +12,7 @@ import {
   idHeader,
   parseReplyTo,
 } from '../core/messages/headers.js';
-import { remainingWork } from '../core/messages/answered-runs.js';
+import { afterRemainingWork, keepsDeadline } from '../core/messages/answered-runs.js';
 import { DeliveredMessage } from '../core/messages/message.js';
 import type { RepeatReason } from '../core/monitoring/observer.js';
 import type { CancellationListener } from './cancellation-listener.js';
@@ -126,11 +126,12 @@ export function watchCancellation(
   return {
     ignoreDeadline: () => timer?.cancel(),
     end: () => {
-      timer?.cancel();
+      if (!keepsDeadline(delivery)) timer?.cancel();
       cancellations.forget(id);
-      const work = remainingWork(delivery);
-      if (work === undefined) consumer.untrack(message);
-      else void work.then(() => consumer.untrack(message));
+      afterRemainingWork(delivery, () => {
+        timer?.cancel();
+        consumer.untrack(message);
+      });
     },
   };
 }

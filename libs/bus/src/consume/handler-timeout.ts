@@ -4,6 +4,7 @@ import type { Delivery } from '../core/engine.js';
 import type { TrunklineError } from '../core/errors/error.js';
 import type { BatchHandler } from '../core/options/handler-options.js';
 import { wrongType } from '../core/options/input-types.js';
+import { afterRemainingWork } from '../core/messages/answered-runs.js';
 import { positionOf } from '../core/messages/log-position.js';
 import type { DeliveredMessage } from '../core/messages/message.js';
 import type { RunController } from '../core/messages/run-signals.js';
@@ -95,7 +96,7 @@ export class HandlerTimeout {
     return this.#abandoned.get(delivery);
   }
 
-  /** Starts the timer of one run. Call the result when the run has ended. */
+  /** Starts the timer of one run. Call the result when its handler returns. Work after a response is timed too. */
   start(message: DeliveredMessage, onTimeout: (error: TrunklineError) => void): () => void {
     let forget: (() => void) | undefined;
     const timer = this.clock.after(this.timeoutMs, () => {
@@ -104,10 +105,11 @@ export class HandlerTimeout {
       forget = () => this.#overdue.delete(run);
       onTimeout(handlerTimedOut(`${this.handlerName}: the handler exceeded timeoutMs (${this.timeoutMs})`));
     });
-    return () => {
-      timer.cancel();
-      forget?.();
-    };
+    return () =>
+      afterRemainingWork(message.delivery, () => {
+        timer.cancel();
+        forget?.();
+      });
   }
 
   /** The handler gets copies with signals of their own: an aborted original would count as interrupted, not failed. */

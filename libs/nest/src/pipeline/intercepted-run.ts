@@ -1,4 +1,5 @@
 import type { CallHandler, ExecutionContext, NestInterceptor } from '@nestjs/common';
+import { TrunklineError } from '@trunkline/bus';
 import { IdleWaiter, isPromise } from '@trunkline/bus/engine';
 import { Observable, isObservable } from 'rxjs';
 import { tapped } from './observables.js';
@@ -26,6 +27,7 @@ export class InterceptedRun {
   /** The method's calls, and the interceptors and subscriptions that may still call it. */
   #pending = 0;
   #calls = 0;
+  #hasFailed = false;
 
   constructor(interceptors: readonly unknown[], args: readonly unknown[], method: Next) {
     this.interceptors = interceptors.map((each) => this.#counted(each as NestInterceptor));
@@ -45,8 +47,18 @@ export class InterceptedRun {
     return this.#idle.wait();
   }
 
+  /**
+   * Call when the interceptors have failed. One of them may still call the method from a promise, such as that of a
+   * transaction. Once the run has ended, that call is rejected, because it would overlap the next attempt.
+   */
+  failed(): void {
+    void this.ended().then(() => (this.#hasFailed = true));
+  }
+
   /** Nest must call this instead of the method. */
   readonly next: Next = async () => {
+    if (this.#hasFailed)
+      throw new TrunklineError('ABORTED', 'the handler was not started, because its interceptors had already failed');
     const end = this.#begin();
     const call = ++this.#calls;
     const record = (outcome: Outcome): void => {

@@ -21,10 +21,11 @@ export async function interceptedResult(
     if (isObservable(result)) result = await lastValueFrom(result, { defaultValue: undefined });
   } catch (reason) {
     failure = { reason };
+    run.failed();
   }
   if (run.isRunning) {
     if (request === undefined) await run.ended();
-    else continueAfterResponse(request, run.ended());
+    else continueAfterResponse(request, run.ended(), failure !== undefined);
   }
   const { outcome } = run;
   if (outcome?.isFailure === true && isPreserved(outcome.reason) && !isPreserved(failure?.reason)) throw outcome.reason;

@@ -38,16 +38,19 @@ function followMethods(consumer: NestInternals['interceptorsConsumer']): void {
 
 /** The results of an event end when its method does. Those of a request do not wait, but it keeps its slot. */
 function outlasted(results: Observable<unknown>, run: InterceptedRun, context: HandlerContext): Observable<unknown> {
-  const end = (notify: () => void): void => {
+  const end = (notify: () => void, hasFailed = false): void => {
     if (!run.isRunning) return notify();
     if (isEventContext(context)) return void run.ended().then(notify);
-    continueAfterResponse(context.message, run.ended());
+    continueAfterResponse(context.message, run.ended(), hasFailed);
     notify();
   };
   return new Observable((subscriber) => {
     const subscription = results.subscribe({
       next: (value) => subscriber.next(value),
-      error: (reason: unknown) => end(() => subscriber.error(reason)),
+      error: (reason: unknown) => {
+        run.failed();
+        end(() => subscriber.error(reason), true);
+      },
       complete: () => end(() => subscriber.complete()),
     });
     return () => {

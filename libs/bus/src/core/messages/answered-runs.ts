@@ -3,14 +3,16 @@ import type { Delivery } from '../engine.js';
 import { DeliveredMessage } from './message.js';
 
 const runs = new WeakMap<Delivery, Promise<void>>();
+const failedRequests = new WeakSet<Delivery>();
 
 /**
  * Keeps a request's slot after its response, and makes a shutdown wait, until `ended` resolves. Call it before the handler
- * returns. `ended` must not reject.
+ * returns. `ended` must not reject. `hasFailed` says whether the response is an error.
  */
-export function continueAfterResponse(message: unknown, ended: Promise<void>): void {
+export function continueAfterResponse(message: unknown, ended: Promise<void>, hasFailed: boolean): void {
   if (!(message instanceof DeliveredMessage)) return;
   const { delivery } = message;
+  if (hasFailed) failedRequests.add(delivery);
   const all: Promise<void> = Promise.all([runs.get(delivery), ended]).then(() => {
     if (runs.get(delivery) === all) runs.delete(delivery);
   });
@@ -20,6 +22,18 @@ export function continueAfterResponse(message: unknown, ended: Promise<void>): v
 /** The work of a request that continues after its response, if there is any. */
 export function remainingWork(delivery: Delivery): Promise<void> | undefined {
   return runs.get(delivery);
+}
+
+/** Whether the caller's deadline aborts the remaining work. After a successful response, the caller may rely on that work. */
+export function keepsDeadline(delivery: Delivery): boolean {
+  return failedRequests.has(delivery);
+}
+
+/** Calls `end` once a request has no remaining work, which is usually immediately. */
+export function afterRemainingWork(delivery: Delivery, end: () => void): void {
+  const work = runs.get(delivery);
+  if (work === undefined) end();
+  else void work.then(end);
 }
 
 /**
