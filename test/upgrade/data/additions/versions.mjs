@@ -16,6 +16,7 @@ import * as flows from './scenarios/flows.mjs';
 import * as handledBy from './scenarios/handled-by.mjs';
 import * as headerCopies from './scenarios/header-copies.mjs';
 import * as inbox from './scenarios/inbox.mjs';
+import * as inboxPositions from './scenarios/inbox-positions.mjs';
 import * as initialCopy from './scenarios/initial-copy.mjs';
 import * as importCheckpoint from './scenarios/import-checkpoint.mjs';
 import * as interruptedRun from './scenarios/interrupted-run.mjs';
@@ -119,5 +120,5 @@ export const VERSIONS = {
   },
   v14: { stores: { redis: { stateCopy }, postgres: { outboxServer } } },
   v15: { stores: { 'single-node': { jobPacing }, redis: { jobPacing, importCheckpoint } } },
-  v16: { stores: { 'single-node': { handledBy }, redis: { handledBy, positionKeys } } },
+  v16: { stores: { 'single-node': { handledBy }, redis: { handledBy, positionKeys }, postgres: { inboxPositions } } },
 };

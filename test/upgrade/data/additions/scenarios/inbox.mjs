@@ -23,7 +23,7 @@ export async function read(store) {
 
 export const expected = () => ({ handled: ['skipped', 'skipped'], newSource: 'ran', newId: 'ran' });
 
-function connect({ url }) {
+export function connect({ url }) {
   const pool = new pg.Pool({ connectionString: url });
   return { pool, inbox: new PostgresInbox({ transaction: pgTransactions(pool), retentionMs: CENTURY_MS }) };
 }
