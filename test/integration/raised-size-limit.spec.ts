@@ -83,7 +83,7 @@ it('a start warns once for each topic with payloads, until its command has run',
   await deploy(4 * MIB);
   const expected = ['files', 'files.shop.dead', 'render', 'render.workers.dead', 'swap'];
   await until('all are reported', () => warnings.length >= expected.length);
-  expect(warnings.map((text) => text.split(' ')[1]).toSorted()).toEqual(expected);
+  expect(warnings.map((text) => text.split(' ')[1]!).toSorted()).toEqual(expected);
   for (const text of warnings.splice(0)) await applyCommandIn(text);
   await (await deploy(4 * MIB)).publish(Files, LARGE);
   expect(warnings).toEqual([]);

@@ -21,5 +21,5 @@ it('names each common mistake in its error', () => {
 it('does not blame `tracked` for a mistake on a plain queue, with a compiler that lists several overloads', () => {
   const { output } = compile('test/types/mistakes', 'typescript');
   expect(output).toContain("Did you mean to write 'delayMs'?");
-  expect(output).not.toContain("parameter of type 'TrackedQueue");
+  expect(output).not.toMatch(/'QueueWithKinds<string, string>' is missing .*: tracked/);
 });
