@@ -151,10 +151,11 @@ describe('share groups', () => {
     expect(await one.fetch()).toEqual(['first x1', 'old x1']);
     await one.acknowledge(0, 1, RELEASE);
     await write('k', 'new');
-    await until('the old value is compacted', async () => {
-      await write('filler', 'filler');
-      return !(await fetch(test, topic)).values.includes('old');
-    });
+    // One later record rolls the segment. A record for each poll would create segments faster than a busy disk syncs them.
+    const writtenMs = nodeClock.nowMs();
+    await until('segment.ms has passed', () => nodeClock.nowMs() > writtenMs + 1);
+    await write('filler', 'filler');
+    await until('the old value is compacted', async () => !(await fetch(test, topic)).values.includes('old'));
     expect((await one.fetch()).slice(0, 2)).toEqual(['first x2', 'new x1']);
     const [before] = await lagOf(groupId);
     expect([await one.acknowledge(1, 1, ACCEPT), await one.acknowledge(0, 0, ACCEPT)]).toEqual([
