@@ -9,7 +9,18 @@ import type {
 } from './contract-types.js';
 
 const CHANNEL = { partitions: true, retentionMs: true } as const;
-const ANY_CALL = { ...CHANNEL, request: true, timeoutMs: true, redeliver: true, record: true, errors: true } as const;
+/** Programs share one object of codecs between the three types of call. A missing codec has its own error. */
+const ANY_CALL = {
+  ...CHANNEL,
+  request: true,
+  reply: true,
+  item: true,
+  part: true,
+  timeoutMs: true,
+  redeliver: true,
+  record: true,
+  errors: true,
+} as const;
 const NAMES = {
   topic: {
     ...CHANNEL,
@@ -37,13 +48,9 @@ const NAMES = {
     keepFailedCount: true,
     keepPayloads: true,
   } satisfies Names<TrackedQueueOptions>,
-  call: { ...ANY_CALL, reply: true, broadcast: true, everyone: true } satisfies Names<
-    CallOptions<never, never, never, never>
-  >,
-  stream: { ...ANY_CALL, item: true } satisfies Names<StreamCallOptions<never, never, never, never>>,
-  upload: { ...ANY_CALL, part: true, reply: true } satisfies Names<
-    UploadCallOptions<never, never, never, never, never, never>
-  >,
+  call: { ...ANY_CALL, broadcast: true, everyone: true } satisfies Names<CallOptions<never, never, never, never>>,
+  stream: ANY_CALL satisfies Names<StreamCallOptions<never, never, never, never>>,
+  upload: ANY_CALL satisfies Names<UploadCallOptions<never, never, never, never, never, never>>,
 };
 
 /** A contract is defined before there is a logger, so it carries its warnings to each bus that uses it. */
