@@ -28,7 +28,7 @@ export { type ScheduleRecords, scheduleRecords } from './queues/job-store/schedu
 export { storedRecurrence } from './queues/job-store/schedules/stored-recurrence.js';
 export { statusOf as storedJobStatus } from './queues/job-store/stored-job.js';
 export { manualTick } from './queues/log-store/schedules/manual-tick.js';
-export { continueAfterResponse, untilSlotIsFree } from './core/messages/answered-runs.js';
+export { continueAfterResponse, untilSlotIsFree } from './core/messages/early-responses.js';
 export { SharedSlots } from './consume/shared-slots.js';
 export { reportDuplicateCheck } from './consume/skipped-duplicates.js';
 export { type RequestWatch, watchRequest } from './core/messages/request-watch.js';

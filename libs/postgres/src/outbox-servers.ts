@@ -114,7 +114,7 @@ function serverOf({ prepared: { capabilities } }: OutboxBus, role: EngineRole): 
   return capabilities.combination?.engines[role].capabilities ?? capabilities;
 }
 
-/** False if it is unknown. The relay then reports the rows that nobody sends. */
+/** False if it is unknown. The relay then reports the rows that no relay sends. */
 async function isSameServer(one: OutboxBus, other: OutboxBus, role: EngineRole): Promise<boolean> {
   try {
     const [id, otherId] = await Promise.all([serverOf(one, role).storageId?.(), serverOf(other, role).storageId?.()]);

@@ -12,7 +12,7 @@ import {
   idHeader,
   parseReplyTo,
 } from '../core/messages/headers.js';
-import { afterRemainingWork, keepsDeadline } from '../core/messages/answered-runs.js';
+import { afterRemainingWork, keepsDeadline } from '../core/messages/early-responses.js';
 import { DeliveredMessage } from '../core/messages/message.js';
 import type { RepeatReason } from '../core/monitoring/observer.js';
 import type { CancellationListener } from './cancellation-listener.js';

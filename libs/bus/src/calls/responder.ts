@@ -11,7 +11,7 @@ import { decodePayload } from '../core/contracts/decoding.js';
 import { isMixed, skippingOthers } from '../core/contracts/mixed-channels.js';
 import type { Delivery, OutgoingMessage } from '../core/engine.js';
 import { CallFailed, Reject, TrunklineError } from '../core/errors/error.js';
-import { untilSlotIsFree } from '../core/messages/answered-runs.js';
+import { untilSlotIsFree } from '../core/messages/early-responses.js';
 import type { DeliveredMessage } from '../core/messages/message.js';
 import type { RespondHandler, RespondOptions } from '../core/options/handler-options.js';
 import { isHandlerTimeout } from '../core/options/timeouts.js';

@@ -4,7 +4,7 @@ import type { Delivery } from '../core/engine.js';
 import type { TrunklineError } from '../core/errors/error.js';
 import type { BatchHandler } from '../core/options/handler-options.js';
 import { wrongType } from '../core/options/input-types.js';
-import { afterRemainingWork } from '../core/messages/answered-runs.js';
+import { afterRemainingWork } from '../core/messages/early-responses.js';
 import { positionOf } from '../core/messages/log-position.js';
 import type { DeliveredMessage } from '../core/messages/message.js';
 import type { RunController } from '../core/messages/run-signals.js';

@@ -1,6 +1,6 @@
 import type { Clock, Timer } from '@trunkline/kernel';
 import type { Delivery } from '../core/engine.js';
-import { remainingWork } from '../core/messages/answered-runs.js';
+import { remainingWork } from '../core/messages/early-responses.js';
 import { positionOf } from '../core/messages/log-position.js';
 import type { DeliveredMessage } from '../core/messages/message.js';
 import type { ConsumerSpec } from './consumer-spec.js';
@@ -11,7 +11,7 @@ const CHECK_MS = 1_000;
 /** How long a run without `timeoutMs` may take before it is logged. A request's time counts from its abort. */
 const LIMITS_MS = { event: 60_000, job: 600_000, request: 5_000 };
 /** The same for a request that continues after its response. */
-const ANSWERED_LIMIT_MS = 60_000;
+const RESPONDED_LIMIT_MS = 60_000;
 
 /** Finds the runs of one handler that seem never to end, and logs each once. One timer serves them all. */
 export class HungRuns {
@@ -79,10 +79,10 @@ export class HungRuns {
   }
 
   #hungAtMs(message: DeliveredMessage, nowMs: number): number {
-    const isAnswered = remainingWork(message.delivery) !== undefined;
-    if (this.#kind === 'request' && !message.isAborted && !isAnswered) return Infinity;
+    const hasResponded = remainingWork(message.delivery) !== undefined;
+    if (this.#kind === 'request' && !message.isAborted && !hasResponded) return Infinity;
     if (!this.#firstSeenMs.has(message)) this.#firstSeenMs.set(message, nowMs);
-    const limitMs = isAnswered ? ANSWERED_LIMIT_MS : LIMITS_MS[this.#kind];
+    const limitMs = hasResponded ? RESPONDED_LIMIT_MS : LIMITS_MS[this.#kind];
     return overdueAtMs(message.delivery) ?? this.#firstSeenMs.get(message)! + limitMs;
   }
 
@@ -94,7 +94,7 @@ export class HungRuns {
   /** The limit that a hung run has passed, and the remedy. */
   #limitOf({ delivery }: DeliveredMessage): string {
     if (remainingWork(delivery) !== undefined)
-      return `${ANSWERED_LIMIT_MS / 1_000} s, although its interceptors have ended; it keeps its slot until its method returns`;
+      return `${RESPONDED_LIMIT_MS / 1_000} s, although its interceptors have ended; it keeps its slot until its method returns`;
     const remedy = 'the handler must observe message.signal';
     if (this.#kind === 'request') return `its caller stopped waiting; ${remedy}`;
     if (overdueAtMs(delivery) !== undefined) return `its timeoutMs; ${remedy}`;

@@ -1,7 +1,7 @@
 import type { Clock, Timer } from '@trunkline/kernel';
 import type { Deliver, MessageHeaders } from '../core/engine.js';
 import { RedeliverAfter } from '../core/errors/engine-errors.js';
-import { remainingWork } from '../core/messages/answered-runs.js';
+import { remainingWork } from '../core/messages/early-responses.js';
 import { DeliveredMessage, type Message, historyOf, isAborted } from '../core/messages/message.js';
 import { watchRequest } from '../core/messages/request-watch.js';
 

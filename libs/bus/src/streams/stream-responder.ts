@@ -11,7 +11,7 @@ import { type Handle, type Handler, withInterceptors } from '../consume/intercep
 import { channelsOf } from '../core/channels.js';
 import type { StreamCall, UploadCall } from '../core/contracts/contract.js';
 import type { Delivery } from '../core/engine.js';
-import { untilSlotIsFree } from '../core/messages/answered-runs.js';
+import { untilSlotIsFree } from '../core/messages/early-responses.js';
 import type { RespondOptions, StreamHandler, UploadHandler } from '../core/options/handler-options.js';
 import type { Semaphore } from './semaphore.js';
 import { StreamLimit } from './stream-limit.js';

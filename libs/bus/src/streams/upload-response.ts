@@ -7,7 +7,7 @@ import type { UploadCall } from '../core/contracts/contract.js';
 import { decodePayload } from '../core/contracts/decoding.js';
 import type { Delivery, OutgoingMessage } from '../core/engine.js';
 import { TrunklineError } from '../core/errors/error.js';
-import { remainingWork } from '../core/messages/answered-runs.js';
+import { remainingWork } from '../core/messages/early-responses.js';
 import { HEADER, headerNumber } from '../core/messages/headers.js';
 import { headerText } from '../core/messages/message.js';
 import { caught } from '../core/errors/thrown-value.js';

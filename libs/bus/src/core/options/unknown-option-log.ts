@@ -25,9 +25,7 @@ export class UnknownOptionLog<Method extends string> {
   ) {}
 
   check(method: Method, subject: string, options: object): void {
-    const known = this.known[method];
-    if (!('retry' in options) && !hasUnknownName(options, known)) return; // Each send passes here.
-    for (const text of unknownOptionWarnings(`${method} ${subject}`, options, known)) {
+    for (const text of unknownOptionWarnings(`${method} ${subject}`, options, this.known[method])) {
       if (this.#logged.has(text) || this.#logged.size >= WARNINGS_MAX) continue;
       this.#logged.add(text);
       this.logger.warn(text);
@@ -54,11 +52,6 @@ export function retryWarnings(subject: string, retry: unknown): string[] {
   if (retry === undefined || retry === null) return [];
   if (typeof retry === 'object') return unknownOptionWarnings(`${subject}: retry`, retry, { names: RETRY });
   return [`${subject}: retry is a ${typeof retry} and is ignored; use an object such as { attempts: 3 }`];
-}
-
-function hasUnknownName(options: object, { names }: KnownOptions): boolean {
-  for (const name in options) if (names[name] !== true) return true;
-  return false;
 }
 
 function adviceFor(name: string, { names, advice }: KnownOptions): string {
