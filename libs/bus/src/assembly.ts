@@ -11,6 +11,8 @@ import { JobFeatures } from './queues/features/job-features.js';
 import { JobAccess } from './queues/job-access.js';
 import { BackgroundTasks } from './lifecycle/background-tasks.js';
 import { Lifecycle } from './lifecycle/lifecycle.js';
+import { Shutdown } from './lifecycle/shutdown.js';
+import { addShutdownSteps } from './lifecycle/shutdown-steps.js';
 import { UnmetOptions } from './lifecycle/unmet-options.js';
 import { RetentionWatch } from './losses/retention-watch.js';
 import { LossMonitor } from './losses/loss-monitor.js';
@@ -71,16 +73,14 @@ export function assemble(
     cancellations: components.cancellations,
     pauses,
     losses,
-    peerKinds: components.peerKinds,
-    inbox: components.inbox,
-    drainInbox: components.drainInbox,
     checks: [new RetentionWatch(components), new MisplacedChannels(components), unmet],
-    routes: components.routes,
     callers: [requests, streams],
     jobs,
     discovery: subscriptions.discovery,
     announcer: new Announcer(components, bus, consumers),
+    shutdown: new Shutdown(components, consumers, subscriptions.discovery),
   };
+  addShutdownSteps(managed.shutdown, components, managed);
   const inBackground = booleanOption('connectInBackground', options.connectInBackground);
   const lifecycle: Lifecycle = new Lifecycle(components, managed, inBackground);
   const observed = { ...managed, checks: [...managed.checks, tasks], requests, streams, subscriptions, declarations };

@@ -1,7 +1,6 @@
 import type { Announcer } from '../announcements/announcer.js';
 import type { CallDeadline } from '../calls/call-deadline.js';
 import type { CancellationListener } from '../calls/cancellation-listener.js';
-import type { Inbox } from '../calls/inbox.js';
 import type { GroupPauses } from '../consume/group-pauses.js';
 import type { HandlerConsumer } from '../consume/handler-consumer.js';
 import type { Channels } from '../core/channels.js';
@@ -10,42 +9,23 @@ import { type Contract, isCall } from '../core/contracts/contract.js';
 import type { ChannelSpec } from '../core/engine.js';
 import { TrunklineError } from '../core/errors/error.js';
 import type { BusHealth } from '../core/monitoring/health.js';
-import { DEFAULT_DRAIN_MS } from '../core/options/run-times.js';
 import type { RetrierDependencies } from '../core/start-retrier.js';
-import { waitAtMost } from '../core/waiting.js';
 import { engineLogger } from '../engine-kit/engine-logger.js';
-import type { LogStore } from '../queues/log-store/log-store.js';
 import type { AnyQueue } from '../queues/queue-backend.js';
 import type { StoreSelector } from '../queues/store-selector.js';
 import type { CodecPreparer } from '../send/codec-preparer.js';
-import type { Delays } from '../queues/log-store/delays/delays.js';
-import type { SendBatcher } from '../send/send-batcher.js';
-import type { SendOrder } from '../send/send-order.js';
-import type { SendValidator } from '../send/send-validator.js';
-import type { Sender } from '../send/sender.js';
 import type { Journal } from '../telemetry/journal.js';
 import type { TopicDiscovery } from '../topics/topic-discovery.js';
 import { BackgroundStart } from './background-start.js';
+import type { Shutdown } from './shutdown.js';
 import { ENGINE_ROLES, roleOfContract } from '../core/engine-roles.js';
 
-/** Sends that are in flight get at least this long to be acknowledged, even after the deadline has passed. */
-const SENDS_SETTLE_MS = 5_000;
-/** The last shutdown hook may have waited for a run's work, so the run gets this long to return. */
-const RUNS_SETTLE_MS = 1_000;
 const RESPONDER_STARTING = 'its responder in this process is still starting; use a longer timeoutMs during start-up';
 
 interface LifecycleDependencies extends RetrierDependencies, Pick<BusContext, 'service' | 'limits'> {
   readonly channels: Channels;
   readonly codecs: CodecPreparer;
-  readonly delays: Delays;
-  readonly logStore: LogStore;
-  readonly leftovers: { close(): void };
-  readonly failures: { drain(): Promise<void> };
   readonly stores: StoreSelector;
-  readonly batcher: SendBatcher;
-  readonly sender: Sender;
-  readonly claimOrder: SendOrder;
-  readonly validator: SendValidator | undefined;
   readonly journal: Journal | undefined;
 }
 
@@ -59,19 +39,11 @@ export interface ManagedComponents {
   readonly channelsAtStart: (unopened?: readonly string[]) => readonly ChannelSpec[];
   readonly cancellations: CancellationListener;
   readonly pauses: GroupPauses;
-  readonly inbox: Inbox;
-  readonly drainInbox: Inbox;
   /** The sources of the notices in health. */
-  readonly checks: readonly { start(): void; close?(): void }[];
-  readonly tasks: { stop(): Promise<void> };
-  readonly routes: { close(): Promise<void> };
+  readonly checks: readonly { start(): void }[];
   readonly discovery: TopicDiscovery;
   readonly announcer: Announcer;
-  readonly peerKinds: { close(): void };
-  readonly losses: { close(): Promise<void> };
-  readonly jobs: { close(): void; endWatches(): void };
-  /** The caller's side of requests and streams. */
-  readonly callers: readonly { idle(): Promise<void>; close(): void }[];
+  readonly shutdown: Shutdown;
 }
 
 type FurtherUses = Pick<ManagedComponents, 'declared' | 'queuesAtStart' | 'channelsAtStart'>;
@@ -109,9 +81,6 @@ export class Lifecycle implements HandlerControl {
   readonly #deps: LifecycleDependencies;
   readonly #components: ManagedComponents;
   readonly #background: BackgroundStart | undefined;
-  /** The handlers that `stop` has removed from `consumers`. They may still have runs. */
-  readonly #stopped = new Set<HandlerConsumer>();
-  #stopping: Promise<unknown> | undefined;
   #state: BusHealth['state'] = 'new';
   #connected: Promise<void> | undefined;
   #started: Promise<void> | undefined;
@@ -161,27 +130,12 @@ export class Lifecycle implements HandlerControl {
     else consuming.catch(() => {}); // The background start reports it.
   }
 
-  async stop(drainMs?: number): Promise<void> {
-    this.#deps.engine.capabilities.shutdownStarted?.();
-    const handlers = [...this.#components.consumers.values()].filter(({ spec }) => spec.isTable !== true);
-    const { discovery } = this.#components;
-    for (const handler of handlers) this.#stopped.add(handler);
-    this.#stopping = Promise.allSettled([
-      this.#stopping,
-      ...handlers.map((handler) => handler.stop(drainMs)),
-      ...discovery.subscribers.map((pattern) => pattern.close(drainMs)),
-    ]);
-    await this.#stopping;
-    // An HTTP server closes only after its streams of events have ended.
-    this.#components.jobs.endWatches();
+  stop(drainMs?: number): Promise<void> {
+    return this.#components.shutdown.stopHandlers(drainMs);
   }
 
   warnOfRunningHandlers(): void {
-    for (const { name, running } of this.#stopped) {
-      if (running.size === 0) continue;
-      const advice = "raise drainMs, and the platform's grace period, to let it finish first";
-      this.#deps.logger.warn(`${name}: still running as the shutdown hooks start; ${advice}`, { runs: running.size });
-    }
+    this.#components.shutdown.warnOfRunningHandlers();
   }
 
   /** Adds a handler, and starts it if `start` has already been called. */
@@ -198,19 +152,14 @@ export class Lifecycle implements HandlerControl {
 
   finishShutdown(drainMs?: number): Promise<void> {
     if (this.#state === 'running') void this.stop(drainMs); // Now, so that a `close` in this tick finds the handlers.
-    this.#closed ??= this.#close(async () => {
-      await this.stop(drainMs);
-      await this.#closeStopped(Math.min(drainMs ?? Infinity, RUNS_SETTLE_MS));
-      // `Infinity` is for handlers. A stream that this process reads might never end.
-      await this.#drain(drainMs === undefined || drainMs === Infinity ? DEFAULT_DRAIN_MS : drainMs);
-    });
+    this.#closed ??= this.#close((startEnded) => this.#components.shutdown.runGracefully(startEnded, drainMs));
     return this.#closed;
   }
 
   /** The deadline also applies to a shutdown in progress. */
   close(deadlineMs: number): Promise<void> {
-    const stopped = this.#closeStopped(deadlineMs);
-    this.#closed ??= this.#close(() => this.#drain(deadlineMs, stopped));
+    void this.#components.shutdown.closeStopped(deadlineMs);
+    this.#closed ??= this.#close((startEnded) => this.#components.shutdown.run(startEnded, deadlineMs));
     return this.#closed;
   }
 
@@ -383,11 +332,7 @@ export class Lifecycle implements HandlerControl {
     await Promise.all(opening.map(([, opened]) => opened));
   }
 
-  #closeStopped(deadlineMs: number): Promise<unknown> {
-    return Promise.allSettled([...this.#stopped].map((handler) => handler.close(deadlineMs)));
-  }
-
-  async #close(drain: () => Promise<void>): Promise<void> {
+  async #close(shutDown: (startEnded: Promise<unknown>) => Promise<void>): Promise<void> {
     this.#components.discovery.stop(new TrunklineError('CLOSED', `the bus of ${this.#deps.service} is closed`));
     if (this.#started === undefined) {
       this.#state = 'closed';
@@ -395,60 +340,8 @@ export class Lifecycle implements HandlerControl {
       return;
     }
     if (this.#state !== 'failed') this.#state = 'draining';
-    const tasksStopped = this.#components.tasks.stop();
     this.#background?.stop();
-    await this.#started.catch(() => {});
-    await this.#background?.settled;
-    this.#deps.engine.capabilities.shutdownStarted?.();
-    try {
-      await drain();
-      await waitAtMost(this.#deps.clock, SENDS_SETTLE_MS, tasksStopped);
-    } finally {
-      this.#deps.journal?.close();
-      this.#components.announcer.close();
-      this.#components.peerKinds.close();
-      await this.#deps.engine.close();
-    }
+    await shutDown(Promise.allSettled([this.#started, this.#background?.settled]));
     this.#state = 'closed';
-  }
-
-  /** Waits at most `deadlineMs` for handlers and callers, and then for the messages that they sent. */
-  async #drain(deadlineMs: number, stopped?: Promise<unknown>): Promise<void> {
-    const { clock, delays, batcher, stores, logStore } = this.#deps;
-    const { cancellations, pauses, inbox, drainInbox, routes, callers, jobs, losses } = this.#components;
-    const consumers = [...this.#components.consumers.values()];
-    const untilMs = clock.monotonicMs() + deadlineMs;
-    const remainingMs = (): number => Math.max(0, untilMs - clock.monotonicMs());
-    const patterns = this.#components.discovery.subscribers;
-    this.#deps.leftovers.close();
-    for (const check of this.#components.checks) check.close?.();
-    await Promise.allSettled([...consumers, ...patterns, delays].map((each) => each.close(deadlineMs)));
-    await stopped;
-    const wereBuilt = await waitAtMost(clock, Math.max(remainingMs(), SENDS_SETTLE_MS), this.#sendsBuilt());
-    await waitAtMost(clock, remainingMs(), Promise.all(callers.map((each) => each.idle())));
-    for (const each of callers) each.close();
-    await waitAtMost(
-      clock,
-      Math.max(remainingMs(), SENDS_SETTLE_MS),
-      stores.idle().then(async () => {
-        if (wereBuilt) await this.#sendsBuilt(); // A job that waited for its queue's store is built only now.
-        await logStore.tracked.idle();
-      }),
-    );
-    await waitAtMost(clock, Math.max(remainingMs(), SENDS_SETTLE_MS), this.#deps.failures.drain());
-    jobs.close();
-    await Promise.allSettled(
-      [cancellations, pauses, ...new Set([inbox, drainInbox]), routes, logStore.tracked, losses].map((each) =>
-        each.close(),
-      ),
-    );
-    await waitAtMost(clock, Math.max(remainingMs(), SENDS_SETTLE_MS), batcher.idle());
-  }
-
-  /** Resolves when no send waits for its channel, its validator or the claim store. */
-  async #sendsBuilt(): Promise<void> {
-    await this.#deps.sender.channelsCreated();
-    await this.#deps.validator?.idle();
-    await this.#deps.claimOrder.idle();
   }
 }
