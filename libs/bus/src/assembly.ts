@@ -4,8 +4,6 @@ import { Caller } from './streams/caller.js';
 import type { Components } from './components.js';
 import { GroupPauses } from './consume/group-pauses.js';
 import { HandlerRegistry } from './consume/handler-registry.js';
-import type { BusOptions } from './core/options/bus-options.js';
-import { booleanOption } from './core/context.js';
 import type { PlanOptions, ResourcePlan } from './core/port/resources.js';
 import { JobFeatures } from './queues/features/job-features.js';
 import { JobAccess } from './queues/job-access.js';
@@ -36,11 +34,7 @@ export interface Assembly {
 }
 
 /** Builds the features of a bus on its shared components, and gives the lifecycle what it must start and stop. */
-export function assemble(
-  components: Components,
-  bus: ConstructorParameters<typeof Announcer>[1],
-  options: Pick<BusOptions, 'connectInBackground'>,
-): Assembly {
+export function assemble(components: Components, bus: ConstructorParameters<typeof Announcer>[1]): Assembly {
   const losses = new LossMonitor(components);
   const registry: HandlerRegistry = new HandlerRegistry(
     components.service,
@@ -70,7 +64,6 @@ export function assemble(
     declared: declarations.sends,
     queuesAtStart: () => queuesAtStart(sources()),
     channelsAtStart: (unopened?: readonly string[]) => channelsAtStart(sources(unopened)),
-    cancellations: components.cancellations,
     pauses,
     losses,
     checks: [new RetentionWatch(components), new MisplacedChannels(components), unmet],
@@ -81,8 +74,7 @@ export function assemble(
     shutdown: new Shutdown(components, consumers, subscriptions.discovery),
   };
   addShutdownSteps(managed.shutdown, components, managed);
-  const inBackground = booleanOption('connectInBackground', options.connectInBackground);
-  const lifecycle: Lifecycle = new Lifecycle(components, managed, inBackground);
+  const lifecycle: Lifecycle = new Lifecycle({ ...components, pauses }, managed);
   const observed = { ...managed, checks: [...managed.checks, tasks], requests, streams, subscriptions, declarations };
   const status = new BusStatus(components, observed, lifecycle);
   const plan = (planOptions: PlanOptions): ResourcePlan => {

@@ -99,7 +99,7 @@ export class Bus implements BusApi {
     this.service = components.service;
     this.logger = components.logger;
     this.prepared = components.prepared;
-    this.#assembly = viewed ? viewed.#assembly : assemble(components, this, options);
+    this.#assembly = viewed ? viewed.#assembly : assemble(components, this);
   }
 
   /**

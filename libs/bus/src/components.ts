@@ -33,9 +33,11 @@ import { type TelemetrySettings, telemetrySettings } from './telemetry/telemetry
 import { PeerKinds } from './topics/peer-kinds.js';
 import { type Compat, createCompat } from './compat/index.js';
 import { engineFor } from './core/engine-roles.js';
+import { StartPolicy } from './core/start.js';
 
 /** The long-lived components of one bus, together with its context. */
 export interface Components extends BusContext, Compat {
+  readonly startPolicy: StartPolicy;
   readonly channels: Channels;
   readonly batcher: SendBatcher;
   readonly fullChannels: FullChannels;
@@ -108,9 +110,11 @@ export function createComponents(options: BusOptions): Components {
   const prepared = new PreparedMessages({ ...sending, delays, router });
   const inbox = new Inbox({ ...context, channels });
   const home = engineFor(engine, 'topics');
+  const inBackground = booleanOption('connectInBackground', options.connectInBackground);
   return {
     ...sending,
     ...compat,
+    startPolicy: new StartPolicy(context, inBackground && engine.capabilities.retriableStart === true),
     fullChannels,
     codecs,
     claimOrder,

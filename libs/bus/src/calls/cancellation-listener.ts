@@ -7,6 +7,7 @@ import { HEADER } from '../core/messages/headers.js';
 import { headerText } from '../core/messages/message.js';
 import { readHistory } from '../engine-kit/read-history.js';
 import { CancelledRequests } from './cancelled-requests.js';
+import { subscribeTo } from '../core/waiting.js';
 
 type ListenerDependencies = Pick<BusContext, 'engine' | 'clock' | 'logger'>;
 
@@ -18,6 +19,8 @@ export class CancellationListener {
   readonly #watched = new InFlightMap<string, () => void>();
   readonly #cancelled: CancelledRequests;
   readonly #subscriptions = new Set<Subscription>();
+  readonly #listening = new Map<string, Promise<void>>();
+  readonly #closed = new AbortController();
 
   constructor(private readonly deps: ListenerDependencies) {
     this.#cancelled = new CancelledRequests(deps);
@@ -25,11 +28,26 @@ export class CancellationListener {
 
   /** Starts listening for these calls. Their control channels must exist. */
   async listen(calls: readonly string[]): Promise<void> {
-    if (calls.length === 0) return;
+    const added = calls.filter((call) => !this.#listening.has(call));
+    const subscribing = added.length === 0 ? DONE : this.#subscribe(added);
+    for (const call of added) this.#listening.set(call, subscribing);
+    subscribing.catch(() => added.forEach((call) => this.#listening.delete(call)));
+    await Promise.all(calls.map((call) => this.#listening.get(call)!));
+  }
+
+  async #subscribe(calls: readonly string[]): Promise<void> {
     const channels = calls.map(controlChannel);
     const mode = { kind: 'broadcast' } as const;
-    const subscription = await this.deps.engine.subscribe(
-      { channels, mode, order: 'none', concurrency: 16, from: 'latest' },
+    const subscription = await subscribeTo(
+      this.deps.engine,
+      {
+        channels,
+        mode,
+        order: 'none',
+        concurrency: 16,
+        from: 'latest',
+        signal: AbortSignal.any([this.#closed.signal]),
+      },
       (delivery) => this.#receive(delivery),
     );
     this.#subscriptions.add(subscription);
@@ -70,6 +88,7 @@ export class CancellationListener {
   }
 
   async close(): Promise<void> {
+    this.#closed.abort();
     await Promise.all([...this.#subscriptions].map((subscription) => subscription.close(0)));
   }
 

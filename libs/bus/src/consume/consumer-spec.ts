@@ -53,6 +53,8 @@ export interface ConsumerSpec {
     | undefined;
   /** Runs no application code, so it keeps reading until the bus closes. */
   readonly isTable?: boolean;
+  /** For a table: why it cannot be used. */
+  readonly problem?: () => Error | undefined;
   /** See `SubscriptionOptions`. */
   readonly recreated?: (channel: string) => void;
   /** See `SubscriptionOptions`. */

@@ -21,6 +21,7 @@ import { groupOfNotice } from '../redrives/records.js';
 import type { HandlerConsumer } from './handler-consumer.js';
 import type { ReplayMarks } from './replay-marks.js';
 import { engineFor } from '../core/engine-roles.js';
+import { subscribeTo } from '../core/waiting.js';
 
 /** The number of records remembered. The oldest is dropped first. */
 const LIMIT_RECORDS_MAX = 30_000;
@@ -117,7 +118,8 @@ export class GroupPauses {
     const { engine, channels, shared } = this.deps;
     try {
       await channels.create([shared.pauses]);
-      this.#subscription = await engine.subscribe(
+      this.#subscription = await subscribeTo(
+        engine,
         {
           channels: [shared.pauses.channel],
           mode: { kind: 'broadcast' },
@@ -125,13 +127,18 @@ export class GroupPauses {
           concurrency: 1,
           from: 'latest',
           isQuiet: true,
+          signal: this.#closed.signal,
           recreated: () => this.#reset(),
         },
         (delivery) => this.#receive(delivery, true),
       );
-      if (this.#closed.signal.aborted) return await this.#subscription.close(0);
       if (lacksFeature(engine, 'replay')) return;
-      for await (const delivery of readHistory(this.deps, shared.pauses.channel, { catchUp: true }))
+      for await (const delivery of readHistory(
+        this.deps,
+        shared.pauses.channel,
+        { catchUp: true },
+        this.#closed.signal,
+      ))
         await this.#receive(delivery, false);
     } catch (reason) {
       const subscription = this.#subscription;

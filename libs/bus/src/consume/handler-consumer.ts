@@ -1,6 +1,12 @@
 import type { Channels } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
-import type { Delivery, PositionListener, Subscription, SubscriptionCapacity } from '../core/engine.js';
+import type {
+  Delivery,
+  PositionListener,
+  Subscription,
+  SubscriptionCapacity,
+  SubscriptionOptions,
+} from '../core/engine.js';
 import { TrunklineError } from '../core/errors/error.js';
 import { CONCURRENCY_MAX, type GroupLimits } from '../core/options/group-limits.js';
 import type { RegisteredHandler } from '../core/options/handler-options.js';
@@ -9,8 +15,8 @@ import { positionOf } from '../core/messages/log-position.js';
 import type { DeliveredMessage } from '../core/messages/message.js';
 import { type HandlerMetrics, Outcomes } from '../core/monitoring/metrics.js';
 import { DEFAULT_DRAIN_MS, SHUTDOWN_WAIT_MS } from '../core/options/run-times.js';
-import type { StartRetrier } from '../core/start-retrier.js';
-import { waitAtMost } from '../core/waiting.js';
+import { Start, type StartPolicy } from '../core/start.js';
+import { subscribeTo, waitAtMost } from '../core/waiting.js';
 import type { FlowIds } from '../telemetry/flow-ids.js';
 import type { Journal } from '../telemetry/journal.js';
 import { AbortableMessages } from './abortable-messages.js';
@@ -39,6 +45,7 @@ const ABORT_SETTLES_MS = 1_000;
 
 export interface ConsumerDependencies extends Pick<BusContext, 'engine' | 'clock' | 'logger'> {
   readonly channels: Channels;
+  readonly startPolicy: StartPolicy;
   readonly flowIds: FlowIds;
   /** Undefined unless the `journal` option is set. */
   readonly journal: Journal | undefined;
@@ -63,6 +70,7 @@ export class HandlerConsumer implements RegisteredHandler {
   ignored: WeakSet<Delivery> | undefined;
   /** Set if its positions are checkpointed. */
   positions: PositionListener | undefined;
+  readonly start: Start;
   readonly losses: HandlerLosses;
   readonly duplicates: SkippedDuplicates;
   readonly journal: Journal | undefined;
@@ -86,16 +94,10 @@ export class HandlerConsumer implements RegisteredHandler {
   #subscription: Subscription | undefined;
   /** The concurrency that the subscription has been given. */
   #concurrency: number;
-  readonly #markStarted: () => void;
-  readonly #started: Promise<void>;
-  #starting: Promise<void> | undefined;
-  #retries: AbortController | undefined;
-  #failure: Error | undefined;
   #paused = false;
   #isGroupPaused = false;
   #isBreakerPaused = false;
   #isHeld = false;
-  #deferredStart: (() => Promise<void>) | undefined;
   #closed = false;
   /** Set if it had running messages when it was stopped. */
   #stopping: { readonly drain: ConsumerDrain; readonly closed: Promise<void> } | undefined;
@@ -107,9 +109,7 @@ export class HandlerConsumer implements RegisteredHandler {
     /** Work besides deliveries that `close` waits for: open streams. */
     readonly settle: () => Promise<void> = () => Promise.resolve(),
   ) {
-    let markStarted = (): void => {};
-    this.#started = new Promise((resolve) => (markStarted = resolve));
-    this.#markStarted = markStarted;
+    this.start = new Start(deps.startPolicy);
     this.name = spec.name;
     this.#requests = spec.control && new HeldRequests();
     this.journal = deps.journal;
@@ -130,22 +130,21 @@ export class HandlerConsumer implements RegisteredHandler {
     }
   }
 
-  /** Resolves when it is consuming. With a `retrier`, failed attempts are repeated until it is closed. */
-  start(retrier?: StartRetrier): Promise<void> {
-    this.#markStarted();
-    // A held group member would block its partitions. Only a consumer that would otherwise miss messages subscribes,
-    // paused.
-    if (this.#isHeld && this.spec.mode.kind === 'group' && this.spec.from === 'earliest') {
-      this.#deferredStart = () => this.start(retrier);
-      return Promise.resolve();
-    }
-    this.#starting ??= retrier === undefined ? this.#start() : this.#startWithRetries(retrier);
-    return this.#starting;
+  /** Runs its start, unless that has begun. Without `setUp`, the bus has prepared it together with other handlers. */
+  consume(setUp?: () => Promise<void>): void {
+    const { start, spec } = this;
+    start.run(async () => {
+      if (setUp !== undefined) await start.step(setUp);
+      // A held group member would block its partitions. Only a consumer that would otherwise miss messages subscribes,
+      // paused.
+      if (this.#isHeld && spec.mode.kind === 'group' && spec.from === 'earliest') await start.defer();
+      await start.step(() => this.#subscribe(start.signal));
+    });
   }
 
   /** Delivers nothing until `ready` is called. Has no effect on a consumer that has started. */
   hold(): void {
-    if (this.#starting === undefined) this.#isHeld = true;
+    if (this.start.state === 'new') this.#isHeld = true;
   }
 
   /** Throws `UNSUPPORTED` if the handler needs transactions and the engine has none. */
@@ -153,18 +152,17 @@ export class HandlerConsumer implements RegisteredHandler {
     if (this.spec.transactional === true) requireTransactions(this.name, engineOf(this.deps.engine, this.spec.channel));
   }
 
-  async ready(): Promise<void> {
-    this.#activate();
-    await this.#started;
-    await this.#starting;
+  ready(): Promise<void> {
+    this.activate();
+    return this.start.ready();
   }
 
-  /** Records a permanent failure, which health and `ready` report. */
-  fail(error: Error): void {
-    this.#failure ??= error;
-    this.#starting ??= Promise.reject(error);
-    this.#starting.catch(() => {});
-    this.#markStarted();
+  /** Ends a {@link hold}. */
+  activate(): void {
+    if (!this.#isHeld) return;
+    this.#isHeld = false;
+    if (!this.#mustPause()) this.#subscription?.resume();
+    this.start.activate();
   }
 
   pause(): void {
@@ -236,11 +234,6 @@ export class HandlerConsumer implements RegisteredHandler {
     return status?.state === 'running' && status.assigned.length > 0;
   }
 
-  /** Whether its latest attempt to subscribe has failed. */
-  get hasFailedToStart(): boolean {
-    return this.#failure !== undefined && this.#subscription === undefined;
-  }
-
   /** Calls `listener` once it has subscribed. */
   onSubscribed(listener: (subscription: Subscription) => void): void {
     this.#subscribedListeners.push(listener);
@@ -289,7 +282,7 @@ export class HandlerConsumer implements RegisteredHandler {
     if (this.#requests === undefined) this.#subscription?.pause();
     if (this.#running.size === 0) return await this.close(defaultMs ?? SHUTDOWN_WAIT_MS);
     if (this.#requests === undefined) this.#subscription?.handOver?.();
-    this.#requests?.leave(this.#starting, () => this.#subscription);
+    this.#requests?.leave(this.#subscription);
     const drain = new ConsumerDrain(this.deps.clock, this.#running, defaultMs);
     // After the last run, its transaction may have yet to commit.
     const closed = drain.ended().then(() => this.#unsubscribe(this.#running.size === 0 ? DEFAULT_DRAIN_MS : 0));
@@ -310,11 +303,10 @@ export class HandlerConsumer implements RegisteredHandler {
   #markClosed(): void {
     this.#closed = true;
     for (const listener of this.#closeListeners) listener();
-    this.#retries?.abort();
+    this.start.cancel();
   }
 
   async #unsubscribe(deadlineMs: number): Promise<void> {
-    await this.#starting?.catch(() => {});
     const abort = this.deps.clock.after(deadlineMs, () => {
       this.#running.abandonAll();
       this.#requests?.giveUp();
@@ -336,11 +328,14 @@ export class HandlerConsumer implements RegisteredHandler {
     const blocked = status?.state === 'running' ? this.blockers.reason(status.assigned) : undefined;
     const isPausedByUser = this.#paused || this.#isGroupPaused;
     const tripped = isPausedByUser || status?.state === 'failed' ? undefined : this.breaker?.problem;
-    const failure = this.#failure?.message ?? blocked ?? tripped;
-    const current = this.#isHeld ? 'waiting' : (status?.state ?? this.#stateBeforeSubscribing());
+    const isDeferred = this.start.state === 'deferred';
+    const failure =
+      (isDeferred ? undefined : (this.start.error ?? this.spec.problem?.()))?.message ?? blocked ?? tripped;
+    const isWaiting = this.#isHeld || isDeferred || this.start.state === 'new';
+    const current = isWaiting ? 'waiting' : (status?.state ?? 'starting');
     const state = this.#closed ? 'closed' : failure !== undefined ? 'failed' : current;
     const pausedBy = state === 'paused' && this.#isGroupPaused ? 'its group is paused in all processes' : undefined;
-    const reason = failure ?? status?.reason ?? pausedBy;
+    const reason = failure ?? (isWaiting ? this.start.error?.detail : (status?.reason ?? pausedBy));
     const notice = this.#limitsNotice() ?? status?.notice ?? this.#hung.notice;
     const limits = this.spec.limits?.stored ?? {};
     const jobKinds = this.spec.source?.kinds?.names ?? [];
@@ -405,67 +400,51 @@ export class HandlerConsumer implements RegisteredHandler {
     else this.#subscription?.resume();
   }
 
-  #activate(): void {
-    if (!this.#isHeld) return;
-    this.#isHeld = false;
-    if (!this.#mustPause() && !this.#closed) this.#subscription?.resume();
-    this.#deferredStart?.().catch(() => {}); // `ready` reports it.
-  }
-
-  #stateBeforeSubscribing(): 'waiting' | 'starting' {
-    return this.#starting === undefined ? 'waiting' : 'starting';
-  }
-
-  async #startWithRetries(retrier: StartRetrier): Promise<void> {
-    this.#retries = new AbortController();
-    try {
-      await retrier.run(() => this.#start(), this.#retries.signal);
-    } catch (reason) {
-      if (!this.#closed) throw reason;
-    }
-  }
-
-  async #start(): Promise<void> {
-    if (this.#closed) return;
+  async #subscribe(signal: AbortSignal): Promise<void> {
     const { source } = this.spec;
+    await this.spec.prepare?.();
+    await source?.choose(); // A sender may have created the queue on another store since the bus chose one at start.
+    signal.throwIfAborted();
+    await source?.current?.prepare?.();
+    await this.deps.channels.create(this.spec.channels);
+    signal.throwIfAborted();
+    const capacity = this.#capacity;
+    this.#concurrency = capacity.concurrency;
+    this.checkTransactions();
+    const options = subscriptionOptions(this.spec, capacity, {
+      signal,
+      paused: true, // `close` does not wait for a join, so nothing may run during it.
+      finishing: this.spec.finishing,
+      lost: this.#onPartitionLost,
+      leaseLost: this.#onLeaseLost,
+      missed: this.losses.deleted,
+      hasTimedOut: this.#hung.hasTimedOut,
+      positions: this.positions,
+      noPosition: this.#newGroup?.noPosition,
+    });
+    const subscription = (this.#subscription = await this.#open(options));
+    if (this.#closed) return await subscription.close(0);
+    if (JSON.stringify(this.#capacity) !== JSON.stringify(capacity)) this.#resize();
+    this.#applyPause();
+    for (const listener of this.#subscribedListeners) listener(subscription);
+  }
+
+  async #open(options: SubscriptionOptions): Promise<Subscription> {
+    const { observer, route, source } = this.spec;
+    const observed = observer?.wrap(this.deliver) ?? this.deliver;
+    const deliver = this.deps.flowIds.tracking(this.#requests?.wrap(observed) ?? observed, route !== undefined);
+    const routed = route?.({ ...options, paused: this.#mustPause() }, deliver);
+    if (routed === undefined)
+      return await (source?.current
+        ? subscribeTo(source.current, options, deliver)
+        : subscribe(this.deps, options, deliver));
+    this.#subscription = routed; // It serves its router while it joins, so `close` must drain it.
     try {
-      await this.spec.prepare?.();
-      await source?.choose(); // A sender may have created the queue on another store since the bus chose one at start.
-      await source?.current?.prepare?.();
-      const { channels, finishing } = this.spec;
-      await this.deps.channels.create(channels);
-      // `close` does not wait for a background join, so nothing may run during it. A responder serves its router meanwhile.
-      const paused = this.#mustPause() || (this.#retries !== undefined && this.spec.route === undefined);
-      const capacity = this.#capacity;
-      this.#concurrency = capacity.concurrency;
-      this.checkTransactions();
-      const options = subscriptionOptions(this.spec, capacity, {
-        paused,
-        finishing,
-        lost: this.#onPartitionLost,
-        leaseLost: this.#onLeaseLost,
-        missed: this.losses.deleted,
-        hasTimedOut: this.#hung.hasTimedOut,
-        positions: this.positions,
-        noPosition: this.#newGroup?.noPosition,
-      });
-      const observed = this.spec.observer?.wrap(this.deliver) ?? this.deliver;
-      const held = this.#requests?.wrap(observed) ?? observed;
-      const deliver = this.deps.flowIds.tracking(held, this.spec.route !== undefined);
-      const routed = this.spec.route?.(options, deliver);
-      this.#subscription =
-        routed ?? (await (source?.current?.subscribe(options, deliver) ?? subscribe(this.deps, options, deliver)));
-      if (routed !== undefined) await routed.open();
-      if (this.#retries?.signal.aborted === true) return await this.#subscription.close(0); // `close` did not wait for it.
-      this.#failure = undefined;
-      if (JSON.stringify(this.#capacity) !== JSON.stringify(capacity)) this.#resize();
-      if (this.#mustPause()) this.#subscription.pause();
-      else if (paused) this.#subscription.resume();
-      for (const listener of this.#subscribedListeners) listener(this.#subscription);
+      await routed.open();
+      return routed;
     } catch (reason) {
-      if (this.spec.route !== undefined) this.#subscription = undefined;
-      this.#failure = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
-      throw this.#failure;
+      this.#subscription = undefined;
+      throw reason;
     }
   }
 }

@@ -35,9 +35,8 @@ export class HeldRequests {
       });
   }
 
-  /** Routed requests may run before the subscription has `started`. */
-  leave(started: Promise<void> | undefined, subscription: () => Subscription | undefined): void {
-    this.closed = Promise.allSettled([started]).then(() => subscription()?.close(HOLD_MS_MAX));
+  leave(subscription: Subscription | undefined): void {
+    this.closed = Promise.resolve(subscription?.close(HOLD_MS_MAX));
     this.closed.catch(() => {}); // The consumer's `close` reports it.
   }
 

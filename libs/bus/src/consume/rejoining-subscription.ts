@@ -8,6 +8,7 @@ import type {
   SubscriptionStatus,
 } from '../core/engine.js';
 import { errorMessage } from '../core/errors/thrown-value.js';
+import { subscribeTo } from '../core/waiting.js';
 
 /** A member rejoins this long after the last request to leave, in case the process that moves the group has crashed. */
 const LEAVE_MS = 10_000;
@@ -21,10 +22,12 @@ export async function subscribe(
   options: SubscriptionOptions,
   deliver: Deliver,
 ): Promise<Subscription> {
-  const first = await engine.subscribe(options, deliver);
+  const first = await subscribeTo(engine, options, deliver);
   const { isEvents = false, mode, paused = false } = options;
   if (!isEvents || mode.kind !== 'group' || engine.capabilities.admin?.moveGroup === undefined) return first;
-  return new RejoiningSubscription(clock, first, paused, () => engine.subscribe({ ...options, paused: true }, deliver));
+  return new RejoiningSubscription(clock, first, paused, (signal) =>
+    subscribeTo(engine, { ...options, paused: true, signal }, deliver),
+  );
 }
 
 /** A subscription that can leave its paused group for a while, so that the group's positions can be changed. */
@@ -48,7 +51,7 @@ export class RejoiningSubscription implements Subscription {
     private readonly clock: Clock,
     first: Subscription,
     private isPaused: boolean,
-    private readonly subscribePaused: () => Promise<Subscription>,
+    private readonly subscribePaused: (signal: AbortSignal) => Promise<Subscription>,
   ) {
     this.#current = first;
     if (first.resize !== undefined) this.resize = (capacity) => this.#resize(capacity);
@@ -120,7 +123,7 @@ export class RejoiningSubscription implements Subscription {
     const backoff = new ExponentialBackoff(REJOIN_BACKOFF);
     while (!signal.aborted) {
       try {
-        return this.#rejoined(await this.subscribePaused());
+        return this.#rejoined(await this.subscribePaused(signal));
       } catch (reason) {
         this.#error = errorMessage(reason);
         await sleep(this.clock, backoff.next(), signal);

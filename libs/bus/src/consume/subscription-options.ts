@@ -5,7 +5,8 @@ import type { ConsumerSpec } from './consumer-spec.js';
 /** Like `T`, but its optional properties may be undefined. */
 type OrUndefined<T> = { [Key in keyof T]: object extends Pick<T, Key> ? T[Key] | undefined : T[Key] };
 
-type StateKey = 'paused' | 'finishing' | 'lost' | 'leaseLost' | 'missed' | 'hasTimedOut' | 'positions' | 'noPosition';
+type StateKey =
+  'signal' | 'paused' | 'finishing' | 'lost' | 'leaseLost' | 'missed' | 'hasTimedOut' | 'positions' | 'noPosition';
 
 /** The options with which a consumer subscribes. Write each key directly, because a misspelt key compiles in a spread. */
 export function subscriptionOptions(
@@ -23,6 +24,7 @@ export function subscriptionOptions(
     concurrency,
     from: spec.from,
     paused: state.paused,
+    signal: state.signal,
     ...(isRedelivered && crashOptions(mode.kind === 'group')),
     isWork: isRedelivered ? isWork : undefined,
     lost: isRedelivered ? state.lost : undefined,

@@ -1,6 +1,8 @@
 import type { BusEngine, ChannelSpec } from './engine.js';
 import { TrunklineError } from './errors/error.js';
 
+export class MissingExternalTopic extends TrunklineError {}
+
 /** Rejects with `ENGINE_REFUSED` unless the owners of these channels have created them. */
 export async function requireExternal({ name, capabilities }: BusEngine, specs: readonly ChannelSpec[]): Promise<void> {
   if (capabilities.createsExternalChannels) return;
@@ -11,6 +13,9 @@ export async function requireExternal({ name, capabilities }: BusEngine, specs: 
     }
     if (await capabilities.hasChannel(channel)) continue;
     const advice = 'its contract has external: true, so its owner must create it first';
-    throw new TrunklineError('ENGINE_REFUSED', `topic ${channel} does not exist, or access to it is denied; ${advice}`);
+    throw new MissingExternalTopic(
+      'ENGINE_REFUSED',
+      `topic ${channel} does not exist, or access to it is denied; ${advice}`,
+    );
   }
 }

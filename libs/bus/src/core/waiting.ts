@@ -1,4 +1,6 @@
 import type { Clock } from '@trunkline/kernel';
+import { TrunklineError } from './errors/error.js';
+import type { BusEngine, Deliver, Subscription, SubscriptionOptions } from './engine.js';
 
 /** Waits at most `deadlineMs` for `settled` to resolve or reject. Resolves with whether it did so in time. */
 export function waitAtMost(clock: Clock, deadlineMs: number, settled: Promise<unknown>): Promise<boolean> {
@@ -10,6 +12,34 @@ export function waitAtMost(clock: Clock, deadlineMs: number, settled: Promise<un
     };
     settled.then(inTime, inTime);
   });
+}
+
+/** Settles like `step`, or rejects with `CLOSED` as soon as `signal` is aborted. `discard` receives a later result. */
+export function unlessAborted<T>(
+  signal: AbortSignal | undefined,
+  step: () => Promise<T>,
+  discard?: (late: T) => unknown,
+): Promise<T> {
+  if (signal === undefined) return step();
+  return new Promise((resolve, reject) => {
+    const cancel = (): void => reject(new TrunklineError('CLOSED', 'closed before start-up finished'));
+    if (signal.aborted) return cancel();
+    step()
+      .then((result) => (signal.aborted ? discard?.(result) : resolve(result)))
+      .catch(reject)
+      .finally(() => signal.removeEventListener('abort', cancel));
+    signal.addEventListener('abort', cancel);
+  });
+}
+
+/** Subscribes unless `options.signal` is aborted first. If the source ignores the signal, its late result is closed. */
+export function subscribeTo(
+  source: Pick<BusEngine, 'subscribe'>,
+  options: SubscriptionOptions,
+  deliver: Deliver,
+): Promise<Subscription> {
+  const subscribe = (): Promise<Subscription> => source.subscribe(options, deliver);
+  return unlessAborted(options.signal, subscribe, (late) => late.close(0));
 }
 
 /** Lets callers wait until a condition, `isEmpty`, holds. */

@@ -8,7 +8,7 @@ import type {
   SubscriptionStatus,
 } from '../core/engine.js';
 import { TrunklineError } from '../core/errors/error.js';
-import { waitAtMost } from '../core/waiting.js';
+import { subscribeTo, waitAtMost } from '../core/waiting.js';
 import { InboxReaders } from './inbox-readers.js';
 
 /** The options of an {@link InboxPartition}. */
@@ -46,7 +46,7 @@ export class InboxPartition {
   #isCutOff: EngineCapabilities['isCutOff'];
   #opening: Promise<void> | undefined;
   #isReady = false;
-  #isClosed = false;
+  readonly #closed = new AbortController();
 
   constructor(private readonly options: InboxPartitionOptions) {
     this.index = options.preferred;
@@ -55,7 +55,7 @@ export class InboxPartition {
   /** Call before each request. Resolves once replies are being received, and returns undefined if they already are. */
   open(): Promise<void> | undefined {
     if (this.#isReady) {
-      if (this.#isClosed || this.#reachableFrom(this.index) === this.index) return undefined;
+      if (this.#closed.signal.aborted || this.#reachableFrom(this.index) === this.index) return undefined;
       this.#isReady = false;
       this.#opening = undefined;
     }
@@ -78,8 +78,7 @@ export class InboxPartition {
   }
 
   async close(): Promise<void> {
-    this.#isClosed = true;
-    await this.#opening?.catch(ignore);
+    this.#closed.abort();
     await this.#readers.close({ isFinal: true });
   }
 
@@ -109,12 +108,14 @@ export class InboxPartition {
   /** Resolves with undefined if the partition is cut off meanwhile, and another is not. */
   async #subscribe(partition: number): Promise<Subscription | undefined> {
     const { engine, clock, channel, subscription, deliver } = this.options;
-    const subscribing = engine.subscribe(
+    const subscribing = subscribeTo(
+      engine,
       {
         ...subscription,
         channels: [channel],
         mode: { kind: 'broadcast', partition },
         from: 'latest',
+        signal: this.#closed.signal,
         recreated: () => void this.#reopenIfShrunk().catch(ignore), // `failure` reports it.
       },
       deliver,
@@ -146,7 +147,7 @@ export class InboxPartition {
     const count = (await engine.capabilities.partitionCount?.(channel)) ?? 0;
     if (count === 0) return;
     this.#partitionCount = count;
-    if (this.index < count || !this.#isReady || this.#isClosed) return;
+    if (this.index < count || !this.#isReady || this.#closed.signal.aborted) return;
     this.#isReady = false;
     const closing = this.#readers.close({ isFinal: false });
     this.#opening = this.#open();

@@ -1,54 +1,35 @@
 import type { Announcer } from '../announcements/announcer.js';
 import type { CallDeadline } from '../calls/call-deadline.js';
-import type { CancellationListener } from '../calls/cancellation-listener.js';
-import type { GroupPauses } from '../consume/group-pauses.js';
 import type { HandlerConsumer } from '../consume/handler-consumer.js';
-import type { Channels } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
 import { type Contract, isCall } from '../core/contracts/contract.js';
-import type { ChannelSpec } from '../core/engine.js';
+import type { EngineRole } from '../core/engine.js';
+import { ENGINE_ROLES, roleOfContract } from '../core/engine-roles.js';
 import { TrunklineError } from '../core/errors/error.js';
 import type { BusHealth } from '../core/monitoring/health.js';
-import type { RetrierDependencies } from '../core/start-retrier.js';
+import { Start } from '../core/start.js';
 import { engineLogger } from '../engine-kit/engine-logger.js';
-import type { AnyQueue } from '../queues/queue-backend.js';
-import type { StoreSelector } from '../queues/store-selector.js';
-import type { CodecPreparer } from '../send/codec-preparer.js';
 import type { Journal } from '../telemetry/journal.js';
 import type { TopicDiscovery } from '../topics/topic-discovery.js';
-import { BackgroundStart } from './background-start.js';
+import { type FurtherUses, type SetUpDependencies, setUpHandlers } from './handler-set-up.js';
+import { SendGate } from './send-gate.js';
 import type { Shutdown } from './shutdown.js';
-import { ENGINE_ROLES, roleOfContract } from '../core/engine-roles.js';
 
 const RESPONDER_STARTING = 'its responder in this process is still starting; use a longer timeoutMs during start-up';
 
-interface LifecycleDependencies extends RetrierDependencies, Pick<BusContext, 'service' | 'limits'> {
-  readonly channels: Channels;
-  readonly codecs: CodecPreparer;
-  readonly stores: StoreSelector;
+interface LifecycleDependencies extends SetUpDependencies, Pick<BusContext, 'service' | 'limits' | 'clock' | 'logger'> {
   readonly journal: Journal | undefined;
 }
 
 /** The components that start and close with a bus. The bus keeps adding to `consumers` and `declared`. */
-export interface ManagedComponents {
+export interface ManagedComponents extends FurtherUses {
   readonly consumers: ReadonlyMap<string, HandlerConsumer>;
-  readonly declared: readonly Contract[];
-  /** The queues to open at start, besides those of `consumers`. Their stores decide which channels they need. */
-  readonly queuesAtStart: () => readonly AnyQueue[];
-  /** The channels to ensure at start, besides those of `consumers`. */
-  readonly channelsAtStart: (unopened?: readonly string[]) => readonly ChannelSpec[];
-  readonly cancellations: CancellationListener;
-  readonly pauses: GroupPauses;
   /** The sources of the notices in health. */
   readonly checks: readonly { start(): void }[];
   readonly discovery: TopicDiscovery;
   readonly announcer: Announcer;
   readonly shutdown: Shutdown;
 }
-
-type FurtherUses = Pick<ManagedComponents, 'declared' | 'queuesAtStart' | 'channelsAtStart'>;
-
-const NOTHING_FURTHER: FurtherUses = { declared: [], queuesAtStart: () => [], channelsAtStart: () => [] };
 
 /** Lets a framework run handlers for a shorter time than the bus is connected. */
 export interface HandlerControl {
@@ -80,7 +61,11 @@ export class Lifecycle implements HandlerControl {
   startAdvice = 'await bus.start() first';
   readonly #deps: LifecycleDependencies;
   readonly #components: ManagedComponents;
-  readonly #background: BackgroundStart | undefined;
+  readonly #start: Start;
+  readonly #isBackground: boolean;
+  /** For a background start. Both are the same gate, unless the engine is combined. */
+  readonly #gates: Readonly<Record<EngineRole, SendGate>>;
+  #hasEarlySends = false;
   #state: BusHealth['state'] = 'new';
   #connected: Promise<void> | undefined;
   #started: Promise<void> | undefined;
@@ -88,10 +73,14 @@ export class Lifecycle implements HandlerControl {
   /** Set while handlers are held. */
   #held: { readonly activated: Promise<void>; readonly activate: () => void } | undefined;
 
-  constructor(deps: LifecycleDependencies, components: ManagedComponents, connectInBackground: boolean) {
+  constructor(deps: LifecycleDependencies, components: ManagedComponents) {
     this.#deps = deps;
     this.#components = components;
-    if (connectInBackground && deps.engine.capabilities.retriableStart) this.#background = new BackgroundStart(deps);
+    this.#start = new Start(deps.startPolicy);
+    this.#isBackground = deps.startPolicy.isBackground;
+    const createGate = (): SendGate => new SendGate(deps, () => this.reason ?? this.#state);
+    const topics = createGate();
+    this.#gates = { topics, rest: deps.engine.capabilities.combination === undefined ? topics : createGate() };
   }
 
   get state(): BusHealth['state'] {
@@ -100,11 +89,16 @@ export class Lifecycle implements HandlerControl {
 
   /** Why a background start has not finished. */
   get reason(): string | undefined {
-    return this.#state === 'starting' || this.#state === 'failed' ? this.#background?.reason : undefined;
+    if (!this.#isBackground) return undefined;
+    if (this.#state === 'failed') return `start-up failed: ${this.#start.error?.message}`;
+    if (this.#state !== 'starting') return undefined;
+    const { engine, startPolicy } = this.#deps;
+    const connecting = `connecting to the ${engine.name} engine`;
+    return startPolicy.lastError === undefined ? connecting : `${connecting}: ${startPolicy.lastError.message}`;
   }
 
   start(): Promise<void> {
-    this.#started ??= this.#start();
+    this.#started ??= this.#startOnce();
     return this.#started;
   }
 
@@ -126,7 +120,7 @@ export class Lifecycle implements HandlerControl {
     this.#held = undefined;
     held.activate();
     const consuming = this.#allReady();
-    if (this.#background === undefined) await consuming;
+    if (!this.#isBackground) await consuming;
     else consuming.catch(() => {}); // The background start reports it.
   }
 
@@ -142,9 +136,8 @@ export class Lifecycle implements HandlerControl {
   add(consumer: HandlerConsumer): void {
     if (this.#held !== undefined) consumer.hold();
     if (this.#state === 'new') return;
-    this.#startEarly([consumer]);
-    this.#startConsumers([consumer], NOTHING_FURTHER).catch((reason: unknown) => {
-      consumer.fail(TrunklineError.from(reason, 'ENGINE_UNAVAILABLE'));
+    this.#startAlone(consumer, this.#connectedEarly(consumer) ?? this.#connected);
+    consumer.start.ready().catch((reason: unknown) => {
       if (this.#closed !== undefined) return;
       this.#deps.logger.error(`${consumer.name}: failed to start consuming`, { error: String(reason) });
     });
@@ -180,8 +173,9 @@ export class Lifecycle implements HandlerControl {
     if (this.#state === 'running' || this.#state === 'draining') return undefined;
     if (this.#state !== 'starting') throw this.notRunning(contract.name);
     const timeoutMs = deadline?.timeoutMs ?? Infinity;
-    if (this.#background !== undefined)
-      return this.#background.sends[roleOfContract(contract)].wait(contract.name, timeoutMs, deadline?.signal);
+    if (this.#isBackground)
+      return this.#gates[roleOfContract(contract)].wait(contract.name, timeoutMs, deadline?.signal);
+    this.#hasEarlySends ||= !isCall(contract);
     return deadline === undefined ? this.#connected : this.#connected && deadline.watch(this.#connected);
   }
 
@@ -190,158 +184,132 @@ export class Lifecycle implements HandlerControl {
     return new TrunklineError('CLOSED', `${what}: the bus of ${this.#deps.service} ${state}`);
   }
 
-  async #start(): Promise<void> {
+  async #startOnce(): Promise<void> {
     if (this.#state !== 'new') throw new TrunklineError('CLOSED', `the bus of ${this.#deps.service} is ${this.#state}`);
     this.#state = 'starting';
-    if (this.#background === undefined) return await this.#connectAndBind();
     try {
-      if (this.#deps.engine.capabilities.negotiates !== true) this.#checkTransactions();
+      if (this.#isBackground && this.#deps.engine.capabilities.negotiates !== true) this.#checkTransactions();
+      this.#start.run(() => this.#connectAndBind());
+      if (this.#isBackground) this.#start.ready().catch((reason: unknown) => this.#fail(reason));
+      else await this.#start.ready();
     } catch (reason) {
-      this.#state = 'failed';
-      this.#background.watch(Promise.reject(reason));
-      throw reason;
+      throw this.#fail(reason);
     }
-    this.#background.watch(this.#connectAndBind());
   }
 
   async #connectAndBind(): Promise<void> {
-    const { engine, logger } = this.#deps;
-    const options = { logger: engineLogger(logger), willRetry: this.#background !== undefined };
+    const { engine, logger, journal } = this.#deps;
+    const { announcer, discovery, checks } = this.#components;
+    const connect = (): Promise<void> => engine.start({ logger: engineLogger(logger), willRetry: this.#isBackground });
     const wasHeld = this.#held !== undefined;
-    try {
-      this.#connected = this.#step(() => engine.start(options));
-      this.#startEachServer();
-      await this.#connected;
-      this.#components.announcer.connected();
-      if (this.#background !== undefined) this.#checkTransactions();
-      for (const role of ENGINE_ROLES) this.#background?.sends[role].open();
-      await this.#startConsumers([...this.#components.consumers.values()], this.#components);
-      await this.#startPatterns();
-      if (this.#background !== undefined && wasHeld) {
-        // No caller waits for the held handlers of a background start, so their errors are reported here.
-        await this.#step(async () => await this.#held?.activated);
-        await this.#allReady();
-      }
-      if (this.#state !== 'starting') return;
-      this.#state = 'running';
-      this.#components.announcer.started();
-      for (const check of this.#components.checks) check.start();
-      this.#deps.journal?.start();
-    } catch (reason) {
-      const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
-      if (this.#state === 'starting') this.#state = 'failed';
-      this.#components.discovery.stop(error);
-      if (this.#background !== undefined) this.#abandonHandlers(error);
-      throw error;
+    // In the foreground, the engine itself retries for its connect timeout.
+    this.#connected = this.#isBackground ? this.#start.step(connect) : connect();
+    this.#startEachServer();
+    await this.#connected;
+    this.#start.signal.throwIfAborted();
+    announcer.connected();
+    if (this.#isBackground) this.#checkTransactions();
+    for (const role of ENGINE_ROLES) this.#gates[role].open();
+    const consumers = this.#consumers;
+    await this.#start.step(() => setUpHandlers(this.#deps, consumers, this.#components));
+    for (const consumer of consumers) consumer.consume();
+    await Promise.all(consumers.map(({ start }) => start.ready({ orDeferred: true })));
+    await this.#start.step(() => discovery.start());
+    if (this.#held === undefined) await Promise.all(discovery.subscribers.map((each) => each.ready()));
+    if (this.#isBackground && wasHeld) {
+      // No caller waits for the held handlers of a background start, so their errors are reported here.
+      await this.#held?.activated;
+      await this.#allReady();
     }
+    this.#start.signal.throwIfAborted();
+    this.#state = 'running';
+    announcer.started();
+    for (const check of checks) check.start();
+    journal?.start();
+    if (this.#isBackground) logger.info(`Connected to the ${engine.name} engine`);
   }
 
-  /**
-   * A background start uses each server of a combined engine as soon as it has connected. Workers and responders wait for
-   * both, because their groups may be paused. The rest of the start reports any error.
-   */
+  get #consumers(): readonly HandlerConsumer[] {
+    return [...this.#components.consumers.values()];
+  }
+
+  /** A background start uses each server of a combined engine as soon as it has connected. */
   #startEachServer(): void {
-    const [background, { combination }] = [this.#background, this.#deps.engine.capabilities];
-    if (background === undefined || combination === undefined) return;
-    for (const role of ENGINE_ROLES) void combination.connected(role).then(() => background.sends[role].open());
-    this.#startEarly([...this.#components.consumers.values()]);
-  }
-
-  #startEarly(consumers: readonly HandlerConsumer[]): void {
     const { combination } = this.#deps.engine.capabilities;
-    if (this.#background === undefined || this.#state !== 'starting' || combination === undefined) return;
-    // Until such an engine has connected, it is unknown whether it can apply a subscriber's global limits.
-    if (combination.engines.rest.capabilities.negotiates) return;
-    const subscribers = consumers.filter(
-      ({ spec }) => spec.control === undefined && combination.roleOf(spec.channel) === 'topics',
-    );
-    this.#startConsumers(subscribers, NOTHING_FURTHER, combination.connected('topics')).catch(() => {});
+    for (const role of ENGINE_ROLES) void combination?.connected(role).then(() => this.#gates[role].open());
+    for (const consumer of this.#consumers) {
+      const connected = this.#connectedEarly(consumer);
+      if (connected !== undefined) this.#startAlone(consumer, connected);
+    }
   }
 
-  /**
-   * The process outlives a background start that ended early. `ready()` of the handlers reports the error. After a failure
-   * the bus cannot send, so the handlers that did start leave their messages to other processes.
-   */
-  #abandonHandlers(error: TrunklineError): void {
-    for (const consumer of this.#components.consumers.values()) {
-      if (consumer.health().state === 'waiting') consumer.fail(error);
-      if (this.#state === 'failed') consumer.close(0).catch(() => {});
-    }
+  /** Undefined if it needs the whole engine. Workers and responders do, because their groups may be paused. */
+  #connectedEarly({ spec }: HandlerConsumer): Promise<void> | undefined {
+    const { combination } = this.#deps.engine.capabilities;
+    // Until an engine that negotiates has connected, it is unknown whether it can apply a subscriber's global limits.
+    if (!this.#isBackground || combination === undefined || combination.engines.rest.capabilities.negotiates)
+      return undefined;
+    const isSubscriber = spec.control === undefined && combination.roleOf(spec.channel) === 'topics';
+    return isSubscriber ? combination.connected('topics') : undefined;
+  }
+
+  #startAlone(consumer: HandlerConsumer, connected: Promise<void> | undefined): void {
+    consumer.consume(async () => {
+      await connected;
+      await setUpHandlers(this.#deps, [consumer]);
+    });
+  }
+
+  #fail(reason: unknown): TrunklineError {
+    const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
+    if (this.#state === 'starting') this.#state = 'failed';
+    this.#start.cancel(error);
+    this.#components.discovery.stop(error);
+    for (const { start } of this.#consumers) start.cancel(error);
+    if (!this.#isBackground) return error;
+    // The process lives on, and cannot send, so the handlers that did start leave their messages to other processes.
+    for (const consumer of this.#consumers) consumer.close(0).catch(() => {});
+    for (const role of ENGINE_ROLES) this.#gates[role].fail(error);
+    this.#deps.logger.error(`Start-up failed and will not be retried: ${error.message}`);
+    return error;
   }
 
   async #allReady(): Promise<void> {
-    const consumers = [...this.#components.consumers.values()];
-    await Promise.all([...consumers.map((consumer) => consumer.ready()), this.#patternsReady()]);
-  }
-
-  /** Subscribes to the topics that match a pattern now. Unless handlers are held, it waits until they are consuming. */
-  async #startPatterns(): Promise<void> {
-    const { discovery } = this.#components;
-    await this.#step(() => discovery.start());
-    if (this.#held === undefined) await Promise.all(discovery.subscribers.map((each) => each.ready()));
+    for (const consumer of this.#consumers) consumer.activate();
+    await Promise.all([
+      ...this.#consumers.map(({ start }) => start.ready({ orDeferred: true })),
+      this.#patternsReady(),
+    ]);
   }
 
   async #patternsReady(): Promise<void> {
     const { discovery } = this.#components;
     // A pattern that was added after the start would otherwise wait silently while the topics cannot be listed.
     if (this.#state === 'running' && discovery.subscribers.some(({ hasListing }) => !hasListing))
-      await this.#step(() => discovery.start());
+      await discovery.start();
     await Promise.all(discovery.subscribers.map((each) => each.ready()));
   }
 
   #checkTransactions(): void {
-    for (const consumer of this.#components.consumers.values()) consumer.checkTransactions();
-  }
-
-  /** Runs a step of start-up: once, or in the background until it succeeds. */
-  #step(step: () => Promise<void>): Promise<void> {
-    return this.#background === undefined ? step() : this.#background.retrier.run(step);
-  }
-
-  async #startConsumers(
-    consumers: readonly HandlerConsumer[],
-    further: FurtherUses,
-    connected = this.#connected,
-  ): Promise<void> {
-    await connected;
-    const { cancellations, pauses } = this.#components;
-    const { declared, channelsAtStart } = further;
-    // Before any channel is ensured, because the engine's job store owns only the channels that it has created.
-    await this.#step(() => this.#openQueues(consumers, further));
-    const internal = pauses.channelsFor(consumers);
-    const channels = [...channelsAtStart(), ...consumers.flatMap(({ spec }) => spec.channels), ...internal];
-    await this.#step(() => this.#deps.channels.create(channels));
-    await this.#step(() => this.#deps.codecs.start(consumers, declared));
-    const controlled = consumers.flatMap(({ spec }) => spec.control ?? []);
-    await Promise.all([this.#step(() => cancellations.listen(controlled)), this.#step(() => pauses.apply(consumers))]);
-    await Promise.all(consumers.map((consumer) => consumer.start(this.#background?.retrier)));
-  }
-
-  async #openQueues(consumers: readonly HandlerConsumer[], further: FurtherUses): Promise<void> {
-    const { engine, stores, channels } = this.#deps;
-    const opening = [
-      ...further.queuesAtStart().map((queue) => [queue.name, stores.storeOf(queue)] as const),
-      ...consumers.flatMap(({ spec }) => (spec.source ? [[spec.channel, spec.source.choose()] as const] : [])),
-    ];
-    if (!engine.capabilities.createsChannels) {
-      const outcomes = await Promise.allSettled(opening.map(([, opened]) => opened));
-      const unopened = opening.filter((_, at) => outcomes[at]!.status === 'rejected').map(([name]) => name);
-      // This error names every missing channel, not only the first queue.
-      if (unopened.length > 0) await channels.create(further.channelsAtStart(unopened));
-    }
-    await Promise.all(opening.map(([, opened]) => opened));
+    for (const consumer of this.#consumers) consumer.checkTransactions();
   }
 
   async #close(shutDown: (startEnded: Promise<unknown>) => Promise<void>): Promise<void> {
-    this.#components.discovery.stop(new TrunklineError('CLOSED', `the bus of ${this.#deps.service} is closed`));
+    const closed = new TrunklineError('CLOSED', `the bus of ${this.#deps.service} is closed`);
+    this.#start.cancel();
+    this.#components.discovery.stop(closed);
     if (this.#started === undefined) {
       this.#state = 'closed';
-      for (const consumer of this.#components.consumers.values()) consumer.fail(this.notRunning(consumer.name));
+      for (const { start, name } of this.#consumers) start.cancel(this.notRunning(name));
       return;
     }
     if (this.#state !== 'failed') this.#state = 'draining';
-    this.#background?.stop();
-    await shutDown(Promise.allSettled([this.#started, this.#background?.settled]));
+    for (const { start } of this.#consumers) start.cancel(this.#isBackground ? closed : undefined);
+    const notSent = new TrunklineError('CLOSED', 'not sent: the bus was closed before its engine connected');
+    for (const role of ENGINE_ROLES) this.#gates[role].fail(notSent);
+    // Closing the engine aborts its start, unless it lacks that capability, or sends need the connection.
+    const mustConnect = this.#hasEarlySends || this.#deps.engine.capabilities.retriableStart !== true;
+    await shutDown(Promise.allSettled(mustConnect ? [this.#connected] : []));
     this.#state = 'closed';
   }
 }

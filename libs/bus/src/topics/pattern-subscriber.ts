@@ -108,17 +108,15 @@ export class PatternSubscriber extends SubscriberSet {
     return !this.#hasListing ? 'waiting' : this.isPaused ? 'paused' : 'running';
   }
 
-  /** Closes the subscribers of deleted topics, and those that could not start, so that they are created again. */
+  /** Closes the subscribers of deleted topics. */
   #closeObsolete(matching: ReadonlySet<string>): void {
     for (const [name, member] of this.members) {
       const absences = matching.has(name) ? 0 : (this.#absences.get(member) ?? 0) + 1;
       this.#absences.set(member, absences);
-      const isDeleted = absences >= LISTINGS_UNTIL_DELETED;
-      if (isDeleted) {
-        this.#preexisting.delete(name);
-        this.logger.info(`${this.name}: unsubscribing from ${name}, which is no longer listed as a topic`);
-      }
-      if (isDeleted || member.hasFailedToStart) member.close(DELETED_TOPIC_DEADLINE_MS).catch(() => {});
+      if (absences < LISTINGS_UNTIL_DELETED) continue;
+      this.#preexisting.delete(name);
+      this.logger.info(`${this.name}: unsubscribing from ${name}, which is no longer listed as a topic`);
+      member.close(DELETED_TOPIC_DEADLINE_MS).catch(() => {});
     }
   }
 

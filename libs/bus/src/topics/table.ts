@@ -12,6 +12,7 @@ import { type LogPosition, isNewer, positionOf } from '../core/messages/log-posi
 import { errorMessage } from '../core/errors/thrown-value.js';
 import { readHistory } from '../engine-kit/read-history.js';
 import { isEventKind } from '../core/contracts/event-kinds.js';
+import { Start } from '../core/start.js';
 
 export interface TableOptions {
   /** With more keys the table fails, instead of silently dropping some. Default: 1,000,000. */
@@ -37,7 +38,7 @@ export class Table<T> {
   readonly consumer: HandlerConsumer;
   readonly #rows = new Map<string, Row<T>>();
   readonly #maxKeys: number;
-  #loading: Promise<void> | undefined;
+  #loading: Start | undefined;
   #isLoaded = false;
   /** Aborted and replaced when the topic is re-created, which discards whatever was being read from the old one. */
   #generation = new AbortController();
@@ -70,10 +71,13 @@ export class Table<T> {
         from: 'latest',
         channels,
         isTable: true,
+        problem: () => this.#failure ?? this.#loading?.error,
         recreated: () => this.#reset(),
       },
       (delivery) => this.#receive(delivery),
     );
+    // A first attempt continues, because a handler that is draining may wait for it.
+    this.consumer.onClose(() => this.#loading?.error && this.#loading.cancel(this.#loading.error));
   }
 
   /** @deprecated Internal to the bus. */
@@ -83,8 +87,10 @@ export class Table<T> {
 
   /** Resolves once the table holds everything that was published earlier. Later calls resolve immediately. */
   async ready(): Promise<void> {
-    this.#loading ??= this.#load();
-    await this.#loading;
+    if (this.#loading?.state === 'failed') this.#loading = undefined;
+    const loading = (this.#loading ??= new Start(this.deps.startPolicy));
+    loading.run(() => loading.step(() => this.#load()));
+    await loading.ready();
     this.#check();
   }
 
@@ -130,7 +136,8 @@ export class Table<T> {
       this.#isLoaded = true;
       for (const [key, { value }] of this.#rows) if (value === null) this.#rows.delete(key);
     } catch (reason) {
-      this.#loading = undefined; // The next call of `ready` tries again.
+      const isFinal = this.consumer.start.signal.aborted || this.consumer.health().state === 'closed';
+      if (isFinal) this.#loading?.cancel(TrunklineError.from(reason, 'ENGINE_UNAVAILABLE'));
       throw reason;
     }
   }
@@ -181,7 +188,6 @@ export class Table<T> {
     this.#rows.clear();
     const detail = `${this.consumer.name}: more than ${this.#maxKeys} keys; raise maxKeys if there is enough memory`;
     this.#failure ??= new TrunklineError('OVERLOADED', detail);
-    this.consumer.fail(this.#failure);
   }
 
   #check(): void {

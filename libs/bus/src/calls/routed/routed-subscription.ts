@@ -9,7 +9,7 @@ import { sleep } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import type { Deliver, Delivery, Subscription, SubscriptionOptions, SubscriptionStatus } from '../../core/engine.js';
 import { HEADER } from '../../core/messages/headers.js';
-import { waitAtMost } from '../../core/waiting.js';
+import { subscribeTo, waitAtMost } from '../../core/waiting.js';
 import { ArrivedRequests } from './arrived-requests.js';
 import { Attachment, type Offer } from './attachment.js';
 import { BlockingLimit } from './blocking-limit.js';
@@ -54,7 +54,7 @@ export class RoutedSubscription implements Subscription {
   #channel: Subscription | undefined;
   #isPaused: boolean;
   #closing: Promise<void> | undefined;
-  #isLeaving = false;
+  readonly #leaving = new AbortController();
   #isDetached = false;
   #count = 0;
 
@@ -104,21 +104,25 @@ export class RoutedSubscription implements Subscription {
 
   /** It serves routed requests before this resolves, because joining the group may wait for a dead member. */
   async open(): Promise<void> {
-    const lock = this.#lock;
-    const options = { ...this.options, isRouted: true, assigned: lock?.assigned, finishing: this.#slots.finishing };
-    const joining = this.deps.engine.subscribe(options, (delivery) =>
+    const joining = this.#joinGroup();
+    this.#report();
+    try {
+      await Promise.all([joining, this.attachment.confirmed(ATTACH_TIMEOUT_MS)]);
+    } catch (reason) {
+      await this.close(0).catch(() => {});
+      throw reason;
+    }
+  }
+
+  async #joinGroup(): Promise<void> {
+    const [lock, { signal }, { finishing }] = [this.#lock, this.#leaving, this.#slots];
+    const options = { ...this.options, isRouted: true, paused: true, assigned: lock?.assigned, finishing, signal };
+    this.#channel = await subscribeTo(this.deps.engine, options, (delivery) =>
       delivery.headers.has(HEADER.recorded)
         ? (lock?.deliver(delivery) ?? DONE)
         : this.#slots.run(delivery, this.#deliver, lock !== undefined),
     );
-    this.#report();
-    try {
-      [this.#channel] = await Promise.all([joining, this.attachment.confirmed(ATTACH_TIMEOUT_MS)]);
-    } catch (reason) {
-      await Promise.allSettled([joining.then((channel) => channel.close(0)), this.close(0)]);
-      throw reason;
-    }
-    if (this.#closing !== undefined) await this.#channel.close(0); // It was closed while it was joining.
+    if (!this.#isPaused) this.#channel.resume();
   }
 
   status(): SubscriptionStatus {
@@ -165,7 +169,7 @@ export class RoutedSubscription implements Subscription {
       logger.warn(`${call}: dropped a routed request that is malformed or reuses the id of another login`, { id });
       return this.connection.send({ kind: 'reply', call, id, body: null });
     }
-    const hasSlot = isBorrowing || (!this.#isLeaving && this.#slots.admits(this.#arrived.count));
+    const hasSlot = isBorrowing || (!this.#leaving.signal.aborted && this.#slots.admits(this.#arrived.count));
     if (!hasSlot || this.#isPaused) {
       this.#report(); // First, so that the router does not send it here again.
       return this.connection.send({ kind: 'decline', call, id, hasStarted: false });
@@ -273,7 +277,7 @@ export class RoutedSubscription implements Subscription {
   #offer(): Offer {
     // A standby is like a leaving responder: it has no keys, and callers wait for another or use the channel.
     const isStandby = this.#lock?.isHeld === false;
-    const state = this.#isLeaving || isStandby ? 'leaving' : this.#isPaused ? 'paused' : 'active';
+    const state = this.#leaving.signal.aborted || isStandby ? 'leaving' : this.#isPaused ? 'paused' : 'active';
     return { slots: this.#slots.forRouter, state, running: () => this.#runs.unansweredIds() };
   }
 
@@ -290,7 +294,7 @@ export class RoutedSubscription implements Subscription {
   async #close(deadlineMs: number): Promise<void> {
     const { clock } = this.deps;
     const untilMs = clock.monotonicMs() + deadlineMs;
-    this.#isLeaving = true;
+    this.#leaving.abort();
     this.#report();
     this.#lock?.close();
     const leave = async (): Promise<void> => {

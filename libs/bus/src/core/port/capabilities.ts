@@ -95,6 +95,8 @@ export interface ServerCapabilities {
   readonly negotiates?: true;
   /** `start` may be called again after it rejected, and `close` aborts it. `connectInBackground` needs that. */
   readonly retriableStart?: true;
+  /** For how long the bus retries the set-up of a start, and of a first send, during an outage. Default: one attempt. */
+  readonly setUpTimeouts?: { readonly connectMs: number; readonly deliveryMs: number };
   /**
    * Lets the bus pass root and cause ids from a handler to its sends, and announce its host. An engine that has it must
    * call `deliver` in a clean async context of its own for each delivery.

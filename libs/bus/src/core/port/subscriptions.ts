@@ -123,6 +123,8 @@ export interface SubscriptionOptions {
   readonly skipsInheritedDelays?: boolean;
   /** Starts as if {@link Subscription.pause} had been called: nothing is delivered before `resume`. */
   readonly paused?: boolean;
+  /** Cancels a pending `subscribe`, which leaves its group and rejects. It has no effect later. An engine may ignore it. */
+  readonly signal?: AbortSignal | undefined;
   /** @deprecated Has no effect: messages are delivered once they are replicated. */
   readonly readsEarly?: boolean;
   /** @deprecated Use {@link countsCrashes}. */
