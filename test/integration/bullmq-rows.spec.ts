@@ -3,10 +3,9 @@ import { readFileSync } from 'node:fs';
 import { expect, it } from '@jest/globals';
 import { SCENARIOS } from './engines/bullmq-oracle/index.js';
 
-const section = readFileSync('docs/migrating.md', 'utf8')
-  .split(/^## /m)
-  .find((each) => each.startsWith('From BullMQ'))!;
-const rows = [...section.matchAll(/^\| (?!BullMQ \|)(.+?) \| (.+) \|$/gm)].map(([, row, advice]) => ({ row, advice }));
+const page = readFileSync('docs/migrating/bullmq.md', 'utf8');
+const tables = page.slice(page.indexOf('## Adding jobs'));
+const rows = [...tables.matchAll(/^\| (?!BullMQ \|)(.+?) \| (.+) \|$/gm)].map(([, row, advice]) => ({ row, advice }));
 
 it("each row of the guide's BullMQ tables has one scenario", () => {
   expect(rows.map(({ row }) => row)).toEqual(SCENARIOS.map(({ row }) => row));

@@ -1,4 +1,4 @@
-// Runs each row of the BullMQ table in docs/migrating.md on the real BullMQ and on Trunkline.
+// Runs each row of the feature tables in docs/migrating/bullmq.md on the real BullMQ and on Trunkline.
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { describeUnless, startRedis, whyLeftOut } from '@trunkline/testing';
 import { EmbeddedBroker } from 'trunkline/embedded';

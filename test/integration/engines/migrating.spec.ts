@@ -1,4 +1,4 @@
-// Runs both halves of each sample of docs/migrating.md, with two instances, and compares their outcomes.
+// Runs both halves of the samples for brokers in docs/migrating, with two instances, and compares their outcomes.
 import 'reflect-metadata';
 import { afterEach, expect, it } from '@jest/globals';
 import { BullModule, InjectQueue, Processor, WorkerHost, getQueueToken } from '@nestjs/bullmq';
@@ -39,7 +39,8 @@ afterEach(async () => {
   for (const each of open.splice(0).toReversed()) await each.close();
 });
 
-const halves = (heading: string) => samplesOf('docs/migrating.md', heading) as [before: string, after: string];
+const halves = (page: string, heading: string) =>
+  samplesOf(`docs/migrating/${page}.md`, heading) as [before: string, after: string];
 const ascending = (numbers: number[]) => numbers.toSorted((left, right) => left - right);
 const moduleOf = (metadata: ModuleMetadata) => Reflect.decorate([Module(metadata) as ClassDecorator], class {});
 const QUIET = { logger: false, abortOnError: false } as const;
@@ -93,19 +94,19 @@ async function runTransport(sample: string, scope: object, copies: number) {
 
 // The groups of kafkajs take about 15 seconds to form.
 it("from Nest's Kafka transport", async () => {
-  const [before, after] = halves("From Nest's Kafka transport");
+  const [before, after] = halves('nest-transports', 'Kafka');
   const expected = await runTransport(before, { brokers: await startBroker() }, 1);
   expect(await runTransport(after, { brokers: await startBroker() }, 1)).toEqual(expected);
 });
 
 itUnless(whyNoProgram('rabbitmq-server'), "from Nest's RabbitMQ transport", async () => {
-  const [before, after] = halves("From Nest's RabbitMQ transport");
+  const [before, after] = halves('nest-transports', 'RabbitMQ');
   const expected = await runTransport(before, { urls: [opened(await startRabbitMq()).url] }, 1);
   expect(await runTransport(after, { brokers: await startBroker() }, 1)).toEqual(expected);
 });
 
 itUnless(noRedis, "from Nest's Redis transport: both instances receive each event", async () => {
-  const [before, after] = halves("From Nest's Redis, NATS or TCP transport");
+  const [before, after] = halves('nest-transports', 'Redis, NATS or TCP');
   const { port } = opened(await startRedis());
   const expected = await runTransport(before, { host, port }, 2);
   expect(await runTransport(after, { host, port }, 2)).toEqual(expected);
@@ -141,7 +142,7 @@ async function remindAll(sample: string, scope: object, imports: () => DynamicMo
 }
 
 itUnless(noRedis, 'from BullMQ: each user gets one mail', async () => {
-  const [before, after] = halves('From BullMQ');
+  const [before, after] = halves('bullmq', 'A queue and its processor');
   const { port, url } = opened(await startRedis());
   const bullNames = { InjectQueue, Processor, WorkerHost, Queue, UnrecoverableError };
   const bull = await remindAll(before, bullNames, () => [BullModule.forRoot({ connection: { host, port } })]);
@@ -199,13 +200,13 @@ itUnless(whyNoProgram('rabbitmq-server'), "from golevelup's RabbitMQ module: bef
       connectionInitOptions: { timeout: WAIT_MS },
     });
   };
-  expect(await placeOrders(halves("From golevelup's RabbitMQ module")[0], rabbit, module)).toEqual(ORDERS);
+  expect(await placeOrders(halves('golevelup', 'Events and calls')[0], rabbit, module)).toEqual(ORDERS);
 });
 
 it("from golevelup's RabbitMQ module: after", async () => {
   const brokers = await startBroker();
   const module = () => TrunklineModule.forRoot({ service: 'billing', engine: kafka({ brokers }) });
-  expect(await placeOrders(halves("From golevelup's RabbitMQ module")[1], trunkline, module)).toEqual(ORDERS);
+  expect(await placeOrders(halves('golevelup', 'Events and calls')[1], trunkline, module)).toEqual(ORDERS);
 });
 
 it('the forRootAsync sample of docs/nest.md takes its numbers from the environment', async () => {

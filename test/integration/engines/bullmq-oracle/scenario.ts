@@ -4,7 +4,7 @@ import type { BullMqSide, TrunklineSide } from './sides.js';
 
 type Observed = Record<string, unknown>;
 
-/** What an application observes of one row of the BullMQ table in docs/migrating.md. */
+/** What an application observes of one row of the feature tables in docs/migrating/bullmq.md. */
 export interface Scenario {
   /** The row's first cell. */
   readonly row: string;
