@@ -1,7 +1,8 @@
 // Jest sets workers, reporters, the sequencer and the timeout for a whole run, not for each project. So the npm commands
 // name their project in TEST_PROJECT, and the run takes that project's values. Without it, as in an editor, `jest PATH`
 // runs each file in the project that contains it, one file at a time.
-import { PROJECTS } from './test/jest/projects.mjs';
+import { otherCommandsFor } from './test/jest/other-projects.mjs';
+import { PROJECTS, hasPath } from './test/jest/projects.mjs';
 
 const RUN_OPTIONS = new Set(['maxWorkers', 'reporters', 'testSequencer', 'testTimeout', 'workerGracefulExitTimeout']);
 
@@ -21,6 +22,11 @@ function allProjects() {
       ...Object.fromEntries(Object.entries(project).filter(([option]) => !RUN_OPTIONS.has(option))),
     })),
   };
+}
+
+if (hasPath) {
+  for (const command of otherCommandsFor(process.argv[2]))
+    console.error(`This path has specs that npm test does not run. Run them with: ${command}`);
 }
 
 export default process.env.TEST_PROJECT ? oneProject(process.env.TEST_PROJECT) : allProjects();

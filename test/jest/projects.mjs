@@ -17,7 +17,7 @@ const UNIT = [
 ];
 
 /** `npm test -- PATH` also finds the slow specs. */
-const hasPath = process.env.TEST_PROJECT === 'unit' && /^[^-]/.test(process.argv[2] ?? '');
+export const hasPath = process.env.TEST_PROJECT === 'unit' && /^[^-]/.test(process.argv[2] ?? '');
 
 // The tests that need only Node. `npm run test:slow` runs the slow ones, and `npm test` the others.
 const unit = {
