@@ -1,5 +1,4 @@
 // Every check of the project, as parts that run alone.
-import { existsSync } from 'node:fs';
 
 /**
  * @typedef {object} Part
@@ -12,8 +11,8 @@ import { existsSync } from 'node:fs';
  * @property {number} [timeoutMinutes] Default: 60.
  */
 
-/** An optional input. The repository has a selection of them. */
-const ALL_VECTORS = '../shared/kafka-messages/vectors';
+/** The full set is an optional input. The repository has a selection. */
+const VECTORS = process.env.TRUNKLINE_KAFKA_MESSAGES ? '"$TRUNKLINE_KAFKA_MESSAGES/vectors"' : 'test/wire/golden';
 const REST = ['**'];
 const STORES = ['redis-server', 'postgresql'];
 const KAFKA = ['java', 'mvn'];
@@ -76,7 +75,7 @@ export const NIGHTLY = [
   { name: 'example-types', project: 'types', command: 'npm run test:types' },
   {
     name: 'wire-vectors',
-    command: `npm run build && npm run wire:vectors -- ${existsSync(ALL_VECTORS) ? ALL_VECTORS : 'test/wire/golden'}`,
+    command: `npm run build && npm run wire:vectors -- ${VECTORS}`,
   },
   { name: 'node-26', command: 'TRUNKLINE_TEST_NODE= TRUNKLINE_TEST_NODE_VERSION=26.15.1 npm test' },
   { name: 'slow', project: 'slow', command: 'npm run test:slow' },

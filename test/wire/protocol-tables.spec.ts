@@ -4,13 +4,13 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from '@jest/globals';
 import * as protocol from '@trunkline/protocol';
-import { itUnless, whyFileMissing } from '@trunkline/testing';
+import { itUnless, kafkaMessages } from '@trunkline/testing';
 
 // Compares each of our message tables with the published field tables. Separate code lays out each side per version, so
 // a different range, default or tag shows up in every version that it affects.
 
 const here = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
-const PUBLISHED = here('../../../shared/kafka-messages');
+const PUBLISHED = kafkaMessages('.');
 const FOLDERS = ['messages', 'metadata-records', 'coordinator-records'];
 /** Our tables that Kafka defines only in its client code. */
 const CLIENT_ONLY = ['StickyUserData', 'CooperativeStickyUserData'];
@@ -164,8 +164,8 @@ function normalise(layout: FieldLayout): FieldLayout {
 
 function tables(): readonly PublishedTable[] {
   return FOLDERS.flatMap((folder) =>
-    readdirSync(join(PUBLISHED, folder)).map(
-      (file) => JSON.parse(readFileSync(join(PUBLISHED, folder, file), 'utf8')) as PublishedTable,
+    readdirSync(join(PUBLISHED.path, folder)).map(
+      (file) => JSON.parse(readFileSync(join(PUBLISHED.path, folder, file), 'utf8')) as PublishedTable,
     ),
   );
 }
@@ -232,7 +232,7 @@ function digests(layouts: readonly (readonly [string, Layout])[]): Readonly<Reco
   );
 }
 
-const skipReason = whyFileMissing(PUBLISHED);
+const skipReason = PUBLISHED.whyMissing;
 
 describe('protocol tables', () => {
   it('have golden bytes in their first and last version', () => {

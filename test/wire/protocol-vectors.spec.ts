@@ -1,4 +1,4 @@
-import { copyFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -7,12 +7,12 @@ import * as kernel from '@trunkline/kernel';
 import * as platform from '@trunkline/platform';
 import * as protocol from '@trunkline/protocol';
 import * as records from '@trunkline/records';
-import { itUnless, whyFileMissing } from '@trunkline/testing';
+import { itUnless, kafkaMessages } from '@trunkline/testing';
 import { checkFolder } from './vectors/folder.mjs';
 
 const here = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
 const GOLDEN = here('./golden');
-const PUBLISHED = here('../../../shared/kafka-messages/vectors');
+const PUBLISHED = kafkaMessages('vectors');
 const libs = { protocol, kernel, records, platform };
 
 /** Runs `run` on a temporary copy of one golden file with its first line changed. */
@@ -36,14 +36,14 @@ describe('protocol vectors', () => {
     expect(count).toBeGreaterThan(900);
   });
 
-  itUnless(whyFileMissing(PUBLISHED), 'reads and writes every published vector', () => {
-    const { count, differing } = checkFolder(PUBLISHED, libs);
+  itUnless(PUBLISHED.whyMissing, 'reads and writes every published vector', () => {
+    const { count, differing } = checkFolder(PUBLISHED.path, libs);
     expect(differing).toEqual([]);
     expect(count).toBeGreaterThan(7000);
   });
 
   it('rejects malformed input quickly, whatever lengths it claims', () => {
-    const folder = existsSync(PUBLISHED) ? PUBLISHED : GOLDEN;
+    const folder = PUBLISHED.whyMissing === undefined ? PUBLISHED.path : GOLDEN;
     const lines = readFileSync(join(folder, 'malformed.jsonl'), 'utf8').trim().split('\n');
     const bodies = lines.map((line) => JSON.parse(line) as { name: string; version: number; hex: string });
     const messages = new Map(

@@ -1,4 +1,4 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { describe, expect, it } from '@jest/globals';
 import { compression, crc32c } from '@trunkline/platform';
 import {
@@ -11,10 +11,10 @@ import {
   type RecordBatch,
   validateProduced,
 } from '@trunkline/records';
-import { whyFileMissing } from '@trunkline/testing';
+import { kafkaMessages } from '@trunkline/testing';
 
 // Kafka's own codec wrote these vectors. If the full published set is absent, the project's golden subset is used.
-const ALL = new URL('../../../shared/kafka-messages/vectors/records.jsonl', import.meta.url);
+const ALL = kafkaMessages('vectors/records.jsonl');
 const GOLDEN = new URL('golden/records.jsonl', import.meta.url);
 
 type Bytes = string | { readonly repeat: string; readonly times: number } | null;
@@ -46,10 +46,10 @@ interface Vector {
   readonly batches: readonly VectorBatch[];
 }
 
-const lines = readFileSync(existsSync(ALL) ? ALL : GOLDEN, 'utf8')
+const lines = readFileSync(ALL.whyMissing === undefined ? ALL.path : GOLDEN, 'utf8')
   .split('\n')
   .filter((line) => line !== '');
-const skipReason = whyFileMissing(ALL);
+const skipReason = ALL.whyMissing;
 if (skipReason !== undefined) it.skip(`published record vectors beyond the golden ones (${skipReason})`, () => {});
 const vectors = lines.map((line): Vector => JSON.parse(line));
 const current = vectors.filter(({ batches }) => batches.every(({ magic }) => magic === 2));

@@ -1,5 +1,5 @@
 // `npm run wire:vectors -- DIR` uses the built libs to decode and encode every vector in a folder that is laid out like
-// ../shared/kafka-messages/vectors. It prints the differences and then `N of N vectors equal`. The exit code is 0 only
+// test/wire/golden. It prints the differences and then `N of N vectors equal`. The exit code is 0 only
 // if all vectors are equal.
 import { existsSync, statSync } from 'node:fs';
 import { checkFolder } from './vectors/folder.mjs';

@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from '@jest/globals';
-import { itUnless, whyFileMissing } from '@trunkline/testing';
+import { itUnless, kafkaMessages } from '@trunkline/testing';
 import fc from 'fast-check';
 import { crc32c, crc32cInJs } from './node-checksum.js';
 
-const vectors = new URL('../../../../shared/kafka-messages/vectors/crc32c.jsonl', import.meta.url);
+const vectors = kafkaMessages('vectors/crc32c.jsonl');
 
 describe('crc32c', () => {
   it.each([
@@ -28,8 +28,8 @@ describe('crc32c', () => {
     );
   });
 
-  itUnless(whyFileMissing(vectors), 'matches every test vector', () => {
-    const rows = readFileSync(vectors, 'utf8').trim().split('\n');
+  itUnless(vectors.whyMissing, 'matches every test vector', () => {
+    const rows = readFileSync(vectors.path, 'utf8').trim().split('\n');
     for (const row of rows) {
       const { data, crc32c: sum } = JSON.parse(row) as { data: string; crc32c: number };
       expect(crc32c(Buffer.from(data, 'hex'))).toBe(sum);

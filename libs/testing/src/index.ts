@@ -31,6 +31,7 @@ export * from './simulation/sim-disk.js';
 export * from './simulation/sim-machine.js';
 export * from './simulation/sim-network.js';
 export * from './simulation/sim-random.js';
+export * from './kafka-messages.js';
 export * from './skip.js';
 export * from './until.js';
 export * from './fakes/telemetry-recorder.js';

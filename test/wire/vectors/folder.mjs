@@ -1,4 +1,4 @@
-// Checks every line of a folder that is laid out like ../shared/kafka-messages/vectors against our libs.
+// Checks every line of a folder that is laid out like test/wire/golden against our libs.
 import { existsSync, readFileSync, readdirSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import {

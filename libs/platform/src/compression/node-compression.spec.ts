@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import zlib from 'node:zlib';
 import { describe, expect, it } from '@jest/globals';
-import { whyFileMissing } from '@trunkline/testing';
+import { kafkaMessages } from '@trunkline/testing';
 import { COMPRESSION_TYPES, type CompressionType } from '@trunkline/kernel';
 import fc from 'fast-check';
 import { lz4Compress, lz4Decompress, loadLz4Frames } from './lz4-frame.js';
@@ -11,7 +11,7 @@ import { crc32c } from '../node-checksum.js';
 
 type Codec = Exclude<CompressionType, 'none'>;
 const CODECS = (Object.keys(COMPRESSION_TYPES) as CompressionType[]).filter((type): type is Codec => type !== 'none');
-const vectors = new URL('../../../../../shared/kafka-messages/vectors/records.jsonl', import.meta.url);
+const vectors = kafkaMessages('vectors/records.jsonl');
 const equal = (left: Uint8Array, right: Uint8Array): boolean => Buffer.compare(left, right) === 0;
 
 /** Incompressible and compressible byte arrays. */
@@ -139,12 +139,12 @@ interface VectorBatch {
   readonly uncompressedRecordsCrc32c?: number;
 }
 
-const skipReason = whyFileMissing(vectors);
+const skipReason = vectors.whyMissing;
 if (skipReason !== undefined) {
   it.skip(`every compressed batch of the vectors (${skipReason})`, () => {});
 } else {
   describe('every compressed batch of the vectors', () => {
-    const rows = readFileSync(vectors, 'utf8').trim().split('\n');
+    const rows = readFileSync(vectors.path, 'utf8').trim().split('\n');
     const found = rows.flatMap((row) => {
       const { name, hex, batches } = JSON.parse(row) as { name: string; hex: string; batches: VectorBatch[] };
       let at = 0;
