@@ -31,6 +31,7 @@ const engines = {
   programs: ENGINE_PROGRAMS,
 };
 const conformance = { ...engines, programs: ['redis-server', ...KAFKA] };
+const lifecycle = { ...engines, command: 'npm run build && npm run test:engines --', programs: ['redis-server'] };
 const clusters = {
   project: 'clusters',
   command: withKafka('npm run test:clusters --'),
@@ -59,6 +60,7 @@ export const GATE = [
   { name: 'spec-files', command: 'node scripts/checks/unassigned-specs.mjs' },
   { name: 'getting-started', ...installed, specs: ['test/package/getting-started.*'], programs: ['curl'] },
   { name: 'conformance', ...conformance, specs: ['test/conformance/engines/{kafka-trunkline,kafka-apache,redis}.*'] },
+  { name: 'lifecycle-sample', ...lifecycle, specs: ['test/conformance/engines/lifecycle-sample.*'] },
   { name: 'stored-formats', ...upgrade, specs: ['test/upgrade/{api,data}/**'] },
   { name: 'simulation-short', command: 'RUNS=8 npm run test:sim' },
   {
@@ -80,6 +82,7 @@ export const NIGHTLY = [
   { name: 'node-26', command: 'TRUNKLINE_TEST_NODE= TRUNKLINE_TEST_NODE_VERSION=26.15.1 npm test' },
   { name: 'slow', project: 'slow', command: 'npm run test:slow' },
   { name: 'guarantees', ...conformance, specs: ['test/conformance/engines/guarantees-*'] },
+  { name: 'lifecycle-sweep', ...lifecycle, specs: ['test/conformance/engines/lifecycle-sweep.*'] },
   { name: 'conformance-rest', ...engines, specs: ['test/conformance/engines/**'] },
   { name: 'client', ...engines, specs: ['test/*/client/**'] },
   { name: 'other-clients', ...engines, specs: ['test/wire/**'] },

@@ -1,0 +1,30 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
+
+const current = new AsyncLocalStorage<Map<NodeJS.Timeout, Error>>();
+
+// Jest gives each spec file its own globals. Replacing them also finds the timers of libraries, and unreferenced ones.
+for (const name of ['setTimeout', 'setInterval'] as const) {
+  const tracked = new Proxy(globalThis[name], {
+    apply(create, self, args) {
+      const timer = Reflect.apply(create, self, args) as NodeJS.Timeout;
+      current.getStore()?.set(timer, new Error(`${name} of ${args[1]} ms`));
+      return timer;
+    },
+  });
+  Reflect.set(globalThis, name, tracked);
+}
+
+/** Finds the timers of one bus, among those of many in this process. */
+export class TimerTracker {
+  readonly #timers = new Map<NodeJS.Timeout, Error>();
+
+  /** Tracks the timers that `action` creates, and those of all asynchronous work that follows from it. */
+  track<T>(action: () => T): T {
+    return current.run(this.#timers, action);
+  }
+
+  /** For each timer that has neither fired nor been cleared, an error with the stack of its creation. */
+  pending(): Error[] {
+    return [...this.#timers].filter(([timer]) => !Reflect.get(timer, '_destroyed')).map(([, origin]) => origin);
+  }
+}
