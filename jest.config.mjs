@@ -26,7 +26,7 @@ function allProjects() {
 
 if (hasPath) {
   for (const command of otherCommandsFor(process.argv[2]))
-    console.error(`This path has specs that npm test does not run. Run them with: ${command}`);
+    process.stderr.write(`This path has specs that npm test does not run. Run them with: ${command}\n`);
 }
 
 export default process.env.TEST_PROJECT ? oneProject(process.env.TEST_PROJECT) : allProjects();

@@ -4,7 +4,7 @@ import { otherCommandsFor } from '../jest/other-projects.mjs';
 
 it.each([
   ['test/package/tarball.spec.ts', ['package']],
-  ['test/integration/engines', ['engines']],
+  ['test/integration/engines/redis-lease', ['engines']],
   ['test/e2e/backup', ['clusters', 'e2e']],
   ['test/e2e/backup/under-load.spec.ts', ['clusters']],
   ['libs/platform', []],
