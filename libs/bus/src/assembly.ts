@@ -74,6 +74,7 @@ export function assemble(components: Components, bus: ConstructorParameters<type
     shutdown: new Shutdown(components, consumers, subscriptions.discovery),
   };
   addShutdownSteps(managed.shutdown, components, managed);
+  managed.shutdown.add('close', () => components.setUps.close());
   const lifecycle: Lifecycle = new Lifecycle({ ...components, pauses }, managed);
   const observed = { ...managed, checks: [...managed.checks, tasks], requests, streams, subscriptions, declarations };
   const status = new BusStatus(components, observed, lifecycle);

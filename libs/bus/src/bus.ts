@@ -145,8 +145,8 @@ export class Bus implements BusApi {
     if (connecting !== undefined) await connecting;
     const { engine, stores } = this.#components;
     checkTransactionServer(engine, queue.name, options);
-    if (isTracked(queue)) return await stores.use(queue, (store) => store.enqueueTracked(queue, job, options));
-    await stores.use(queue, (store) => store.enqueue(queue, job, options));
+    if (isTracked(queue)) return await stores.send(queue, (store) => store.enqueueTracked(queue, job, options));
+    await stores.send(queue, (store) => store.enqueue(queue, job, options));
   }
 
   /**

@@ -34,10 +34,12 @@ import { PeerKinds } from './topics/peer-kinds.js';
 import { type Compat, createCompat } from './compat/index.js';
 import { engineFor } from './core/engine-roles.js';
 import { StartPolicy } from './core/start.js';
+import { SetUpWaits } from './core/set-up-waits.js';
 
 /** The long-lived components of one bus, together with its context. */
 export interface Components extends BusContext, Compat {
   readonly startPolicy: StartPolicy;
+  readonly setUps: SetUpWaits;
   readonly channels: Channels;
   readonly batcher: SendBatcher;
   readonly fullChannels: FullChannels;
@@ -71,10 +73,19 @@ export interface Components extends BusContext, Compat {
   readonly journal: Journal | undefined;
 }
 
+function withStartUp(
+  context: BusContext,
+  options: BusOptions,
+): BusContext & Pick<Components, 'startPolicy' | 'setUps'> {
+  const isWanted = booleanOption('connectInBackground', options.connectInBackground);
+  const startPolicy = new StartPolicy(context, isWanted && context.engine.capabilities.retriableStart === true);
+  return { ...context, startPolicy, setUps: new SetUpWaits(context) };
+}
+
 /** Wires a bus together. Only `Bus` sees the whole result; every other class declares the members that it uses. */
 export function createComponents(options: BusOptions): Components {
-  const context = createContext(options);
-  const { engine, clock, limits } = context;
+  const context = withStartUp(createContext(options), options);
+  const { engine, clock, limits, setUps } = context;
   for (const text of retryWarnings('bus options', options.retry)) context.logger.warn(text);
   const channels = new Channels(engine, context.logger);
   const fullChannels = new FullChannels(clock);
@@ -92,7 +103,7 @@ export function createComponents(options: BusOptions): Components {
   const builder = new MessageBuilder({ ...context, encoder, ownGroups });
   const delays: Delays = new Delays({ ...context, channels, batcher, toJobStore: (...job) => leftovers.copy(...job) });
   const telemetry = telemetrySettings(options);
-  const sender = new Sender({ clock, channels, sendPipeline, builder, claimOrder, batcher, delays, flowIds });
+  const sender = new Sender({ setUps, channels, sendPipeline, builder, claimOrder, batcher, delays, flowIds });
   const failures: FailureRegistry = new FailureRegistry(() => ({ ...context, channels, stores }));
   const sending = { ...context, failures, channels, batcher, encoder, sender };
   const logStore = new LogStore({ ...sending, delays });
@@ -110,11 +121,9 @@ export function createComponents(options: BusOptions): Components {
   const prepared = new PreparedMessages({ ...sending, delays, router });
   const inbox = new Inbox({ ...context, channels });
   const home = engineFor(engine, 'topics');
-  const inBackground = booleanOption('connectInBackground', options.connectInBackground);
   return {
     ...sending,
     ...compat,
-    startPolicy: new StartPolicy(context, inBackground && engine.capabilities.retriableStart === true),
     fullChannels,
     codecs,
     claimOrder,

@@ -239,6 +239,7 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
       ...(settings.createTopics && { createsChannels: true }),
       negotiates: true,
       retriableStart: true,
+      setUpTimeouts: { connectMs: settings.connectTimeoutMs, deliveryMs: settings.deliveryTimeoutMs },
       insertsDeliveries: true,
       runtime: nodeRuntime,
       shutdownStarted: () => this.#running?.outages.shutdownStarted(),

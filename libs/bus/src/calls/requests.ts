@@ -28,11 +28,14 @@ import { ResponderMonitor } from './responder-monitor.js';
 import type { CallRoutes } from './routed/call-routes.js';
 import type { ParentRequest } from './routed/routed-exchange.js';
 import { type StreamedReply, mayStream } from './streamed-reply.js';
+import type { SetUpWaits } from '../core/set-up-waits.js';
+import { setUpCall } from './call-set-up.js';
 
 export interface CallerDependencies extends Pick<
   BusContext,
   'engine' | 'clock' | 'logger' | 'limits' | 'claims' | 'uniqueId'
 > {
+  readonly setUps: SetUpWaits;
   readonly channels: Channels;
   readonly sendPipeline: SendPipeline;
   readonly encoder: PayloadEncoder;
@@ -140,7 +143,7 @@ export class Requests {
       this.#empty.changed();
     };
     const send = async (): Promise<void> => {
-      await Promise.all([deps.inbox.open() ?? DONE, deps.channels.ready(call) ?? DONE]);
+      await setUpCall(deps, call, deadline);
       if (!this.#collectors.has(collector)) return;
       deps.inbox.receive(id, collector.receive);
       await this.deps.sendPipeline.run('request', call, value, options, async ({ payload, headers }) => {
@@ -212,10 +215,9 @@ export class Requests {
       );
       this.#pending.set(pending.id, pending);
       pending.watch();
-      const publish = (): void => this.#publish(call, pending, message);
+      const publish = (): void => this.#publish(call, pending, message, deadline);
       if (pending.isBroadcast || !deps.routes.isAvailable) return publish();
-      const inbox = mayStream(call) ? deps.inbox.open() : deps.inbox.create();
-      this.#after(pending, inbox, deps.channels.ready(call), () => {
+      this.#after(pending, setUpCall(deps, call, deadline, mayStream(call) ? 'open' : 'create'), () => {
         if (mayStream(call)) this.#expectStream(pending, headers);
         pending.route = deps.routes.send({
           id,
@@ -258,13 +260,18 @@ export class Requests {
   }
 
   /** Sends a request through its call's channel, and receives the reply through the inbox. */
-  #publish(call: Call<unknown, unknown, never, never>, pending: PendingRequest, message: OutgoingMessage): void {
-    const { inbox, channels, batcher, routes } = this.deps;
+  #publish(
+    call: Call<unknown, unknown, never, never>,
+    pending: PendingRequest,
+    message: OutgoingMessage,
+    deadline: CallDeadline,
+  ): void {
+    const { inbox, batcher, routes } = this.deps;
     if (!routes.records.allowsChannels(call))
       return pending.fail(routes.records.violation(call, 'its broker or its responders use no router'));
     routes.reportUnrouted(call);
     inbox.receive(pending.id, pending.onReply);
-    this.#after(pending, inbox.open(), channels.ready(call), () => {
+    this.#after(pending, setUpCall(this.deps, call, deadline), () => {
       (message.headers as Map<string, Uint8Array>).set(HEADER.replyTo, inbox.address); // Opening may change it.
       pending.wasPublished = true;
       this.#monitor.watch(call.name);
@@ -273,14 +280,9 @@ export class Requests {
   }
 
   /** Calls `send` once the inbox and the call's channels are ready, which they usually are, unless the request has ended. */
-  #after(
-    pending: PendingRequest,
-    inbox: Promise<void> | undefined,
-    channels: Promise<void> | undefined,
-    send: () => void,
-  ): void {
-    if (inbox === undefined && channels === undefined) return send();
-    Promise.all([inbox ?? DONE, channels ?? DONE])
+  #after(pending: PendingRequest, setUp: Promise<void> | undefined, send: () => void): void {
+    if (setUp === undefined) return send();
+    setUp
       .then(() => (this.#pending.has(pending.id) ? send() : undefined))
       .catch((reason: unknown) => pending.fail(TrunklineError.from(reason, 'ENGINE_UNAVAILABLE')));
   }
@@ -298,5 +300,3 @@ export class Requests {
     });
   }
 }
-
-const DONE = Promise.resolve();

@@ -23,6 +23,8 @@ const OF_EITHER = ['transactions', 'negotiates'] as const;
 export function combinedCapabilities(combination: EngineCombination, roles: ChannelRoles): EngineCapabilities {
   const { engines } = combination;
   const [topics, rest] = [engines.topics.capabilities, engines.rest.capabilities];
+  const longer = (name: 'connectMs' | 'deliveryMs'): number =>
+    Math.max(topics.setUpTimeouts?.[name] ?? 0, rest.setUpTimeouts?.[name] ?? 0);
   const common = OF_BOTH.filter((name) => topics[name] !== undefined);
   return {
     ...pick(topics, [...OF_TOPICS, ...OF_EITHER]),
@@ -31,6 +33,7 @@ export function combinedCapabilities(combination: EngineCombination, roles: Chan
     ...(rest.jobs && { jobs: withoutTopics(rest.jobs, roles) }),
     ...(topics.listChannels && rest.listChannels && { listChannels: () => listChannels(topics, rest) }),
     combination,
+    setUpTimeouts: { connectMs: longer('connectMs'), deliveryMs: longer('deliveryMs') },
     maxMessageBytes: Math.max(topics.maxMessageBytes, rest.maxMessageBytes),
     isCutOff: (channel, partition) =>
       (roles.roleOf(channel) === 'rest' ? rest : topics).isCutOff?.(channel, partition) === true,

@@ -66,6 +66,8 @@ export interface EngineStartOptions {
   readonly logger?: Logger;
   /** If this start fails, the caller will retry: the engine keeps the process alive until it is closed. */
   readonly willRetry?: boolean;
+  /** @internal For an interactive tool: a refused connection need not be retried. */
+  readonly failsFast?: boolean;
   /**
    * Starts an engine whose `close` has finished, as if it were new. An engine that cannot do so rejects with `CLOSED`.
    * Default: false, so that a late `start` cannot undo a shutdown.

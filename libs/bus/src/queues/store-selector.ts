@@ -4,8 +4,10 @@ import type { ChannelSpec } from '../core/engine.js';
 import { TrunklineError } from '../core/errors/error.js';
 import type { JobStore, EngineQueue } from '../core/port/job-store.js';
 import type { AnyQueue, MovingBackend, MovingStores, QueueBackend, JobStoreBackend } from './queue-backend.js';
+import type { SetUpWaits } from '../core/set-up-waits.js';
 
 export interface SelectorDependencies extends Pick<BusContext, 'engine' | 'groupService' | 'clock' | 'logger'> {
+  readonly setUps: SetUpWaits;
   readonly logStore: QueueBackend;
   readonly movingStores: MovingStores;
   readonly serverStore: (channel: string, stored: EngineQueue) => JobStoreBackend;
@@ -54,13 +56,28 @@ export class StoreSelector {
    * in call order, and before any later one.
    */
   use<T>(queue: AnyQueue, operation: (store: QueueBackend) => Promise<T>): Promise<T> {
+    return this.#use(queue, operation, 0);
+  }
+
+  /** Like `use`, but waits out an outage for as long as any send does. */
+  send<T>(queue: AnyQueue, operation: (store: QueueBackend) => Promise<T>): Promise<T> {
+    return this.#use(queue, operation, undefined);
+  }
+
+  #use<T>(queue: AnyQueue, operation: (store: QueueBackend) => Promise<T>, timeoutMs: number | undefined): Promise<T> {
+    const { name } = queue;
+    this.#recheck(name);
+    const run = (): Promise<T> => operation(this.#chosen.get(name) ?? this.#onLog(queue));
+    return this.deps.setUps.wait(`queue ${name}`, () => this.#choose(queue), timeoutMs)?.then(run) ?? run();
+  }
+
+  /** Returns undefined if the queue's store is known. */
+  #choose(queue: AnyQueue): Promise<Choice> | undefined {
     const { name } = queue;
     const jobs = this.#jobs;
-    this.#recheck(name);
-    if (jobs === undefined || this.#chosen.has(name)) return operation(this.#chosen.get(name) ?? this.#onLog(queue));
+    if (jobs === undefined || this.#chosen.has(name)) return undefined;
     const needsLog = queue.sharing === 'partitions' || this.#needingLog.has(name);
-    const opening = this.#open(name, () => (needsLog ? jobs.find(name) : this.#openWhole(jobs, queue)));
-    return opening.then((store) => operation(store ?? this.#onLog(queue)));
+    return this.#open(name, () => (needsLog ? jobs.find(name) : this.#openWhole(jobs, queue)));
   }
 
   storeOf(queue: AnyQueue): Promise<QueueBackend> {
@@ -166,7 +183,7 @@ export class StoreSelector {
 
   /** Resolves when no send to the server-side store is pending. */
   async idle(): Promise<void> {
-    await Promise.allSettled(this.#opening.values());
+    await this.deps.setUps.idle();
     for (const store of this.#moving.values()) await store.idle().then(() => store.moved?.idle());
     for (const store of this.#chosen.values()) await store?.idle();
   }
@@ -246,7 +263,7 @@ export class StoreSelector {
       (reason: unknown) => Promise.reject(TrunklineError.from(reason, 'ENGINE_UNAVAILABLE')),
     );
     this.#opening.set(key, opening);
-    // This is the promise's first reaction, so nothing can run between it and the operations that wait.
+    // This is the promise's first reaction, so the operations that wait find the choice.
     opening.then(
       (store) => {
         this.#opening.delete(key);

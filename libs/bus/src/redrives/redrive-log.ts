@@ -3,7 +3,7 @@ import type { BusContext } from '../core/context.js';
 import type { ChannelSpec, Delivery, Subscription } from '../core/engine.js';
 import { TrunklineError } from '../core/errors/error.js';
 import { type LogPosition, isNewer } from '../core/messages/log-position.js';
-import { waitAtMost } from '../core/waiting.js';
+import { subscribeTo, waitAtMost } from '../core/waiting.js';
 import { readHistory } from '../engine-kit/read-history.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 import {
@@ -87,7 +87,8 @@ export class RedriveLog {
     if (this.#isLoaded) return;
     const { signal } = this.#closed;
     await this.deps.channels.create([this.options.spec]);
-    this.#subscription ??= await this.deps.engine.subscribe(
+    this.#subscription ??= await subscribeTo(
+      this.deps.engine,
       {
         channels: [this.channel],
         mode: { kind: 'broadcast' },
@@ -96,11 +97,11 @@ export class RedriveLog {
         from: 'latest',
         paused: true,
         isQuiet: true,
+        signal,
         recreated: () => (this.#position = undefined),
       },
       async (record) => this.#apply(record),
     );
-    if (signal.aborted) return await this.#subscription.close(0);
     for await (const record of readHistory(this.deps, this.channel, { catchUp: true }, signal)) this.#apply(record);
     this.#isLoaded = true;
     this.#subscription.resume();

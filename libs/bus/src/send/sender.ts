@@ -1,4 +1,3 @@
-import type { Clock } from '@trunkline/kernel';
 import type { Channels } from '../core/channels.js';
 import type { PayloadCopy } from '../core/messages/claims.js';
 import { isPromise } from '../core/contracts/codec.js';
@@ -7,7 +6,7 @@ import { TrunklineError } from '../core/errors/error.js';
 import { DeliveredMessage } from '../core/messages/message.js';
 import type { EnqueueOptions, SendOptions } from '../core/options/send-options.js';
 import type { FlowIds } from '../telemetry/flow-ids.js';
-import { ChannelWaits } from './channel-waits.js';
+import type { SetUpWaits } from '../core/set-up-waits.js';
 import { checkJobOptions } from './job-options.js';
 import type { MessageBuilder, OneWayContract, PreparedMessage } from './message-builder.js';
 import type { SendBatcher } from './send-batcher.js';
@@ -21,7 +20,7 @@ export interface Delays {
 
 interface SenderDependencies {
   readonly channels: Channels;
-  readonly clock: Clock;
+  readonly setUps: SetUpWaits;
   readonly sendPipeline: SendPipeline;
   readonly builder: MessageBuilder;
   readonly claimOrder: SendOrder;
@@ -36,11 +35,7 @@ interface SenderDependencies {
  * The methods throw or reject. They are not `async`, because each `async` layer would cost a promise per message.
  */
 export class Sender {
-  readonly #waits: ChannelWaits;
-
-  constructor(private readonly deps: SenderDependencies) {
-    this.#waits = new ChannelWaits(deps);
-  }
+  constructor(private readonly deps: SenderDependencies) {}
 
   /** Resolves once the engine has stored the message. A tracked queue passes its own `route`. */
   send(
@@ -49,14 +44,14 @@ export class Sender {
     options: EnqueueOptions,
     route = (prepared: PreparedMessage): Promise<unknown> => this.#route(contract, prepared, options),
   ): Promise<unknown> {
-    const creating = this.deps.channels.ready(contract);
+    const creating = this.deps.setUps.wait(contract.name, () => this.deps.channels.ready(contract));
     if (creating === undefined) return this.build(contract, payload, options, route);
-    return this.#waits.after(contract, creating, () => this.build(contract, payload, options, route));
+    return creating.then(() => this.build(contract, payload, options, route));
   }
 
-  /** Resolves when the sends that now wait for their channel have continued or failed. */
+  /** Resolves when no send waits for its channel or store. */
   channelsCreated(): Promise<void> {
-    return this.#waits.settled();
+    return this.deps.setUps.idle();
   }
 
   /** Builds the message inside the send interceptors and passes it to `output`. Does not use the engine. */

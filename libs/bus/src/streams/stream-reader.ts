@@ -17,6 +17,7 @@ import type { SendValidator } from '../send/send-validator.js';
 import { CreditWindow } from './credit-window.js';
 import { OpeningRequest } from './opening-request.js';
 import { type StreamFrame, creditFrame, streamFrame, streamIdOf } from './stream-frames.js';
+import { setUpCall } from '../calls/call-set-up.js';
 
 /** Bounds for the heartbeat interval that a responder announces, which is untrusted. */
 const HEARTBEAT_BOUNDS_MS = { min: 100, max: 60_000 };
@@ -169,9 +170,7 @@ export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIter
   async #sendRequest(value: Uint8Array, headers: Map<string, Uint8Array>, deadline: CallDeadline): Promise<void> {
     const { call, spec } = this;
     const { inbox } = this.deps;
-    const { channels } = this.deps;
-    await inbox.open();
-    await channels.ready(call);
+    await setUpCall(this.deps, call, deadline);
     if (this.#state !== 'open') return;
     headers.set(HEADER.correlationId, utf8(this.#id));
     headers.set(HEADER.replyTo, inbox.address);

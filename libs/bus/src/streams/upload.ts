@@ -17,6 +17,7 @@ import { OpeningRequest } from './opening-request.js';
 import { ownedBytes } from './sources.js';
 import { CREDIT_MAX, HEARTBEAT_MS, STREAM_ID_LENGTH_MAX, creditFrame } from './stream-frames.js';
 import type { StreamCallerDependencies, StreamEvents } from './stream-reader.js';
+import { setUpCall } from '../calls/call-set-up.js';
 
 /** The request, source and options of an upload. */
 export interface UploadSpec<ReqIn, PartIn> {
@@ -120,8 +121,7 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
   async #sendRequest(value: Uint8Array, headers: Map<string, Uint8Array>): Promise<void> {
     const { call, spec } = this;
     const { inbox } = this.deps;
-    const { channels } = this.deps;
-    await Promise.all([inbox.open() ?? DONE, channels.ready(call) ?? DONE]);
+    await setUpCall(this.deps, call, spec.deadline);
     if (this.#isFinished) return;
     headers.set(HEADER.correlationId, utf8(this.#id));
     headers.set(HEADER.replyTo, inbox.address);
@@ -277,5 +277,3 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
     });
   }
 }
-
-const DONE = Promise.resolve();

@@ -218,6 +218,8 @@ export interface StoredSets {
 }
 
 export interface JobWorkerOptions {
+  /** Cancels a pending `join`, like the signal of a subscription. */
+  readonly signal?: AbortSignal | undefined;
   /** How long the worker's process may block and keep its jobs. Default: the engine's. */
   readonly leaseMs?: number | undefined;
   /** Replaces the queue's. */

@@ -60,6 +60,7 @@ export function subscribeToJobs(
     const tenants = selection.internal && new TenantDefaultsWriter(deps.clock, deps.stored);
     if (given.tenants !== undefined) await tenants?.start(given.tenants, selection.handled?.names ?? []);
     const worker = await deps.stored.join({
+      signal: given.signal,
       leaseMs: given.leaseMs,
       retention: selection.retention,
       onRevoked: (partition, token) => subscription?.leases.revoke(partition, token),

@@ -4,6 +4,7 @@ import type { Subscription } from '../../../core/engine.js';
 import { TrunklineError } from '../../../core/errors/error.js';
 import { type ForwarderDependencies, DelayForwarder } from './delay-forwarder.js';
 import { delayLogSpec, forwarderSubscription } from './delay-log.js';
+import { subscribeTo } from '../../../core/waiting.js';
 
 /** Short-lived workers exit before the first check, and never join. */
 const FIRST_CHECK_MS = 1_000;
@@ -23,11 +24,10 @@ export class DelaySubscription {
   #subscription: Subscription | undefined;
   #isChecking = false;
   /** Closing waits for a join, but not for a lookup, which takes long while the engine is unreachable. */
-  #joining: Promise<unknown> | undefined;
   #timer: Timer | undefined;
   #joinFailure: string | undefined;
   #wasRejected = false;
-  #isClosed = false;
+  readonly #closed = new AbortController();
 
   constructor(
     private readonly deps: DelayDependencies,
@@ -50,19 +50,19 @@ export class DelaySubscription {
   }
 
   async close(deadlineMs: number): Promise<void> {
-    this.#isClosed = true;
+    this.#closed.abort();
     this.#timer?.cancel();
-    await this.#joining;
     await this.#subscription?.close(deadlineMs);
   }
 
   #check(): void {
-    if (this.#isClosed || this.#isChecking) return;
+    if (this.#closed.signal.aborted || this.#isChecking) return;
     this.#isChecking = true;
     this.#timer?.cancel();
     void this.#reconcile().then((nextMs) => {
       this.#isChecking = false;
-      if (!this.#isClosed && nextMs !== undefined) this.#timer = this.deps.clock.after(nextMs, () => this.#check());
+      if (!this.#closed.signal.aborted && nextMs !== undefined)
+        this.#timer = this.deps.clock.after(nextMs, () => this.#check());
     });
   }
 
@@ -88,7 +88,7 @@ export class DelaySubscription {
   /** A service that is limited to its own names has no access to the shared log, and needs none. */
   #lookupFailed(error: TrunklineError): number {
     if (error.retriable) return POLL_MS;
-    if (this.log !== this.deps.shared.delays && !this.#wasRejected && !this.#isClosed) {
+    if (this.log !== this.deps.shared.delays && !this.#wasRejected && !this.#closed.signal.aborted) {
       const text = `cannot look up ${this.log}, so this process does not forward the delayed jobs in it`;
       this.deps.logger.warn(text, { error: error.message });
     }
@@ -97,29 +97,22 @@ export class DelaySubscription {
   }
 
   /** Resolves with the time until the next attempt if it fails. */
-  #join(prepare?: () => Promise<void>): Promise<number | undefined> {
-    const joining = this.#subscribe(prepare);
-    this.#joining = joining;
-    return joining;
-  }
-
-  async #subscribe(prepare?: () => Promise<void>): Promise<number | undefined> {
+  async #join(prepare?: () => Promise<void>): Promise<number | undefined> {
     const { engine, logger } = this.deps;
-    const options = { ...forwarderSubscription(this.log), ...OPTIONS };
+    const options = { ...forwarderSubscription(this.log), ...OPTIONS, signal: this.#closed.signal };
     const { group } = options.mode;
     try {
       await prepare?.();
       // This reports a missing permission immediately, while a join would be retried for a minute.
       if (engine.capabilities.partitionCount !== undefined && engine.capabilities.members)
         await engine.capabilities.members.count(this.log, group);
-      if (this.#isClosed) return undefined;
-      this.#subscription = await engine.subscribe(options, (delivery) => this.#forwarder.deliver(delivery));
+      this.#subscription = await subscribeTo(engine, options, (delivery) => this.#forwarder.deliver(delivery));
       this.#joinFailure = undefined;
       return undefined;
     } catch (reason) {
       const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
       // A full group has enough members without this process.
-      if (this.#isClosed || error.message.includes('GROUP_MAX_SIZE_REACHED')) return REJECTED_MS;
+      if (this.#closed.signal.aborted || error.message.includes('GROUP_MAX_SIZE_REACHED')) return REJECTED_MS;
       const failure = `cannot join ${group} to forward delayed jobs: ${error.message}`;
       if (this.#joinFailure === undefined) logger.warn(failure);
       this.#joinFailure = failure;

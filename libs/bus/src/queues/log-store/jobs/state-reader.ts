@@ -10,6 +10,7 @@ import { KEY_PREFIX, type Operation } from './operations.js';
 import { Replica } from './replica.js';
 import { Snapshots } from './snapshots.js';
 import { type PendingBatch, type StateDependencies, type StateWriter, snapshotChannel } from './state-writer.js';
+import { subscribeTo } from '../../../core/waiting.js';
 
 /** How long a stored record may take to come back. Health is down after the shorter time. */
 const READ_BACK_TIMEOUT_MS = 30_000;
@@ -162,11 +163,11 @@ export class StateReader {
     await this.writer.createChannels();
     const channels = [this.writer.channel];
     const recreated = (): void => this.#reset();
-    this.#subscription ??= await this.deps.engine.subscribe(
-      { channels, mode: { kind: 'broadcast' }, order: 'partition', concurrency: 1, from: 'latest', recreated },
+    this.#subscription ??= await subscribeTo(
+      this.deps.engine,
+      { channels, mode: { kind: 'broadcast' }, order: 'partition', concurrency: 1, from: 'latest', recreated, signal },
       (record) => this.#receive(record),
     );
-    if (signal.aborted) await this.#subscription.close(0);
     await this.#load();
     signal.throwIfAborted();
     this.#isOpen = true;

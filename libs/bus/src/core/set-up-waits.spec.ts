@@ -1,12 +1,12 @@
 import { setImmediate as tick } from 'node:timers/promises';
 import { expect, it } from '@jest/globals';
 import { VirtualClock } from '@trunkline/platform';
-import { Channels } from '../core/channels.js';
-import { json } from '../core/contracts/codec.js';
-import { topic } from '../core/contracts/contract.js';
-import type { BusEngine } from '../core/engine.js';
-import { TrunklineError } from '../core/errors/error.js';
-import { ChannelWaits } from './channel-waits.js';
+import { Channels } from './channels.js';
+import { json } from './contracts/codec.js';
+import { topic } from './contracts/contract.js';
+import type { BusEngine } from './engine.js';
+import { TrunklineError } from './errors/error.js';
+import { SetUpWaits } from './set-up-waits.js';
 
 const Orders = topic('orders', json());
 
@@ -16,14 +16,15 @@ it('lets each send wait as long as the first, and keeps the order of those that 
   let attempt = Promise.withResolvers<void>();
   const ensure = () => (attempt = Promise.withResolvers<void>()).promise;
   const channels = new Channels({ capabilities: {}, ensure } as unknown as BusEngine);
-  const waits = new ChannelWaits({ channels, clock });
+  const waits = new SetUpWaits({ engine: channels.engine, clock, limits: { maxPendingSends: 10 } } as never);
   const outcomes: string[] = [];
   for (let second = 0; second <= 45; second += 5) {
     if (second === 30) attempt.reject(new TrunklineError('ENGINE_UNAVAILABLE', 'unreachable'));
     if (second === 45) attempt.resolve();
     if ([0, 10, 20, 25, 35].includes(second)) {
       waits
-        .after(Orders, channels.ready(Orders)!, async () => outcomes.push(`${second} sent`))
+        .wait('orders', () => channels.ready(Orders))!
+        .then(() => outcomes.push(`${second} sent`))
         .catch(() => outcomes.push(`${second} rejected at ${(clock.monotonicMs() - startMs) / 1_000}`));
     }
     await tick();
