@@ -12,6 +12,7 @@ import { join } from 'node:path';
 import { lastValueFrom } from 'rxjs';
 import { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } from '../../peers/opentelemetry.js';
 import { eventCases } from '../transport/events.js';
+import { partitionCases } from '../transport/partitions.js';
 import { portedCases, prefetchCases } from '../transport/ported.js';
 import { recordCases, requestCases } from '../transport/requests.js';
 import { System } from '../transport/system.js';
@@ -22,6 +23,7 @@ function serverCases(system: System, stop: () => Promise<void>, restart: () => P
   requestCases(system);
   recordCases(system);
   eventCases(system);
+  partitionCases(system);
   describe('of a ported service', () => {
     prefetchCases(system);
     portedCases(system);

@@ -5,7 +5,7 @@ import { checkCodecs } from './contracts/contract-codecs.js';
 import type { BusEngine, ChannelSpec, EngineCombination } from './engine.js';
 import { TrunklineError } from './errors/error.js';
 import { withoutKind } from './contracts/job-kinds.js';
-import { isMixed } from './contracts/mixed-channels.js';
+import { hasCallers, isMixed } from './contracts/mixed-channels.js';
 import { checkContract } from './options/input-types.js';
 import { requireExternal } from './external-channels.js';
 
@@ -104,13 +104,19 @@ export class Channels {
     return isRequests && this.#combination !== undefined ? `${channel} requests` : channel;
   }
 
+  /** A router divides the requests among the responders, so further partitions would only cost files and memory. */
+  #sized(spec: ChannelSpec): ChannelSpec {
+    const isRouted = spec.isRequestPattern === true && this.engine.capabilities.calls !== undefined;
+    return isRouted ? { partitions: 1, ...spec } : spec;
+  }
+
   async #create(specs: readonly ChannelSpec[]): Promise<void> {
     try {
       const own = specs.filter(({ isExternal }) => isExternal !== true);
       // One process may hold the owner's contract too.
       const external = specs.filter((spec) => spec.isExternal && !own.some(({ channel }) => channel === spec.channel));
       if (external.length > 0) await requireExternal(this.engine, external);
-      await this.engine.ensure([...own, ...external]);
+      await this.engine.ensure([...own.map((spec) => this.#sized(spec)), ...external]);
       for (const key of this.#keysOf(specs)) this.#ready.add(key);
     } finally {
       for (const key of this.#keysOf(specs)) this.#creating.delete(key);
@@ -138,6 +144,7 @@ export function channelsOf(contract: Contract): readonly ChannelSpec[] {
     ...(kind === 'topic' && (contract.compact || (partitions ?? retentionMs) !== undefined) && { isStated: true }),
     ...(kind === 'queue' && { isWork: true }),
     ...(isCall(contract) && isMixed(contract) && { isRequests: true }),
+    ...(isMixed(contract) && (isCall(contract) || hasCallers(contract)) && { isRequestPattern: true }),
     flush: isCallChannel ? 'os' : 'default',
   };
   if (kind === 'queue' && contract.priorities) return [primary, { ...primary, channel: highChannel(name) }];

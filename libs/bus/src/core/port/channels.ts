@@ -40,6 +40,8 @@ export interface ChannelSpec {
   readonly isExternal?: boolean;
   /** A topic's contract states `partitions`, `retentionMs` or `compact`. The engine warns if the existing channel differs. */
   readonly isStated?: boolean;
+  /** It is a request pattern of a Nest transport. Where calls are routed, the bus creates it with one partition. */
+  readonly isRequestPattern?: boolean;
 }
 
 /** A channel that exists. */
