@@ -26,6 +26,8 @@ import { StableOffsetWatch } from './stable-offset-watch.js';
 const FETCH_GRACE_MS = 3_000;
 /** The retry interval for a partition that cannot be read. */
 const RETRY_MS = 500;
+/** The size of a fetch for each partition, unless the process's budget is small. */
+const MAX_READ_BYTES = 1_048_576;
 
 /** A history read of at most this many offsets is a lookup. */
 const LOOKUP_OFFSETS_MAX = 256;
@@ -84,6 +86,7 @@ export class PartitionReader {
     private readonly history?: HistoryWatch,
     offsetCount = Infinity,
     private readonly missed?: SubscriptionOptions['missed'],
+    readBytes = Infinity,
   ) {
     const sink: FetchSink = {
       records: (fetched) => this.#onRecords(fetched),
@@ -100,7 +103,11 @@ export class PartitionReader {
         isolationLevel: 'read_committed',
         ...(isLookup
           ? { maxWaitMs: 0, partitionMaxBytes: Math.max(1, offsetCount) * LOOKUP_BYTES_PER_OFFSET }
-          : { maxWaitMs: settings.fetchWaitMs, push: settings.push }),
+          : {
+              maxWaitMs: settings.fetchWaitMs,
+              push: settings.push,
+              partitionMaxBytes: Math.min(readBytes, MAX_READ_BYTES),
+            }),
       },
       sink,
       isLookup ? LOOKUP_CONNECTION : undefined,

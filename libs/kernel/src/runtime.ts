@@ -11,6 +11,8 @@ export interface AsyncContext {
 export interface Runtime {
   readonly host: string;
   readonly pid: number;
+  /** The smaller of the limits of the process's heap and of its container. */
+  readonly memoryBytes?: number;
   /** Whether its major version is newer than any that this release was tested on. Its internals are then not relied on. */
   readonly isUntested?: boolean;
   /** Holds the message that is being handled. */

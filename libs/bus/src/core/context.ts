@@ -10,6 +10,8 @@ import type { BusEngine } from './engine.js';
 import { TrunklineError } from './errors/error.js';
 import { groupServiceOf } from './group-service.js';
 import type { Interceptor, SendInterceptor } from './interceptor.js';
+import { lookAheadBudget } from './look-ahead-budget.js';
+import type { LookAheadBudget } from './port/look-ahead.js';
 import { type BusLimits, resolveLimits } from './options/limits.js';
 import type { BusObserver } from './monitoring/observer.js';
 import { type RetryPolicy, DEFAULT_RETRY, retryPolicy } from './options/retry.js';
@@ -25,6 +27,7 @@ export interface BusContext {
   readonly random: Random;
   readonly logger: Logger;
   readonly limits: Required<BusLimits>;
+  readonly lookAhead: LookAheadBudget;
   readonly claims: ClaimCheck | undefined;
   readonly interceptors: readonly Interceptor[];
   readonly sendInterceptors: readonly SendInterceptor[];
@@ -48,6 +51,7 @@ export function createContext(options: BusOptions): BusContext {
   const instance = random.uuid();
   const idPrefix = `${instance}.`;
   const names = new ChannelNames(options.channelNames);
+  const limits = resolveLimits(options.limits, engine);
   let ids = 0;
   return {
     service: names.prefix + channelName(`service "${options.service}"`, options.service),
@@ -56,7 +60,8 @@ export function createContext(options: BusOptions): BusContext {
     clock,
     random,
     logger: options.logger ?? silentLogger,
-    limits: resolveLimits(options.limits, engine),
+    limits,
+    lookAhead: lookAheadBudget(clock, limits.maxLookAheadBytes),
     claims: options.claims,
     interceptors: options.interceptors ?? [],
     sendInterceptors: options.sendInterceptors ?? [],

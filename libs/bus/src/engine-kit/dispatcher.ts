@@ -59,7 +59,7 @@ export class PartitionDispatcher {
     this.#concurrency = options.concurrency;
     this.#options = { events: {}, mayStart: () => true, ...options };
     this.#ready = new ReadyMessages(options.preferred ?? []);
-    this.#lookAhead = new LookAhead(options, this.#partitions);
+    this.#lookAhead = new LookAhead(options, this.#partitions, this.#resumeIfDrained.bind(this));
     if (options.log !== undefined && options.order !== 'partition') {
       this.#parker = new KeyParker(options.clock, this.#abandoned, this.#resumeIfDrained.bind(this));
       this.#parkedReader = new ParkedReader(options.log, this.#lookAhead, options.clock, this.#loaded.bind(this));
@@ -114,7 +114,8 @@ export class PartitionDispatcher {
   /** Adds a partition that is read from `nextOffset`. `known` is the previous owner's progress from that offset on. */
   assign(channel: string, partition: number, nextOffset: number, known?: Progress): AssignedPartition {
     const canPark = this.#parkedReader !== undefined;
-    const queue = new PartitionQueue(channel, partition, this.#options.order, canPark, nextOffset, known);
+    const entries = this.#lookAhead.createList();
+    const queue = new PartitionQueue(channel, partition, this.#options.order, canPark, entries, nextOffset, known);
     const assigned: AssignedPartition = {
       channel,
       partition,
@@ -210,6 +211,7 @@ export class PartitionDispatcher {
     this.#state = 'stopped';
     for (const queue of this.#partitions.keys()) this.#revoke(queue);
     for (const entry of this.#detached.keys()) this.#requeue(entry);
+    this.#lookAhead.close();
   }
 
   #queueOf(partition: AssignedPartition): PartitionQueue | undefined {
@@ -355,9 +357,12 @@ export class PartitionDispatcher {
     entry.queue.running += 1;
     entry.startedMs = this.#settlingMs ?? this.#options.clock.monotonicMs();
     this.#settlingMs = undefined;
-    if (entry.retry === undefined) entry.queue.progressedMs = entry.startedMs;
+    if (entry.retry === undefined) {
+      entry.queue.progressedMs = entry.startedMs;
+      entry.queue.runningBytes += entry.bytes;
+    }
     if (this.#moves.size > 0) this.#moves.get(entry.queue)?.runStarted(entry);
-    if (this.isRequests) this.#resumeIfDrained(entry.queue);
+    this.#resumeIfDrained(entry.queue);
     const delivery = entry.retry === undefined ? first : redeliveryOf(first, entry.retry);
     this.#options.deliver(delivery).then(
       () => this.#acknowledged(entry),
@@ -369,6 +374,7 @@ export class PartitionDispatcher {
     this.#settlingMs = this.#options.clock.monotonicMs();
     this.#durations.add(this.#settlingMs - entry.startedMs!, this.#settlingMs);
     entry.startedMs = undefined;
+    if (entry.retry === undefined) entry.queue.runningBytes -= entry.bytes;
   }
 
   #acknowledged(entry: Entry): void {

@@ -1,7 +1,7 @@
 import { type Timer, InFlightMap, invariant } from '@trunkline/kernel';
 import type { Delivery, DeliveryOrder } from '../core/engine.js';
 import { IdleWaiter } from '../core/waiting.js';
-import { EntryList } from './dispatch/entry-list.js';
+import type { EntryList } from './dispatch/entry-list.js';
 import { type EntryOf, type Retry, UNORDERED, createEntry, sizeOf } from './dispatch/entry.js';
 import { ParkedKeys } from './dispatch/parked-keys.js';
 import { ProgressCursor } from './dispatch/progress-cursor.js';
@@ -35,7 +35,6 @@ const MAX_PLAIN_RANGES = 128;
  * Timing and concurrency are the dispatcher's concern.
  */
 export class PartitionQueue {
-  readonly entries = new EntryList<PartitionQueue>();
   readonly parked = new ParkedKeys();
   /** With `canPark`: the number and size of the entries that have failed. */
   retrying = 0;
@@ -53,6 +52,8 @@ export class PartitionQueue {
   /** Set while it is full and waits to see whether its runs are slow. */
   parkTimer: Timer | undefined;
   running = 0;
+  /** The size of the messages whose first attempt is running. */
+  runningBytes = 0;
   /** The number of messages that wait only for a concurrency slot. */
   ready = 0;
   /** The ready messages that `mayStart` or a move holds back, and since when on the monotonic clock. */
@@ -79,6 +80,7 @@ export class PartitionQueue {
     readonly partition: number,
     readonly order: DeliveryOrder,
     private readonly canPark: boolean,
+    readonly entries: EntryList<PartitionQueue>,
     nextOffset: number,
     known?: Progress,
   ) {
@@ -111,6 +113,11 @@ export class PartitionQueue {
   /** Unlike `retrying`, it includes inserted messages. */
   get hasRetries(): boolean {
     return this.#failed.size > 0;
+  }
+
+  /** False if all of its retries only wait for the handler of their kind. */
+  get hasFailures(): boolean {
+    return [...this.#failed].some(({ retry }) => retry?.awaitsHandler !== true);
   }
 
   /** The state of the messages after the position. */

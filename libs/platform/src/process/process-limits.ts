@@ -14,10 +14,19 @@ export interface ProcessLimits {
 
 /** Reads the heap limit and the file descriptor limit of this process. */
 export function processLimits(): ProcessLimits {
-  const reported = getHeapStatistics().heap_size_limit;
-  const heapBytes = Math.max(reported - YOUNG_GENERATION_BYTES_MAX, reported / 2);
   const descriptors = Number(limitInProc() ?? limitInReport());
-  return { heapBytes, descriptors: descriptors > 0 ? descriptors : Infinity };
+  return { heapBytes: heapLimit(), descriptors: descriptors > 0 ? descriptors : Infinity };
+}
+
+/** The smaller of the limits of this process's heap and of its container. */
+export function memoryLimitBytes(): number {
+  // Without a container limit, Node reports 0, undefined or a huge number, depending on its version.
+  return Math.min(heapLimit(), process.constrainedMemory() || Infinity);
+}
+
+function heapLimit(): number {
+  const reported = getHeapStatistics().heap_size_limit;
+  return Math.max(reported - YOUNG_GENERATION_BYTES_MAX, reported / 2);
 }
 
 function limitInProc(): string | undefined {

@@ -60,6 +60,11 @@ export interface BusLimits {
    * rollback. It then becomes a dead letter. Default: 120,000.
    */
   readonly unhandledKindWaitMs?: number;
+  /**
+   * The total size of the messages that the handlers of this process have read ahead, or keep for a retry. Default: an
+   * eighth of the first 512 MiB of the heap or container limit, whichever is smaller, and half of the rest.
+   */
+  readonly maxLookAheadBytes?: number;
 }
 
 /** The earlier names of the limits. If both names of a limit are given, the current one applies. */
@@ -112,6 +117,8 @@ export const DEFAULT_BUS_LIMITS: Required<BusLimits> = Object.freeze({
   inboxRetentionMs: 600_000,
   moveQueuesAfterMs: 60_000,
   unhandledKindWaitMs: 120_000,
+  // For an engine that does not report the memory of its process.
+  maxLookAheadBytes: 2_147_483_648,
 });
 
 const UPPER_BOUNDS: Required<BusLimits> = {
@@ -133,13 +140,24 @@ const UPPER_BOUNDS: Required<BusLimits> = {
   inboxRetentionMs: 604_800_000,
   moveQueuesAfterMs: 31_536_000_000,
   unhandledKindWaitMs: 86_400_000,
+  maxLookAheadBytes: 1_099_511_627_776,
 };
+
+/** Up to this size, most of a process's memory is taken by Node, the application's code and uncollected garbage. */
+const SMALL_PROCESS_BYTES = 536_870_912;
+
+export function defaultLookAheadBytes(memoryBytes: number): number {
+  const first = Math.min(memoryBytes, SMALL_PROCESS_BYTES);
+  return Math.ceil(first / 8 + (memoryBytes - first) / 2);
+}
 
 /** Applies `options` over the defaults. Throws `MISUSE` with the limit's name, its value and the allowed range. */
 export function resolveLimits(options: LimitOptions | undefined, engine: LimitingEngine): Required<BusLimits> {
   const { maxMessageBytes, emptyGroupMs } = limitsOfEngine(engine);
+  const memoryBytes = 'capabilities' in engine ? engine.capabilities.runtime?.memoryBytes : undefined;
   const limits = {
     ...DEFAULT_BUS_LIMITS,
+    ...(memoryBytes !== undefined && { maxLookAheadBytes: defaultLookAheadBytes(memoryBytes) }),
     maxMessageBytes: Math.min(DEFAULT_BUS_LIMITS.maxMessageBytes, maxMessageBytes),
     responderAbsenceMs: emptyGroupMs ?? DEFAULT_BUS_LIMITS.responderAbsenceMs,
   };

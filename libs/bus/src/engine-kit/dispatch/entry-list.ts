@@ -1,6 +1,7 @@
+import type { LookAheadAccount } from '../../core/port/look-ahead.js';
 import { type EntryOf, copyDelivery } from './entry.js';
 
-/** Payloads are copied when about this many bytes have been read after them. */
+/** Payloads are copied when about this many bytes have been read after them, or sooner on a small budget. */
 const COPY_AFTER_BYTES = 8_388_608;
 /** An estimate of a message's headers and framing. */
 const OVERHEAD_BYTES = 128;
@@ -14,6 +15,14 @@ export class EntryList<Queue> {
   #readBytes = 0;
   #copiedUntil = 0;
   #checkedUntil = 0;
+  readonly #copyAfterBytes: number;
+
+  constructor(
+    private readonly account?: LookAheadAccount,
+    readBytes = Infinity,
+  ) {
+    this.#copyAfterBytes = Math.min(COPY_AFTER_BYTES, 2 * readBytes);
+  }
 
   /** Without `previous`, the entry becomes the first. */
   addAfter(previous: EntryOf<Queue> | undefined, entry: EntryOf<Queue>): void {
@@ -26,6 +35,7 @@ export class EntryList<Queue> {
     else next.previous = entry;
     this.count += 1;
     this.bytes += entry.bytes;
+    this.account?.add(entry.bytes);
   }
 
   remove(entry: EntryOf<Queue>): void {
@@ -38,6 +48,7 @@ export class EntryList<Queue> {
     entry.next = undefined;
     this.count -= 1;
     this.bytes -= entry.bytes;
+    this.account?.add(-entry.bytes);
   }
 
   /**
@@ -46,7 +57,7 @@ export class EntryList<Queue> {
    */
   noteRead(offset: number, bytes: number): void {
     this.#readBytes += bytes + OVERHEAD_BYTES;
-    if (this.#readBytes < COPY_AFTER_BYTES + 2 * this.bytes) return;
+    if (this.#readBytes < this.#copyAfterBytes + 2 * this.bytes) return;
     for (let entry = this.first; entry !== undefined && entry.offset < this.#checkedUntil; entry = entry.next)
       if (entry.offset >= this.#copiedUntil) entry.delivery = copyDelivery(entry.delivery!);
     this.#readBytes = 0;
@@ -55,6 +66,7 @@ export class EntryList<Queue> {
   }
 
   clear(): void {
+    this.account?.add(-this.bytes);
     this.first = undefined;
     this.last = undefined;
     this.count = 0;

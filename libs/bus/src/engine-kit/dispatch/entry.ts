@@ -31,6 +31,8 @@ export interface Retry {
   readonly dueMs: number;
   /** It waits in a rate limiter's queue, not for a time. */
   readonly isQueued: boolean;
+  /** It has not failed: this process has no handler for its kind. */
+  readonly awaitsHandler?: boolean;
   /** See `RedeliverOptions.isSelective`. */
   readonly isSelective?: boolean;
   timer: Timer | undefined;

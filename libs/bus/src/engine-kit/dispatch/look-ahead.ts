@@ -1,4 +1,6 @@
+import type { LookAheadAccount } from '../../core/port/look-ahead.js';
 import type { Entry, PartitionQueue } from '../partition-queue.js';
+import { EntryList } from './entry-list.js';
 import type { ParkedKey } from './parked-keys.js';
 import type { DispatcherOptions, PartitionLog } from './types.js';
 
@@ -16,16 +18,33 @@ export class LookAhead {
   readonly #maxParked: number;
   readonly #isRequests: boolean;
   readonly #summaryCapacity: PartitionLog['summaryCapacity'];
+  readonly #account: LookAheadAccount | undefined;
+  readonly #readBytes: number | undefined;
 
+  /** `recheck` is called when the process's budget may have space for a partition again. */
   constructor(
     options: DispatcherOptions,
-    private readonly partitions: { readonly size: number },
+    private readonly partitions: ReadonlyMap<PartitionQueue, unknown>,
+    recheck: (queue: PartitionQueue) => void,
   ) {
     this.#maxCount = options.lookAheadMax ?? 1_000;
     this.#maxTotalBytes = options.lookAheadBytesMax ?? 67_108_864;
     this.#maxParked = options.maxParkedMessages ?? 250_000;
     this.#isRequests = options.requeue !== undefined;
     this.#summaryCapacity = options.log?.summaryCapacity;
+    this.#readBytes = options.lookAhead?.readBytes;
+    this.#account = options.lookAhead?.open(() => {
+      for (const queue of partitions.keys()) if (queue.isActive) recheck(queue);
+    });
+  }
+
+  /** Creates the list of a partition's messages, which count against the process's budget. */
+  createList(): EntryList<PartitionQueue> {
+    return new EntryList(this.#account, this.#readBytes);
+  }
+
+  close(): void {
+    this.#account?.close();
   }
 
   /** Whether a partition uses at least `fraction` of the capacity that its retries leave. */
@@ -36,7 +55,12 @@ export class LookAhead {
     const count = this.#isRequests ? entries.count - queue.running : entries.count;
     if (count - retrying >= (this.#maxCount - retrying) * fraction) return true;
     if (entries.bytes - retryingBytes >= (this.#maxBytes - retryingBytes) * fraction) return true;
-    return queue.parked.count >= this.#maxParked;
+    if (queue.parked.count >= this.#maxParked) return true;
+    // Running messages are left out, so that a small budget lowers neither the concurrency nor the size of batches.
+    const waitingBytes = entries.bytes - queue.runningBytes - retryingBytes;
+    if (waitingBytes < (this.#budgetBytes - retryingBytes) * fraction) return false;
+    this.#account?.recheckLater();
+    return true;
   }
 
   /** A fetch may deliver far more than the look-ahead. Starting them all could leave more retries than a commit can name. */
@@ -51,7 +75,7 @@ export class LookAhead {
 
   /** How many messages of a free key to read at a time. */
   readCount({ parked }: PartitionQueue, { maxBytes }: ParkedKey): number {
-    const count = Math.min(this.#maxCount, this.#maxBytes / maxBytes);
+    const count = Math.min(this.#maxCount, Math.min(this.#maxBytes, this.#budgetBytes) / maxBytes);
     return Math.max(1, Math.floor((count * REREAD_SHARE) / parked.byKey.size));
   }
 
@@ -62,7 +86,10 @@ export class LookAhead {
     const limit = this.#reachedLimit(queue);
     if (limit === undefined) return undefined;
     const name = `${queue.channel}/${queue.partition}`;
-    return `${name} is stalled at the limit of ${limit}; fix the cause of the failures, which start at offset ${queue.position}`;
+    const advice = queue.hasFailures
+      ? 'fix the cause of the failures, which start'
+      : 'deploy the handler of the kind of event';
+    return `${name} is stalled at the limit of ${limit}; ${advice} at offset ${queue.position}`;
   }
 
   /** Returns false if a commit could not record that the message at `offset` has finished. */
@@ -76,12 +103,20 @@ export class LookAhead {
     return remaining > 0;
   }
 
-  #reachedLimit({ retrying, retryingBytes, parked, hasRetries, deferred }: PartitionQueue): string | undefined {
-    if (retrying >= this.#maxCount) return `${this.#maxCount} messages that wait for a retry`;
-    if (retryingBytes >= this.#maxBytes) return `${Math.floor(this.#maxBytes)} bytes that wait for a retry`;
+  #reachedLimit(queue: PartitionQueue): string | undefined {
+    const { retrying, retryingBytes, parked, hasRetries, deferred } = queue;
+    const awaited = queue.hasFailures ? 'retry' : 'handler';
+    if (retrying >= this.#maxCount) return `${this.#maxCount} messages that wait for a ${awaited}`;
+    if (retryingBytes >= this.#maxBytes) return `${Math.floor(this.#maxBytes)} bytes that wait for a ${awaited}`;
+    if (retryingBytes >= this.#budgetBytes)
+      return `bytes that wait for a ${awaited}, which is its share of limits.maxLookAheadBytes`;
     if (hasRetries && deferred.length > 0) return 'blocked keys that a commit can name';
     if (!hasRetries || parked.count < this.#maxParked) return undefined;
-    return `${this.#maxParked} messages that wait for the retry of an earlier one with their key`;
+    return `${this.#maxParked} messages that wait for the ${awaited} of an earlier one with their key`;
+  }
+
+  get #budgetBytes(): number {
+    return (this.#account?.maxBytes ?? Infinity) / this.partitions.size;
   }
 
   get #maxBytes(): number {

@@ -21,6 +21,7 @@ export function retryAfter(
     localState: requested === undefined ? retry?.localState : requested.localState,
     dueMs: isQueued ? nowMs : nowMs + delayMs,
     isQueued: isQueued && !requested.parksKey,
+    awaitsHandler: isQueued && requested.parksKey,
     isSelective: requested?.isSelective ?? false,
     timer: undefined,
   };

@@ -7,6 +7,7 @@ import type {
   OwnedPartition,
   SubscriptionOptions,
 } from '../../core/engine.js';
+import type { LookAheadBudget } from '../../core/port/look-ahead.js';
 import type { Progress } from '../progress.js';
 
 /**
@@ -64,6 +65,8 @@ export interface DispatcherOptions {
   readonly lookAheadSpanMax?: number;
   /** The maximum bytes of unfinished messages, divided equally among the partitions. Default: 64 MiB. */
   readonly lookAheadBytesMax?: number;
+  /** See `SubscriptionOptions`. It can only lower `lookAheadBytesMax`. */
+  readonly lookAhead?: LookAheadBudget | undefined;
   /** Channels whose messages start first. Every eighth start goes to another channel, so that none starves. */
   readonly preferred?: readonly string[];
   /** See `SubscriptionOptions`. */

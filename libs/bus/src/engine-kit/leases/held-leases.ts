@@ -1,4 +1,5 @@
 import { type Timer, InFlight } from '@trunkline/kernel';
+import type { LookAheadAccount } from '../../core/port/look-ahead.js';
 import type { Delivery } from '../../core/engine.js';
 import { fnv1a } from '../partition-queue.js';
 import type { Lease, LeaseSource } from './lease-source.js';
@@ -65,6 +66,7 @@ export class HeldLeases<L extends Lease> {
     ended: 0,
   };
   bytes = 0;
+  runningBytes = 0;
   /** The `queued` messages that are selective. */
   selective = 0;
   readonly #all = new InFlight<HeldLease<L>>();
@@ -76,6 +78,7 @@ export class HeldLeases<L extends Lease> {
     private readonly channels: readonly string[],
     private readonly preferredChannels: readonly string[],
     private readonly isOrdered: boolean,
+    private readonly account?: LookAheadAccount,
   ) {}
 
   get size(): number {
@@ -110,12 +113,15 @@ export class HeldLeases<L extends Lease> {
   move(held: HeldLease<L>, state: HeldState): void {
     this.counts[held.state] -= 1;
     if (held.isSelective) this.selective += Number(state === 'queued') - Number(held.state === 'queued');
+    if (held.state === 'running') this.runningBytes -= held.bytes;
+    if (state === 'running') this.runningBytes += held.bytes;
     held.state = state;
     held.timer?.cancel();
     held.timer = undefined;
     if (state === 'ended') {
       this.#all.delete(held);
       this.bytes -= held.bytes;
+      this.account?.add(-held.bytes);
     } else this.counts[state] += 1;
     if (state === 'ready') (held.isPreferred ? this.#preferred : this.#normal).push(held);
     else if (this.counts.ready === 0) this.#dropEnded();
@@ -162,6 +168,7 @@ export class HeldLeases<L extends Lease> {
     this.#all.add(held);
     this.counts.behind += 1;
     this.bytes += held.bytes;
+    this.account?.add(held.bytes);
     return held;
   }
 }
