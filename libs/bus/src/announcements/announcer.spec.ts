@@ -20,21 +20,40 @@ const records = <T>() => engine.written.map(({ value }) => JSON.parse(fromUtf8(v
 const announced = () => records<Announcement>();
 
 describe('announcements', () => {
-  it('include the contracts at first, on change and every 30 s', async () => {
+  it('include the contracts at first, on change and after 30 s', async () => {
     const bus = createBus({ announcements: true });
     bus.declare([topic('notes', text())]);
     await bus.start();
     await world.pass(6_000);
     await bus.publish(Orders, 1);
-    await world.pass(35_000);
+    await world.pass(40_000);
     const counts = announced().map(({ contracts }) => contracts?.length ?? 0);
-    expect(counts).toEqual([1, 0, 2, 0, 0, 0, 0, 0, 2]);
+    expect(counts).toEqual([1, 0, 2, 0, 0, 0, 2]);
     expect(announced()[0]!.contracts![0]!.payload).toEqual({
       contentType: 'text/plain',
       jsonSchema: { type: 'string' },
     });
     await bus.close();
     expect([announced().at(-1)!.status, world.clock.pending]).toEqual(['closed', 0]);
+  });
+
+  it('slow down while nothing changes, state that interval, and report a change within 5 s', async () => {
+    const bus = createBus({ announcements: true });
+    bus.subscribe(Orders, () => {});
+    await bus.start();
+    await world.pass(57_000);
+    await bus.publish(Orders, 1);
+    await world.pass(5_000);
+    const firstMs = announced()[0]!.sentAtMs;
+    expect({
+      seconds: announced().map(({ sentAtMs }) => Math.round((sentAtMs - firstMs) / 1_000)),
+      intervals: announced().map(({ intervalMs }) => intervalMs / 1_000),
+      handled: announced().map(({ handlers }) => handlers[0]!.handled),
+    }).toEqual({
+      seconds: [0, 5, 10, 15, 35, 55, 60],
+      intervals: [5, 5, 5, 20, 20, 20, 5],
+      handled: [0, 0, 0, 0, 0, 0, 1],
+    });
   });
 
   it('describe schedules, and durations below a millisecond', async () => {

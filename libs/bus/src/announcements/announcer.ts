@@ -13,6 +13,7 @@ import { TelemetryWriter } from '../telemetry/telemetry-writer.js';
 import { definedSettings } from './announced-contracts.js';
 import { HandlerDescriptions, announcedOutcomes } from './announced-handlers.js';
 import { encodeAnnouncement } from './announcement-encoder.js';
+import { AnnouncementPacer } from './announcement-pacer.js';
 
 /** The time from a successful start to the first announcement. A process that ends sooner announces nothing. */
 const FIRST_DELAY_MS = 500;
@@ -36,6 +37,7 @@ interface AnnouncedBus {
 export class Announcer {
   readonly #writer: TelemetryWriter;
   readonly #handlers: HandlerDescriptions;
+  readonly #pacer: AnnouncementPacer;
   #timer: Timer | undefined;
   #startedAtMs: number | undefined;
   #isClosed = false;
@@ -49,6 +51,7 @@ export class Announcer {
   ) {
     this.#writer = new TelemetryWriter(deps, deps.shared.announcements, 'announcements');
     this.#handlers = new HandlerDescriptions(deps.groupService);
+    this.#pacer = new AnnouncementPacer(deps.telemetry.announcements?.intervalMs ?? 0);
   }
 
   /** A bus whose handlers cannot start is announced too, after a full interval. */
@@ -84,16 +87,20 @@ export class Announcer {
       const nowMs = this.deps.clock.monotonicMs();
       const contracts = [...new Map(this.bus.contracts.map((contract) => [contract.name, contract])).values()];
       const names = contracts.map(({ name }) => name).join();
+      const announcement = this.#describe();
+      const intervalMs = this.#pacer.next(JSON.stringify([names, { ...announcement, sentAtMs: 0 }]), nowMs);
+      if (intervalMs === undefined) return [];
       const isDue = names !== stored.names || nowMs >= stored.repeatAtMs;
       if (isDue) stored = { names, repeatAtMs: nowMs + CONTRACTS_INTERVAL_MS };
       const { record } = this.deps;
       const withRecord = (contract: Contract): Contract =>
         contract.kind === 'call' && record !== undefined ? { record, ...contract } : contract;
       const announced = isDue ? contracts.map(withRecord) : undefined;
-      return [encodeAnnouncement(this.#describe(), announced, this.#writer.maxRecordBytes)];
+      return [encodeAnnouncement({ ...announcement, intervalMs }, announced, this.#writer.maxRecordBytes)];
     });
     // After a failure, the channel may have lost the earlier announcements too.
     this.#stored = isStored ? stored : { ...stored, repeatAtMs: -Infinity };
+    if (!isStored) this.#pacer.reset();
   }
 
   #describe(): Announcement {

@@ -10,6 +10,9 @@ const JOURNAL: Ranges<JournalOptions> = {
   maxEntriesPerSecond: { min: 1, max: 10_000, fallback: 500 },
 };
 
+const IDLE_INTERVALS = 4;
+const MAX_IDLE_INTERVAL_MS = 20_000;
+
 /** The telemetry options with their defaults. A feature that is off is undefined. */
 export interface TelemetrySettings {
   readonly announcements: Required<AnnouncementOptions> | undefined;
@@ -22,6 +25,11 @@ export function telemetrySettings({ announcements = true, journal = false }: Bus
     announcements: resolve<AnnouncementOptions>('announcements', announcements, ANNOUNCEMENTS),
     journal: resolve<JournalOptions>('journal', journal, JOURNAL),
   };
+}
+
+/** The time between the announcements of an idle process. It is a multiple of `intervalMs`. */
+export function idleIntervalMs(intervalMs: number): number {
+  return intervalMs * Math.max(1, Math.min(IDLE_INTERVALS, Math.floor(MAX_IDLE_INTERVAL_MS / intervalMs)));
 }
 
 function resolve<Options>(

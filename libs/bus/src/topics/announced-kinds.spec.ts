@@ -33,3 +33,13 @@ it("takes the topic's own handler for a handler of every kind, and keeps one tha
   kinds.add(announcement('peer', { handlers: [], omitted: { handlers: 1 } }), 5_000);
   expect(kinds.handledUntilMs(GROUP, 'renamed')).toBe(Infinity);
 });
+
+it('knows the live instances of a group that is watched after their announcements', () => {
+  const kinds = new AnnouncedKinds({ instance: 'own', intervalMs: 20_000 });
+  kinds.add(announcement('idle', { intervalMs: 20_000 }), 0);
+  kinds.add(announcement('stopped', { handlers: [{ group: GROUP, eventKinds: ['renamed'] }] }), 1_000);
+  kinds.add(announcement('stopped', { status: 'closed' }), 2_000);
+  kinds.watch(GROUP);
+  const [deleted, renamed] = ['deleted', 'renamed'].map((kind) => kinds.handledUntilMs(GROUP, kind));
+  expect({ deleted, renamed }).toEqual({ deleted: Infinity, renamed: -Infinity });
+});

@@ -1,5 +1,5 @@
 import { fromUtf8 } from '@trunkline/kernel';
-import type { Announcement } from '../core/monitoring/announcement.js';
+import type { AnnouncedHandler, Announcement } from '../core/monitoring/announcement.js';
 
 /** An instance counts as live until it has missed this many announcements, and for at least `MIN_SILENCE_MS`. */
 const SILENT_INTERVALS = 3;
@@ -25,12 +25,21 @@ export function silenceMs(intervalMs: number): number {
 export class AnnouncedKinds {
   /** By group, and then by kind. The empty kind stands for the topic's own handler. */
   readonly #groups = new Map<string, Map<string, Instances>>();
+  /** The handlers of each live instance, for a group that is watched before its next announcement. */
+  readonly #peers = new Map<string, { readonly handlers: readonly AnnouncedHandler[]; readonly untilMs: number }>();
   #latestMs = 0;
 
   constructor(private readonly own: { readonly instance: string; readonly intervalMs: number }) {}
 
   watch(group: string): void {
-    if (!this.#groups.has(group)) this.#groups.set(group, new Map());
+    if (this.#groups.has(group)) return;
+    this.#groups.set(group, new Map());
+    for (const [instance, { handlers, untilMs }] of this.#peers)
+      this.#addHandlers(
+        instance,
+        handlers.filter((handler) => handler.group === group),
+        untilMs,
+      );
   }
 
   /** When the last instance with a handler stopped. It is Infinity while one is live, and -Infinity if none is known. */
@@ -48,8 +57,14 @@ export class AnnouncedKinds {
     const replaced = (announcement?.omitted?.handlers ?? 0) > 0 ? undefined : announcement?.instance;
     for (const kinds of this.#groups.values())
       for (const instances of kinds.values()) this.#expire(instances, outageMs, replaced);
-    if (announcement !== undefined && announcement.instance !== this.own.instance && announcement.status !== 'closed')
-      this.#addHandlers(announcement);
+    for (const [instance, { untilMs }] of this.#peers)
+      if (instance === replaced || untilMs <= this.#latestMs) this.#peers.delete(instance);
+    if (announcement === undefined || announcement.instance === this.own.instance || announcement.status === 'closed')
+      return;
+    const { instance, handlers, intervalMs } = announcement;
+    const untilMs = this.#latestMs + silenceMs(intervalMs);
+    this.#peers.set(instance, { handlers, untilMs });
+    this.#addHandlers(instance, handlers, untilMs);
   }
 
   #expire(instances: Instances, outageMs: number, replaced: string | undefined): void {
@@ -63,13 +78,13 @@ export class AnnouncedKinds {
     }
   }
 
-  #addHandlers({ instance, handlers, intervalMs }: Announcement): void {
+  #addHandlers(instance: string, handlers: readonly AnnouncedHandler[], untilMs: number): void {
     for (const { group = '', eventKinds = [''] } of handlers) {
       const kinds = this.#groups.get(group);
       if (kinds === undefined) continue;
       for (const kind of eventKinds) {
         if (!kinds.has(kind)) kinds.set(kind, { live: new Map(), stoppedMs: -Infinity });
-        kinds.get(kind)!.live.set(instance, this.#latestMs + silenceMs(intervalMs));
+        kinds.get(kind)!.live.set(instance, untilMs);
       }
     }
   }

@@ -5,7 +5,7 @@ import { engineFor } from '../core/engine-roles.js';
 import { TrunklineError } from '../core/errors/error.js';
 import { waitAtMost } from '../core/waiting.js';
 import { readHistory } from '../engine-kit/read-history.js';
-import type { TelemetrySettings } from '../telemetry/telemetry-options.js';
+import { type TelemetrySettings, idleIntervalMs } from '../telemetry/telemetry-options.js';
 import { AnnouncedKinds, silenceMs } from './announced-kinds.js';
 
 /** How long events wait for the first read of the announcements. */
@@ -21,6 +21,7 @@ interface PeerDependencies extends Pick<BusContext, 'engine' | 'clock' | 'logger
 /** Reads the announcements for {@link AnnouncedKinds}. A process that has a handler for every event reads none. */
 export class PeerKinds {
   readonly announced: AnnouncedKinds;
+  /** The longest time between two announcements of this process. */
   readonly #intervalMs: number;
   readonly #closed = new AbortController();
   #subscription: Subscription | undefined;
@@ -31,7 +32,7 @@ export class PeerKinds {
 
   constructor(private readonly deps: PeerDependencies) {
     const { announcements } = deps.telemetry;
-    this.#intervalMs = announcements?.intervalMs ?? 0;
+    this.#intervalMs = announcements === undefined ? 0 : idleIntervalMs(announcements.intervalMs);
     this.#dueMs = announcements === undefined ? Infinity : -Infinity;
     this.announced = new AnnouncedKinds({ instance: deps.instance, intervalMs: this.#intervalMs });
   }

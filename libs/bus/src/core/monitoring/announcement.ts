@@ -17,7 +17,7 @@ export interface Announcement {
   /** Milliseconds since the epoch, like `sentAtMs`. */
   readonly startedAtMs: number;
   readonly sentAtMs: number;
-  /** The time until the next announcement. */
+  /** The longest time until the next announcement. It rises while the process is idle. */
   readonly intervalMs: number;
   /** `closed` in the last announcement of a process that shuts down gracefully. */
   readonly status: 'up' | 'down' | 'closed';

@@ -4,8 +4,8 @@ import { type Clock, type Timer, fromUtf8 } from '@trunkline/kernel';
 
 /** Services that start together have announced themselves by then. */
 const CHECK_DELAY_MS = 2_000;
-/** Three default intervals of announcements. */
-const RECENT_MS = 15_000;
+/** Even an idle process announces itself within this time, by default. */
+const RECENT_MS = 25_000;
 
 /**
  * Warns soon after start-up if another service responds to one of the bus's calls. A queue or an address kept the two
