@@ -5,6 +5,7 @@ import { BatchedScript } from './connection/batched-script.js';
 import type { Connection } from './connection/connection.js';
 import type { Keys } from './keys.js';
 import { raiseRetention } from './linked-retention.js';
+import type { ChannelIndex } from './listing/channel-index.js';
 import type { RedisSettings } from './options.js';
 import { CONFIG_FIELDS, CREATE_CHANNEL, DISOWN_CHANNEL, RESTORE } from './scripts.js';
 
@@ -64,6 +65,7 @@ export class Channels {
     private readonly keys: Keys,
     private readonly settings: RedisSettings,
     private readonly logger: Logger,
+    private readonly index: ChannelIndex,
   ) {
     this.#checks = new BatchedScript(connection, CHECK_CHANNELS);
   }
@@ -144,6 +146,7 @@ export class Channels {
    * Never rejects: the next check tries again.
    */
   async restore(channels: readonly string[] = [...this.#known.keys()]): Promise<void> {
+    void this.index.flush();
     for (let at = 0; at < channels.length; at += MAX_CHECKED_CHANNELS) {
       const changed = await this.#changed(channels.slice(at, at + MAX_CHECKED_CHANNELS));
       await Promise.allSettled(changed.map((channel) => this.#restore(channel)));
@@ -182,6 +185,7 @@ export class Channels {
     if (config === undefined) return;
     const flags = [config.isEphemeral, config.isWork, config.isStored, config.isMoved].map(Number);
     const args = [config.partitions, config.retentionMs, ...flags];
+    void this.index.add(channel);
     this.#grow(channel, Number(await this.connection.run(RESTORE, [this.keys.config(channel)], args)));
   }
 
@@ -210,7 +214,10 @@ export class Channels {
     const effectiveMs = compact === true ? FOREVER_MS : (retentionMs ?? settings.retentionMs);
     const flags = [flush === 'os', isWork === true, isStored].map(Number);
     const args = [partitions ?? settings.partitions, effectiveMs, ...flags];
-    return this.#cache(channel, await this.connection.run(CREATE_CHANNEL, [this.keys.config(channel)], args));
+    const indexed = this.index.add(channel);
+    const config = this.#cache(channel, await this.connection.run(CREATE_CHANNEL, [this.keys.config(channel)], args));
+    await indexed;
+    return config;
   }
 
   #cache(channel: string, reply: unknown): ChannelConfig {

@@ -6,6 +6,7 @@ import type { Connection } from './connection/connection.js';
 import type { ReplicaWait } from './connection/replica-wait.js';
 import type { Heartbeat } from './group/heartbeat.js';
 import type { Keys } from './keys.js';
+import type { ChannelLister } from './listing/channel-lister.js';
 import type { LostStreams } from './lost-streams.js';
 import type { RedisSettings } from './options.js';
 import type { SharedInterval } from './shared-interval.js';
@@ -18,6 +19,7 @@ export interface RedisContext {
   readonly logger: Logger;
   readonly keys: Keys;
   readonly channels: Channels;
+  readonly lister: ChannelLister;
   /** Used for publishing, so that writes never wait behind a large read. */
   readonly writes: Connection;
   /** Used for everything else. */

@@ -39,6 +39,9 @@ import { jobStoreCapability } from './jobs/capability.js';
 import { CHECK_QUEUES } from './jobs/idle-check.js';
 import { RedisJobStore } from './jobs/store.js';
 import { Keys } from './keys.js';
+import { ChannelIndex } from './listing/channel-index.js';
+import { ChannelLister } from './listing/channel-lister.js';
+import { workChannels } from './listing/work-channels.js';
 import { LostStreams } from './lost-streams.js';
 import { LeasingSubscription, GroupSharing } from './compat/index.js';
 import { offsetRanges } from './offset-ranges.js';
@@ -141,6 +144,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
       whyFull: () => this.#running?.publisher.whyFull,
       admin: {
         inspect: () => this.#withContext(inspectChannels),
+        workChannels: () => this.#withContext(workChannels),
         offsetRanges: (channel, times = {}) => this.#withContext((context) => offsetRanges(context, channel, times)),
         moveGroup: (move) => this.#withContext((context) => moveGroup(context, move)),
         migrateToLeases: async (channels, group) => await (await this.#sharingOf(channels, group)).migrateToLeases(),
@@ -204,11 +208,13 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
   }
 
   /**
-   * Describes the channels that `isWanted` accepts (default: all). Meant for tools: it scans all keys of the server
-   * once.
+   * Describes the channels that `selection` names or accepts (default: all), and leaves out those that do not exist.
+   * Meant for tools. Names are cheaper than a function, which needs a list of all channels.
    */
-  async overview(isWanted: (channel: string) => boolean = () => true): Promise<readonly ChannelOverview[]> {
-    return await overviewOf(this.#requireRunning().context, isWanted);
+  async overview(
+    selection: readonly string[] | ((channel: string) => boolean) = () => true,
+  ): Promise<readonly ChannelOverview[]> {
+    return await overviewOf(this.#requireRunning().context, selection);
   }
 
   /**
@@ -247,7 +253,8 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
     const connecting = { ...settings, isFollower: waits };
     const writes = new Connection(connecting, 'writes', replicas);
     const reads = new Connection(connecting, 'reads', replicas);
-    const channels = new Channels(reads, keys, settings, logger);
+    const index = new ChannelIndex(reads, keys.channelIndex, settings, logger);
+    const channels = new Channels(reads, keys, settings, logger, index);
     const notifications = new Notifications(connecting, 'wakes');
     const presence = new Notifications(connecting, 'presence');
     replicas?.lead([writes, reads, notifications, presence]);
@@ -256,6 +263,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
       logger,
       keys,
       channels,
+      lister: new ChannelLister(reads, keys, settings, index),
       writes,
       reads,
       replicas,

@@ -6,7 +6,6 @@ import { isOutOfMemory } from './errors.js';
 import { scopeArguments } from './jobs/arguments.js';
 import { JobPartition } from './jobs/job-partition.js';
 import type { PartitionKeys } from './keys.js';
-import { channelNames } from './overview.js';
 import { CHECK_MEMORY, CONFIG_FIELDS } from './scripts.js';
 
 /** Finished work is evicted by these ages in turn. The last leaves time to read a result or a broadcast. */
@@ -15,7 +14,7 @@ const AGES_MS = [86_400_000, 3_600_000, 600_000, 60_000, 15_000, 5_000];
 const HEADROOM_BYTES = 1_048_576;
 /** After an eviction that freed too little, the next waits this long, plus the time that it took. */
 const RETRY_MS = 1_000;
-/** Listing the channels scans all keys of the server, so the list is reused. Warnings have the same interval. */
+/** How long a list of the channels is reused. Warnings have the same interval. */
 const LIST_INTERVAL_MS = 10_000;
 
 interface Partition {
@@ -23,7 +22,7 @@ interface Partition {
   readonly config: ChannelConfig;
 }
 
-/** Makes space in a full Redis by deleting finished work before its time, in all channels of the prefix. */
+/** Makes space in a full Redis by deleting telemetry, and then finished work before its time, in all channels of the prefix. */
 export class Evictor {
   #nextMs = -Infinity;
   #listedMs = -Infinity;
@@ -50,7 +49,11 @@ export class Evictor {
 
   /** A partition that fails, for example because the ACL hides it, does not stop the others. */
   async #evict(target: PartitionKeys, bytes: number): Promise<boolean> {
-    const partitions = await this.#partitionsBeside(target);
+    const all = await this.#partitionsBeside(target);
+    const telemetry = all.filter(({ config }) => config.isTelemetry === true);
+    await Promise.all(telemetry.map(({ keys, config }) => this.context.trimmer.dropTelemetry(keys, config)));
+    if (telemetry.length > 0 && (await this.#hasSpace(target, bytes))) return true;
+    const partitions = all.filter(({ config }) => config.isTelemetry !== true);
     const calls = partitions.filter(({ config }) => config.isEphemeral);
     await Promise.allSettled(calls.map(({ keys }) => this.#dropCopies(keys)));
     if (calls.length > 0 && (await this.#hasSpace(target, bytes))) return true;
@@ -90,12 +93,12 @@ export class Evictor {
     }
   }
 
-  /** The partitions on the target's node that may hold finished work. */
+  /** The partitions on the target's node that may hold telemetry or finished work. */
   async #partitionsBeside(target: PartitionKeys): Promise<readonly Partition[]> {
     const { settings, logger } = this.context;
     if (settings.clock.monotonicMs() - this.#listedMs >= LIST_INTERVAL_MS) {
       logger.warn(`Redis at ${settings.where} is full, so finished jobs and acknowledged events are deleted early`);
-      this.#channels = await channelNames(this.context).catch(() => this.#channels);
+      this.#channels = await this.context.lister.names().catch(() => this.#channels);
       this.#listedMs = settings.clock.monotonicMs();
     }
     const channels = [...new Set([target.channel, ...this.#channels])];
@@ -109,7 +112,7 @@ export class Evictor {
   async #partitionsOf(channel: string): Promise<readonly Partition[]> {
     const { reads, keys } = this.context;
     const config = configOf(channel, await reads.command('hmget', [keys.config(channel), ...CONFIG_FIELDS]));
-    if (config.isCompact || config.isEssential || config.isTelemetry === true) return [];
+    if (config.isCompact || config.isEssential) return [];
     return Array.from({ length: config.partitions }, (_, index) => ({ keys: keys.partition(channel, index), config }));
   }
 

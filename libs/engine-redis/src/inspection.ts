@@ -5,7 +5,6 @@ import { type PartitionStats, storedStats, totalStats } from './jobs/stats.js';
 import { leaseKey } from './keys.js';
 import { FIRST_UNFINISHED_LUA } from './group/first-unfinished.js';
 import { inspectMemberCount } from './group/member-list.js';
-import { channelNames } from './overview.js';
 import { script } from './script.js';
 import { CONFIG_FIELDS } from './scripts.js';
 
@@ -33,9 +32,9 @@ type PartitionReply = readonly [
   groups: readonly (readonly [name: string, position: number, lag: number, leases: number])[],
 ];
 
-/** Describes all channels. It scans all keys of the server once, and changes no message or position. */
+/** Describes all channels. It changes no message or position. */
 export async function inspectChannels(context: RedisContext): Promise<InspectedChannel[]> {
-  const names = await channelNames(context);
+  const names = await context.lister.names();
   const channels: InspectedChannel[] = [];
   for (let at = 0; at < names.length; at += CHANNELS_PER_STEP) {
     const step = names.slice(at, at + CHANNELS_PER_STEP).map((channel) => inspectChannel(context, channel));

@@ -1,9 +1,5 @@
 import type { ListedChannel } from '@trunkline/bus/engine';
-import { untraced } from '@trunkline/platform';
-import type { Redis } from 'ioredis';
 import { workersGroup } from '@trunkline/kernel';
-import { ioredis } from './connection/ioredis.js';
-import { asTrunklineError } from './errors.js';
 import { storedStats, totalStats } from './jobs/stats.js';
 import { listMembers } from './group/member-list.js';
 import { leaseKey } from './keys.js';
@@ -39,53 +35,31 @@ export interface GroupOverview {
   readonly sharing?: 'leases' | 'partitions';
 }
 
-const SCAN_COUNT = 1_000;
-
-/** Describes the channels that `isWanted` accepts, sorted by name. It scans all keys of the server once. */
+/** Describes the existing channels that `selection` names or accepts, sorted by name. */
 export async function overviewOf(
   context: RedisContext,
-  isWanted: (channel: string) => boolean,
+  selection: readonly string[] | ((channel: string) => boolean),
 ): Promise<readonly ChannelOverview[]> {
-  const wanted = (await channelNames(context)).filter(isWanted).toSorted();
+  const names =
+    typeof selection === 'function' ? (await context.lister.names()).filter(selection) : [...new Set(selection)];
+  const exists = await Promise.all(names.map((channel) => hasChannel(context, channel)));
+  const wanted = names.filter((_, at) => exists[at]).toSorted();
   return await Promise.all(wanted.map((channel) => channelOverview(context, channel)));
 }
 
 /** It bypasses the cache of channel settings, because this process would restore every cached channel if deleted. */
 export async function listChannels(context: RedisContext): Promise<readonly ListedChannel[]> {
-  const { reads, keys } = context;
-  const describe = async (channel: string): Promise<ListedChannel> => {
+  const { reads, keys, lister } = context;
+  const describe = async (channel: string): Promise<readonly ListedChannel[]> => {
     const fields = await reads.command('hmget', [keys.config(channel), ...CONFIG_FIELDS]);
-    const [, , , work] = fields as readonly (string | null)[];
-    return { channel, isWork: work === '1' };
+    const [partitions, , , work] = fields as readonly (string | null)[];
+    return partitions === null ? [] : [{ channel, isWork: work === '1' }];
   };
-  return await Promise.all((await channelNames(context)).map(describe));
+  return (await Promise.all((await lister.names()).map(describe))).flat();
 }
 
 export async function hasChannel({ reads, keys }: RedisContext, channel: string): Promise<boolean> {
   return (await reads.command('exists', [keys.config(channel)])) === 1;
-}
-
-export async function channelNames(context: RedisContext): Promise<readonly string[]> {
-  const { client } = context.reads;
-  const nodes = client instanceof ioredis().Cluster ? client.nodes('master') : [client];
-  const found = await Promise.all(nodes.map((node) => channelsAt(node, context)));
-  return [...new Set(found.flat())];
-}
-
-async function channelsAt(node: Redis, { keys, settings }: RedisContext): Promise<readonly string[]> {
-  const [before, after] = keys.config('*').split('*') as [string, string];
-  const channels: string[] = [];
-  let cursor = '0';
-  do {
-    const [next, names] = await untraced(() => node.scan(cursor, 'MATCH', keys.config('*'), 'COUNT', SCAN_COUNT)).catch(
-      (reason: unknown) => {
-        throw asTrunklineError(reason, settings.where);
-      },
-    );
-    channels.push(...names.map((name) => name.slice(before.length, -after.length)));
-    cursor = next;
-  } while (cursor !== '0');
-  return channels;
 }
 
 async function channelOverview(context: RedisContext, channel: string): Promise<ChannelOverview> {

@@ -13,6 +13,7 @@ import type { ChannelConfig } from './channels.js';
 import { CURRENT_MARK } from './connection/release-mark.js';
 import { FIXED_FIELDS, fieldsOf } from './delivery.js';
 import type { Evictor } from './evictor.js';
+import type { PartitionKeys } from './keys.js';
 import { MAX_BATCH_MESSAGES, PartitionWriter, type PendingMessage } from './partition-writer.js';
 import type { RedisContext } from './context.js';
 import { partitionOfKey } from './partitioning.js';
@@ -145,7 +146,7 @@ export class Publisher {
             this.#sender,
             this.#stalls,
             settled,
-            (keys, bytes) => void this.evictor?.makeSpace(keys, bytes),
+            (keys, bytes) => this.#makeSpace(keys, config, bytes),
           )
         );
       });
@@ -160,6 +161,12 @@ export class Publisher {
         ? this.#rotationOf(channel, length).next(length, group)
         : partitionOfKey(routingKey, length)
     ];
+  }
+
+  /** Telemetry displaces nothing. It frees its own space, which the program that has filled Redis may need. */
+  #makeSpace(keys: PartitionKeys, config: ChannelConfig, bytes: number): void {
+    if (config.isTelemetry === true) void this.context.trimmer.dropTelemetry(keys, config);
+    else void this.evictor?.makeSpace(keys, bytes);
   }
 
   #rotationOf(channel: string, partitions: number): KeylessRotation {

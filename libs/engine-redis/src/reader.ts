@@ -18,6 +18,8 @@ const INITIAL_READ_MESSAGES = 16;
 const TARGET_READ_BYTES = 4_194_304;
 /** The limit on buffered pushed batches. Further ones are read from the stream. */
 const MAX_PUSHED_BATCHES = 100;
+/** Telemetry is polled less often, because its next periodic record also reveals a lost notification. */
+const TELEMETRY_POLL_TICKS = 10;
 /** After a loss of data, a broadcast reads nothing while it waits this long for its running handlers. */
 const REWIND_WAIT_MS = 30_000;
 const DELAYED = Buffer.from('delayed');
@@ -61,6 +63,7 @@ export class PartitionReader {
   #isRewinding = false;
   /** The end of the partition at the last check. */
   #end: Cursor = { offset: 0, timeMs: 0 };
+  #pollTicks = 0;
   /** The time since the last check, counted in polls. */
   #uncheckedMs = 0;
   /** The dispatcher's position at the last poll. */
@@ -143,6 +146,7 @@ export class PartitionReader {
   }
 
   #poll(): void {
+    if (this.options.config.isTelemetry === true && ++this.#pollTicks % TELEMETRY_POLL_TICKS !== 0) return;
     const { polls, trimmer } = this.context;
     const { position } = this.#assigned;
     if (position !== this.#polledPosition) trimmer.used(this.#keys, this.options.config, 0, 0);

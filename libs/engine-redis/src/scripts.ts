@@ -314,7 +314,8 @@ return redis.call('ZRANGE', KEYS[1], '0', '-1')`);
  *
  * Keys: log, end, due, groups. Arguments: retention ms; replay ms; replay messages; `1` to apply the replay limits even
  * without groups; replay bytes (0 for no limit); for a queue, the ms after which its stream expires once all jobs are
- * done (else 0). Jobs never expire by age.
+ * done (else 0); optionally a period in ms, and a lower limit of bytes that spares the messages within that period of
+ * the newest. Jobs never expire by age.
  */
 export const TRIM = workerScript(`
 local first, groups = first_from(KEYS[1], 0), groups_of(KEYS[1])
@@ -345,6 +346,11 @@ if #groups > 0 or ARGV[4] == '1' then
   if ARGV[5] ~= '0' then -- Estimated from the average entry size.
     local each = entry_bytes(KEYS[1])
     max_kept = math.min(max_kept, math.floor(tonumber(ARGV[5]) / each))
+    if ARGV[7] then
+      local last = end_of(KEYS[2])
+      local recent = last + 1 - since(now - time_at(KEYS[1], last) + ARGV[7])
+      max_kept = math.min(max_kept, math.max(recent, math.floor(tonumber(ARGV[8]) / each)))
+    end
   end
   local free = math.max(since(tonumber(ARGV[2])), end_of(KEYS[2]) - max_kept + 1)
   keep = math.max(keep, math.min(acknowledged + 1, free))

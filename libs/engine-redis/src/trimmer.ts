@@ -22,6 +22,13 @@ const EPHEMERAL_BYTES = 268_435_456;
 /** The limits for the announcements, and separately for the journal. */
 const TELEMETRY_MESSAGES = 10_000;
 const TELEMETRY_BYTES = 8_388_608;
+/**
+ * A console that starts, and a subscriber that meets a new kind of event, need the recent announcements. Older ones are
+ * kept only up to this total size.
+ */
+const ANNOUNCEMENTS = { recentMs: 180_000, bytes: 1_048_576 };
+/** Without the latest announcement of a peer, a subscriber would skip the events that only it handles. */
+const ANNOUNCEMENTS_WHEN_FULL = { recentMs: 45_000, bytes: 0 };
 
 interface PartitionUsage {
   readonly keys: PartitionKeys;
@@ -64,6 +71,8 @@ export class Trimmer {
 
   /** Records a write to a partition, or a read if `messages` is 0. */
   used(keys: PartitionKeys, config: ChannelConfig, messages: number, bytes: number): void {
+    // The writers of telemetry trim it, and its keys expire after they have stopped.
+    if (config.isTelemetry === true && messages === 0) return;
     // A backlog from before this process started should not wait for the first round.
     if (config.isCompact && !this.#used.has(keys.base)) void this.#compactor.compact(keys, config);
     const usage = this.#used.get(keys.base) ?? { keys, config, messages: 0, bytes: 0 };
@@ -111,10 +120,22 @@ export class Trimmer {
     await this.#trimTo(keys, config, [ageMs, ageMs === 0 ? 0 : Number.MAX_SAFE_INTEGER, 0, 0]);
   }
 
-  async #trimTo(keys: PartitionKeys, config: ChannelConfig, limits: readonly number[]): Promise<void> {
+  /** Deletes the journal, or all but the latest announcements. Never rejects. */
+  async dropTelemetry(keys: PartitionKeys, config: ChannelConfig): Promise<void> {
+    const limits = isAnnouncements(keys) ? this.#replayLimits(config) : [0, 0, 1, 0];
+    await this.#trimTo(keys, config, limits, ANNOUNCEMENTS_WHEN_FULL).catch(() => {});
+  }
+
+  async #trimTo(
+    keys: PartitionKeys,
+    config: ChannelConfig,
+    limits: readonly number[],
+    announcements = ANNOUNCEMENTS,
+  ): Promise<void> {
     const { retentionMs, isWork, isStored } = config;
     if (isStored && (await this.#sweep(keys, [...limits.slice(0, 2), retentionMs]))) return;
     const args = [retentionMs, ...limits, isWork ? retentionMs : 0];
+    if (isAnnouncements(keys)) args.push(announcements.recentMs, announcements.bytes);
     await this.connection.run(TRIM, [keys.log, keys.end, keys.due, keys.groups], args);
   }
 
@@ -136,4 +157,8 @@ export class Trimmer {
     if (isEphemeral) return [Math.min(EPHEMERAL_MS, retentionMs), EPHEMERAL_MESSAGES, 1, EPHEMERAL_BYTES];
     return [Math.min(replayMs, retentionMs), maxReplayMessages, 0, 0];
   }
+}
+
+function isAnnouncements({ channel }: PartitionKeys): boolean {
+  return channel.endsWith('trunkline.announcements');
 }

@@ -8,6 +8,6 @@ export async function channelsOf(session: Session, name: string): Promise<readon
 
 export async function channelExists(session: Session, name: string): Promise<boolean> {
   const redis = await session.redis();
-  if (redis !== undefined) return (await redis.overview((channel) => channel === name)).length > 0;
+  if (redis !== undefined) return (await redis.overview([name])).length > 0;
   return (await (await session.admin()).topics.list()).some((topic) => topic.name === name);
 }

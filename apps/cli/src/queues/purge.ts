@@ -39,7 +39,7 @@ export async function purge(session: Session, name: string): Promise<void> {
 /** A high-priority channel is stored like a queue. */
 async function requireRedisQueue(session: Session, name: string): Promise<void> {
   const base = name.replace(/\.high$/, '');
-  const found = await (await session.redis())!.overview((channel) => channel === name || channel === base);
+  const found = await (await session.redis())!.overview([name, base]);
   if (!found.some(({ channel, isWork }) => channel === name && isWork)) throw new CliError(`${name} is not a queue`);
   if (found.some(({ channel, isWork }) => channel !== name && isWork))
     throw new CliError(`${name} holds the high-priority jobs of ${base}; purge that queue instead`);

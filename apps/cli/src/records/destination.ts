@@ -59,7 +59,7 @@ export async function delayDestination(
   delayMs: number,
   contentType: string,
 ): Promise<Destination> {
-  const [known] = (await (await session.redis())?.overview((channel) => channel === topic)) ?? [];
+  const [known] = (await (await session.redis())?.overview([topic])) ?? [];
   if (known?.isWork === false) throw new UsageError(`${topic} is not a queue; --delay is for jobs`);
   const { bytes, queue } = await import('@trunkline/bus');
   const bus = await session.bus();

@@ -17,7 +17,7 @@ export async function consumeInGroup(session: Session, { from, ...rest }: GroupR
   const redis = await session.redis();
   const queue = queueOfWorkers(group);
   const isWorkers = queue !== undefined && [queue, `${queue}.high`].includes(topic);
-  const [channel] = (await redis?.overview((name) => name === topic)) ?? [];
+  const [channel] = (await redis?.overview([topic])) ?? [];
   if (channel?.isWork === true && !isWorkers) {
     throw new UsageError(
       `${topic} is a queue, and on Redis a second group would change when its jobs are deleted; remove --group`,

@@ -11,7 +11,7 @@ export async function requireTopic(session: Session, name: string, partition?: n
   const partitions =
     redis === undefined
       ? await topicPartitionsOf(await session.admin(), name)
-      : (await redis.overview((channel) => channel === name))[0]?.ends;
+      : (await redis.overview([name]))[0]?.ends;
   if (partitions === undefined) throw new CliError(`there is no topic, queue or call ${name} on this Redis server`);
   if (partition === undefined || partition < partitions.length) return partitions.length;
   throw new CliError(`${name} has no partition ${partition}; it has 0 to ${partitions.length - 1}`);

@@ -66,7 +66,7 @@ export async function readTail(
   { limit, partition: onlyPartition, stopSignal }: TailOptions,
 ): Promise<{ readonly before: AsyncIterable<ReadRecord>; readonly after: AsyncIterable<ReadRecord> }> {
   const followed = stopSignal && (await follow(engine, channel, onlyPartition, stopSignal));
-  const [found] = await engine.overview((name) => name === channel);
+  const [found] = await engine.overview([channel]);
   const ends = found?.ends ?? [];
   return {
     before: (async function* () {

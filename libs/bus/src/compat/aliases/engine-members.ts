@@ -42,7 +42,10 @@ const METHODS = {
   migrateToLeases: ifPresent(({ admin }) => admin?.migrateToLeases),
   migrateToPartitions: ifPresent(({ admin }) => admin?.migrateToPartitions),
 } satisfies Aliases &
-  Record<Exclude<Exclude<keyof EngineAdmin, 'deniedSubscribers'>, 'plansJobStore' | 'moveGroup'>, unknown>;
+  Record<
+    Exclude<Exclude<keyof EngineAdmin, 'deniedSubscribers'>, 'plansJobStore' | 'moveGroup' | 'workChannels'>,
+    unknown
+  >;
 
 /** Computes each deprecated member from an engine's capabilities. The same capabilities give the identical value. */
 export const ALIASES: Required<Aliases> = { ...VALUES, ...METHODS };

@@ -16,6 +16,13 @@ export interface EngineAdmin {
   /** Describes all channels and their groups, and changes nothing. Engines whose client has an admin API omit it. */
   readonly inspect?: () => Promise<readonly InspectedChannel[]>;
   /**
+   * The channels whose messages are jobs, at a cost that suits periodic sampling. `withoutBacklog` marks a queue of the
+   * job store in which no job is waiting or retrying.
+   */
+  readonly workChannels?: () => Promise<
+    readonly { readonly channel: string; readonly withoutBacklog?: { readonly workers: number } }[]
+  >;
+  /**
    * The offsets that a `history` subscription from `sinceMs` until `untilMs` would read in each partition. Empty if the
    * channel does not exist; it is never created. The console needs it to read the newest messages first.
    */
