@@ -2,24 +2,26 @@ import { asError, sleep } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
 import type { Inventory } from '../inventory/inventory.js';
 import { sum } from '../inventory/source.js';
-import type { QueueList, QueueStats } from '../queues/api-types.js';
+import { SCHEDULE_SUFFIX } from '../inventory/stored-queues.js';
 import type { ServiceDirectory } from '../services/directory.js';
 import { OutcomeSum } from '../services/outcomes.js';
+import { type Backlog, QueueBacklogs } from './queue-backlogs.js';
 
 const INTERVAL_MS = 20_000;
 
 /** Records the waiting time of every queue until the console closes, whether or not it has a viewer. Never rejects. */
 export async function sampleWaits(
-  { clock, logger, signal }: ConsoleContext,
+  { engine, clock, logger, signal }: ConsoleContext,
   directory: ServiceDirectory,
   inventory: Inventory,
 ): Promise<void> {
-  inventory.onQueues = (list) => recordWaits(directory, list, clock.nowMs());
+  const backlogs = new QueueBacklogs({ engine, signal }, directory, inventory);
+  inventory.onQueues = ({ queues, schedules }) => recordWaits(directory, [...queues, ...schedules], clock.nowMs());
   await directory.ready();
   await sleep(clock, INTERVAL_MS, signal);
   while (!signal.aborted) {
     try {
-      await inventory.queues();
+      recordWaits(directory, await backlogs.measure(), clock.nowMs());
     } catch (reason) {
       // The charts show a gap, and the overview reports the cause.
       logger.debug('the console cannot measure the waiting times of jobs', { error: asError(reason).message });
@@ -28,8 +30,8 @@ export async function sampleWaits(
   }
 }
 
-function recordWaits(directory: ServiceDirectory, { queues, schedules }: QueueList, nowMs: number): void {
-  for (const stats of [...queues, ...schedules]) {
+function recordWaits(directory: ServiceDirectory, backlogs: readonly Backlog[], nowMs: number): void {
+  for (const stats of backlogs) {
     const { name, workers } = stats;
     const running = workers === 0 ? 0 : sum(directory.handlers(name).map(({ handler }) => handler.inFlight));
     const waitMs = longestWaitMs(stats, running, nowMs);
@@ -40,10 +42,10 @@ function recordWaits(directory: ServiceDirectory, { queues, schedules }: QueueLi
 }
 
 /** Only for a queue of the job store is it known which jobs wait. Otherwise the oldest unfinished one counts. */
-function longestWaitMs(stats: QueueStats, running: number, atMs: number): number | undefined {
+function longestWaitMs(stats: Backlog, running: number, atMs: number): number | undefined {
   const { unfinished, isStored, oldestWaiting, oldestAtMs } = stats;
   if (unfinished === undefined) return undefined;
-  if (isStored === true && !('title' in stats)) return atMs - (oldestWaiting?.sinceMs ?? atMs);
+  if (isStored === true && !stats.name.endsWith(SCHEDULE_SUFFIX)) return atMs - (oldestWaiting?.sinceMs ?? atMs);
   if (unfinished <= running) return 0;
   return oldestAtMs === undefined ? undefined : atMs - oldestAtMs;
 }

@@ -57,7 +57,7 @@ export class Inventory {
     this.#deadLetters = new Cached(clock, async () => await counter.count(await this.cluster(), signal));
     this.#stored = new Cached(clock, async () => {
       const state = await this.cluster();
-      return await loadStoredQueues(context, state, queueNames(state, await this.#declaredQueues()));
+      return await loadStoredQueues(context, state, await this.queueNames(state));
     });
     this.#queues = new Cached(clock, async () => {
       const [state, stored, deadLetters] = await Promise.all([this.cluster(), this.#stored.get(), this.deadLetters()]);
@@ -106,6 +106,10 @@ export class Inventory {
     return this.#queues.get();
   }
 
+  async queueNames(state: ClusterState): Promise<ReadonlySet<string>> {
+    return queueNames(state, await this.#declaredQueues());
+  }
+
   /** Undefined unless the engine's job store owns this queue or schedule. */
   async storedQueue(name: string): Promise<StoredEntry | undefined> {
     const entry = (await this.#stored.get()).entries.get(name);
@@ -138,7 +142,7 @@ export class Inventory {
 
   async #loadCluster(): Promise<ClusterState> {
     const state = await this.source.state((topic) => MEASURED.test(topic));
-    const queues = [...queueNames(state, await this.#declaredQueues())].flatMap((name) => state.topics.get(name) ?? []);
+    const queues = [...(await this.queueNames(state))].flatMap((name) => state.topics.get(name) ?? []);
     const measured = await this.source.withOffsets(queues);
     return { ...state, topics: new Map([...state.topics, ...measured.map((topic) => [topic.name, topic] as const)]) };
   }

@@ -162,9 +162,12 @@ export function queueNames({ topics, groups }: ClusterState, declared: { has(nam
         topics.has(`${workersGroup(name)}.dead`) ||
         topics.has(`${name}.tl-jobs`) ||
         topics.has(`${name}.tl-delays`)));
-  const isAuxiliary = (name: string): boolean =>
-    isDelayLog(name) || (name.endsWith('.high') && isQueue(name.slice(0, -'.high'.length)));
-  return new Set([...topics.keys()].filter((name) => isQueue(name) && !isAuxiliary(name)));
+  return new Set([...topics.keys()].filter((name) => isQueue(name) && !isAuxiliary(name, isQueue)));
+}
+
+/** Whether a channel holds the delayed or high-priority jobs of other queues. */
+export function isAuxiliary(name: string, isQueue: (name: string) => boolean): boolean {
+  return isDelayLog(name) || (name.endsWith('.high') && isQueue(name.slice(0, -'.high'.length)));
 }
 
 /** The channels of a queue. One with priorities has two. */
@@ -183,7 +186,7 @@ function lastOffsetOf({ topics }: ClusterState, schedule: string): LogRange | un
   return range && { ...range, start: Math.max(range.start, range.end - 1) };
 }
 
-function earliest(times: readonly (number | undefined)[]): number | undefined {
+export function earliest(times: readonly (number | undefined)[]): number | undefined {
   const known = times.filter((timeMs) => timeMs !== undefined);
   return known.length === 0 ? undefined : Math.min(...known);
 }

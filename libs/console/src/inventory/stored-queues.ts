@@ -66,11 +66,19 @@ async function entriesOf(stored: EngineQueue, channel: string): Promise<(readonl
     const oldestWaiting = summary.unfinished === 0 ? undefined : await findOldestWaiting(stored);
     return [[channel, { channel, stored, summary, oldestWaiting }]];
   }
+  return await scheduleEntries(stored, channel, service);
+}
+
+export async function scheduleEntries(
+  stored: EngineQueue,
+  channel: string,
+  service: string,
+): Promise<(readonly [string, StoredEntry])[]> {
   const schedules = await summarizeSchedules(stored);
   return schedules.map((summary) => [`${service}.${summary.name}${SCHEDULE_SUFFIX}`, { channel, stored, summary }]);
 }
 
-async function findOldestWaiting(stored: EngineQueue): Promise<OldestWaiting | undefined> {
+export async function findOldestWaiting(stored: EngineQueue): Promise<OldestWaiting | undefined> {
   const [job] = (await stored.list({ order: 'oldest', state: 'waiting', limit: 1 })).jobs;
   if (job === undefined) return undefined;
   const tenant = job.tenant === undefined ? undefined : await stored.tenants.get(job.tenant);
