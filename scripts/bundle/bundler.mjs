@@ -2,7 +2,7 @@
 // second at every start.
 import { existsSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { builtinModules, isBuiltin } from 'node:module';
-import { dirname, isAbsolute, join, resolve } from 'node:path';
+import { isAbsolute, join } from 'node:path';
 import { rolldown } from 'rolldown';
 import { esmExternalRequirePlugin } from 'rolldown/plugins';
 import { packageFolderOf } from './third-party.mjs';
@@ -68,6 +68,7 @@ export async function writeBundle({
       chunkFileNames: ({ name, moduleIds }) =>
         `chunks/${name.startsWith(THIRD_PARTY_CHUNK) ? name : mainWorkspaceOf(moduleIds)}-[hash].js`,
       sourcemap: true,
+      sourcemapExcludeSources: true, // Stack traces need only the positions.
       comments: false,
       dynamicImportInCjs: false, // Jest rejects import() without a flag.
     });
@@ -150,7 +151,7 @@ function isPackage(id) {
 }
 
 /**
- * A compiled module with its source map, so that the bundle's map leads to the TypeScript source and contains it.
+ * A compiled module with its source map, so that the bundle's map leads to the TypeScript source.
  *
  * @param {string} file
  * @returns {import('rolldown').SourceDescription | undefined}
@@ -159,9 +160,7 @@ function loadCompiled(file) {
   if (packageFolderOf(file) !== undefined) return undefined;
   const code = withNamedClasses(readFileSync(file, 'utf8'));
   if (!existsSync(`${file}.map`)) return { code };
-  const map = JSON.parse(readFileSync(`${file}.map`, 'utf8'));
-  const sourcesContent = map.sources.map((source) => readFileSync(resolve(dirname(file), source), 'utf8'));
-  return { code, map: { ...map, sourcesContent } };
+  return { code, map: JSON.parse(readFileSync(`${file}.map`, 'utf8')) };
 }
 
 /**

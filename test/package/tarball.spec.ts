@@ -1,4 +1,4 @@
-import { readdirSync } from 'node:fs';
+import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { freePort } from '@trunkline/testing';
@@ -40,6 +40,10 @@ afterAll(() => project.close());
 const readShipped = (path: string): string => project.read(`node_modules/trunkline/${path}`);
 
 describe('the contents', () => {
+  it('take less than 9 MB', () => {
+    expect(statSync(tarball()).size).toBeLessThan(9_000_000);
+  });
+
   it('are the build, the programs and the docs', () => {
     const allowed =
       /^(dist\/(esm|cjs|console-page)\/|dist\/THIRD-PARTY-LICENSES\.md$|apps\/(cli|broker)\/(bin\/|README)|apps\/broker\/(deploy\/|Dockerfile$)|docs\/|package\.json$|[A-Z]+(\.md)?$)/;
