@@ -164,9 +164,10 @@ function normalise(layout: FieldLayout): FieldLayout {
 
 function tables(): readonly PublishedTable[] {
   return FOLDERS.flatMap((folder) =>
-    readdirSync(join(PUBLISHED.path, folder)).map(
-      (file) => JSON.parse(readFileSync(join(PUBLISHED.path, folder, file), 'utf8')) as PublishedTable,
-    ),
+    readdirSync(join(PUBLISHED.path, folder))
+      .filter((file) => file.endsWith('.json'))
+      .map((file) => readFileSync(join(PUBLISHED.path, folder, file), 'utf8'))
+      .map((text) => JSON.parse(text.replaceAll(/^\s*\/\/.*/gm, '')) as PublishedTable),
   );
 }
 

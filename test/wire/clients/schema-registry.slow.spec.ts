@@ -1,4 +1,4 @@
-// The codecs against a real registry and Confluent's own serializers. CONTRIBUTING.md says how to provide both.
+// The codecs against a real registry and Confluent's own serializers. test/README.md says how to provide both.
 import { execFile } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { fileURLToPath } from 'node:url';
