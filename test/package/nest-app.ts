@@ -49,6 +49,18 @@ export function describeNestApp(title: string, app: NestApp): void {
       }
     });
 
+    it('passes the tests of docs/kafka-for-tests.md', async () => {
+      const examples = 'test/examples/recipes/kafka-for-tests';
+      const extension = JSON.parse(project.read('package.json')).type === 'module' ? '.js' : '';
+      for (const name of readdirSync(examples)) {
+        const code = readFileSync(join(examples, name), 'utf8').replace(".js'", `${extension}'`);
+        project.write(`src/kafka/${name.replace('.test.', '.spec.')}`, code);
+      }
+      const output = await project.run('npm', 'test', '--', 'kafka/');
+      expect(output).toMatch(/Test (Suites:|Files) +2 passed/);
+      expect(output).not.toMatch(/did not exit|failed to exit/);
+    });
+
     const whyNot = Number.parseInt(app.cli) < 11 ? 'the page is for Nest 11 and 12' : undefined;
     itUnless(whyNot, 'passes the end-to-end tests of docs/getting-started.md', async () => {
       project.delete('src');
@@ -69,7 +81,7 @@ async function generate(project: Project, { cli, newFlags, platform, packages }:
   const manifest = JSON.parse(project.read('package.json'));
   const tools = Object.entries(manifest.devDependencies).filter(([name]) => !UNUSED_TOOLS.test(name));
   project.write('package.json', JSON.stringify({ ...manifest, devDependencies: Object.fromEntries(tools) }));
-  await project.run('npm', 'install', tarball(), ...packages);
+  await project.run('npm', 'install', tarball(), 'kafkajs@2', ...packages);
   for (const path of ['src', 'test']) {
     cpSync(join(project.dir, path), join(project.dir, GENERATED, path), { recursive: true });
     project.delete(path);

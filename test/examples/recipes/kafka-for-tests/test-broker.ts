@@ -1,0 +1,5 @@
+import { EmbeddedBroker } from 'trunkline/embedded';
+
+export function startKafka(): Promise<EmbeddedBroker> {
+  return EmbeddedBroker.start({ memory: true, set: { 'num.partitions': '1' } });
+}
