@@ -59,6 +59,24 @@ export const STORAGE = [
     ],
   },
   {
+    name: 'starts a segment before the padding of the previous one is trimmed',
+    source: 'only the last segment ends in zeros',
+    foundBy: 'broker',
+    changes: [
+      {
+        file: 'libs/log/src/segment/segment-chain.ts',
+        find: 'before.isPadded ? writer.trim(before) : undefined',
+        replace: 'undefined',
+      },
+    ],
+  },
+  {
+    name: 'trims padding without fdatasync',
+    source: 'only the last segment ends in zeros',
+    foundBy: 'broker',
+    changes: [{ file: 'libs/log/src/segment/padding.ts', find: 'await file.sync();', replace: '' }],
+  },
+  {
     name: 'does not sync the parent of a new log',
     source: 'a new file needs an fsync of its directory',
     foundBy: 'broker',

@@ -5,6 +5,7 @@ import { EPOCH_FILE, RECOVERY_FILE, START_FILE, SUFFIX, fileName, offsetOfName }
 import { decodeStartCheckpoint } from '../files/start-checkpoint.js';
 import { EpochCache } from '../partition/epoch-cache.js';
 import { type Scan, isTorn, scanSegment } from '../recovery/recovery.js';
+import { isPadding } from '../segment/padding.js';
 import { Segment } from '../segment/segment.js';
 import { findVanishedSegment, vanishedSegmentError } from '../segment/written-marker.js';
 
@@ -114,7 +115,7 @@ class LogCheck {
         if (this.#endOffset >= this.#recoveryPoint) return this.#reportTorn(gap);
         this.#report('error', gap);
       }
-      const outcome = await this.#checkSegment(base);
+      const outcome = await this.#checkSegment(base, base === bases.at(-1));
       if (outcome === 'torn') return;
       isIntact = outcome === 'intact';
     }
@@ -124,7 +125,7 @@ class LogCheck {
     }
   }
 
-  async #checkSegment(base: Offset): Promise<'intact' | 'torn' | 'damaged'> {
+  async #checkSegment(base: Offset, isLast: boolean): Promise<'intact' | 'torn' | 'damaged'> {
     const segment = await Segment.find(this.disk, this.dir, base, 0);
     try {
       const scan = await this.#scan(segment);
@@ -132,6 +133,7 @@ class LogCheck {
       if (scan.error === undefined) return 'intact';
       const where = `at byte ${scan.position} (offset ${scan.nextOffset}): ${scan.error}`;
       const mayBeTorn = scan.nextOffset >= this.#recoveryPoint && scan.isComplete !== true;
+      if (mayBeTorn && isLast && (await isPadding(await segment.ready(), scan.position))) return 'intact';
       if (mayBeTorn && (await isTorn(segment, scan.position, scan.nextOffset, this.crc32c))) {
         this.#reportTorn(`${segment.path} ends ${where}`);
         return 'torn';

@@ -17,6 +17,8 @@ export interface DiskSpaceTrackerOptions {
 
 /** Writing less than this does not justify an extra space check. */
 const REFRESH_BYTES_MIN = 1024 * 1024;
+/** Segments are padded only while this much is free above the reserve. */
+const PADDING_HEADROOM_BYTES = 64 * 1024 * 1024;
 
 /**
  * Tracks the free space on a data directory's volume: the result of the last check, minus what the logs have appended
@@ -46,6 +48,11 @@ export class DiskSpaceTracker {
   /** Whether produce requests are rejected. */
   get isFull(): boolean {
     return this.#hasLessThan(this.options.reserveBytes);
+  }
+
+  /** Whether segments may be padded. The last of the free space is left to records. */
+  get canPad(): boolean {
+    return !this.#hasLessThan(this.options.reserveBytes + PADDING_HEADROOM_BYTES);
   }
 
   /** Queries the volume's free space. Rejects if the query fails. */

@@ -25,6 +25,7 @@ export class LogSealer {
   async seal(segment: Segment, end: Offset, snapshot: Uint8Array): Promise<void> {
     await this.writer.flush(end);
     if (!this.chain.all.includes(segment)) return;
+    await this.writer.trim(segment);
     await segment.writeIndexes();
     await this.transactions.writeIndex(segment, end);
     await this.checkpoints.writeSnapshot(end, snapshot);
@@ -37,6 +38,7 @@ export class LogSealer {
   async close(end: Offset, snapshot: () => Uint8Array): Promise<void> {
     if (this.checkpointedEnd === end) return this.checkpoints.writeEpochs();
     await this.writer.flush(end);
+    await this.writer.trim(this.chain.active);
     await this.chain.active.writeIndexes();
     await this.transactions.writeIndex(this.chain.active, end);
     await this.checkpoints.writeSnapshot(end, snapshot());

@@ -66,6 +66,8 @@ export class LogWriter {
   #syncing = false;
   #lastWrite: Promise<void> | undefined;
   #lastSync: Promise<void> | undefined;
+  /** Defined while a trim waits or runs. No write or sync starts meanwhile. It never rejects. */
+  #trimming: Promise<void> | undefined;
   #written: Offset;
   #synced: Offset;
   #durable: Offset;
@@ -144,6 +146,18 @@ export class LogWriter {
     return done;
   }
 
+  /** Durably removes a segment's padding, ahead of the queued writes. Rejects if the log fails. */
+  async trim(segment: Segment): Promise<void> {
+    // Only one segment is padded at a time, so a trim in progress is this segment's.
+    if (segment.isPadded) await (this.#trimming ??= this.#trim(segment));
+    if (this.#failed !== undefined) throw storageError(this.#failed);
+  }
+
+  /** Removes the padding if the log has been quiet since the last call, or if disk space is low. */
+  async trimIfUnneeded(segment: Segment): Promise<void> {
+    if (segment.padding.expire(segment.sizeBytes) || !this.#mayPad) await this.trim(segment);
+  }
+
   /** Resets the offsets after a truncation, which syncs everything that remains. No write may be pending. */
   truncated(end: Offset): void {
     this.#written = end;
@@ -173,9 +187,9 @@ export class LogWriter {
     for (const waiter of waiters) waiter.reject(storageError(reason));
   }
 
-  /** Resolves when the write and the sync that were running at a failure have returned. */
+  /** Resolves when the disk operations that are running have returned. */
   async settled(): Promise<void> {
-    await Promise.all([this.#lastWrite, this.#lastSync]);
+    await Promise.all([this.#lastWrite, this.#lastSync, this.#trimming]);
   }
 
   fail(reason: Error): void {
@@ -186,6 +200,10 @@ export class LogWriter {
 
   get #waitsForSync(): boolean {
     return this.#config.flush === 'group-commit' || this.#synced < this.#mustSyncEnd;
+  }
+
+  get #mayPad(): boolean {
+    return this.options.diskSpace?.canPad ?? true;
   }
 
   readonly #drainScheduled = (): void => {
@@ -204,8 +222,9 @@ export class LogWriter {
     }
   }
 
-  /** Whether the queued batches wait for others, to share their write and sync. */
+  /** Whether the queued batches wait for a trim, or for others to share their write and sync. */
   #holdsBack(): boolean {
+    if (this.#trimming !== undefined) return true;
     if (!this.#waitsForSync || this.#pendingBytes >= HOLD_BYTES) return false;
     return this.#syncing || (this.#waiters.length === 0 && this.#linger.start());
   }
@@ -240,7 +259,7 @@ export class LogWriter {
     this.#writing = true;
     this.#linger.writeStarted();
     try {
-      await write.segment.writeAndSync(write.position, write.slices.map(viewOf));
+      await write.segment.writeAndSync(write.position, write.slices.map(viewOf), this.#mayPad);
     } catch (reason) {
       this.fail(asError(reason));
     }
@@ -250,6 +269,19 @@ export class LogWriter {
     this.#completeSync(write.nextOffset);
     this.#writing = false;
     this.#drain();
+  }
+
+  /** Runs alone, because the kernel reports a lost write to only one of two overlapping syncs. */
+  async #trim(segment: Segment): Promise<void> {
+    await this.settled();
+    try {
+      if (this.#failed === undefined) await segment.trim();
+    } catch (reason) {
+      this.fail(asError(reason));
+    }
+    this.#trimming = undefined;
+    this.#drain();
+    this.#startSync();
   }
 
   #recordSlowWrite(nowMs: number): void {
@@ -291,7 +323,7 @@ export class LogWriter {
   }
 
   #startSync(): void {
-    if (this.#syncing || !this.#wantsSync()) return;
+    if (this.#syncing || this.#trimming !== undefined || !this.#wantsSync()) return;
     this.#syncing = true;
     this.#lastSync = this.#sync();
   }

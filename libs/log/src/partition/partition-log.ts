@@ -299,6 +299,7 @@ export class PartitionLog implements Log {
   async checkpoint(): Promise<void> {
     this.#assertOpen();
     await this.#runMaintenance(async () => {
+      await this.#writer.trimIfUnneeded(this.#chain.active);
       await this.#sealer.advanceRecoveryPoint();
       this.#transactions.releaseIfIdle();
       for (const segment of this.#chain.all) await segment.releaseIfIdle();
@@ -386,7 +387,7 @@ export class PartitionLog implements Log {
     const at = this.#endOffset;
     this.#sealer.invalidate();
     const snapshot = this.#producerSnapshot();
-    const before = this.#chain.roll(at);
+    const before = this.#chain.roll(at, this.#writer);
     this.#transactions.rolled(before, at);
     this.#runMaintenance(() => this.#sealer.seal(before, at, snapshot)).catch(() => {}); // A failure has already failed the log and been reported.
   }

@@ -71,6 +71,7 @@ export async function truncateLog(log: LogState, to: Offset): Promise<OffsetRang
 export async function restartLog(log: LogState, to: Offset): Promise<OffsetRange> {
   const { chain, checkpoints, epochs, producers, writer } = log;
   await writer.flush(log.endOffset);
+  await writer.trim(chain.active);
   if (checkpoints.recoveryPoint > to) await checkpoints.writeRecoveryPoint(to);
   await checkpoints.writeStart(to);
   producers.clear();

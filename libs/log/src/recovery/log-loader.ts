@@ -36,6 +36,7 @@ import { loadSnapshot, restoreProducers } from '../producers/producer-restore.js
 import { encodeSnapshot } from '../producers/producer-snapshot.js';
 import { ProducerState } from '../producers/producer-state.js';
 import { corruptLog, isTorn, type Scan, scanSegment } from './recovery.js';
+import { isPadding } from '../segment/padding.js';
 import { Segment } from '../segment/segment.js';
 import type { ReadRules } from '../segment/segment-read.js';
 import { findVanishedSegment, markedOffsets, vanishedSegmentError } from '../segment/written-marker.js';
@@ -324,7 +325,7 @@ class LogLoader {
     return end;
   }
 
-  /** Scans from segment `first` onward, truncates a torn tail, rejects corruption, and makes the rest durable. */
+  /** Scans from segment `first` onward, truncates padding or a torn tail, rejects corruption, and syncs the rest. */
   async #recover(segments: Segment[], first: number): Promise<number> {
     await this.#restoreProducers(segments, first);
     if (first > 0) await this.#writeSnapshot(segments[first]!.baseOffset);
@@ -382,6 +383,8 @@ class LogLoader {
       scan?.isComplete !== true &&
       (scan === undefined || (await isTorn(segment, position, end, this.options.crc32c)));
     if (!torn) throw corruptLog(segment, position, end, problem);
+    const isLastWritten = segments.slice(index + 1).every(({ sizeBytes }) => sizeBytes === 0);
+    if (scan !== undefined && isLastWritten && (await isPadding(await segment.ready(), position))) return;
     this.options.logger.warn('truncated a torn tail', {
       file: segment.path,
       position,

@@ -105,8 +105,8 @@ export function parseValidBatch(
  * Decides whether the data from `position` on is a torn tail or corruption. A power failure leaves a torn tail, which
  * was never acknowledged. Corruption must not be truncated silently (see Protocol-Aware Recovery).
  *
- * The tail is torn if no valid batch follows, or if a sector before the next valid batch is all zeros. In an
- * append-only file, only a write that never reached the disk leaves such a sector; etcd's WAL uses the same test. A
+ * The tail is torn if no valid batch follows, or if a sector before the next valid batch is all zeros. Batches
+ * never replace other batches, so only a write that never reached the disk leaves such a sector; etcd's WAL uses the same test. A
  * sync covers all earlier bytes, so nothing after an unwritten sector was synced or acknowledged.
  */
 export async function isTorn(segment: Segment, position: number, nextOffset: number, crc32c: Crc32c): Promise<boolean> {

@@ -48,10 +48,15 @@ export class SegmentChain {
     );
   }
 
-  /** Starts a new active segment at `at`, and returns the previous one. */
-  roll(at: Offset): Segment {
+  /**
+   * Starts a new active segment at `at`, and returns the previous one. The new file is created only after the previous
+   * one is trimmed, because recovery takes zeros before another segment for a torn tail or for damage.
+   */
+  roll(at: Offset, writer: { trim(segment: Segment): Promise<void> }): Segment {
     const before = this.active;
-    this.#segments.push(Segment.create(this.deps.disk, this.dir, at, this.deps.clock.nowMs()));
+    before.padding.stop();
+    const trimmed = before.isPadded ? writer.trim(before) : undefined;
+    this.#segments.push(Segment.create(this.deps.disk, this.dir, at, this.deps.clock.nowMs(), trimmed));
     return before;
   }
 

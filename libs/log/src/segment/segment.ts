@@ -1,8 +1,9 @@
-import { ApiError, type Crc32c, type Disk, type DiskFile, type Offset } from '@trunkline/kernel';
+import { ApiError, byteLength, type Crc32c, type Disk, type DiskFile, type Offset } from '@trunkline/kernel';
 import { BATCH_HEADER_BYTES, batchesIn, batchMaxTimestampAt, type RecordBatch } from '@trunkline/records';
 import { readWhole, replaceFile } from '../files/checkpoint-file.js';
 import { fileName, SUFFIX } from '../files/log-files.js';
 import { OffsetIndex } from './offset-index.js';
+import { Padding } from './padding.js';
 import { TimeIndex } from './time-index.js';
 import { WrittenMarker } from './written-marker.js';
 
@@ -23,6 +24,7 @@ export class Segment {
   /** Whether the indexes are durable, so that a restart does not have to scan the segment. */
   sealed = false;
   readonly marker: WrittenMarker;
+  padding: Padding = new Padding();
   #offsets: OffsetIndex | undefined;
   #times: TimeIndex | undefined;
   #indexedUpTo = 0;
@@ -49,12 +51,12 @@ export class Segment {
   /**
    * Creates an empty segment. The file is created in the background, and `ready` reports the result. Its directory
    * entry is durable only after the first `sync`, because the disk may spend seconds flushing the previous segment and
-   * writes should not wait for that.
+   * writes should not wait for that. If `after` is given, the file is created only once it has resolved.
    */
-  static create(disk: Disk, dir: string, baseOffset: Offset, nowMs: number): Segment {
+  static create(disk: Disk, dir: string, baseOffset: Offset, nowMs: number, after?: Promise<void>): Segment {
     const segment = new Segment(disk, dir, baseOffset, nowMs);
     segment.resetIndexes();
-    segment.#opening = segment.#createFile();
+    segment.#opening = after?.then(() => segment.#createFile()) ?? segment.#createFile();
     segment.#opening.catch(() => {}); // The writer awaits it and handles the failure.
     return segment;
   }
@@ -85,6 +87,10 @@ export class Segment {
   /** The open file, for synchronous writes. Undefined while the file is being created. */
   get openFile(): DiskFile | undefined {
     return this.#file;
+  }
+  /** Whether zeros will remain in the file once every appended batch is written. */
+  get isPadded(): boolean {
+    return this.padding.end > this.sizeBytes;
   }
   get indexBytes(): number {
     return Math.max(this.#offsets?.sizeBytes ?? 0, this.#times?.sizeBytes ?? 0);
@@ -240,11 +246,19 @@ export class Segment {
   }
 
   /** Writes at `position`, and then does what `sync` does. */
-  async writeAndSync(position: number, chunks: readonly Uint8Array[]): Promise<void> {
+  async writeAndSync(position: number, chunks: readonly Uint8Array[], mayPad: boolean): Promise<void> {
+    const end = position + byteLength(chunks);
+    if (mayPad && this.padding.plan(position, end)) await this.#using((file) => this.padding.write(file, position, end));
     await this.#using(
       (file) => file.writeAndSync?.(position, chunks) ?? file.write(position, chunks).then(() => file.sync()),
     );
     await this.marker.durable;
+  }
+
+  /** Durably removes the padding. No write or sync may be running; see `LogWriter.trim`. */
+  async trim(): Promise<void> {
+    const { isPadded, sizeBytes } = this;
+    if (isPadded) await this.#using((file) => this.padding.trim(file, sizeBytes));
   }
 
   /** Closes the segment and removes its files. The caller syncs the directory. */
@@ -281,6 +295,7 @@ export class Segment {
     await file.truncate(position);
     await file.sync();
     this.sizeBytes = position;
+    this.padding = new Padding();
     this.#indexedUpTo = Math.min(this.#indexedUpTo, position);
   }
 
