@@ -32,6 +32,15 @@ describe('ActiveController', () => {
     await until('2 is fenced', () => fixture.fenced.join() === '2');
   });
 
+  it('does not fence its own broker while no other is registered', async () => {
+    const fixture = await ControllerFixture.open(1);
+    await advance(fixture, 3 * SESSION_MS);
+    expect(fixture.fenced).toEqual([]);
+    await fixture.admit(2);
+    await advance(fixture, SESSION_MS);
+    await until('1 is fenced', () => fixture.fenced.some((id) => id === 1));
+  });
+
   it('immediately fences a broker whose connection closed and whose port refuses connections', async () => {
     const fixture = await ControllerFixture.open(2, 3);
     fixture.found = 'refused';

@@ -228,13 +228,17 @@ export class ActiveController {
   }
 
   async #fenceExpired(): Promise<void> {
-    const { metadata, clock, logger } = this.#options;
+    const { metadata, clock, logger, nodeId } = this.#options;
     const liveness = this.#liveness;
     if (liveness === undefined) return;
     try {
-      const fenced = await metadata.submit((controller) =>
-        controller.fenceExpiredBrokers(liveness, clock.monotonicMs()),
-      );
+      const fenced = await metadata.submit((controller) => {
+        const nowMs = clock.monotonicMs();
+        // The only broker is slow rather than dead if it runs in this process, and no other could take its partitions.
+        // A suspect session may be that of an earlier process, and must expire.
+        if (metadata.image.brokers.size === 1 && !liveness.isSuspect(nodeId)) liveness.heard(nodeId, nowMs);
+        return controller.fenceExpiredBrokers(liveness, nowMs);
+      });
       for (const id of fenced) logger.warn(`broker ${id} is fenced: its heartbeats stopped or its process exited`);
     } catch (reason) {
       logger.warn(`could not fence expired brokers; retrying: ${asError(reason).message}`);

@@ -18,6 +18,7 @@ class Fixture implements ControllerChannel {
   /** Error names to return instead of the controller's response, one per request. */
   readonly rejections: string[] = [];
   isSilent = false;
+  isDiskHung = false;
   /** Requests stay in flight until they time out. */
   hangs = false;
   readonly warnings: string[] = [];
@@ -40,7 +41,7 @@ class Fixture implements ControllerChannel {
       joinMsMax: JOIN_MS,
       leaveMsMax: LEAVE_MS,
       offlineLogDirs: () => [],
-      isDiskHung: () => false,
+      isDiskHung: () => this.isDiskHung,
       onEnded: ({ message }) => void this.ended.push(message),
     });
   }
@@ -104,6 +105,17 @@ describe('BrokerLifecycle', () => {
     await fixture.advance(10 * HEARTBEAT_MS);
     expect(fixture.heartbeats - before).toBeGreaterThanOrEqual(9);
     expect(fixture.heartbeats - before).toBeLessThanOrEqual(11);
+  });
+
+  it('asks to be fenced while its disk hangs, unless it is the only broker', async () => {
+    const fixture = new Fixture(await ControllerFixture.open());
+    await fixture.join();
+    fixture.isDiskHung = true;
+    await fixture.advance(2 * HEARTBEAT_MS);
+    expect(fixture.controller.fenced).toEqual([]);
+    await fixture.controller.admit(3);
+    await fixture.advance(2 * HEARTBEAT_MS);
+    expect(fixture.controller.fenced).toEqual([2]);
   });
 
   it('reports new metadata to the controller without waiting for the next heartbeat', async () => {

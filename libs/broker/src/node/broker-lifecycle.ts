@@ -264,11 +264,12 @@ export class BrokerLifecycle {
     this.#isHeartbeatDue = false;
     const { metadata, channel, logger, nodeId, heartbeatMs } = this.#options;
     const offset = metadata.image.endOffset - 1;
+    const shouldHandOver = this.#options.isDiskHung() && metadata.image.brokers.size > 1;
     const request = {
       brokerId: nodeId,
       brokerEpoch: this.#epoch,
       currentMetadataOffset: BigInt(offset),
-      wantFence: (this.#state === 'catching-up' && this.#self?.epoch !== this.#epoch) || this.#options.isDiskHung(),
+      wantFence: (this.#state === 'catching-up' && this.#self?.epoch !== this.#epoch) || shouldHandOver,
       wantShutDown: this.#state === 'shutting-down',
       offlineLogDirs: this.#options.offlineLogDirs(),
     };
