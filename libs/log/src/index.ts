@@ -9,6 +9,7 @@ export { MovableLog, MoveEnded, type MoveSteps } from './move/movable-log.js';
 export { type ReplicaMark } from './files/replica-marks.js';
 export { PartitionLog } from './partition/partition-log.js';
 export { DamagedLog } from './damaged-log.js';
+export { isPadding } from './segment/padding.js';
 export { TailBudget } from './partition/tail-cache.js';
 export { type KnownWatermark } from './files/watermark-file.js';
 export { readWhole, replaceFile } from './files/checkpoint-file.js';

@@ -51,6 +51,19 @@ async function keysOf({ topics }: Connection, topic: string) {
 }
 
 describe('a restored broker', () => {
+  it('has the records of a padded segment, whose zeros are not backed up', async () => {
+    const { path, backups, restore, chunkWith, live } = await setUp();
+    const values = Array.from({ length: 20 }, (_, index) => `padded-${index}`);
+    const zeros = Buffer.alloc(100);
+    await live.create('orders');
+    await live.send('orders', ...values);
+    await backups.create(live.broker);
+
+    expect(readFileSync(path('live/orders-0/00000000000000000000.log')).includes(zeros)).toBe(true);
+    expect(readFileSync(chunkWith('padded-19')).includes(zeros)).toBe(false);
+    expect(await (await restore()).values('orders')).toEqual(values);
+  });
+
   it('has the records, offsets and topics of the cut, and nothing later', async () => {
     const { backups, restore, live } = await setUp();
     await live.create('orders');

@@ -121,7 +121,12 @@ class BrokerSimulation {
   async #injectFault(roll: number): Promise<void> {
     const { random } = this.#sim;
     if (roll < 680) return this.#restart(roll < 674 ? 'crash' : roll < 677 ? 'kill' : 'stop');
-    if (roll < 690) {
+    if (roll < 683) {
+      // This stops a log in the middle of a roll, which is too short for a random power failure to hit.
+      this.#sim.trace('truncations will fail');
+      this.#node.disk.fail('truncate', /\.log$/, 'EIO', 1 + random.below(4));
+      this.#hasDiskFault = true;
+    } else if (roll < 690) {
       const path = FAULTY_PATHS[random.below(FAULTY_PATHS.length)]!;
       this.#sim.trace(`sync of ${path} will fail`);
       this.#node.disk.fail('sync', path, 'EIO', 1 + random.below(2));

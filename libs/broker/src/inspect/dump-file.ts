@@ -1,4 +1,5 @@
 import { type Compression, type Crc32c, type Disk, type DiskFile, asError } from '@trunkline/kernel';
+import { isPadding } from '@trunkline/log';
 import {
   BROKER_CONFIG_DEFINITIONS,
   CONFIG_RESOURCE_TYPES,
@@ -21,7 +22,7 @@ export interface DumpOptions {
 
 /** One line of a dump. */
 export interface DumpEntry {
-  readonly type: 'batch' | 'record' | 'error';
+  readonly type: 'batch' | 'record' | 'padding' | 'error';
   readonly [field: string]: unknown;
 }
 
@@ -39,6 +40,13 @@ export async function* dumpFile(path: string, options: DumpOptions): AsyncGenera
   try {
     for (const size = await file.size(); position < size;) {
       const batch = await readBatch(file, position, size);
+      if (batch === undefined) {
+        const sizeBytes = size - position;
+        if (isMetadata || !(await isPadding(file, position)))
+          throw new Error(`the last ${sizeBytes} bytes do not start with a batch`);
+        yield { type: 'padding', file: path, position, sizeBytes };
+        return;
+      }
       if (!batch.checksumHolds(options.crc32c)) {
         yield { type: 'error', file: path, position, message: `checksum mismatch at offset ${batch.baseOffset}` };
       } else if (batch.lastOffset >= options.fromOffset) {
@@ -54,11 +62,11 @@ export async function* dumpFile(path: string, options: DumpOptions): AsyncGenera
   }
 }
 
-async function readBatch(file: DiskFile, position: number, fileBytes: number): Promise<RecordBatch> {
+async function readBatch(file: DiskFile, position: number, fileBytes: number): Promise<RecordBatch | undefined> {
   const header = await file.read(position, BATCH_HEADER_BYTES);
   const left = fileBytes - position;
   const size = header.byteLength < BATCH_HEADER_BYTES ? 0 : batchSizeAt(header, 0);
-  if (size < BATCH_HEADER_BYTES || size > left) throw new Error(`the last ${left} bytes do not start with a batch`);
+  if (size < BATCH_HEADER_BYTES || size > left) return undefined;
   return RecordBatch.parse(await file.read(position, size));
 }
 

@@ -126,11 +126,12 @@ describe('after kill -9 a log', () => {
     await expectRecovered(20, { segmentBytesMax: 3000 });
   });
 
-  it.each([1, 11, 12, 60, 61, 100, 600])('drops a last batch that was cut off after %d bytes', async (kept) => {
+  it.each([1, 8, 11, 12, 60, 61, 100, 600])('drops a last batch that was cut off after %d bytes', async (kept) => {
     await killed(5);
     truncateSync(path(), positions()[4]! + kept);
     await expectRecovered(4);
-    expect(warnings).toEqual(['truncated a torn tail']);
+    // A batch starts with a zero, which cannot be told from padding.
+    expect(warnings).toEqual(kept === 1 ? [] : ['truncated a torn tail']);
   });
 
   it('drops a last batch with a wrong checksum', async () => {

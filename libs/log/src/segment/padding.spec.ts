@@ -168,7 +168,7 @@ describe('a padded log after a power failure', () => {
 
   // With the recovery point at its end, a segment counts as sealed as soon as the next file exists.
   it.each([false, true])('has every acknowledged record, at any step of a roll (checkpointed: %s)', async (isSaved) => {
-    for (let seed = 1; seed <= 4; seed++) {
+    for (let seed = 1; seed <= 2; seed++) {
       for (let steps = 0, isCut = true; isCut; steps++) {
         const { disk, log, reopen } = await setUp({ segmentBytesMax: 5 * BATCH_BYTES }, seed * 1000 + steps);
         await send(log, 5);

@@ -248,7 +248,8 @@ export class Segment {
   /** Writes at `position`, and then does what `sync` does. */
   async writeAndSync(position: number, chunks: readonly Uint8Array[], mayPad: boolean): Promise<void> {
     const end = position + byteLength(chunks);
-    if (mayPad && this.padding.plan(position, end)) await this.#using((file) => this.padding.write(file, position, end));
+    if (mayPad && this.padding.plan(position, end))
+      await this.#using((file) => this.padding.write(file, position, end));
     await this.#using(
       (file) => file.writeAndSync?.(position, chunks) ?? file.write(position, chunks).then(() => file.sync()),
     );
