@@ -43,6 +43,19 @@ export function trunklineSystems(pattern, commit) {
   return { broker: broker(DEFAULT_FLUSH), 'broker-os': broker('os'), redis };
 }
 
+const bullMq = (name, redisArguments) => ({
+  name,
+  startServer: () => startRedis(redisArguments),
+  program: () => 'in-flight/bullmq.mjs',
+  whyMissing: whyNoRedis,
+});
+
+/** @type {Record<string, System>} */
+export const BULLMQ_SYSTEMS = {
+  bullmq: bullMq('BullMQ'),
+  'bullmq-always': bullMq('BullMQ, appendfsync always', ['--appendonly', 'yes', '--appendfsync', 'always']),
+};
+
 /** @type {(option: string, list: string | undefined, known: string[]) => string[]} */
 function selectFrom(option, list, known) {
   const chosen = list?.split(',') ?? known;

@@ -3,11 +3,10 @@ import { call, json, queue, topic } from '@trunkline/bus';
 import { createBus } from '../lib/create-bus.mjs';
 import { args, nowMs, sendToParent, timeOperations } from '../lib/measure.mjs';
 
-const IN_FLIGHT = 64;
 /** More than any round sends. */
 const MAX_SENDS = 1_000_000;
 
-const { pattern, keys = 0, tracked = false, prefix = 'bench', ...address } = args();
+const { pattern, inFlight = 64, keys = 0, tracked = false, prefix = 'bench', ...address } = args();
 const payload = { id: 1, p: 'x'.repeat(80) };
 const bus = createBus(address);
 let unhandled = 0;
@@ -46,7 +45,7 @@ function sendOne(index) {
 
 process.on('message', async ({ sendMs }) => {
   const startedMs = nowMs();
-  const { count } = await timeOperations(MAX_SENDS, IN_FLIGHT, sendOne, sendMs);
+  const { count } = await timeOperations(MAX_SENDS, inFlight, sendOne, sendMs);
   if (unhandled > 0) await new Promise((resolve) => (onDrained = resolve));
   sendToParent({ perSecond: (count / (nowMs() - startedMs)) * 1e3 });
 });

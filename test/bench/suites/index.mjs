@@ -7,6 +7,7 @@ import { compactionSuite } from './compaction.mjs';
 import { consoleSearchSuite } from './console-search.mjs';
 import { combinedSuite } from './combined.mjs';
 import { consoleOverviewSuite } from './console-overview.mjs';
+import { cloudDiskSuite, localDiskSuite } from './disks.mjs';
 import { eventKindsSuite } from './event-kinds.mjs';
 import { eventsInFlightSuite } from './events-in-flight.mjs';
 import { idleFleetSuite } from './idle-fleet.mjs';
@@ -90,6 +91,8 @@ export const suites = {
   'events-in-flight': eventsInFlightSuite,
   'redis-instructions': redisInstructionsSuite,
   release: releaseSuite,
+  'cloud-disk': cloudDiskSuite,
+  'local-disk': localDiskSuite,
   'job-latency': jobLatencySuite,
   'timed-jobs': timedJobsSuite,
   'empty-jobs': emptyJobsSuite,

@@ -1,20 +1,8 @@
 // Tracked jobs between two Nest processes with 1, 8 and 200 enqueues in flight, against BullMQ and the last release.
 import { FOURTH_RELEASE, whyUnavailable } from '../../upgrade/release.mjs';
-import { reportLoad, selectLoads, startSystem, trunklineSystems } from '../lib/in-flight.mjs';
-import { startRedis, whyNoRedis } from '../lib/servers.mjs';
+import { BULLMQ_SYSTEMS, reportLoad, selectLoads, startSystem, trunklineSystems } from '../lib/in-flight.mjs';
 
-const bullMq = (name, redisArguments) => ({
-  name,
-  startServer: () => startRedis(redisArguments),
-  program: () => 'in-flight/bullmq.mjs',
-  whyMissing: whyNoRedis,
-});
-
-const CURRENT = {
-  ...trunklineSystems('jobs'),
-  bullmq: bullMq('BullMQ'),
-  'bullmq-always': bullMq('BullMQ, appendfsync always', ['--appendonly', 'yes', '--appendfsync', 'always']),
-};
+const CURRENT = { ...trunklineSystems('jobs'), ...BULLMQ_SYSTEMS };
 
 const RELEASED = Object.fromEntries(
   Object.entries(trunklineSystems('jobs', FOURTH_RELEASE)).map(([key, system]) => {
