@@ -58,7 +58,7 @@ export class Start {
   error: TrunklineError | undefined;
   readonly #abort = new AbortController();
   /** Aborted when it fails or is cancelled, and never after it has started. */
-  readonly signal = this.#abort.signal;
+  readonly signal: AbortSignal = this.#abort.signal;
   readonly #waiters = new Set<Waiter>();
   #endBackoff: AbortController | undefined;
   #activate: (() => void) | undefined;
