@@ -20,6 +20,7 @@ import { jobsInFlightSuite } from './jobs-in-flight.mjs';
 import { storeListSuite, storeOutputSuite, storeStallsSuite } from './store-limits.mjs';
 import { librdkafkaFailoverSuite } from './librdkafka-failover.mjs';
 import { logThroughputSuite } from './log-throughput.mjs';
+import { meteredRedisSuite } from './metered-redis.mjs';
 import { networkSuite } from './network.mjs';
 import { jobLatencySuite } from './job-latency.mjs';
 import { redisCommandsSuite } from './redis-commands.mjs';
@@ -87,6 +88,7 @@ export const suites = {
   'call-overload': callOverloadSuite,
   'idle-fleet': idleFleetSuite,
   'idle-workers': redisCommandsSuite,
+  'metered-redis': meteredRedisSuite,
   'jobs-in-flight': jobsInFlightSuite,
   'events-in-flight': eventsInFlightSuite,
   'redis-instructions': redisInstructionsSuite,
