@@ -9,7 +9,7 @@ export interface HandlerHealth {
   readonly channel: string;
   /** Absent for a broadcast handler. */
   readonly group?: string;
-  /** `waiting` means that the bus has not started it yet. */
+  /** `waiting` means that the bus has not started it yet, or that its external topic is missing. */
   readonly state: 'waiting' | 'starting' | 'running' | 'paused' | 'failed' | 'closed';
   /** Why it is not running. */
   readonly reason?: string;
@@ -52,7 +52,7 @@ export interface HandlerHealth {
 
 /** The health of a bus. */
 export interface BusHealth {
-  /** `up` only if the bus has started, and every handler and the inbox are consuming or deliberately paused. */
+  /** `up` only if the bus has started, and every handler and the inbox are consuming, deliberately paused, or waiting for an external topic. */
   readonly status: 'up' | 'down';
   readonly state: 'new' | 'starting' | 'running' | 'draining' | 'closed' | 'failed';
   readonly lanes: readonly HandlerHealth[];

@@ -129,7 +129,10 @@ export interface RegisteredHandler {
   resume(): void;
   /** Stops fetching, waits at most `deadlineMs` for running deliveries, commits, and leaves the group. Default: 10 s. */
   close(deadlineMs?: number): Promise<void>;
-  /** Resolves when the handler is consuming. Rejects with the reason if it cannot start. */
+  /**
+   * Resolves when the handler is consuming. Rejects with the reason if it cannot start. On a running bus the handler keeps
+   * trying after an outage or a denied permission, so a later call may resolve.
+   */
   ready(): Promise<void>;
   health(): HandlerHealth;
 }
