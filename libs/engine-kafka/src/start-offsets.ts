@@ -32,12 +32,15 @@ export async function startOffsets(
   const edges = partitions.map((partition) => (isNew(partition) ? 'earliest' : from));
   for (const edge of new Set(edges)) {
     const some = partitions.filter((_, index) => edges[index] === edge);
-    const found = await offsetsFor(cluster, some, edge, { timeoutMs: LOOKUP_TIMEOUT_MS });
+    const [found] = await Promise.all([
+      offsetsFor(cluster, some, edge, { timeoutMs: LOOKUP_TIMEOUT_MS }),
+      // It is awaited, because after the group's first commit no other member would warn.
+      edge === 'earliest' && !isReplayReported
+        ? warnAboutExpiredOffsets(cluster, group, some, LOOKUP_TIMEOUT_MS)
+        : undefined,
+    ]);
     for (const { error } of found) if (error !== undefined) throw error;
     for (const start of found) starts.set(nameOfPartition(start), start);
-    // It is awaited, because after the group's first commit no other member would warn.
-    if (edge === 'earliest' && !isReplayReported)
-      await warnAboutExpiredOffsets(cluster, group, some, LOOKUP_TIMEOUT_MS);
   }
   return starts;
 }

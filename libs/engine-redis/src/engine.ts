@@ -184,13 +184,13 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
 
   async subscribe(options: SubscriptionOptions, deliver: Deliver): Promise<Subscription> {
     const { context, routers } = this.#requireRunning();
-    if (options.isRouted === true) options = await withRoutedIfPermitted(routers, options);
     const { mode, channels, order, from } = options;
     const isolated = withIsolatedContext(deliver);
     if (mode.kind === 'group') {
       const sharing = await this.#sharingOf(channels, mode.group);
       const leases = 'leases' in mode && order !== 'partition' && (await sharing.joinLeasing(from, options.noPosition));
-      if (!leases) await sharing.requirePartitions();
+      if (!leases)
+        [options] = await Promise.all([withRoutedIfPermitted(routers, options), sharing.requirePartitions()]);
       this.#requireRunning();
       if (leases) return await LeasingSubscription.open(context, options, mode.group, isolated, this.#subscriptions);
     }
@@ -284,8 +284,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
     try {
       const opening = [writes, reads, notifications, presence, replicas].flatMap((each) => each?.open() ?? []);
       await Promise.race([Promise.all(opening), aborted]);
-      await Promise.race([serverCheck.run(reads), aborted]);
-      await Promise.race([checkPermissions(reads, settings, logger), aborted]);
+      await Promise.race([Promise.all([serverCheck.run(reads), checkPermissions(reads, settings, logger)]), aborted]);
     } catch (reason) {
       closeAll(context);
       throw reason;

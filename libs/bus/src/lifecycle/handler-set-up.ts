@@ -42,13 +42,11 @@ export async function setUpHandlers(
   const all = openQueues(deps, consumers, further, create).then(() =>
     create([...further.channelsAtStart(), ...channelsOf(consumers)]),
   );
+  // Whether a schedule needs its dead-letter channel depends on its store.
+  const withoutSchedules = consumers.filter(({ spec }) => spec.source === undefined || spec.source.kinds !== undefined);
   // An engine that creates none checks all channels together, so that one error names every missing one.
   const others = engine.capabilities.createsChannels
-    ? create(
-        [...further.channelsAtStart(), ...channelsOf(consumers.filter(({ spec }) => spec.source === undefined))].filter(
-          ({ isWork }) => !isWork,
-        ),
-      )
+    ? create([...further.channelsAtStart(), ...channelsOf(withoutSchedules)].filter(({ isWork }) => !isWork))
     : all;
   await Promise.all([
     all,

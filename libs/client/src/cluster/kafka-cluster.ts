@@ -9,6 +9,7 @@ import { CONTROL_CONNECTION, Nodes } from '../connection/nodes.js';
 import { Request } from '../connection/request.js';
 import { SilenceMonitor } from '../connection/silence-monitor.js';
 import { SubscriptionRequest } from '../connection/subscription-request.js';
+import { HANDSHAKE_ONLY } from '../connection/versions.js';
 import { KafkaError } from '../error.js';
 import type { ClientObserver } from '../observer.js';
 import type { ClientPorts } from '../ports.js';
@@ -308,7 +309,7 @@ export class KafkaCluster extends DeprecatedClusterMethods implements Cluster {
     if (nodeId === undefined) return await this.#anyConnected(options);
     const open = this.#connectionOf(nodeId, connectionNameOf(options))?.connection;
     if (open !== undefined) return open;
-    await this.request({ kind: 'node', nodeId }, ApiVersions, SOFTWARE, options);
+    await this.request({ kind: 'node', nodeId }, ApiVersions, HANDSHAKE_ONLY, options);
     const connection = this.#connectionOf(nodeId, connectionNameOf(options))?.connection;
     if (connection !== undefined) return connection;
     throw new KafkaError('DISCONNECTED', 'the connection closed immediately', { about: `broker ${nodeId}` });

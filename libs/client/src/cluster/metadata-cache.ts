@@ -157,7 +157,7 @@ export class MetadataCache {
       return;
     }
     this.#isScheduled = true;
-    queueMicrotask(() => {
+    (this.cluster.ports.defer ?? queueMicrotask)(() => {
       this.#isScheduled = false;
       this.#begin();
     });
@@ -195,7 +195,9 @@ export class MetadataCache {
     // Every broker is fenced, as when they all shut down together. Such a response says nothing about topics.
     if (body.brokers.length === 0) throw new KafkaError('UNREACHABLE', 'the Metadata response lists no live brokers');
     this.#responderId = nodeId;
-    if (body.topics.some(({ errorCode: code }) => code === UNKNOWN_TOPIC)) this.#suspectNodeId = nodeId;
+    const hasAlternative = body.brokers.length > 1 || this.config.bootstrap.length > 1;
+    if (hasAlternative && body.topics.some(({ errorCode: code }) => code === UNKNOWN_TOPIC))
+      this.#suspectNodeId = nodeId;
     return body;
   }
 

@@ -61,9 +61,9 @@ export class RefreshScheduler {
     for (const topic of topics) this.#requested.add(topic);
   }
 
-  /** Clears the backoff of topics that are known to have changed. */
+  /** Clears the backoff of topics, or of the broker list if empty, that are known to have changed. */
   resetBackoff(topics: readonly string[]): void {
-    for (const topic of topics) this.#lastRefreshes.delete(topic);
+    for (const topic of topics.length === 0 ? [BROKERS] : topics) this.#lastRefreshes.delete(topic);
   }
 
   /** When {@link next} will return a request. The time may be in the past; Infinity means never. */

@@ -17,7 +17,7 @@ import type { BatchListener, BatchSink } from './batch-channel.js';
 import { Connection } from './connection.js';
 import { Request } from './request.js';
 import { authenticate } from './sasl/authenticate.js';
-import { type BrokerVersions, afterApiVersions } from './versions.js';
+import { type BrokerVersions, HANDSHAKE_ONLY, afterApiVersions } from './versions.js';
 
 const API_VERSIONS_TRIES = 3;
 /** The first OpenPush version with background requests. An older broker would close the connection on one. */
@@ -167,6 +167,8 @@ export class BrokerConnection {
 
   /** Sends a request in the highest common version. Returns an error if it cannot be sent. */
   transmit(nowMs: number, request: Request): KafkaError | undefined {
+    if (request.body === HANDSHAKE_ONLY)
+      return void queueMicrotask(() => request.succeed(this.#connection.identity.nodeId, this.versions.response));
     const { api, versionMin, versionMax } = request;
     const version = this.versions.pick(api, versionMin, versionMax);
     if (version === undefined) return this.#unsupportedError(api, versionMin, versionMax);

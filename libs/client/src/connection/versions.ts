@@ -1,12 +1,15 @@
 import { type AnyApi, ApiVersions, type Decoded, errorCode } from '@trunkline/protocol';
 
+/** The body of an ApiVersions request that only waits for its connection. It gets the response of the handshake. */
+export const HANDSHAKE_ONLY = Object.freeze({ clientSoftwareName: '', clientSoftwareVersion: '' });
+
 /** The API versions that a broker supports and the features that its cluster has enabled. */
 export class BrokerVersions {
   readonly #ranges = new Map<number, readonly [first: number, last: number]>();
   /** The level of each finalized feature (`transaction.version`, `group.version`, `share.version`, …; KIP-584). */
   readonly features: ReadonlyMap<string, number>;
 
-  constructor(response: Decoded<(typeof ApiVersions)['response']>) {
+  constructor(readonly response: Decoded<(typeof ApiVersions)['response']>) {
     for (const { apiKey, minVersion, maxVersion } of response.apiKeys)
       this.#ranges.set(apiKey, [minVersion, maxVersion]);
     this.features = new Map(response.finalizedFeatures.map(({ name, maxVersionLevel }) => [name, maxVersionLevel]));

@@ -107,7 +107,7 @@ export class KafkaJobStore implements JobStore {
   async #ensure(spec: ChannelSpec): Promise<void> {
     if (this.#opening === undefined) {
       const specs: ChannelSpec[] = [];
-      const ensured = new Promise<void>((resolve) => this.cluster.after(0, resolve)).then(() => {
+      const ensured = Promise.resolve().then(() => {
         this.#opening = undefined;
         return this.channels.ensureQueues(specs, this.#mayCreate);
       });

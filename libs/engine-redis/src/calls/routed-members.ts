@@ -16,6 +16,7 @@ export async function withRoutedIfPermitted(
   routers: RouterServers,
   options: SubscriptionOptions,
 ): Promise<SubscriptionOptions> {
+  if (options.isRouted !== true) return options;
   const permissions = await Promise.all(options.channels.map((call) => routers.mayRoute(call)));
   return { ...options, isRouted: permissions.every(Boolean) };
 }

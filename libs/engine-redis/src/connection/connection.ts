@@ -32,6 +32,9 @@ export class Connection {
   readonly #restartBackoff = new ExponentialBackoff(RETRY_BACKOFF);
   #restartTimer: NodeJS.Timeout | undefined;
   #watchdog: Watchdog | undefined;
+  readonly #sentScripts = new Set<string>();
+  /** A server that lacked one script probably lacks the others, so each is then sent in full at its first use. */
+  #lacksScripts = false;
   #wasReady = false;
   #isClosed = false;
   #isDemoted = false;
@@ -158,10 +161,13 @@ export class Connection {
   async #run(script: Script, keys: readonly string[], args: readonly Argument[], asBytes: boolean): Promise<unknown> {
     if (this.client.isCluster) [script, keys] = withSlotGuard(script, keys);
     const all = [keys.length, ...keys, ...args];
+    const sendsSource = this.#lacksScripts && !this.#sentScripts.has(script.sha);
+    this.#sentScripts.add(script.sha);
     try {
-      return await this.#call('evalsha', [script.sha, ...all], asBytes);
+      if (!sendsSource) return await this.#call('evalsha', [script.sha, ...all], asBytes);
     } catch (reason) {
       if (!asError(reason).message.startsWith('NOSCRIPT')) throw this.#translateError(reason);
+      this.#lacksScripts = true;
     }
     return await this.command('eval', [script.lua, ...all], asBytes);
   }

@@ -111,7 +111,7 @@ export class Membership {
    */
   async start(): Promise<void> {
     const { group, from, channels } = this.options;
-    const { keys, reads, notifications, presence, heartbeat, settings } = this.context;
+    const { keys, reads, notifications, heartbeat, settings } = this.context;
     const joining = [...channels].flatMap(([channel, { partitions }]) =>
       Array.from({ length: partitions }, async (_, partition) => {
         const { log, end, groups } = keys.partition(channel, partition);
@@ -119,18 +119,19 @@ export class Membership {
         if (isNew) this.options.noPosition?.(channel, partition);
       }),
     );
-    await Promise.all(joining);
-    if (this.options.leaseMs !== undefined)
-      this.#endPresence = await presence.listen(keys.member(this.member), () => {});
-    if (this.#isStopped) return this.#endPresence?.();
+    let hasJoined = false;
+    const listening = [...channels.keys()].map(async (channel) => {
+      // A partition that is acquired before its group exists would be read from its start, whatever `from` is.
+      const rebalance = (): void => void (hasJoined && this.#balance(channel));
+      const unlisten = await notifications.listen(keys.members(channel, group), rebalance);
+      if (this.#isStopped) unlisten();
+      else this.#unlisten.push(unlisten);
+    });
+    await Promise.all([...joining, ...listening, this.#startPresence()]);
+    if (this.#isStopped) return;
+    hasJoined = true;
     this.#schedule.start();
     if (processOf(this.member) !== undefined) this.#unlisten.push(heartbeat.process.listen(this.#heartbeatListener()));
-    for (const channel of channels.keys()) {
-      const rebalance = (): void => void this.#balance(channel);
-      const unlisten = await notifications.listen(keys.members(channel, group), rebalance);
-      if (this.#isStopped) return unlisten();
-      this.#unlisten.push(unlisten);
-    }
     const balanced = Promise.all([...channels.keys()].map((channel) => this.#balance(channel)));
     await waitAtMost(settings.clock, settings.requestTimeoutMs, balanced);
   }
@@ -169,6 +170,12 @@ export class Membership {
       reads.run(MEMBERS, [keys.members(channel, this.options.group)], [this.member, 0]),
     );
     await Promise.allSettled(leaving); // If this fails, the membership expires by itself.
+  }
+
+  async #startPresence(): Promise<void> {
+    if (this.options.leaseMs === undefined) return;
+    this.#endPresence = await this.context.presence.listen(this.context.keys.member(this.member), () => {});
+    if (this.#isStopped) this.#endPresence();
   }
 
   #isSettled(): boolean {
@@ -285,18 +292,21 @@ export class Membership {
     await this.#acquireFree(channel, candidates, share);
   }
 
-  async #acquireFree(channel: string, candidates: readonly number[], share: number): Promise<void> {
+  async #acquireFree(channel: string, candidates: number[], share: number): Promise<void> {
     const { keys, settings } = this.context;
     const { group } = this.options;
     const mayTakeOver = settings.clock.monotonicMs() >= (this.#graceUntilMs.get(channel) ?? -Infinity);
     const terms = { connectedMs: this.#connectedMs, mayTakeOver };
     const leaseOwner = { group, member: this.member, members: keys.members(channel, group) };
-    for (const partition of candidates) {
+    while (candidates.length > 0 && this.owner.heldCount(channel) < share && !this.#isStopped) {
       const held = this.owner.held(channel);
-      if (held.length >= share || this.#isStopped) return;
-      if (held.includes(partition)) continue;
-      const acquired = await acquire(this.context, keys.partition(channel, partition), leaseOwner, terms);
-      if (acquired !== undefined) await this.owner.assign(channel, partition, acquired);
+      const acquiring = candidates.splice(0, share - held.length).map(async (partition) => {
+        if (held.includes(partition)) return;
+        const acquired = await acquire(this.context, keys.partition(channel, partition), leaseOwner, terms);
+        if (acquired !== undefined) await this.owner.assign(channel, partition, acquired);
+      });
+      await Promise.allSettled(acquiring); // After a failure, neither a retry nor `stop` may overtake the others.
+      await Promise.all(acquiring);
     }
   }
 }

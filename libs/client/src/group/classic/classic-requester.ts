@@ -105,8 +105,6 @@ export class ClassicRequester {
   }
 
   async #sync(request: Extract<ClassicRequest, { api: 'sync' }>): Promise<ClassicResponse> {
-    // The first handler may block before the first regular heartbeat. The sync reports any error code.
-    if (this.lease?.isSupported === true) await this.#sendHeartbeat(request);
     const body = {
       groupId: this.settings.groupId,
       generationId: request.generation,
@@ -116,7 +114,11 @@ export class ClassicRequester {
       assignments: request.assignments,
       ...this.#instance,
     };
-    const { body: response } = await this.#call(SyncGroup, body, this.#heldMs(request), STATIC_SINCE.sync);
+    const [, { body: response }] = await Promise.all([
+      // The first handler may block before the first regular heartbeat. The sync reports any error code.
+      this.lease?.isSupported === true ? this.#sendGroupHeartbeat(request) : undefined,
+      this.#call(SyncGroup, body, this.#heldMs(request), STATIC_SINCE.sync),
+    ]);
     this.#check(response.errorCode, 'sync');
     return { api: 'sync', assigned: assignedIn(response.assignment) };
   }
@@ -172,16 +174,21 @@ export class ClassicRequester {
   async #sendHeartbeat(request: HeartbeatRequest): Promise<number> {
     const { generation, memberId, timeoutMs } = request;
     await this.#negotiate(timeoutMs);
-    if (this.#hasGroupHeartbeat) {
-      const body = { timeoutMs, members: [{ index: 0, ...this.#heartbeatOf(request) }] };
-      try {
-        return errorCodeAt((await this.#call(GroupHeartbeat, body, timeoutMs, 0)).body.results, 0);
-      } catch (reason) {
-        if (!isUnsupported(reason)) throw reason;
-      }
-    }
+    const errorCode = this.#hasGroupHeartbeat ? await this.#sendGroupHeartbeat(request) : undefined;
+    if (errorCode !== undefined) return errorCode;
     const body = { groupId: this.settings.groupId, generationId: generation, memberId, ...this.#instance };
     return (await this.#call(Heartbeat, body, timeoutMs, STATIC_SINCE.heartbeat)).body.errorCode;
+  }
+
+  /** Resolves with undefined if the coordinator does not serve GroupHeartbeat. */
+  async #sendGroupHeartbeat(request: HeartbeatRequest): Promise<number | undefined> {
+    const body = { timeoutMs: request.timeoutMs, members: [{ index: 0, ...this.#heartbeatOf(request) }] };
+    try {
+      return errorCodeAt((await this.#call(GroupHeartbeat, body, request.timeoutMs, 0)).body.results, 0);
+    } catch (reason) {
+      if (!isUnsupported(reason)) throw reason;
+      return undefined;
+    }
   }
 
   #heartbeatOf({ generation, memberId }: HeartbeatRequest): MemberHeartbeat {
