@@ -157,6 +157,8 @@ async function transactionsAndTables(fixture) {
   const flow = { port, name: 'flow', workload: 'follow-up', isOn: true, inFlight: 2 };
   const { role } = await fixture.start('telemetry.mjs', flow);
   assert.ok((await role.request({ count: 10 })).perSecond > 0);
+  const app = await fixture.start('starting-app.mjs', { port });
+  assert.equal(await app.role.request('start'), 'done');
   const kinds = await fixture.start('event-kinds.mjs', { port, kinds: 10, inFlight: 2 });
   assert.ok((await kinds.role.request({ count: 20 })).perSecond > 0);
 }

@@ -62,7 +62,7 @@ export async function checkTopicConfigs(
   if (checked.length === 0) return;
   const resources = checked.map(({ channel }) => ({ type: 'topic', name: channel }) as const);
   const names = ['retention.ms', 'retention.bytes', 'cleanup.policy', 'max.message.bytes', ...TUNING_CONFIGS];
-  const options = { names, timeoutMs: DESCRIBE_TIMEOUT_MS };
+  const options = { names, timeoutMs: DESCRIBE_TIMEOUT_MS, sharesConnection: true };
   const described = await admin.configs.describe(resources, options).catch(() => undefined);
   for (const spec of checked) {
     const outcome = described?.get({ type: 'topic', name: spec.channel });

@@ -29,6 +29,7 @@ import { releaseSuite } from './release.mjs';
 import { replicaWaitSuite } from './replica-wait.mjs';
 import { emailSampleSuite, querySampleSuite } from './samples.mjs';
 import { aclsSuite, tlsSuite } from './security.mjs';
+import { startUpSuite } from './start-up.mjs';
 import { storedSchedulesSuite } from './stored-schedules.mjs';
 import { tablesSuite } from './tables.mjs';
 import { telemetrySuite } from './telemetry.mjs';
@@ -92,6 +93,7 @@ export const suites = {
   'jobs-in-flight': jobsInFlightSuite,
   'events-in-flight': eventsInFlightSuite,
   'redis-instructions': redisInstructionsSuite,
+  'start-up': startUpSuite,
   release: releaseSuite,
   'cloud-disk': cloudDiskSuite,
   'local-disk': localDiskSuite,

@@ -66,6 +66,8 @@ export function adminSettings(options: AdminOptions = {}): AdminSettings {
 
 /** Options of a single call. */
 export interface CallOptions {
+  /** @internal Uses the client's shared connection, which is already open. Only for requests that no broker holds. */
+  readonly sharesConnection?: boolean;
   /**
    * The broker that gets the requests which any broker can serve or forward to the controller. Reads through one broker
    * never go back in time. Default: any broker.

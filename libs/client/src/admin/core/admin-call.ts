@@ -25,7 +25,10 @@ export class AdminCall {
   readonly #via: Target | undefined;
 
   /** Throws CLOSED if the admin is closed, ABORTED if the signal is aborted, and MISUSE for an invalid timeout. */
-  constructor(scope: AdminScope, options: CallOptions = {}) {
+  constructor(
+    scope: AdminScope,
+    private readonly options: CallOptions = {},
+  ) {
     this.scope = scope;
     this.#signal = options.signal;
     const timeoutMs = options.timeoutMs ?? scope.settings.timeoutMs;
@@ -65,7 +68,7 @@ export class AdminCall {
       return await cluster.request(this.#route(target), api, body, {
         ...options,
         ...signal,
-        connectionName,
+        ...(this.options.sharesConnection !== true && { connectionName }),
         timeoutMs: this.requestTimeoutMs,
       });
     } catch (reason) {
