@@ -28,6 +28,7 @@ export interface Assembly {
   readonly features: JobFeatures;
   readonly declarations: Declarations;
   readonly lifecycle: Lifecycle;
+  readonly shutdown: Shutdown;
   readonly tasks: BackgroundTasks;
   readonly status: BusStatus;
   readonly plan: (options: PlanOptions) => ResourcePlan;
@@ -74,7 +75,6 @@ export function assemble(components: Components, bus: ConstructorParameters<type
     shutdown: new Shutdown(components, consumers, subscriptions.discovery),
   };
   addShutdownSteps(managed.shutdown, components, managed);
-  managed.shutdown.add('close', () => components.setUps.close());
   const lifecycle: Lifecycle = new Lifecycle({ ...components, pauses }, managed);
   const observed = { ...managed, checks: [...managed.checks, tasks], requests, streams, subscriptions, declarations };
   const status = new BusStatus(components, observed, lifecycle);
@@ -82,5 +82,16 @@ export function assemble(components: Components, bus: ConstructorParameters<type
     const planned = planResources(sources(), planOptions);
     return { ...planned, warnings: [...planned.warnings, ...subscriptions.planWarnings] };
   };
-  return { registrar, caller, jobs, features, declarations, lifecycle, tasks, status, plan };
+  return {
+    registrar,
+    caller,
+    jobs,
+    features,
+    declarations,
+    lifecycle,
+    shutdown: managed.shutdown,
+    tasks,
+    status,
+    plan,
+  };
 }

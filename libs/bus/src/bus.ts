@@ -111,9 +111,15 @@ export class Bus implements BusApi {
   async publish<T, In>(topic: Topic<T, In>, value: NoInfer<In>, options: PublishOptions = {}): Promise<void> {
     const mapped = this.#names.of(topic);
     const connecting = this.#assembly.lifecycle.beforeSend(mapped);
-    if (connecting !== undefined) await connecting;
-    checkTransactionServer(this.#components.engine, mapped.name, options);
-    await this.#components.sender.send(mapped, value, options);
+    const { sends } = this.#assembly.shutdown;
+    sends.started(mapped.name);
+    try {
+      if (connecting !== undefined) await connecting;
+      checkTransactionServer(this.#components.engine, mapped.name, options);
+      await this.#components.sender.send(mapped, value, options);
+    } finally {
+      sends.ended();
+    }
   }
 
   /**
@@ -142,11 +148,17 @@ export class Bus implements BusApi {
   async enqueue(given: Queue<unknown>, job: unknown, options: EnqueueOptions = {}): Promise<EnqueuedJob | void> {
     const queue = this.#names.of(given);
     const connecting = this.#assembly.lifecycle.beforeSend(queue);
-    if (connecting !== undefined) await connecting;
-    const { engine, stores } = this.#components;
-    checkTransactionServer(engine, queue.name, options);
-    if (isTracked(queue)) return await stores.send(queue, (store) => store.enqueueTracked(queue, job, options));
-    await stores.send(queue, (store) => store.enqueue(queue, job, options));
+    const { sends } = this.#assembly.shutdown;
+    sends.started(queue.name);
+    try {
+      if (connecting !== undefined) await connecting;
+      const { engine, stores } = this.#components;
+      checkTransactionServer(engine, queue.name, options);
+      if (isTracked(queue)) return await stores.send(queue, (store) => store.enqueueTracked(queue, job, options));
+      await stores.send(queue, (store) => store.enqueue(queue, job, options));
+    } finally {
+      sends.ended();
+    }
   }
 
   /**
@@ -506,6 +518,11 @@ export class Bus implements BusApi {
   /** @internal For a handler that the Nest module has disabled in this process. */
   declareSubscriber(topic: Topic<unknown, never>, options: SubscribeOptions = {}): void {
     this.#assembly.registrar.subscriptions.declare(this.#names.of(topic), options);
+  }
+
+  /** @internal For the transport's client. */
+  get shutdownDeadline(): Components['shutdownDeadline'] {
+    return this.#components.shutdownDeadline;
   }
 
   /** @internal For `importBullMq`. */

@@ -8,6 +8,7 @@ import { retryWarnings } from './core/options/unknown-option-log.js';
 import { Channels } from './core/channels.js';
 import { keepsJobPayloads } from './core/messages/claims.js';
 import { type BusContext, booleanOption, createContext } from './core/context.js';
+import { ShutdownDeadline } from './core/shutdown-deadline.js';
 import { cleanUpPayloads } from './queues/payloads/payload-cleanup.js';
 import { LogStore } from './queues/log-store/log-store.js';
 import { QueueRouter } from './queues/queue-router.js';
@@ -41,6 +42,7 @@ export interface Components extends BusContext, Compat {
   readonly startPolicy: StartPolicy;
   readonly setUps: SetUpWaits;
   readonly channels: Channels;
+  readonly shutdownDeadline: ShutdownDeadline;
   readonly batcher: SendBatcher;
   readonly fullChannels: FullChannels;
   readonly codecs: CodecPreparer;
@@ -84,7 +86,8 @@ function withStartUp(
 
 /** Wires a bus together. Only `Bus` sees the whole result; every other class declares the members that it uses. */
 export function createComponents(options: BusOptions): Components {
-  const context = withStartUp(createContext(options), options);
+  const base = withStartUp(createContext(options), options);
+  const context = { ...base, shutdownDeadline: new ShutdownDeadline(base) };
   const { engine, clock, limits, setUps } = context;
   for (const text of retryWarnings('bus options', options.retry)) context.logger.warn(text);
   const channels = new Channels(engine, context.logger);

@@ -65,6 +65,7 @@ export type {
   EngineCapabilities,
   EngineCombination,
   EngineRole,
+  EngineCloseOptions,
   EngineStartOptions,
   Failures,
   FinishingDeliveries,
@@ -93,7 +94,8 @@ export { decodeLimitRecord, withLimit } from './core/options/group-limits.js';
 export { HEADER, isUserHeader } from './core/messages/headers.js';
 export { type BusLimits, resolveLimits } from './core/options/limits.js';
 export type { PlannedAcl, PlannedGroup, PlannedResources, PlannedTopic } from './core/port/resources.js';
-export { IdleWaiter, waitAtMost } from './core/waiting.js';
+export { ShutdownDeadline } from './core/shutdown-deadline.js';
+export { IdleWaiter, unlessAborted, waitAtMost } from './core/waiting.js';
 export {
   type AssignedPartition,
   type DispatcherEvents,

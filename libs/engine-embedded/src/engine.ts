@@ -3,6 +3,7 @@ import {
   type ChannelSpec,
   type Deliver,
   type EngineCapabilities,
+  type EngineCloseOptions,
   type EngineStartOptions,
   EngineWithAliases,
   type OutgoingMessage,
@@ -104,14 +105,14 @@ export class EmbeddedEngine extends EngineWithAliases implements BusEngine {
     return source;
   }
 
-  async close(): Promise<void> {
+  async close(options?: EngineCloseOptions): Promise<void> {
     this.#isClosed = true;
     await this.#starting?.catch(() => {});
     const opened = this.#opened;
     this.#opened = undefined;
     if (opened === undefined) return;
     try {
-      await opened.engine.close();
+      await opened.engine.close(options);
     } finally {
       await opened.handle.end();
     }

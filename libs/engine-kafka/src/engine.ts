@@ -3,6 +3,7 @@ import {
   type ChannelSpec,
   type Deliver,
   type EngineCapabilities,
+  type EngineCloseOptions,
   type EngineStartOptions,
   EngineWithAliases,
   ExclusiveRun,
@@ -12,6 +13,7 @@ import {
   type SubscriptionOptions,
   TrunklineError,
   retryAfterStall,
+  unlessAborted,
   warnAboutShortLeases,
 } from '@trunkline/bus/engine';
 import {
@@ -95,6 +97,7 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
   readonly name = 'kafka';
   readonly #settings: KafkaSettings;
   readonly #ownLogger: Logger | undefined;
+  readonly #deliveryTimeoutMs: number | undefined;
   readonly #shared: SharedState;
   readonly #identity = new ClientIdentity();
   #capabilities: EngineCapabilities;
@@ -115,6 +118,7 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
     this.#settings = kafkaSettings(options);
     checkCompression(this.#settings, compression);
     this.#ownLogger = options.logger;
+    this.#deliveryTimeoutMs = options.deliveryTimeoutMs;
     this.#capabilities = this.#basicCapabilities();
     const { clock = nodeClock, random = nodeRandom } = ports;
     this.#shared = {
@@ -180,7 +184,7 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
     return this.#requireRunning().client;
   }
 
-  async close(): Promise<void> {
+  async close({ signal }: EngineCloseOptions = {}): Promise<void> {
     this.#isClosed = true;
     await this.#connecting?.close();
     await this.#starting?.catch(() => {});
@@ -188,6 +192,17 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
     this.#running = undefined;
     if (running === undefined) return this.#allowExit();
     running.outages.shutdownStarted();
+    await unlessAborted(signal, () => this.#flush(running)).catch((reason: unknown) => {
+      if (signal?.aborted !== true) throw reason;
+    });
+    running.publisher.abandon();
+    running.jobs?.close();
+    running.client.cluster.close();
+    running.outages.close();
+    this.#allowExit();
+  }
+
+  async #flush(running: Running): Promise<void> {
     await Promise.all([...this.#shared.open].map((subscription) => subscription.close(CLOSE_DEADLINE_MS)));
     await running.jobs?.closeWorkers();
     await running.calls.close();
@@ -195,8 +210,6 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
     running.jobs?.close(); // The last sends may need their admissions.
     await running.channels.close();
     await running.client.close();
-    running.outages.close();
-    this.#allowExit();
   }
 
   /** The capabilities that it has on every broker. */
@@ -204,6 +217,7 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
     const settings = this.#settings;
     return {
       maxMessageBytes: settings.maxMessageBytes,
+      deliveryTimeoutMs: this.#deliveryTimeoutMs,
       defaultLeaseMs: settings.leaseMs,
       address: `kafka://${settings.bootstrap.toSorted().join(',')}`,
       storageId: () => Promise.resolve(this.#running && storageId(this.#running.client.cluster.image)),

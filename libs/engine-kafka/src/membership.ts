@@ -6,6 +6,7 @@ import {
   type PartitionDispatcher,
   type PendingRetry,
   type Progress,
+  type SubscriptionOptions,
   revokedError,
 } from '@trunkline/bus/engine';
 import {
@@ -21,8 +22,10 @@ import {
 } from '@trunkline/client';
 import { type Timer, type Uuid, ZERO_UUID, asError, ExponentialBackoff, sleep } from '@trunkline/kernel';
 import { decodeCrashRecord, encodeCrashRecord } from './crash-record.js';
+import { FinalCommits } from './final-commits.js';
 import { GroupSession, type GroupSessionOptions } from './group-session.js';
 import type { KafkaSettings } from './options.js';
+import { type PartitionState, hasChanged, hasFinished } from './partition-state.js';
 import { NO_PROGRESS, decodeProgress, ownMetadata, withProgress } from './progress-codec.js';
 import type { PartitionReader } from './reader.js';
 import { Revocations } from './revocations.js';
@@ -49,16 +52,6 @@ export interface MembershipOptions extends StartPolicy, GroupSessionOptions {
   readonly crashTracker: CrashTracker | undefined;
 }
 
-/** The position and progress of a partition. */
-interface PartitionState {
-  readonly offset: number;
-  readonly progress: Progress;
-  /** Lets the next owner detect that the log has lost records that these refer to. */
-  readonly leaderEpoch: number;
-  /** The encoded progress, used to detect changes. */
-  readonly text: string;
-}
-
 /**
  * A group member: it starts assigned partitions at their committed offsets, commits finished messages, and releases
  * revoked partitions. Periodic commits never reject: a failed one is retried, unless the partition has a new owner.
@@ -75,6 +68,7 @@ export class Membership implements TransactionalMember {
   readonly #topicIds = new Map<string, Uuid>();
   /** Maps each partition to a token for its assignment, so that a superseded assignment cannot add the partition. */
   readonly #granted = new Map<string, object>();
+  readonly #finalCommits: FinalCommits;
   #resolveReady: () => void = () => {};
   #rejectReady: (reason: Error) => void = () => {};
   #assignError: string | undefined;
@@ -97,6 +91,7 @@ export class Membership implements TransactionalMember {
     this.ready.catch(() => {}); // Callers that await it still get the rejection.
     const { sessionTimeoutMs, heartbeatMs, rebalanceTimeoutMs, metadataMaxAgeMs } = settings;
     this.#revokeDeadlineMs = settings.revokeDeadlineMs;
+    this.#finalCommits = new FinalCommits(cluster.ports.clock);
     this.#revocations = new Revocations({
       clock: cluster.ports.clock,
       dispatcher: options.dispatcher,
@@ -203,11 +198,11 @@ export class Membership implements TransactionalMember {
   }
 
   /** Commits once more and leaves the group. The caller must have stopped the reader and drained its work. */
-  async close(deadlineMs: number): Promise<void> {
+  async close(deadlineMs: number, awaitAcks?: SubscriptionOptions['awaitAcks']): Promise<void> {
     this.#isClosing = true;
     this.#commitTimer?.cancel();
     this.session.close();
-    await this.#member.close(deadlineMs);
+    await this.#finalCommits.close(this.#member, deadlineMs, awaitAcks);
   }
 
   async #assigned(partitions: readonly TopicPartition[]): Promise<void> {
@@ -319,7 +314,9 @@ export class Membership implements TransactionalMember {
     if (this.#isObsolete(partition)) return;
     if (last === undefined || (crashRecord === undefined && !hasChanged(last, before))) return;
     // If this commit fails, the next owner handles the messages again.
-    await this.#commit([this.#offsetOf(partition, last, crashRecord ?? NO_CRASH_RECORD)]).catch(() => {});
+    const commit = this.#commit([this.#offsetOf(partition, last, crashRecord ?? NO_CRASH_RECORD)]);
+    if (transactions === undefined && hasFinished(last, before)) this.#finalCommits.add(commit);
+    await commit.catch(() => {});
   }
 
   #stateOf({ channel: topic, partition, position, progress }: AssignedPartition): PartitionState {
@@ -467,7 +464,3 @@ const FENCED = [
   'REBALANCE_IN_PROGRESS',
   'STALE_MEMBER_EPOCH',
 ] as const;
-
-function hasChanged(state: PartitionState, before: PartitionState | undefined): boolean {
-  return state.offset !== before?.offset || state.text !== before.text;
-}

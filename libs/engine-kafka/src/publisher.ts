@@ -117,6 +117,11 @@ export class Publisher {
     await this.admissions?.flush();
   }
 
+  /** Rejects pending messages. */
+  abandon(): void {
+    for (const producer of [this.#flushed, this.#os, this.#bestEffort]) producer?.abandon();
+  }
+
   #publish(message: OutgoingMessage, call: PublishCall, index: number): void {
     const invalid = this.#validate(message);
     if (invalid !== undefined) return call.done(index, invalid);

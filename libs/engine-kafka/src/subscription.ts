@@ -391,8 +391,8 @@ export class KafkaSubscription implements Subscription {
       this.#handOverTimer?.cancel();
       this.#dispatcher.close(); // Handlers that still run are abandoned; finished messages are committed.
       await this.#handover?.flush();
-      await this.#transactions?.close();
-      await this.#member?.close(LEAVE_TIMEOUT_MS);
+      await this.#transactions?.close(this.options.awaitAcks);
+      await this.#member?.close(LEAVE_TIMEOUT_MS, this.options.awaitAcks);
     } finally {
       this.#reader.stop();
       this.shared.exclusiveRun.delete(this.#dispatcher);

@@ -292,7 +292,7 @@ export class RedisSubscription implements Subscription {
     await drained;
     for (const reader of this.#readers.values()) reader.stop();
     this.#dispatcher.close();
-    await this.#group?.leave();
+    await this.#group?.leave(this.options.awaitAcks);
     this.#readers.clear();
     this.open.delete(this);
     this.#end();

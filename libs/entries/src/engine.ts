@@ -33,6 +33,7 @@ export {
   engineLogger,
   type EngineQueue,
   type EngineRole,
+  type EngineCloseOptions,
   type EngineStartOptions,
   EngineWithAliases,
   type ErrorCode,

@@ -35,6 +35,7 @@ export function combinedCapabilities(combination: EngineCombination, roles: Chan
     combination,
     setUpTimeouts: { connectMs: longer('connectMs'), deliveryMs: longer('deliveryMs') },
     maxMessageBytes: Math.max(topics.maxMessageBytes, rest.maxMessageBytes),
+    deliveryTimeoutMs: Math.max(topics.deliveryTimeoutMs ?? 0, rest.deliveryTimeoutMs ?? 0) || undefined,
     isCutOff: (channel, partition) =>
       (roles.roleOf(channel) === 'rest' ? rest : topics).isCutOff?.(channel, partition) === true,
     shutdownStarted: () => {

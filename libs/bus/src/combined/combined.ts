@@ -7,6 +7,7 @@ import type {
   Deliver,
   EngineCapabilities,
   EngineCombination,
+  EngineCloseOptions,
   EngineRole,
   EngineStartOptions,
   OutgoingMessage,
@@ -127,8 +128,8 @@ class CombinedEngine extends EngineWithAliases implements BusEngine {
     return await this.#engines[role].subscribe(options, deliver);
   }
 
-  close(): Promise<void> {
-    return this.#starter.close();
+  close(options?: EngineCloseOptions): Promise<void> {
+    return this.#starter.close(options);
   }
 
   async #roleOfSpec({ channel, isWork, isRequests, isExternal }: ChannelSpec): Promise<EngineRole> {

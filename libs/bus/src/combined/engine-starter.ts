@@ -1,4 +1,4 @@
-import type { EngineRole, EngineStartOptions } from '../core/engine.js';
+import type { EngineCloseOptions, EngineRole, EngineStartOptions } from '../core/engine.js';
 import { ENGINE_ROLES, describeRole } from '../core/engine-roles.js';
 import { TrunklineError } from '../core/errors/error.js';
 import type { Engines } from './channel-lookup.js';
@@ -29,11 +29,11 @@ export class EngineStarter {
     }
   }
 
-  async close(): Promise<void> {
+  async close(options?: EngineCloseOptions): Promise<void> {
     this.#willRetry = false;
     this.#started.clear();
     this.#undone.clear();
-    const closings = ENGINE_ROLES.map((role) => this.engines[role].close());
+    const closings = ENGINE_ROLES.map((role) => this.engines[role].close(options));
     await Promise.allSettled(closings);
     await Promise.all(closings);
   }

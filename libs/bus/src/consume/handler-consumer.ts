@@ -17,6 +17,7 @@ import { type HandlerMetrics, Outcomes } from '../core/monitoring/metrics.js';
 import { DEFAULT_DRAIN_MS, SHUTDOWN_WAIT_MS } from '../core/options/run-times.js';
 import { Start, type StartPolicy } from '../core/start.js';
 import { subscribeTo, waitAtMost } from '../core/waiting.js';
+import type { ShutdownDeadline } from '../core/shutdown-deadline.js';
 import type { FlowIds } from '../telemetry/flow-ids.js';
 import type { Journal } from '../telemetry/journal.js';
 import { AbortableMessages } from './abortable-messages.js';
@@ -46,6 +47,7 @@ const ABORT_SETTLES_MS = 1_000;
 export interface ConsumerDependencies extends Pick<BusContext, 'engine' | 'clock' | 'logger'> {
   readonly channels: Channels;
   readonly startPolicy: StartPolicy;
+  readonly shutdownDeadline: ShutdownDeadline;
   readonly flowIds: FlowIds;
   /** Undefined unless the `journal` option is set. */
   readonly journal: Journal | undefined;
@@ -421,6 +423,7 @@ export class HandlerConsumer implements RegisteredHandler {
       hasTimedOut: this.#hung.hasTimedOut,
       positions: this.positions,
       noPosition: this.#newGroup?.noPosition,
+      awaitAcks: (stored) => this.deps.shutdownDeadline.awaitAcks(this.name, stored),
     });
     const subscription = (this.#subscription = await this.#open(options));
     if (this.#closed) return await subscription.close(0);

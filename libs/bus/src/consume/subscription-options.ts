@@ -6,7 +6,16 @@ import type { ConsumerSpec } from './consumer-spec.js';
 type OrUndefined<T> = { [Key in keyof T]: object extends Pick<T, Key> ? T[Key] | undefined : T[Key] };
 
 type StateKey =
-  'signal' | 'paused' | 'finishing' | 'lost' | 'leaseLost' | 'missed' | 'hasTimedOut' | 'positions' | 'noPosition';
+  | 'signal'
+  | 'paused'
+  | 'finishing'
+  | 'lost'
+  | 'leaseLost'
+  | 'missed'
+  | 'hasTimedOut'
+  | 'positions'
+  | 'noPosition'
+  | 'awaitAcks';
 
 /** The options with which a consumer subscribes. Write each key directly, because a misspelt key compiles in a spread. */
 export function subscriptionOptions(
@@ -32,6 +41,7 @@ export function subscriptionOptions(
     hasTimedOut: isRedelivered ? state.hasTimedOut : undefined,
     positions: state.positions,
     noPosition: state.noPosition,
+    awaitAcks: isRedelivered ? state.awaitAcks : undefined,
     leaseLost: isWork ? state.leaseLost : undefined,
     waitingMax: 'leases' in mode ? waitingMax : undefined,
     leaseMs: spec.lease?.fix(),

@@ -43,7 +43,12 @@ export interface BusEngine {
    */
   native?(): object;
   /** Flushes pending sends, waits for those in flight, and closes every subscription. */
-  close(): Promise<void>;
+  close(options?: EngineCloseOptions): Promise<void>;
+}
+
+export interface EngineCloseOptions {
+  /** When it is aborted, the engine gives up what is pending and drops its connections. */
+  readonly signal?: AbortSignal;
 }
 
 /** Everything that differs between engines. A capability is present or absent. */

@@ -2,8 +2,10 @@ import type { Components } from '../components.js';
 import { waitAtMost } from '../core/waiting.js';
 import type { Shutdown } from './shutdown.js';
 
-/** Sends that are in flight get at least this long to be acknowledged, even after the deadline has passed. */
-const SENDS_SETTLE_MS = 5_000;
+/** A closing bus accepts sends for at least this long, while others are in flight. */
+const ACCEPTS_SENDS_MS = 5_000;
+/** The wait for responses leaves this much of the deadline to the steps after it. */
+const AFTER_CALLS_MS = 1_000;
 
 interface Features extends Record<'pauses' | 'losses' | 'announcer', { close(): unknown }> {
   readonly checks: readonly { start(): void; close?(): void }[];
@@ -17,10 +19,9 @@ interface Features extends Record<'pauses' | 'losses' | 'announcer', { close(): 
 export function addShutdownSteps(shutdown: Shutdown, components: Components, features: Features): void {
   const { clock, stores, logStore, cancellations, inbox, drainInbox, routes } = components;
   const { checks, tasks, jobs, callers, pauses, losses, announcer } = features;
-  const flush = (step: () => Promise<unknown>): void =>
-    shutdown.add('flush', (drainMs) => waitAtMost(clock, Math.max(drainMs, SENDS_SETTLE_MS), step()));
+  const { setUps, validator, claimOrder, shutdownDeadline: deadline } = components;
+  const asPending = (work: Promise<unknown>): Promise<unknown> => work.finally(deadline.addPending(() => true));
   let tasksStopped = Promise.resolve();
-  let wereBuilt = false;
 
   // An HTTP server closes only after its streams of events have ended.
   shutdown.add('handlersStopped', () => jobs.endWatches());
@@ -28,28 +29,22 @@ export function addShutdownSteps(shutdown: Shutdown, components: Components, fea
   for (const each of [components.leftovers, ...checks]) shutdown.add('finishRuns', () => each.close?.());
   shutdown.add('finishRuns', (drainMs) => components.delays.close(drainMs));
 
-  flush(() => sendsBuilt(components).then(() => (wereBuilt = true)));
-  shutdown.add('flush', async (drainMs) => {
-    await waitAtMost(clock, drainMs, Promise.all(callers.map((each) => each.idle())));
-    for (const each of callers) each.close();
+  shutdown.add('flush', (drainMs) => {
+    const waitMs = Math.max(0, Math.min(drainMs, deadline.remainingMs - AFTER_CALLS_MS));
+    const responded = setUps.idle().then(async () => {
+      for (const each of [validator, claimOrder, ...callers]) await each?.idle();
+    });
+    return asPending(waitAtMost(clock, waitMs, responded));
   });
-  flush(async () => {
-    await stores.idle();
-    if (wereBuilt) await sendsBuilt(components); // A job that waited for its queue's store is built only now.
-    await logStore.tracked.idle();
-  });
-  flush(() => components.failures.drain());
+  for (const each of callers) shutdown.add('flush', () => each.close());
+  shutdown.add('flush', (drainMs) => shutdown.sends.flush(Math.max(drainMs, ACCEPTS_SENDS_MS)));
+  for (const each of [stores, logStore.tracked]) shutdown.add('flush', () => each.idle());
+  shutdown.add('flush', () => asPending(components.failures.drain()));
   const readers = new Set([jobs, cancellations, pauses, inbox, drainInbox, routes, logStore.tracked, losses]);
   shutdown.add('flush', () => Promise.allSettled([...readers].map((each) => each.close())));
-  flush(() => components.batcher.idle());
-  shutdown.add('flush', () => waitAtMost(clock, SENDS_SETTLE_MS, tasksStopped));
+  shutdown.add('flush', () => components.batcher.idle());
+  shutdown.add('flush', () => tasksStopped);
 
-  for (const each of [components.journal, announcer, components.peerKinds]) shutdown.add('close', () => each?.close());
-}
-
-/** Resolves when no send waits for its channel, its validator or the claim store. */
-async function sendsBuilt({ sender, validator, claimOrder }: Components): Promise<void> {
-  await sender.channelsCreated();
-  await validator?.idle();
-  await claimOrder.idle();
+  for (const each of [setUps, components.journal, announcer, components.peerKinds])
+    shutdown.add('close', () => each?.close());
 }

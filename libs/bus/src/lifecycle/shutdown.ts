@@ -1,10 +1,13 @@
 import type { HandlerConsumer } from '../consume/handler-consumer.js';
-import type { BusContext } from '../core/context.js';
-import { DEFAULT_DRAIN_MS } from '../core/options/run-times.js';
+import { DEFAULT_DRAIN_MS, SHUTDOWN_WAIT_MS } from '../core/options/run-times.js';
+import { FLUSH_MS } from '../core/shutdown-deadline.js';
 import type { TopicDiscovery } from '../topics/topic-discovery.js';
+import { LastSends, type ShutdownDependencies } from './last-sends.js';
 
 /** The last shutdown hook may have waited for a run's work, so the run gets this long to return. */
 const RUNS_SETTLE_MS = 1_000;
+/** Lets the timers of the runs fire before the wait for them ends. */
+const RUNS_LATE_MS = 50;
 
 /** The phases in their order. Only a graceful shutdown has `handlersStopped`, and it may run more than once. */
 type Phase = 'handlersStopped' | 'stopTakingWork' | 'finishRuns' | 'flush' | 'close';
@@ -13,16 +16,27 @@ type Step = (drainMs: number) => unknown;
 
 /** Stops the handlers of a bus, runs the steps that its components have registered, and closes the engine. */
 export class Shutdown {
+  readonly sends: LastSends;
   readonly #steps: { readonly phase: Phase; readonly step: Step }[] = [];
   /** The handlers that `stopHandlers` has removed from `consumers`. They may still have runs. */
   readonly #stopped = new Set<HandlerConsumer>();
   #stopping: Promise<unknown> | undefined;
+  /** Until this time, the runs of the stopped handlers count as pending. */
+  #runsUntilMs = 0;
+  #stopWatching: (() => void) | undefined;
 
   constructor(
-    private readonly deps: Pick<BusContext, 'engine' | 'clock' | 'logger'>,
+    private readonly deps: ShutdownDependencies,
     private readonly consumers: ReadonlyMap<string, HandlerConsumer>,
     private readonly discovery: TopicDiscovery,
-  ) {}
+  ) {
+    this.sends = new LastSends(deps);
+    deps.shutdownDeadline.addPending(
+      () =>
+        deps.clock.monotonicMs() < this.#runsUntilMs &&
+        [...this.#stopped].some((handler) => handler.running.size > 0 || handler.health().inFlight > 0),
+    );
+  }
 
   /** The steps of a phase run one after another, in the order in which they were added. */
   add(phase: Phase, step: Step): void {
@@ -30,15 +44,18 @@ export class Shutdown {
   }
 
   async stopHandlers(drainMs: number | undefined): Promise<void> {
-    this.deps.engine.capabilities.shutdownStarted?.();
+    this.#start(drainMs);
     const handlers = [...this.consumers.values()].filter(({ spec }) => spec.isTable !== true);
-    for (const handler of handlers) this.#stopped.add(handler);
+    for (const handler of handlers) {
+      this.#stopped.add(handler);
+      for (const message of handler.running) if (message.drainMs !== undefined) this.#allowRuns(message.drainMs);
+    }
     this.#stopping = Promise.allSettled([
       this.#stopping,
       ...handlers.map((handler) => handler.stop(drainMs)),
       ...this.discovery.subscribers.map((pattern) => pattern.close(drainMs)),
     ]);
-    await this.#stopping;
+    await this.deps.shutdownDeadline.wait(this.#stopping, FLUSH_MS - RUNS_LATE_MS);
     await this.#runPhase('handlersStopped');
   }
 
@@ -52,37 +69,75 @@ export class Shutdown {
 
   /** Gives up the runs of the stopped handlers after `drainMs`. */
   closeStopped(drainMs: number): Promise<unknown> {
-    return Promise.allSettled([...this.#stopped].map((handler) => handler.close(drainMs)));
+    this.#allowRuns(drainMs);
+    return this.#closeStopped(drainMs);
   }
 
   /** Like `run`, but each run has its own `drainMs`, and is not waited for twice. */
-  runGracefully(startEnded: Promise<unknown>, drainMs: number | undefined): Promise<void> {
-    const stopped = startEnded.then(async () => {
-      await this.stopHandlers(drainMs);
-      await this.closeStopped(Math.min(drainMs ?? Infinity, RUNS_SETTLE_MS));
-    });
+  async runGracefully(startEnded: Promise<unknown>, drainMs: number | undefined): Promise<void> {
+    const { shutdownDeadline: deadline } = this.deps;
+    await this.#stopTakingWork(startEnded, drainMs);
+    await this.stopHandlers(drainMs);
+    if (!this.sends.isStalled) deadline.extendForFlush();
+    const settleMs = Math.min(drainMs ?? Infinity, RUNS_SETTLE_MS);
+    this.#runsUntilMs = this.deps.clock.monotonicMs() + settleMs;
+    await deadline.wait(this.#closeStopped(settleMs));
     // `Infinity` is for handlers. A stream that this process reads might never end.
-    return this.run(stopped, drainMs === undefined || drainMs === Infinity ? DEFAULT_DRAIN_MS : drainMs);
+    await this.#finish(drainMs === undefined || drainMs === Infinity ? DEFAULT_DRAIN_MS : drainMs);
   }
 
-  /** Waits at most `drainMs` for handlers and callers, and then for the messages that they sent. */
+  /** Waits at most `drainMs` for handlers and callers, and until the deadline for sends and acknowledgements. */
   async run(startEnded: Promise<unknown>, drainMs: number): Promise<void> {
-    const { engine, clock } = this.deps;
-    await Promise.all([this.#runPhase('stopTakingWork'), startEnded]);
-    engine.capabilities.shutdownStarted?.();
-    const untilMs = clock.monotonicMs() + drainMs;
-    const handlers = [...this.consumers.values(), ...this.discovery.subscribers, ...this.#stopped];
-    try {
-      await Promise.allSettled([...handlers.map((each) => each.close(drainMs)), this.#runPhase('finishRuns', untilMs)]);
-      await this.#runPhase('flush', untilMs);
-    } finally {
-      await this.#runPhase('close');
-      await engine.close();
-    }
+    await this.#stopTakingWork(startEnded, drainMs);
+    this.#allowRuns(drainMs);
+    await this.#finish(drainMs);
   }
 
+  #start(drainMs: number | undefined): void {
+    this.deps.engine.capabilities.shutdownStarted?.();
+    if (this.#stopWatching !== undefined) return;
+    this.deps.shutdownDeadline.start();
+    this.#allowRuns(drainMs ?? SHUTDOWN_WAIT_MS);
+    void this.sends.watch(new Promise((resolve) => (this.#stopWatching = resolve)));
+  }
+
+  #allowRuns(drainMs: number): void {
+    this.#runsUntilMs = Math.max(this.#runsUntilMs, this.deps.clock.monotonicMs() + drainMs);
+    this.deps.shutdownDeadline.extend(drainMs);
+  }
+
+  #closeStopped(drainMs: number): Promise<unknown> {
+    return Promise.allSettled([...this.#stopped].map((handler) => handler.close(drainMs)));
+  }
+
+  async #stopTakingWork(startEnded: Promise<unknown>, drainMs: number | undefined): Promise<void> {
+    this.#start(drainMs);
+    await Promise.all([this.#runPhase('stopTakingWork'), this.deps.shutdownDeadline.wait(startEnded)]);
+  }
+
+  async #finish(drainMs: number): Promise<void> {
+    const { engine, clock, shutdownDeadline: deadline } = this.deps;
+    const untilMs = clock.monotonicMs() + drainMs;
+    for (const handler of this.consumers.values()) this.#stopped.add(handler);
+    const closed = [this.#closeStopped(drainMs), ...this.discovery.subscribers.map((each) => each.close(drainMs))];
+    await Promise.all([
+      deadline.wait(Promise.allSettled([this.#stopping, ...closed])),
+      this.#runPhase('finishRuns', untilMs),
+    ]);
+    await this.#runPhase('flush', untilMs);
+    this.#stopWatching?.();
+    if (deadline.remainingMs <= 0) this.sends.giveUp();
+    await this.#runPhase('close');
+    await deadline.close(engine).finally(() => deadline.end());
+  }
+
+  /** Steps also start after the deadline, because they stop their timers. */
   async #runPhase(name: Phase, untilMs = 0): Promise<void> {
-    for (const { phase, step } of this.#steps)
-      if (phase === name) await step(Math.max(0, untilMs - this.deps.clock.monotonicMs()));
+    const { clock, shutdownDeadline: deadline } = this.deps;
+    for (const { phase, step } of this.#steps) {
+      if (phase !== name) continue;
+      const run = async (): Promise<unknown> => await step(Math.max(0, untilMs - clock.monotonicMs()));
+      await deadline.wait(run());
+    }
   }
 }

@@ -35,6 +35,7 @@ interface QueuedSend {
  */
 export class SendBatcher {
   #waiting: QueuedSend[] = [];
+  readonly #inFlight = new Set<readonly QueuedSend[]>();
   /** The limits apply to each server of a combined engine, so that an outage of one leaves capacity for the other. */
   readonly #pending: Record<EngineRole, Pending> = { topics: { count: 0, bytes: 0 }, rest: { count: 0, bytes: 0 } };
   readonly #empty = new IdleWaiter(() => this.pending === 0);
@@ -90,6 +91,18 @@ export class SendBatcher {
     return this.#empty.wait();
   }
 
+  /** @internal Identifies the batch that has been in flight for the longest time. */
+  get oldestBatch(): object | undefined {
+    return this.#inFlight.values().next().value;
+  }
+
+  /** @internal Rejects the sends in flight, which the engine may still store. Returns their channels. */
+  failAll(error: TrunklineError): readonly string[] {
+    const sends = [...this.#inFlight].flat().filter(({ isSettled }) => !isSettled);
+    this.#settle(sends, () => error);
+    return [...new Set(sends.map(({ message }) => message.channel))];
+  }
+
   #rejection(message: OutgoingMessage, bytes: number, pending: Pending): TrunklineError | undefined {
     const { maxMessageBytes, maxPendingSends, maxPendingSendBytes } = this.#limits;
     if (bytes > maxMessageBytes && message.isCopy !== true) return tooLarge(message.channel, bytes, maxMessageBytes);
@@ -113,6 +126,7 @@ export class SendBatcher {
       // A callback must not run inside the engine.
       if (stored.push(batch[index]!) === 1) soon(() => this.#settle(stored.splice(0)));
     };
+    this.#inFlight.add(batch);
     try {
       await this.#engine.publish(
         batch.map(({ message }) => message),
@@ -121,6 +135,8 @@ export class SendBatcher {
     } catch (reason) {
       const batchError = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
       return this.#settle(batch, (index) => (reason instanceof PublishFailed ? reason.failed.get(index) : batchError));
+    } finally {
+      this.#inFlight.delete(batch);
     }
     this.#settle(batch);
   }

@@ -223,6 +223,15 @@ export class GroupMember {
     return this.#closing;
   }
 
+  /**
+   * Ends a `close` immediately.
+   * @internal
+   */
+  abandon(): void {
+    this.#driver.abandon();
+    this.#ended();
+  }
+
   async #start(): Promise<void> {
     this.#unstableSinceMs = this.#nowMs();
     while (this.#closing === undefined) {
@@ -241,14 +250,11 @@ export class GroupMember {
   async #close(deadlineMs: number): Promise<void> {
     this.#isClosing = true;
     const ended = new Promise<void>((resolve) => (this.#ended = resolve));
-    const timer = this.cluster.after(deadlineMs, () => {
-      this.#driver.abandon();
-      this.#ended();
-    });
+    const timer = deadlineMs === Infinity ? undefined : this.cluster.after(deadlineMs, () => this.abandon());
     if (this.state === 'failed' || this.state === 'closed') this.#ended();
     else this.#driver.step({ kind: 'close', nowMs: this.#nowMs() });
     await ended;
-    timer.cancel();
+    timer?.cancel();
     this.#commits.close();
     this.#committed.close();
     this.#topics.close();

@@ -223,6 +223,21 @@ export class Producer {
     return this.#closed;
   }
 
+  /**
+   * Closes without waiting for pending records, also during a `close`.
+   * @internal
+   */
+  abandon(): void {
+    void this.close();
+    this.#failPending();
+  }
+
+  #failPending(): void {
+    this.#quota.failAll(closedError());
+    this.#machine.failAll((batch) => closedError(batch));
+    this.#perform();
+  }
+
   async #close(timeoutMs: number): Promise<void> {
     this.#machine.skipLinger();
     const sent = this.flush().then(() => this.#transactions?.leave());
@@ -233,9 +248,7 @@ export class Producer {
         resolve();
       });
     });
-    this.#quota.failAll(closedError());
-    this.#machine.failAll((batch) => closedError(batch));
-    this.#perform();
+    this.#failPending();
     this.#closing.abort();
     this.#stopImage();
     this.#timer?.cancel();

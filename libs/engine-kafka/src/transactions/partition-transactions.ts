@@ -1,4 +1,5 @@
 import {
+  type SubscriptionOptions,
   type Deliver,
   type Delivery,
   type PendingRetry,
@@ -121,8 +122,8 @@ export class PartitionTransactions {
    * Commits the handled messages for at most `deadlineMs`, and aborts the rest. Resolves with the last offset that was
    * committed here (-1 for none), or with undefined if handled messages remain or the group's offset is uncertain.
    */
-  stop(deadlineMs: number): Promise<number | undefined> {
-    this.#stopped ??= this.#stop(deadlineMs);
+  stop(deadlineMs: number, awaitAcks?: SubscriptionOptions['awaitAcks']): Promise<number | undefined> {
+    this.#stopped ??= this.#stop(deadlineMs, awaitAcks);
     return this.#stopped;
   }
 
@@ -131,9 +132,12 @@ export class PartitionTransactions {
     await Promise.all([this.stop(0), this.#producer.close()]);
   }
 
-  async #stop(deadlineMs: number): Promise<number | undefined> {
+  async #stop(deadlineMs: number, awaitAcks?: SubscriptionOptions['awaitAcks']): Promise<number | undefined> {
     this.#running = undefined;
-    if (this.#queue.size > 0) await waitAtMost(this.context.cluster.ports.clock, deadlineMs, this.#queue.flush());
+    if (this.#queue.size > 0) {
+      const committed = this.#queue.flush().then(() => this.#queue.size === 0);
+      await (awaitAcks?.(committed) ?? waitAtMost(this.context.cluster.ports.clock, deadlineMs, committed));
+    }
     await this.#producer.close();
     const isCertain = this.#queue.size === 0 && !this.#isRereading && !this.#producer.isInDoubt;
     return isCertain ? this.#producer.committedOffset : undefined;

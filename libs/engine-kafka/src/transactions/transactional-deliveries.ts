@@ -1,4 +1,4 @@
-import { type Deliver, type Delivery, revokedError } from '@trunkline/bus/engine';
+import { type SubscriptionOptions, type Deliver, type Delivery, revokedError } from '@trunkline/bus/engine';
 import { type TopicPartition, nameOfPartition } from '@trunkline/client';
 import { AcceptedSends } from './accepted-sends.js';
 import type { TransactionContext } from './context.js';
@@ -65,7 +65,9 @@ export class TransactionalDeliveries {
   }
 
   /** Commits the handled messages of all partitions, and aborts the transactions of running handlers. */
-  async close(): Promise<void> {
-    await Promise.all([...this.#partitions.values()].map((transactions) => transactions.stop(FLUSH_TIMEOUT_MS)));
+  async close(awaitAcks?: SubscriptionOptions['awaitAcks']): Promise<void> {
+    await Promise.all(
+      [...this.#partitions.values()].map((transactions) => transactions.stop(FLUSH_TIMEOUT_MS, awaitAcks)),
+    );
   }
 }

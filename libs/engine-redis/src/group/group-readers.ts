@@ -10,6 +10,7 @@ import {
   type StallDetector,
   type SubscriptionOptions,
   revokedError,
+  waitAtMost,
 } from '@trunkline/bus/engine';
 import type { LogFields } from '@trunkline/kernel';
 import { Lease, type Acquired, type LeaseLoss } from './lease.js';
@@ -85,9 +86,15 @@ export class GroupReaders implements PartitionOwner {
   }
 
   /** Commits and releases all partitions. The caller must have closed the dispatcher. */
-  async leave(): Promise<void> {
+  async leave(awaitAcks: SubscriptionOptions['awaitAcks']): Promise<void> {
     this.context.exclusiveRun.delete(this.dispatcher);
-    await this.#releaseAll();
+    const { clock, requestTimeoutMs } = this.context.settings;
+    const leases = [...this.#leases.values()];
+    const isCommitted = (): boolean => !leases.some(({ hasUncommitted }) => hasUncommitted);
+    const released = this.#releaseAll();
+    if (awaitAcks === undefined || isCommitted()) await waitAtMost(clock, requestTimeoutMs, released);
+    else await awaitAcks(released.then(isCommitted));
+    for (const lease of leases) lease.end();
     await this.#membership.leave();
   }
 

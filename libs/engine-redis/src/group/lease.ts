@@ -3,9 +3,10 @@ import {
   type CrashRecord,
   type InheritedState,
   type OwnershipGuard,
+  TrunklineError,
   revokedError,
 } from '@trunkline/bus/engine';
-import { asError } from '@trunkline/kernel';
+import { asError, sleep } from '@trunkline/kernel';
 import type { BatchItem } from '../connection/batched-script.js';
 import { withoutSubscriber } from '../connection/subscribers.js';
 import { type Cursor, reportTruncation } from '../cursor.js';
@@ -24,6 +25,8 @@ export type LeaseLoss = 'taken-over' | 'truncated';
 /** Results of {@link COMMIT}. */
 const COMMITTED = 1;
 const TRUNCATED = -1;
+
+const RELEASE_RETRY_MS = 100;
 
 /** A group member, as named in a lease. */
 export interface LeaseOwner {
@@ -205,11 +208,26 @@ export class Lease {
     await this.context.reads.command('hset', [this.#renewal.key, 'extraMs', extraMs]);
   }
 
-  /** Commits and releases the lease. If the commit fails, the next owner handles those messages again. */
+  /** Whether messages are finished, but not committed. */
+  get hasUncommitted(): boolean {
+    const { position, progress } = this.assigned;
+    if (position !== this.#committedPosition) return true;
+    return progress.finished.length > 0 && encodeProgress(position, progress) !== this.#committedProgress;
+  }
+
+  /** Commits and releases the lease. The commit of finished messages is retried until `end` is called. */
   async release(record: CrashRecord | undefined): Promise<void> {
-    if (this.#hasEnded) return;
     this.#finalRecord ??= record;
-    await this.#commitAndRenew(0);
+    while (!this.#hasEnded) {
+      const error = await this.#commitAndRenew(0);
+      if (error instanceof TrunklineError && error.retriable && this.hasUncommitted)
+        await sleep(this.context.settings.clock, RELEASE_RETRY_MS);
+      else this.end();
+    }
+  }
+
+  /** Lets the lease expire. */
+  end(): void {
     this.#hasEnded = true;
   }
 

@@ -4,6 +4,7 @@ import { Bus, type BusHealth } from '@trunkline/bus';
 import { HandlerBinder, checkBuses } from '../discovery/binder.js';
 import { type DiscoveredHandler, HandlerExplorer } from '../discovery/explorer.js';
 import { isStub } from '../module/stub-bus.js';
+import { announceShutdown } from './shutdown-start.js';
 import { sweepIdleConnections } from './http-connections.js';
 import { LoadedModules } from './loaded-modules.js';
 
@@ -88,6 +89,7 @@ export class AppLifecycle {
   async stopConsuming(): Promise<void> {
     const isRepeated = this.#isStopping;
     this.#isStopping = true;
+    announceShutdown();
     this.#stopSweeping ??= sweepIdleConnections(this.http.httpAdapter?.getHttpServer());
     this.#findBinders(); // An application can be closed without having been initialized.
     for (const { hooks } of this.#binders) hooks.onClosing();

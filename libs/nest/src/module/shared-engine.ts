@@ -53,11 +53,11 @@ export function sharedEngine(engine: AnyEngine): AdaptedEngine {
           : reason;
       }
     },
-    close: async () => {
+    close: async (options) => {
       isClosed = true;
       const remaining = isCounted ? count(-1) : (users.get(engine) ?? 0);
       if (remaining > 0) return;
-      const closing = engine.close();
+      const closing = adapted.close(options);
       // A repeated `close` may return before the first one has finished.
       closings.set(
         engine,

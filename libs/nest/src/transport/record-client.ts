@@ -15,6 +15,7 @@ import {
   FlowIds,
   InboxPartition,
   SendBatcher,
+  type ShutdownDeadline,
   checkMessage,
   propagatedHeaders,
   resolveLimits,
@@ -99,10 +100,9 @@ export class RecordClient {
     }
   }
 
-  async close(): Promise<void> {
-    await this.#inbox.close();
-    await this.#batcher.idle();
-    await this.engine.close();
+  async close(deadline: ShutdownDeadline): Promise<void> {
+    await deadline.wait(Promise.all([this.#inbox.close(), this.#batcher.idle()]));
+    await deadline.close(this.engine);
   }
 
   /** The key of a Kafka record takes precedence over `key`. */

@@ -2,15 +2,19 @@ import { ClientProxy, type ReadPacket, type WritePacket } from '@nestjs/microser
 import { KafkaResponseDeserializer } from '@nestjs/microservices/deserializers/kafka-response.deserializer.js';
 import { KafkaRequestSerializer } from '@nestjs/microservices/serializers/kafka-request.serializer.js';
 import type { BusHealth, PublishOptions } from '@trunkline/bus';
-import { type AdaptedEngine, IdleWaiter, checkKey } from '@trunkline/bus/engine';
+import { type AdaptedEngine, IdleWaiter, ShutdownDeadline, checkKey } from '@trunkline/bus/engine';
 import { nodeClock } from '@trunkline/platform';
 import { Observable, from } from 'rxjs';
+import { shutdownElapsedMs } from '../lifecycle/shutdown-start.js';
 import { nestLogger } from '../module/nest-logger.js';
 import { type TrunklineClientOptions, checkClientOptions } from './client-options.js';
 import { ConnectionStatus } from './connection-status.js';
 import { FailedEmitLog } from './failed-emit-log.js';
 import { RecordClient } from './record-client.js';
 import { BusClient } from './replaces/bus-client.js';
+
+/** Emits that make no progress for this long indicate an outage. */
+const STALL_MS = 1_000;
 
 /** Nest leaves the results of `send` and `emit` untyped. */
 type Untyped = ReadPacket['data'];
@@ -32,6 +36,8 @@ export class TrunklineClient extends ClientProxy {
   readonly #emitted = new IdleWaiter(() => this.#emitting === 0);
   readonly #failedEmits: FailedEmitLog;
   #emitting = 0;
+  /** When an emit was last stored, or started while none was pending. */
+  #progressMs = 0;
   #records: RecordClient;
   /** Set while a client with `replaces` is connected. */
   #calls: BusClient | undefined;
@@ -146,9 +152,15 @@ export class TrunklineClient extends ClientProxy {
       this.#emitting -= count;
       this.#emitted.changed();
     };
+    if (this.#emitting === 0) this.#progressMs = nodeClock.monotonicMs();
     this.#emitting += count;
     // A subscriber receives the error, but subscribing is optional.
-    sent.catch((reason: unknown) => this.#logFailedEmit(pattern, reason)).then(settled, settled);
+    sent
+      .then(
+        () => (this.#progressMs = nodeClock.monotonicMs()),
+        (reason: unknown) => this.#logFailedEmit(pattern, reason),
+      )
+      .then(settled, settled);
     return from(sent);
   }
 
@@ -176,7 +188,7 @@ export class TrunklineClient extends ClientProxy {
       this.#calls = calls;
     } catch (reason) {
       await calls?.bus.close();
-      await this.#disconnect();
+      await this.#disconnect(this.#startDeadline());
       throw reason;
     }
   }
@@ -184,17 +196,33 @@ export class TrunklineClient extends ClientProxy {
   async #close(): Promise<void> {
     this.#records.failPending();
     if (this.#connecting === undefined) return;
+    const deadline = this.#startDeadline();
     await this.#connecting.catch(() => {});
-    await this.#emitted.wait();
-    await this.#disconnect();
+    if (!(await deadline.wait(this.#emitted.wait()))) {
+      const { logger = nestLogger() } = this.#options;
+      logger.warn('shutdown gave up emits at its deadline; they may not have been stored', { emits: this.#emitting });
+    }
+    await this.#disconnect(deadline);
   }
 
-  async #disconnect(): Promise<void> {
+  /** Nest closes a client after the servers, whose time counts too. */
+  #startDeadline(): ShutdownDeadline {
+    const { clock = nodeClock, logger = nestLogger() } = this.#options;
+    const deadline = new ShutdownDeadline({ engine: this.#records.engine, clock, logger });
+    deadline.start(shutdownElapsedMs());
+    deadline.addPending(() => this.#emitting > 0);
+    if (this.#emitting === 0 || nodeClock.monotonicMs() - this.#progressMs < STALL_MS) deadline.extendForFlush();
+    return deadline;
+  }
+
+  async #disconnect(deadline: ShutdownDeadline): Promise<void> {
     this.#connection.closed();
     try {
-      await this.#calls?.bus.close();
+      const closed = this.#calls?.bus.close();
+      if (closed !== undefined && !(await deadline.wait(closed))) this.#calls?.bus.shutdownDeadline.end();
+      await closed;
       this.#records.failPending();
-      await this.#records.close();
+      await this.#records.close(deadline);
     } finally {
       // `ClientsModule.register` gives the same client to every application that is compiled from its module.
       this.#connecting = this.#calls = undefined;

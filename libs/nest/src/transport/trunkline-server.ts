@@ -18,6 +18,7 @@ import { types } from 'node:util';
 import { type Observable, forkJoin, throwError } from 'rxjs';
 import { misuse } from '../errors.js';
 import { createBus } from '../module/create-bus.js';
+import { announceShutdown } from '../lifecycle/shutdown-start.js';
 import { drainMsOf } from '../module/drain-option.js';
 import { ConnectionStatus } from './connection-status.js';
 import { checkContextUse, unboundHandlerWarnings, watchHandlerBinding } from './controller-checks.js';
@@ -137,6 +138,7 @@ export class TrunklineServer
 
   /** Stops fetching, lets running handlers finish, acknowledges their messages and closes the bus. */
   async close(): Promise<void> {
+    announceShutdown();
     this.startupGate.cancel();
     this.#sharedPatternCheck?.cancel();
     await this.bus.handlerControl.finishShutdown(drainMsOf(this.#options));

@@ -102,6 +102,8 @@ export interface ServerCapabilities {
    * call `deliver` in a clean async context of its own for each delivery.
    */
   readonly runtime?: Runtime;
+  /** How long it retries a send, if the user has set that. A shutdown then waits at least as long. */
+  readonly deliveryTimeoutMs?: number | undefined;
   /** Called when the bus starts to close, so that the engine can log what the shutdown is waiting for. */
   readonly shutdownStarted?: () => void;
   /**

@@ -92,6 +92,11 @@ export interface SubscriptionOptions {
   readonly missed?: (gap: LogGap) => void;
   /** For a group that owns partitions. Only an engine whose server may forget a group's position calls it. */
   readonly positions?: PositionListener;
+  /**
+   * `close` calls it if finished messages are not acknowledged yet, and retries until the result resolves. `stored`
+   * resolves with true once they are acknowledged, or with false if they cannot be. An engine may ignore it.
+   */
+  readonly awaitAcks?: ((stored: Promise<boolean>) => Promise<void>) | undefined;
   /** Called for each partition in which this member starts its group without a stored position. An engine may ignore it. */
   readonly noPosition?: ((channel: string, partition: number) => void) | undefined;
   /**

@@ -44,14 +44,14 @@ export interface LeaseDispatcherOptions<L extends Lease> {
  * - `active`: it claims and starts messages.
  * - `paused`: it keeps only the messages that run, or that are retried in this process.
  * - `draining`: it keeps only the messages that run.
- * - `drained`: it holds no lease. It sends the last settlements, and does not retry a failure.
+ * - `drained`: it holds no lease. It sends the last settlements, and retries only for finished messages.
  */
 type DispatcherState = 'active' | 'paused' | 'draining' | 'drained';
 
 const WAITING_MAX = 1_000;
 /** The backoff for a rejection that does not specify a delay. */
 const REDELIVERY_BACKOFF = { initialMs: 100, maxMs: 10_000 };
-/** How long `close` waits for the store to confirm the last settlements. */
+/** How long `close` waits for the store to confirm releases. */
 const CLOSE_FLUSH_MS = 5_000;
 /** How many times `batchMs` an acknowledgement may wait, where it may. */
 const LINGER_BATCHES = 4;
@@ -226,7 +226,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
     const unfinished = this.#held.select(() => true);
     this.#abandon(unfinished, 'release');
     this.#state = 'drained';
-    this.#settlements.retryNow();
+    await this.#settlements.close(this.#options.subscription.awaitAcks);
     await waitAtMost(clock, CLOSE_FLUSH_MS, this.#flushed.wait());
     this.#renewer.stop();
     this.#claimer.stop();
@@ -306,9 +306,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
 
   readonly #sync = (): void => {
     this.#isSyncDue = false;
-    // After a failure at the end of `close`, the remaining leases are left to expire.
-    const isAbandoned = this.#state === 'drained' && this.#settlements.failure !== undefined;
-    if (!isAbandoned && (this.#isClosing || !this.#claimer.isPausing)) this.#settlements.flush();
+    if (this.#isClosing || !this.#claimer.isPausing) this.#settlements.flush();
     this.#claimer.claim(this.#demand(), this.#bytesFree());
     this.#flushed.changed();
     if (this.#held.counts.ready + this.#held.counts.behind === 0) return;

@@ -1,4 +1,5 @@
 import type { Timer } from '@trunkline/kernel';
+import type { SubscriptionOptions } from '../../core/engine.js';
 import type { Lease, LeaseSource, Settlement } from './lease-source.js';
 import { type StoreCallDependencies, StoreCall } from './store-call.js';
 
@@ -17,7 +18,10 @@ export interface SettlementDependencies<L extends Lease> extends StoreCallDepend
 export class SettlementQueue<L extends Lease> {
   readonly #call: StoreCall;
   #waiting: Settlement<L>[] = [];
-  #sent = 0;
+  #sent: readonly Settlement<L>[] = [];
+  #isClosed = false;
+  /** Set while `close` retries for finished messages. */
+  #onAcknowledged: ((isStored: boolean) => void) | undefined;
   #isDue = false;
   #linger: Timer | undefined;
 
@@ -27,7 +31,7 @@ export class SettlementQueue<L extends Lease> {
 
   /** The settlements that the store has not confirmed. */
   get size(): number {
-    return this.#waiting.length + this.#sent;
+    return this.#waiting.length + this.#sent.length;
   }
 
   get failure(): string | undefined {
@@ -47,6 +51,8 @@ export class SettlementQueue<L extends Lease> {
   }
 
   flush(): void {
+    // After a failure at the end of `close`, the remaining leases are left to expire.
+    if (this.#isClosed && this.failure !== undefined) return this.#call.endBackoff();
     this.#isDue ||= this.#waiting.length > 0 && this.#lingerMs() === 0;
     if (!this.#isDue || !this.#call.canStart) return;
     const { clock, source } = this.deps;
@@ -56,15 +62,17 @@ export class SettlementQueue<L extends Lease> {
     this.#isDue = false;
     this.#linger?.cancel();
     this.#linger = undefined;
-    this.#sent = batch.length;
+    this.#sent = batch;
     void this.#call.run(
       () => source.settle(batch),
       () => {
-        this.#sent = 0;
+        this.#sent = [];
+        if (this.#onAcknowledged !== undefined && !this.#hasAccepted()) this.#onAcknowledged(true);
         this.deps.stored(batch, clock.monotonicMs() - sentMs);
       },
-      () => {
-        this.#sent = 0;
+      ({ retriable }) => {
+        if (!retriable) this.#onAcknowledged?.(false);
+        this.#sent = [];
         this.#waiting = batch.concat(this.#waiting);
         this.#isDue = true;
       },
@@ -75,10 +83,17 @@ export class SettlementQueue<L extends Lease> {
     return Math.max(this.deps.lingerMs, this.deps.source.settleLingerMs ?? 0);
   }
 
-  /** Ends the linger, and the backoff after a failure. */
-  retryNow(): void {
+  /** Sends what is left, without a linger or a backoff. It retries only while `awaitAcks` waits for finished messages. */
+  async close(awaitAcks: SubscriptionOptions['awaitAcks']): Promise<void> {
     this.#isDue = this.#waiting.length > 0;
     this.#call.reset();
     this.flush();
+    if (this.#hasAccepted()) await awaitAcks?.(new Promise((resolve) => (this.#onAcknowledged = resolve)));
+    this.#isClosed = true;
+    this.#call.endBackoff();
+  }
+
+  #hasAccepted(): boolean {
+    return [this.#sent, this.#waiting].some((settlements) => settlements.some(({ kind }) => kind === 'accept'));
   }
 }

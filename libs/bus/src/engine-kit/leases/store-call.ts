@@ -30,14 +30,19 @@ export class StoreCall {
   }
 
   /** Calls `call` synchronously. */
-  async run<T>(call: () => Promise<T>, onResult: (result: T) => void, onFailure?: () => void): Promise<void> {
+  async run<T>(
+    call: () => Promise<T>,
+    onResult: (result: T) => void,
+    onFailure?: (error: TrunklineError) => void,
+  ): Promise<void> {
     this.isInFlight = true;
     let result: T;
     try {
       result = await call();
     } catch (reason) {
-      this.#failed(TrunklineError.from(reason, 'ENGINE_UNAVAILABLE'));
-      onFailure?.();
+      const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
+      this.#failed(error);
+      onFailure?.(error);
       return this.deps.changed();
     }
     this.isInFlight = false;
@@ -50,6 +55,10 @@ export class StoreCall {
   reset(): void {
     this.failure = undefined;
     this.#failures = 0;
+    this.endBackoff();
+  }
+
+  endBackoff(): void {
     this.#backoff?.cancel();
     this.#backoff = undefined;
   }

@@ -2,6 +2,7 @@ import type { Timer } from '@trunkline/kernel';
 import type { Channels } from '../../../core/channels.js';
 import type { Subscription } from '../../../core/engine.js';
 import { TrunklineError } from '../../../core/errors/error.js';
+import type { ShutdownDeadline } from '../../../core/shutdown-deadline.js';
 import { type ForwarderDependencies, DelayForwarder } from './delay-forwarder.js';
 import { delayLogSpec, forwarderSubscription } from './delay-log.js';
 import { subscribeTo } from '../../../core/waiting.js';
@@ -15,6 +16,7 @@ const REJECTED_MS = 30_000;
 const OPTIONS = { concurrency: 1_000, from: 'earliest' } as const;
 
 export interface DelayDependencies extends ForwarderDependencies {
+  readonly shutdownDeadline: ShutdownDeadline;
   readonly channels: Channels;
 }
 
@@ -99,7 +101,9 @@ export class DelaySubscription {
   /** Resolves with the time until the next attempt if it fails. */
   async #join(prepare?: () => Promise<void>): Promise<number | undefined> {
     const { engine, logger } = this.deps;
-    const options = { ...forwarderSubscription(this.log), ...OPTIONS, signal: this.#closed.signal };
+    const awaitAcks = (stored: Promise<boolean>): Promise<void> =>
+      this.deps.shutdownDeadline.awaitAcks(this.log, stored);
+    const options = { ...forwarderSubscription(this.log), ...OPTIONS, awaitAcks, signal: this.#closed.signal };
     const { group } = options.mode;
     try {
       await prepare?.();

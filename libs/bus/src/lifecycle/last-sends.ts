@@ -1,0 +1,68 @@
+import type { BusContext } from '../core/context.js';
+import { TrunklineError } from '../core/errors/error.js';
+import { FLUSH_MS, type ShutdownDeadline } from '../core/shutdown-deadline.js';
+import { IdleWaiter } from '../core/waiting.js';
+import type { SendBatcher } from '../send/send-batcher.js';
+
+/** A batch that is in flight for this long indicates an outage. */
+const STALL_MS = 1_000;
+
+export interface ShutdownDependencies extends Pick<BusContext, 'engine' | 'clock' | 'logger'> {
+  readonly batcher: SendBatcher;
+  readonly shutdownDeadline: ShutdownDeadline;
+}
+
+/** The sends that a shutdown waits for, and gives up at its deadline. */
+export class LastSends {
+  /** The running calls of `publish` and `enqueue`, which may not have reached the batcher yet. */
+  #calls = 0;
+  readonly #idle = new IdleWaiter(() => this.#calls === 0);
+  #acceptsUntilMs: number | undefined;
+  #stalledAtMs = -Infinity;
+
+  constructor(private readonly deps: ShutdownDependencies) {
+    deps.shutdownDeadline.addPending(() => this.#calls + deps.batcher.pending > 0);
+  }
+
+  get isStalled(): boolean {
+    return this.deps.clock.monotonicMs() - this.#stalledAtMs < FLUSH_MS;
+  }
+
+  started(channel: string): void {
+    if (this.#acceptsUntilMs !== undefined && this.deps.clock.monotonicMs() >= this.#acceptsUntilMs)
+      throw new TrunklineError('CLOSED', `${channel}: not sent, because the bus is closing`);
+    this.#calls += 1;
+  }
+
+  ended(): void {
+    this.#calls -= 1;
+    this.#idle.changed();
+  }
+
+  /** Rejects new sends after `acceptsMs`, so that a sender that never pauses does not hold up the shutdown. */
+  flush(acceptsMs: number): Promise<void> {
+    this.#acceptsUntilMs = this.deps.clock.monotonicMs() + acceptsMs;
+    return this.#idle.wait();
+  }
+
+  /** Gives up stalled sends at the deadline, even during the hooks: an HTTP request or an outbox may wait for them. */
+  async watch(closed: Promise<void>): Promise<void> {
+    const { clock, batcher, shutdownDeadline: deadline } = this.deps;
+    while (deadline.remainingMs > 0) {
+      const [oldest, delayMs] = [batcher.oldestBatch, Math.min(STALL_MS, deadline.remainingMs)];
+      if (await deadline.poll(closed, delayMs)) return;
+      if (delayMs === STALL_MS && oldest !== undefined && oldest === batcher.oldestBatch)
+        this.#stalledAtMs = clock.monotonicMs();
+    }
+    if (this.isStalled) this.giveUp();
+  }
+
+  giveUp(): void {
+    const { batcher, logger } = this.deps;
+    const sends = Math.max(this.#calls, batcher.pending);
+    if (sends === 0) return;
+    const detail = 'the shutdown reached its deadline; the message may or may not have been stored';
+    const channels = batcher.failAll(new TrunklineError('ENGINE_UNAVAILABLE', detail)).join(', ');
+    logger.warn('shutdown gave up sends at its deadline; they may not have been stored', { sends, channels });
+  }
+}

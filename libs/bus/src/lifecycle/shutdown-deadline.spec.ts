@@ -1,0 +1,110 @@
+import { describe, expect, it } from '@jest/globals';
+import { MemoryEngine } from '@trunkline/engine-memory';
+import { sleep } from '@trunkline/kernel';
+import { BusWorld, RecordingLogger } from '@trunkline/testing';
+import { wrapEngine } from '../compat/aliases/engine-adapter.js';
+import { text } from '../core/contracts/codec.js';
+import { queue, topic } from '../core/contracts/contract.js';
+import type { TrunklineError } from '../core/errors/error.js';
+import { unlessAborted } from '../core/waiting.js';
+
+const [Print, Signed] = [queue('print', text()), topic('signed', text())];
+
+/** A started bus whose engine responds to sends and to `close` only after `outageMs`, and takes 10 ms for a send. */
+async function inOutage(outageMs: number, deliveryTimeoutMs?: number) {
+  const world = new BusWorld();
+  const { clock, store } = world;
+  const [inner, logger] = [new MemoryEngine({ clock, store }), new RecordingLogger()];
+  const restored = sleep(clock, outageMs);
+  const engine = wrapEngine(inner, {
+    capabilities: { ...inner.capabilities, deliveryTimeoutMs },
+    publish: async (messages) => {
+      if (messages[0]!.channel === Signed.name) await restored.then(() => sleep(clock, 10));
+      await inner.publish(messages);
+    },
+    close: (options) => unlessAborted(options?.signal, () => restored).catch(() => {}),
+  });
+  const bus = world.bus('shop', { engine, logger });
+  await bus.start();
+  const sinceMs = clock.monotonicMs();
+  const send = () =>
+    bus.publish(Signed, 'a').then(
+      () => 'stored',
+      ({ code }: TrunklineError) => code,
+    );
+  const outcome = async (closed: Promise<void>, sent?: Promise<unknown>) => {
+    const seconds = closed.then(() => Math.floor((clock.monotonicMs() - sinceMs) / 1_000));
+    await world.pass(130_000);
+    const warnings = logger.lines.filter(({ level }) => level === 'warn').map(({ message }) => message);
+    return { seconds: await seconds, send: await sent, warnings };
+  };
+  return { world, clock, bus, send, outcome };
+}
+
+const GIVEN_UP = { send: 'ENGINE_UNAVAILABLE', warnings: [expect.stringContaining('gave up sends')] };
+const STORED = { send: 'stored', warnings: [] };
+
+describe('a shutdown in an outage', () => {
+  it('ends early and silently if nothing is pending', async () => {
+    const { bus, outcome } = await inOutage(120_000);
+    expect(await outcome(bus.close())).toEqual({ seconds: 7, warnings: [] });
+  });
+
+  it.each([
+    [undefined, undefined, 28],
+    [0, undefined, 28],
+    [undefined, 5_000, 28],
+    [60_000, undefined, 63],
+    [0, 90_000, 93],
+  ])('with drain(%s) and deliveryTimeoutMs %s gives up a send after %i s', async (drainMs, timeoutMs, seconds) => {
+    const { bus, send, outcome } = await inOutage(120_000, timeoutMs);
+    const sent = send();
+    expect(await outcome(bus.drain(drainMs), sent)).toEqual({ seconds, ...GIVEN_UP });
+  });
+
+  it('stores a send if the server returns in time', async () => {
+    const { bus, send, outcome } = await inOutage(27_000);
+    const sent = send();
+    expect(await outcome(bus.close(), sent)).toEqual({ seconds: 27, ...STORED });
+  });
+
+  it('is not held up by a hook that waits for a send', async () => {
+    const { bus, send, outcome } = await inOutage(120_000);
+    const sent = bus.handlerControl.stop().then(send);
+    expect(
+      await outcome(
+        sent.then(() => bus.drain()),
+        sent,
+      ),
+    ).toEqual({ seconds: 28, ...GIVEN_UP });
+  });
+
+  it.each([100_000, Infinity])('waits longer for a handler with drainMs %d', async (drainMs) => {
+    const { world, bus, send, outcome } = await inOutage(80_000);
+    let sent;
+    await bus.work(Print, () => (sent = send()), { drainMs }).ready();
+    await bus.enqueue(Print, 'a');
+    await world.pass(10);
+    expect(await outcome(bus.drain(), sent)).toEqual({ seconds: 80, ...STORED });
+  });
+
+  it('has a few seconds for the last send of a slow hook', async () => {
+    const { clock, bus, send, outcome } = await inOutage(62_000);
+    const hook = bus.handlerControl.stop().then(() => sleep(clock, 60_000));
+    const sent = hook.then(send);
+    expect(
+      await outcome(
+        hook.then(() => bus.drain()),
+        sent,
+      ),
+    ).toEqual({ seconds: 62, ...STORED });
+  });
+});
+
+it('a shutdown rejects the later sends of senders that never pause', async () => {
+  const { clock, bus, send, outcome } = await inOutage(0);
+  const sendAll = async (): Promise<string> => send().then((result) => (result === 'stored' ? sendAll() : result));
+  const sent = Promise.all([sendAll(), sleep(clock, 5).then(sendAll)]);
+  const closed = sleep(clock, 100).then(() => bus.close());
+  expect(await outcome(closed, sent)).toEqual({ seconds: 5, send: ['CLOSED', 'CLOSED'], warnings: [] });
+});
