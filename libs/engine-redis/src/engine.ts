@@ -58,6 +58,7 @@ import { ServerCheck } from './connection/server-check.js';
 import { SharedInterval } from './shared-interval.js';
 import { Trimmer } from './trimmer.js';
 import { Notifications } from './connection/notifications.js';
+import { retryConnect } from './connection/retry-connect.js';
 
 /** How long `close` waits for running handlers. Subscriptions that were closed earlier had their own deadline. */
 const CLOSE_DEADLINE_MS = 30_000;
@@ -98,7 +99,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
   /** Set while the caller retries `start`: between attempts no socket keeps the process alive. */
   #keepAlive: NodeJS.Timeout | undefined;
   #running: Running | undefined;
-  #isClosed = false;
+  #closed = new AbortController();
 
   constructor(options: RedisOptions) {
     super();
@@ -138,6 +139,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
       requireWrite: (channel) => this.#withContext(({ reads, keys }) => requireWrite(reads, keys, channel)),
       createsChannels: true,
       retriableStart: true,
+      setUpTimeouts: { connectMs: this.#settings.connectTimeoutMs, deliveryMs: this.#settings.deliveryTimeoutMs },
       insertsDeliveries: true,
       runtime: nodeRuntime,
       shutdownStarted: () => this.#running?.outages.shutdownStarted(),
@@ -155,16 +157,20 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
     };
   }
 
-  async start({ logger = silentLogger, willRetry = false, reopen = false }: EngineStartOptions = {}): Promise<void> {
-    if (this.#isClosed && reopen) {
-      this.#isClosed = false;
+  async start(options: EngineStartOptions = {}): Promise<void> {
+    const { logger = silentLogger, willRetry = false, failsFast = false, reopen = false } = options;
+    if (this.#closed.signal.aborted && reopen) {
+      this.#closed = new AbortController();
       this.#starting = undefined;
       this.#keepAlive = undefined;
     }
-    if (this.#isClosed) throw new TrunklineError('CLOSED', 'the engine is closed');
+    if (this.#closed.signal.aborted) throw new TrunklineError('CLOSED', 'the engine is closed');
     if (willRetry) this.#keepAlive ??= setInterval(() => {}, KEEP_ALIVE_MS);
     const { clock, connectTimeoutMs } = this.#settings;
-    const connect = (): Promise<void> => this.#start(this.#ownLogger ?? logger);
+    const connect = (): Promise<void> =>
+      retryConnect(clock, willRetry || failsFast ? 0 : connectTimeoutMs, this.#closed.signal, () =>
+        this.#start(this.#ownLogger ?? logger),
+      );
     this.#starting ??= retryAfterStall(clock, connectTimeoutMs, connect).catch((reason: unknown) => {
       this.#starting = undefined; // Allows a retry.
       throw reason;
@@ -226,7 +232,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
   }
 
   async close(): Promise<void> {
-    this.#isClosed = true;
+    this.#closed.abort();
     clearInterval(this.#keepAlive);
     this.#abortStart?.();
     await this.#starting?.catch(() => {});
@@ -245,7 +251,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
   }
 
   async #start(logger: Logger): Promise<void> {
-    if (this.#isClosed) throw this.#notRunning();
+    if (this.#closed.signal.aborted) throw this.#notRunning();
     const settings = this.#settings;
     const keys = new Keys(settings.prefix);
     const waits = settings.sentinel !== undefined && settings.sentinel.waitForReplicas !== false;
@@ -337,9 +343,12 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
   }
 
   #notRunning(): TrunklineError {
-    if (this.#keepAlive !== undefined && !this.#isClosed)
+    if (this.#keepAlive !== undefined && !this.#closed.signal.aborted)
       return new TrunklineError('ENGINE_UNAVAILABLE', 'the engine is not connected yet');
-    return new TrunklineError('CLOSED', this.#isClosed ? 'the engine is closed' : 'the engine is not started');
+    return new TrunklineError(
+      'CLOSED',
+      this.#closed.signal.aborted ? 'the engine is closed' : 'the engine is not started',
+    );
   }
 }
 
