@@ -4,6 +4,7 @@ import { Caller } from './streams/caller.js';
 import type { Components } from './components.js';
 import { GroupPauses } from './consume/group-pauses.js';
 import { HandlerRegistry } from './consume/handler-registry.js';
+import type { BusOptions } from './core/options/bus-options.js';
 import type { PlanOptions, ResourcePlan } from './core/port/resources.js';
 import { JobFeatures } from './queues/features/job-features.js';
 import { JobAccess } from './queues/job-access.js';
@@ -14,6 +15,8 @@ import { addShutdownSteps } from './lifecycle/shutdown-steps.js';
 import { UnmetOptions } from './lifecycle/unmet-options.js';
 import { RetentionWatch } from './losses/retention-watch.js';
 import { LossMonitor } from './losses/loss-monitor.js';
+import { OutboxRouter } from './outbox/outbox-router.js';
+import { addOutboxSteps } from './outbox/outbox-shutdown.js';
 import { Declarations } from './plan/declarations.js';
 import { planResources } from './plan/plan.js';
 import { type UseSources, channelsAtStart, queuesAtStart, useSources } from './plan/uses.js';
@@ -31,11 +34,16 @@ export interface Assembly {
   readonly shutdown: Shutdown;
   readonly tasks: BackgroundTasks;
   readonly status: BusStatus;
+  readonly outbox: OutboxRouter | undefined;
   readonly plan: (options: PlanOptions) => ResourcePlan;
 }
 
 /** Builds the features of a bus on its shared components, and gives the lifecycle what it must start and stop. */
-export function assemble(components: Components, bus: ConstructorParameters<typeof Announcer>[1]): Assembly {
+export function assemble(
+  components: Components,
+  bus: ConstructorParameters<typeof Announcer>[1],
+  options: Pick<BusOptions, 'outbox'>,
+): Assembly {
   const losses = new LossMonitor(components);
   const registry: HandlerRegistry = new HandlerRegistry(
     components.service,
@@ -51,8 +59,10 @@ export function assemble(components: Components, bus: ConstructorParameters<type
   const declarations = new Declarations(components);
   const unmet = new UnmetOptions(components, declarations);
   const caller = new Caller(components, beforeSend);
-  const features = new JobFeatures(components, beforeSend);
-  const jobs = new JobAccess(components, beforeSend, features);
+  const outbox =
+    options.outbox === undefined ? undefined : new OutboxRouter({ ...components, beforeSend }, options.outbox, bus);
+  const features = new JobFeatures(components, beforeSend, outbox);
+  const jobs = new JobAccess(components, beforeSend, features, outbox);
   const registrar = new Registrar(components, registry);
   const { requests, streams } = caller;
   const { subscriptions } = registrar;
@@ -61,6 +71,7 @@ export function assemble(components: Components, bus: ConstructorParameters<type
   const tasks = new BackgroundTasks();
   const managed = {
     tasks,
+    outbox,
     consumers,
     declared: declarations.sends,
     queuesAtStart: () => queuesAtStart(sources()),
@@ -74,6 +85,7 @@ export function assemble(components: Components, bus: ConstructorParameters<type
     announcer: new Announcer(components, bus, consumers),
     shutdown: new Shutdown(components, consumers, subscriptions.discovery),
   };
+  if (outbox) addOutboxSteps(managed.shutdown, components.shutdownDeadline, outbox);
   addShutdownSteps(managed.shutdown, components, managed);
   const lifecycle: Lifecycle = new Lifecycle({ ...components, pauses }, managed);
   const observed = { ...managed, checks: [...managed.checks, tasks], requests, streams, subscriptions, declarations };
@@ -93,5 +105,6 @@ export function assemble(components: Components, bus: ConstructorParameters<type
     tasks,
     status,
     plan,
+    outbox,
   };
 }

@@ -99,16 +99,23 @@ export class Bus implements BusApi {
     this.service = components.service;
     this.logger = components.logger;
     this.prepared = components.prepared;
-    this.#assembly = viewed ? viewed.#assembly : assemble(components, this);
+    this.#assembly = viewed ? viewed.#assembly : assemble(components, this, options);
   }
 
   /**
    * Publishes an event and resolves once the engine has stored it. Each subscriber group receives it at least once.
+   * With the `outbox` option, a database transaction stores it instead, and it is sent if that commits.
    *
    * @example
    * await bus.publish(OrderPlaced, { id }, { key: id });
    */
-  async publish<T, In>(topic: Topic<T, In>, value: NoInfer<In>, options: PublishOptions = {}): Promise<void> {
+  publish<T, In>(topic: Topic<T, In>, value: NoInfer<In>, options: PublishOptions = {}): Promise<void> {
+    const { outbox } = this.#assembly;
+    if (outbox === undefined) return this.#publish(topic, value, options);
+    return outbox.send(this.#names, topic, value, options, () => this.#publish(topic, value, options)) as Promise<void>;
+  }
+
+  async #publish(topic: Topic<unknown, never>, value: unknown, options: PublishOptions): Promise<void> {
     const mapped = this.#names.of(topic);
     const connecting = this.#assembly.lifecycle.beforeSend(mapped);
     const { sends } = this.#assembly.shutdown;
@@ -123,7 +130,8 @@ export class Bus implements BusApi {
   }
 
   /**
-   * Adds a job to a queue and resolves once the engine has stored it.
+   * Adds a job to a queue and resolves once the engine has stored it. With the `outbox` option, a database transaction
+   * stores it instead, and it is sent if that commits.
    *
    * Delivery is at least once. Jobs with the same `key` run one at a time, in the order they were enqueued. On a
    * tracked queue it resolves with the job's id, and with `created: false` if an unfinished job already has that id.
@@ -145,7 +153,13 @@ export class Bus implements BusApi {
     job: NoInfer<In>,
     options?: [Tracked] extends [true] ? TrackedEnqueueOptions : EnqueueOptions,
   ): Promise<void>;
-  async enqueue(given: Queue<unknown>, job: unknown, options: EnqueueOptions = {}): Promise<EnqueuedJob | void> {
+  enqueue(queue: Queue<unknown>, job: unknown, options: EnqueueOptions = {}): Promise<EnqueuedJob | void> {
+    const { outbox } = this.#assembly;
+    if (outbox === undefined) return this.#enqueue(queue, job, options);
+    return outbox.send(this.#names, queue, job, options, () => this.#enqueue(queue, job, options));
+  }
+
+  async #enqueue(given: Queue<unknown>, job: unknown, options: EnqueueOptions): Promise<EnqueuedJob | void> {
     const queue = this.#names.of(given);
     const connecting = this.#assembly.lifecycle.beforeSend(queue);
     const { sends } = this.#assembly.shutdown;
@@ -523,6 +537,11 @@ export class Bus implements BusApi {
   /** @internal For the transport's client. */
   get shutdownDeadline(): Components['shutdownDeadline'] {
     return this.#components.shutdownDeadline;
+  }
+
+  /** @internal The instances that the Nest module provides for the `outbox` option. */
+  get outboxProviders(): readonly object[] {
+    return this.#assembly.outbox?.attached.provided ?? [];
   }
 
   /** @internal For `importBullMq`. */

@@ -121,7 +121,8 @@ export function createComponents(options: BusOptions): Components {
       new JobStoreAdapter({ ...sending, onWorker, sendFinal: (job) => sendOrThrow(prepared, job) }, channel, stored),
   });
   const router = new QueueRouter(context, channels, stores);
-  const prepared = new PreparedMessages({ ...sending, delays, router });
+  const trackedRoutesOf = logStore.tracked.routesOf.bind(logStore.tracked);
+  const prepared = new PreparedMessages({ ...sending, delays, router, trackedRoutesOf });
   const inbox = new Inbox({ ...context, channels });
   const home = engineFor(engine, 'topics');
   return {

@@ -211,3 +211,12 @@ export { subscriberGroup } from './admin/subscriber-group.js';
 export type { ChannelPattern } from './core/engine.js';
 export { ENGINE_ROLES, describeRole, engineFor, engineOf } from './core/engine-roles.js';
 export { type Names, unknownOptionWarnings } from './core/options/unknown-option-log.js';
+export {
+  type AttachedOutbox,
+  type BuildMessage,
+  OUTBOX_TOKENS,
+  type OrderScope,
+  type OutboxMessage,
+  type OutboxOption,
+  type OutboxTransaction,
+} from './core/port/outbox.js';

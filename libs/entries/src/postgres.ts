@@ -9,6 +9,8 @@ export {
   pgTransactions,
   PostgresInbox,
   PostgresOutbox,
+  postgresOutbox,
+  type PostgresOutboxOptions,
   type Sql,
   type Transaction,
 } from '@trunkline/postgres';

@@ -25,6 +25,7 @@ export interface InboxOptions<S extends Sql> {
   readonly clock?: Clock;
 }
 
+export const INBOX_TABLE = 'trunkline_inbox';
 const BACKOFF: BackoffPolicy = { initialMs: 200, maxMs: 30_000 };
 const IN_FAILED_TRANSACTION = '25P02';
 /** SQLSTATEs that concern one call, not the database: invalid data (22), a conflict (40), an oversized value (54). */
@@ -47,7 +48,7 @@ export class PostgresInbox<S extends Sql = Sql> {
 
   /** @throws {TrunklineError} `MISUSE` for an invalid option. */
   constructor(options: InboxOptions<S>) {
-    const { table = 'trunkline_inbox' } = options;
+    const { table = INBOX_TABLE } = options;
     const option = options.keepMs === undefined ? 'retentionMs' : 'keepMs';
     const retentionMs = options[option] ?? 604_800_000;
     if (!(Number.isSafeInteger(retentionMs) && retentionMs >= 1)) {

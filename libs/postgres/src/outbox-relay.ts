@@ -1,13 +1,14 @@
 import type { Bus } from '@trunkline/bus';
 import type { EngineRole } from '@trunkline/bus/engine';
-import { type Clock, ExponentialBackoff, type Logger, sleep } from '@trunkline/kernel';
+import { type Clock, ExponentialBackoff, type Logger } from '@trunkline/kernel';
 import { untraced } from '@trunkline/platform';
 import { DatabaseClock } from './database-clock.js';
 import { driverError } from './database-errors.js';
 import { HeldChannels } from './held-channels.js';
 import { type SendResult, sendRows } from './outbox-send.js';
 import type { OutboxServers } from './outbox-servers.js';
-import type { OutboxRow, OutboxTable } from './outbox-table.js';
+import type { OutboxRow, OutboxTable, Poll } from './outbox-table.js';
+import { PollTimer } from './poll-timer.js';
 import { RoleFilter, isEvent } from './role-filter.js';
 import type { Sql, Transaction } from './sql.js';
 
@@ -20,6 +21,9 @@ export interface RelayDependencies {
   readonly pollMs: number;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** Lets the relay send also while its bus starts or drains. */
+  readonly canSend?: () => boolean;
+  readonly onPoll?: (poll: Poll) => void;
 }
 
 /** The longest poll interval while a channel is held. */
@@ -35,9 +39,11 @@ export class OutboxRelay {
   readonly #held: HeldChannels;
   readonly #filter: RoleFilter | undefined;
   readonly #relaying: Promise<void>;
-  #sleeping: AbortController | undefined;
+  readonly #timer: PollTimer;
   #isConnected = false;
   #isClosed = false;
+  #isAborted = false;
+  #abortBatch: ((error: Error) => void) | undefined;
   #databaseError: string | undefined;
   #stranded: string | undefined;
   #strandedCheckedAtMs = -Infinity;
@@ -45,7 +51,10 @@ export class OutboxRelay {
   constructor(
     private readonly deps: RelayDependencies,
     private readonly role: EngineRole | undefined,
+    /** The other relay of a combined engine. It need not poll while this one finds the table empty. */
+    private readonly other?: OutboxRelay,
   ) {
+    this.#timer = new PollTimer(deps.clock);
     this.#held = new HeldChannels(deps.clock, deps.logger);
     this.#filter = role && new RoleFilter(role, deps.clock);
     if (role !== undefined)
@@ -59,7 +68,15 @@ export class OutboxRelay {
   }
 
   wake(): void {
-    this.#sleeping?.abort();
+    this.#timer.wake();
+  }
+
+  stopPolling(): void {
+    this.#timer.stop();
+  }
+
+  idle(): Promise<void> {
+    return Promise.race([this.#timer.sleeping(), this.#relaying]);
   }
 
   async close(): Promise<void> {
@@ -68,25 +85,36 @@ export class OutboxRelay {
     await this.#relaying;
   }
 
+  /** Like `close`, but rolls back the batch in flight, which frees its connection. */
+  abort(): void {
+    this.#isAborted = true;
+    this.#abortBatch?.(new Error('the relay was closed'));
+    void this.close();
+  }
+
   async #relay(): Promise<void> {
     const { bus } = this.deps;
     const describeUnsent = (): Promise<string | undefined> => this.#describeUnsent();
     bus.prepared.relays.add(describeUnsent);
     while (!this.#isClosed) {
       try {
+        this.#timer.reset();
         const hasMore = this.#canSend() && (await this.#sendBatch());
         this.#backoff.reset();
         this.#databaseError = undefined;
         this.#reportHealth();
         const pollMs = this.#held.names.length === 0 ? this.deps.pollMs : Math.min(this.deps.pollMs, HELD_POLL_MAX_MS);
-        if (!hasMore && !this.#isClosed) await this.#sleep(pollMs);
+        // The rows of other instances must not keep a relay busy while its process shuts down.
+        if ((!hasMore || this.#timer.isStopped) && !this.#isClosed) await this.#timer.sleep(pollMs);
       } catch (reason) {
+        if (this.#isAborted) break;
         const error = driverError(reason).message;
         if (this.#databaseError === undefined)
           this.deps.logger.error('the outbox cannot use its table; retrying', { error });
         this.#databaseError = error;
         this.#reportHealth();
-        if (!this.#isClosed) await this.#sleep(this.#backoff.next());
+        this.#timer.reset();
+        if (!this.#isClosed) await this.#timer.sleep(this.#backoff.next());
       }
     }
     bus.prepared.relays.delete(describeUnsent);
@@ -95,6 +123,7 @@ export class OutboxRelay {
 
   /** A bus that connects in the background keeps starting while the other server is unreachable. */
   #canSend(): boolean {
+    if (this.deps.canSend?.() === true) return true;
     const { state } = this.deps.bus.health();
     return state === 'running' || (state === 'starting' && this.#isConnected);
   }
@@ -115,12 +144,6 @@ export class OutboxRelay {
     }
   }
 
-  /** Waits `delayMs`, or until `wake` is called. */
-  #sleep(delayMs: number): Promise<void> {
-    this.#sleeping = new AbortController();
-    return sleep(this.deps.clock, delayMs, this.#sleeping.signal);
-  }
-
   #reportHealth(): void {
     const { stalled } = this.deps.bus.prepared;
     const outbox = `outbox ${this.deps.table.name}`;
@@ -133,30 +156,65 @@ export class OutboxRelay {
 
   /** Sends the next batch, and the oldest row of each held channel that is due. Resolves with whether there may be more. */
   async #sendBatch(): Promise<boolean> {
-    const { bus, transaction, table, servers, batchSize } = this.deps;
+    const { transaction, table, servers, batchSize } = this.deps;
     await servers.findAliases(this.deps.clock);
     return await transaction(async (sql) => {
       const foreign = servers.foreignLabels();
-      await this.#checkStranded(sql, foreign);
-      if (!(await table.lock(sql, this.role))) return false;
+      if (!(await this.#poll(sql, foreign))) return false;
       const read = await table.oldest(sql, batchSize, [...this.#held.names, ...(this.#filter?.skipped ?? [])], foreign);
-      const batch = this.#own(read);
+      const batch = this.#own(await this.#withoutPlaceholders(sql, read));
       const batches = batch.length === 0 ? [] : [await this.#inLocalTime(sql, batch)];
       for (const channel of this.#held.due(batch.length > 0)) {
-        const [oldest] = this.#own(await table.oldestOf(sql, channel, foreign));
+        const [oldest] = this.#own(await this.#withoutPlaceholders(sql, await table.oldestOf(sql, channel, foreign)));
         if (oldest === undefined) this.#held.release(channel);
         else batches.push(await this.#inLocalTime(sql, [oldest]));
       }
       if (this.role === 'topics') this.#declareTopics(batches.flat());
       const startedMs = this.deps.clock.monotonicMs();
-      const results = await Promise.all(
-        batches.map((rows) => sendRows(bus.prepared, rows, (row) => this.deps.table.updateHeaders(sql, row))),
-      );
-      await this.#settle(sql, results.flat(), this.deps.clock.monotonicMs() - startedMs);
+      if (this.#isAborted) return false;
+      const results = await this.#send(sql, batches);
+      await this.#settle(sql, results, this.deps.clock.monotonicMs() - startedMs);
       // Not while it is still passing over the other relay's rows, or it might never reach its own.
       if (batch.length === read.length) this.#filter?.expire();
       return read.length > 0 || batches.length > 0;
     });
+  }
+
+  #send(sql: Sql, batches: readonly (readonly OutboxRow[])[]): Promise<readonly SendResult[]> {
+    const { bus, table } = this.deps;
+    const sending = batches.map((rows) => sendRows(bus.prepared, rows, (row) => table.updateHeaders(sql, row)));
+    return new Promise((resolve, reject) => {
+      this.#abortBatch = reject;
+      Promise.all(sending).then((results) => resolve(results.flat()), reject);
+    });
+  }
+
+  /** Resolves with whether rows are waiting, and this relay may send them. */
+  async #poll(sql: Sql, foreign: readonly string[]): Promise<boolean> {
+    const { other } = this;
+    const poll = await this.deps.table.poll(sql, this.role);
+    const isEmpty = poll.oldest === undefined;
+    this.deps.onPoll?.(poll);
+    // Only a poll of its own clears the other relay's error.
+    if (other !== undefined) other.#timer.setPaused(isEmpty && other.lastError === undefined);
+    if (isEmpty) {
+      this.#stranded = undefined;
+      for (const channel of this.#held.names) this.#held.release(channel);
+    } else await this.#checkStranded(sql, foreign);
+    return poll.isLocked;
+  }
+
+  async #withoutPlaceholders(sql: Sql, rows: readonly OutboxRow[]): Promise<readonly OutboxRow[]> {
+    const placeholders = rows.filter((row) => row.isPlaceholder);
+    await this.deps.table.remove(
+      sql,
+      placeholders.map(({ position }) => position),
+    );
+    for (const { message } of placeholders) {
+      const detail = 'a transaction committed without the message of one of its sends, so that is lost';
+      this.deps.logger.error(`${message.channel}: ${detail}; await every send in a transaction`);
+    }
+    return rows.filter((row) => !row.isPlaceholder);
   }
 
   #own(rows: readonly OutboxRow[]): readonly OutboxRow[] {

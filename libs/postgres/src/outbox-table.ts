@@ -1,13 +1,46 @@
 import { type PreparedMessage, TrunklineError } from '@trunkline/bus';
-import type { Dedupe, EngineRole } from '@trunkline/bus/engine';
+import type { Dedupe, EngineRole, OutboxMessage } from '@trunkline/bus/engine';
 import { DATABASE_NOW_MS } from './database-clock.js';
-import { type RowExtras, SERVER_MARK, checkCopy, decodeHeaders, encodeHeaders } from './outbox-headers.js';
-import { type Sql, rowsOf, tryLock, tryLockPart } from './sql.js';
+import { type RowExtras, SERVER_MARK, decodeHeaders, encodeHeaders } from './outbox-headers.js';
+import { SNAPSHOT, Snapshot, TRANSACTION_ID } from './snapshot.js';
+import { type Sql, TRY_LOCK, TRY_LOCK_PART, rowsOf } from './sql.js';
 
 /** An unsent message with its position in the table. */
 export interface OutboxRow extends PreparedMessage, RowExtras {
   readonly position: string;
+  /** Its send had not stored its message when the transaction committed, and no longer can. */
+  readonly isPlaceholder: boolean;
 }
+
+/** A `delayMs` replaces the message's due time, and counts from the database's clock. */
+export interface NewRow extends OutboxMessage, Pick<RowExtras, 'server'> {}
+
+export interface WrittenRow {
+  readonly position: number;
+  readonly transactionId: number;
+}
+
+/** The rows of the contract `name` from the position `first` to `last`. */
+export interface RowRange {
+  readonly name: string;
+  readonly first: number;
+  readonly last: number;
+}
+
+export interface Poll {
+  /** The position of the oldest waiting row. */
+  readonly oldest: number | undefined;
+  /** Whether this transaction has the relay lock. */
+  readonly isLocked: boolean;
+  readonly snapshot: Snapshot;
+}
+
+/** A placeholder has this in `refused`, so that the relay of an earlier release does not send it. */
+const PLACEHOLDER = `'unfinished'`;
+const IS_WAITING = `(refused IS NULL OR refused = ${PLACEHOLDER})`;
+const COLUMNS = 'channel, key, value, headers, due_at_ms, dedupe';
+/** Matches the row `$7` only in the transaction `$8`. A connection may already be running another one. */
+const IS_OWN_ROW = `position = $7::text::bigint AND ${TRANSACTION_ID} = $8`;
 
 /** The total size of the values and headers in one batch. The row that crosses the limit is still included. */
 const BATCH_BYTES_MAX = 16_777_216;
@@ -39,27 +72,48 @@ export class OutboxTable {
 )`;
   }
 
-  /** A `delayMs` replaces the message's due time, and counts from the database's clock. */
-  async add(
+  async add(sql: Sql, row: NewRow): Promise<void> {
+    const { values, parameters } = encodeRow(row);
+    await sql.query(`INSERT INTO ${this.name} (${COLUMNS}) VALUES (${values})`, parameters);
+  }
+
+  /** Like `add`, but needs the SELECT privilege. With `beside`, it writes only while its transaction has that row. */
+  addTracked(sql: Sql, row: NewRow, beside?: WrittenRow): Promise<WrittenRow | undefined> {
+    const { values, parameters } = encodeRow(row);
+    const source =
+      beside === undefined ? `VALUES (${values})` : `SELECT ${values} FROM ${this.name} WHERE ${IS_OWN_ROW}`;
+    return write(sql, `INSERT INTO ${this.name} (${COLUMNS}) ${source}`, parameters, beside);
+  }
+
+  addPlaceholder(sql: Sql, channel: string): Promise<WrittenRow | undefined> {
+    return write(sql, `INSERT INTO ${this.name} (channel, headers, refused) VALUES ($1, '[]', ${PLACEHOLDER})`, [
+      channel,
+    ]);
+  }
+
+  /** Resolves with undefined if the placeholder was rolled back, or if its transaction has ended. */
+  fill(sql: Sql, placeholder: WrittenRow, row: NewRow): Promise<WrittenRow | undefined> {
+    const { values, parameters } = encodeRow(row);
+    const text = `UPDATE ${this.name} SET (${COLUMNS}, refused) = (${values}, NULL) WHERE ${IS_OWN_ROW}`;
+    return write(sql, text, parameters, placeholder);
+  }
+
+  /** The ranges in which `sql` sees a waiting row, with its snapshot, and its transaction's id if that has written. */
+  async findWaiting<Range extends RowRange>(
     sql: Sql,
-    { message, dueAtMs }: PreparedMessage,
-    { copy, server, delayMs }: Omit<RowExtras, 'isDatabaseTime'> & { readonly delayMs: number | undefined },
-  ): Promise<void> {
-    const { channel, key, value, headers, dedupe } = message;
-    checkCopy(channel, copy);
-    const isDatabaseTime = delayMs !== undefined && dueAtMs !== undefined;
-    const due = isDatabaseTime ? `${DATABASE_NOW_MS} + $5` : '$5';
-    await sql.query(
-      `INSERT INTO ${this.name} (channel, key, value, headers, due_at_ms, dedupe) VALUES ($1, $2, $3, $4, ${due}, $6)`,
-      [
-        channel,
-        bytea(key),
-        bytea(value),
-        encodeHeaders(headers, { copy, isDatabaseTime, server }),
-        isDatabaseTime ? Math.ceil(Math.max(delayMs, 0)) : (dueAtMs ?? null),
-        dedupe === undefined ? null : JSON.stringify(dedupe),
-      ],
+    ranges: readonly Range[],
+  ): Promise<{ readonly waiting: ReadonlySet<Range>; readonly snapshot: Snapshot; readonly transactionId: number }> {
+    const [row = {}] = await rowsOf(
+      sql,
+      `SELECT string_agg(index::text, ',') AS found, ${SNAPSHOT} AS snapshot, txid_current_if_assigned()::text AS own
+FROM json_to_recordset($1::text::json) AS wanted (index int, name text, first bigint, last bigint),
+LATERAL (SELECT FROM ${this.name} WHERE position BETWEEN first AND last AND channel IN (name, name || '.high')
+  AND ${IS_WAITING} ORDER BY position LIMIT 1) AS waiting`,
+      [JSON.stringify(ranges.map(({ name, first, last }, index) => ({ index, name, first, last })))],
     );
+    const found = typeof row['found'] === 'string' ? row['found'].split(',') : [];
+    const waiting = new Set(found.map((index) => ranges[Number(index)]!));
+    return { waiting, snapshot: new Snapshot(row['snapshot']), transactionId: Number(row['own']) };
   }
 
   async updateHeaders(sql: Sql, row: OutboxRow): Promise<void> {
@@ -69,9 +123,20 @@ export class OutboxTable {
     ]);
   }
 
-  /** Takes the relay lock until the transaction ends. Only its holder sends, which preserves the order. */
-  lock(sql: Sql, role: EngineRole | undefined): Promise<boolean> {
-    return role === undefined ? tryLock(sql, this.name) : tryLockPart(sql, this.name, role);
+  /**
+   * If a row is waiting, takes the relay lock until the transaction ends. Only its holder sends, which preserves the order.
+   * The rows need a statement of their own, because this one may still see those that the previous holder has sent.
+   */
+  async poll(sql: Sql, role: EngineRole | undefined): Promise<Poll> {
+    const [row = {}] = await rowsOf(
+      sql,
+      `SELECT oldest::text AS oldest, ${SNAPSHOT} AS snapshot,
+  CASE WHEN oldest IS NOT NULL THEN ${role === undefined ? TRY_LOCK : TRY_LOCK_PART} END AS taken
+FROM (SELECT min(position) AS oldest FROM ${this.name} WHERE ${IS_WAITING}) AS waiting`,
+      role === undefined ? [this.name] : [this.name, `${this.name} ${role}`],
+    );
+    const oldest = typeof row['oldest'] === 'string' ? Number(row['oldest']) : undefined;
+    return { oldest, isLocked: row['taken'] === true, snapshot: new Snapshot(row['snapshot']) };
   }
 
   /** The oldest waiting messages, in order, except those of the `skipped` channels and the `foreign` labels. */
@@ -115,10 +180,10 @@ WHERE ${LABEL} LIKE ANY(string_to_array($1, ' ')) AND written_at < now() - inter
   ): Promise<readonly OutboxRow[]> {
     const rows = await rowsOf(
       sql,
-      `SELECT position::text AS position, channel, key, value, headers, due_at_ms::text AS due, dedupe FROM (
+      `SELECT position::text AS position, channel, key, value, headers, due_at_ms::text AS due, dedupe, refused FROM (
   SELECT *, sum(bytes) OVER (ORDER BY position) - bytes AS before
   FROM (SELECT *, coalesce(octet_length(value), 0) + octet_length(headers) AS bytes
-    FROM ${this.name} WHERE refused IS NULL AND ${condition} AND ${LABEL} NOT LIKE ALL(string_to_array($2, ' '))
+    FROM ${this.name} WHERE ${IS_WAITING} AND ${condition} AND ${LABEL} NOT LIKE ALL(string_to_array($2, ' '))
     ORDER BY position LIMIT $3) AS next
 ) AS sized WHERE before < $4 ORDER BY sized.position`,
       [parameter, labelPatterns(foreign), limit, BATCH_BYTES_MAX],
@@ -138,8 +203,39 @@ WHERE ${LABEL} LIKE ANY(string_to_array($1, ' ')) AND written_at < now() - inter
   }
 
   async clearRejected(sql: Sql): Promise<void> {
-    await sql.query(`UPDATE ${this.name} SET refused = NULL WHERE refused IS NOT NULL`, []);
+    await sql.query(`UPDATE ${this.name} SET refused = NULL WHERE refused <> ${PLACEHOLDER}`, []);
   }
+}
+
+/** The expressions for {@link COLUMNS}, and their parameters. */
+function encodeRow({ message, dueAtMs, delayMs, copy, server }: NewRow): { values: string; parameters: unknown[] } {
+  const { channel, key, value, headers, dedupe } = message;
+  const isDatabaseTime = delayMs !== undefined && dueAtMs !== undefined;
+  return {
+    values: `$1, $2, $3, $4, ${isDatabaseTime ? `${DATABASE_NOW_MS} + $5` : '$5'}, $6`,
+    parameters: [
+      channel,
+      bytea(key),
+      bytea(value),
+      encodeHeaders(headers, { copy, isDatabaseTime, server }),
+      isDatabaseTime ? Math.ceil(Math.max(delayMs, 0)) : (dueAtMs ?? null),
+      dedupe === undefined ? null : JSON.stringify(dedupe),
+    ],
+  };
+}
+
+/** Runs a statement that writes at most one row. `own` supplies the parameters of {@link IS_OWN_ROW}. */
+async function write(sql: Sql, text: string, parameters: unknown[], own?: WrittenRow): Promise<WrittenRow | undefined> {
+  const returning = `${text} RETURNING position::text AS position, ${TRANSACTION_ID} AS id`;
+  // TypeORM returns the rows of an UPDATE in another shape than those of a SELECT.
+  const [row] = await (own === undefined
+    ? rowsOf(sql, returning, parameters)
+    : rowsOf(sql, `WITH written AS (${returning}) SELECT * FROM written`, [
+        ...parameters,
+        String(own.position),
+        String(own.transactionId),
+      ]));
+  return row && { position: Number(row['position']), transactionId: Number(row['id']) };
 }
 
 function labelPatterns(prefixes: readonly string[]): string {
@@ -166,7 +262,6 @@ function toOutboxRow(row: Readonly<Record<string, unknown>>): OutboxRow {
     ...(typeof dedupe === 'string' && { dedupe: JSON.parse(dedupe) as Dedupe }),
     headers: decoded,
   };
-  return typeof dueAtMs === 'string'
-    ? { position, message, ...extras, dueAtMs: Number(dueAtMs) }
-    : { position, message, ...extras };
+  const parsed = { position, message, ...extras, isPlaceholder: typeof row['refused'] === 'string' };
+  return typeof dueAtMs === 'string' ? { ...parsed, dueAtMs: Number(dueAtMs) } : parsed;
 }

@@ -1,36 +1,11 @@
-import {
-  type Bus,
-  type EnqueueOptions,
-  type Queue,
-  type Topic,
-  type TrackedEnqueueOptions,
-  type TrackedQueue,
-  TrunklineError,
-} from '@trunkline/bus';
+import type { EnqueueOptions, Queue, Topic, TrackedEnqueueOptions, TrackedQueue } from '@trunkline/bus';
 import { HEADER } from '@trunkline/bus/engine';
-import { type Clock, type Logger, fromUtf8, silentLogger } from '@trunkline/kernel';
-import { VirtualClock, nodeClock } from '@trunkline/platform';
-import { OutboxRelay, type RelayDependencies } from './outbox-relay.js';
-import { OutboxServers } from './outbox-servers.js';
-import { OutboxTable } from './outbox-table.js';
-import { type Sql, type Transaction, tableName } from './sql.js';
+import { fromUtf8 } from '@trunkline/kernel';
+import { OutboxCore, type OutboxOptions } from './outbox-core.js';
+import type { Sql } from './sql.js';
 
-/** Options for a {@link PostgresOutbox}. */
-export interface OutboxOptions {
-  readonly bus: Pick<Bus, 'prepared' | 'health'>;
-  /** Runs the relay's own transactions. */
-  readonly transaction: Transaction;
-  /** Default: `trunkline_outbox`. */
-  readonly table?: string;
-  /** How often the relay polls an empty table. Default: 200. */
-  readonly pollMs?: number;
-  /** The most messages that the relay sends in one transaction. A batch also ends at 16 MiB of values. Default: 500. */
-  readonly batchSize?: number;
-  /** Receives outages and rejected messages. Default: no logging. */
-  readonly logger?: Logger;
-  /** Default: the system clock. */
-  readonly clock?: Clock;
-}
+/** By the options of an outbox that the `outbox` option provides, the core that its bus starts and closes. */
+const CORES_OF_BUSES = new WeakMap<OutboxOptions, OutboxCore>();
 
 /** The options of a tracked job that an outbox can carry. */
 export interface OutboxJobOptions extends TrackedEnqueueOptions {
@@ -56,38 +31,22 @@ export type OutboxJob = { readonly id: string } & void;
  */
 export class PostgresOutbox {
   readonly #options: OutboxOptions;
-  readonly #table: OutboxTable;
-  readonly #servers: OutboxServers;
-  /** One for each server, so that an outage of one does not delay the rows of the other. */
-  #relays: readonly OutboxRelay[] | undefined;
-  readonly #dependencies: RelayDependencies;
+  readonly #core: OutboxCore;
 
   /** @throws {TrunklineError} `MISUSE` for an invalid option. */
   constructor(options: OutboxOptions) {
-    const { table = 'trunkline_outbox', batchSize = 500, pollMs = 200 } = options;
     this.#options = options;
-    this.#table = new OutboxTable(tableName(table));
-    this.#servers = new OutboxServers(options.bus, table);
-    this.#dependencies = {
-      bus: options.bus,
-      transaction: options.transaction,
-      table: this.#table,
-      servers: this.#servers,
-      batchSize: checkInteger('batchSize', batchSize, 10_000),
-      pollMs: checkInteger('pollMs', pollMs, 60_000),
-      clock: options.clock ?? nodeClock,
-      logger: options.logger ?? silentLogger,
-    };
+    this.#core = CORES_OF_BUSES.get(options) ?? new OutboxCore(options);
   }
 
   /** The `CREATE TABLE` statement to run in a migration. */
   get definition(): string {
-    return this.#table.definition;
+    return this.#core.table.definition;
   }
 
   /** The error that keeps some or all messages from being sent; undefined when there is none. */
   get lastError(): string | undefined {
-    return this.#relays?.find(({ lastError }) => lastError !== undefined)?.lastError;
+    return this.#core.lastError;
   }
 
   /** @deprecated Use `lastError`. */
@@ -120,39 +79,36 @@ export class PostgresOutbox {
     options: EnqueueOptions = {},
   ): Promise<{ readonly id: string } | void> {
     const { prepared } = this.#options.bus;
-    // The time of a test bus passes without the database's.
-    const delayMs = prepared.clock instanceof VirtualClock ? undefined : options.delayMs;
     const created = await prepared.create(contract, value, options);
     const copy = prepared.payloadCopies.of(created);
-    const server = this.#servers.labelOf(contract.kind === 'topic' ? 'topics' : 'rest');
-    if (!('tracked' in contract)) return await this.#table.add(sql, created, { copy, delayMs, server });
+    const row = this.#core.rowFor(contract, { ...created, copy, delayMs: options.delayMs });
+    if (!('tracked' in contract)) return await this.#core.table.add(sql, row);
     const { message } = created;
     const id = message.headers.get(HEADER.jobId) ?? message.headers.get(HEADER.ceId)!;
     const headers = new Map(message.headers).set(HEADER.jobId, id);
-    await this.#table.add(sql, { ...created, message: { ...message, headers } }, { copy, delayMs, server });
+    await this.#core.table.add(sql, { ...row, message: { ...message, headers } });
     return { id: fromUtf8(id) };
   }
 
   /** Starts the relay. It sends as soon as the bus is running. */
   start(): void {
-    this.#relays ??= (this.#servers.roles ?? [undefined]).map((role) => new OutboxRelay(this.#dependencies, role));
+    this.#core.start();
   }
 
   /** Polls the table immediately. Call it after a commit to avoid waiting for `pollMs`. */
   wake(): void {
-    for (const relay of this.#relays ?? []) relay.wake();
+    this.#core.wake();
   }
 
   /** Retries the messages that the engine rejected as too large or invalid. They stay in the table, with the reason. */
   async retryRefused(): Promise<void> {
-    await this.#options.transaction((sql) => this.#table.clearRejected(sql));
+    await this.#options.transaction((sql) => this.#core.table.clearRejected(sql));
     this.wake();
   }
 
   /** Stops the relay after the batch in flight. The remaining rows are left to the next relay. */
   async close(): Promise<void> {
-    this.#relays ??= []; // A later `start` does nothing.
-    await Promise.all(this.#relays.map((relay) => relay.close()));
+    await this.#core.close();
   }
 
   /** Nest calls it on start-up if the outbox is a provider. */
@@ -162,11 +118,11 @@ export class PostgresOutbox {
 
   /** Nest calls it after the handlers have finished and before the bus closes. */
   async beforeApplicationShutdown(): Promise<void> {
-    await this.close();
+    if (!CORES_OF_BUSES.has(this.#options)) await this.close();
   }
 }
 
-function checkInteger(name: string, value: number, max: number): number {
-  if (Number.isSafeInteger(value) && value >= 1 && value <= max) return value;
-  throw new TrunklineError('MISUSE', `PostgresOutbox: ${name} must be an integer from 1 to ${max}, got ${value}`);
+export function outboxOn(core: OutboxCore, options: OutboxOptions): PostgresOutbox {
+  CORES_OF_BUSES.set(options, core);
+  return new PostgresOutbox(options);
 }

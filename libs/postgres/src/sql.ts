@@ -30,17 +30,16 @@ export async function rowsOf(sql: Sql, text: string, parameters: unknown[]): Pro
 /** Separates Trunkline's advisory locks from those of the application. */
 const LOCK_CLASS = 1_953_656_427;
 
+/** The expression that takes the advisory lock named `$1` until the transaction ends, and is false if it is taken. */
+export const TRY_LOCK = `pg_try_advisory_xact_lock(${LOCK_CLASS}, hashtext($1))`;
+/** Like {@link TRY_LOCK} for the part `$2`. It excludes the lock of the whole, but not that of another part. */
+export const TRY_LOCK_PART = `CASE WHEN pg_try_advisory_xact_lock_shared(${LOCK_CLASS}, hashtext($1))
+  THEN pg_try_advisory_xact_lock(${LOCK_CLASS}, hashtext($2)) END`;
+
 /** Takes the advisory lock of a table until the transaction ends. Resolves with false if another transaction has it. */
 export async function tryLock(sql: Sql, table: string): Promise<boolean> {
-  const [row] = await rowsOf(sql, `SELECT pg_try_advisory_xact_lock(${LOCK_CLASS}, hashtext($1)) AS taken`, [table]);
+  const [row] = await rowsOf(sql, `SELECT ${TRY_LOCK} AS taken`, [table]);
   return row?.['taken'] === true;
-}
-
-/** Like {@link tryLock} for one part of a table. It excludes the lock of the whole table, but not that of another part. */
-export async function tryLockPart(sql: Sql, table: string, part: string): Promise<boolean> {
-  const text = `SELECT pg_try_advisory_xact_lock_shared(${LOCK_CLASS}, hashtext($1)) AS taken`;
-  const [row] = await rowsOf(sql, text, [table]);
-  return row?.['taken'] === true && (await tryLock(sql, `${table} ${part}`));
 }
 
 /** Explains the usual cause of a transaction that was rolled back although its callback resolved. */

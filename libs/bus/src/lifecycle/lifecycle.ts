@@ -6,6 +6,7 @@ import { type Contract, isCall } from '../core/contracts/contract.js';
 import type { EngineRole } from '../core/engine.js';
 import { ENGINE_ROLES, roleOfContract } from '../core/engine-roles.js';
 import { TrunklineError } from '../core/errors/error.js';
+import type { AttachedOutbox } from '../core/port/outbox.js';
 import type { BusHealth } from '../core/monitoring/health.js';
 import { Start } from '../core/start.js';
 import { engineLogger } from '../engine-kit/engine-logger.js';
@@ -29,6 +30,7 @@ export interface ManagedComponents extends FurtherUses {
   readonly discovery: TopicDiscovery;
   readonly announcer: Announcer;
   readonly shutdown: Shutdown;
+  readonly outbox?: { readonly attached: AttachedOutbox } | undefined;
 }
 
 /** Lets a framework run handlers for a shorter time than the bus is connected. */
@@ -192,6 +194,8 @@ export class Lifecycle implements HandlerControl {
       this.#start.run(() => this.#connectAndBind());
       if (this.#isBackground) this.#start.ready().catch((reason: unknown) => this.#fail(reason));
       else await this.#start.ready();
+      // A missing table also fails a background start.
+      if (this.#components.outbox !== undefined) await this.#components.outbox.attached.start();
     } catch (reason) {
       throw this.#fail(reason);
     }
@@ -199,13 +203,14 @@ export class Lifecycle implements HandlerControl {
 
   async #connectAndBind(): Promise<void> {
     const { engine, logger, journal } = this.#deps;
-    const { announcer, discovery, checks } = this.#components;
+    const { announcer, discovery, checks, outbox } = this.#components;
     const connect = (): Promise<void> => engine.start({ logger: engineLogger(logger), willRetry: this.#isBackground });
     const wasHeld = this.#held !== undefined;
     // In the foreground, the engine itself retries for its connect timeout.
     this.#connected = this.#isBackground ? this.#start.step(connect) : connect();
     this.#startEachServer();
     await this.#connected;
+    if (outbox !== undefined) await outbox.attached.connected();
     this.#start.signal.throwIfAborted();
     announcer.connected();
     if (this.#isBackground) this.#checkTransactions();

@@ -6,6 +6,7 @@ import { MissingJobAdmin } from '../core/jobs/job-admin.js';
 import { isJobKind, labelOf } from '../core/contracts/job-kinds.js';
 import type { Backlog } from '../core/monitoring/metrics.js';
 import { checkJobId, notTracked } from '../core/options/tracking-options.js';
+import type { OutboxRouter } from '../outbox/outbox-router.js';
 import { BacklogMetrics } from './backlog-metrics.js';
 import type { FailureRecords } from './failure-records.js';
 import { checkCleanOptions, checkFilter, checkListOptions, checkPurgeOptions, scopeOf } from './job-filters.js';
@@ -37,6 +38,7 @@ export class JobAccess {
     },
     private readonly beforeSend: (contract: Contract) => Promise<void> | undefined,
     private readonly stored: StoredJobAccess,
+    private readonly outbox: OutboxRouter | undefined,
   ) {
     this.metrics = new BacklogMetrics(deps, (queue) => this.backlog(queue));
   }
@@ -49,7 +51,10 @@ export class JobAccess {
       {
         clock: this.deps.clock,
         queue: queue.name,
-        use: (operation) => this.#use(queue, (store) => operation(store.job(queue, id))),
+        use: (operation) => {
+          const use = (): ReturnType<typeof operation> => this.#use(queue, (store) => operation(store.job(queue, id)));
+          return this.outbox?.afterJob(queue, id, use) ?? use();
+        },
         watch: this.stored.watcherOf(queue, id),
         waits: this.#waits,
       },

@@ -19,7 +19,7 @@ export interface EnqueuedJob {
   /**
    * False if an unfinished job had the id and was kept, if `dedupeMs` dropped the job, or if its set is cancelled. With
    * an id or `dedupeMs`, it is undefined if that is not known: in a transaction, on the log-based store, or if the engine
-   * failed after it had stored the record.
+   * failed after it had stored the record. In a database transaction of the `outbox` option, reading it then throws.
    */
   readonly created?: boolean | undefined;
 }

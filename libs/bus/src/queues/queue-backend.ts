@@ -12,6 +12,7 @@ import type { EnqueueOptions, TrackedEnqueueOptions } from '../core/options/send
 import type { PreparedMessage } from '../send/message-builder.js';
 import type { CallOrder } from './call-order.js';
 import type { AnyTrackedQueue, EnqueuedJob, JobStatus, JobStatusOptions, QueueJobs } from './job-types.js';
+import type { UnreadJobs } from './unread-jobs.js';
 import type { PendingMembers } from './pending-members.js';
 import type { Recurrence } from './schedules/recurrence.js';
 
@@ -91,6 +92,7 @@ export interface FeatureContext {
   readonly stored: EngineQueue;
   readonly order: CallOrder;
   readonly members: PendingMembers;
+  readonly unread: UnreadJobs;
 }
 
 /** The operations of `QueueJobs` that every store has. */

@@ -10,7 +10,7 @@ import { HEADER } from '../core/messages/headers.js';
 import { asOrdinaryJob } from '../core/jobs/job-names.js';
 import type { EnqueueOptions, PublishOptions, TrackedEnqueueOptions } from '../core/options/send-options.js';
 import { jobStoreFeature } from './job-options.js';
-import type { PreparedMessage } from './message-builder.js';
+import type { OneWayContract, PreparedMessage } from './message-builder.js';
 import { PayloadCopies } from './payload-copies.js';
 import { queueSettingsOf, withQueueSettings, withoutRelayHeaders } from './queue-settings.js';
 import type { SendBatcher } from './send-batcher.js';
@@ -31,6 +31,8 @@ interface PreparedDependencies extends Pick<BusContext, 'limits' | 'claims' | 'c
   readonly batcher: SendBatcher;
   readonly delays: Delays;
   readonly router: StoredJobRouter;
+  /** By channel, the routes of those among these jobs that the state of a log-based queue must record. */
+  readonly trackedRoutesOf: (messages: readonly OutgoingMessage[]) => ReadonlyMap<string, StoredJobRoute>;
 }
 
 /** Builds messages now and sends them later, possibly from another process. A database outbox is built on this. */
@@ -72,18 +74,29 @@ export class PreparedMessages {
       );
     }
     let built: PreparedMessage | undefined;
-    let copy: PayloadCopy | undefined;
-    const output = async (prepared: PreparedMessage): Promise<void> => {
-      built = contract.kind === 'queue' ? forRelay(prepared, contract) : eventForRelay(prepared, contract);
-      this.#created.add(prepared.message.headers);
-      if (copy !== undefined) this.payloadCopies.keep(built, copy);
-    };
-    await this.deps.sender.build(contract, value, options, output, (claimed) => void (copy = claimed));
+    await this.build(contract, value, options, async (prepared) => void (built = prepared));
     if (built !== undefined) return built;
     throw new TrunklineError(
       'MISUSE',
       `${contract.name}: a send interceptor did not call next, so there is no message to prepare`,
     );
+  }
+
+  /** @internal Calls `output` inside the send interceptors, synchronously if nothing waits. Throws or rejects. */
+  build(
+    contract: OneWayContract,
+    value: unknown,
+    options: EnqueueOptions,
+    output: (built: PreparedMessage) => Promise<void>,
+  ): Promise<unknown> {
+    let copy: PayloadCopy | undefined;
+    const complete = (prepared: PreparedMessage): Promise<void> => {
+      const built = contract.kind === 'queue' ? forRelay(prepared, contract) : eventForRelay(prepared, contract);
+      this.#created.add(prepared.message.headers);
+      if (copy !== undefined) this.payloadCopies.keep(built, copy);
+      return output(built);
+    };
+    return this.deps.sender.build(contract, value, options, complete, (claimed) => void (copy = claimed));
   }
 
   /** @deprecated Use {@link create}. */
@@ -112,13 +125,15 @@ export class PreparedMessages {
     await channels.create([...plain.values()].flatMap((message) => specsOf(channels, message)));
     // Another process may have created a queue in the job store first.
     const routes = plain.size === 0 ? found : await router.routesOf(messages);
+    const tracked = this.deps.trackedRoutesOf(messages.filter((_, at) => routes[at] === undefined));
     const sent = prepared.map(async (each, at) => {
       const { dueAtMs } = each;
       const message = asOrdinaryJob(withoutRelayHeaders(each.message));
       checkPrepared(message, dueAtMs, limits);
       const feature = routes[at] === undefined ? jobStoreFeature(message) : undefined;
       if (feature !== undefined) throw needsJobStore(message.channel, feature);
-      await (routes[at]?.({ ...each, message }) ??
+      const route = routes[at] ?? tracked.get(message.channel);
+      await (route?.({ ...each, message }) ??
         (dueAtMs === undefined ? batcher.send(message) : delays.send(message, dueAtMs)));
     });
     const results = await Promise.allSettled(sent);

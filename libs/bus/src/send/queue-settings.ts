@@ -1,6 +1,7 @@
 import { utf8 } from '@trunkline/kernel';
 import type { Queue } from '../core/contracts/contract.js';
 import type { ChannelSpec, OutgoingMessage } from '../core/engine.js';
+import { propertyOf } from '../core/errors/thrown-value.js';
 import { headerText } from '../core/messages/message.js';
 import { HEADER } from '../core/messages/headers.js';
 
@@ -10,17 +11,24 @@ const SETTINGS_HEADER = 'tl-queue';
 
 type Settings = Partial<Pick<Queue<unknown>, 'partitions' | 'retentionMs' | 'sharing'>>;
 
+/** Makes a relay record the job in the state of a log-based queue, as `enqueue` does. Otherwise only its worker does. */
+export interface Tracking {
+  readonly keepPayloads: boolean;
+}
+
 export interface QueueSettings {
   readonly spec: Omit<ChannelSpec, 'channel'>;
   readonly ownsPartitions: boolean;
+  readonly tracking?: Tracking;
 }
 
 export function withQueueSettings(
   message: OutgoingMessage,
   { partitions, retentionMs, sharing }: Settings,
+  tracking?: Tracking,
 ): OutgoingMessage {
   // JSON has no Infinity.
-  const text = JSON.stringify({ partitions, retentionMs: retentionMs?.toString(), sharing });
+  const text = JSON.stringify({ partitions, retentionMs: retentionMs?.toString(), sharing, tracking });
   return { ...message, headers: new Map(message.headers).set(SETTINGS_HEADER, utf8(text)) };
 }
 
@@ -44,10 +52,12 @@ export function queueSettingsOf({ headers }: OutgoingMessage): QueueSettings | u
     ...(retentionMs > 0 && { retentionMs }),
     isWork: true,
   };
-  return { spec, ownsPartitions: settings.sharing === 'partitions' };
+  const ownsPartitions = settings.sharing === 'partitions';
+  if (settings.tracking === undefined) return { spec, ownsPartitions };
+  return { spec, ownsPartitions, tracking: { keepPayloads: propertyOf(settings.tracking, 'keepPayloads') === true } };
 }
 
-function parse(text: string): Partial<Record<keyof Settings, unknown>> {
+function parse(text: string): Partial<Record<keyof Settings | 'tracking', unknown>> {
   try {
     return Object(JSON.parse(text)) as object;
   } catch {

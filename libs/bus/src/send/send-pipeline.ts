@@ -8,6 +8,7 @@ import type {
   SendOptions,
   EnqueueOptions,
   GatherOptions,
+  PublishOptions,
   RequestOptions,
   StreamOptions,
   TrackedEnqueueOptions,
@@ -19,11 +20,12 @@ import { checkKey } from './send-checks.js';
 import type { SendValidator } from './send-validator.js';
 
 const SEND: Names<SendOptions> = { key: true, headers: true, cause: true, newFlow: true };
+const PUBLISH: Names<PublishOptions> = { ...SEND, outbox: true };
 const REQUEST: Names<RequestOptions> = { ...SEND, timeoutMs: true, signal: true };
 const GATHER: Names<GatherOptions> = { ...REQUEST, replies: true };
 const STREAM: Names<StreamOptions> = { ...REQUEST, creditItems: true };
 const ENQUEUE: Names<EnqueueOptions & TrackedEnqueueOptions> = {
-  ...SEND,
+  ...PUBLISH,
   id: true,
   ifExists: true,
   set: true,
@@ -53,7 +55,7 @@ const JOB_ADVICE: ReadonlyMap<string, string> = new Map([
 ]);
 
 const SEND_OPTIONS: Readonly<Record<SendKind, KnownOptions>> = {
-  publish: { names: SEND },
+  publish: { names: PUBLISH },
   enqueue: { names: ENQUEUE, advice: JOB_ADVICE },
   request: { names: GATHER }, // `gather` is sent as a request.
   requestStream: { names: STREAM },

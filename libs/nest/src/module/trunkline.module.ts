@@ -17,6 +17,7 @@ import {
   type OPTIONS_TYPE,
   type TrunklineModuleOptions,
 } from './module-options.js';
+import { outboxProviders } from './outbox-providers.js';
 import { offerPreview } from '../plan/preview.js';
 import { isStub } from './stub-bus.js';
 import { FEATURE_TOKEN, busToken } from './tokens.js';
@@ -105,6 +106,7 @@ function withBus(definition: DynamicModule, name: string = DEFAULT_BUS, isGlobal
     useFactory: (instance: Bus, options: TrunklineModuleOptions, hooks: TestHooks, host: HttpAdapterHost) =>
       new AsyncApiEndpoint(instance, options, hooks, host),
   };
+  const outbox = outboxProviders(token);
   return {
     ...definition,
     global: isGlobal,
@@ -115,8 +117,9 @@ function withBus(definition: DynamicModule, name: string = DEFAULT_BUS, isGlobal
       bus,
       binder,
       page,
+      ...outbox,
       TrunklineHealthIndicator,
     ],
-    exports: [...(definition.exports ?? []), token, TrunklineHealthIndicator],
+    exports: [...(definition.exports ?? []), token, TrunklineHealthIndicator, ...outbox],
   };
 }

@@ -15,6 +15,7 @@ const NAMES: Names<TrunklineModuleOptions & ModuleExtras> = {
   retry: true,
   limits: true,
   claims: true,
+  outbox: true,
   validateOnSend: true,
   record: true,
   connectInBackground: true,

@@ -4,6 +4,7 @@ import type { AnyEngine } from '../../compat/aliases/engine-types.js';
 import type { Interceptor, SendInterceptor } from '../interceptor.js';
 import type { LimitOptions } from './limits.js';
 import type { BusObserver } from '../monitoring/observer.js';
+import type { OutboxOption } from '../port/outbox.js';
 import type { RetryPolicy } from './retry.js';
 
 /** The options of a bus. All ports are passed in: the bus never reads the system clock or the environment itself. */
@@ -34,6 +35,11 @@ export interface BusOptions {
    * rejected.
    */
   readonly claims?: ClaimCheck;
+  /**
+   * Makes `publish` and `enqueue` join the application's database transaction. Pass the result of `postgresOutbox` from
+   * `trunkline/postgres`. Default: none; every send is direct.
+   */
+  readonly outbox?: OutboxOption;
   /**
    * Validates `schema` and `dto` payloads before they are sent, including replies and stream items. An invalid payload fails
    * with `INVALID_PAYLOAD`. Default: false; payloads are validated only when they are received.

@@ -17,9 +17,15 @@ export interface SendOptions {
   readonly newFlow?: boolean;
 }
 
-export type PublishOptions = SendOptions;
+export interface PublishOptions extends SendOptions {
+  /**
+   * On a bus with the `outbox` option, `false` sends now: outside the database transaction, and without waiting for the
+   * committed messages of its key. Default: true.
+   */
+  readonly outbox?: boolean;
+}
 
-export interface EnqueueOptions extends SendOptions {
+export interface EnqueueOptions extends PublishOptions {
   /**
    * Identifies duplicates, in the `tl-dedupe-id` header. A worker with `idempotent` runs only one job per id within its
    * window. With `dedupeMs`, the engine stores only one.

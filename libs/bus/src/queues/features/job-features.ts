@@ -5,6 +5,7 @@ import { checkJobName } from '../../core/jobs/job-names.js';
 import { errorMessage, propertyOf } from '../../core/errors/thrown-value.js';
 import { checkContract } from '../../core/options/input-types.js';
 import { notTracked } from '../../core/options/tracking-options.js';
+import type { OutboxRouter } from '../../outbox/outbox-router.js';
 import type { JobSet, QueueFeature, QueueSchedules, TenantHandle } from '../feature-types.js';
 import type { StoredJobAccess } from '../job-access.js';
 import { jobName } from '../job-errors.js';
@@ -38,6 +39,7 @@ export class JobFeatures implements StoredJobAccess {
   constructor(
     private readonly deps: FeatureDependencies,
     private readonly beforeSend: (contract: Contract) => Promise<void> | undefined,
+    private readonly outbox: OutboxRouter | undefined,
   ) {}
 
   jobSet(queue: Contract, name: string): JobSet {
@@ -46,7 +48,9 @@ export class JobFeatures implements StoredJobAccess {
     checkJobName(queue.name, 'set', name);
     const { engine, logger, batcher } = this.deps;
     const use = this.#use(queue, 'a set');
-    return new StoredJobSet({ queue: queue.name, engine, logger, use, batcher, prepare: this.#prepareFinalJob }, name);
+    const throughOutbox = this.outbox?.seal.bind(this.outbox, queue, name);
+    const prepare = this.#prepareFinalJob;
+    return new StoredJobSet({ queue: queue.name, engine, logger, use, batcher, prepare, throughOutbox }, name);
   }
 
   tenant(contract: Contract, name: string): TenantHandle {
@@ -101,7 +105,9 @@ export class JobFeatures implements StoredJobAccess {
   }
 
   async *#jobEvents(...watch: Parameters<typeof jobEvents>): ReturnType<typeof jobEvents> {
-    await this.beforeSend(watch[0].queue);
+    const [{ queue, id }] = watch;
+    await this.beforeSend(queue);
+    if (this.outbox !== undefined) await this.outbox.afterJob(queue, id, () => Promise.resolve());
     yield* this.deps.jobEvents(...watch);
   }
 

@@ -3,6 +3,7 @@ import type { BusContext } from '../../core/context.js';
 import type { BusEngine } from '../../core/engine.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import { typeName, wrongType } from '../../core/options/input-types.js';
+import type { PublishOptions } from '../../core/options/send-options.js';
 import type { FinalJob, JobSet, JobSetStatus } from '../feature-types.js';
 import type { AnyQueue } from '../queue-backend.js';
 import type { PreparedMessage } from '../../send/message-builder.js';
@@ -19,6 +20,8 @@ export interface JobSetDependencies extends Pick<BusContext, 'logger'> {
   readonly batcher: SendBatcher;
   /** Builds a job, and creates its queue, whose contract the set's workers may not know. */
   readonly prepare: (queue: AnyQueue, payload: unknown, options: object) => Promise<PreparedMessage>;
+  /** Undefined without the `outbox` option. */
+  readonly throughOutbox: ((options: PublishOptions, seal: () => Promise<boolean>) => Promise<boolean>) | undefined;
 }
 
 /** See {@link JobSet}. */
@@ -33,12 +36,16 @@ export class StoredJobSet implements JobSet {
   }
 
   async seal<In>(job: FinalJob<In>): Promise<boolean> {
-    const { queue: own, use, batcher, prepare } = this.#deps;
+    const { queue: own, throughOutbox } = this.#deps;
     if (typeName(job) !== 'Object') throw wrongType(`${own}: the final job`, 'an object with queue and payload', job);
-    const { queue, payload, ...options } = job;
-    if (Reflect.get(Object(queue), 'kind') !== 'queue')
+    if (Reflect.get(Object(job.queue), 'kind') !== 'queue')
       throw new TrunklineError('MISUSE', `${own}: seal needs the queue of the final job, as in { queue, payload }`);
-    return await use(async ({ members }) => {
+    return await (throughOutbox?.(job, () => this.#seal(job)) ?? this.#seal(job));
+  }
+
+  #seal<In>({ queue, payload, ...options }: FinalJob<In>): Promise<boolean> {
+    const { queue: own, use, batcher, prepare } = this.#deps;
+    return use(async ({ members }) => {
       checkTransactionServer(this.#deps.engine, own, options);
       const earlier = members.sent(this.name);
       const { message, dueAtMs } = await prepare(queue, payload, options);

@@ -56,7 +56,10 @@ export function jobRecord(
 }
 
 /** A copy costs Redis less. The cases that 0.3.0 covers keep their value, because the scripts of its workers make none. */
-function awaitedHeader(queue: AnyQueue | undefined, ifExists: RecordOptions['ifExists']): Uint8Array | undefined {
+export function awaitedHeader(
+  queue: AnyQueue | undefined,
+  ifExists: RecordOptions['ifExists'],
+): Uint8Array | undefined {
   if (queue === undefined || !isTracked(queue) || !dropsJobsSoon(queue)) return undefined;
   return dropsFinishedJobs(queue) && (queue.result !== undefined || ifExists === 'after') ? AWAITED : AWAITED_COPY;
 }

@@ -87,7 +87,7 @@ export class JobStoreAdapter implements JobStoreBackend {
       order: new CallOrder(deps, channel),
     };
     this.#removedSchedules = new RemovedSchedules(this.#deps);
-    this.open = { stored, clock: storeClock, order: this.#deps.order, members: new PendingMembers() };
+    this.open = { stored, clock: storeClock, order: this.#deps.order, members: new PendingMembers(), unread };
   }
 
   channelsOf(): readonly ChannelSpec[] {

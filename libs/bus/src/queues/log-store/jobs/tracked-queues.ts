@@ -1,8 +1,9 @@
 import { PURGEABLE_STATES } from '@trunkline/jobs';
+import { utf8 } from '@trunkline/kernel';
 import type { Channels } from '../../../core/channels.js';
 import type { BusContext } from '../../../core/context.js';
 import { lacksFeature } from '../../../compat/aliases/missing-features.js';
-import type { SubscriptionStatus } from '../../../core/engine.js';
+import type { OutgoingMessage, SubscriptionStatus } from '../../../core/engine.js';
 import { unsupportedFeature } from '../../../core/errors/error.js';
 import { needsJobStore } from '../../../core/contracts/job-kinds.js';
 import type { TrackedEnqueueOptions } from '../../../core/options/send-options.js';
@@ -12,6 +13,10 @@ import { dropsJobsSoon } from '../../job-retention.js';
 import type { HandledKinds, JobOperations, JobsOperations } from '../../queue-backend.js';
 import type { PreparedMessage } from '../../../send/message-builder.js';
 import type { PayloadEncoder } from '../../../send/payload-encoder.js';
+import { HEADER } from '../../../core/messages/headers.js';
+import { headerText } from '../../../core/messages/message.js';
+import type { StoredJobRoute } from '../../../send/prepared.js';
+import { queueSettingsOf } from '../../../send/queue-settings.js';
 import { type Sender, transactionOf } from '../../../send/sender.js';
 import { CallOrder } from '../../call-order.js';
 import type { FailureRecords } from '../../failure-records.js';
@@ -64,6 +69,18 @@ export class TrackedQueues {
         inOrder(() => send(withId.id, prepared), prepared.message.value?.byteLength),
       ),
     );
+  }
+
+  /** One job that asks for tracking decides for its channel, because the others would overtake it. */
+  routesOf(messages: readonly OutgoingMessage[]): ReadonlyMap<string, StoredJobRoute> {
+    const routes = new Map<string, StoredJobRoute>();
+    for (const message of messages) {
+      const tracking = routes.has(message.channel) ? undefined : queueSettingsOf(message)?.tracking;
+      if (tracking === undefined) continue;
+      const name = headerText(message.headers, HEADER.ceType) ?? message.channel;
+      routes.set(message.channel, (job) => this.#sendPrepared(this.#stateOf({ name, ...tracking }), job));
+    }
+    return routes;
   }
 
   createTracker(queue: AnyTrackedQueue, outputs?: AttemptOutputs, kinds?: HandledKinds): JobTracker {
@@ -141,7 +158,16 @@ export class TrackedQueues {
     await Promise.allSettled([...this.#states.values()].map(({ reader }) => reader.close()));
   }
 
-  #stateOf({ name, keepPayloads }: AnyTrackedQueue): QueueState {
+  async #sendPrepared({ order, sender }: QueueState, prepared: PreparedMessage): Promise<void> {
+    const { key, value, headers } = prepared.message;
+    const id = headerText(headers, HEADER.jobId) ?? headerText(headers, HEADER.ceId) ?? this.deps.uniqueId();
+    const message = { ...prepared.message, headers: new Map(headers).set(HEADER.jobId, utf8(id)) };
+    await order.prepared({ id, key }, (inOrder) =>
+      inOrder(() => sender.send(id, 'skip', { ...prepared, message }), value?.byteLength),
+    );
+  }
+
+  #stateOf({ name, keepPayloads }: { readonly name: string; readonly keepPayloads?: boolean }): QueueState {
     let state = this.#states.get(name);
     if (state !== undefined) return state;
     const { deps } = this;

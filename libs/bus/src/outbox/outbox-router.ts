@@ -1,0 +1,101 @@
+import { type BusContext, booleanOption } from '../core/context.js';
+import { TrunklineError } from '../core/errors/error.js';
+import { errorMessage } from '../core/errors/thrown-value.js';
+import { checkContract, wrongType } from '../core/options/input-types.js';
+import type { PublishOptions, TrackedEnqueueOptions } from '../core/options/send-options.js';
+import type { AttachedOutbox, OutboxOption, OutboxTransaction } from '../core/port/outbox.js';
+import { jobName } from '../queues/job-errors.js';
+import type { EnqueuedJob } from '../queues/job-types.js';
+import type { AnyQueue } from '../queues/queue-backend.js';
+import type { ChannelNames } from '../core/channel-names.js';
+import type { OneWayContract } from '../send/message-builder.js';
+import { OutboxOrder, orderScope } from './outbox-order.js';
+import { OutboxWriter, type OutboxWriterDependencies } from './outbox-writer.js';
+import { notInTransaction } from './unsupported.js';
+
+type Sending = Promise<EnqueuedJob | void>;
+
+interface RouterDependencies extends OutboxWriterDependencies, Pick<BusContext, 'engine' | 'limits' | 'logger'> {}
+
+/** With the `outbox` option, decides whether a call joins the application's transaction or goes to the engine. */
+export class OutboxRouter {
+  readonly attached: AttachedOutbox;
+  readonly #order: OutboxOrder;
+  readonly #writer: OutboxWriter;
+
+  constructor(
+    private readonly deps: RouterDependencies,
+    option: OutboxOption,
+    bus: object,
+  ) {
+    if (typeof (option as Partial<OutboxOption> | null)?.attach !== 'function')
+      throw wrongType('outbox', 'the result of postgresOutbox({ current, transaction })', option);
+    this.attached = option.attach(bus);
+    this.#order = new OutboxOrder(deps, this.attached);
+    this.#writer = new OutboxWriter(deps);
+    deps.prepared.relays.add(async () => (this.#order.isIdle ? undefined : 'a call is waiting for the outbox'));
+  }
+
+  /** It is not `async`, because the caller must get the promise whose rejection has been handled. */
+  send(
+    names: ChannelNames,
+    given: OneWayContract,
+    payload: unknown,
+    options: TrackedEnqueueOptions,
+    sendDirectly: () => Sending,
+  ): Sending {
+    try {
+      checkContract(given);
+      const contract = names.of(given);
+      if (isExempt(contract.name, options)) return sendDirectly();
+      const transaction = this.attached.current();
+      if (transaction === undefined) return this.#order.after(orderScope(contract, options), sendDirectly);
+      return this.#write(transaction, contract, payload, options);
+    } catch (reason) {
+      return Promise.reject(reason);
+    }
+  }
+
+  /** Runs an operation of a job's handle once the engine has the job that this process has committed. */
+  afterJob<T>(queue: AnyQueue, id: string, operation: () => Promise<T>): Promise<T> {
+    const scope = orderScope(queue, { id });
+    return this.#order.after(scope, operation, async () => {
+      if ((await this.attached.current()?.hasWritten(scope)) !== true) return;
+      const advice = 'use it after the commit, or enqueue it with { outbox: false }';
+      const detail = `${jobName(queue.name, id)} does not exist until this database transaction commits`;
+      throw new TrunklineError('MISUSE', `${detail}; ${advice}`);
+    });
+  }
+
+  /** Even an exempt seal waits for the members that wait here, or its set would end without them. */
+  seal(queue: AnyQueue, set: string, options: PublishOptions, seal: () => Promise<boolean>): Promise<boolean> {
+    if (!isExempt(queue.name, options) && this.attached.current() !== undefined)
+      throw notInTransaction(queue.name, 'seal');
+    return this.#order.after(orderScope(queue, { set }), seal);
+  }
+
+  /** Resolves when no call waits for the outbox, and the relay has no batch in flight. */
+  async idle(): Promise<void> {
+    await this.#order.idle();
+    await this.attached.idle();
+  }
+
+  #write(
+    transaction: OutboxTransaction,
+    contract: OneWayContract,
+    payload: unknown,
+    options: TrackedEnqueueOptions,
+  ): Sending {
+    const writing = this.#writer.write(transaction, contract, payload, options);
+    // The transaction may commit although nobody awaits the send.
+    writing.catch((reason: unknown) => {
+      const text = `${contract.name}: a send in a database transaction failed`;
+      this.deps.logger.error(text, { error: errorMessage(reason) });
+    });
+    return writing;
+  }
+}
+
+function isExempt(channel: string, { outbox }: PublishOptions): boolean {
+  return outbox !== undefined && !booleanOption(`${channel}: outbox`, outbox);
+}

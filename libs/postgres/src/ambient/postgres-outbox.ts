@@ -1,0 +1,56 @@
+import type { Bus } from '@trunkline/bus';
+import { type Names, OUTBOX_TOKENS, type OutboxOption, unknownOptionWarnings } from '@trunkline/bus/engine';
+import { InboxTable } from '../inbox-table.js';
+import { INBOX_TABLE, PostgresInbox } from '../inbox.js';
+import { OUTBOX_TABLE } from '../outbox-core.js';
+import { OutboxTable } from '../outbox-table.js';
+import { PostgresOutbox } from '../outbox.js';
+import { type Sql, tableName } from '../sql.js';
+import { AmbientOutbox } from './ambient-outbox.js';
+import type { PostgresOutboxOptions } from './options.js';
+import { definitionOf, misuse } from './start-check.js';
+
+OUTBOX_TOKENS.add(PostgresOutbox).add(PostgresInbox);
+
+const NAMES: Names<PostgresOutboxOptions> = {
+  current: true,
+  transaction: true,
+  table: true,
+  pollMs: true,
+  batchSize: true,
+  inbox: true,
+};
+
+/**
+ * Creates the `outbox` option of a bus. Inside a database transaction, `bus.publish` and `bus.enqueue` then write to a
+ * table, and their messages are sent if and only if it commits. The bus runs the relay, and its Nest module provides
+ * `PostgresOutbox` and `PostgresInbox`.
+ *
+ * Start-up fails if a table is missing. The result's `definition` is the SQL that creates both.
+ *
+ * @throws {TrunklineError} `MISUSE` for an invalid option.
+ * @example
+ * outbox: postgresOutbox({
+ *   current: () => (db.manager.queryRunner?.isTransactionActive ? db.manager : undefined),
+ *   transaction: (run) => runInTransaction(run, { propagation: Propagation.REQUIRES_NEW }),
+ * });
+ */
+export function postgresOutbox<S extends Sql>(
+  options: PostgresOutboxOptions<S>,
+): OutboxOption & { readonly definition: string } {
+  for (const name of ['current', 'transaction'] as const) {
+    const type = typeof Reflect.get(Object(options) as object, name);
+    if (type !== 'function') throw misuse(`${name} must be a function, got ${type}`);
+  }
+  const tables = [
+    new OutboxTable(tableName(options.table ?? OUTBOX_TABLE)),
+    new InboxTable(tableName(options.inbox?.table ?? INBOX_TABLE), Infinity),
+  ];
+  return {
+    definition: definitionOf(tables),
+    attach: (bus: Bus) => {
+      for (const text of unknownOptionWarnings('postgresOutbox', options, { names: NAMES })) bus.logger.warn(text);
+      return new AmbientOutbox(bus, options, tables);
+    },
+  };
+}

@@ -1,0 +1,46 @@
+import { TrunklineError } from '@trunkline/bus';
+import { TRANSACTION_ID } from '../snapshot.js';
+import { type Sql, rowsOf } from '../sql.js';
+
+export interface RequiredTable {
+  readonly name: string;
+  readonly definition: string;
+}
+
+export function definitionOf(tables: readonly RequiredTable[]): string {
+  const schemas = new Set(tables.flatMap(({ name }) => name.split('.').slice(0, -1)));
+  const statements = [...schemas].map((schema) => `CREATE SCHEMA IF NOT EXISTS ${schema}`);
+  return [...statements, ...tables.map(({ definition }) => definition)].map((text) => `${text};`).join('\n');
+}
+
+export function misuse(detail: string): TrunklineError {
+  return new TrunklineError('MISUSE', `postgresOutbox: ${detail}`);
+}
+
+/** Throws `MISUSE`, with the SQL to run, if a table is missing. */
+export async function checkTables(sql: Sql, tables: readonly RequiredTable[]): Promise<void> {
+  const missing: RequiredTable[] = [];
+  for (const table of tables)
+    if ((await valueOf(sql, 'to_regclass($1::text)::text', [table.name])) === null) missing.push(table);
+  if (missing.length === 0) return;
+  const names = missing.map(({ name }) => name).join(' and ');
+  throw misuse(`the database lacks ${names}; run this SQL in a migration:\n${definitionOf(missing)}`);
+}
+
+/** At a higher level, a relay would see, and send again, the rows that another one has just sent. */
+export async function checkIsolation(sql: Sql): Promise<void> {
+  const level = String(await valueOf(sql, `current_setting('transaction_isolation')`)).toUpperCase();
+  if (!level.startsWith('READ ')) throw misuse(`transaction(run) must use READ COMMITTED, but it uses ${level}`);
+}
+
+/** Libraries fall back to their pool outside a transaction, where every statement commits by itself. */
+export async function checkIsTransaction(sql: Sql): Promise<void> {
+  const first = await valueOf(sql, TRANSACTION_ID);
+  if (first === (await valueOf(sql, TRANSACTION_ID))) return;
+  throw misuse('current() must return the open transaction or undefined, but its result is not in a transaction');
+}
+
+async function valueOf(sql: Sql, expression: string, parameters: unknown[] = []): Promise<unknown> {
+  const [row] = await rowsOf(sql, `SELECT ${expression} AS value`, parameters);
+  return row?.['value'];
+}
