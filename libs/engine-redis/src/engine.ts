@@ -5,6 +5,7 @@ import {
   type Deliver,
   type EngineCapabilities,
   type EngineQueue,
+  type EngineCloseOptions,
   type EngineStartOptions,
   EngineWithAliases,
   ExclusiveRun,
@@ -14,6 +15,7 @@ import {
   type SubscriptionOptions,
   TrunklineError,
   retryAfterStall,
+  unlessAborted,
   waitAtMost,
   warnAboutShortLeases,
 } from '@trunkline/bus/engine';
@@ -112,6 +114,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
       address: `redis://${where}/${database}?prefix=${prefix}`,
       storageId: () => this.#withContext(storageId),
       maxMessageBytes: this.#settings.maxMessageBytes,
+      deliveryTimeoutMs: options.deliveryTimeoutMs,
       defaultLeaseMs: this.#settings.blockMs,
       durable: true,
       multiProcess: true,
@@ -231,7 +234,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
     return this.#requireRunning().context.reads.client;
   }
 
-  async close(): Promise<void> {
+  async close({ signal }: EngineCloseOptions = {}): Promise<void> {
     this.#closed.abort();
     clearInterval(this.#keepAlive);
     this.#abortStart?.();
@@ -240,14 +243,21 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
     this.#running = undefined;
     if (running === undefined) return;
     running.outages.shutdownStarted();
+    await unlessAborted(signal, () => this.#flush(running)).catch((reason: unknown) => {
+      if (signal?.aborted !== true) throw reason;
+    });
+    running.routers.close();
+    closeAll(running.context);
+    running.outages.close();
+  }
+
+  async #flush(running: Running): Promise<void> {
     await Promise.all([...this.#subscriptions].map((subscription) => subscription.close(CLOSE_DEADLINE_MS)));
     await running.jobs.close();
     running.routers.close();
     const bestEffort = waitAtMost(this.#settings.clock, BEST_EFFORT_CLOSE_MS, running.bestEffort.close());
     await Promise.all([running.publisher.close(), bestEffort]);
     await running.context.trimmer.close();
-    closeAll(running.context);
-    running.outages.close();
   }
 
   async #start(logger: Logger): Promise<void> {
