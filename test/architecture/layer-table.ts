@@ -133,6 +133,7 @@ export const BUS_FOLDERS = [
   'announcements',
   'plan',
   'lifecycle',
+  'outbox',
   'compat',
 ];
 

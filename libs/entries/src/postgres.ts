@@ -10,6 +10,7 @@ export {
   PostgresInbox,
   PostgresOutbox,
   postgresOutbox,
+  type PostgresOutboxConfig,
   type PostgresOutboxOptions,
   type Sql,
   type Transaction,

@@ -1,5 +1,5 @@
 export type { PostgresOutboxOptions } from './ambient/options.js';
-export { postgresOutbox } from './ambient/postgres-outbox.js';
+export { type PostgresOutboxConfig, postgresOutbox } from './ambient/postgres-outbox.js';
 export { type InboxOptions, PostgresInbox } from './inbox.js';
 export type { OutboxOptions } from './outbox-core.js';
 export { type OutboxJob, type OutboxJobOptions, PostgresOutbox } from './outbox.js';

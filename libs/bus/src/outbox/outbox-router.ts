@@ -4,6 +4,7 @@ import { errorMessage } from '../core/errors/thrown-value.js';
 import { checkContract, wrongType } from '../core/options/input-types.js';
 import type { PublishOptions, TrackedEnqueueOptions } from '../core/options/send-options.js';
 import type { AttachedOutbox, OutboxOption, OutboxTransaction } from '../core/port/outbox.js';
+import type { JobOutbox } from '../queues/job-access.js';
 import { jobName } from '../queues/job-errors.js';
 import type { EnqueuedJob } from '../queues/job-types.js';
 import type { AnyQueue } from '../queues/queue-backend.js';
@@ -18,7 +19,7 @@ type Sending = Promise<EnqueuedJob | void>;
 interface RouterDependencies extends OutboxWriterDependencies, Pick<BusContext, 'engine' | 'limits' | 'logger'> {}
 
 /** With the `outbox` option, decides whether a call joins the application's transaction or goes to the engine. */
-export class OutboxRouter {
+export class OutboxRouter implements JobOutbox {
   readonly attached: AttachedOutbox;
   readonly #order: OutboxOrder;
   readonly #writer: OutboxWriter;
@@ -56,7 +57,6 @@ export class OutboxRouter {
     }
   }
 
-  /** Runs an operation of a job's handle once the engine has the job that this process has committed. */
   afterJob<T>(queue: AnyQueue, id: string, operation: () => Promise<T>): Promise<T> {
     const scope = orderScope(queue, { id });
     return this.#order.after(scope, operation, async () => {

@@ -6,7 +6,7 @@ import { MissingJobAdmin } from '../core/jobs/job-admin.js';
 import { isJobKind, labelOf } from '../core/contracts/job-kinds.js';
 import type { Backlog } from '../core/monitoring/metrics.js';
 import { checkJobId, notTracked } from '../core/options/tracking-options.js';
-import type { OutboxRouter } from '../outbox/outbox-router.js';
+import type { PublishOptions } from '../core/options/send-options.js';
 import { BacklogMetrics } from './backlog-metrics.js';
 import type { FailureRecords } from './failure-records.js';
 import { checkCleanOptions, checkFilter, checkListOptions, checkPurgeOptions, scopeOf } from './job-filters.js';
@@ -21,6 +21,14 @@ export interface StoredJobAccess {
   watcherOf(queue: AnyTrackedQueue, id: string): JobHandle['watch'];
   listsOf(queue: AnyTrackedQueue): Pick<QueueJobs, 'sets' | 'tenants' | 'watch'>;
   endWatches(): void;
+}
+
+/** How the `outbox` option takes part in the operations on jobs and sets. */
+export interface JobOutbox {
+  /** Runs an operation of a job's handle once the engine has the job that this process has committed. */
+  afterJob<T>(queue: AnyQueue, id: string, operation: () => Promise<T>): Promise<T>;
+  /** Throws `UNSUPPORTED` in a database transaction, unless the seal is exempt. */
+  seal(queue: AnyQueue, set: string, options: PublishOptions, seal: () => Promise<boolean>): Promise<boolean>;
 }
 
 /** Implements `bus.job`, `bus.jobs` and `bus.backlog` on whichever store a queue has. */
@@ -38,7 +46,7 @@ export class JobAccess {
     },
     private readonly beforeSend: (contract: Contract) => Promise<void> | undefined,
     private readonly stored: StoredJobAccess,
-    private readonly outbox: OutboxRouter | undefined,
+    private readonly outbox: JobOutbox | undefined,
   ) {
     this.metrics = new BacklogMetrics(deps, (queue) => this.backlog(queue));
   }

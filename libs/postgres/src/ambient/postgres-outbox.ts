@@ -21,12 +21,18 @@ const NAMES: Names<PostgresOutboxOptions> = {
   inbox: true,
 };
 
+/** The result of {@link postgresOutbox}. */
+export interface PostgresOutboxConfig extends OutboxOption {
+  /** The SQL statements that create the tables of the outbox and the inbox. Run them in a migration. */
+  readonly definition: string;
+}
+
 /**
  * Creates the `outbox` option of a bus. Inside a database transaction, `bus.publish` and `bus.enqueue` then write to a
  * table, and their messages are sent if and only if it commits. The bus runs the relay, and its Nest module provides
  * `PostgresOutbox` and `PostgresInbox`.
  *
- * Start-up fails if a table is missing. The result's `definition` is the SQL that creates both.
+ * Start-up fails if a table is missing.
  *
  * @throws {TrunklineError} `MISUSE` for an invalid option.
  * @example
@@ -35,9 +41,7 @@ const NAMES: Names<PostgresOutboxOptions> = {
  *   transaction: (run) => runInTransaction(run, { propagation: Propagation.REQUIRES_NEW }),
  * });
  */
-export function postgresOutbox<S extends Sql>(
-  options: PostgresOutboxOptions<S>,
-): OutboxOption & { readonly definition: string } {
+export function postgresOutbox<S extends Sql>(options: PostgresOutboxOptions<S>): PostgresOutboxConfig {
   for (const name of ['current', 'transaction'] as const) {
     const type = typeof Reflect.get(Object(options) as object, name);
     if (type !== 'function') throw misuse(`${name} must be a function, got ${type}`);

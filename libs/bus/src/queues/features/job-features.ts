@@ -5,9 +5,8 @@ import { checkJobName } from '../../core/jobs/job-names.js';
 import { errorMessage, propertyOf } from '../../core/errors/thrown-value.js';
 import { checkContract } from '../../core/options/input-types.js';
 import { notTracked } from '../../core/options/tracking-options.js';
-import type { OutboxRouter } from '../../outbox/outbox-router.js';
 import type { JobSet, QueueFeature, QueueSchedules, TenantHandle } from '../feature-types.js';
-import type { StoredJobAccess } from '../job-access.js';
+import type { JobOutbox, StoredJobAccess } from '../job-access.js';
 import { jobName } from '../job-errors.js';
 import type { AnyTrackedQueue, JobHandle, QueueJobs } from '../job-types.js';
 import type { AnyQueue } from '../queue-backend.js';
@@ -39,7 +38,7 @@ export class JobFeatures implements StoredJobAccess {
   constructor(
     private readonly deps: FeatureDependencies,
     private readonly beforeSend: (contract: Contract) => Promise<void> | undefined,
-    private readonly outbox: OutboxRouter | undefined,
+    private readonly outbox: JobOutbox | undefined,
   ) {}
 
   jobSet(queue: Contract, name: string): JobSet {
