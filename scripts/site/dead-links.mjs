@@ -10,7 +10,9 @@ export async function findDeadLinks() {
   const { url: root, close } = await serveSite(0);
   try {
     const linksToSkip = async (link) => !link.startsWith(root);
-    const { links } = await check({ path: root, recurse: true, checkFragments: true, concurrency: 8, linksToSkip });
+    // `retryErrors` repeats a request that got no response. A missing page still fails immediately.
+    const options = { recurse: true, checkFragments: true, concurrency: 8, retryErrors: true, linksToSkip };
+    const { links } = await check({ path: root, ...options });
     const dead = links.filter(({ state }) => state === 'BROKEN');
     return dead.map(({ parent, url }) => `${parent}: ${url}`.replaceAll(root, '/'));
   } finally {

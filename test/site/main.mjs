@@ -66,8 +66,20 @@ void test('the search finds a word in the text of a page', async () => {
   await page.locator('main').getByText('drainMs').first().waitFor();
 });
 
+for (const query of ['retry', 'delay job']) {
+  void test(`the search for "${query}" leads with guides`, async () => {
+    await open('README.md');
+    await page.getByRole('button', { name: 'Search' }).click();
+    await page.locator('#localsearch-input').fill(query);
+    const results = page.locator('.VPLocalSearchBox .result');
+    await results.nth(2).waitFor();
+    const paths = await results.evaluateAll((all) => all.map(({ pathname }) => pathname));
+    for (const path of paths.slice(0, 3)) assert.match(path, /^\/docs\/(?!internals|reference)/);
+  });
+}
+
 void test('a link to a source file shows the file', async () => {
-  await open('CONTRIBUTING.md');
+  await open('test/README.md');
   await page.locator('main a[href*="parts.mjs"]').first().click();
   await page.getByRole('heading', { name: 'scripts/checks/parts.mjs' }).waitFor();
   await screenshot('source');

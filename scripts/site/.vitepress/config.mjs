@@ -5,6 +5,16 @@ import { HTML, OUTPUT, PAGES } from '../folders.mjs';
 import { gitHostMarkdown } from '../git-host-markdown.mjs';
 import { sidebar } from '../sidebar.mjs';
 
+/**
+ * Ranks the guides first. VitePress sends the text of this function to the browser, so it cannot use outer variables.
+ *
+ * @type {(path: string) => number}
+ */
+const boostDocument = (path) => {
+  if (path.startsWith('/docs/reference/')) return 0.3;
+  return path.startsWith('/docs/') && !path.startsWith('/docs/internals/') ? 1 : 0.1;
+};
+
 export default defineConfig({
   title: 'Trunkline',
   description: 'A message bus for NestJS services',
@@ -30,6 +40,6 @@ export default defineConfig({
     ],
     sidebar: sidebar(),
     outline: [2, 3],
-    search: { provider: 'local', options: { detailedView: true } },
+    search: { provider: 'local', options: { detailedView: true, miniSearch: { searchOptions: { boostDocument } } } },
   },
 });
