@@ -353,8 +353,8 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
     const { bootstrap, connectTimeoutMs } = this.#settings;
     for (let remaining = bootstrap.length; ; remaining--) {
       try {
-        await client.cluster.features(undefined, { timeoutMs: connectTimeoutMs });
-        return await client.connect();
+        await Promise.all([client.cluster.features(undefined, { timeoutMs: connectTimeoutMs }), client.connect()]);
+        return;
       } catch (reason) {
         if (remaining === 1 || !(reason instanceof KafkaError) || reason.code !== 'DISCONNECTED') throw reason;
       }

@@ -12,7 +12,7 @@ export async function checkStatedSettings(
 ): Promise<void> {
   const timed = specs.filter(({ retentionMs, compact }) => retentionMs !== undefined && compact !== true);
   const resources = [...new Set(timed.map(({ channel }) => channel))].map((name) => ({ type: 'topic', name }) as const);
-  const options = { names: ['retention.ms'], timeoutMs: DESCRIBE_TIMEOUT_MS };
+  const options = { names: ['retention.ms'], timeoutMs: DESCRIBE_TIMEOUT_MS, sharesConnection: true };
   const described =
     timed.length === 0 ? undefined : await admin.configs.describe(resources, options).catch(() => undefined);
   const warnings = new Set<string>();
