@@ -27,6 +27,7 @@ describe('the error of a broker', () => {
     const broker = await EmbeddedBroker.start({ memory: true, listeners: `PLAINTEXT://${address}`, set });
     const started = busOn(broker, { brokers: [address] }).start();
     await expect(started).rejects.toMatchObject(unavailable(new RegExp(`${advertised}.*advertised.listeners`)));
+    await until('the queue has been checked too', () => fixture.warnings.includes('mail: '));
     expect(fixture.warnings).toMatch(/mail: .*did not report its clients.*advertised.listeners/);
     expect(fixture.warnings).not.toContain('earlier release');
   }, 60_000);

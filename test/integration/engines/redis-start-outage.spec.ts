@@ -12,7 +12,7 @@ describeUnless(whyLeftOut('redis-server'), 'a subscriber whose Redis goes down w
   const fixture = new RedisFixture();
 
   /** The outage begins when the script is first sent, and lasts until `isDown` is reset. */
-  async function outageAt({ sha }: { sha: string }) {
+  async function outageAt({ sha, lua }: { sha: string; lua: string }) {
     const server = await fixture.server();
     const outage = { hasBegun: false, isDown: false };
     const proxy = createServer((client) => {
@@ -20,7 +20,7 @@ describeUnless(whyLeftOut('redis-server'), 'a subscriber whose Redis goes down w
       for (const socket of [client, upstream]) socket.on('error', () => {});
       upstream.pipe(client).on('close', () => upstream.destroy());
       client.on('data', (chunk) => {
-        if (!outage.hasBegun && chunk.includes(sha)) outage.hasBegun = outage.isDown = true;
+        if (!outage.hasBegun && (chunk.includes(sha) || chunk.includes(lua))) outage.hasBegun = outage.isDown = true;
         if (outage.isDown) client.destroy();
         else upstream.write(chunk);
       });

@@ -17,6 +17,7 @@ import {
   partitionQuery,
   positionedJob,
   sumJobCounts,
+  unlessAborted,
 } from '@trunkline/bus/engine';
 import { type JobClient, JobPartitionClient, JobSetClient, JobTenantClient, partitionOfKey } from '@trunkline/client';
 import {
@@ -88,7 +89,7 @@ export class KafkaQueue implements EngineQueue {
     const worker: KafkaWorker = new KafkaWorker(this.client, this.topic, options, () => this.workers.delete(worker));
     this.workers.add(worker);
     try {
-      await worker.joined();
+      await unlessAborted(given.signal, () => worker.joined());
       return worker;
     } catch (reason) {
       await worker.close();

@@ -6,6 +6,7 @@ import {
   type SubscriptionCapacity,
   type SubscriptionOptions,
   type SubscriptionStatus,
+  unlessAborted,
 } from '@trunkline/bus/engine';
 import { type Cluster, type TopicImage, nameOfPartition } from '@trunkline/client';
 import { asTrunklineError } from '../errors.js';
@@ -57,7 +58,7 @@ export class LeaseSubscription<L extends Lease> implements Subscription {
     const member = subscription.#member;
     spec.shared.open.add(subscription);
     try {
-      const ready = Promise.race([member.ready(), subscription.ended]);
+      const ready = unlessAborted(spec.options.signal, () => Promise.race([member.ready(), subscription.ended]));
       await awaitReady(spec.cluster, spec.options.channels, ready, () => member.lastError ?? 'its group is not ready');
     } catch (reason) {
       await subscription.close(0);

@@ -13,6 +13,7 @@ import {
   mergeJobPages,
   partitionQuery,
   sumJobCounts,
+  unlessAborted,
 } from '@trunkline/bus/engine';
 import {
   type FinishedJobChange,
@@ -94,7 +95,7 @@ export class RedisQueue implements EngineQueue {
     const worker = new RedisJobWorker(this.partitions, this.#monitor, options, () => this.#workers.delete(worker));
     this.#workers.add(worker);
     try {
-      await worker.start();
+      await unlessAborted(options.signal, () => worker.start());
     } catch (reason) {
       await worker.close();
       throw reason;

@@ -19,8 +19,9 @@ import {
   checkMessage,
   propagatedHeaders,
   resolveLimits,
+  SetUpWaits,
 } from '@trunkline/bus/engine';
-import { type Clock, utf8 } from '@trunkline/kernel';
+import { type Clock, fromUtf8, utf8 } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { misuse } from '../errors.js';
 import { sharedEngine } from '../module/shared-engine.js';
@@ -62,6 +63,7 @@ export class RecordClient {
   readonly #names: ChannelNames;
   readonly #combination: EngineCombination | undefined;
   readonly #replyChannel: string;
+  readonly #setUps: SetUpWaits;
   readonly #inbox: InboxPartition;
   readonly #parser: KafkaParser;
   readonly #pending = new Map<string, Pending>();
@@ -78,6 +80,7 @@ export class RecordClient {
     this.#clock = clock;
     this.#limits = resolveLimits(limits, engine);
     this.#batcher = new SendBatcher(engine, this.#limits);
+    this.#setUps = new SetUpWaits({ engine: this.engine, clock, limits: this.#limits });
     const propagated = propagatedHeaders(options.propagateHeaders);
     this.#names = new ChannelNames(options.channelNames);
     this.#flowIds = new FlowIds(this.engine.capabilities, this.#limits, options.flowIds ?? true, propagated);
@@ -102,6 +105,7 @@ export class RecordClient {
 
   async close(deadline: ShutdownDeadline): Promise<void> {
     await deadline.wait(Promise.all([this.#inbox.close(), this.#batcher.idle()]));
+    this.#setUps.close();
     await deadline.close(this.engine);
   }
 
@@ -155,8 +159,8 @@ export class RecordClient {
   }
 
   async #request(id: string, route: string, packet: ReadPacket, inherited: Headers): Promise<void> {
-    await this.#inbox.open();
     const { timeoutMs = TIMEOUT_MS, replyPartition = 'text' } = this.#options;
+    await this.#setUps.wait(`inbox ${this.#replyChannel}`, () => this.#inbox.open(), timeoutMs);
     const headers = new Map([
       [KafkaHeaders.CORRELATION_ID as string, utf8(id)],
       [KafkaHeaders.REPLY_TOPIC, utf8(this.#replyChannel)],
@@ -175,9 +179,12 @@ export class RecordClient {
   ): Promise<void> {
     const name = topicOf(route);
     const channel = this.#names.channelOf(name);
-    StartupGate.beforeSend(name, transportHeaders.has(KafkaHeaders.REPLY_TOPIC));
+    const isRequest = transportHeaders.has(KafkaHeaders.REPLY_TOPIC);
+    StartupGate.beforeSend(name, isRequest);
     this.#combination?.declare(channel, 'topic');
-    await this.engine.ensure([{ channel }]);
+    const timeoutMs = isRequest ? (this.#options.timeoutMs ?? TIMEOUT_MS) : undefined;
+    await this.#setUps.wait(channel, () => this.engine.ensure([{ channel }]), timeoutMs);
+    if (isRequest && !this.#pending.has(fromUtf8(transportHeaders.get(KafkaHeaders.CORRELATION_ID)!))) return;
     if (this.#usesJson) markAsJson(transportHeaders);
     const packet = this.#usesJson
       ? jsonPacket(data)

@@ -6,6 +6,7 @@ import {
   type SubscriptionOptions,
   type SubscriptionStatus,
   TrunklineError,
+  unlessAborted,
 } from '@trunkline/bus/engine';
 import { asError, sleep } from '@trunkline/kernel';
 import type { ChannelConfig } from '../../channels.js';
@@ -82,7 +83,7 @@ export class LeasingSubscription implements Subscription {
     const subscription = new LeasingSubscription(context, options, group, deliver, open);
     open.add(subscription);
     try {
-      await subscription.#start();
+      await unlessAborted(options.signal, () => subscription.#start());
     } catch (reason) {
       await subscription.close(0);
       throw TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
