@@ -10,7 +10,13 @@ const BACKOFF = exponential(250, 5_000);
 /** While start-up keeps failing, at most one warning is logged in this interval. */
 const LOG_INTERVAL_MS = 60_000;
 /** Errors of the environment. A rejected login or a missing permission can be fixed on the broker, like an outage. */
-const RETRIED: ReadonlySet<ErrorCode> = new Set(['ENGINE_UNAVAILABLE', 'ENGINE_REFUSED', 'TIMED_OUT', 'OVERLOADED']);
+const RETRIED: ReadonlySet<ErrorCode> = new Set([
+  'ENGINE_UNAVAILABLE',
+  'ENGINE_REFUSED',
+  'TIMED_OUT',
+  'OVERLOADED',
+  'STORE_UNAVAILABLE',
+]);
 
 /** What the starts of one bus share. */
 export class StartPolicy {
@@ -85,7 +91,7 @@ export class Start {
         return this.#enter('starting');
       } catch (reason) {
         const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
-        if (!RETRIED.has(error.code) && !(error instanceof CodecUnavailable)) throw error;
+        if (!RETRIED.has(error.code)) throw error;
         const isDeferred = error instanceof MissingExternalTopic && this.policy.isBackground;
         if (!isDeferred) this.policy.report(error, count);
         else if (this.state !== 'deferred') this.policy.deps.logger.info(`Waiting in the background: ${error.detail}`);

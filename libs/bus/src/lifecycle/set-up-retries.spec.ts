@@ -123,15 +123,19 @@ describe('on a running bus', () => {
     expect(worker.health().state).toBe(state);
   });
 
-  it.each([/./, /history/])('a table loads after its ready() has rejected in %s', async (steps) => {
+  it.each([
+    [/./, 'ENGINE_UNAVAILABLE'],
+    [/history/, 'ENGINE_UNAVAILABLE'],
+    [/history/, 'STORE_UNAVAILABLE'],
+  ] as const)('a table loads after its ready() has rejected in %s with %s', async (steps, code) => {
     const { bus, faults } = await running(/none/);
     await bus.publish(Flags, 1, { key: 'on' });
-    faults.steps = steps;
+    Object.assign(faults, { steps, code });
     const table = bus.table(Flags);
     const ready = track(table.ready());
     await world.pass(20_000);
     expect({ ready: ready.result, status: bus.health().status }).toEqual({
-      ready: 'ENGINE_UNAVAILABLE',
+      ready: code,
       status: 'down',
     });
     faults.steps = undefined;
@@ -171,6 +175,15 @@ describe('on a running bus', () => {
     await world.pass(1_000);
     expect(calls.map(({ result }) => result)).toEqual(['ENGINE_UNAVAILABLE', 'resolved']);
     expect(seen).toEqual([60_000]);
+  });
+
+  it('drain() finishes an operation on a job that waits for its queue to open', async () => {
+    const { bus, faults } = await running(/open/);
+    faults.until = new Promise((resolve) => world.clock.after(500, resolve));
+    const cancel = track(bus.job(queue('reports', json(), { tracked: true }), 'a').cancel());
+    const drained = bus.drain().then(() => cancel.result);
+    await world.pass(1_000);
+    expect(await drained).toBe('resolved');
   });
 
   it('close() ends the retries of a call, a handler and a table', async () => {

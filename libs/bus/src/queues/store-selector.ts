@@ -38,6 +38,8 @@ export function schedulesChannel(service: string): string {
 export class StoreSelector {
   readonly #chosen = new Map<string, Choice>();
   readonly #opening = new Map<string, Promise<Choice>>();
+  /** The queues whose opening an operation has waited for. A shutdown does not wait for those that only a start needs. */
+  readonly #awaited = new Set<string>();
   readonly #moving = new Map<string, MovingBackend>();
   /** The queues whose workers in this process own partitions. */
   readonly #needingLog = new Set<string>();
@@ -56,6 +58,7 @@ export class StoreSelector {
    * in call order, and before any later one.
    */
   use<T>(queue: AnyQueue, operation: (store: QueueBackend) => Promise<T>): Promise<T> {
+    if (!this.#chosen.has(queue.name)) this.#awaited.add(queue.name);
     return this.#use(queue, operation, 0);
   }
 
@@ -81,7 +84,7 @@ export class StoreSelector {
   }
 
   storeOf(queue: AnyQueue): Promise<QueueBackend> {
-    return this.use(queue, (store) => Promise.resolve(store));
+    return this.#use(queue, (store) => Promise.resolve(store), 0);
   }
 
   /** The server-side store of a channel, if it has one. Without the queue's contract, nothing is created. */
@@ -183,7 +186,10 @@ export class StoreSelector {
 
   /** Resolves when no send to the server-side store is pending. */
   async idle(): Promise<void> {
-    await this.deps.setUps.idle();
+    await Promise.allSettled([
+      this.deps.setUps.idle(),
+      ...[...this.#awaited].flatMap((name) => this.#opening.get(name) ?? []),
+    ]);
     for (const store of this.#moving.values()) await store.idle().then(() => store.moved?.idle());
     for (const store of this.#chosen.values()) await store?.idle();
   }
