@@ -1,6 +1,6 @@
 import { Bus, type BusOptions } from '@trunkline/bus';
 import { type Clock, silentLogger } from '@trunkline/kernel';
-import { nodeClock, nodeRandom } from '@trunkline/platform';
+import { nodeRandom } from '@trunkline/platform';
 import type { Pattern, Registered } from './patterns.js';
 import { TimerTracker } from './timer-tracker.js';
 
@@ -21,11 +21,7 @@ export class Instance {
     options: Pick<BusOptions, 'channelNames' | 'connectInBackground'>,
   ) {
     const warn = (message: string) => void this.warnings.push(message);
-    // The users of one clock share some timers. Also, the tracker cannot follow a delivery into its async context.
-    const clock: Clock = {
-      ...nodeClock,
-      after: (delayMs, run) => this.timers.track(() => nodeClock.after(delayMs, run)),
-    };
+    const { clock } = this.timers;
     this.bus = new Bus({
       ...options,
       service: 'shop',

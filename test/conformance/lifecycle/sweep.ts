@@ -1,14 +1,15 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, beforeAll, it } from '@jest/globals';
+import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { KafkaEngine } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
 import { type Clock, asError } from '@trunkline/kernel';
-import { freePort, startRedis } from '@trunkline/testing';
+import { freePort, startRedis, until } from '@trunkline/testing';
 import { startTrunkline } from '../engines/trunkline-process.js';
 import { KAFKA_FRAMING, REDIS_FRAMING } from './framing.js';
 import { PATTERNS } from './patterns.js';
 import type { Scenario } from './scenarios.js';
-import { type Server, Trial } from './trial.js';
+import { sharedTimers } from './timer-tracker.js';
+import { RELEASE_MS, type Server, Trial } from './trial.js';
 
 /** Trials overlap, because most of their time is spent waiting. Only this many are being set up at a time. */
 const CONCURRENCY = 4;
@@ -59,6 +60,10 @@ export function describeCases(cases: readonly Case[], select: Select): void {
   }, TIMEOUT_MS);
   afterAll(() => Promise.all(ENGINES.map((engine) => servers[engine].close())));
   for (const [index, each] of cases.entries()) it(nameOf(each), () => outcomes[index]);
+  it('leaves no shared timer', async () => {
+    await until('the release', () => sharedTimers.pending().length === 0, RELEASE_MS).catch(() => {});
+    expect(sharedTimers.pending().map(({ stack }) => stack)).toEqual([]);
+  });
 }
 
 export function nameOf({ engine, scenario, pattern }: Case): string {

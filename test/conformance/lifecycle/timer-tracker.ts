@@ -1,5 +1,8 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
+import type { Clock } from '@trunkline/kernel';
+import { nodeClock } from '@trunkline/platform';
 
+const untrackedClock = { ...nodeClock };
 const current = new AsyncLocalStorage<Map<NodeJS.Timeout, Error>>();
 
 // Jest gives each spec file its own globals. Replacing them also finds the timers of libraries, and unreferenced ones.
@@ -16,6 +19,8 @@ for (const name of ['setTimeout', 'setInterval'] as const) {
 
 /** Finds the timers of one bus, among those of many in this process. */
 export class TimerTracker {
+  /** Its timers are tracked even in a delivery, which has an async context of its own. */
+  readonly clock: Clock = { ...untrackedClock, after: (ms, run) => this.track(() => untrackedClock.after(ms, run)) };
   readonly #timers = new Map<NodeJS.Timeout, Error>();
 
   /** Tracks the timers that `action` creates, and those of all asynchronous work that follows from it. */
@@ -28,3 +33,7 @@ export class TimerTracker {
     return [...this.#timers].filter(([timer]) => !Reflect.get(timer, '_destroyed')).map(([, origin]) => origin);
   }
 }
+
+/** Periodic work on the default clock shares its timers between buses, so they end only with the last one. */
+export const sharedTimers = new TimerTracker();
+Object.assign(nodeClock, sharedTimers.clock);

@@ -12,7 +12,7 @@ import { RequestProxy } from './request-proxy.js';
 /** Longer than a session, which the member of a lost connection may keep. */
 export const RECOVERY_MS = 40_000;
 /** Much shorter than a session, so a member that has not left is still counted. */
-const RELEASE_MS = 1_500;
+export const RELEASE_MS = 1_500;
 const BRIEF_OUTAGE_MS = 300;
 
 export interface Server {
