@@ -16,6 +16,7 @@ import {
   whyLeftOut,
 } from '@trunkline/testing';
 import { sharedEngine } from '../../../libs/nest/src/module/shared-engine.js';
+import { withCapabilitiesOf } from '../../../libs/nest/src/testing/production-capabilities.js';
 import { Database, Echo, Events, WAIT_MS } from './outbox-option-fixture.js';
 
 const tracked = { tracked: true, result: json<string>() } as const;
@@ -120,6 +121,8 @@ function describeEngine(db: Database, create: () => BusEngine, hasJobStore = tru
 describeUnless(whyLeftOut('postgresql'), 'the outbox option', () => {
   const db = new Database();
   describe('in memory', () => describeEngine(db, () => memory()));
+  describe('with log-based queues', () =>
+    describeEngine(db, () => withCapabilitiesOf('apache-kafka', memory(), memory), false));
   describe('on the broker', () => describeEngine(db, () => embedded({ memory: true })));
 
   describeUnless(whyLeftOut('redis-server'), 'with Redis', () => {
