@@ -4,7 +4,7 @@ import { SHUTDOWN_WAIT_MS } from './options/run-times.js';
 import { waitAtMost } from './waiting.js';
 
 /** The time for sends and acknowledgements after the wait for runs, and after slow hooks. */
-export const FLUSH_MS = 3_000;
+export const FLUSH_MS = 2_500;
 /** The total time for steps whose failure loses nothing, such as leaving groups. */
 const CLEANUP_MS = 7_000;
 const CLEANUP_MS_MIN = 300;

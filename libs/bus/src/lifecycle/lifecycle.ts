@@ -305,6 +305,7 @@ export class Lifecycle implements HandlerControl {
     this.#components.discovery.stop(closed);
     if (this.#started === undefined) {
       this.#state = 'closed';
+      this.#components.shutdown.skip();
       for (const { start, name } of this.#consumers) start.cancel(this.notRunning(name));
       return;
     }

@@ -1,4 +1,4 @@
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { sleep } from '@trunkline/kernel';
 import { BusWorld, RecordingLogger } from '@trunkline/testing';
@@ -51,11 +51,11 @@ describe('a shutdown in an outage', () => {
   });
 
   it.each([
-    [undefined, undefined, 28],
-    [0, undefined, 28],
-    [undefined, 5_000, 28],
-    [60_000, undefined, 63],
-    [0, 90_000, 93],
+    [undefined, undefined, 27],
+    [0, undefined, 27],
+    [undefined, 5_000, 27],
+    [60_000, undefined, 62],
+    [0, 90_000, 92],
   ])('with drain(%s) and deliveryTimeoutMs %s gives up a send after %i s', async (drainMs, timeoutMs, seconds) => {
     const { bus, send, outcome } = await inOutage(120_000, timeoutMs);
     const sent = send();
@@ -76,7 +76,7 @@ describe('a shutdown in an outage', () => {
         sent.then(() => bus.drain()),
         sent,
       ),
-    ).toEqual({ seconds: 28, ...GIVEN_UP });
+    ).toEqual({ seconds: 27, ...GIVEN_UP });
   });
 
   it.each([100_000, Infinity])('waits longer for a handler with drainMs %d', async (drainMs) => {
@@ -107,4 +107,14 @@ it('a shutdown rejects the later sends of senders that never pause', async () =>
   const sent = Promise.all([sendAll(), sleep(clock, 5).then(sendAll)]);
   const closed = sleep(clock, 100).then(() => bus.close());
   expect(await outcome(closed, sent)).toEqual({ seconds: 5, send: ['CLOSED', 'CLOSED'], warnings: [] });
+});
+
+it('the shutdown of a bus that never started leaves no timer', async () => {
+  const world = new BusWorld();
+  const { handlerControl } = world.bus();
+  await handlerControl.stop();
+  await handlerControl.finishShutdown();
+  const after = jest.spyOn(world.clock, 'after');
+  await world.pass(5_000);
+  expect(after).not.toHaveBeenCalled();
 });

@@ -48,7 +48,7 @@ export class Shutdown {
     const handlers = [...this.consumers.values()].filter(({ spec }) => spec.isTable !== true);
     for (const handler of handlers) {
       this.#stopped.add(handler);
-      for (const message of handler.running) if (message.drainMs !== undefined) this.#allowRuns(message.drainMs);
+      for (const message of handler.running) this.#allowRuns(message.drainMs ?? drainMs ?? SHUTDOWN_WAIT_MS);
     }
     this.#stopping = Promise.allSettled([
       this.#stopping,
@@ -91,6 +91,12 @@ export class Shutdown {
     await this.#stopTakingWork(startEnded, drainMs);
     this.#allowRuns(drainMs);
     await this.#finish(drainMs);
+  }
+
+  /** For a bus that closes without having started. */
+  skip(): void {
+    this.deps.shutdownDeadline.end();
+    this.#stopWatching?.();
   }
 
   #start(drainMs: number | undefined): void {

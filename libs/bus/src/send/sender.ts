@@ -49,11 +49,6 @@ export class Sender {
     return creating.then(() => this.build(contract, payload, options, route));
   }
 
-  /** Resolves when no send waits for its channel or store. */
-  channelsCreated(): Promise<void> {
-    return this.deps.setUps.idle();
-  }
-
   /** Builds the message inside the send interceptors and passes it to `output`. Does not use the engine. */
   build(
     contract: OneWayContract,

@@ -211,7 +211,7 @@ export class Lease {
   /** Whether messages are finished, but not committed. */
   get hasUncommitted(): boolean {
     const { position, progress } = this.assigned;
-    if (position !== this.#committedPosition) return true;
+    if (position > this.#committedPosition) return true;
     return progress.finished.length > 0 && encodeProgress(position, progress) !== this.#committedProgress;
   }
 
