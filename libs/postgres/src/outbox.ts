@@ -79,9 +79,10 @@ export class PostgresOutbox {
     options: EnqueueOptions = {},
   ): Promise<{ readonly id: string } | void> {
     const { prepared } = this.#options.bus;
+    const { delayMs } = options; // The caller may reuse its object.
     const created = await prepared.create(contract, value, options);
     const copy = prepared.payloadCopies.of(created);
-    const row = this.#core.rowFor(contract, { ...created, copy, delayMs: options.delayMs });
+    const row = this.#core.rowFor(contract, { ...created, copy, delayMs });
     if (!('tracked' in contract)) return await this.#core.table.add(sql, row);
     const { message } = created;
     const id = message.headers.get(HEADER.jobId) ?? message.headers.get(HEADER.ceId)!;

@@ -63,11 +63,13 @@ function describeEngine(db: Database, create: () => BusEngine, hasJobStore = tru
     expect(seen).toEqual(['first', 'second']);
   });
 
-  it('returns the result of a queue that keeps no finished jobs', async () => {
-    const Brief = queue('brief', json<string>(), { ...tracked, keepFinishedCount: 0 });
+  it.each(hasJobStore ? [0, 1] : [1])('returns a result despite keepFinishedCount: %i', async (keepFinishedCount) => {
+    const Brief = queue('brief', json<string>(), { ...tracked, keepFinishedCount });
     const bus = await startWithOtherRelay();
     await bus.work(Brief, (payload) => payload).ready();
     const job = bus.job(Brief, (await db.commit(() => bus.enqueue(Brief, 'done'))).id);
+    await job.status();
+    await bus.enqueue(Brief, 'next');
     await until('the job is removed', async () => (await job.status()) === undefined, WAIT_MS);
     expect(await job.result()).toBe('done');
   });

@@ -43,15 +43,16 @@ export class OutboxRouter implements JobOutbox {
     given: OneWayContract,
     payload: unknown,
     options: TrackedEnqueueOptions,
-    sendDirectly: () => Sending,
+    sendDirectly: (options: TrackedEnqueueOptions) => Sending,
   ): Sending {
     try {
       checkContract(given);
       const contract = names.of(given);
-      if (isExempt(contract.name, options)) return sendDirectly();
+      if (isExempt(contract.name, options)) return sendDirectly(options);
+      const own = { ...options }; // The caller may reuse its object while the send waits.
       const transaction = this.attached.current();
-      if (transaction === undefined) return this.#order.after(orderScope(contract, options), sendDirectly);
-      return this.#write(transaction, contract, payload, options);
+      if (transaction === undefined) return this.#order.after(orderScope(contract, own), () => sendDirectly(own));
+      return this.#write(transaction, contract, payload, own);
     } catch (reason) {
       return Promise.reject(reason);
     }
