@@ -258,7 +258,8 @@ export class ManagedConnection {
     if (this.#closed !== undefined) return;
     const { node, owner } = this;
     const { reconnectBackoffMs, reconnectBackoffMaxMs, observer } = owner.config;
-    node.failures += 1;
+    // Connections that fail together count once, or a short outage would start with the longest backoff.
+    if (this.#nowMs() >= node.retryAtMs) node.failures += 1;
     const policy = { initialMs: reconnectBackoffMs, maxMs: reconnectBackoffMaxMs, jitter: 'proportional' } as const;
     node.retryAtMs = this.#nowMs() + backoffDelayMs(policy, node.failures, owner.ports.random);
     this.#lastFailure = reason;

@@ -48,6 +48,8 @@ export async function openGroup(
   deliver: Deliver,
 ): Promise<Subscription> {
   const { cluster, admin, settings, shared } = deps;
+  // This overlaps the lookup of the topics. The member shares the result, and reports a failure.
+  cluster.coordinator('group', group).catch(() => {});
   for (let attempt = 1; ; attempt++) {
     try {
       const leased = wantsLeases(options) ? await openLeases(deps, group, options, deliver) : undefined;

@@ -53,6 +53,12 @@ export class Attachment {
     this.#unanswered += 1;
   }
 
+  /** The router's confirmation then shows that it has received all earlier frames. */
+  reportAgain(): void {
+    this.#reported = undefined;
+    this.report();
+  }
+
   /** Resolves once the router has the latest offer, or the call has no router. Rejects if that takes too long. */
   async confirmed(timeoutMs: number): Promise<void> {
     const isSettled = await waitAtMost(this.clock, timeoutMs, this.#answered.wait());
@@ -65,8 +71,7 @@ export class Attachment {
   /** Calls `done` once all frames that the router has sent so far have arrived, or the attachment is lost. One at a time. */
   roundTrip(done: (isAnswered: boolean) => void): void {
     if (!this.#isOnConnection || this.connection.state !== 'up') return done(false);
-    this.#reported = undefined;
-    this.report();
+    this.reportAgain();
     this.#roundTrip = { pending: this.#unanswered, done };
   }
 

@@ -298,9 +298,13 @@ export class RoutedSubscription implements Subscription {
     this.#report();
     this.#lock?.close();
     const leave = async (): Promise<void> => {
-      const isUp = this.connection.state === 'up';
-      const told = isUp ? this.attachment.confirmed(LEAVE_TIMEOUT_MS).catch(() => {}) : DONE;
-      await Promise.all([told, waitAtMost(clock, deadlineMs, this.#runs.idle())]);
+      const hadRuns = this.#runs.size > 0;
+      await waitAtMost(clock, deadlineMs, this.#runs.idle());
+      if (this.connection.state === 'up') {
+        // Otherwise the last replies could be lost with the connection unnoticed, and their requests would run again.
+        if (hadRuns && !this.#isReplaced) this.attachment.reportAgain();
+        await this.attachment.confirmed(LEAVE_TIMEOUT_MS).catch(() => {});
+      }
       const lingerMs = Math.min(untilMs, this.#lingersUntilMs) - clock.monotonicMs();
       if (lingerMs > 0) await sleep(clock, lingerMs);
       this.#isDetached = true;
