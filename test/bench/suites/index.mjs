@@ -22,6 +22,7 @@ import { librdkafkaFailoverSuite } from './librdkafka-failover.mjs';
 import { logThroughputSuite } from './log-throughput.mjs';
 import { meteredRedisSuite } from './metered-redis.mjs';
 import { networkSuite } from './network.mjs';
+import { outboxSuite } from './outbox.mjs';
 import { jobLatencySuite } from './job-latency.mjs';
 import { redisCommandsSuite } from './redis-commands.mjs';
 import { redisInstructionsSuite } from './redis-instructions.mjs';
@@ -118,6 +119,7 @@ export const suites = {
   'sample-query': querySampleSuite,
   'sample-email': emailSampleSuite,
   telemetry: telemetrySuite,
+  outbox: outboxSuite,
   combined: combinedSuite,
   'event-kinds': eventKindsSuite,
   'replica-wait': replicaWaitSuite,
