@@ -19,7 +19,15 @@ const KAFKA = ['java', 'mvn'];
 const CLIENTS = ['kcat', 'python3-confluent-kafka', 'javac'];
 
 /** The specs of `npm run test:engines` are skipped without these. */
-export const ENGINE_PROGRAMS = [...STORES, ...KAFKA, ...CLIENTS, 'valkey-server', 'nats-server', 'rabbitmq-server'];
+export const ENGINE_PROGRAMS = [
+  ...STORES,
+  ...KAFKA,
+  ...CLIENTS,
+  'valkey-server',
+  'nats-server',
+  'rabbitmq-server',
+  'pgbouncer',
+];
 
 /** @type {(command: string) => string} */
 const withKafka = (command) => `npm run kafka:jars && ${command}`;
@@ -95,7 +103,7 @@ export const NIGHTLY = [
   { name: 'console', project: 'console', command: 'npm run test:console', programs: ['chromium', 'redis-server'] },
   { name: 'site', command: 'npm run test:site', programs: ['chromium'] },
   { name: 'publish', ...installed, specs: ['test/package/publish/**'], programs: ['curl'] },
-  { name: 'package', ...installed, specs: REST },
+  { name: 'package', ...installed, specs: REST, programs: [...installed.programs, 'pgbouncer'] },
   { name: 'fleet', command: 'npm run test:fleet -- --systems broker,redis', programs: ['redis-server'] },
   { name: 'fleet-cluster', command: 'npm run test:fleet -- --systems cluster' },
   {

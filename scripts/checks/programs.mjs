@@ -33,6 +33,7 @@ const PROGRAMS = {
   mvn: { apt: 'maven' },
   'nats-server': { apt: 'nats-server' },
   nft: { apt: 'nftables' },
+  pgbouncer: { apt: 'pgbouncer' },
   postgresql: { apt: 'postgresql', isInstalled: () => postgresFolder() !== undefined },
   pyflakes3: { apt: 'pyflakes3' },
   // The package installs into Debian's python3, which may not be the first one on the PATH.

@@ -1,4 +1,4 @@
-// The examples of docs/postgres.md and docs/reference/sql-libraries.md.
+// The examples of docs/reference/sql-libraries.md.
 // test/integration/engines/databases.spec.ts runs them on PostgreSQL.
 import type { Bus, Message } from 'trunkline/bus';
 import { Subscribe, json, topic } from 'trunkline';

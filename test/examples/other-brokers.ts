@@ -19,7 +19,7 @@ export function whyNoProgram(name: string): string | undefined {
 
 export async function startNats(): Promise<OtherBroker> {
   const port = await freePort();
-  const close = await start('nats-server', ['--addr', '127.0.0.1', '--port', String(port)], /Server is ready/);
+  const close = await startProgram('nats-server', ['--addr', '127.0.0.1', '--port', String(port)], /Server is ready/);
   return { url: `nats://127.0.0.1:${port}`, close };
 }
 
@@ -28,8 +28,12 @@ export async function startRabbitMq(): Promise<OtherBroker> {
   const dir = mkdtempSync(join(tmpdir(), 'trunkline-rabbitmq-'));
   writeFileSync(join(dir, 'plugins'), '[].');
   // Erlang would otherwise start a port mapper that outlives the broker.
-  const stopMapper = await start('epmd', ['-d', '-address', '127.0.0.1', '-port', String(mapperPort)], /epmd running/);
-  const stop = await start('rabbitmq-server', [], /Server startup complete/, {
+  const stopMapper = await startProgram(
+    'epmd',
+    ['-d', '-address', '127.0.0.1', '-port', String(mapperPort)],
+    /epmd running/,
+  );
+  const stop = await startProgram('rabbitmq-server', [], /Server startup complete/, {
     HOME: dir,
     ERL_EPMD_PORT: String(mapperPort),
     RABBITMQ_NODENAME: 'trunkline@localhost',
@@ -54,7 +58,12 @@ export async function startRabbitMq(): Promise<OtherBroker> {
 }
 
 /** Resolves, once the program has printed `ready`, with a function that kills it and its children. */
-async function start(command: string, args: string[], ready: RegExp, env = {}): Promise<() => Promise<void>> {
+export async function startProgram(
+  command: string,
+  args: string[],
+  ready: RegExp,
+  env = {},
+): Promise<() => Promise<void>> {
   const child = spawn(command, args, { env: { ...process.env, ...env }, detached: true });
   const exited = once(child, 'exit');
   let output = '';

@@ -1,4 +1,4 @@
-// Runs the Prisma and Kysely examples of docs/reference/sql-libraries.md on PostgreSQL.
+// Runs the Prisma and Kysely examples of docs/postgres.md and docs/reference/sql-libraries.md on PostgreSQL.
 import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
@@ -8,6 +8,7 @@ import type { PostgresInbox, PostgresOutbox } from 'trunkline/postgres';
 import { type PostgresServer, describeUnless, startPostgres, until, whyLeftOut } from '@trunkline/testing';
 import pg from 'pg';
 import { type Library, describeFailedTransactions } from '../integration/engines/postgres-failures.js';
+import { describeRecipe } from '../integration/engines/transaction-recipes/index.js';
 import { type Order, OrderPlaced } from '../examples/recipes/contracts.js';
 import { Project } from './project.js';
 import { compileRecipes, importRecipe, installRecipes } from './recipes.js';
@@ -16,6 +17,9 @@ const PACKAGES = [
   'prisma@7.10.1',
   '@prisma/client@7.10.1',
   '@prisma/adapter-pg@7.10.1',
+  'nestjs-cls@6',
+  '@nestjs-cls/transactional@3.3.0',
+  '@nestjs-cls/transactional-adapter-prisma@1.4.1',
   'kysely@0.29.10',
   'pg@8',
   '@types/pg@8',
@@ -34,7 +38,7 @@ describeUnless(whyLeftOut('postgresql'), 'Prisma and Kysely', () => {
   let project: Project;
   beforeAll(async () => {
     project = new Project('checkout');
-    await installRecipes(project, PACKAGES, ['prisma.ts', 'schema.prisma', 'kysely.ts']);
+    await installRecipes(project, PACKAGES, ['prisma.ts', 'nestjs-cls-prisma.ts', 'schema.prisma', 'kysely.ts']);
     // Only migrations use the schema engine. The CLI downloads it unless the variable names an existing file.
     const env = ['CHECKPOINT_DISABLE=1', 'PRISMA_SCHEMA_ENGINE_BINARY=/bin/false'];
     await project.run('env', ...env, 'prisma', 'generate', '--no-hints', '--schema=src/schema.prisma');
@@ -42,6 +46,8 @@ describeUnless(whyLeftOut('postgresql'), 'Prisma and Kysely', () => {
     // The examples run inside Jest, which loads Trunkline from its sources.
     project.delete('node_modules/trunkline');
     symlinkSync(process.cwd(), join(project.dir, 'node_modules/trunkline'));
+    project.delete('node_modules/@nestjs'); // An application must have one copy of Nest.
+    symlinkSync(join(process.cwd(), 'node_modules/@nestjs'), join(project.dir, 'node_modules/@nestjs'));
   });
   afterAll(() => project?.close());
 
@@ -49,6 +55,10 @@ describeUnless(whyLeftOut('postgresql'), 'Prisma and Kysely', () => {
     (await importRecipe<{ open(url: string, bus: Bus): Recipe }>(project, name)).open(url, bus);
 
   describeFailedTransactions({ Prisma: opener('prisma'), Kysely: opener('kysely') });
+
+  describe('nestjs-cls-prisma', () => {
+    describeRecipe({ path: () => join(project.dir, 'dist/nestjs-cls-prisma.js'), tablePrefix: 'trunkline.' });
+  });
 
   describe.each(['prisma', 'kysely'])('the example %s.ts', (name) => {
     let server: PostgresServer;

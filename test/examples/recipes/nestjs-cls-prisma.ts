@@ -1,0 +1,48 @@
+// A recipe of docs/postgres.md. test/package/sql-libraries.slow.spec.ts runs it.
+import { ClsPluginTransactional, Propagation, TransactionHost, Transactional } from '@nestjs-cls/transactional';
+import { TransactionalAdapterPrisma } from '@nestjs-cls/transactional-adapter-prisma';
+import { PrismaPg } from '@prisma/adapter-pg';
+import { ClsModule } from 'nestjs-cls';
+import { TrunklineModule, type TrunklineModuleOptions } from 'trunkline';
+import { postgresOutbox } from 'trunkline/postgres';
+import { type Prisma, PrismaClient } from './generated/client.js';
+
+const ofPrisma = (tx: Prisma.TransactionClient) => ({
+  query: (text: string, parameters: unknown[]) => tx.$queryRawUnsafe(text, ...parameters),
+});
+
+const transactionHost = () => TransactionHost.getInstance<TransactionalAdapterPrisma<PrismaClient>>();
+
+export function open(connectionString: string, engine: TrunklineModuleOptions['engine']) {
+  const prisma = new PrismaClient({ adapter: new PrismaPg({ connectionString }) });
+  const providers = [{ provide: PrismaClient, useValue: prisma }];
+  const plugin = new ClsPluginTransactional({
+    imports: [{ module: class DatabaseModule {}, providers, exports: providers }],
+    adapter: new TransactionalAdapterPrisma<PrismaClient>({
+      prismaInjectionToken: PrismaClient,
+      sqlFlavor: 'postgresql',
+    }),
+  });
+  const trunkline = TrunklineModule.forRootAsync({
+    inject: [TransactionHost],
+    useFactory: (host: TransactionHost<TransactionalAdapterPrisma<PrismaClient>>) => ({
+      service: 'shop',
+      engine,
+      globalEnhancers: false,
+      outbox: postgresOutbox({
+        current: () => (host.isTransactionActive() ? ofPrisma(host.tx) : undefined),
+        transaction: (run) =>
+          host.withTransaction(Propagation.RequiresNew, { maxWait: 60_000, timeout: 86_400_000 }, run),
+        table: 'trunkline.outbox',
+        inbox: { table: 'trunkline.inbox' },
+      }),
+    }),
+  });
+  return {
+    imports: [ClsModule.forRoot({ plugins: [plugin] }), trunkline],
+    Transactional,
+    savepoint: (run: () => Promise<void>) => transactionHost().withTransaction(Propagation.Nested, run),
+    write: (text: string) => transactionHost().tx.entry.create({ data: { text } }),
+    close: () => prisma.$disconnect(),
+  };
+}
