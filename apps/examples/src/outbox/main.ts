@@ -1,39 +1,33 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
-import { Bus, TrunklineModule } from 'trunkline';
+import { TrunklineModule } from 'trunkline';
 import { embedded } from 'trunkline/embedded';
-import { PostgresInbox, PostgresOutbox } from 'trunkline/postgres';
-import { Orders, Stock, pool, transaction } from './shop.js';
+import { postgresOutbox } from 'trunkline/postgres';
+import { current, pool, transaction } from './database.js';
+import { Orders, Stock } from './shop.js';
 
-/** An application creates its tables in a migration. */
-async function withTable<T extends PostgresInbox | PostgresOutbox>(box: T): Promise<T> {
-  await pool.query(box.definition);
-  return box;
-}
+const outbox = postgresOutbox({
+  current,
+  transaction,
+  table: 'trunkline_example.outbox',
+  inbox: { table: 'trunkline_example.inbox' },
+});
 
 @Module({
-  imports: [TrunklineModule.forRoot({ service: 'shop', engine: embedded({ memory: true }), globalEnhancers: false })],
-  providers: [
-    Orders,
-    Stock,
-    {
-      provide: PostgresOutbox, // Its relay starts and closes with the application.
-      inject: [Bus],
-      useFactory: (bus: Bus) => withTable(new PostgresOutbox({ bus, transaction, table: 'trunkline_example.outbox' })),
-    },
-    {
-      provide: PostgresInbox,
-      useFactory: () => withTable(new PostgresInbox({ transaction, table: 'trunkline_example.inbox' })),
-    },
+  imports: [
+    TrunklineModule.forRoot({ service: 'shop', engine: embedded({ memory: true }), outbox, globalEnhancers: false }),
   ],
+  providers: [Orders, Stock],
 })
 class AppModule {}
 
+// An application creates its tables in a migration.
 await pool.query(`DROP SCHEMA IF EXISTS trunkline_example CASCADE;
   CREATE SCHEMA trunkline_example;
   CREATE TABLE trunkline_example.orders (id text PRIMARY KEY, quantity int CHECK (quantity > 0));
-  CREATE TABLE trunkline_example.stock AS SELECT 10 AS anvils`);
+  CREATE TABLE trunkline_example.stock AS SELECT 10 AS anvils;
+  ${outbox.definition}`);
 
 const app = await NestFactory.createApplicationContext(AppModule, { logger: ['warn'] });
 const orders = app.get(Orders);

@@ -1,7 +1,7 @@
 import { Injectable } from '@nestjs/common';
-import { Pool, type PoolClient } from 'pg';
-import { type Message, Subscribe, json, topic } from 'trunkline';
-import { PostgresInbox, PostgresOutbox, pgTransactions } from 'trunkline/postgres';
+import { Bus, type Message, Subscribe, json, topic } from 'trunkline';
+import { PostgresInbox } from 'trunkline/postgres';
+import { execute, transaction } from './database.js';
 
 export interface Order {
   readonly id: string;
@@ -10,20 +10,15 @@ export interface Order {
 
 export const OrderPlaced = topic('orders.placed', json<Order>());
 
-const connectionString = process.env['DATABASE_URL'];
-if (!connectionString) throw new Error('set DATABASE_URL, or start this with `npm run example outbox`');
-export const pool = new Pool({ connectionString, max: 1 }); // PGlite takes one connection. A server needs no `max`.
-export const transaction = pgTransactions<PoolClient>(pool);
-
 @Injectable()
 export class Orders {
-  constructor(private readonly outbox: PostgresOutbox) {}
+  constructor(private readonly bus: Bus) {}
 
   /** The event is sent if and only if the order is stored. */
   async place(order: Order): Promise<void> {
-    await transaction(async (sql) => {
-      await this.outbox.publish(sql, OrderPlaced, order, { key: 'anvil' });
-      await sql.query('INSERT INTO trunkline_example.orders VALUES ($1, $2)', [order.id, order.quantity]);
+    await transaction(async () => {
+      await this.bus.publish(OrderPlaced, order, { key: 'anvil' });
+      await execute('INSERT INTO trunkline_example.orders VALUES ($1, $2)', [order.id, order.quantity]);
     });
   }
 }
@@ -32,12 +27,12 @@ export class Orders {
 export class Stock {
   readonly handled = new Set<string>();
 
-  constructor(private readonly inbox: PostgresInbox<PoolClient>) {}
+  constructor(private readonly inbox: PostgresInbox) {}
 
   @Subscribe(OrderPlaced)
   async take({ id, quantity }: Order, message: Message): Promise<void> {
-    const isNew = await this.inbox.once('stock', message, async (sql) => {
-      await sql.query('UPDATE trunkline_example.stock SET anvils = anvils - $1', [quantity]);
+    const isNew = await this.inbox.once('stock', message, async () => {
+      await execute('UPDATE trunkline_example.stock SET anvils = anvils - $1', [quantity]);
     });
     console.log(`stock: order ${id} ${isNew ? `took ${quantity}` : 'was delivered again, and took nothing'}`);
     // Stands for a crash between the commit and the acknowledgement.
