@@ -1,0 +1,70 @@
+// For `shutdown-outage.spec.ts`: a Nest application that closes at SIGTERM, and exits when no socket or timer is left.
+import 'reflect-metadata';
+import { once } from 'node:events';
+import { setTimeout as work } from 'node:timers/promises';
+import { Controller, Module } from '@nestjs/common';
+import { NestFactory } from '@nestjs/core';
+import { ClientsModule, EventPattern } from '@nestjs/microservices';
+import { FastifyAdapter } from '@nestjs/platform-fastify';
+import { Bus, TrunklineModule, call, json, queue, topic } from 'trunkline';
+import { kafka } from 'trunkline/kafka';
+import { redis } from 'trunkline/redis';
+import { TrunklineClient, TrunklineServer } from 'trunkline/transport';
+
+const { address, service, transport, pending, workMs = 0 } = JSON.parse(process.argv[2]);
+const options = () => ({ service, engine: 'url' in address ? redis(address) : kafka(address) });
+const logger = { log() {}, warn: (text) => console.log(`warn ${text}`), error: (text) => console.log(`error ${text}`) };
+const terminated = once(process, 'SIGTERM');
+
+/** The message `pending` runs until the shutdown has started. */
+const handler = (pattern, send) => async (value) => {
+  console.log(`run ${pattern} ${value}`);
+  if (value !== pending) return;
+  await terminated;
+  await work(workMs);
+  if (value === 'send') await send('result');
+};
+
+async function startModule() {
+  class App {}
+  Module({ imports: [TrunklineModule.forRoot(options())] })(App);
+  const app = await NestFactory.create(App, new FastifyAdapter(), { logger });
+  const bus = app.get(Bus);
+  const [Jobs, Events] = [queue(`${service}.jobs`, json()), topic(`${service}.events`, json(), { partitions: 1 })];
+  const Echo = call(`${service}.echo`, { request: json(), reply: json() });
+  const [enqueue, publish] = [(value) => bus.enqueue(Jobs, value, { key: 'a' }), (value) => bus.publish(Events, value)];
+  bus.work(Jobs, handler('job', enqueue));
+  bus.subscribe(Events, handler('event', publish));
+  bus.respond(Echo, (value) => value);
+  bus.table(topic(`${service}.table`, json(), { compact: true, tombstones: true }));
+  await app.listen(0, '127.0.0.1');
+  await bus.request(Echo, 1, { timeoutMs: 60_000 });
+  return { app, send: (value) => Promise.all([enqueue(value), publish(value)]) };
+}
+
+async function startTransport() {
+  const send = (value) => app.get('client').emit(`${service}.events`, value, { key: 'a' }).toPromise();
+  class Handlers {
+    event(value) {
+      return handler('event', send)(value);
+    }
+  }
+  const { prototype } = Handlers;
+  EventPattern(`${service}.events`)(prototype, 'event', Object.getOwnPropertyDescriptor(prototype, 'event'));
+  Controller()(Handlers);
+  class App {}
+  const client = { name: 'client', customClass: TrunklineClient, options: { ...options(), ...transport } };
+  Module({ imports: [ClientsModule.register([client])], controllers: [Handlers] })(App);
+  const strategy = new TrunklineServer({ ...options(), ...transport });
+  const app = await NestFactory.createMicroservice(App, { strategy, logger });
+  await app.listen();
+  await app.get('client').connect();
+  return { app, send };
+}
+
+const { app, send } = await (transport === undefined ? startModule() : startTransport());
+if (pending !== undefined) await send(pending);
+process.on('SIGUSR2', () => void send('last'));
+console.log('ready');
+await terminated;
+await app.close();
