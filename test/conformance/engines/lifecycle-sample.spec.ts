@@ -11,6 +11,8 @@ const random = new SeededRandom(Number(process.env.SEED ?? 1));
 describeUnless(whyLeftOut('redis-server'), 'the lifecycle, at some requests', () => {
   const cases = SCENARIOS.filter(({ idleMs = 0 }) => idleMs <= MAX_IDLE_MS)
     .flatMap((scenario) => ENGINES.map((engine) => casesOf(engine, scenario)))
+    // In a lasting outage, a pending tick takes the whole deadline of a shutdown.
+    .map((all) => all.filter(({ pattern, scenario }) => pattern !== 'schedules' || scenario.idleMs === undefined))
     .flatMap((rest) => Array.from({ length: CASES_PER_SCENARIO }, () => rest.splice(random.below(rest.length), 1)[0]!));
   // Drawn in advance, because the cases finish counting their requests in any order.
   const draws = new Map(cases.map((each) => [each, random.below(1_000) / 1_000]));

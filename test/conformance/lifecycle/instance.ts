@@ -16,7 +16,7 @@ export class Instance {
   #registered: Registered | undefined;
 
   constructor(
-    private readonly pattern: Pattern,
+    readonly pattern: Pattern,
     createEngine: (clock: Clock) => BusOptions['engine'],
     options: Pick<BusOptions, 'channelNames' | 'connectInBackground'>,
   ) {

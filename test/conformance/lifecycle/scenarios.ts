@@ -149,10 +149,13 @@ async function startHandler(instance: Instance): Promise<Instance> {
   return instance;
 }
 
-function close(instance: Instance): Promise<void> {
+async function close(instance: Instance): Promise<void> {
+  const sinceMs = performance.now();
   const closed = instance.use((bus) => bus.close());
-  // A schedule may have run by itself, and its acknowledgement may be pending.
-  return within(instance.runs.length === 0 ? IDLE_CLOSE_MS : SHUTDOWN_MS, 'close()', closed);
+  await within(SHUTDOWN_MS, 'close()', closed);
+  // A schedule sends and acknowledges its ticks by itself, so one may have been pending.
+  if (instance.pattern.send === undefined && instance.warnings.some((text) => text.includes('gave up'))) return;
+  if (performance.now() - sinceMs > IDLE_CLOSE_MS) throw new Error(`close() took more than ${IDLE_CLOSE_MS} ms`);
 }
 
 async function received(instance: Instance, id: string): Promise<void> {
