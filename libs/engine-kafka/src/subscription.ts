@@ -101,6 +101,7 @@ export class KafkaSubscription implements Subscription {
       preferred: options.preferred ?? [],
       assigned: options.assigned,
       hasTimedOut: options.hasTimedOut,
+      lookAhead: options.lookAhead,
       skipsInheritedDelays: options.skipsInheritedDelays,
       log: partitionLog(cluster, options),
       clock: cluster.ports.clock,
@@ -132,6 +133,7 @@ export class KafkaSubscription implements Subscription {
       history,
       mode.kind === 'history' ? offsetCount(mode) : Infinity,
       options.missed,
+      options.lookAhead?.readBytes,
     );
     if (crashTracker !== undefined) shared.exclusiveRun.add(this.#dispatcher);
   }

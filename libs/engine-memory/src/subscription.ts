@@ -46,6 +46,7 @@ export class MemorySubscription implements Subscription, Member {
       preferred: options.preferred ?? [],
       assigned: options.assigned,
       hasTimedOut: options.hasTimedOut,
+      lookAhead: options.lookAhead,
       skipsInheritedDelays: options.skipsInheritedDelays,
       log: options.isEvents === true ? { read: this.#reread.bind(this), missed: options.missed } : undefined,
       clock: settings.clock,

@@ -35,6 +35,8 @@ export interface ReaderOptions {
   readonly reachedEnd?: (offset: number) => void;
   readonly onTruncation: TruncationPolicy;
   readonly missed?: SubscriptionOptions['missed'];
+  /** Lowers the size of a read, for a process with a small budget. */
+  readonly readBytes?: number | undefined;
 }
 
 /** What a reader does when the log no longer holds what it has read. */
@@ -72,7 +74,8 @@ export class PartitionReader {
   #hasMore = false;
   /** Batches that arrived inside notifications. */
   #pushed: PushedBatch[] = [];
-  #readSize = INITIAL_READ_MESSAGES;
+  readonly #readBytes: number;
+  #readSize: number;
   #isReading = false;
   #needsCheck = false;
   #isStopped = false;
@@ -89,6 +92,8 @@ export class PartitionReader {
     this.#keys = context.keys.partition(channel, partition);
     this.#pollItem = { key: this.#keys.end, onResult: (end) => this.#polled(end), onError: () => this.read(true) };
     this.#idleCheckMs = context.trimmer.idleIntervalMs(options.config);
+    this.#readBytes = Math.min(TARGET_READ_BYTES, options.readBytes ?? Infinity);
+    this.#readSize = Math.ceil((INITIAL_READ_MESSAGES * this.#readBytes) / TARGET_READ_BYTES);
     this.#cursor = options.cursor;
     this.#until = options.until ?? Infinity;
     this.#assigned = options.assigned;
@@ -269,8 +274,10 @@ export class PartitionReader {
       if (delivery.offset > cursor.offset) this.#reportGap(delivery.offset);
       this.#offer(delivery);
     }
-    const perMessage = bytes / Math.max(1, entries.length);
-    this.#readSize = Math.max(1, Math.min(MAX_READ_MESSAGES, 4 * count, Math.floor(TARGET_READ_BYTES / perMessage)));
+    if (bytes > 0) {
+      const fitting = Math.floor((this.#readBytes * entries.length) / bytes);
+      this.#readSize = Math.max(1, Math.min(MAX_READ_MESSAGES, 4 * count, fitting));
+    }
     if (!isExhausted) this.#hasMore = true;
     else if (until !== Infinity) cursor.offset = until;
     else if (this.#end.offset > cursor.offset) {

@@ -54,6 +54,7 @@ export class RedisSubscription implements Subscription {
       preferred: options.preferred ?? [],
       assigned: options.assigned,
       hasTimedOut: options.hasTimedOut,
+      lookAhead: options.lookAhead,
       log: options.isEvents === true ? { read: this.#reread.bind(this), missed: options.missed } : undefined,
       clock: context.settings.clock,
       deliver: (delivery) => this.#group?.crashTracker?.deliver(delivery) ?? deliver(delivery),
@@ -167,6 +168,7 @@ export class RedisSubscription implements Subscription {
         abort: this.options.lost,
         noPosition: this.options.noPosition,
         missed: this.options.missed,
+        readBytes: this.options.lookAhead?.readBytes,
       };
       this.#group = new GroupReaders(this.context, group, this.#dispatcher, this.#readers);
       return await this.#group.start();
@@ -260,7 +262,11 @@ export class RedisSubscription implements Subscription {
   async #read(readerOptions: ReaderOptions): Promise<void> {
     if (this.#state === 'closed') return;
     const { channel, partition }: AssignedPartition = readerOptions.assigned;
-    const reader = new PartitionReader(this.context, { ...readerOptions, missed: this.options.missed });
+    const reader = new PartitionReader(this.context, {
+      ...readerOptions,
+      missed: this.options.missed,
+      readBytes: this.options.lookAhead?.readBytes,
+    });
     this.#readers.set(partitionName(channel, partition), reader);
     await reader.start();
   }

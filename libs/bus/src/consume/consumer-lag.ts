@@ -3,7 +3,7 @@ import { waitAtMost } from '../core/waiting.js';
 import type { ConsumerSpec } from './consumer-spec.js';
 
 /** Bounds the lag lookup, so that it cannot hold up a metrics scrape. */
-const LAG_TIMEOUT_MS = 2_000;
+export const LAG_TIMEOUT_MS = 2_000;
 
 /** The unfinished messages of a consumer's group. Undefined without a group, or if the engine cannot tell in time. */
 export async function lagOfConsumer(

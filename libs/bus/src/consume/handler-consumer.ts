@@ -44,7 +44,7 @@ export type HandlerCounters = Record<'handled' | 'retried' | 'repeated' | 'deadL
 
 const ABORT_SETTLES_MS = 1_000;
 
-export interface ConsumerDependencies extends Pick<BusContext, 'engine' | 'clock' | 'logger'> {
+export interface ConsumerDependencies extends Pick<BusContext, 'engine' | 'lookAhead' | 'clock' | 'logger'> {
   readonly channels: Channels;
   readonly startPolicy: StartPolicy;
   readonly shutdownDeadline: ShutdownDeadline;
@@ -422,6 +422,7 @@ export class HandlerConsumer implements RegisteredHandler {
       missed: this.losses.deleted,
       hasTimedOut: this.#hung.hasTimedOut,
       positions: this.positions,
+      lookAhead: this.deps.lookAhead,
       noPosition: this.#newGroup?.noPosition,
       awaitAcks: (stored) => this.deps.shutdownDeadline.awaitAcks(this.name, stored),
     });

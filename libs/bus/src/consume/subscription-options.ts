@@ -15,6 +15,7 @@ type StateKey =
   | 'hasTimedOut'
   | 'positions'
   | 'noPosition'
+  | 'lookAhead'
   | 'awaitAcks';
 
 /** The options with which a consumer subscribes. Write each key directly, because a misspelt key compiles in a spread. */
@@ -39,6 +40,7 @@ export function subscriptionOptions(
     lost: isRedelivered ? state.lost : undefined,
     missed: isRedelivered ? state.missed : undefined,
     hasTimedOut: isRedelivered ? state.hasTimedOut : undefined,
+    lookAhead: state.lookAhead,
     positions: state.positions,
     noPosition: state.noPosition,
     awaitAcks: isRedelivered ? state.awaitAcks : undefined,

@@ -30,6 +30,7 @@ export interface GroupOptions extends MembershipOptions {
   /** Aborts the signals of a partition's running handlers. */
   readonly abort: ((channel: string, partition: number) => void) | undefined;
   readonly missed: SubscriptionOptions['missed'];
+  readonly readBytes: number | undefined;
 }
 
 /** The partitions that a member of a group reads, each with its lease. */
@@ -165,6 +166,7 @@ export class GroupReaders implements PartitionOwner {
       cursor: acquired.cursor,
       onTruncation,
       missed: this.options.missed,
+      readBytes: this.options.readBytes,
     });
     this.readers.set(name, reader);
     try {

@@ -44,6 +44,7 @@ import { describeLeases } from './port/leases.js';
 import { describePoison } from './bus/poison-messages.js';
 import { describePublishing } from './port/publishing.js';
 import { describeRetries } from './port/retries.js';
+import { describeLookAhead } from './bus/look-ahead.js';
 import { describeBlockedKeys } from './bus/blocked-keys.js';
 import { describeGroupMoves } from './bus/group-moves.js';
 import { describeSlowHandlers } from './bus/slow-handlers.js';
@@ -114,6 +115,7 @@ export function describeEngine(name: string, tested: EngineUnderTest): void {
     describeOtherProducers(kit);
     describeSlowHandlers(kit);
     describeBlockedKeys(kit);
+    describeLookAhead(kit);
     describeGroupMoves(kit);
     if (tested.features.replay) describePoison(kit);
     if (tested.features.replay) describeRestarts(kit);

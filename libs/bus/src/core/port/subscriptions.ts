@@ -1,4 +1,5 @@
 import type { TenantDefaults } from '@trunkline/jobs';
+import type { LookAheadBudget } from './look-ahead.js';
 import type { Delivery, OwnedPartition } from './messages.js';
 
 export type SubscriptionMode =
@@ -104,6 +105,8 @@ export interface SubscriptionOptions {
    * stop other keys: see `DispatcherOptions.log`. An engine may ignore it.
    */
   readonly isEvents?: boolean;
+  /** Limits what it reads ahead, together with the other subscriptions of its process. Pass it to the dispatcher. */
+  readonly lookAhead?: LookAheadBudget | undefined;
   /** Its messages are jobs, which may run long. */
   readonly isWork?: boolean;
   /** A responder that also attaches to its call's router. `CallRouting.unroutedMembers` does not count it. */

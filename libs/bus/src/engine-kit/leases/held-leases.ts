@@ -66,7 +66,7 @@ export class HeldLeases<L extends Lease> {
     ended: 0,
   };
   bytes = 0;
-  runningBytes = 0;
+  #runningBytes = 0;
   /** The `queued` messages that are selective. */
   selective = 0;
   readonly #all = new InFlight<HeldLease<L>>();
@@ -78,11 +78,19 @@ export class HeldLeases<L extends Lease> {
     private readonly channels: readonly string[],
     private readonly preferredChannels: readonly string[],
     private readonly isOrdered: boolean,
-    private readonly account?: LookAheadAccount,
+    private readonly bytesMax = 67_108_864,
+    readonly account?: LookAheadAccount,
   ) {}
 
   get size(): number {
     return this.#all.size;
+  }
+
+  /** How much more may be claimed. The budget leaves out running messages, so that it does not lower the concurrency. */
+  bytesFree(): number {
+    const inBudget = Math.ceil(this.account?.maxBytes ?? Infinity) - (this.bytes - this.#runningBytes);
+    if (inBudget <= 0) this.account?.recheckLater();
+    return Math.min(inBudget, this.bytesMax - this.bytes);
   }
 
   /** A snapshot, in offset order. */
@@ -113,8 +121,8 @@ export class HeldLeases<L extends Lease> {
   move(held: HeldLease<L>, state: HeldState): void {
     this.counts[held.state] -= 1;
     if (held.isSelective) this.selective += Number(state === 'queued') - Number(held.state === 'queued');
-    if (held.state === 'running') this.runningBytes -= held.bytes;
-    if (state === 'running') this.runningBytes += held.bytes;
+    if (held.state === 'running') this.#runningBytes -= held.bytes;
+    if (state === 'running') this.#runningBytes += held.bytes;
     held.state = state;
     held.timer?.cancel();
     held.timer = undefined;

@@ -111,7 +111,8 @@ export class LeaseDispatcher<L extends Lease = Lease> {
     this.#heldMax = concurrency + heldMax;
     this.#waitingMax = waitingMax;
     this.#state = subscription.paused === true ? 'paused' : 'active';
-    this.#held = new HeldLeases(channels, preferred, order === 'key');
+    const account = subscription.lookAhead?.open(() => this.#pump());
+    this.#held = new HeldLeases(channels, preferred, order === 'key', options.bytesMax, account);
     this.#window = new PrefetchWindow(concurrency, Math.min(heldMax, options.prefetchMax ?? heldMax));
     const deps = { clock, source, onError, changed: () => this.#pump() };
     const claimed = (leases: readonly L[], sinceMs: number): void => this.offer(leases, sinceMs);
@@ -226,6 +227,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
     const unfinished = this.#held.select(() => true);
     this.#abandon(unfinished, 'release');
     this.#state = 'drained';
+    this.#held.account?.close();
     await this.#settlements.close(this.#options.subscription.awaitAcks);
     await waitAtMost(clock, CLOSE_FLUSH_MS, this.#flushed.wait());
     this.#renewer.stop();
@@ -243,15 +245,11 @@ export class LeaseDispatcher<L extends Lease = Lease> {
     return this.#concurrency + Math.min(this.#concurrency, finishing) - this.inFlight;
   }
 
-  #bytesFree(): number {
-    return (this.#options.bytesMax ?? 67_108_864) - this.#held.bytes;
-  }
-
   #stall(): Stall {
     const { clock, source } = this.#options;
     const { ready, suspect, queued } = this.#held.counts;
     const isIsolating = this.#isolation.isActive || this.#isolation.isYielding;
-    const isOutOfBytes = this.#bytesFree() <= 0;
+    const isOutOfBytes = this.#held.bytesFree() <= 0;
     const holdsUpOthers = (isReached: boolean): boolean =>
       isReached && this.#state === 'active' && (ready + suspect > 0 || (source.hasAvailable?.() ?? true));
     const limits = {
@@ -307,7 +305,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
   readonly #sync = (): void => {
     this.#isSyncDue = false;
     if (this.#isClosing || !this.#claimer.isPausing) this.#settlements.flush();
-    this.#claimer.claim(this.#demand(), this.#bytesFree());
+    this.#claimer.claim(this.#demand(), this.#held.bytesFree());
     this.#flushed.changed();
     if (this.#held.counts.ready + this.#held.counts.behind === 0) return;
     this.#staleCheck ??= this.#options.clock.after(this.#window.staleMs / 2, () => {
@@ -442,7 +440,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
   /** How much of the positions or bytes is used. Claims need the rest to look past the waiting messages. */
   #usedShare(): number {
     const { counts, bytes } = this.#held;
-    return counts.queued === 0 ? 0 : Math.max(counts.queued / WAITING_MAX, bytes / (bytes + this.#bytesFree()));
+    return counts.queued === 0 ? 0 : Math.max(counts.queued / WAITING_MAX, bytes / (bytes + this.#held.bytesFree()));
   }
 
   #redeliver(held: HeldLease<L>): void {

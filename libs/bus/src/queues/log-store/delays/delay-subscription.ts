@@ -1,6 +1,6 @@
 import type { Timer } from '@trunkline/kernel';
 import type { Channels } from '../../../core/channels.js';
-import type { Subscription } from '../../../core/engine.js';
+import type { Subscription, SubscriptionOptions } from '../../../core/engine.js';
 import { TrunklineError } from '../../../core/errors/error.js';
 import type { ShutdownDeadline } from '../../../core/shutdown-deadline.js';
 import { type ForwarderDependencies, DelayForwarder } from './delay-forwarder.js';
@@ -15,7 +15,7 @@ export const POLL_MS = 3_000;
 const REJECTED_MS = 30_000;
 const OPTIONS = { concurrency: 1_000, from: 'earliest' } as const;
 
-export interface DelayDependencies extends ForwarderDependencies {
+export interface DelayDependencies extends ForwarderDependencies, Pick<SubscriptionOptions, 'lookAhead'> {
   readonly shutdownDeadline: ShutdownDeadline;
   readonly channels: Channels;
 }
@@ -103,7 +103,13 @@ export class DelaySubscription {
     const { engine, logger } = this.deps;
     const awaitAcks = (stored: Promise<boolean>): Promise<void> =>
       this.deps.shutdownDeadline.awaitAcks(this.log, stored);
-    const options = { ...forwarderSubscription(this.log), ...OPTIONS, awaitAcks, signal: this.#closed.signal };
+    const options = {
+      ...forwarderSubscription(this.log),
+      ...OPTIONS,
+      lookAhead: this.deps.lookAhead,
+      awaitAcks,
+      signal: this.#closed.signal,
+    };
     const { group } = options.mode;
     try {
       await prepare?.();
