@@ -5,6 +5,7 @@ import type { HandlerRegistry } from './consume/handler-registry.js';
 import type { Contract } from './core/contracts/contract.js';
 import type { BusHealth, HandlerHealth } from './core/monitoring/health.js';
 import type { BusMetrics } from './core/monitoring/metrics.js';
+import type { DisabledHandlers } from './disabled-handlers.js';
 import type { Lifecycle } from './lifecycle/lifecycle.js';
 import type { Declarations } from './plan/declarations.js';
 import type { JobAccess } from './queues/job-access.js';
@@ -25,6 +26,7 @@ interface StatusSources {
   readonly jobs: JobAccess;
   readonly subscriptions: Subscriptions;
   readonly declarations: Declarations;
+  readonly disabledHandlers: DisabledHandlers;
   readonly checks: readonly { readonly notices: readonly string[] }[];
 }
 
@@ -89,7 +91,7 @@ export class BusStatus {
 
   metrics(): BusMetrics {
     const { service, engine, sendPipeline } = this.components;
-    const { consumers, jobs, declarations } = this.sources;
+    const { consumers, jobs, declarations, disabledHandlers } = this.sources;
     return {
       service,
       engine: engine.name,
@@ -97,6 +99,7 @@ export class BusStatus {
       sends: sendPipeline.metrics,
       handlers: [...consumers.values()].map((consumer) => consumer.metrics()),
       queues: jobs.metrics.of(consumers.values(), declarations, this.lifecycle),
+      disabledHandlerLags: async () => (this.lifecycle.state === 'running' ? await disabledHandlers.lags() : []),
     };
   }
 }

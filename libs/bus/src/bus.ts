@@ -544,6 +544,11 @@ export class Bus implements BusApi {
     return this.#assembly.outbox?.attached.provided ?? [];
   }
 
+  /** @internal For the metrics of a Nest module with `handlers: false`. */
+  get disabledHandlers(): Assembly['disabledHandlers'] {
+    return this.#assembly.disabledHandlers;
+  }
+
   /** @internal For `importBullMq`. */
   get backgroundTasks(): Pick<BackgroundTasks, 'add'> {
     return this.#assembly.tasks;

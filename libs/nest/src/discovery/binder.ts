@@ -9,6 +9,7 @@ import {
   type StreamCall,
   type Topic,
   type UploadCall,
+  bytes,
   queue,
   topic,
   topicPattern,
@@ -61,6 +62,7 @@ export class HandlerBinder {
         this.#pending.push(() => logWhenBound(this.bus.logger, handler, registered));
       } else {
         withHandlerLabel(handler, () => this.#declare(handler));
+        if (this.options.handlers === false) this.#exportLag(handler);
         logDisabled(this.bus.logger, handler);
       }
     }
@@ -117,6 +119,23 @@ export class HandlerBinder {
     for (const target of isList(metadata.contract) ? metadata.contract : [metadata.contract]) {
       if (typeof target === 'object' && 'kind' in target && target.kind === 'topic')
         this.bus.declareSubscriber(target, metadata.options);
+    }
+  }
+
+  #exportLag({ metadata, label }: DiscoveredHandler): void {
+    const { disabledHandlers, logger } = this.bus;
+    try {
+      if (metadata.kind === 'schedule') disabledHandlers.addSchedule(metadata.name, metadata.when);
+      if (metadata.kind !== 'subscribe') return;
+      for (const target of isList(metadata.contract) ? metadata.contract : [metadata.contract]) {
+        const named = typeof target === 'string' ? topic(target, bytes()) : target;
+        const source = valueTypes.isRegExp(named) ? topicPattern(named, bytes()) : named;
+        if (source.kind === 'topic' || source.kind === 'pattern')
+          disabledHandlers.addSubscriber(source, metadata.options);
+      }
+    } catch (reason) {
+      // An invalid handler stops only the processes that run it.
+      logger.warn(`${label}: cannot export its lag: ${String(reason)}`);
     }
   }
 

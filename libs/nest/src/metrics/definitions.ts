@@ -97,10 +97,7 @@ export const METRICS: readonly MetricDefinition[] = [
     name: 'trunkline_group_lag_messages',
     help: 'Messages that a group has not acknowledged; every process of the group reports the same value',
     type: 'gauge',
-    read: async ({ handlers }) => {
-      const lags = await Promise.all(handlers.map(async (handler) => [handler, await handler.lag()] as const));
-      return lags.flatMap(([of, value]) => (value === undefined ? [] : [{ labels: labelsOfHandler(of), value }]));
-    },
+    read: readLags,
   },
   queueMetric('trunkline_queue_backlog_jobs', 'Jobs that are waiting, running or retrying', ({ jobs }) => jobs),
   queueMetric(
@@ -167,6 +164,24 @@ function handlerMetric(
       return value === undefined ? [] : [{ labels: labelsOfHandler(handler), value }];
     });
   return { name, help, type, read };
+}
+
+async function readLags({ handlers, disabledHandlerLags }: BusMetrics): Promise<Sample[]> {
+  const [lags, disabled = []] = await Promise.all([
+    Promise.all(handlers.map(({ lag }) => lag())),
+    disabledHandlerLags?.(),
+  ]);
+  const own = lags.flatMap((value, at) =>
+    value === undefined ? [] : { labels: labelsOfHandler(handlers[at]!), value },
+  );
+  // `bus.subscribe` can join the group of a disabled handler, and a scrape must not repeat a series.
+  const others = disabled
+    .filter(({ group }) => !handlers.some(({ health }) => health.group === group))
+    .map(({ channel, group, lag }) => ({
+      labels: { ...labelsOf('process', channel), messaging_consumer_group_name: group },
+      value: lag,
+    }));
+  return [...own, ...others];
 }
 
 function queueMetric(name: string, help: string, valueOf: (backlog: Backlog) => number | undefined): MetricDefinition {

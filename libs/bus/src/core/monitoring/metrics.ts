@@ -115,6 +115,13 @@ export interface QueueMetrics {
   readonly backlog: () => Promise<Backlog | undefined>;
 }
 
+/** The unacknowledged events of a subscriber, or the due runs of a schedule, that only other processes run. */
+export interface DisabledHandlerLag {
+  readonly channel: string;
+  readonly group: string;
+  readonly lag: number;
+}
+
 /** The result of `bus.metrics()`. */
 export interface BusMetrics {
   readonly service: string;
@@ -124,4 +131,6 @@ export interface BusMetrics {
   readonly sends: readonly SendMetrics[];
   readonly handlers: readonly HandlerMetrics[];
   readonly queues: readonly QueueMetrics[];
+  /** With the Nest module's `handlers: false`, queries the engine for two seconds at most. Never rejects. */
+  readonly disabledHandlerLags?: () => Promise<readonly DisabledHandlerLag[]>;
 }

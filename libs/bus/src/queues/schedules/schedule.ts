@@ -14,7 +14,7 @@ import { type WorkerDependencies, createJobConsumer, sourceChoice } from '../wor
 const TICK_CONCURRENCY = 8;
 
 /** The contract of a schedule's ticks. Its name also gives the schedule's group and dead letters theirs. */
-function ticksOf(service: string, name: string): Queue<ScheduledRun> {
+export function ticksOf(service: string, name: string): Queue<ScheduledRun> {
   const channel = `${service}.${channelName(`schedule "${name}"`, name)}.schedule`;
   // On the log-based store, one process must receive all ticks, to recognize duplicates and overlapping runs.
   return queue(channel, json<ScheduledRun>(), { partitions: 1, sharing: 'partitions' });
