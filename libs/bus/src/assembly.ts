@@ -6,7 +6,6 @@ import { GroupPauses } from './consume/group-pauses.js';
 import { HandlerRegistry } from './consume/handler-registry.js';
 import type { BusOptions } from './core/options/bus-options.js';
 import type { PlanOptions, ResourcePlan } from './core/port/resources.js';
-import { DisabledHandlers } from './disabled-handlers.js';
 import { JobFeatures } from './queues/features/job-features.js';
 import { JobAccess } from './queues/job-access.js';
 import { BackgroundTasks } from './lifecycle/background-tasks.js';
@@ -31,7 +30,6 @@ export interface Assembly {
   readonly jobs: JobAccess;
   readonly features: JobFeatures;
   readonly declarations: Declarations;
-  readonly disabledHandlers: DisabledHandlers;
   readonly lifecycle: Lifecycle;
   readonly shutdown: Shutdown;
   readonly tasks: BackgroundTasks;
@@ -67,7 +65,7 @@ export function assemble(
   const jobs = new JobAccess(components, beforeSend, features, outbox);
   const registrar = new Registrar(components, registry);
   const { requests, streams } = caller;
-  const { subscriptions } = registrar;
+  const { subscriptions, disabledHandlers } = registrar;
   const sources = (unopened?: readonly string[]): UseSources =>
     useSources({ ...components, declarations }, consumers.values(), unopened);
   const tasks = new BackgroundTasks();
@@ -91,7 +89,6 @@ export function assemble(
   addShutdownSteps(managed.shutdown, components, managed);
   const lifecycle: Lifecycle = new Lifecycle({ ...components, pauses }, managed);
   const observed = { ...managed, checks: [...managed.checks, tasks], requests, streams, subscriptions, declarations };
-  const disabledHandlers = new DisabledHandlers(components);
   const status = new BusStatus(components, { ...observed, disabledHandlers }, lifecycle);
   const plan = (planOptions: PlanOptions): ResourcePlan => {
     const planned = planResources(sources(), planOptions);
@@ -103,7 +100,6 @@ export function assemble(
     jobs,
     features,
     declarations,
-    disabledHandlers,
     lifecycle,
     shutdown: managed.shutdown,
     tasks,

@@ -545,8 +545,8 @@ export class Bus implements BusApi {
   }
 
   /** @internal For the metrics of a Nest module with `handlers: false`. */
-  get disabledHandlers(): Assembly['disabledHandlers'] {
-    return this.#assembly.disabledHandlers;
+  get disabledHandlers(): Assembly['registrar']['disabledHandlers'] {
+    return this.#assembly.registrar.disabledHandlers;
   }
 
   /** @internal For `importBullMq`. */

@@ -19,6 +19,7 @@ import type {
   WorkOptions,
 } from './core/options/handler-options.js';
 import { UnknownOptionLog } from './core/options/unknown-option-log.js';
+import { DisabledHandlers } from './disabled-handlers.js';
 import type { JobFailureHandler, JobFailureOptions } from './queues/job-failure.js';
 import type { Recurrence } from './queues/schedules/recurrence.js';
 import { createSchedule } from './queues/schedules/schedule.js';
@@ -32,6 +33,7 @@ import { checkContract } from './core/options/input-types.js';
 /** Creates the consumer of each kind of handler, registers it, and reports its unknown options. */
 export class Registrar {
   readonly subscriptions: Subscriptions;
+  readonly disabledHandlers: DisabledHandlers;
   readonly #workers: Workers;
   readonly #unknownOptions: UnknownOptionLog<HandlerMethod>;
 
@@ -42,6 +44,7 @@ export class Registrar {
     this.#unknownOptions = new UnknownOptionLog(components.logger, HANDLER_OPTIONS);
     this.#workers = new Workers(components, (name, advice, create) => registry.register(name, advice, create));
     this.subscriptions = new Subscriptions(components, registry);
+    this.disabledHandlers = new DisabledHandlers(components);
   }
 
   /** Looks up a handler by its name in health. */
