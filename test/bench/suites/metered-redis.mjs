@@ -1,5 +1,6 @@
 // Counts what a metered Redis bills for an idle app: its bytes, and its commands with and without an unopened console.
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Logger } from '@nestjs/common';
 import { ServerRedis } from '@nestjs/microservices';
 import { Bus, call, cron, json, queue, topic } from '@trunkline/bus';
 import { startConsoleServer } from '@trunkline/console';
@@ -40,6 +41,7 @@ async function startPeerApp({ port, own }) {
   const queues = QUEUES.map((name) => own(new Queue(name, { connection })));
   for (const name of SCHEDULES) await queues.at(-1).upsertJobScheduler(name, { pattern: YEARLY });
   for (const name of QUEUES) await own(new Worker(name, handle, { connection, concurrency: 16 })).waitUntilReady();
+  Logger.overrideLogger(['error']);
   const transport = own(new ServerRedis(connection));
   for (const name of [...TOPICS, ...CALLS]) transport.addHandler(name, () => handle(), TOPICS.includes(name));
   await new Promise((resolve, reject) => void transport.listen((error) => (error ? reject(error) : resolve())));

@@ -27,14 +27,16 @@ it('records an incident long before the first request, and attributes the wait t
     await bus.tenant(Mail, 'acme').pause();
     await bus.enqueue(Mail, 'held', { tenant: 'acme' });
     for (const to of ['ada', '', 'grace']) await bus.enqueue(Mail, to);
+    await bus.enqueue(queue('log', json<string>(), { sharing: 'partitions' }), 'unserved');
     await pass(10 * MINUTE_MS);
 
     const { succeeded, failed, waitMs } = await api.get<History>('/queues/mail/history');
     expect({ succeeded: total(succeeded), failed: total(failed) }).toEqual({ succeeded: 2, failed: 1 });
     expect(waitMs[5]).toBeGreaterThan(4 * MINUTE_MS);
     expect(waitMs[5]).toBeLessThanOrEqual(6 * MINUTE_MS);
+    expect((await api.get<History>('/queues/log/history')).waitMs[5]).toBeGreaterThan(4 * MINUTE_MS);
     const { problems } = await api.get<Overview>('/overview');
-    expect(problems.find(({ kind }) => kind === 'old-waiting-job')?.detail).toBe(
+    expect(problems.filter(({ kind }) => kind === 'old-waiting-job').map(({ detail }) => detail)).toContain(
       'The tenant acme is paused. In all, 1 job is waiting.',
     );
   } finally {
