@@ -112,7 +112,8 @@ export class Bus implements BusApi {
   publish<T, In>(topic: Topic<T, In>, value: NoInfer<In>, options: PublishOptions = {}): Promise<void> {
     const { outbox } = this.#assembly;
     if (outbox === undefined) return this.#publish(topic, value, options);
-    return outbox.send(this.#names, topic, value, options, () => this.#publish(topic, value, options)) as Promise<void>;
+    const sendDirectly = this.#publish.bind(this, topic, value);
+    return outbox.send(this.#names, topic, value, options, sendDirectly) as Promise<void>;
   }
 
   async #publish(topic: Topic<unknown, never>, value: unknown, options: PublishOptions): Promise<void> {
@@ -156,7 +157,7 @@ export class Bus implements BusApi {
   enqueue(queue: Queue<unknown>, job: unknown, options: EnqueueOptions = {}): Promise<EnqueuedJob | void> {
     const { outbox } = this.#assembly;
     if (outbox === undefined) return this.#enqueue(queue, job, options);
-    return outbox.send(this.#names, queue, job, options, () => this.#enqueue(queue, job, options));
+    return outbox.send(this.#names, queue, job, options, this.#enqueue.bind(this, queue, job));
   }
 
   async #enqueue(given: Queue<unknown>, job: unknown, options: EnqueueOptions): Promise<EnqueuedJob | void> {

@@ -26,7 +26,9 @@ describeUnless(whyLeftOut('postgresql'), 'after a send in a database transaction
     const bus = await db.startBus();
     const release = await db.holdRelayLock();
     await db.commit(() => bus.enqueue(Echo, 'row', { id: 'a' }));
-    const skipped = bus.enqueue(Echo, 'skipped', { id: 'a' });
+    const reused = { id: 'a' };
+    const skipped = bus.enqueue(Echo, 'skipped', reused);
+    reused.id = 'b';
     const member = bus.enqueue(Echo, 'member', { id: 'a', ifExists: 'replace', set: 's' });
     const sealed = bus.jobSet(Echo, 's').seal({ queue: Echo, payload: 'final' });
     await release();
