@@ -136,6 +136,7 @@ export class Lifecycle implements HandlerControl {
 
   /** Adds a handler, and starts it if `start` has already been called. */
   add(consumer: HandlerConsumer): void {
+    consumer.onClose(() => this.#components.shutdown.handlerClosing(consumer));
     if (this.#held !== undefined) consumer.hold();
     if (this.#state === 'new') return;
     this.#startAlone(consumer, this.#connectedEarly(consumer) ?? this.#connected);

@@ -109,6 +109,16 @@ it('a shutdown rejects the later sends of senders that never pause', async () =>
   expect(await outcome(closed, sent)).toEqual({ seconds: 5, send: ['CLOSED', 'CLOSED'], warnings: [] });
 });
 
+it('a shutdown keeps the connection for the run of a handler that was closed before it', async () => {
+  const { world, clock, bus, outcome } = await inOutage(120_000);
+  const handler = bus.subscribe(topic('slow', text()), () => sleep(clock, 9_500));
+  await handler.ready();
+  await bus.publish(topic('slow', text()), 'a');
+  await world.pass(10);
+  void handler.close();
+  expect((await outcome(bus.drain())).seconds).toBeGreaterThanOrEqual(9);
+});
+
 it('the shutdown of a bus that never started leaves no timer', async () => {
   const world = new BusWorld();
   const { handlerControl } = world.bus();

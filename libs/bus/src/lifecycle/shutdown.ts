@@ -20,6 +20,8 @@ export class Shutdown {
   readonly #steps: { readonly phase: Phase; readonly step: Step }[] = [];
   /** The handlers that `stopHandlers` has removed from `consumers`. They may still have runs. */
   readonly #stopped = new Set<HandlerConsumer>();
+  /** Handlers that were closed with runs, possibly before the shutdown. */
+  #closing: HandlerConsumer[] = [];
   #stopping: Promise<unknown> | undefined;
   /** Until this time, the runs of the stopped handlers count as pending. */
   #runsUntilMs = 0;
@@ -31,6 +33,7 @@ export class Shutdown {
     private readonly discovery: TopicDiscovery,
   ) {
     this.sends = new LastSends(deps);
+    deps.shutdownDeadline.addPending(() => this.#closing.some(hasRuns));
     deps.shutdownDeadline.addPending(
       () =>
         deps.clock.monotonicMs() < this.#runsUntilMs &&
@@ -41,6 +44,10 @@ export class Shutdown {
   /** The steps of a phase run one after another, in the order in which they were added. */
   add(phase: Phase, step: Step): void {
     this.#steps.push({ phase, step });
+  }
+
+  handlerClosing(handler: HandlerConsumer): void {
+    this.#closing = [...this.#closing, handler].filter(hasRuns);
   }
 
   async stopHandlers(drainMs: number | undefined): Promise<void> {
@@ -146,4 +153,8 @@ export class Shutdown {
       await deadline.wait(run());
     }
   }
+}
+
+function hasRuns({ running }: HandlerConsumer): boolean {
+  return [...running].some(({ isAbandoned }) => !isAbandoned);
 }
