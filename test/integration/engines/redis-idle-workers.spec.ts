@@ -28,7 +28,10 @@ describeUnless(whyLeftOut('redis-server'), 'idle workers on Redis', () => {
     await engine.publish([job('a')]);
     await Promise.race(claims);
     await stored.stats(); // It follows any other claim on the connection.
-    expect(server.cli('info', 'commandstats')).toContain('cmdstat_evalsha:calls=3,');
+    const scripts = [
+      ...server.cli('info', 'commandstats').matchAll(/cmdstat_eval\w*:calls=(\d+).*failed_calls=(\d+)/g),
+    ];
+    expect(scripts.reduce((sum, [, calls, failed]) => sum + Number(calls) - Number(failed), 0)).toBe(3);
   });
 
   it('settle a quick job in the script of their next claim', async () => {

@@ -241,9 +241,10 @@ export class HandlerConsumer implements RegisteredHandler {
     this.#subscribedListeners.push(listener);
   }
 
-  /** Calls `listener` when closing starts. */
+  /** Calls `listener` when closing starts, or now if it has. */
   onClose(listener: () => void): void {
-    this.#closeListeners.push(listener);
+    if (this.#closed) listener();
+    else this.#closeListeners.push(listener);
   }
 
   /** Records the end of an attempt at a job or event, by the handler of `kind`. `reason` is its error. */
