@@ -14,7 +14,9 @@ const ofPrisma = (tx: Prisma.TransactionClient) => ({
 const transactionHost = () => TransactionHost.getInstance<TransactionalAdapterPrisma<PrismaClient>>();
 
 export function open(connectionString: string, engine: TrunklineModuleOptions['engine']) {
-  const prisma = new PrismaClient({ adapter: new PrismaPg({ connectionString }) });
+  // The tests' own transactions would exceed Prisma's default limits on a busy machine.
+  const transactionOptions = { maxWait: 60_000, timeout: 60_000 };
+  const prisma = new PrismaClient({ adapter: new PrismaPg({ connectionString }), transactionOptions });
   const providers = [{ provide: PrismaClient, useValue: prisma }];
   const plugin = new ClsPluginTransactional({
     imports: [{ module: class DatabaseModule {}, providers, exports: providers }],
