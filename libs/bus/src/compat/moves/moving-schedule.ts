@@ -1,6 +1,6 @@
 import type { BusContext } from '../../core/context.js';
 import { readHistory } from '../../engine-kit/read-history.js';
-import { timeOfTick } from '../../queues/log-store/schedules/earlier-ticks.js';
+import { timeOfTick } from '../../queues/schedules/tick-time.js';
 import type { ScheduleDefinition, ScheduleRunner } from '../../queues/queue-backend.js';
 import { MovingSource, type QueueMove, type WorkerMoveDependencies } from './moving-source.js';
 

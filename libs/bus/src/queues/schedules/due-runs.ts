@@ -4,7 +4,7 @@ import type { BusContext } from '../../core/context.js';
 import type { EngineQueue } from '../../core/port/job-store.js';
 import { readHistory } from '../../engine-kit/read-history.js';
 import { DELAY_MS_MAX } from '../../send/job-options.js';
-import { timeOfTick } from '../log-store/schedules/earlier-ticks.js';
+import { timeOfTick } from './tick-time.js';
 import { type StoreSelector, schedulesChannel } from '../store-selector.js';
 import type { Recurrence } from './recurrence.js';
 import { ticksOf } from './schedule.js';

@@ -1,9 +1,7 @@
-import { fromUtf8 } from '@trunkline/kernel';
 import type { BusContext } from '../../../core/context.js';
-import type { Delivery } from '../../../core/engine.js';
-import { HEADER } from '../../../core/messages/headers.js';
-import { errorMessage, propertyOf } from '../../../core/errors/thrown-value.js';
+import { errorMessage } from '../../../core/errors/thrown-value.js';
 import { readHistory } from '../../../engine-kit/read-history.js';
+import { timeOfTick } from '../../schedules/tick-time.js';
 
 /** The copies of a tick fall due together, so few other ticks lie between them. */
 const LOOK_BACK_TICKS = 200;
@@ -46,16 +44,5 @@ export class EarlierTicks {
       const text = `${this.channel}: cannot read its earlier ticks, so the latest run may be repeated`;
       this.deps.logger.warn(text, { error: errorMessage(reason) });
     }
-  }
-}
-
-/** The scheduled time of a regular tick. It is 0 for a redriven, manual or invalid one. */
-export function timeOfTick({ value, headers }: Delivery): number {
-  if (value === null || headers.has(HEADER.redrives)) return 0;
-  try {
-    const atMs = propertyOf(JSON.parse(fromUtf8(value)), 'atMs');
-    return typeof atMs === 'number' ? atMs : 0;
-  } catch {
-    return 0;
   }
 }
