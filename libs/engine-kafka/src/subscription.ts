@@ -14,6 +14,7 @@ import {
   countsCrashes,
   historyOffset,
   partitionLeaseMs,
+  unlessAborted,
 } from '@trunkline/bus/engine';
 import {
   type Cluster,
@@ -154,7 +155,7 @@ export class KafkaSubscription implements Subscription {
     shared.open.add(subscription);
     if (options.paused === true) subscription.pause();
     try {
-      await subscription.#start();
+      await unlessAborted(options.signal, () => subscription.#start());
     } catch (reason) {
       await subscription.close(0);
       throw asTrunklineError(reason);

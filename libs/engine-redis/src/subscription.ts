@@ -15,6 +15,7 @@ import {
   historyOffset,
   partitionLeaseMs,
   waitAtMost,
+  unlessAborted,
 } from '@trunkline/bus/engine';
 import { asError, sleep } from '@trunkline/kernel';
 import type { ChannelConfig } from './channels.js';
@@ -88,7 +89,7 @@ export class RedisSubscription implements Subscription {
     open.add(subscription);
     if (options.paused === true) subscription.pause();
     try {
-      await subscription.#start();
+      await unlessAborted(options.signal, () => subscription.#start());
     } catch (reason) {
       await subscription.close(0);
       throw TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
@@ -149,7 +150,8 @@ export class RedisSubscription implements Subscription {
     const { channels, mode, from } = this.options;
     const configs = this.#configs;
     for (const channel of channels) configs.set(channel, await this.context.channels.find(channel));
-    if (mode.kind !== 'history' && this.#state !== 'closed') {
+    if (this.#state === 'closed') return;
+    if (mode.kind !== 'history') {
       this.#removeGrowthListener = this.context.channels.onGrowth((channel, config) =>
         this.#addPartitions(channel, config),
       );
@@ -202,7 +204,7 @@ export class RedisSubscription implements Subscription {
     }
   }
 
-  /** A closing bus waits for this, so after `requestTimeoutMs` the retries continue in the background. */
+  /** A start must not wait out an outage, so after `requestTimeoutMs` the retries continue in the background. */
   async #readAllFromStart(targets: readonly ChannelPartition[]): Promise<void> {
     const { clock, requestTimeoutMs } = this.context.settings;
     await waitAtMost(clock, requestTimeoutMs, Promise.all(targets.map((target) => this.#readFromStart(target))));

@@ -106,8 +106,8 @@ export class Membership {
   }
 
   /**
-   * Resolves when the group exists in every partition and this member has acquired the free part of its share. A closing
-   * bus waits for this, so after `requestTimeoutMs` the acquisition continues in the background.
+   * Resolves when the group exists in every partition and this member has acquired the free part of its share. A start
+   * must not wait out an outage, so after `requestTimeoutMs` the acquisition continues in the background.
    */
   async start(): Promise<void> {
     const { group, from, channels } = this.options;
