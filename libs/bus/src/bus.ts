@@ -372,7 +372,8 @@ export class Bus implements BusApi {
 
   /**
    * Registers a worker for a queue, or for one of its kinds. With the `batch` option, it receives arrays of jobs and
-   * messages. The kinds of a queue may differ only in `retry`, `timeoutMs`, `interceptors` and `idempotent`.
+   * messages. The kinds of a queue may differ only in `retry`, `timeoutMs`, `leaseMs`, `drainMs`, `interceptors` and
+   * `idempotent`.
    */
   work<T, In, Result, ResultIn, Output = never, Checkpoint = unknown>(
     queue: TrackedQueue<T, In, Result, ResultIn, unknown, Output>,

@@ -36,7 +36,7 @@ import { RejoiningSubscription, subscribe } from './rejoining-subscription.js';
 import { SkippedDuplicates } from './skipped-duplicates.js';
 import { requireTransactions } from './require-transactions.js';
 import type { SkippedRuns } from './skipped-runs.js';
-import { subscriptionOptions } from './subscription-options.js';
+import { fromStart, subscriptionOptions } from './subscription-options.js';
 import { engineOf } from '../core/engine-roles.js';
 
 /** A handler's counts since the process started. */
@@ -414,7 +414,8 @@ export class HandlerConsumer implements RegisteredHandler {
     const capacity = this.#capacity;
     this.#concurrency = capacity.concurrency;
     this.checkTransactions();
-    const options = subscriptionOptions(this.spec, capacity, {
+    const isTopicNew = this.start.hasAwaitedTopic && this.spec.isTable !== true;
+    const options = subscriptionOptions(isTopicNew ? fromStart(this.spec) : this.spec, capacity, {
       signal,
       paused: true, // `close` does not wait for a join, so nothing may run during it.
       finishing: this.spec.finishing,
@@ -424,7 +425,7 @@ export class HandlerConsumer implements RegisteredHandler {
       hasTimedOut: this.#hung.hasTimedOut,
       positions: this.positions,
       lookAhead: this.deps.lookAhead,
-      noPosition: this.#newGroup?.noPosition,
+      noPosition: isTopicNew ? undefined : this.#newGroup?.noPosition,
       awaitAcks: (stored) => this.deps.shutdownDeadline.awaitAcks(this.name, stored),
     });
     const subscription = (this.#subscription = await this.#open(options));

@@ -59,6 +59,12 @@ export function subscriptionOptions(
   });
 }
 
+/** For a topic that was created after its subscriber, to which every stored event is therefore new. */
+export function fromStart(spec: ConsumerSpec): ConsumerSpec {
+  const { mode } = spec;
+  return mode.kind === 'broadcast' ? { ...spec, mode: { ...mode, fromStart: true } } : { ...spec, from: 'earliest' };
+}
+
 function omitUndefined<T extends object>(given: OrUndefined<T>): T {
   return Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined)) as T;
 }

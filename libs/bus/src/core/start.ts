@@ -62,6 +62,8 @@ export class Start {
   state: StartState = 'new';
   /** Why it has not started. */
   error: TrunklineError | undefined;
+  /** Whether a step has found an external topic missing. */
+  hasAwaitedTopic = false;
   readonly #abort = new AbortController();
   /** Aborted when it fails or is cancelled, and never after it has started. */
   readonly signal: AbortSignal = this.#abort.signal;
@@ -92,6 +94,7 @@ export class Start {
       } catch (reason) {
         const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
         if (!RETRIED.has(error.code)) throw error;
+        this.hasAwaitedTopic ||= error instanceof MissingExternalTopic;
         const isDeferred = error instanceof MissingExternalTopic && this.policy.isBackground;
         if (!isDeferred) this.policy.report(error, count);
         else if (this.state !== 'deferred') this.policy.deps.logger.info(`Waiting in the background: ${error.detail}`);

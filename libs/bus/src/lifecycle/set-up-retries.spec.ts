@@ -198,25 +198,28 @@ describe('on a running bus', () => {
 });
 
 describe('a missing external topic', () => {
-  it('delays only its subscriber in a background start', async () => {
-    const { bus } = create({ connectInBackground: true });
-    const seen: number[] = [];
-    const ready = track(bus.subscribe(Changes, (n) => void seen.push(n)).ready());
-    bus.work(Jobs, () => {});
-    await bus.start();
-    await world.pass(20_000);
-    expect(bus.health()).toMatchObject({
-      status: 'up',
-      lanes: [{ state: 'waiting' }, { state: 'running' }],
-      notices: [expect.stringContaining('topic changes does not exist')],
-    });
-    expect(ready.result).toBe('pending');
-    const owner = world.bus('owner');
-    await owner.start();
-    await owner.publish(topic('changes', json<number>()), 1);
-    await world.pass(6_000);
-    expect({ seen, ready: ready.result, notices: bus.health().notices }).toEqual({ seen: [1], ready: 'resolved' });
-  });
+  it.each([{}, { from: 'latest' }, { broadcast: true }] as const)(
+    'delays only its subscriber with %j',
+    async (options) => {
+      const { bus } = create({ connectInBackground: true });
+      const seen: number[] = [];
+      const ready = track(bus.subscribe(Changes, (n) => void seen.push(n), options).ready());
+      bus.work(Jobs, () => {});
+      await bus.start();
+      await world.pass(20_000);
+      expect(bus.health()).toMatchObject({
+        status: 'up',
+        lanes: [{ state: 'waiting' }, { state: 'running' }],
+        notices: [expect.stringContaining('topic changes does not exist')],
+      });
+      expect(ready.result).toBe('pending');
+      const owner = world.bus('owner');
+      await owner.start();
+      await owner.publish(topic('changes', json<number>()), 1);
+      await world.pass(6_000);
+      expect({ seen, ready: ready.result, notices: bus.health().notices }).toEqual({ seen: [1], ready: 'resolved' });
+    },
+  );
 
   it('fails any other start', async () => {
     const { bus } = create();
