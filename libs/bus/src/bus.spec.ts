@@ -389,14 +389,14 @@ describe('a bus', () => {
     let failures = 1;
     engine.ensure = async (specs) => {
       if (specs.some(({ channel }) => channel === 'shop.inbox') && failures-- > 0) {
-        throw new TrunklineError('ENGINE_UNAVAILABLE', 'not yet');
+        throw new TrunklineError('ENGINE_REFUSED', 'not yet');
       }
       await ensure(specs);
     };
     const shop = createBus(withoutRouters(engine));
     shop.respond(Ask, (request) => request);
     await shop.start();
-    await expect(shop.request(Ask, 'x')).rejects.toMatchObject({ code: 'ENGINE_UNAVAILABLE' });
+    await expect(shop.request(Ask, 'x')).rejects.toMatchObject({ code: 'ENGINE_REFUSED' });
     expect(shop.health().status).toBe('down');
     expect(await Promise.all([shop.request(Ask, 'x'), shop.request(Ask, 'y')])).toEqual(['x', 'y']);
     expect(shop.health().status).toBe('up');

@@ -1,15 +1,20 @@
 import type { CancellationListener } from '../calls/cancellation-listener.js';
 import type { GroupPauses } from '../consume/group-pauses.js';
 import type { HandlerConsumer } from '../consume/handler-consumer.js';
-import type { Components } from '../components.js';
+import type { Channels } from '../core/channels.js';
+import type { BusContext } from '../core/context.js';
 import type { Contract } from '../core/contracts/contract.js';
 import type { ChannelSpec } from '../core/engine.js';
+import type { StartPolicy } from '../core/start.js';
 import type { AnyQueue } from '../queues/queue-backend.js';
+import type { StoreSelector } from '../queues/store-selector.js';
+import type { CodecPreparer } from '../send/codec-preparer.js';
 
-export interface SetUpDependencies extends Pick<
-  Components,
-  'engine' | 'channels' | 'codecs' | 'stores' | 'startPolicy'
-> {
+export interface SetUpDependencies extends Pick<BusContext, 'engine'> {
+  readonly channels: Channels;
+  readonly codecs: CodecPreparer;
+  readonly stores: StoreSelector;
+  readonly startPolicy: StartPolicy;
   readonly cancellations: CancellationListener;
   readonly pauses: GroupPauses;
 }
