@@ -239,7 +239,8 @@ export class RedisSubscription implements Subscription {
         const [first, last] = await Promise.all([since, until].map((point) => this.#offsetAt(target, point)));
         const from = historyOffset(since, ends.start, ends, () => first);
         const { log } = this.context.keys.partition(channel, partition);
-        const timeMs = (await this.context.reads.run(CURSOR_TIME, [log], [from])) as number;
+        const timeMs =
+          from < ends.end ? ((await this.context.reads.run(CURSOR_TIME, [log], [from])) as number) : ends.timeMs;
         return { ...target, from, timeMs, until: historyOffset(until, ends.end, ends, () => last) };
       }),
     );

@@ -8,7 +8,7 @@ const IDLE_POLLS = 3;
 const HANDSHAKE_STEPS = 2;
 
 /**
- * Counts sequential round trips, whatever the machine's speed. It holds all bytes until the watched processes are idle,
+ * Counts sequential round trips. It holds all bytes until the watched processes are idle,
  * and then delivers them in one step. A round trip is two steps. It needs Linux.
  */
 export class LockstepProxy {
