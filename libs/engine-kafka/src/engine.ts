@@ -184,7 +184,9 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
     return this.#requireRunning().client;
   }
 
-  async close({ signal }: EngineCloseOptions = {}): Promise<void> {
+  async close({ signal, timeoutMs }: EngineCloseOptions = {}): Promise<void> {
+    const { clock = nodeClock } = this.ports;
+    const untilMs = clock.monotonicMs() + (timeoutMs ?? Infinity);
     this.#isClosed = true;
     await this.#connecting?.close();
     await this.#starting?.catch(() => {});
@@ -197,7 +199,8 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
     });
     running.publisher.abandon();
     running.jobs?.close();
-    running.client.cluster.close();
+    // Only the application creates producers and consumers through the client, so this waits for nothing else.
+    await running.client.close(untilMs === Infinity ? {} : { timeoutMs: Math.max(0, untilMs - clock.monotonicMs()) });
     running.outages.close();
     this.#allowExit();
   }
@@ -209,7 +212,6 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
     await running.publisher.close();
     running.jobs?.close(); // The last sends may need their admissions.
     await running.channels.close();
-    await running.client.close();
   }
 
   /** The capabilities that it has on every broker. */
@@ -353,7 +355,9 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
     const { bootstrap, connectTimeoutMs } = this.#settings;
     for (let remaining = bootstrap.length; ; remaining--) {
       try {
-        await Promise.all([client.cluster.features(undefined, { timeoutMs: connectTimeoutMs }), client.connect()]);
+        const features = client.cluster.features(undefined, { timeoutMs: connectTimeoutMs });
+        // The request for the brokers gives up after `requestTimeoutMs`, which may be before a broker listens.
+        await Promise.all([features, client.connect().catch(() => features.then(() => client.connect()))]);
         return;
       } catch (reason) {
         if (remaining === 1 || !(reason instanceof KafkaError) || reason.code !== 'DISCONNECTED') throw reason;

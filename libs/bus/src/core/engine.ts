@@ -49,6 +49,8 @@ export interface BusEngine {
 export interface EngineCloseOptions {
   /** When it is aborted, the engine gives up what is pending and drops its connections. */
   readonly signal?: AbortSignal;
+  /** How long it may wait, despite `signal`, for the work that the application started through `native`. */
+  readonly timeoutMs?: number;
 }
 
 /** Everything that differs between engines. A capability is present or absent. */

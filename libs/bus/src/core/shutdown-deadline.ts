@@ -84,7 +84,7 @@ export class ShutdownDeadline {
   /** Closes an engine, which drops its connections when the wait ends. */
   async close(engine: BusEngine): Promise<void> {
     const abort = new AbortController();
-    const closed = engine.close({ signal: abort.signal });
+    const closed = engine.close({ signal: abort.signal, timeoutMs: Math.max(0, this.remainingMs) });
     if (!(await this.wait(closed))) abort.abort();
     await closed;
   }
