@@ -47,8 +47,7 @@ it.concurrent.each([
   const stopped = apps.map(async ({ service, pending, app }) => {
     const code = await app.stop();
     const seconds = (performance.now() - sinceMs) / 1_000;
-    // The exit also waits for a last backoff of up to a second.
-    const isInTime = pending === undefined ? seconds < 10 : seconds > 25 && seconds < 30;
+    const isInTime = pending === undefined ? seconds < 10 : seconds > 25 && seconds < 29;
     const gaveUp = app.lines.some((line) => GAVE_UP.test(line));
     return { service, code, time: isInTime ? 'in time' : seconds, gaveUp };
   });

@@ -1,7 +1,6 @@
 import { type Timer, backoffDelayMs, sleep } from '@trunkline/kernel';
 import type { BusContext } from './context.js';
 import { TrunklineError } from './errors/error.js';
-import { IdleWaiter } from './waiting.js';
 
 /** Less is too short for another attempt. */
 const MIN_RETRY_MS = 100;
@@ -31,7 +30,6 @@ interface WaitList {
 export class SetUpWaits {
   readonly #lists = new Map<string, WaitList>();
   #sends = 0;
-  readonly #noSends = new IdleWaiter(() => this.#sends === 0);
 
   constructor(private readonly deps: Pick<BusContext, 'engine' | 'clock' | 'limits'>) {}
 
@@ -51,9 +49,15 @@ export class SetUpWaits {
     return waiting;
   }
 
-  /** Resolves when no send is waiting. */
-  idle(): Promise<void> {
-    return this.#noSends.wait();
+  /** Identifies the set-up that has taken longest, while sends are waiting. */
+  get oldest(): object | undefined {
+    return this.#sends === 0 ? undefined : this.#lists.values().next().value;
+  }
+
+  /** Rejects those that are waiting. Returns what they waited for. */
+  failAll(error: TrunklineError): readonly string[] {
+    for (const { waiters } of this.#lists.values()) for (const { settle } of waiters) settle(error);
+    return [...this.#lists.keys()];
   }
 
   close(): void {
@@ -76,7 +80,6 @@ export class SetUpWaits {
         if (error === undefined) resolve();
         else reject(error);
         if (timeoutMs === undefined) this.#sends -= 1;
-        this.#noSends.changed();
       };
       const waiter: Waiter = { sinceMs: clock.monotonicMs(), timeoutMs, settle };
       if (timeoutMs === undefined) this.#sends += 1;

@@ -1,14 +1,16 @@
 import type { BusContext } from '../core/context.js';
 import { TrunklineError } from '../core/errors/error.js';
+import type { SetUpWaits } from '../core/set-up-waits.js';
 import { FLUSH_MS, type ShutdownDeadline } from '../core/shutdown-deadline.js';
 import { IdleWaiter } from '../core/waiting.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 
-/** A batch that is in flight for this long indicates an outage. */
+/** A batch or a set-up that is in flight for this long indicates an outage. */
 const STALL_MS = 1_000;
 
 export interface ShutdownDependencies extends Pick<BusContext, 'engine' | 'clock' | 'logger'> {
   readonly batcher: SendBatcher;
+  readonly setUps: SetUpWaits;
   readonly shutdownDeadline: ShutdownDeadline;
 }
 
@@ -45,24 +47,25 @@ export class LastSends {
     return this.#idle.wait();
   }
 
-  /** Gives up stalled sends at the deadline, even during the hooks: an HTTP request or an outbox may wait for them. */
+  /** Gives up stalled sends from the deadline on, even during the hooks: an HTTP request or an outbox may wait for them. */
   async watch(closed: Promise<void>): Promise<void> {
-    const { clock, batcher, shutdownDeadline: deadline } = this.deps;
-    while (deadline.remainingMs > 0) {
-      const [oldest, delayMs] = [batcher.oldestBatch, Math.min(STALL_MS, deadline.remainingMs)];
+    const { clock, batcher, setUps, shutdownDeadline: deadline } = this.deps;
+    const oldest = (): object | undefined => batcher.oldestBatch ?? setUps.oldest;
+    for (let leftMs = deadline.remainingMs; leftMs > 0 || this.isStalled; leftMs = deadline.remainingMs) {
+      if (leftMs <= 0) this.giveUp();
+      const [before, delayMs] = [oldest(), leftMs > 0 ? Math.min(STALL_MS, leftMs) : STALL_MS];
       if (await deadline.poll(closed, delayMs)) return;
-      if (delayMs === STALL_MS && oldest !== undefined && oldest === batcher.oldestBatch)
-        this.#stalledAtMs = clock.monotonicMs();
+      if (delayMs === STALL_MS && before !== undefined && before === oldest()) this.#stalledAtMs = clock.monotonicMs();
     }
-    if (this.isStalled) this.giveUp();
   }
 
   giveUp(): void {
-    const { batcher, logger } = this.deps;
+    const { batcher, setUps, logger } = this.deps;
     const sends = Math.max(this.#calls, batcher.pending);
     if (sends === 0) return;
     const detail = 'the shutdown reached its deadline; the message may or may not have been stored';
-    const channels = batcher.failAll(new TrunklineError('ENGINE_UNAVAILABLE', detail)).join(', ');
+    const error = new TrunklineError('ENGINE_UNAVAILABLE', detail);
+    const channels = [...batcher.failAll(error), ...setUps.failAll(error)].join(', ');
     logger.warn('shutdown gave up sends at its deadline; they may not have been stored', { sends, channels });
   }
 }

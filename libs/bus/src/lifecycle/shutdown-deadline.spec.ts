@@ -9,6 +9,8 @@ import type { TrunklineError } from '../core/errors/error.js';
 import { unlessAborted } from '../core/waiting.js';
 
 const [Print, Signed] = [queue('print', text()), topic('signed', text())];
+/** Its channel cannot be created during the outage. */
+const Unused = topic('unused', text());
 
 /** A started bus whose engine responds to sends and to `close` only after `outageMs`, and takes 10 ms for a send. */
 async function inOutage(outageMs: number, deliveryTimeoutMs?: number) {
@@ -18,6 +20,10 @@ async function inOutage(outageMs: number, deliveryTimeoutMs?: number) {
   const restored = sleep(clock, outageMs);
   const engine = wrapEngine(inner, {
     capabilities: { ...inner.capabilities, deliveryTimeoutMs },
+    ensure: async (specs) => {
+      if (specs[0]?.channel === Unused.name) await restored;
+      await inner.ensure(specs);
+    },
     publish: async (messages) => {
       if (messages[0]!.channel === Signed.name) await restored.then(() => sleep(clock, 10));
       await inner.publish(messages);
@@ -77,6 +83,21 @@ describe('a shutdown in an outage', () => {
         sent,
       ),
     ).toEqual({ seconds: 27, ...GIVEN_UP });
+  });
+
+  it.each([
+    ['a first send', () => Promise.resolve(), Unused, 27],
+    ['a further send after a failed one', undefined, Signed, 28],
+  ])('is not held up by a hook that waits for %s', async (_, before, contract, seconds) => {
+    const { bus, send, outcome } = await inOutage(120_000);
+    const hook = async () => {
+      await bus.handlerControl.stop();
+      await (before ?? send)();
+      return await bus.publish(contract, 'a').catch(({ code }: TrunklineError) => code);
+    };
+    const sent = hook();
+    const closed = sent.then(() => bus.drain());
+    expect(await outcome(closed, sent)).toMatchObject({ seconds, send: 'ENGINE_UNAVAILABLE' });
   });
 
   it.each([100_000, Infinity])('waits longer for a handler with drainMs %d', async (drainMs) => {

@@ -31,10 +31,10 @@ export function addShutdownSteps(shutdown: Shutdown, components: Components, fea
 
   shutdown.add('flush', (drainMs) => {
     const waitMs = Math.max(0, Math.min(drainMs, deadline.remainingMs - AFTER_CALLS_MS));
-    const responded = setUps.idle().then(async () => {
+    const responded = async (): Promise<void> => {
       for (const each of [validator, claimOrder, ...callers]) await each?.idle();
-    });
-    return asPending(waitAtMost(clock, waitMs, responded));
+    };
+    return asPending(waitAtMost(clock, waitMs, responded()));
   });
   for (const each of callers) shutdown.add('flush', () => each.close());
   shutdown.add('flush', (drainMs) => shutdown.sends.flush(Math.max(drainMs, ACCEPTS_SENDS_MS)));

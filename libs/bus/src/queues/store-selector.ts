@@ -186,10 +186,7 @@ export class StoreSelector {
 
   /** Resolves when no send to the server-side store is pending. */
   async idle(): Promise<void> {
-    await Promise.allSettled([
-      this.deps.setUps.idle(),
-      ...[...this.#awaited].flatMap((name) => this.#opening.get(name) ?? []),
-    ]);
+    await Promise.allSettled([...this.#awaited].flatMap((name) => this.#opening.get(name) ?? []));
     for (const store of this.#moving.values()) await store.idle().then(() => store.moved?.idle());
     for (const store of this.#chosen.values()) await store?.idle();
   }
