@@ -10,8 +10,8 @@ export function announceShutdown(): void {
   startedMs = nodeClock.monotonicMs() - shutdownElapsedMs();
 }
 
-/** How long ago the current shutdown started, or 0 if there is none. */
-export function shutdownElapsedMs(): number {
+/** How long ago the current shutdown started, or 0 if none has started since `sinceMs`. */
+export function shutdownElapsedMs(sinceMs = -Infinity): number {
   const elapsedMs = nodeClock.monotonicMs() - startedMs;
-  return elapsedMs < SHUTDOWN_MS ? elapsedMs : 0;
+  return startedMs >= sinceMs && elapsedMs < SHUTDOWN_MS ? elapsedMs : 0;
 }

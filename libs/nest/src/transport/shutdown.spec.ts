@@ -1,10 +1,11 @@
 import 'reflect-metadata';
-import { expect, it } from '@jest/globals';
+import { expect, it, jest } from '@jest/globals';
 import { Controller, Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { Ctx, MessagePattern, Payload, Transport } from '@nestjs/microservices';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { sleep } from '@trunkline/kernel';
+import { nodeClock } from '@trunkline/platform';
 import { BusWorld, RecordingLogger, until } from '@trunkline/testing';
 import { NEVER, concat, lastValueFrom, of } from 'rxjs';
 import { TrunklineClient, type TrunklineContext, TrunklineServer, TrunklineTransportModule } from './index.js';
@@ -64,3 +65,21 @@ it.each([{}, { replaces: Transport.NATS } as const])(
     );
   },
 );
+
+it('does not count the shutdown of an earlier application towards the deadline of a client', async () => {
+  const world = new BusWorld();
+  const { clock } = world;
+  const offsetMs = nodeClock.monotonicMs() + 60_000;
+  const time = jest.spyOn(nodeClock, 'monotonicMs').mockImplementation(() => offsetMs + clock.monotonicMs());
+  await new TrunklineServer({ service: 'earlier', engine: new MemoryEngine({ clock }), clock }).close();
+  await world.pass(26_000);
+
+  const [engine, logger] = [new MemoryEngine({ clock }), new RecordingLogger()];
+  const publish = engine.publish.bind(engine);
+  engine.publish = (messages) => sleep(clock, 5_000).then(() => publish(messages));
+  const client = new TrunklineClient({ service: 'shop', engine, clock, logger });
+  const emitted = lastValueFrom(client.emit('signed', 'a')).then(() => 'stored', String);
+  await Promise.all([client.close(), world.pass(10_000)]);
+  time.mockRestore();
+  expect([await emitted, logger.lines]).toEqual(['stored', []]);
+});

@@ -38,6 +38,8 @@ export class TrunklineClient extends ClientProxy {
   #emitting = 0;
   /** When an emit was last stored, or started while none was pending. */
   #progressMs = 0;
+  /** When it was created or last closed. An earlier shutdown is that of another application. */
+  #availableSinceMs = nodeClock.monotonicMs();
   #records: RecordClient;
   /** Set while a client with `replaces` is connected. */
   #calls: BusClient | undefined;
@@ -80,6 +82,7 @@ export class TrunklineClient extends ClientProxy {
   close(): Promise<void> {
     return (this.#closing ??= this.#close().finally(() => {
       this.#closing = undefined;
+      this.#availableSinceMs = nodeClock.monotonicMs();
       this.#failedEmits.flush();
     }));
   }
@@ -209,7 +212,7 @@ export class TrunklineClient extends ClientProxy {
   #startDeadline(): ShutdownDeadline {
     const { clock = nodeClock, logger = nestLogger() } = this.#options;
     const deadline = new ShutdownDeadline({ engine: this.#records.engine, clock, logger });
-    deadline.start(shutdownElapsedMs());
+    deadline.start(shutdownElapsedMs(this.#availableSinceMs));
     deadline.addPending(() => this.#emitting > 0);
     if (this.#emitting === 0 || nodeClock.monotonicMs() - this.#progressMs < STALL_MS) deadline.extendForFlush();
     return deadline;
