@@ -137,7 +137,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
       lag: (channel, group) => this.#withContext((context) => countLag(context, channel, group)),
       oldestUnfinished: (channel, group) => this.#withContext((context) => oldestUnfinished(context, channel, group)),
       hasPosition: (channel, group) => this.#withContext((context) => hasPosition(context, channel, group)),
-      listChannels: () => this.#withContext(listChannels),
+      listChannels: (options) => this.#withContext((context) => listChannels(context, options?.isExact)),
       hasChannel: (channel) => this.#withContext((context) => hasChannel(context, channel)),
       requireWrite: (channel) => this.#withContext(({ reads, keys }) => requireWrite(reads, keys, channel)),
       createsChannels: true,

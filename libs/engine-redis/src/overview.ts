@@ -48,14 +48,14 @@ export async function overviewOf(
 }
 
 /** It bypasses the cache of channel settings, because this process would restore every cached channel if deleted. */
-export async function listChannels(context: RedisContext): Promise<readonly ListedChannel[]> {
+export async function listChannels(context: RedisContext, isExact = false): Promise<readonly ListedChannel[]> {
   const { reads, keys, lister } = context;
   const describe = async (channel: string): Promise<readonly ListedChannel[]> => {
     const fields = await reads.command('hmget', [keys.config(channel), ...CONFIG_FIELDS]);
     const [partitions, , , work] = fields as readonly (string | null)[];
     return partitions === null ? [] : [{ channel, isWork: work === '1' }];
   };
-  return (await Promise.all((await lister.names()).map(describe))).flat();
+  return (await Promise.all((await lister.names(isExact)).map(describe))).flat();
 }
 
 export async function hasChannel({ reads, keys }: RedisContext, channel: string): Promise<boolean> {

@@ -61,7 +61,18 @@ describeUnless(whyLeftOut('redis-server'), "a Redis that holds other programs' k
       expect(scans).toBe(1);
     });
 
-    it('gives a pattern the new topics of a process that only announces them, but not its calls', async () => {
+    it('lists the new topics of a process that only announces them', async () => {
+      const { app, unindexed } = await startSharedRedis(topology);
+      const publisher = fixture.bus(unindexed);
+      await list(app);
+      await publisher.start();
+      for (const name of ['orders.eu', 'orders.us']) {
+        await publisher.publish(topic(name, text()), '');
+        await until(`${name} is listed`, async () => (await list(app)).includes(name), 20_000);
+      }
+    });
+
+    it('gives a pattern the new topics of a process that does not index them, but not its calls', async () => {
       const { options, unindexed } = await startSharedRedis(topology);
       const [subscriber, publisher] = [fixture.bus(options), fixture.bus(unindexed)];
       const received: string[] = [];

@@ -31,7 +31,8 @@ export function combinedCapabilities(combination: EngineCombination, roles: Chan
     ...pick(rest, [...OF_REST, ...OF_EITHER, ...common]),
     ...channelQueries(combination),
     ...(rest.jobs && { jobs: withoutTopics(rest.jobs, roles) }),
-    ...(topics.listChannels && rest.listChannels && { listChannels: () => listChannels(topics, rest) }),
+    ...(topics.listChannels &&
+      rest.listChannels && { listChannels: (options) => listChannels([topics, rest], options?.isExact) }),
     combination,
     setUpTimeouts: { connectMs: longer('connectMs'), deliveryMs: longer('deliveryMs') },
     maxMessageBytes: Math.max(topics.maxMessageBytes, rest.maxMessageBytes),
@@ -97,8 +98,11 @@ function withoutTopics(jobs: JobStore, roles: ChannelRoles): JobStore {
   };
 }
 
-async function listChannels(...engines: readonly EngineCapabilities[]): Promise<readonly ListedChannel[]> {
-  const lists = await Promise.all(engines.map((each) => each.listChannels!()));
+async function listChannels(
+  engines: readonly EngineCapabilities[],
+  isExact = false,
+): Promise<readonly ListedChannel[]> {
+  const lists = await Promise.all(engines.map((each) => each.listChannels!({ isExact })));
   return [...new Map(lists.flat().map((listed) => [listed.channel, listed])).values()];
 }
 

@@ -65,7 +65,8 @@ export class TopicDiscovery {
     const isCurrent = (): boolean => listing === this.#latestListing && this.#state === 'running';
     const waiting = this.subscribers;
     try {
-      const listed = await engineFor(this.deps.engine, 'topics').capabilities.listChannels!();
+      // The events of a topic that is found late may have expired, and a broadcast subscriber would skip them.
+      const listed = await engineFor(this.deps.engine, 'topics').capabilities.listChannels!({ isExact: true });
       const topicsOf = ({ pattern }: PatternSubscriber): string[] => this.#topics(listed, isMixed(pattern));
       if (this.#state === 'running')
         await Promise.all(waiting.map((subscriber) => subscriber.prepare(topicsOf(subscriber))));

@@ -84,7 +84,7 @@ export class ChannelIndex {
   #logDenial(): void {
     if (this.#hasLogged) return;
     this.#hasLogged = true;
-    const effect = 'so topic patterns and tools may find its new channels up to an hour late';
+    const effect = 'so the console and the CLI may list its new channels up to an hour late';
     this.logger.info(`the Redis user may not write ${this.key}, ${effect}; add the ACL rule "~${this.key}"`);
   }
 }

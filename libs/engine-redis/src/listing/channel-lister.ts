@@ -36,11 +36,12 @@ export class ChannelLister {
     this.#announced = new AnnouncedChannels(connection, keys);
   }
 
-  /** The result may include channels that were deleted. */
-  async names(): Promise<readonly string[]> {
-    const [stored, scan] = await Promise.all([this.index.read(), this.#isSmall ? this.#scan(1) : undefined]);
+  /** The result may include channels that were deleted. With `isExact`, it scans a database of any size. */
+  async names(isExact = false): Promise<readonly string[]> {
+    const scanning = isExact || this.#isSmall ? this.#scan(isExact ? Infinity : 1) : undefined;
+    const [stored, scan] = await Promise.all([this.index.read(), scanning]);
     if (scan?.isComplete === true) {
-      // The database may outgrow one step at any time.
+      // Even a small database needs the index, because it may outgrow one step at any time.
       const indexed = new Set(stored.names);
       if (this.#isOld(stored) || scan.names.some((name) => !indexed.has(name))) this.index.saveScan(scan);
       return scan.names;
@@ -52,7 +53,7 @@ export class ChannelLister {
 
   async #scanIfDue(stored: ScannedNames): Promise<void> {
     this.#isScanDue ||= this.#isOld(stored) && this.#isOld(this.#lastScan);
-    // Only a scan also finds the auxiliary channels, by which a pattern distinguishes a call from a topic.
+    // Only a scan also finds the auxiliary channels, by which a tool distinguishes a call from a topic.
     this.#isScanDue ||= await this.#announced.hasUnknown(this.#known(stored));
     if (!this.#isScanDue) return;
     this.#lastScan = await this.#scan(Infinity);

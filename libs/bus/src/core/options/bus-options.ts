@@ -86,7 +86,10 @@ export interface ChannelNameOptions {
 
 /** The settings of the `announcements` option. */
 export interface AnnouncementOptions {
-  /** The time between two announcements: 100 to 600,000. Default: 5,000. */
+  /**
+   * The time between two announcements: 100 to 600,000. An idle process waits up to four times as long, as far as that
+   * stays within 20 s. Default: 5,000.
+   */
   readonly intervalMs?: number;
 }
 

@@ -76,8 +76,11 @@ export interface ServerCapabilities {
    * request, and must not do I/O.
    */
   readonly isCutOff?: (channel: string, partition: number) => boolean;
-  /** The channels that this process may see, in any order. Subscribing to a pattern needs it. */
-  readonly listChannels?: () => Promise<readonly ListedChannel[]>;
+  /**
+   * The channels that this process may see, in any order. Subscribing to a pattern needs it. Without `isExact`, an engine
+   * may use a cheaper source that lacks some new channels.
+   */
+  readonly listChannels?: (options?: { readonly isExact?: boolean }) => Promise<readonly ListedChannel[]>;
   /** Whether `listChannels` would name the channel, at the cost of one lookup. An engine with `jobs` needs it. */
   readonly hasChannel?: (channel: string) => Promise<boolean>;
   /**
