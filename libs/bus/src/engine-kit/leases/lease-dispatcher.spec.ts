@@ -4,6 +4,7 @@ import type { ModelLease } from '@trunkline/testing';
 import { Cluster, LEASE_MS, NEVER, done } from '../../../test/lease-cluster.js';
 import { RedeliverAfter } from '../../core/errors/engine-errors.js';
 import type { Deliver, Delivery } from '../../core/engine.js';
+import { lookAheadBudget } from '../../core/look-ahead-budget.js';
 
 describe('a job whose outcome is stored elsewhere', () => {
   const options = { finishing: { count: 0, onIncrease: () => {} }, dispatcher: { batchMs: 8 } };
@@ -95,6 +96,22 @@ describe('prefetch', () => {
     cluster.member(() => NEVER, { concurrency: 10, dispatcher: { bytesMax: 300 } });
     await cluster.pass(500);
     expect(cluster.store.leased).toBe(3);
+  });
+
+  it('is stalled while its own retries fill its budget, and continues when another handler frees some', async () => {
+    const cluster = new Cluster();
+    for (let index = 0; index < 10; index++) cluster.store.add(undefined, { value: new Uint8Array(100) });
+    const lookAhead = lookAheadBudget(cluster.clock, 2_400);
+    const other = lookAhead.open(() => {});
+    other.add(2_400);
+    const fail = () => Promise.reject(new RedeliverAfter(60_000));
+    const { dispatcher, started } = cluster.member(fail, { lookAhead, storesRetries: false });
+    await cluster.pass(500);
+    expect(started).toHaveLength(3);
+    expect(dispatcher.stalledMs).toBeGreaterThan(400);
+    other.close();
+    await cluster.pass(1_000);
+    expect([started.length, dispatcher.stalledMs]).toEqual([10, 0]);
   });
 
   it('starts prefetched preferred jobs first, and a normal one every eighth time', async () => {

@@ -254,7 +254,7 @@ export class LeaseDispatcher<L extends Lease = Lease> {
       isReached && this.#state === 'active' && (ready + suspect > 0 || (source.hasAvailable?.() ?? true));
     const limits = {
       running: holdsUpOthers(isIsolating || isOutOfBytes || this.inFlight >= this.#concurrency),
-      held: holdsUpOthers(this.#held.size >= this.#heldMax),
+      held: holdsUpOthers(isOutOfBytes || this.#held.size >= this.#heldMax),
       // Each permit frees a position until the next claim, so a full list is seldom exactly at its limit.
       queued: holdsUpOthers(isOutOfBytes || (queued >= WAITING_MAX / 2 && source.looksPastReleases !== true)),
     };
