@@ -67,7 +67,7 @@ export interface RedisOptions extends DeprecatedRedisOptions {
   readonly compactionLagMs?: number;
   /** How long a compacted topic keeps a tombstone after its key's values were removed. Default: 7 days. */
   readonly tombstoneRetentionMs?: number;
-  /** How long to wait for a connection. Default: 5,000. */
+  /** How long to wait for a connection. Start-up retries a refused one for this long. Default: 5,000. */
   readonly connectTimeoutMs?: number;
   /** How long to wait for a response before reconnecting. Default: 5,000. */
   readonly requestTimeoutMs?: number;
