@@ -1,7 +1,7 @@
 import 'reflect-metadata';
 import { setImmediate } from 'node:timers/promises';
 import { expect, it } from '@jest/globals';
-import type { ModuleMetadata } from '@nestjs/common';
+import { Inject, type ModuleMetadata, Optional, Scope } from '@nestjs/common';
 import { Test } from '@nestjs/testing';
 import { memory } from '@trunkline/engine-memory';
 import { redis } from '@trunkline/engine-redis';
@@ -44,6 +44,36 @@ describeUnless(whyLeftOut('postgresql'), 'the outbox option of the module', () =
     expect(() => app.get(PostgresOutbox)).toThrow('could not find');
   });
 
+  class ByParameter {
+    constructor(@Inject(PostgresOutbox) readonly outbox: unknown) {}
+  }
+  class ByProperty {
+    @Inject(PostgresOutbox) readonly outbox: unknown;
+  }
+  it.each([injected, ByParameter, ByProperty])("fails with Nest's error without the option (%#)", async (provider) => {
+    await expect(start({ imports: [root({})], providers: [provider] })).rejects.toThrow(
+      /Nest can't resolve dependencies of the (injected|By)/,
+    );
+  });
+
+  it('allows optional injections without the option', async () => {
+    class Service {
+      @Optional() @Inject(PostgresInbox) readonly inbox: unknown;
+      constructor(@Optional() @Inject(PostgresOutbox) readonly outbox: unknown) {}
+    }
+    const factory = { ...injected, inject: [{ token: PostgresOutbox, optional: true }] };
+    const app = await start({ imports: [root({})], providers: [Service, factory] });
+    expect({ ...app.get(Service), ...app.get('injected') }).toEqual({});
+  });
+
+  it('lets useMocker replace the outbox without the option', async () => {
+    const imports = [TrunklineModule.forRoot({ service: 'shop', engine: memory(), metrics: false })];
+    const builder = Test.createTestingModule({ imports, providers: [injected] });
+    const app = await builder.useMocker((token) => (token === PostgresOutbox ? 'mock' : undefined)).compile();
+    db.open.push(app);
+    expect(app.get('injected')).toEqual({ outbox: 'mock' });
+  });
+
   it.each(['before', 'after'])("does not hide the application's own outbox, which is imported %s it", async (order) => {
     let starts = 0;
     const outbox = { onApplicationBootstrap: () => starts++ };
@@ -53,6 +83,14 @@ describeUnless(whyLeftOut('postgresql'), 'the outbox option of the module', () =
     expect(app.get('injected').outbox).toBe(outbox);
     expect(app.get(PostgresOutbox)).toBe(outbox);
     expect(starts).toBe(1);
+  });
+
+  it("keeps the application's request-scoped outbox, or names the order of imports that it needs", async () => {
+    const providers = [{ provide: PostgresOutbox, scope: Scope.REQUEST, useFactory: () => 'own' }];
+    const own = { module: class Own {}, global: true, providers, exports: providers };
+    const app = await start({ imports: [own, root({})], providers: [injected] });
+    expect(await app.resolve('injected')).toEqual({ outbox: 'own' });
+    await expect(start({ imports: [root({}), own], providers: [injected] })).rejects.toThrow('import Own before');
   });
 
   it.each(['trunkline_outbox', 'trunkline_inbox'])('fails start-up with the SQL that creates %s', async (table) => {

@@ -40,11 +40,11 @@ import { NO_HOOKS, TEST_HOOKS, type TestHooks } from './test-hooks.js';
 @Module({})
 export class TrunklineModule extends ConfigurableModuleClass {
   static override forRoot(options: typeof OPTIONS_TYPE): DynamicModule {
-    return withBus(super.forRoot(options), options.name, options.isGlobal);
+    return withBus(super.forRoot(options), options.outbox !== undefined, options.name, options.isGlobal);
   }
 
   static override forRootAsync(options: typeof ASYNC_OPTIONS_TYPE): DynamicModule {
-    return withBus(super.forRootAsync(options), options.name, options.isGlobal);
+    return withBus(super.forRootAsync(options), true, options.name, options.isGlobal);
   }
 
   /**
@@ -69,7 +69,12 @@ export class TrunklineModule extends ConfigurableModuleClass {
 @Module({})
 export class TrunklineFeatureModule {}
 
-function withBus(definition: DynamicModule, name: string = DEFAULT_BUS, isGlobal = true): DynamicModule {
+function withBus(
+  definition: DynamicModule,
+  mayHaveOutbox: boolean,
+  name: string = DEFAULT_BUS,
+  isGlobal = true,
+): DynamicModule {
   offerPreview();
   const token = busToken(name);
   const bus: Provider = {
@@ -106,7 +111,7 @@ function withBus(definition: DynamicModule, name: string = DEFAULT_BUS, isGlobal
     useFactory: (instance: Bus, options: TrunklineModuleOptions, hooks: TestHooks, host: HttpAdapterHost) =>
       new AsyncApiEndpoint(instance, options, hooks, host),
   };
-  const outbox = outboxProviders(token);
+  const outbox = mayHaveOutbox ? outboxProviders(token) : [];
   return {
     ...definition,
     global: isGlobal,
