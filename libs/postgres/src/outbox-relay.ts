@@ -192,7 +192,7 @@ export class OutboxRelay {
   /** Resolves with whether rows are waiting, and this relay may send them. */
   async #poll(sql: Sql, foreign: readonly string[]): Promise<boolean> {
     const { other } = this;
-    const poll = await this.deps.table.poll(sql, this.role);
+    const poll = await this.deps.table.poll(sql, this.role, this.deps.onPoll !== undefined);
     const isEmpty = poll.oldest === undefined;
     this.deps.onPoll?.(poll);
     // Only a poll of its own clears the other relay's error.

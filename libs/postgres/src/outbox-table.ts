@@ -27,12 +27,18 @@ export interface RowRange {
   readonly last: number;
 }
 
-export interface Poll {
+/** Explains why a statement has not found a row waiting. */
+export interface TableView {
+  readonly snapshot: Snapshot;
+  /** The positions of rows that the engine has rejected. */
+  readonly rejected: ReadonlySet<number>;
+}
+
+export interface Poll extends TableView {
   /** The position of the oldest waiting row. */
   readonly oldest: number | undefined;
   /** Whether this transaction has the relay lock. */
   readonly isLocked: boolean;
-  readonly snapshot: Snapshot;
 }
 
 /** A placeholder has this in `refused`, so that the relay of an earlier release does not send it. */
@@ -44,6 +50,8 @@ const IS_OWN_ROW = `position = $7::text::bigint AND ${TRANSACTION_ID} = $8`;
 
 /** The total size of the values and headers in one batch. The row that crosses the limit is still included. */
 const BATCH_BYTES_MAX = 16_777_216;
+/** A poll reports only this many of the newest rejected rows. */
+const POLLED_REJECTED_MAX = 1_000;
 /** The part of the headers that has the server's label. PostgreSQL reads it without loading a payload's copy. */
 const LABEL = 'substr(headers, 1, 64)';
 
@@ -102,18 +110,19 @@ export class OutboxTable {
   async findWaiting<Range extends RowRange>(
     sql: Sql,
     ranges: readonly Range[],
-  ): Promise<{ readonly waiting: ReadonlySet<Range>; readonly snapshot: Snapshot; readonly transactionId: number }> {
+  ): Promise<TableView & { readonly waiting: ReadonlySet<Range>; readonly transactionId: number }> {
     const [row = {}] = await rowsOf(
       sql,
-      `SELECT string_agg(index::text, ',') AS found, ${SNAPSHOT} AS snapshot, txid_current_if_assigned()::text AS own
+      `SELECT string_agg(index::text, ',') FILTER (WHERE waits) AS found,
+  string_agg(first::text, ',') FILTER (WHERE NOT waits) AS rejected,
+  ${SNAPSHOT} AS snapshot, txid_current_if_assigned()::text AS own
 FROM json_to_recordset($1::text::json) AS wanted (index int, name text, first bigint, last bigint),
-LATERAL (SELECT FROM ${this.name} WHERE position BETWEEN first AND last AND channel IN (name, name || '.high')
-  AND ${IS_WAITING} ORDER BY position LIMIT 1) AS waiting`,
+LATERAL (SELECT ${IS_WAITING} AS waits FROM ${this.name} WHERE position BETWEEN first AND last
+  AND channel IN (name, name || '.high') AND (${IS_WAITING} OR first = last) ORDER BY position LIMIT 1) AS waiting`,
       [JSON.stringify(ranges.map(({ name, first, last }, index) => ({ index, name, first, last })))],
     );
-    const found = typeof row['found'] === 'string' ? row['found'].split(',') : [];
-    const waiting = new Set(found.map((index) => ranges[Number(index)]!));
-    return { waiting, snapshot: new Snapshot(row['snapshot']), transactionId: Number(row['own']) };
+    const waiting = new Set(toNumbers(row['found']).map((index) => ranges[index]!));
+    return { waiting, ...toView(row), transactionId: Number(row['own']) };
   }
 
   async updateHeaders(sql: Sql, row: OutboxRow): Promise<void> {
@@ -126,17 +135,21 @@ LATERAL (SELECT FROM ${this.name} WHERE position BETWEEN first AND last AND chan
   /**
    * If a row is waiting, takes the relay lock until the transaction ends. Only its holder sends, which preserves the order.
    * The rows need a statement of their own, because this one may still see those that the previous holder has sent.
+   * `withRejected` also reads the rows before the oldest waiting one, which are all rejected.
    */
-  async poll(sql: Sql, role: EngineRole | undefined): Promise<Poll> {
+  async poll(sql: Sql, role: EngineRole | undefined, withRejected: boolean): Promise<Poll> {
+    const rejected = `array_to_string(ARRAY(SELECT position FROM ${this.name}
+  WHERE position < coalesce(oldest, ${Number.MAX_SAFE_INTEGER})
+  ORDER BY position DESC LIMIT ${POLLED_REJECTED_MAX}), ',')`;
     const [row = {}] = await rowsOf(
       sql,
-      `SELECT oldest::text AS oldest, ${SNAPSHOT} AS snapshot,
+      `SELECT oldest::text AS oldest, ${SNAPSHOT} AS snapshot, ${withRejected ? rejected : `''`} AS rejected,
   CASE WHEN oldest IS NOT NULL THEN ${role === undefined ? TRY_LOCK : TRY_LOCK_PART} END AS taken
 FROM (SELECT min(position) AS oldest FROM ${this.name} WHERE ${IS_WAITING}) AS waiting`,
       role === undefined ? [this.name] : [this.name, `${this.name} ${role}`],
     );
     const oldest = typeof row['oldest'] === 'string' ? Number(row['oldest']) : undefined;
-    return { oldest, isLocked: row['taken'] === true, snapshot: new Snapshot(row['snapshot']) };
+    return { oldest, isLocked: row['taken'] === true, ...toView(row) };
   }
 
   /** The oldest waiting messages, in order, except those of the `skipped` channels and the `foreign` labels. */
@@ -236,6 +249,14 @@ async function write(sql: Sql, text: string, parameters: unknown[], own?: Writte
         String(own.transactionId),
       ]));
   return row && { position: Number(row['position']), transactionId: Number(row['id']) };
+}
+
+function toView(row: Readonly<Record<string, unknown>>): TableView {
+  return { snapshot: new Snapshot(row['snapshot']), rejected: new Set(toNumbers(row['rejected'])) };
+}
+
+function toNumbers(list: unknown): readonly number[] {
+  return typeof list === 'string' && list !== '' ? list.split(',').map(Number) : [];
 }
 
 function labelPatterns(prefixes: readonly string[]): string {

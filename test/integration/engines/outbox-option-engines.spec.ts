@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type BusEngine, combined, json, queue } from '@trunkline/bus';
 import { embedded } from '@trunkline/engine-embedded';
@@ -15,6 +16,7 @@ import {
   until,
   whyLeftOut,
 } from '@trunkline/testing';
+import { RESULT_GRACE_MS } from '../../../libs/bus/src/queues/job-retention.js';
 import { sharedEngine } from '../../../libs/nest/src/module/shared-engine.js';
 import { withCapabilitiesOf } from '../../../libs/nest/src/testing/production-capabilities.js';
 import { Database, Echo, Events, WAIT_MS } from './outbox-option-fixture.js';
@@ -126,6 +128,25 @@ describeUnless(whyLeftOut('postgresql'), 'the outbox option', () => {
   describe('with log-based queues', () =>
     describeEngine(db, () => withCapabilitiesOf('apache-kafka', memory(), memory), false));
   describe('on the broker', () => describeEngine(db, () => embedded({ memory: true })));
+
+  it('returns the result of a removed job after a long transaction, on both stores', async () => {
+    const Brief = queue('brief', json<string>(), { ...tracked, keepFinishedCount: 1 });
+    const buses = [];
+    for (const [at, engine] of [memory(), withCapabilitiesOf('apache-kafka', memory(), memory)].entries()) {
+      const outbox = db.option({ table: `outbox_${at}` });
+      await db.pool.query(outbox.definition);
+      buses.push(await db.startBus({ engine, outbox }));
+    }
+    const results = buses.map(async (bus) => {
+      const job = bus.job(Brief, 'a');
+      await bus.work(Brief, (payload) => payload).ready();
+      await db.commit(() => bus.enqueue(Brief, 'done', { id: 'a', key: 'k' }).then(() => sleep(RESULT_GRACE_MS)));
+      await bus.enqueue(Brief, 'next', { key: 'k' });
+      await until('the job is removed', async () => (await job.status()) === undefined, WAIT_MS);
+      return await job.result().catch(String);
+    });
+    expect(await Promise.all(results)).toEqual(['done', 'done']);
+  });
 
   describeUnless(whyLeftOut('redis-server'), 'with Redis', () => {
     let server: RedisServer;

@@ -3,6 +3,7 @@ import { expect, it } from '@jest/globals';
 import { combined } from '@trunkline/bus';
 import { embedded } from '@trunkline/engine-embedded';
 import { memory } from '@trunkline/engine-memory';
+import { PostgresOutbox } from '@trunkline/postgres';
 import { describeUnless, until, whyLeftOut } from '@trunkline/testing';
 import pg from 'pg';
 import { Database, Echo, Events, WAIT_MS } from './outbox-option-fixture.js';
@@ -49,6 +50,53 @@ describeUnless(whyLeftOut('postgresql'), 'after a send in a database transaction
     });
     await bus.publish(Events, 'afterwards', { key: 'a' });
     expect(await db.events(bus)).toEqual(['while open', 'afterwards']);
+  });
+
+  it('a transaction does not overtake a direct send of its key that is waiting', async () => {
+    const bus = await db.startBus();
+    await Promise.all([1, 2, 3].map(() => db.count())); // A slow connect would pass for an exhausted pool.
+    const release = await db.holdRelayLock();
+    await db.commit(() => bus.publish(Events, 'first', { key: 'a' }));
+    const direct = bus.publish(Events, 'direct', { key: 'a' });
+    const last = db.commit(() => bus.publish(Events, 'last', { key: 'a' }));
+    await Promise.race([last, sleep(500)]);
+    await Promise.all([direct, last, release()]);
+    expect(await db.events(bus)).toEqual(['first', 'direct', 'last']);
+  });
+
+  it('a transaction does not keep the last connection from a direct send that is waiting', async () => {
+    await db.pool.end();
+    db.pool = new pg.Pool({ connectionString: db.server.url, max: 1 });
+    const bus = await db.startBus();
+    const release = await db.holdRelayLock();
+    await db.commit(() => bus.publish(Events, 'first', { key: 'a' }));
+    const direct = bus.publish(Events, 'direct', { key: 'a' });
+    await Promise.all([direct, db.commit(() => bus.publish(Events, 'last', { key: 'a' })).then(release)]);
+    expect((await db.events(bus)).toSorted()).toEqual(['direct', 'first', 'last']);
+  });
+
+  it.each(['a retry', 'a direct send', 'a transaction'])('a rejected job is reported until %s', async (repair) => {
+    const bus = await db.startBus();
+    const job = bus.job(Echo, 'a');
+    bus.work(Echo, (payload) => payload);
+    await bus.enqueue(Echo, 'earlier', { id: 'a' });
+    await job.result();
+    await db.commit(async () => {
+      await bus.enqueue(Echo, 'rejected', { id: 'a', key: 'k' });
+      await db.current()!.query('UPDATE trunkline_outbox SET value = $1', [Buffer.alloc(2_000_000)]);
+    });
+    const rejection = { code: 'ENGINE_REFUSED', message: expect.stringContaining('retryRefused()') };
+    await expect(job.result()).rejects.toMatchObject(rejection);
+    await bus.enqueue(Echo, 'same key', { id: 'b', key: 'k' });
+    await bus.job(Echo, (await db.commit(() => bus.enqueue(Echo, 'causes further polls'))).id).result();
+    await expect(job.status()).rejects.toMatchObject(rejection);
+
+    const enqueue = () => bus.enqueue(Echo, 'repaired', { id: 'a' });
+    if (repair === 'a retry') {
+      await db.pool.query('UPDATE trunkline_outbox SET value = $1', [Buffer.from('"repaired"')]);
+      await bus.outboxProviders.find((each) => each instanceof PostgresOutbox)!.retryRefused();
+    } else await (repair === 'a transaction' ? db.commit(enqueue) : enqueue());
+    expect([await job.result(), await job.result()]).toEqual(['repaired', 'repaired']);
   });
 
   it('another transaction finds its job', async () => {

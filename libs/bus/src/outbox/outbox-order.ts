@@ -15,13 +15,16 @@ export function orderScope(contract: OrderScope['contract'], options: TrackedEnq
   checkKey(contract.name, key);
   const keyText = typeof key === 'string' ? key : key && fromUtf8(key);
   const given = Object.entries({ key: keyText, id, set, dedupeId }).filter(([, value]) => typeof value === 'string');
-  return { contract, tags: given.map(([option, value]) => `${contract.name} ${option} ${value}`) };
+  const tags = new Map(given.map(([option, value]) => [option, `${contract.name} ${option} ${value}`]));
+  return { contract, tags: [...tags.values()], jobTag: tags.get('id') };
 }
 
 /** Keeps direct calls from overtaking the rows that this process has committed, and each other while they wait. */
 export class OutboxOrder {
   /** By tag, when the last waiting call has proceeded or failed. */
   readonly #tails = new Map<string, Promise<void>>();
+  /** By tag, when the direct sends that had to wait have been stored or have failed. */
+  readonly #sends = new Map<string, Promise<void>>();
   #waiting = 0;
   readonly #idle = new IdleWaiter(() => this.isIdle);
 
@@ -40,8 +43,31 @@ export class OutboxOrder {
 
   /** Calls `proceed` synchronously if nothing of the scope is pending. Otherwise `check` may reject the call first. */
   after<T>(scope: OrderScope, proceed: () => Promise<T>, check?: () => Promise<void>): Promise<T> {
-    const mustWait = this.outbox.hasPending(scope) || scope.tags.some((tag) => this.#tails.has(tag));
-    return mustWait ? this.#wait(scope, proceed, check) : proceed();
+    return this.#mustWait(scope) ? this.#wait(scope, proceed, check) : proceed();
+  }
+
+  /** Like `after`, for a direct send. */
+  send<T>(scope: OrderScope, proceed: () => Promise<T>): Promise<T> {
+    this.outbox.supersede(scope);
+    return this.#mustWait(scope) ? this.#trackSend(scope, this.#wait(scope, proceed)) : proceed();
+  }
+
+  /** The direct sends that a new row of the scope could overtake, because the outbox has delayed them. */
+  delayedSends({ tags }: OrderScope): Promise<unknown> | undefined {
+    const sends = tags.flatMap((tag) => this.#sends.get(tag) ?? []);
+    return sends.length === 0 ? undefined : Promise.all(sends);
+  }
+
+  #mustWait(scope: OrderScope): boolean {
+    return this.outbox.hasPending(scope) || scope.tags.some((tag) => this.#tails.has(tag));
+  }
+
+  async #trackSend<T>(scope: OrderScope, sending: Promise<T>): Promise<T> {
+    const settled: Promise<void> = Promise.allSettled([this.delayedSends(scope), sending]).then(() => {
+      for (const tag of scope.tags) if (this.#sends.get(tag) === settled) this.#sends.delete(tag);
+    });
+    for (const tag of scope.tags) this.#sends.set(tag, settled);
+    return await sending;
   }
 
   async #wait<T>(scope: OrderScope, proceed: () => Promise<T>, check?: () => Promise<void>): Promise<T> {

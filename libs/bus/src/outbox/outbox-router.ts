@@ -48,10 +48,13 @@ export class OutboxRouter implements JobOutbox {
     try {
       checkContract(given);
       const contract = names.of(given);
-      if (isExempt(contract.name, options)) return sendDirectly(options);
+      if (isExempt(contract.name, options)) {
+        this.attached.supersede(orderScope(contract, options));
+        return sendDirectly(options);
+      }
       const own = { ...options }; // The caller may reuse its object while the send waits.
       const transaction = this.attached.current();
-      if (transaction === undefined) return this.#order.after(orderScope(contract, own), () => sendDirectly(own));
+      if (transaction === undefined) return this.#order.send(orderScope(contract, own), () => sendDirectly(own));
       return this.#write(transaction, contract, payload, own);
     } catch (reason) {
       return Promise.reject(reason);
@@ -87,13 +90,22 @@ export class OutboxRouter implements JobOutbox {
     payload: unknown,
     options: TrackedEnqueueOptions,
   ): Sending {
-    const writing = this.#writer.write(transaction, contract, payload, options);
+    const writing = this.#writeInOrder(transaction, contract, payload, options);
     // The transaction may commit although nobody awaits the send.
     writing.catch((reason: unknown) => {
       const text = `${contract.name}: a send in a database transaction failed`;
       this.deps.logger.error(text, { error: errorMessage(reason) });
     });
     return writing;
+  }
+
+  /** The row is written immediately. Delaying the caller delays the commit, before which no relay sees the row. */
+  async #writeInOrder(...write: Parameters<OutboxWriter['write']>): Sending {
+    const [, contract, , options] = write;
+    const earlier = this.#order.delayedSends(orderScope(contract, options));
+    const job = await this.#writer.write(...write);
+    if (earlier !== undefined) await this.attached.waitInTransaction(earlier);
+    return job;
   }
 }
 

@@ -12,6 +12,7 @@ import type { AnyTrackedQueue, EnqueuedJob } from '../queues/job-types.js';
 import type { LogStore } from '../queues/log-store/log-store.js';
 import type { AnyQueue, JobStoreBackend } from '../queues/queue-backend.js';
 import type { StoreSelector } from '../queues/store-selector.js';
+import type { UnreadJobs } from '../queues/unread-jobs.js';
 import type { OneWayContract } from '../send/message-builder.js';
 import type { PreparedMessages } from '../send/prepared.js';
 import { withQueueSettings } from '../send/queue-settings.js';
@@ -43,7 +44,9 @@ export class OutboxWriter {
     const unsupported = unsupportedFeature(contract, given);
     if (unsupported !== undefined) throw notInTransaction(contract.name, unsupported);
     const options = isTracked(contract) && given.id === undefined ? { ...given, id: uniqueId() } : given;
-    await transaction.write(orderScope(contract, options), (store) =>
+    const isBrief = isTracked(contract) && dropsJobsSoon(contract);
+    const grace = isBrief ? new ResultGrace(options.id!) : undefined;
+    await transaction.write({ ...orderScope(contract, options), ...(grace && { onSettled: grace.restart }) }, (store) =>
       prepared.build(contract, payload, options, async (built) => {
         const checking = this.#checkStore(contract, built.message);
         if (checking !== undefined) await checking;
@@ -53,7 +56,7 @@ export class OutboxWriter {
     );
     if (!isTracked(contract)) return undefined;
     // The send does not depend on the engine. If that is unavailable, `result()` reports it.
-    if (dropsJobsSoon(contract)) this.#keepOutcome(contract, options.id!).catch(() => {});
+    if (grace !== undefined) this.#keepOutcome(contract, grace).catch(() => {});
     return enqueuedJob(contract.name, options.id!, given);
   }
 
@@ -68,15 +71,29 @@ export class OutboxWriter {
     });
   }
 
-  async #keepOutcome(queue: AnyTrackedQueue, id: string): Promise<void> {
+  async #keepOutcome(queue: AnyTrackedQueue, grace: ResultGrace): Promise<void> {
     const store = await this.#jobStoreOf(queue);
-    (store?.open ?? this.deps.logStore.tracked.readerOf(queue)).unread.add(id);
+    grace.start((store?.open ?? this.deps.logStore.tracked.readerOf(queue)).unread);
   }
 
   async #jobStoreOf(queue: AnyQueue): Promise<JobStoreBackend | undefined> {
     await this.deps.beforeSend(queue);
     return await this.deps.stores.find(queue.name, queue);
   }
+}
+
+/** The grace period of a job's result. It starts again when the row is relayed, which may be long after the write. */
+class ResultGrace {
+  #unread: UnreadJobs<unknown> | undefined;
+
+  constructor(private readonly id: string) {}
+
+  start(unread: UnreadJobs<unknown>): void {
+    this.#unread = unread;
+    unread.add(this.id);
+  }
+
+  readonly restart = (): void => this.#unread?.sent(this.id);
 }
 
 /** Adds what a relay without the contract needs for this process to find the job and its result. */

@@ -70,6 +70,14 @@ export class AmbientOutbox implements AttachedOutbox {
     return this.#waits.relayed(scope, timeoutMs);
   }
 
+  supersede({ jobTag }: OrderScope): void {
+    this.#deps.pending.supersede(jobTag);
+  }
+
+  waitInTransaction(calls: Promise<unknown>): Promise<void> {
+    return this.#waits.waitInTransaction(calls);
+  }
+
   async stopPolling(): Promise<void> {
     const { core, commits } = this.#deps;
     core.stopPolling();
@@ -117,9 +125,10 @@ export class AmbientOutbox implements AttachedOutbox {
     }
   }
 
-  #onPoll({ oldest, isLocked, snapshot }: Poll): void {
+  #onPoll(poll: Poll): void {
+    const { oldest, isLocked, snapshot } = poll;
     const { core, pending, commits } = this.#deps;
-    pending.forgetBefore(oldest ?? Infinity, snapshot);
+    pending.forgetBefore(oldest ?? Infinity, poll);
     if (oldest === undefined) commits.forgetEnded(snapshot);
     // On a combined engine, the rows may be those of the other relay.
     else if (isLocked && commits.forgetEnded(snapshot)) core.wake();

@@ -1,6 +1,5 @@
 import type { OrderScope } from '@trunkline/bus/engine';
-import type { RowRange, WrittenRow } from '../outbox-table.js';
-import type { Snapshot } from '../snapshot.js';
+import type { RowRange, TableView, WrittenRow } from '../outbox-table.js';
 
 /** Beyond this number, all further rows of a contract share one entry, for which each of its keys and ids waits. */
 const ENTRIES_MAX = 10_000;
@@ -11,6 +10,8 @@ export interface PendingEntry extends RowRange {
   readonly transactionId: number;
   readonly tags: readonly string[];
   readonly isShared: boolean;
+  readonly jobTag?: string | undefined;
+  readonly onSettled?: (() => void) | undefined;
 }
 
 /** The rows with a key or an id that this process has written, until they are known to be sent or rolled back. */
@@ -18,13 +19,25 @@ export class PendingRows {
   readonly #entries = new Set<PendingEntry>();
   /** The tag of a shared entry is the name of its contract. */
   readonly #byTag = new Map<string, Set<PendingEntry>>();
+  /** By job tag, the row of the latest send. It stays if it is rejected, or its id would refer to an earlier job. */
+  readonly #jobs = new Map<string, PendingEntry>();
 
-  add({ contract: { name }, tags }: OrderScope, { position, transactionId }: WrittenRow): void {
+  add({ contract: { name }, tags, jobTag, onSettled }: OrderScope, { position, transactionId }: WrittenRow): void {
     if (tags.length === 0) return;
-    const row = { name, first: position, last: position, transactionId, tags, isShared: false };
+    const row = { name, first: position, last: position, transactionId, tags, jobTag, onSettled, isShared: false };
     const entry = this.#entries.size < ENTRIES_MAX ? row : this.#share(row);
     this.#entries.add(entry);
+    this.supersede(jobTag);
+    if (entry.jobTag !== undefined) this.#jobs.set(entry.jobTag, entry);
     for (const tag of entry.tags) this.#byTag.set(tag, (this.#byTag.get(tag) ?? new Set()).add(entry));
+  }
+
+  ofJob(jobTag: string | undefined): PendingEntry | undefined {
+    return jobTag === undefined ? undefined : this.#jobs.get(jobTag);
+  }
+
+  supersede(jobTag: string | undefined): void {
+    if (jobTag !== undefined) this.#jobs.delete(jobTag);
   }
 
   has({ contract, tags }: OrderScope): boolean {
@@ -36,17 +49,23 @@ export class PendingRows {
   }
 
   /** Call it with the position of the oldest waiting row that a statement has seen. */
-  forgetBefore(oldest: number, snapshot: Snapshot): void {
+  forgetBefore(oldest: number, view: TableView): void {
     for (const entry of this.#entries) {
       if (entry.last >= oldest) break; // They are nearly in order, and a later poll finds the rest.
-      this.forgetAbsent(entry, snapshot);
+      this.forgetAbsent(entry, view);
     }
   }
 
-  /** Call it for an entry whose rows a statement has not seen. Those of an open transaction may still appear. */
-  forgetAbsent(entry: PendingEntry, snapshot: Snapshot): void {
-    const { isShared, transactionId } = entry;
-    if (isShared ? snapshot.haveEndedUpTo(transactionId) : snapshot.hasEnded(transactionId)) this.#delete(entry);
+  /** Call it for an entry whose rows a statement has not found waiting. Those of an open transaction may still appear. */
+  forgetAbsent(entry: PendingEntry, { snapshot, rejected }: TableView): void {
+    const { isShared, transactionId, jobTag } = entry;
+    if (!(isShared ? snapshot.haveEndedUpTo(transactionId) : snapshot.hasEnded(transactionId))) return;
+    if (this.ofJob(jobTag) === entry) {
+      if (rejected.has(entry.first)) return this.#untag(entry, jobTag);
+      this.supersede(jobTag);
+    }
+    this.#delete(entry);
+    entry.onSettled?.();
   }
 
   #share(row: PendingEntry): PendingEntry {
@@ -64,7 +83,12 @@ export class PendingRows {
 
   #delete(entry: PendingEntry): void {
     this.#entries.delete(entry);
+    this.#untag(entry);
+  }
+
+  #untag(entry: PendingEntry, except?: string): void {
     for (const tag of entry.tags) {
+      if (tag === except) continue;
       const entries = this.#byTag.get(tag);
       entries?.delete(entry);
       if (entries?.size === 0) this.#byTag.delete(tag);

@@ -1,5 +1,5 @@
 import { TrunklineError } from '@trunkline/bus';
-import type { OrderScope } from '@trunkline/bus/engine';
+import { type OrderScope, waitAtMost } from '@trunkline/bus/engine';
 import { type Clock, ExponentialBackoff, sleep } from '@trunkline/kernel';
 import { untraced, withIsolatedContext } from '@trunkline/platform';
 import { driverError } from '../database-errors.js';
@@ -10,12 +10,14 @@ import type { PendingEntry, PendingRows } from './pending-rows.js';
 
 /**
  * The open transactions may hold all connections of the pool. If a check takes this long, the SQL library decides which
- * transactions are open, and no longer the database.
+ * transactions are open, and no longer the database. Transactions then also stop waiting for direct sends.
  */
 const CHECK_WAIT_MS = 250;
 
 interface Wait {
   entries: readonly PendingEntry[];
+  /** The entry whose rejection fails the wait. */
+  readonly job: PendingEntry | undefined;
   /** Whether the database has confirmed that the entries are committed. */
   isChecked: boolean;
   readonly finish: (error?: TrunklineError) => void;
@@ -37,6 +39,8 @@ export class RelayWaits {
   readonly #startChecks = withIsolatedContext<void, void>(() => void untraced(() => this.#runChecks()));
   #sleeping: AbortController | undefined;
   #isChecking = false;
+  /** Since when the current check has been waiting for a connection. */
+  #connectingSinceMs: number | undefined;
   #isClosed = false;
   #databaseError: string | undefined;
 
@@ -55,7 +59,7 @@ export class RelayWaits {
         if (error === undefined) resolve();
         else reject(error);
       };
-      const wait: Wait = { entries, isChecked: false, finish };
+      const wait: Wait = { entries, job: pending.ofJob(scope.jobTag), isChecked: false, finish };
       const timers = [clock.after(timeoutMs, () => finish(this.#timedOut(scope, timeoutMs)))];
       if (areOpen) timers.push(clock.after(CHECK_WAIT_MS, () => wait.isChecked || finish()));
       this.#waits.add(wait);
@@ -63,6 +67,15 @@ export class RelayWaits {
       if (this.#isChecking) this.#sleeping?.abort();
       else this.#startChecks();
     });
+  }
+
+  async waitInTransaction(calls: Promise<unknown>): Promise<void> {
+    const { clock } = this.deps;
+    for (;;) {
+      const nowMs = clock.monotonicMs();
+      const remainingMs = (this.#connectingSinceMs ?? nowMs) + CHECK_WAIT_MS - nowMs;
+      if (remainingMs <= 0 || (await waitAtMost(clock, remainingMs, calls))) return;
+    }
   }
 
   close(): void {
@@ -83,19 +96,25 @@ export class RelayWaits {
       await sleep(this.deps.clock, this.#backoff.next(), this.#sleeping.signal);
     }
     this.#isChecking = false;
+    this.#connectingSinceMs = undefined;
   }
 
   /** A row that the query cannot see has been sent or rolled back, or is not committed yet. */
   async #check(waits: readonly Wait[]): Promise<void> {
-    const { core, transaction, pending } = this.deps;
+    const { clock, core, transaction, pending } = this.deps;
     const entries = [...new Set(waits.flatMap((wait) => wait.entries))];
-    const { waiting, snapshot } = await transaction((sql) => core.table.findWaiting(sql, entries));
-    for (const entry of entries) if (!waiting.has(entry)) pending.forgetAbsent(entry, snapshot);
+    this.#connectingSinceMs ??= clock.monotonicMs();
+    const { waiting, ...view } = await transaction((sql) => {
+      this.#connectingSinceMs = undefined;
+      return core.table.findWaiting(sql, entries);
+    });
+    for (const entry of entries) if (!waiting.has(entry)) pending.forgetAbsent(entry, view);
     if (waiting.size > 0) core.wake();
     for (const wait of waits) {
       wait.isChecked = true;
       wait.entries = wait.entries.filter((entry) => waiting.has(entry));
-      if (wait.entries.length === 0) wait.finish();
+      if (wait.job !== undefined && view.rejected.has(wait.job.first)) wait.finish(rejected(wait.job, core.table.name));
+      else if (wait.entries.length === 0) wait.finish();
     }
   }
 
@@ -108,6 +127,11 @@ export class RelayWaits {
         '{ outbox: false } does not wait',
     );
   }
+}
+
+function rejected({ name, first }: PendingEntry, table: string): TrunklineError {
+  const detail = `the engine rejected this job; the reason is in the column "refused" of ${table}, at position ${first}`;
+  return new TrunklineError('ENGINE_REFUSED', `${name}: ${detail}; fix the cause and call retryRefused()`);
 }
 
 function closed([entry]: readonly PendingEntry[]): TrunklineError {

@@ -18,6 +18,10 @@ export const OUTBOX_TOKENS = new Set<abstract new (...args: never[]) => object>(
 export interface OrderScope {
   readonly contract: Topic<unknown, never> | Queue<unknown, never>;
   readonly tags: readonly string[];
+  /** The tag of the job id, if the call has one. */
+  readonly jobTag: string | undefined;
+  /** For a write: called once its row is known to be sent or rolled back. */
+  readonly onSettled?: () => void;
 }
 
 export interface OutboxMessage {
@@ -47,8 +51,12 @@ export interface AttachedOutbox {
   current(): OutboxTransaction | undefined;
   /** Whether this process has written a message of the scope that may not have been sent. It does no I/O. */
   hasPending(scope: OrderScope): boolean;
-  /** Resolves when those that are committed now have been sent. */
+  /** Resolves when those that are committed now have been sent. Rejects if the engine rejected the scope's job. */
   relayed(scope: OrderScope, timeoutMs: number): Promise<void>;
+  /** A direct send reuses the scope's job id, so a rejection of the earlier row no longer concerns that id. */
+  supersede(scope: OrderScope): void;
+  /** Lets a transaction wait for calls of `relayed`. It ends early if those need the transaction's connection. */
+  waitInTransaction(calls: Promise<unknown>): Promise<void>;
   /** Briefly relays the committed messages. Afterwards only a commit causes a poll, because the pool is about to close. */
   stopPolling(): Promise<void>;
   /** Resolves when the relay has no batch in flight. */
