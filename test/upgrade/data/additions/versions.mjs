@@ -4,6 +4,7 @@
 import * as backup from './scenarios/backup.mjs';
 import * as blockedKey from './scenarios/blocked-key.mjs';
 import * as brokerAdmin from './scenarios/broker-admin.mjs';
+import * as channelIndex from './scenarios/channel-index.mjs';
 import * as checkpoints from './scenarios/checkpoints.mjs';
 import * as compaction from './scenarios/compaction.mjs';
 import * as consumerGroups from './scenarios/consumer-groups.mjs';
@@ -33,6 +34,7 @@ import * as namedBroadcast from './scenarios/named-broadcast.mjs';
 import * as offloadedValues from './scenarios/offloaded-values.mjs';
 import * as outboxDelay from './scenarios/outbox-delay.mjs';
 import * as outboxExternal from './scenarios/outbox-external.mjs';
+import * as outboxOption from './scenarios/outbox-option.mjs';
 import * as outboxPayload from './scenarios/outbox-payload.mjs';
 import * as outboxServer from './scenarios/outbox-server.mjs';
 import * as paddedIndex from './scenarios/padded-index.mjs';
@@ -121,4 +123,5 @@ export const VERSIONS = {
   v14: { stores: { redis: { stateCopy }, postgres: { outboxServer } } },
   v15: { stores: { 'single-node': { jobPacing }, redis: { jobPacing, importCheckpoint } } },
   v16: { stores: { 'single-node': { handledBy }, redis: { handledBy, positionKeys }, postgres: { inboxPositions } } },
+  v17: { stores: { redis: { channelIndex }, postgres: { outboxOption } } },
 };
