@@ -57,7 +57,7 @@ export class RecordClient {
   readonly #options: TrunklineClientOptions;
   readonly #usesJson: boolean;
   readonly #clock: Clock;
-  readonly #limits: BusLimits;
+  readonly #limits: Required<BusLimits>;
   readonly #batcher: SendBatcher;
   readonly #flowIds: FlowIds;
   readonly #names: ChannelNames;
