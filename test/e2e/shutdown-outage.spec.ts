@@ -1,8 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, it, expect } from '@jest/globals';
+import { afterAll, it, expect, jest } from '@jest/globals';
 import { Transport } from '@nestjs/microservices';
 import { type TestProcess, freePort, startProcess, startRedis, until } from '@trunkline/testing';
 import { startTrunkline } from '../conformance/engines/trunkline-process.js';
+
+jest.setTimeout(300_000); // The tests start 28 applications between them.
 
 const APPS = { module: undefined, transport: {}, replaces: { replaces: Transport.REDIS } };
 const GAVE_UP = /gave up (sends|emits|acknowledging)/;
