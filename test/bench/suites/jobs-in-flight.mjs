@@ -1,13 +1,13 @@
 // Tracked jobs between two Nest processes with 1, 8 and 200 enqueues in flight, against BullMQ and the last release.
-import { FOURTH_RELEASE, whyUnavailable } from '../../upgrade/release.mjs';
+import { FIFTH_RELEASE, whyUnavailable } from '../../upgrade/release.mjs';
 import { BULLMQ_SYSTEMS, reportLoad, selectLoads, startSystem, trunklineSystems } from '../lib/in-flight.mjs';
 
 const CURRENT = { ...trunklineSystems('jobs'), ...BULLMQ_SYSTEMS };
 
 const RELEASED = Object.fromEntries(
-  Object.entries(trunklineSystems('jobs', FOURTH_RELEASE)).map(([key, system]) => {
-    const whyMissing = () => whyUnavailable(FOURTH_RELEASE) ?? system.whyMissing?.();
-    return [`released-${key}`, { ...system, name: `${FOURTH_RELEASE}, ${system.name}`, whyMissing }];
+  Object.entries(trunklineSystems('jobs', FIFTH_RELEASE)).map(([key, system]) => {
+    const whyMissing = () => whyUnavailable(FIFTH_RELEASE) ?? system.whyMissing?.();
+    return [`released-${key}`, { ...system, name: `${FIFTH_RELEASE}, ${system.name}`, whyMissing }];
   }),
 );
 
