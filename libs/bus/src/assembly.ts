@@ -11,7 +11,7 @@ import { JobAccess } from './queues/job-access.js';
 import { BackgroundTasks } from './lifecycle/background-tasks.js';
 import { Lifecycle } from './lifecycle/lifecycle.js';
 import { Shutdown } from './lifecycle/shutdown.js';
-import { addShutdownSteps } from './lifecycle/shutdown-steps.js';
+import { addShutdownSteps } from './shutdown-steps.js';
 import { UnmetOptions } from './lifecycle/unmet-options.js';
 import { RetentionWatch } from './losses/retention-watch.js';
 import { LossMonitor } from './losses/loss-monitor.js';

@@ -1,6 +1,6 @@
-import type { Components } from '../components.js';
-import { waitAtMost } from '../core/waiting.js';
-import type { Shutdown } from './shutdown.js';
+import type { Components } from './components.js';
+import { waitAtMost } from './core/waiting.js';
+import type { Shutdown } from './lifecycle/shutdown.js';
 
 /** A closing bus accepts sends for at least this long, while others are in flight. */
 const ACCEPTS_SENDS_MS = 5_000;
