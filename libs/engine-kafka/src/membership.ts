@@ -202,6 +202,7 @@ export class Membership implements TransactionalMember {
     this.#isClosing = true;
     this.#commitTimer?.cancel();
     this.session.close();
+    this.#rejectReady(new KafkaError('CLOSED', `closed while joining the group ${this.options.group}`));
     await this.#finalCommits.close(this.#member, deadlineMs, awaitAcks);
   }
 

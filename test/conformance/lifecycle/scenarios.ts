@@ -155,7 +155,8 @@ async function close(instance: Instance): Promise<void> {
   await within(SHUTDOWN_MS, 'close()', closed);
   // A schedule sends and acknowledges its ticks by itself, so one may have been pending.
   if (instance.pattern.send === undefined && instance.warnings.some((text) => text.includes('gave up'))) return;
-  if (performance.now() - sinceMs > IDLE_CLOSE_MS) throw new Error(`close() took more than ${IDLE_CLOSE_MS} ms`);
+  const tookMs = Math.round(performance.now() - sinceMs);
+  if (tookMs > IDLE_CLOSE_MS) throw new Error(`close() took ${tookMs} ms; warnings: ${instance.warnings.join('; ')}`);
 }
 
 async function received(instance: Instance, id: string): Promise<void> {
