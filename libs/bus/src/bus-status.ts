@@ -43,10 +43,8 @@ export class BusStatus {
   }
 
   health(): BusHealth {
-    const health = this.#health();
-    const waits = health.lanes.filter(awaitsTopic).map(({ name, reason }) => `${name}: ${reason}`);
-    const notices = [...this.sources.checks.flatMap((check) => check.notices), ...waits];
-    return { ...health, ...(notices.length > 0 && { notices }) };
+    const notices = this.sources.checks.flatMap((check) => check.notices);
+    return { ...this.#health(), ...(notices.length > 0 && { notices }) };
   }
 
   #health(): BusHealth {
@@ -129,13 +127,8 @@ function isFailed(status: Pick<HandlerHealth, 'state'> | undefined): boolean {
   return status?.state === 'failed';
 }
 
-/** Only a handler whose external topic is missing waits with a reason. */
-function awaitsTopic({ state, reason }: Pick<HandlerHealth, 'state' | 'reason'>): boolean {
-  return state === 'waiting' && reason !== undefined;
-}
-
-function isInactive(health: Pick<HandlerHealth, 'state' | 'reason'>): boolean {
-  return health.state !== 'running' && health.state !== 'paused' && !awaitsTopic(health);
+function isInactive({ state }: Pick<HandlerHealth, 'state'>): boolean {
+  return state !== 'running' && state !== 'paused';
 }
 
 /** A running bus is also `down` while a service that one of its codecs depends on is unavailable. */

@@ -208,16 +208,23 @@ describe('a missing external topic', () => {
       await bus.start();
       await world.pass(20_000);
       expect(bus.health()).toMatchObject({
-        status: 'up',
-        lanes: [{ state: 'waiting' }, { state: 'running' }],
-        notices: [expect.stringContaining('topic changes does not exist')],
+        status: 'down',
+        state: 'running',
+        lanes: [
+          { state: 'waiting', reason: expect.stringContaining('topic changes does not exist') },
+          { state: 'running' },
+        ],
       });
       expect(ready.result).toBe('pending');
       const owner = world.bus('owner');
       await owner.start();
       await owner.publish(topic('changes', json<number>()), 1);
       await world.pass(6_000);
-      expect({ seen, ready: ready.result, notices: bus.health().notices }).toEqual({ seen: [1], ready: 'resolved' });
+      expect({ seen, ready: ready.result, status: bus.health().status }).toEqual({
+        status: 'up',
+        seen: [1],
+        ready: 'resolved',
+      });
     },
   );
 

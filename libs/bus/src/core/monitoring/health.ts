@@ -52,7 +52,7 @@ export interface HandlerHealth {
 
 /** The health of a bus. */
 export interface BusHealth {
-  /** `up` only if the bus has started, and every handler and the inbox are consuming, deliberately paused, or waiting for an external topic. */
+  /** `up` only if the bus has started, and every handler and the inbox are consuming or deliberately paused. */
   readonly status: 'up' | 'down';
   readonly state: 'new' | 'starting' | 'running' | 'draining' | 'closed' | 'failed';
   readonly lanes: readonly HandlerHealth[];
