@@ -24,7 +24,7 @@ export class NewGroupWarning {
     private readonly spec: ConsumerSpec,
     private readonly group: string,
   ) {
-    this.#registeredMs = deps.clock.nowMs();
+    this.#registeredMs = spec.registeredMs ?? deps.clock.nowMs();
   }
 
   /** See `SubscriptionOptions.noPosition`. */

@@ -59,6 +59,7 @@ export interface ConsumerDefinition extends HandlerDefinition {
   readonly source?: SourceChoice;
   /** For a subscriber. */
   readonly redrives?: GroupRedrives;
+  readonly registeredMs?: number | undefined;
   /** Default: limits of its own. */
   readonly limits?: SharedLimits | undefined;
 }
@@ -118,6 +119,7 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
       preferred: contract.kind === 'queue' && contract.priorities ? [highChannel(contract.name)] : undefined,
       from: options.from || 'earliest',
       isFromDefault: !options.from,
+      registeredMs: definition.registeredMs,
       transactional: options.transactional ?? false,
       resumed:
         options.transactional === true && isTracked(contract) ? (...at) => commits()?.committedUpTo(...at) : undefined,

@@ -37,6 +37,7 @@ export interface EventHandler {
   readonly limits?: SharedLimits | undefined;
   /** With `broadcast`: the topic is newer than the handler, so its stored events are delivered too. */
   readonly fromStart?: boolean;
+  readonly registeredMs?: number;
 }
 
 /** What to do about a second handler of a topic or kind. */
@@ -79,6 +80,7 @@ export class Subscriber {
         : { kind: 'group', group },
       group,
       limits: first.limits,
+      registeredMs: first.registeredMs,
       redrives: new GroupRedrives(deps, topic.name, group, broadcast),
       route: (pipeline, pipelineOf) => {
         this.#pipelineOf = pipelineOf;

@@ -143,14 +143,14 @@ export class Subscriptions {
     const hash = fnv1a(utf8(storedNameOf(pattern, options))).toString(16);
     const limits = sharedLimits(`${groupServiceOf(this.deps, options)}.pattern-${hash}`);
     const replays = options.broadcast !== true && !lacksFeature(engine, 'replay');
+    const registeredMs = this.deps.clock.nowMs();
     const subscribeTo: SubscribeTo = (topic, { isNewToService, isNewToProcess }) => {
       if (this.registry.has(this.#nameOf(topic, options))) return undefined;
       // Every message of a new topic was published after the subscription started, including those before the listing.
       const isFromStart = isNewToService || (isNewToProcess && options.from === undefined && replays);
       const own: Options = isFromStart ? { ...options, from: 'earliest' } : options;
-      const create = (): HandlerConsumer =>
-        new Subscriber(this.deps, topic, { handler, options: own, limits, fromStart: isNewToProcess }).addToOwnGroups()
-          .consumer;
+      const first = { handler, options: own, limits, fromStart: isNewToProcess, registeredMs };
+      const create = (): HandlerConsumer => new Subscriber(this.deps, topic, first).addToOwnGroups().consumer;
       return this.registry.register(this.#nameOf(topic, options), ADVICE, create);
     };
     const skipsHistory = options.from === 'latest' && replays;
