@@ -30,7 +30,7 @@ describe('the transport', () => {
     await system.serve([[MessagePattern('mail'), () => 1]], options);
     await lastValueFrom(system.client(options).send('mail', {}));
     const specs = ensure.mock.calls.flatMap(([each]) => each).filter(({ channel }) => channel === 'mail');
-    const spec = { channel: 'mail', flush: 'default' };
+    const spec = { channel: 'mail', flush: 'default', isRequestPattern: true, partitions: 1 };
     // The responder, the subscriber and the caller.
     expect(specs).toEqual([{ ...spec, isRequests: true }, spec, { ...spec, isRequests: true }]);
   });

@@ -13,6 +13,7 @@ export class Instance {
   readonly groups: { readonly channel: string; readonly group: string }[] = [];
   /** Each run waits for this, and ignores its signal. */
   blocker = Promise.resolve();
+  hasUnsentTick = false;
   #registered: Registered | undefined;
 
   constructor(
@@ -22,10 +23,17 @@ export class Instance {
   ) {
     const warn = (message: string) => void this.warnings.push(message);
     const { clock } = this.timers;
+    const engine = createEngine(clock);
+    const publish = engine.publish.bind(engine);
+    engine.publish = (...args) => {
+      const published = publish(...args);
+      published.catch(() => (this.hasUnsentTick ||= args[0].some(({ channel }) => channel.endsWith('.tl-schedules'))));
+      return published;
+    };
     this.bus = new Bus({
       ...options,
       service: 'shop',
-      engine: createEngine(clock),
+      engine,
       clock,
       random: nodeRandom,
       logger: { ...silentLogger, warn, error: warn },

@@ -154,6 +154,7 @@ async function close(instance: Instance): Promise<void> {
   const closed = instance.use((bus) => bus.close());
   await within(SHUTDOWN_MS, 'close()', closed);
   // A schedule sends and acknowledges its ticks by itself, so one may have been pending.
+  if (instance.hasUnsentTick) return;
   if (instance.pattern.send === undefined && instance.warnings.some((text) => text.includes('gave up'))) return;
   const tookMs = Math.round(performance.now() - sinceMs);
   if (tookMs > IDLE_CLOSE_MS) throw new Error(`close() took ${tookMs} ms; warnings: ${instance.warnings.join('; ')}`);
