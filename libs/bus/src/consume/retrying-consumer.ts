@@ -119,10 +119,9 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
       preferred: contract.kind === 'queue' && contract.priorities ? [highChannel(contract.name)] : undefined,
       from: options.from || 'earliest',
       isFromDefault: !options.from,
-      registeredMs: definition.registeredMs,
+      registeredMs: spec.registeredMs,
       transactional: options.transactional ?? false,
-      resumed:
-        options.transactional === true && isTracked(contract) ? (...at) => commits()?.committedUpTo(...at) : undefined,
+      resumed: options.transactional && isTracked(contract) ? (...at) => commits()?.committedUpTo(...at) : undefined,
       isRedelivered: true,
       settings: { attempts: retry.attempts, timeoutMs: first.timeoutMs, ...announcedLimits(options) },
       isWork: contract.kind === 'queue',
