@@ -162,3 +162,18 @@ describe('a pattern on a broker', () => {
     }
   });
 });
+
+it('a closing subscriber does not wait to commit an event of a deleted topic', async () => {
+  const fixture = await EmbeddedFixture.start();
+  try {
+    const bus = fixture.bus('audit');
+    const handler = bus.subscribe(A, async () => void (await fixture.admin.topics.delete([A.name])).check());
+    await bus.start();
+    await bus.publish(A, 'last');
+    await until('the event is handled', () => handler.health().handled === 1);
+    void bus.close();
+    await until('the bus has closed', () => bus.health().state === 'closed', 20_000);
+  } finally {
+    await fixture.close();
+  }
+});

@@ -1,27 +1,35 @@
 import { type SubscriptionOptions, waitAtMost } from '@trunkline/bus/engine';
-import type { GroupMember } from '@trunkline/client';
-import type { Clock } from '@trunkline/kernel';
+import type { Cluster, GroupMember } from '@trunkline/client';
 
 /** The commits of finished messages in partitions that a member releases. */
 export class FinalCommits {
   readonly #pending = new Set<Promise<void>>();
 
-  constructor(private readonly clock: Clock) {}
+  constructor(private readonly cluster: Cluster) {}
 
-  add(commit: Promise<void>): void {
-    this.#pending.add(commit);
-    commit.finally(() => this.#pending.delete(commit)).catch(() => {});
+  /** A commit for a deleted topic cannot succeed, and is not needed. */
+  add(topic: string, commit: Promise<void>): void {
+    if (!this.cluster.image.topics.has(topic)) return;
+    const ended = new Promise<void>((resolve, reject) => {
+      const stopWatching = this.cluster.onImage(({ topics }) => {
+        if (!topics.has(topic)) resolve();
+      });
+      commit.finally(stopWatching).then(resolve, reject);
+    });
+    this.#pending.add(ended);
+    ended.finally(() => this.#pending.delete(ended)).catch(() => {});
   }
 
   /** Closes the member. `leaveMs` starts when `awaitAcks` has waited for the commits. */
   async close(member: GroupMember, leaveMs: number, awaitAcks: SubscriptionOptions['awaitAcks']): Promise<void> {
+    const { clock } = this.cluster.ports;
     const closed = member.close(Infinity);
-    if (await waitAtMost(this.clock, 0, closed)) return; // The commits start within this tick.
+    if (await waitAtMost(clock, 0, closed)) return; // The commits start within this tick.
     const results = Promise.allSettled(this.#pending);
     if (this.#pending.size > 0)
       await awaitAcks?.(results.then((all) => all.every(({ status }) => status === 'fulfilled')));
     const hasGivenUp = awaitAcks !== undefined && this.#pending.size > 0;
-    if (hasGivenUp || !(await waitAtMost(this.clock, leaveMs, closed))) member.abandon();
+    if (hasGivenUp || !(await waitAtMost(clock, leaveMs, closed))) member.abandon();
     await closed;
   }
 }

@@ -91,7 +91,7 @@ export class Membership implements TransactionalMember {
     this.ready.catch(() => {}); // Callers that await it still get the rejection.
     const { sessionTimeoutMs, heartbeatMs, rebalanceTimeoutMs, metadataMaxAgeMs } = settings;
     this.#revokeDeadlineMs = settings.revokeDeadlineMs;
-    this.#finalCommits = new FinalCommits(cluster.ports.clock);
+    this.#finalCommits = new FinalCommits(cluster);
     this.#revocations = new Revocations({
       clock: cluster.ports.clock,
       dispatcher: options.dispatcher,
@@ -316,7 +316,7 @@ export class Membership implements TransactionalMember {
     if (last === undefined || (crashRecord === undefined && !hasChanged(last, before))) return;
     // If this commit fails, the next owner handles the messages again.
     const commit = this.#commit([this.#offsetOf(partition, last, crashRecord ?? NO_CRASH_RECORD)]);
-    if (transactions === undefined && hasFinished(last, before)) this.#finalCommits.add(commit);
+    if (transactions === undefined && hasFinished(last, before)) this.#finalCommits.add(partition.topic, commit);
     await commit.catch(() => {});
   }
 
