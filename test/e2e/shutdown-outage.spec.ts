@@ -27,7 +27,7 @@ async function deploy(engine: string, names: string[], workMs: number) {
     const [kind, pending] = service.split('-') as [keyof typeof APPS, string?];
     const start = (more = {}) => {
       const settings = JSON.stringify({ address, service, transport: APPS[kind], ...more });
-      return startProcess('test/e2e/outage-app.mjs', [settings], {}, (app) => cleanUps.push(app.kill));
+      return startProcess('test/e2e/outage-app.mjs', [settings], {}, (app) => cleanUps.push(() => app.kill()));
     };
     const app = await start({ pending, workMs });
     if (pending) await until('its handlers run', () => runsOf(app).length === runsFor(kind, pending).length);

@@ -63,7 +63,7 @@ describeUnless(whyLeftOut('postgresql'), 'the outbox option of the module', () =
     }
     const factory = { ...injected, inject: [{ token: PostgresOutbox, optional: true }] };
     const app = await start({ imports: [root({})], providers: [Service, factory] });
-    expect({ ...app.get(Service), ...app.get('injected') }).toEqual({});
+    expect([app.get(Service), app.get('injected')]).toEqual([{}, {}]);
   });
 
   it('lets useMocker replace the outbox without the option', async () => {
@@ -190,7 +190,9 @@ describeUnless(whyLeftOut('postgresql'), 'the outbox option of the module', () =
     });
     await bus.publish(Events, 'a');
     await started.opened;
-    await Promise.all([bus.drain(WAIT_MS), draining.open()]);
+    const drained = bus.drain(WAIT_MS);
+    draining.open();
+    await drained;
     expect(state).toBe('waiting');
   });
 

@@ -22,7 +22,7 @@ async function startConsole(options: RedisOptions) {
   return {
     engine,
     sample: () => (timers.pop()!(), isWaiting()),
-    async waitOf(name: string) {
+    waitOf: async (name: string) => {
       const { waitMs } = await api.get<History>(`/queues/${name}/history`);
       return waitMs.some(Boolean) ? 'waiting' : waitMs.includes(0) ? 'none' : 'unknown';
     },

@@ -31,7 +31,7 @@ async function startSharedRedis(topology: string) {
     /** Like an earlier release, this user creates channels without adding them to the index. */
     unindexed: user('unindexed', '~tl:{[^t]*', '~tl:{trunkline.*'),
     /** The most `SCAN` commands that `action` causes on one node. */
-    async scansOf(action: () => Promise<unknown>) {
+    scansOf: async (action: () => Promise<unknown>) => {
       onAll('config', 'resetstat');
       await action();
       return Math.max(
@@ -80,7 +80,7 @@ describeUnless(whyLeftOut('redis-server'), "a Redis that holds other programs' k
       await subscriber.start();
       await publisher.start();
       for (const region of ['eu', 'us']) {
-        await publisher.respond(call(`orders.${region}-price`, { request: text(), reply: text() }), () => '').ready;
+        await publisher.respond(call(`orders.${region}-price`, { request: text(), reply: text() }), () => '').ready();
         await publisher.publish(topic(`orders.${region}`, text()), region);
         await until(`the order from ${region}`, () => received.includes(region), 20_000);
       }

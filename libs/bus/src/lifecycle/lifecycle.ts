@@ -316,7 +316,7 @@ export class Lifecycle implements HandlerControl {
     for (const role of ENGINE_ROLES) this.#gates[role].fail(notSent);
     // Closing the engine aborts its start, unless it lacks that capability, or sends need the connection.
     const mustConnect = this.#hasEarlySends || this.#deps.engine.capabilities.retriableStart !== true;
-    await shutDown(Promise.allSettled(mustConnect ? [this.#connected] : []));
+    await shutDown(Promise.allSettled(mustConnect && this.#connected ? [this.#connected] : []));
     this.#state = 'closed';
   }
 }

@@ -167,8 +167,10 @@ export class BrokerConnection {
 
   /** Sends a request in the highest common version. Returns an error if it cannot be sent. */
   transmit(nowMs: number, request: Request): KafkaError | undefined {
-    if (request.body === HANDSHAKE_ONLY)
-      return void queueMicrotask(() => request.succeed(this.#connection.identity.nodeId, this.versions.response));
+    if (request.body === HANDSHAKE_ONLY) {
+      queueMicrotask(() => request.succeed(this.#connection.identity.nodeId, this.versions.response));
+      return undefined;
+    }
     const { api, versionMin, versionMax } = request;
     const version = this.versions.pick(api, versionMin, versionMax);
     if (version === undefined) return this.#unsupportedError(api, versionMin, versionMax);

@@ -106,8 +106,8 @@ export function parseValidBatch(
  * was never acknowledged. Corruption must not be truncated silently (see Protocol-Aware Recovery).
  *
  * The tail is torn if no valid batch follows, or if a sector before the next valid batch is all zeros. Batches
- * never replace other batches, so only a write that never reached the disk leaves such a sector; etcd's WAL uses the same test. A
- * sync covers all earlier bytes, so nothing after an unwritten sector was synced or acknowledged.
+ * never replace other batches, so only a write that never reached the disk leaves such a sector; etcd's WAL uses the
+ * same test. A sync covers all earlier bytes, so nothing after an unwritten sector was synced or acknowledged.
  */
 export async function isTorn(segment: Segment, position: number, nextOffset: number, crc32c: Crc32c): Promise<boolean> {
   const bytes = await segment.readAt(position, Math.min(segment.sizeBytes - position, SEARCHED_BYTES_MAX));
