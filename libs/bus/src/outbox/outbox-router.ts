@@ -91,7 +91,7 @@ export class OutboxRouter implements JobOutbox {
     options: TrackedEnqueueOptions,
   ): Sending {
     const writing = this.#writeInOrder(transaction, contract, payload, options);
-    // The transaction may commit although nobody awaits the send.
+    // The transaction may commit although the send is not awaited.
     writing.catch((reason: unknown) => {
       const text = `${contract.name}: a send in a database transaction failed`;
       this.deps.logger.error(text, { error: errorMessage(reason) });
