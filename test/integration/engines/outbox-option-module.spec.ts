@@ -66,8 +66,9 @@ describeUnless(whyLeftOut('postgresql'), 'the outbox option of the module', () =
     expect([app.get(Service), app.get('injected')]).toEqual([{}, {}]);
   });
 
-  it('lets useMocker replace the outbox without the option', async () => {
-    const imports = [TrunklineModule.forRoot({ service: 'shop', engine: memory(), metrics: false })];
+  it.each(['forRoot', 'forRootAsync'])('lets useMocker supply the outbox without the option: %s', async (method) => {
+    const options = { service: 'shop', engine: memory(), metrics: false };
+    const imports = [method === 'forRoot' ? TrunklineModule.forRoot(options) : root({})];
     const builder = Test.createTestingModule({ imports, providers: [injected] });
     const app = await builder.useMocker((token) => (token === PostgresOutbox ? 'mock' : undefined)).compile();
     db.open.push(app);
@@ -85,12 +86,16 @@ describeUnless(whyLeftOut('postgresql'), 'the outbox option of the module', () =
     expect(starts).toBe(1);
   });
 
-  it("keeps the application's request-scoped outbox, or names the order of imports that it needs", async () => {
-    const providers = [{ provide: PostgresOutbox, scope: Scope.REQUEST, useFactory: () => 'own' }];
-    const own = { module: class Own {}, global: true, providers, exports: providers };
-    const app = await start({ imports: [own, root({})], providers: [injected] });
-    expect(await app.resolve('injected')).toEqual({ outbox: 'own' });
-    await expect(start({ imports: [root({}), own], providers: [injected] })).rejects.toThrow('import Own before');
+  it.each(['before', 'after'])("keeps the application's scoped outbox, which is imported %s it", async (order) => {
+    const startWith = (scope: Scope) => {
+      let created = 0;
+      const providers = [{ provide: PostgresOutbox, scope, useFactory: () => ({ id: created++ }) }];
+      const imports = [{ module: class Own {}, global: true, providers, exports: providers }, root({})];
+      return start({ imports: order === 'before' ? imports : imports.toReversed(), providers: [injected] });
+    };
+    const app = await startWith(Scope.REQUEST);
+    for (const id of [0, 1]) expect(await app.resolve('injected')).toEqual({ outbox: { id } });
+    expect((await startWith(Scope.TRANSIENT)).get('injected')).toEqual({ outbox: { id: expect.any(Number) } });
   });
 
   it.each(['trunkline_outbox', 'trunkline_inbox'])('fails start-up with the SQL that creates %s', async (table) => {

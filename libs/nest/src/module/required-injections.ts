@@ -23,14 +23,6 @@ export function throwIfRequired(container: ModulesContainer, token: InjectionTok
   }
 }
 
-/** Whether Nest has chosen this provider for a parameter or property. */
-export function isInjected(container: ModulesContainer, provider: InstanceWrapper | undefined): boolean {
-  return [...container.values()].flatMap(dependentsIn).some((dependent) => {
-    const properties = dependent.getPropertiesMetadata()?.map(({ wrapper }) => wrapper);
-    return [dependent.getCtorMetadata(), properties].some((chosen) => chosen?.some((each) => each === provider));
-  });
-}
-
 function dependentsIn({ providers, controllers, injectables }: HostModule): readonly InstanceWrapper[] {
   return [...providers.values(), ...controllers.values(), ...injectables.values()];
 }

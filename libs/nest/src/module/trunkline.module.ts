@@ -115,16 +115,26 @@ function withBus(
   return {
     ...definition,
     global: isGlobal,
-    imports: [...(definition.imports ?? []), DiscoveryModule, TrunklineConsumersModule],
+    imports: [
+      ...(definition.imports ?? []),
+      DiscoveryModule,
+      TrunklineConsumersModule,
+      ...outbox.map(({ lookup }) => lookup),
+    ],
     providers: [
       ...(definition.providers ?? []),
       { provide: TEST_HOOKS, useValue: NO_HOOKS },
       bus,
       binder,
       page,
-      ...outbox,
+      ...outbox.map(({ provider }) => provider),
       TrunklineHealthIndicator,
     ],
-    exports: [...(definition.exports ?? []), token, TrunklineHealthIndicator, ...outbox],
+    exports: [
+      ...(definition.exports ?? []),
+      token,
+      TrunklineHealthIndicator,
+      ...outbox.map(({ provider }) => provider),
+    ],
   };
 }
