@@ -62,8 +62,37 @@ async function startTransport() {
   return { app, send };
 }
 
-const { app, send } = await (transport === undefined ? startModule() : startTransport());
-if (pending !== undefined) await send(pending);
+/** Its HTTP requests begin to wait for the bus, or for a client, during the shutdown. Nest closes both after them. */
+async function startHttp() {
+  class App {}
+  const client = { name: 'client', customClass: TrunklineClient, options: { ...options(), ...transport } };
+  Module({ imports: [transport ? ClientsModule.register([client]) : TrunklineModule.forRoot(options())] })(App);
+  const app = await NestFactory.create(App, new FastifyAdapter(), { logger });
+  const sender = app.get(transport ? 'client' : Bus);
+  const Echo = call(`${service}.echo`, { request: json(), reply: json() });
+  const Jobs = queue(`${service}.jobs`, json(), { tracked: true });
+  const waits = transport
+    ? [() => sender.emit(`${service}.events`, 1).toPromise(), () => sender.send(Echo.name, 1).toPromise()]
+    : [() => sender.request(Echo, 1), () => sender.job(Jobs, 'a').result()];
+  const arrived = Promise.withResolvers();
+  app.getHttpAdapter().get('/', async (_, reply) => {
+    arrived.resolve();
+    await terminated;
+    await work(workMs);
+    await Promise.allSettled(waits.map((wait) => wait()));
+    return reply.header('connection', 'close').send('done');
+  });
+  if (!transport) sender.respond(Echo, (value) => value);
+  await app.listen(0, '127.0.0.1');
+  if (!transport) await sender.enqueue(Jobs, 1, { id: 'a' });
+  await waits[0]();
+  void fetch(await app.getUrl()).then(async (response) => console.log(`response ${await response.text()}`));
+  await arrived.promise;
+  return { app };
+}
+
+const { app, send } = await (pending === 'http' ? startHttp() : transport ? startTransport() : startModule());
+if (pending !== undefined) await send?.(pending);
 process.on('SIGUSR2', () => void send('last'));
 console.log('ready');
 await terminated;

@@ -4,7 +4,7 @@ import { Transport } from '@nestjs/microservices';
 import { type TestProcess, freePort, startProcess, startRedis, until } from '@trunkline/testing';
 import { startTrunkline } from '../conformance/engines/trunkline-process.js';
 
-jest.setTimeout(300_000); // The tests start 28 applications between them.
+jest.setTimeout(300_000); // The tests start 40 applications between them.
 
 const APPS = { module: undefined, transport: {}, replaces: { replaces: Transport.REDIS } };
 const GAVE_UP = /gave up (sends|emits|acknowledging)/;
@@ -30,7 +30,8 @@ async function deploy(engine: string, names: string[], workMs: number) {
       return startProcess('test/e2e/outage-app.mjs', [settings], {}, (app) => cleanUps.push(() => app.kill()));
     };
     const app = await start({ pending, workMs });
-    if (pending) await until('its handlers run', () => runsOf(app).length === runsFor(kind, pending).length);
+    if (pending && pending !== 'http')
+      await until('its handlers run', () => runsOf(app).length === runsFor(kind, pending).length);
     apps.push({ service, kind, pending, app, start });
   }
   return { server, apps };
@@ -55,6 +56,25 @@ it.concurrent.each([
   });
   expect(await Promise.all(stopped)).toEqual(
     apps.map(({ service, pending }) => ({ service, code: 0, time: 'in time', gaveUp: pending !== undefined })),
+  );
+});
+
+it.concurrent.each([
+  ['Redis', 'SIGKILL'],
+  ['Redis', 'SIGSTOP'],
+  ['the broker', 'SIGKILL'],
+  ['the broker', 'SIGSTOP'],
+])('an HTTP request does not hold up a shutdown after %s has received %s', async (engine, signal) => {
+  const { server, apps } = await deploy(engine, ['module-http', 'transport-http', 'replaces-http'], 8_000);
+  process.kill(server.pid, signal);
+  const sinceMs = performance.now();
+  const stopped = apps.map(async ({ service, app }) => {
+    const code = await app.stop();
+    const seconds = (performance.now() - sinceMs) / 1_000;
+    return { service, code, time: seconds < 29 ? 'in time' : seconds, responded: app.lines.includes('response done') };
+  });
+  expect(await Promise.all(stopped)).toEqual(
+    apps.map(({ service }) => ({ service, code: 0, time: 'in time', responded: true })),
   );
 });
 

@@ -10,9 +10,9 @@ const AFTER_CALLS_MS = 1_000;
 interface Features extends Record<'pauses' | 'losses' | 'announcer', { close(): unknown }> {
   readonly checks: readonly { start(): void; close?(): void }[];
   readonly tasks: { stop(): Promise<void> };
-  readonly jobs: { close(): void; endWatches(): void };
+  readonly jobs: { close(): void; endWatches(): void; failPending(): void };
   /** The caller's side of requests and streams. */
-  readonly callers: readonly { idle(): Promise<void>; close(): void }[];
+  readonly callers: readonly { idle(): Promise<void>; close(): void; failPending(): void }[];
 }
 
 /** Registers the step of each component in its phase of the shutdown. */
@@ -25,6 +25,7 @@ export function addShutdownSteps(shutdown: Shutdown, components: Components, fea
 
   // An HTTP server closes only after its streams of events have ended.
   shutdown.add('handlersStopped', () => jobs.endWatches());
+  for (const each of [jobs, ...callers]) shutdown.add('outage', () => each.failPending());
   shutdown.add('stopTakingWork', () => void (tasksStopped = tasks.stop()));
   for (const each of [components.leftovers, ...checks]) shutdown.add('finishRuns', () => each.close?.());
   shutdown.add('finishRuns', (drainMs) => components.delays.close(drainMs));

@@ -164,14 +164,17 @@ export class Requests {
     return this.#empty.wait();
   }
 
-  /** Fails every pending request. */
   close(): void {
     this.#monitor.close();
+    this.failPending();
+    this.#host.timeouts.close();
+  }
+
+  failPending(): void {
     const closed = (call: string): TrunklineError =>
       new TrunklineError('CLOSED', `${call}: the bus was closed before the response arrived`);
     for (const pending of this.#pending.values()) pending.fail(closed(pending.call));
     for (const [collector, call] of this.#collectors) collector.fail(closed(call));
-    this.#host.timeouts.close();
   }
 
   #overloaded(call: string): TrunklineError {

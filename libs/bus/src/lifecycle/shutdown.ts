@@ -3,14 +3,18 @@ import { DEFAULT_DRAIN_MS, SHUTDOWN_WAIT_MS } from '../core/options/run-times.js
 import { FLUSH_MS } from '../core/shutdown-deadline.js';
 import type { TopicDiscovery } from '../topics/topic-discovery.js';
 import { LastSends, type ShutdownDependencies } from './last-sends.js';
+import { isOutageAtDeadline, probeServers } from './outage-watch.js';
 
 /** The last shutdown hook may have waited for a run's work, so the run gets this long to return. */
 const RUNS_SETTLE_MS = 1_000;
 /** Lets the timers of the runs fire before the wait for them ends. */
 const RUNS_LATE_MS = 50;
 
-/** The phases in their order. Only a graceful shutdown has `handlersStopped`, and it may run more than once. */
-type Phase = 'handlersStopped' | 'stopTakingWork' | 'finishRuns' | 'flush' | 'close';
+/**
+ * The phases in their order. Only a graceful shutdown has `handlersStopped`, and it may run more than once. `outage` runs
+ * beside the others, from the deadline on, while a server is unreachable.
+ */
+type Phase = 'handlersStopped' | 'stopTakingWork' | 'finishRuns' | 'flush' | 'close' | 'outage';
 /** `drainMs` is the time that remains for runs and calls. */
 type Step = (drainMs: number) => unknown;
 
@@ -111,7 +115,18 @@ export class Shutdown {
     if (this.#stopWatching !== undefined) return;
     this.deps.shutdownDeadline.start();
     this.#allowRuns(drainMs ?? SHUTDOWN_WAIT_MS);
-    void this.sends.watch(new Promise((resolve) => (this.#stopWatching = resolve)));
+    const flushed = new Promise<void>((resolve) => (this.#stopWatching = resolve));
+    void this.sends.watch(flushed);
+    void this.#watchServers(flushed);
+  }
+
+  async #watchServers(flushed: Promise<void>): Promise<void> {
+    const { engine, service, shutdownDeadline: deadline } = this.deps;
+    while (await isOutageAtDeadline(deadline, () => probeServers(engine, service), flushed)) {
+      this.sends.markStalled();
+      this.sends.giveUp();
+      await this.#runPhase('outage');
+    }
   }
 
   #allowRuns(drainMs: number): void {

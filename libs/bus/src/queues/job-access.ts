@@ -113,10 +113,14 @@ export class JobAccess {
     this.stored.endWatches();
   }
 
-  /** Ends the waits for results, and the watches. */
+  /** Ends the waits for results. */
+  failPending(): void {
+    for (const end of this.#waits) end();
+  }
+
   close(): void {
     this.endWatches();
-    for (const end of this.#waits) end();
+    this.failPending();
     this.deps.failures.close();
   }
 

@@ -96,6 +96,10 @@ export class Streams {
   /** Fails every open stream and upload. */
   close(): void {
     this.#monitor.close();
+    this.failPending();
+  }
+
+  failPending(): void {
     for (const reader of this.#open)
       reader.fail(new TrunklineError('CLOSED', 'the bus was closed while a stream was open'));
   }

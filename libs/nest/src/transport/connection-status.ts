@@ -1,6 +1,6 @@
 import { Transport } from '@nestjs/microservices';
 import { TrunklineError } from '@trunkline/bus';
-import { type AnyEngine, ENGINE_ROLES, adaptEngine, engineFor } from '@trunkline/bus/engine';
+import { type AnyEngine, adaptEngine, probeServers } from '@trunkline/bus/engine';
 import type { Clock, Timer } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { misuse } from '../errors.js';
@@ -82,20 +82,13 @@ export class ConnectionStatus {
     });
   }
 
-  /** The channel does not exist, so no cache can respond in the server's place. A denial is a response too. */
   async #sendProbe(): Promise<void> {
     const { engine, service } = this.options;
     const probe = (this.#probe = { intervals: 0 });
-    let error: TrunklineError | undefined;
-    try {
-      const servers = new Set(ENGINE_ROLES.map(engineFor.bind(undefined, adaptEngine(engine))));
-      for (const { capabilities } of servers) await capabilities.hasChannel?.(`${service}.tl-probe`);
-    } catch (reason) {
-      error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
-    }
+    const error = await probeServers(adaptEngine(engine), service);
     if (this.#probe !== probe) return;
     this.#probe = undefined;
-    if (error !== undefined && error.code !== 'ENGINE_REFUSED') this.#lost(error);
+    if (error !== undefined) this.#lost(error);
     else if (this.#state === 'disconnected') this.#change('connected', EVENTS.restored);
   }
 

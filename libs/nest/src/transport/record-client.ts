@@ -106,6 +106,10 @@ export class RecordClient {
   async close(deadline: ShutdownDeadline): Promise<void> {
     await deadline.wait(Promise.all([this.#inbox.close(), this.#batcher.idle()]));
     this.#setUps.close();
+    // Another user may keep the engine open.
+    this.#batcher.failAll(
+      new TrunklineError('CLOSED', 'the client closed; the message may or may not have been stored'),
+    );
     await deadline.close(this.engine);
   }
 

@@ -1,6 +1,6 @@
 import 'reflect-metadata';
 import { expect, it, jest } from '@jest/globals';
-import { Controller, Module } from '@nestjs/common';
+import { type BeforeApplicationShutdown, Controller, Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { Ctx, MessagePattern, Payload, Transport } from '@nestjs/microservices';
 import { MemoryEngine } from '@trunkline/engine-memory';
@@ -82,4 +82,40 @@ it('does not count the shutdown of an earlier application towards the deadline o
   await Promise.all([client.close(), world.pass(10_000)]);
   time.mockRestore();
   expect([await emitted, logger.lines]).toEqual(['stored', []]);
+});
+
+it.each([{}, { replaces: Transport.NATS } as const])('closes a client that is still connecting: %j', async (mode) => {
+  const world = new BusWorld();
+  const { clock } = world;
+  const engine = new MemoryEngine({ clock });
+  jest.spyOn(engine, 'start').mockImplementationOnce(() => sleep(clock, 60_000));
+  const client = new TrunklineClient({ service: 'shop', engine, clock, ...mode });
+  const connecting = client.connect().catch((reason: unknown) => reason);
+  const onClosed = jest.fn();
+  void client.close().then(onClosed);
+  await world.pass(10_000);
+  expect(onClosed).toHaveBeenCalled();
+
+  const again = client.connect();
+  await world.pass(60_000);
+  expect(await connecting).toMatchObject({ code: 'CLOSED' });
+  expect(client.connect()).toBe(again);
+  await lastValueFrom(client.emit('signed', 'a'));
+  await Promise.all([client.close(), world.pass(1_000)]);
+});
+
+it('lets the call of an HTTP request outlast the deadline while the server responds', async () => {
+  const world = new BusWorld();
+  const { clock } = world;
+  const client = new TrunklineClient({
+    service: 'shop',
+    engine: new MemoryEngine({ clock }),
+    clock,
+    timeoutMs: 50_000,
+  });
+  const outcome = lastValueFrom(client.send('slow', 1)).catch((reason: unknown) => reason);
+  (client as unknown as BeforeApplicationShutdown).beforeApplicationShutdown();
+  await world.pass(60_000);
+  expect(await outcome).toMatchObject({ code: 'TIMED_OUT' });
+  await Promise.all([client.close(), world.pass(1_000)]);
 });

@@ -1,11 +1,18 @@
 import { ClientProxy, type ReadPacket, type WritePacket } from '@nestjs/microservices';
 import { KafkaResponseDeserializer } from '@nestjs/microservices/deserializers/kafka-response.deserializer.js';
 import { KafkaRequestSerializer } from '@nestjs/microservices/serializers/kafka-request.serializer.js';
-import type { BusHealth, PublishOptions } from '@trunkline/bus';
-import { type AdaptedEngine, IdleWaiter, ShutdownDeadline, checkKey } from '@trunkline/bus/engine';
+import { type BusHealth, type PublishOptions, TrunklineError } from '@trunkline/bus';
+import {
+  type AdaptedEngine,
+  IdleWaiter,
+  ShutdownDeadline,
+  checkKey,
+  isOutageAtDeadline,
+  probeServers,
+} from '@trunkline/bus/engine';
 import { nodeClock } from '@trunkline/platform';
 import { Observable, from } from 'rxjs';
-import { shutdownElapsedMs } from '../lifecycle/shutdown-start.js';
+import { announceShutdown, shutdownElapsedMs } from '../lifecycle/shutdown-start.js';
 import { nestLogger } from '../module/nest-logger.js';
 import { type TrunklineClientOptions, checkClientOptions } from './client-options.js';
 import { ConnectionStatus } from './connection-status.js';
@@ -44,7 +51,18 @@ export class TrunklineClient extends ClientProxy {
   /** Set while a client with `replaces` is connected. */
   #calls: BusClient | undefined;
   #connecting: Promise<AdaptedEngine> | undefined;
+  /** Aborted when `close` stops waiting for `#connecting`. */
+  #attempt = new AbortController();
   #closing: Promise<void> | undefined;
+  #stopWatching: (() => void) | undefined;
+
+  static {
+    // The hook is not a declared method, because a subclass may have its own with any signature.
+    function value(this: TrunklineClient): void {
+      if (#options in this) this.#closeInOutage(); // A provider may also be a proxy or a stub of a client.
+    }
+    Object.defineProperty(this.prototype, 'beforeApplicationShutdown', { value, writable: true, configurable: true });
+  }
 
   constructor(options: TrunklineClientOptions) {
     super();
@@ -70,7 +88,9 @@ export class TrunklineClient extends ClientProxy {
 
   /** Rejects if the engine is unreachable. The next call tries again. */
   connect(): Promise<AdaptedEngine> {
-    this.#connecting ??= this.#connect().catch((reason: unknown) => {
+    const { signal } = this.#attempt;
+    this.#connecting ??= this.#connect(signal).catch((reason: unknown) => {
+      signal.throwIfAborted();
       this.#connecting = undefined;
       this.#connection.failedToOpen(reason);
       throw reason;
@@ -80,11 +100,7 @@ export class TrunklineClient extends ClientProxy {
 
   /** Fails pending requests with `CLOSED`, and waits until emitted events have been sent. A later send connects again. */
   close(): Promise<void> {
-    return (this.#closing ??= this.#close().finally(() => {
-      this.#closing = undefined;
-      this.#availableSinceMs = nodeClock.monotonicMs();
-      this.#failedEmits.flush();
-    }));
+    return this.#closeOnce();
   }
 
   /** The health of its bus. Undefined without `replaces`, and while it is not connected. */
@@ -176,31 +192,58 @@ export class TrunklineClient extends ClientProxy {
     return this.createPacket?.(pattern, data) ?? { pattern, data };
   }
 
-  async #connect(): Promise<AdaptedEngine> {
+  async #connect(signal: AbortSignal): Promise<AdaptedEngine> {
     await this.#records.start();
-    if (this.#options.replaces !== undefined) await this.#startBus();
+    signal.throwIfAborted();
+    if (this.#options.replaces !== undefined) await this.#startBus(signal);
     this.#connection.opened();
     return this.#records.engine;
   }
 
-  async #startBus(): Promise<void> {
+  async #startBus(signal: AbortSignal): Promise<void> {
     let calls: BusClient | undefined;
     try {
       calls = new BusClient(this.#options, this.#sendAsRecord.bind(this));
       await calls.bus.start();
+      signal.throwIfAborted();
       this.#calls = calls;
     } catch (reason) {
       await calls?.bus.close();
-      await this.#disconnect(this.#startDeadline());
+      if (!signal.aborted) await this.#disconnect(this.#startDeadline());
       throw reason;
     }
   }
 
-  async #close(): Promise<void> {
+  /** Nest waits for HTTP requests before it closes the client, and those may be waiting for the client. */
+  #closeInOutage(): void {
+    if (this.#stopWatching !== undefined) return;
+    announceShutdown();
+    const deadline = this.#startDeadline();
+    const closed = new Promise<void>((resolve) => (this.#stopWatching = resolve));
+    const probe = async (): Promise<Error | undefined> =>
+      this.#connecting && (await probeServers(this.#records.engine, this.#options.service));
+    void isOutageAtDeadline(deadline, probe, closed).then(async (isOutage) => {
+      this.#stopWatching = undefined;
+      if (isOutage) await Promise.allSettled([this.#closeOnce(deadline)]);
+    });
+  }
+
+  #closeOnce(deadline?: ShutdownDeadline): Promise<void> {
+    this.#stopWatching?.();
+    return (this.#closing ??= this.#close(deadline).finally(() => {
+      this.#closing = undefined;
+      this.#availableSinceMs = nodeClock.monotonicMs();
+      this.#failedEmits.flush();
+    }));
+  }
+
+  async #close(deadline = this.#startDeadline()): Promise<void> {
     this.#records.failPending();
     if (this.#connecting === undefined) return;
-    const deadline = this.#startDeadline();
-    await this.#connecting.catch(() => {});
+    if (!(await deadline.wait(this.#connecting.catch(() => {})))) {
+      this.#attempt.abort(new TrunklineError('CLOSED', 'the client was closed before it had connected'));
+      this.#attempt = new AbortController();
+    }
     if (!(await deadline.wait(this.#emitted.wait()))) {
       const { logger = nestLogger() } = this.#options;
       logger.warn('shutdown gave up emits at its deadline; they may not have been stored', { emits: this.#emitting });
