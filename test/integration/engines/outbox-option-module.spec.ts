@@ -1,7 +1,8 @@
 import 'reflect-metadata';
 import { setImmediate } from 'node:timers/promises';
-import { expect, it } from '@jest/globals';
+import { expect, it, jest } from '@jest/globals';
 import { Inject, type ModuleMetadata, Optional, Scope } from '@nestjs/common';
+import { NestFactory } from '@nestjs/core';
 import { Test } from '@nestjs/testing';
 import { memory } from '@trunkline/engine-memory';
 import { redis } from '@trunkline/engine-redis';
@@ -91,11 +92,47 @@ describeUnless(whyLeftOut('postgresql'), 'the outbox option of the module', () =
       let created = 0;
       const providers = [{ provide: PostgresOutbox, scope, useFactory: () => ({ id: created++ }) }];
       const imports = [{ module: class Own {}, global: true, providers, exports: providers }, root({})];
-      return start({ imports: order === 'before' ? imports : imports.toReversed(), providers: [injected] });
+      return start({
+        imports: order === 'before' ? imports : imports.toReversed(),
+        providers: [injected, { ...injected, provide: 'other' }],
+      });
     };
     const app = await startWith(Scope.REQUEST);
     for (const id of [0, 1]) expect(await app.resolve('injected')).toEqual({ outbox: { id } });
-    expect((await startWith(Scope.TRANSIENT)).get('injected')).toEqual({ outbox: { id: expect.any(Number) } });
+    const transient = await startWith(Scope.TRANSIENT);
+    expect(transient.get('injected')).not.toEqual(transient.get('other'));
+  });
+
+  it("injects the one of the application's two outboxes that a module imports", async () => {
+    const own = (useValue: string) => {
+      const providers = [{ provide: PostgresOutbox, useValue }];
+      return { module: class Own {}, providers, exports: providers };
+    };
+    const imports = [{ module: class Other {}, imports: [own('other')] }, root({}), own('mine')];
+    expect((await start({ imports, providers: [injected] })).get('injected')).toEqual({ outbox: 'mine' });
+  });
+
+  it('starts if its options inject an optional outbox that does not exist', async () => {
+    const useFactory = jest.fn((_: unknown) => ({ service: 'shop', engine: memory(), metrics: false }));
+    const inject = [{ token: PostgresOutbox, optional: true }];
+    await start({ imports: [TrunklineModule.forRootAsync({ inject, useFactory })] });
+    expect(useFactory.mock.calls).toEqual([[undefined]]);
+  });
+
+  it.each(['the option', 'the application'])('lets overrideProvider replace the outbox of %s', async (owner) => {
+    const mock = { onModuleInit: jest.fn() };
+    const own = owner === 'the option' ? [] : [{ provide: PostgresOutbox, useValue: 'own' }];
+    const builder = Test.createTestingModule({ imports: [root()], providers: [injected, ...own] });
+    const app = await (await builder.overrideProvider(PostgresOutbox).useValue(mock).compile()).init();
+    db.open.push(app);
+    expect(app.get('injected').outbox).toBe(mock);
+    expect(mock.onModuleInit).toHaveBeenCalledTimes(1);
+  });
+
+  it('resolves an injection of the outbox in preview mode, which knows no options', async () => {
+    const App = { module: class App {}, imports: [root()], providers: [ByParameter] };
+    const creating = NestFactory.createApplicationContext(App, { preview: true, logger: false, abortOnError: false });
+    await expect(creating).resolves.toBeDefined();
   });
 
   it.each(['trunkline_outbox', 'trunkline_inbox'])('fails start-up with the SQL that creates %s', async (table) => {

@@ -1,101 +1,116 @@
-import { type DynamicModule, type FactoryProvider, Inject, Optional } from '@nestjs/common';
-import { ModuleRef, ModulesContainer } from '@nestjs/core';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Provider } from '@nestjs/common';
+import type { Injector } from '@nestjs/core/injector/injector.js';
+import { InstanceLoader } from '@nestjs/core/injector/instance-loader.js';
 import { Bus } from '@trunkline/bus';
 import { OUTBOX_TOKENS } from '@trunkline/bus/engine';
-import type { HostModule } from '../discovery/explorer.js';
-import { throwIfRequired } from './required-injections.js';
+import type { HostModule, InstanceWrapper } from '../discovery/explorer.js';
 import type { busToken } from './tokens.js';
 
 type Token = Parameters<typeof OUTBOX_TOKENS.add>[0];
 type BusToken = ReturnType<typeof busToken>;
 
-/** By the factory of each placeholder, the token of its bus. */
-const BUS_TOKENS = new WeakMap<object, BusToken>();
-const SOURCE = Symbol('trunkline:outbox-source');
-
-/** The module that really provides a class, if any. */
-interface Source {
-  readonly host?: HostModule;
-  /** Set if a bus provides it. */
-  readonly instance?: object;
-}
+/** Marks a module with placeholders, and names its bus. */
+const OUTBOX_HOST = Symbol('trunkline:outbox-host');
+const PLACEHOLDERS = new WeakSet<object>();
+const CYCLE_CHECK_MS = 10;
+let isLoaderExtended = false;
 
 /**
  * Provides the classes of the `outbox` option, such as `PostgresInbox`.
  *
- * `forRootAsync` must declare its providers before it knows the options, and they must not hide those of the application.
- * So each is a placeholder. Unless its bus has the instance, it removes itself, and forwards the injections that have
- * already found it. It forwards by a second injection, so that request scope and `useMocker` apply as they do without it.
+ * `forRootAsync` must declare its providers before it knows the options, and without the option they must have no effect.
+ * Nest has no conditional providers. So these are placeholders, for `overrideProvider` and the preview mode. They are removed
+ * before Nest resolves any injection, and a bus that has the option provides the instances later.
  */
-export function outboxProviders(
-  bus: BusToken,
-): { readonly lookup: DynamicModule; readonly provider: FactoryProvider }[] {
-  return [...OUTBOX_TOKENS].map((token) => {
-    class TrunklineOutboxModule {}
-    /** Nest injects properties after the constructor's parameters, so `SOURCE` decides what `instance` gets. */
-    class Lookup {
-      @Optional() @Inject(token) readonly instance: unknown;
-      constructor(@Inject(SOURCE) readonly source: Source) {}
-    }
-    const lookupHost = (container: ModulesContainer): HostModule =>
-      [...container.values()].find(({ metatype }) => metatype === TrunklineOutboxModule)!;
-    const useFactory = (container: ModulesContainer, { source, instance }: Lookup): unknown => {
-      lookupHost(container).providers.delete(token);
-      if (source.host === undefined && instance === undefined) throwIfRequired(container, token);
-      const own = [...container.values()].find(({ providers }) => providers.get(token)?.metatype === useFactory);
-      // Nest would call the instance's hooks twice. A request-scoped placeholder has none, and is needed again.
-      if (own !== source.host && own?.providers.get(token)?.isDependencyTreeStatic()) own.providers.delete(token);
-      return instance;
-    };
-    BUS_TOKENS.set(useFactory, bus);
-    // The bus is not injected, because its options may depend on the application's own inbox.
-    const source: FactoryProvider = {
-      provide: SOURCE,
-      inject: [ModulesContainer],
-      useFactory: (container: ModulesContainer) => redirect(container, lookupHost(container), token),
-    };
-    return {
-      lookup: { module: TrunklineOutboxModule, providers: [source, Lookup], exports: [Lookup] },
-      provider: { provide: token, inject: [ModulesContainer, Lookup], useFactory },
-    };
+export function outboxProviders(bus: BusToken): Provider[] {
+  if (OUTBOX_TOKENS.size === 0) return [];
+  extendLoader();
+  const placeholders = [...OUTBOX_TOKENS].map((token) => {
+    const useFactory = (created: unknown): object | undefined => instanceIn(created, token);
+    PLACEHOLDERS.add(useFactory);
+    return { provide: token, inject: [bus], useFactory };
   });
+  return [{ provide: OUTBOX_HOST, useValue: { bus } }, ...placeholders];
 }
 
-/** Hides the placeholders that have no instance, and makes the real provider visible in `lookup`. */
-async function redirect(container: ModulesContainer, lookup: HostModule, token: Token): Promise<Source> {
-  const hosts = [...container.values()].filter(({ providers }) => providers.has(token) && !providers.has(SOURCE));
-  const { host, instance } = await findSource(hosts, token);
-  for (const each of hosts) if (each !== host && busOf(each, token) !== undefined) each.exports.delete(token);
-  if (host === undefined) return {};
-  if (instance === undefined) lookup.providers.set(token, host.providers.get(token)!);
-  else lookup.addProvider({ provide: token, useValue: instance });
-  return { host };
+/** Nest has no hook between scanning the modules and creating their providers. */
+function extendLoader(): void {
+  if (isLoaderExtended) return;
+  isLoaderExtended = true;
+  const create = Reflect.get(InstanceLoader.prototype, 'createInstancesOfDependencies');
+  InstanceLoader.prototype.createInstancesOfDependencies = async function (this: InstanceLoader, given) {
+    const modules = [...(given ?? this.container.getModules()).values()];
+    const hosts = modules.filter(({ providers }) => providers.has(OUTBOX_HOST));
+    if (hosts.length === 0) return await create.call(this, given);
+    hosts.sort((a, b) => Number(b.providers.has(Bus)) - Number(a.providers.has(Bus))); // The unnamed bus is preferred.
+    const isPreview = (Reflect.get(this.injector, 'options') as { preview?: boolean } | undefined)?.preview === true;
+    const missing = [...OUTBOX_TOKENS].filter((token) => removePlaceholders(modules, hosts, token, isPreview));
+    provideOnLookup(this.injector, hosts, missing);
+    await create.call(this, given);
+    for (const token of missing) await provide(this.injector, hosts, token);
+  };
 }
 
-/** Prefers the application's own provider, then the unnamed bus, and then the first bus that has the option. */
-async function findSource(hosts: readonly HostModule[], token: Token): Promise<Source> {
-  const all = hosts.map((host) => ({ host, bus: busOf(host, token) }));
-  const ofApp = all.filter(({ bus }) => bus === undefined).map(({ host }) => host);
-  const exported = ofApp.filter(({ exports }) => exports.has(token));
-  const preferred = exported.find(({ isGlobal }) => isGlobal) ?? exported[0] ?? ofApp[0];
-  if (preferred !== undefined) return { host: preferred };
-  for (const { host, bus } of [...all.filter((each) => each.bus === Bus), ...all]) {
-    const created = await instanceOf(host, bus!);
-    const instance = created instanceof Bus && created.outboxProviders.find((each) => each instanceof token);
-    if (instance) return { host, instance };
+/** Returns whether no provider of `token` is left. The application's own takes precedence, and then an override. */
+function removePlaceholders(modules: HostModule[], hosts: HostModule[], token: Token, isPreview: boolean): boolean {
+  const hasOwn = modules.some((each) => !hosts.includes(each) && each.providers.has(token));
+  const isOverridden = !PLACEHOLDERS.has(hosts[0]?.providers.get(token)?.metatype ?? token);
+  if (!hasOwn && (isOverridden || isPreview)) return false;
+  for (const { providers, exports } of hosts) {
+    providers.delete(token);
+    exports.delete(token);
   }
-  return {};
+  return !hasOwn;
 }
 
-function busOf({ providers }: HostModule, token: Token): BusToken | undefined {
-  return BUS_TOKENS.get(providers.get(token)?.metatype ?? token);
+/** Delays the lookups of `tokens` until it is known whether a bus provides them. */
+function provideOnLookup(injector: Injector, hosts: HostModule[], tokens: Token[]): void {
+  const lookUp = injector.lookupComponentInParentModules.bind(injector);
+  injector.lookupComponentInParentModules = (...lookup) => {
+    const [{ name }, , dependent] = lookup;
+    const token = tokens.find((each) => each === name);
+    if (token === undefined) return lookUp(...lookup);
+    return provide(injector, hosts, token, dependent).then(() => lookUp(...lookup));
+  };
 }
 
-/** `ModuleRef.get` does not wait for a provider that is still being created, but `create` waits for dependencies. */
-async function instanceOf(host: HostModule, token: BusToken): Promise<unknown> {
-  class Dependent {
-    constructor(@Inject(token) readonly instance: unknown) {}
+async function provide(
+  injector: Injector,
+  hosts: HostModule[],
+  token: Token,
+  dependent?: InstanceWrapper,
+): Promise<void> {
+  for (const host of hosts) {
+    const useValue = instanceIn(await busOf(injector, host, dependent), token);
+    if (hosts.some(({ providers }) => providers.has(token))) return;
+    if (useValue === undefined) continue;
+    host.addProvider({ provide: token, useValue });
+    host.exports.add(token);
+    return;
   }
-  const moduleRef = host.providers.get(ModuleRef)!.instance as ModuleRef;
-  return (await moduleRef.create(Dependent)).instance;
+}
+
+/** Waits for the module's bus. Resolves with undefined if that is itself waiting for `dependent`. */
+async function busOf(injector: Injector, host: HostModule, dependent: InstanceWrapper | undefined): Promise<unknown> {
+  const { bus } = host.providers.get(OUTBOX_HOST)!.instance as { bus: BusToken };
+  const provider = host.providers.get(bus)!;
+  const loaded = injector.loadProvider(provider, host).then(() => true);
+  // Nest discovers dependencies gradually.
+  while (!(await Promise.race([loaded, sleep(CYCLE_CHECK_MS)])))
+    if (dependent !== undefined && dependsOn(provider, dependent)) return undefined;
+  return provider.instance;
+}
+
+function dependsOn(provider: InstanceWrapper, dependency: InstanceWrapper): boolean {
+  const reached = new Set([provider]);
+  for (const each of reached) {
+    const properties = each.getPropertiesMetadata()?.map(({ wrapper }) => wrapper) ?? [];
+    for (const next of [...(each.getCtorMetadata() ?? []), ...properties]) if (next !== undefined) reached.add(next);
+  }
+  return reached.has(dependency);
+}
+
+function instanceIn(bus: unknown, token: Token): object | undefined {
+  return bus instanceof Bus ? bus.outboxProviders.find((each) => each instanceof token) : undefined;
 }

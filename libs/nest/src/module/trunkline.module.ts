@@ -115,26 +115,16 @@ function withBus(
   return {
     ...definition,
     global: isGlobal,
-    imports: [
-      ...(definition.imports ?? []),
-      DiscoveryModule,
-      TrunklineConsumersModule,
-      ...outbox.map(({ lookup }) => lookup),
-    ],
+    imports: [...(definition.imports ?? []), DiscoveryModule, TrunklineConsumersModule],
     providers: [
       ...(definition.providers ?? []),
       { provide: TEST_HOOKS, useValue: NO_HOOKS },
       bus,
       binder,
       page,
-      ...outbox.map(({ provider }) => provider),
+      ...outbox,
       TrunklineHealthIndicator,
     ],
-    exports: [
-      ...(definition.exports ?? []),
-      token,
-      TrunklineHealthIndicator,
-      ...outbox.map(({ provider }) => provider),
-    ],
+    exports: [...(definition.exports ?? []), token, TrunklineHealthIndicator, ...outbox],
   };
 }
