@@ -79,7 +79,7 @@ async function startHttp() {
     arrived.resolve();
     await terminated;
     await work(workMs);
-    await Promise.allSettled(waits.map((wait) => wait()));
+    await Promise.allSettled(waits.map((wait) => wait().catch(() => work(100).then(wait))));
     return reply.header('connection', 'close').send('done');
   });
   if (!transport) sender.respond(Echo, (value) => value);

@@ -95,7 +95,7 @@ export { HEADER, isUserHeader } from './core/messages/headers.js';
 export { type BusLimits, resolveLimits } from './core/options/limits.js';
 export type { PlannedAcl, PlannedGroup, PlannedResources, PlannedTopic } from './core/port/resources.js';
 export { ShutdownDeadline } from './core/shutdown-deadline.js';
-export { isOutageAtDeadline, probeServers } from './lifecycle/outage-watch.js';
+export { probeServers, watchForOutage } from './lifecycle/outage-watch.js';
 export { SetUpWaits } from './core/set-up-waits.js';
 export { IdleWaiter, unlessAborted, waitAtMost } from './core/waiting.js';
 export {

@@ -3,10 +3,11 @@ import { ENGINE_ROLES, engineFor } from '../core/engine-roles.js';
 import { TrunklineError } from '../core/errors/error.js';
 import type { ShutdownDeadline } from '../core/shutdown-deadline.js';
 
-/** A server that does not respond within this time counts as unreachable. */
-const PROBE_MS = 2_000;
-/** A timer may fire this much before its time. */
-const EARLY_MS = 10;
+const TICK_MS = 250;
+/** This many ticks without a response are an outage. They are counted, so that a blocked event loop is not taken for one. */
+const SILENT_TICKS = 6;
+/** A process that is still running this long after the deadline is not being held up by its waits. */
+const OVERDUE_MS = 5_000;
 
 /**
  * Resolves with an error if a server of the engine is unreachable. The channel that it asks for does not exist, so no cache
@@ -24,20 +25,31 @@ export async function probeServers(engine: BusEngine, service: string): Promise<
 }
 
 /**
- * Resolves at the deadline with whether there is an outage, or with false once `closed` has resolved. Nest closes a bus or a
- * client only after its HTTP requests have ended, so in an outage their waits must be ended first.
+ * Calls `onOutage` repeatedly if there is an outage at the deadline, until that ends or `closed` resolves. Nest closes a bus
+ * or a client only after its HTTP requests have ended, so their waits must be ended first.
  */
-export async function isOutageAtDeadline(
+export async function watchForOutage(
   deadline: ShutdownDeadline,
-  probe: () => Promise<Error | undefined>,
   closed: Promise<unknown>,
-): Promise<boolean> {
-  for (;;) {
-    while (deadline.remainingMs > PROBE_MS)
-      if (await deadline.poll(closed, Math.min(PROBE_MS, deadline.remainingMs - PROBE_MS))) return false;
-    let isOutage = true;
-    void probe().then((error) => (isOutage = error !== undefined));
-    if (await deadline.poll(closed, PROBE_MS)) return false;
-    if (deadline.remainingMs <= EARLY_MS) return isOutage;
+  probe: () => Promise<unknown>,
+  onOutage: () => void,
+): Promise<void> {
+  let silentTicks = 0;
+  let isProbing = false;
+  let hasRespondedLate = false;
+  const sendProbe = async (): Promise<void> => {
+    isProbing = true;
+    const error = await probe();
+    isProbing = false;
+    if (error !== undefined) return;
+    silentTicks = 0;
+    hasRespondedLate = deadline.remainingMs <= 0;
+  };
+  while (!hasRespondedLate && deadline.remainingMs > -OVERDUE_MS) {
+    if (deadline.remainingMs > SILENT_TICKS * TICK_MS) silentTicks = 0;
+    else if (!isProbing) void sendProbe();
+    if (await deadline.poll(closed, TICK_MS)) return;
+    silentTicks += 1;
+    if (silentTicks >= SILENT_TICKS && deadline.remainingMs <= 0) onOutage();
   }
 }

@@ -3,7 +3,7 @@ import { DEFAULT_DRAIN_MS, SHUTDOWN_WAIT_MS } from '../core/options/run-times.js
 import { FLUSH_MS } from '../core/shutdown-deadline.js';
 import type { TopicDiscovery } from '../topics/topic-discovery.js';
 import { LastSends, type ShutdownDependencies } from './last-sends.js';
-import { isOutageAtDeadline, probeServers } from './outage-watch.js';
+import { probeServers, watchForOutage } from './outage-watch.js';
 
 /** The last shutdown hook may have waited for a run's work, so the run gets this long to return. */
 const RUNS_SETTLE_MS = 1_000;
@@ -122,11 +122,12 @@ export class Shutdown {
 
   async #watchServers(flushed: Promise<void>): Promise<void> {
     const { engine, service, shutdownDeadline: deadline } = this.deps;
-    while (await isOutageAtDeadline(deadline, () => probeServers(engine, service), flushed)) {
+    const probe = (): Promise<unknown> => probeServers(engine, service);
+    await watchForOutage(deadline, flushed, probe, () => {
       this.sends.markStalled();
       this.sends.giveUp();
-      await this.#runPhase('outage');
-    }
+      void this.#runPhase('outage');
+    });
   }
 
   #allowRuns(drainMs: number): void {

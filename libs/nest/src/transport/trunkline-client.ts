@@ -7,12 +7,12 @@ import {
   IdleWaiter,
   ShutdownDeadline,
   checkKey,
-  isOutageAtDeadline,
   probeServers,
+  watchForOutage,
 } from '@trunkline/bus/engine';
 import { nodeClock } from '@trunkline/platform';
 import { Observable, from } from 'rxjs';
-import { announceShutdown, shutdownElapsedMs } from '../lifecycle/shutdown-start.js';
+import { shutdownElapsedMs } from '../lifecycle/shutdown-start.js';
 import { nestLogger } from '../module/nest-logger.js';
 import { type TrunklineClientOptions, checkClientOptions } from './client-options.js';
 import { ConnectionStatus } from './connection-status.js';
@@ -54,6 +54,7 @@ export class TrunklineClient extends ClientProxy {
   /** Aborted when `close` stops waiting for `#connecting`. */
   #attempt = new AbortController();
   #closing: Promise<void> | undefined;
+  #closeDeadline: ShutdownDeadline | undefined;
   #stopWatching: (() => void) | undefined;
 
   static {
@@ -100,7 +101,7 @@ export class TrunklineClient extends ClientProxy {
 
   /** Fails pending requests with `CLOSED`, and waits until emitted events have been sent. A later send connects again. */
   close(): Promise<void> {
-    return this.#closeOnce();
+    return this.#closeOnce().finally(this.#stopWatching);
   }
 
   /** The health of its bus. Undefined without `replaces`, and while it is not connected. */
@@ -217,29 +218,32 @@ export class TrunklineClient extends ClientProxy {
   /** Nest waits for HTTP requests before it closes the client, and those may be waiting for the client. */
   #closeInOutage(): void {
     if (this.#stopWatching !== undefined) return;
-    announceShutdown();
-    const deadline = this.#startDeadline();
     const closed = new Promise<void>((resolve) => (this.#stopWatching = resolve));
-    const probe = async (): Promise<Error | undefined> =>
-      this.#connecting && (await probeServers(this.#records.engine, this.#options.service));
-    void isOutageAtDeadline(deadline, probe, closed).then(async (isOutage) => {
-      this.#stopWatching = undefined;
-      if (isOutage) await Promise.allSettled([this.#closeOnce(deadline)]);
-    });
+    let error: unknown;
+    // A client that is not connected learns nothing new.
+    const probe = async (): Promise<unknown> => {
+      const probing = this.#connecting?.then((engine) => probeServers(engine, this.#options.service), String);
+      return probing === undefined ? error : (error = await probing);
+    };
+    void watchForOutage(this.#startDeadline(), closed, probe, () => {
+      error ??= 'no response';
+      this.#closeOnce().catch(() => {});
+      this.#closeDeadline?.end();
+    }).then(() => (this.#stopWatching = undefined));
   }
 
-  #closeOnce(deadline?: ShutdownDeadline): Promise<void> {
-    this.#stopWatching?.();
-    return (this.#closing ??= this.#close(deadline).finally(() => {
+  #closeOnce(): Promise<void> {
+    return (this.#closing ??= this.#close().finally(() => {
       this.#closing = undefined;
       this.#availableSinceMs = nodeClock.monotonicMs();
       this.#failedEmits.flush();
     }));
   }
 
-  async #close(deadline = this.#startDeadline()): Promise<void> {
+  async #close(): Promise<void> {
     this.#records.failPending();
     if (this.#connecting === undefined) return;
+    const deadline = (this.#closeDeadline = this.#startDeadline());
     if (!(await deadline.wait(this.#connecting.catch(() => {})))) {
       this.#attempt.abort(new TrunklineError('CLOSED', 'the client was closed before it had connected'));
       this.#attempt = new AbortController();
