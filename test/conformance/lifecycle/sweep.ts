@@ -1,3 +1,4 @@
+import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { KafkaEngine } from '@trunkline/engine-kafka';
@@ -47,6 +48,8 @@ const SERVERS = {
 };
 
 const unusedPorts: number[] = [];
+/** A blocked event loop extends a shutdown's deadline, so a failure names the longest block. */
+const blocks = monitorEventLoopDelay();
 
 /** Adds a test for each case. They all run concurrently. */
 export function describeCases(cases: readonly Case[], select: Select): void {
@@ -54,9 +57,12 @@ export function describeCases(cases: readonly Case[], select: Select): void {
   let outcomes: Promise<void>[];
   beforeAll(async () => {
     servers = { broker: await SERVERS.broker(), redis: await SERVERS.redis() };
+    blocks.reset();
+    blocks.enable();
     const sweep = new Sweep(servers);
     outcomes = cases.map((each) => sweep.run(each, select));
     await Promise.allSettled(outcomes);
+    blocks.disable();
   }, TIMEOUT_MS);
   afterAll(() => Promise.all(ENGINES.map((engine) => servers[engine].close())));
   for (const [index, each] of cases.entries()) it(nameOf(each), () => outcomes[index]);
@@ -97,7 +103,7 @@ class Sweep {
     const trial = new Trial(this.servers[engine], PATTERNS[pattern]!, point, port);
     const fail = (reason: unknown) => {
       const where = trial.requests.length < point ? 'without a fault' : `request ${point} (${trial.requests.at(-1)})`;
-      failures.push(`${where}: ${asError(reason).message}`);
+      failures.push(`${where}: ${asError(reason).message} (longest block: ${Math.round(blocks.max / 1e6)} ms)`);
     };
     const injected = new Promise<void>((resolve) => (trial.onFault = resolve));
     await trial.proxy.listen();
