@@ -49,6 +49,11 @@ export function describeNestApp(title: string, app: NestApp): void {
       }
     });
 
+    it('injects the inbox only with the outbox option', async () => {
+      project.write('outbox-injection.mjs', readFileSync(new URL('outbox-injection.mjs', import.meta.url), 'utf8'));
+      expect(await project.run('node', 'outbox-injection.mjs')).toContain('with: PostgresInbox, without: Mock');
+    });
+
     it('passes the tests of docs/kafka-for-tests.md', async () => {
       const examples = 'test/examples/recipes/kafka-for-tests';
       const extension = JSON.parse(project.read('package.json')).type === 'module' ? '.js' : '';
