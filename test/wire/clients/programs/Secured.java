@@ -33,7 +33,7 @@ public class Secured {
         "bootstrap.servers", fields[0], "ssl.truststore.type", "PEM", "ssl.truststore.location", fields[4]));
     if (mechanism.equals("TLS")) {
       config.putAll(Map.of("security.protocol", "SSL", "ssl.keystore.type", "PEM", "ssl.keystore.location", identity));
-      config.put("max.block.ms", "5000");
+      config.put("max.block.ms", "20000"); // The first attempt also loads the classes of TLS.
       return config;
     }
     config.putAll(Map.of("security.protocol", "SASL_SSL", "sasl.mechanism", mechanism));
