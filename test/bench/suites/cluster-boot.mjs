@@ -1,7 +1,7 @@
-// Three nodes with empty data directories: the time from spawn to the first acknowledged record, and idle memory.
+// Three nodes with empty data directories: the time and CPU time from spawn to the first acknowledged record, and idle memory.
 import { ClusterClient, SequentialProducer, sleep } from '../lib/cluster-wire.mjs';
 import { addKafkaRow } from '../lib/cluster-rows.mjs';
-import { median, nowMs, residentMb } from '../lib/measure.mjs';
+import { cpuUs, median, nowMs, residentMb } from '../lib/measure.mjs';
 import { clusterFactories, withNodes } from '../lib/three-nodes.mjs';
 
 const SETTLE_MS = 3_000;
@@ -20,8 +20,13 @@ async function measureOnce(nodes) {
     await sends.stop();
     client.close();
     await started;
+    const cpuMs = median(nodes.ids.map((id) => cpuUs(nodes.pid(id)))) / 1e3;
     await sleep(SETTLE_MS);
-    return { firstMs: atMs - startedMs, residentMb: Math.max(...nodes.ids.map((id) => residentMb(nodes.pid(id)))) };
+    return {
+      firstMs: atMs - startedMs,
+      cpuMs,
+      residentMb: Math.max(...nodes.ids.map((id) => residentMb(nodes.pid(id)))),
+    };
   } finally {
     await sends.stop();
     client.close();
@@ -38,5 +43,6 @@ export async function clusterBootSuite(report, runs, options) {
   const add = (name, unit, key) =>
     addKafkaRow(report, { name, unit, ours: medianOf('ours', key), kafka: medianOf('kafka', key) });
   add('3 nodes: start to the first acknowledged record', 'ms', 'firstMs');
+  add('3 nodes: CPU time of the start, the median node', 'ms', 'cpuMs');
   add('3 nodes: idle resident memory, the largest node', 'MB', 'residentMb');
 }
