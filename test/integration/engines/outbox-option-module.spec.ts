@@ -113,7 +113,7 @@ describeUnless(whyLeftOut('postgresql'), 'the outbox option of the module', () =
   });
 
   it('starts if its options inject an optional outbox that does not exist', async () => {
-    const useFactory = jest.fn((_: unknown) => ({ service: 'shop', engine: memory(), metrics: false }));
+    const useFactory = jest.fn(() => ({ service: 'shop', engine: memory(), metrics: false }));
     const inject = [{ token: PostgresOutbox, optional: true }];
     await start({ imports: [TrunklineModule.forRootAsync({ inject, useFactory })] });
     expect(useFactory.mock.calls).toEqual([[undefined]]);
