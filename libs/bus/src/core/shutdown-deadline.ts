@@ -9,6 +9,8 @@ export const FLUSH_MS = 2_500;
 const CLEANUP_MS = 7_000;
 const CLEANUP_MS_MIN = 300;
 const POLL_MS = 50;
+/** An outage counts as current for this long after it was last seen. */
+const OUTAGE_MS = 1_000;
 
 /** The one time limit of a shutdown. Only pending runs, sends and acknowledgements may use all of it. */
 export class ShutdownDeadline {
@@ -16,6 +18,7 @@ export class ShutdownDeadline {
   #atMs: number | undefined;
   #cleanupMs = CLEANUP_MS;
   #polledMs = -Infinity;
+  #outageSeenMs = -Infinity;
   #hasEnded = false;
 
   constructor(private readonly deps: { readonly engine: BusEngine; readonly clock: Clock; readonly logger: Logger }) {}
@@ -35,8 +38,13 @@ export class ShutdownDeadline {
     if (this.#atMs !== undefined) this.#atMs = Math.max(this.#atMs, this.deps.clock.monotonicMs() + drainMs + FLUSH_MS);
   }
 
-  /** Leaves time to flush. Cleanup passes the deadline only as far as the application's hooks already have. */
+  markOutage(): void {
+    this.#outageSeenMs = this.deps.clock.monotonicMs();
+  }
+
+  /** Leaves time to flush, except in an outage. Cleanup passes the deadline only as far as the hooks already have. */
   extendForFlush(): void {
+    if (this.deps.clock.monotonicMs() - this.#outageSeenMs < OUTAGE_MS) return;
     this.#cleanupMs = Math.min(this.#cleanupMs, Math.max(CLEANUP_MS_MIN, Math.abs(this.remainingMs)));
     this.extend(0);
   }

@@ -1,12 +1,9 @@
 import type { BusContext } from '../core/context.js';
 import { TrunklineError } from '../core/errors/error.js';
 import type { SetUpWaits } from '../core/set-up-waits.js';
-import { FLUSH_MS, type ShutdownDeadline } from '../core/shutdown-deadline.js';
+import type { ShutdownDeadline } from '../core/shutdown-deadline.js';
 import { IdleWaiter } from '../core/waiting.js';
 import type { SendBatcher } from '../send/send-batcher.js';
-
-/** A batch or a set-up that is in flight for this long indicates an outage. */
-const STALL_MS = 1_000;
 
 export interface ShutdownDependencies extends Pick<BusContext, 'service' | 'engine' | 'clock' | 'logger'> {
   readonly batcher: SendBatcher;
@@ -20,18 +17,10 @@ export class LastSends {
   #calls = 0;
   readonly #idle = new IdleWaiter(() => this.#calls === 0);
   #acceptsUntilMs: number | undefined;
-  #stalledAtMs = -Infinity;
+  #oldest: object | undefined;
 
   constructor(private readonly deps: ShutdownDependencies) {
     deps.shutdownDeadline.addPending(() => this.#calls + deps.batcher.pending > 0);
-  }
-
-  get isStalled(): boolean {
-    return this.deps.clock.monotonicMs() - this.#stalledAtMs < FLUSH_MS;
-  }
-
-  markStalled(): void {
-    this.#stalledAtMs = this.deps.clock.monotonicMs();
   }
 
   started(channel: string): void {
@@ -51,16 +40,11 @@ export class LastSends {
     return this.#idle.wait();
   }
 
-  /** Gives up stalled sends from the deadline on, even during the hooks: an HTTP request or an outbox may wait for them. */
-  async watch(closed: Promise<void>): Promise<void> {
-    const { batcher, setUps, shutdownDeadline: deadline } = this.deps;
-    const oldest = (): object | undefined => batcher.oldestBatch ?? setUps.oldest;
-    for (let leftMs = deadline.remainingMs; leftMs > 0 || this.isStalled; leftMs = deadline.remainingMs) {
-      if (leftMs <= 0) this.giveUp();
-      const [before, delayMs] = [oldest(), leftMs > 0 ? Math.min(STALL_MS, leftMs) : STALL_MS];
-      if (await deadline.poll(closed, delayMs)) return;
-      if (delayMs === STALL_MS && before !== undefined && before === oldest()) this.markStalled();
-    }
+  /** Returns the oldest pending batch or set-up, if it was also the oldest at the previous call. */
+  findStalled(): object | undefined {
+    const before = this.#oldest;
+    this.#oldest = this.deps.batcher.oldestBatch ?? this.deps.setUps.oldest;
+    return before === this.#oldest ? before : undefined;
   }
 
   giveUp(): void {

@@ -1,11 +1,15 @@
 import type { BusEngine } from '../core/engine.js';
 import { ENGINE_ROLES, engineFor } from '../core/engine-roles.js';
 import { TrunklineError } from '../core/errors/error.js';
-import type { ShutdownDeadline } from '../core/shutdown-deadline.js';
+import { FLUSH_MS, type ShutdownDeadline } from '../core/shutdown-deadline.js';
 
 const TICK_MS = 250;
 /** This many ticks without a response are an outage. They are counted, so that a blocked event loop is not taken for one. */
 const SILENT_TICKS = 6;
+/** A caller may retry what was given up, and that must fail in time too. */
+const SILENT_TICKS_AFTER_OUTAGE = 2;
+/** An outage must be known by the time that the end of the hooks could extend the deadline. */
+const PROBING_MS = FLUSH_MS + SILENT_TICKS * TICK_MS;
 /** A process that is still running this long after the deadline is not being held up by its waits. */
 const OVERDUE_MS = 5_000;
 
@@ -26,7 +30,8 @@ export async function probeServers(engine: BusEngine, service: string): Promise<
 
 /**
  * Calls `onOutage` repeatedly if there is an outage at the deadline, until that ends or `closed` resolves. Nest closes a bus
- * or a client only after its HTTP requests have ended, so their waits must be ended first.
+ * or a client only after its HTTP requests and hooks have ended, so their waits must be ended first. `probe` resolves with
+ * undefined unless it finds a fault.
  */
 export async function watchForOutage(
   deadline: ShutdownDeadline,
@@ -37,19 +42,24 @@ export async function watchForOutage(
   let silentTicks = 0;
   let isProbing = false;
   let hasRespondedLate = false;
+  let hadOutage = false;
   const sendProbe = async (): Promise<void> => {
     isProbing = true;
     const error = await probe();
     isProbing = false;
     if (error !== undefined) return;
     silentTicks = 0;
-    hasRespondedLate = deadline.remainingMs <= 0;
+    hasRespondedLate = !hadOutage && deadline.remainingMs <= 0;
   };
   while (!hasRespondedLate && deadline.remainingMs > -OVERDUE_MS) {
-    if (deadline.remainingMs > SILENT_TICKS * TICK_MS) silentTicks = 0;
+    if (deadline.remainingMs > PROBING_MS) silentTicks = 0;
     else if (!isProbing) void sendProbe();
     if (await deadline.poll(closed, TICK_MS)) return;
     silentTicks += 1;
-    if (silentTicks >= SILENT_TICKS && deadline.remainingMs <= 0) onOutage();
+    if (silentTicks < (hadOutage ? SILENT_TICKS_AFTER_OUTAGE : SILENT_TICKS)) continue;
+    deadline.markOutage();
+    if (deadline.remainingMs > 0) continue;
+    hadOutage = true;
+    onOutage();
   }
 }

@@ -4,7 +4,7 @@ import { sleep } from '@trunkline/kernel';
 import { BusWorld, RecordingLogger } from '@trunkline/testing';
 import { wrapEngine } from '../compat/aliases/engine-adapter.js';
 import { text } from '../core/contracts/codec.js';
-import { queue, topic } from '../core/contracts/contract.js';
+import { call, queue, topic } from '../core/contracts/contract.js';
 import type { TrunklineError } from '../core/errors/error.js';
 import { unlessAborted } from '../core/waiting.js';
 
@@ -86,9 +86,9 @@ describe('a shutdown in an outage', () => {
   });
 
   it.each([
-    ['a first send', () => Promise.resolve(), Unused, 27],
-    ['a further send after a failed one', undefined, Signed, 28],
-  ])('is not held up by a hook that waits for %s', async (_, before, contract, seconds) => {
+    ['a first send', () => Promise.resolve(), Unused],
+    ['a further send after a failed one', undefined, Signed],
+  ])('is not held up by a hook that waits for %s', async (_, before, contract) => {
     const { bus, send, outcome } = await inOutage(120_000);
     const hook = async () => {
       await bus.handlerControl.stop();
@@ -97,7 +97,19 @@ describe('a shutdown in an outage', () => {
     };
     const sent = hook();
     const closed = sent.then(() => bus.drain());
-    expect(await outcome(closed, sent)).toMatchObject({ seconds, send: 'ENGINE_UNAVAILABLE' });
+    expect(await outcome(closed, sent)).toMatchObject({ seconds: 27, send: 'ENGINE_UNAVAILABLE' });
+  });
+
+  it('ends a pending call too if the server responds but a send is stalled', async () => {
+    const { world, bus, send, outcome } = await inOutage(120_000);
+    const Slow = call('slow', { request: text(), reply: text(), timeoutMs: 100_000 });
+    const responder = world.bus('responder');
+    responder.respond(Slow, () => new Promise<string>(() => {}));
+    await responder.start();
+    const requested = bus.request(Slow, 'a').catch(({ code }: TrunklineError) => code);
+    void bus.handlerControl.stop().then(send);
+    const closed = requested.then(() => bus.drain());
+    expect(await outcome(closed, requested)).toMatchObject({ seconds: 27, send: 'CLOSED' });
   });
 
   it.each([100_000, Infinity])('waits longer for a handler with drainMs %d', async (drainMs) => {

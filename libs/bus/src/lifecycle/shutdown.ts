@@ -12,7 +12,7 @@ const RUNS_LATE_MS = 50;
 
 /**
  * The phases in their order. Only a graceful shutdown has `handlersStopped`, and it may run more than once. `outage` runs
- * beside the others, from the deadline on, while a server is unreachable.
+ * beside the others, from the deadline on, while a server is unreachable or a send is stalled.
  */
 type Phase = 'handlersStopped' | 'stopTakingWork' | 'finishRuns' | 'flush' | 'close' | 'outage';
 /** `drainMs` is the time that remains for runs and calls. */
@@ -89,7 +89,7 @@ export class Shutdown {
     const { shutdownDeadline: deadline } = this.deps;
     await this.#stopTakingWork(startEnded, drainMs);
     await this.stopHandlers(drainMs);
-    if (!this.sends.isStalled) deadline.extendForFlush();
+    deadline.extendForFlush();
     const settleMs = Math.min(drainMs ?? Infinity, RUNS_SETTLE_MS);
     this.#runsUntilMs = this.deps.clock.monotonicMs() + settleMs;
     await deadline.wait(this.#closeStopped(settleMs));
@@ -116,15 +116,14 @@ export class Shutdown {
     this.deps.shutdownDeadline.start();
     this.#allowRuns(drainMs ?? SHUTDOWN_WAIT_MS);
     const flushed = new Promise<void>((resolve) => (this.#stopWatching = resolve));
-    void this.sends.watch(flushed);
     void this.#watchServers(flushed);
   }
 
   async #watchServers(flushed: Promise<void>): Promise<void> {
     const { engine, service, shutdownDeadline: deadline } = this.deps;
-    const probe = (): Promise<unknown> => probeServers(engine, service);
+    // A server can respond and still be unable to store a send, for example while a partition has no leader.
+    const probe = async (): Promise<unknown> => (await probeServers(engine, service)) ?? this.sends.findStalled();
     await watchForOutage(deadline, flushed, probe, () => {
-      this.sends.markStalled();
       this.sends.giveUp();
       void this.#runPhase('outage');
     });

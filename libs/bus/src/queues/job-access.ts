@@ -35,6 +35,8 @@ export interface JobOutbox {
 export class JobAccess {
   readonly metrics: BacklogMetrics;
   readonly #waits = new Set<() => void>();
+  /** The pending operations, each as a function that rejects it. */
+  readonly #operations = new Set<() => void>();
 
   /** `beforeSend` returns what an operation must wait for, and throws if the bus is not running. */
   constructor(
@@ -113,14 +115,14 @@ export class JobAccess {
     this.stored.endWatches();
   }
 
-  /** Ends the waits for results. */
+  /** Rejects every pending operation, including the waits for results. */
   failPending(): void {
-    for (const end of this.#waits) end();
+    for (const end of [...this.#waits, ...this.#operations]) end();
   }
 
   close(): void {
     this.endWatches();
-    this.failPending();
+    for (const end of this.#waits) end();
     this.deps.failures.close();
   }
 
@@ -132,8 +134,21 @@ export class JobAccess {
       .clean(cleaning, (olderThanMs) => jobs.clean({ ...options, olderThanMs }));
   }
 
+  #use<T>(queue: AnyQueue, operation: (store: QueueBackend) => Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      const giveUp = (): void => {
+        const detail = 'the shutdown reached its deadline; the operation may or may not have taken effect';
+        reject(new TrunklineError('ENGINE_UNAVAILABLE', `${queue.name}: ${detail}`));
+      };
+      this.#operations.add(giveUp);
+      void this.#run(queue, operation)
+        .then(resolve, reject)
+        .finally(() => this.#operations.delete(giveUp));
+    });
+  }
+
   /** It waits for the connection exactly as `enqueue` does, so that neither overtakes the other. */
-  async #use<T>(queue: AnyQueue, operation: (store: QueueBackend) => Promise<T>): Promise<T> {
+  async #run<T>(queue: AnyQueue, operation: (store: QueueBackend) => Promise<T>): Promise<T> {
     const { stores } = this.deps;
     const connecting = this.beforeSend(queue);
     if (connecting !== undefined) await connecting;
