@@ -65,15 +65,24 @@ async function startTransport() {
 /** Its HTTP requests begin to wait for the bus, or for a client, during the shutdown. Nest closes both after them. */
 async function startHttp() {
   class App {}
-  const client = { name: 'client', customClass: TrunklineClient, options: { ...options(), ...transport } };
+  class ClientWithHook extends TrunklineClient {
+    beforeApplicationShutdown() {
+      console.log('hook');
+    }
+  }
+  const customClass = transport?.replaces === undefined ? ClientWithHook : TrunklineClient;
+  const client = { name: 'client', customClass, options: { ...options(), ...transport } };
+  const nonProvider = new TrunklineClient(options());
   Module({ imports: [transport ? ClientsModule.register([client]) : TrunklineModule.forRoot(options())] })(App);
   const app = await NestFactory.create(App, new FastifyAdapter(), { logger });
   const sender = app.get(transport ? 'client' : Bus);
   const Echo = call(`${service}.echo`, { request: json(), reply: json() });
   const Jobs = queue(`${service}.jobs`, json(), { tracked: true });
+  const emit = (proxy) => proxy.emit(`${service}.events`, 1).toPromise();
+  const job = () => sender.job(Jobs, 'a');
   const waits = transport
-    ? [() => sender.emit(`${service}.events`, 1).toPromise(), () => sender.send(Echo.name, 1).toPromise()]
-    : [() => sender.request(Echo, 1), () => sender.job(Jobs, 'a').result()];
+    ? [() => emit(sender), () => sender.send(Echo.name, 1).toPromise()]
+    : [() => sender.request(Echo, 1), () => job().result(), () => job().status(), () => emit(nonProvider)];
   const arrived = Promise.withResolvers();
   app.getHttpAdapter().get('/', async (_, reply) => {
     arrived.resolve();
@@ -84,16 +93,18 @@ async function startHttp() {
   });
   if (!transport) sender.respond(Echo, (value) => value);
   await app.listen(0, '127.0.0.1');
-  if (!transport) await sender.enqueue(Jobs, 1, { id: 'a' });
+  if (!transport) await Promise.all([sender.enqueue(Jobs, 1, { id: 'a' }), emit(nonProvider)]);
   await waits[0]();
   void fetch(await app.getUrl()).then(async (response) => console.log(`response ${await response.text()}`));
   await arrived.promise;
-  return { app };
+  return { app, nonProvider };
 }
 
-const { app, send } = await (pending === 'http' ? startHttp() : transport ? startTransport() : startModule());
+const start = pending === 'http' ? startHttp : transport ? startTransport : startModule;
+const { app, send, nonProvider } = await start();
 if (pending !== undefined) await send?.(pending);
 process.on('SIGUSR2', () => void send('last'));
 console.log('ready');
 await terminated;
 await app.close();
+await nonProvider?.close();

@@ -4,7 +4,7 @@ import { Bus, type BusHealth } from '@trunkline/bus';
 import { HandlerBinder, checkBuses } from '../discovery/binder.js';
 import { type DiscoveredHandler, HandlerExplorer } from '../discovery/explorer.js';
 import { isStub } from '../module/stub-bus.js';
-import { announceShutdown } from './shutdown-start.js';
+import { announceHandlersStopped, announceShutdown } from './shutdown-start.js';
 import { sweepIdleConnections } from './http-connections.js';
 import { LoadedModules } from './loaded-modules.js';
 
@@ -37,6 +37,7 @@ export class AppLifecycle {
   #consuming: Promise<void> | undefined;
   #isStopping = false;
   #stopSweeping: (() => void) | undefined;
+  #announceClosed: (() => void) | undefined;
 
   constructor(
     @Inject(LazyModuleLoader) loader: LazyModuleLoader,
@@ -98,11 +99,13 @@ export class AppLifecycle {
       ...[...this.#servers].map((server) => server.stopConsuming()),
     ]);
     if (isRepeated) return;
+    this.#announceClosed = announceHandlersStopped();
     for (const { bus } of [...this.#binders, ...this.#servers]) bus.handlerControl.warnOfRunningHandlers?.();
   }
 
   async close(): Promise<void> {
     this.#stopSweeping?.();
+    this.#announceClosed?.();
     const results = await Promise.allSettled(
       this.#binders.map(({ bus, drainMs }) => bus.handlerControl.finishShutdown(drainMs)),
     );

@@ -1,5 +1,5 @@
 import 'reflect-metadata';
-import { expect, it, jest } from '@jest/globals';
+import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { type BeforeApplicationShutdown, Controller, Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { Ctx, MessagePattern, Payload, Transport } from '@nestjs/microservices';
@@ -118,4 +118,72 @@ it('lets the call of an HTTP request outlast the deadline while the server respo
   await world.pass(60_000);
   expect(await outcome).toMatchObject({ code: 'TIMED_OUT' });
   await Promise.all([client.close(), world.pass(1_000)]);
+});
+
+describe('while the server responds but stores nothing', () => {
+  afterEach(() => void jest.restoreAllMocks());
+
+  /** The process's time follows the virtual clock, and starts long after the shutdown of any earlier test. */
+  function createWorld() {
+    const world = new BusWorld();
+    const offsetMs = (processTimeMs += 1_000_000);
+    jest.spyOn(nodeClock, 'monotonicMs').mockImplementation(() => offsetMs + world.clock.monotonicMs());
+    return world;
+  }
+  let processTimeMs = nodeClock.monotonicMs();
+
+  /** Closes an application whose hook waits for an emit, as Nest waits for an HTTP request. */
+  async function closeWhileEmitting(Client: typeof TrunklineClient, isProvider: boolean) {
+    const world = createWorld();
+    const { clock } = world;
+    const [engine, logger] = [new MemoryEngine({ clock }), new RecordingLogger()];
+    engine.publish = () => new Promise(() => {});
+    const client = new Client({ service: 'shop', engine, clock, logger });
+    let outcome: { code: string; seconds: number } | undefined;
+    @Module(
+      isProvider ? { providers: [{ provide: 'client', useValue: client }] } : { imports: [TrunklineTransportModule] },
+    )
+    class App {
+      async beforeApplicationShutdown() {
+        const sinceMs = clock.monotonicMs();
+        const { code } = await lastValueFrom(client.emit('signed', 'a')).catch((reason: unknown) => reason);
+        outcome = { code, seconds: Math.floor((clock.monotonicMs() - sinceMs) / 1_000) };
+      }
+    }
+    const app = await NestFactory.createApplicationContext(App, { logger: false });
+    void app.close('SIGTERM');
+    await world.pass(60_000);
+    await Promise.all([client.close(), world.pass(60_000)]);
+    return outcome;
+  }
+  const GIVEN_UP = { code: 'CLOSED', seconds: 27 };
+
+  it.each([true, false])('gives up an emit at the deadline (the client is a provider: %s)', async (isProvider) => {
+    expect(await closeWhileEmitting(TrunklineClient, isProvider)).toEqual(GIVEN_UP);
+  });
+
+  it('gives up the emit of a subclass, and calls its own hook', async () => {
+    const signals: string[] = [];
+    class Subclass extends TrunklineClient {
+      beforeApplicationShutdown(signal: string) {
+        signals.push(signal);
+      }
+    }
+    expect(await closeWhileEmitting(Subclass, true)).toEqual(GIVEN_UP);
+    expect(signals).toEqual(['SIGTERM']);
+  });
+
+  it('leaves a client alone once an application has closed', async () => {
+    const world = createWorld();
+    const { clock } = world;
+    const engine = new MemoryEngine({ clock });
+    const publish = engine.publish.bind(engine);
+    engine.publish = (messages) => sleep(clock, 40_000).then(() => publish(messages));
+    const client = new TrunklineClient({ service: 'shop', engine, clock });
+    const emitted = lastValueFrom(client.emit('signed', 'a')).then(() => 'stored', String);
+    await (await NestFactory.createApplicationContext(TrunklineTransportModule, { logger: false })).close();
+    await world.pass(60_000);
+    expect(await emitted).toBe('stored');
+    await Promise.all([client.close(), world.pass(1_000)]);
+  });
 });

@@ -11,8 +11,8 @@ import {
   watchForOutage,
 } from '@trunkline/bus/engine';
 import { nodeClock } from '@trunkline/platform';
-import { Observable, from } from 'rxjs';
-import { shutdownElapsedMs } from '../lifecycle/shutdown-start.js';
+import { Observable, type Subscription, from } from 'rxjs';
+import { applicationClosed, shutdownElapsedMs } from '../lifecycle/shutdown-start.js';
 import { nestLogger } from '../module/nest-logger.js';
 import { type TrunklineClientOptions, checkClientOptions } from './client-options.js';
 import { ConnectionStatus } from './connection-status.js';
@@ -56,14 +56,8 @@ export class TrunklineClient extends ClientProxy {
   #closing: Promise<void> | undefined;
   #closeDeadline: ShutdownDeadline | undefined;
   #stopWatching: (() => void) | undefined;
-
-  static {
-    // The hook is not a declared method, because a subclass may have its own with any signature.
-    function value(this: TrunklineClient): void {
-      if (#options in this) this.#closeInOutage(); // A provider may also be a proxy or a stub of a client.
-    }
-    Object.defineProperty(this.prototype, 'beforeApplicationShutdown', { value, writable: true, configurable: true });
-  }
+  /** Set from the first `connect` until `close`. */
+  #shutdowns: Subscription | undefined;
 
   constructor(options: TrunklineClientOptions) {
     super();
@@ -74,6 +68,7 @@ export class TrunklineClient extends ClientProxy {
     this.#records = this.#createRecordClient();
     this.serializer = options.serializer ?? new KafkaRequestSerializer();
     this.deserializer = options.deserializer ?? new KafkaResponseDeserializer();
+    this.#addShutdownHook();
   }
 
   /** `connected` or `disconnected`. From its first use on, it follows an outage within about four seconds. */
@@ -90,6 +85,8 @@ export class TrunklineClient extends ClientProxy {
   /** Rejects if the engine is unreachable. The next call tries again. */
   connect(): Promise<AdaptedEngine> {
     const { signal } = this.#attempt;
+    // Nest calls no hook of a client that is not a provider.
+    this.#shutdowns ??= applicationClosed.subscribe((closed) => closed && this.#closeInOutage(closed, -Infinity));
     this.#connecting ??= this.#connect(signal).catch((reason: unknown) => {
       signal.throwIfAborted();
       this.#connecting = undefined;
@@ -101,7 +98,11 @@ export class TrunklineClient extends ClientProxy {
 
   /** Fails pending requests with `CLOSED`, and waits until emitted events have been sent. A later send connects again. */
   close(): Promise<void> {
-    return this.#closeOnce().finally(this.#stopWatching);
+    return this.#closeOnce().finally(() => {
+      this.#stopWatching?.();
+      this.#shutdowns?.unsubscribe();
+      this.#stopWatching = this.#shutdowns = undefined;
+    });
   }
 
   /** The health of its bus. Undefined without `replaces`, and while it is not connected. */
@@ -215,21 +216,29 @@ export class TrunklineClient extends ClientProxy {
     }
   }
 
+  /** The hook is not a declared method, because a subclass may have its own with any signature, which it then calls. */
+  #addShutdownHook(): void {
+    const value = (...args: unknown[]): unknown => {
+      if (this.#stopWatching === undefined)
+        this.#closeInOutage(new Promise((resolve) => (this.#stopWatching = resolve)), this.#availableSinceMs);
+      return Object.getPrototypeOf(this).beforeApplicationShutdown?.apply(this, args);
+    };
+    Object.defineProperty(this, 'beforeApplicationShutdown', { value, writable: true, configurable: true });
+  }
+
   /** Nest waits for HTTP requests before it closes the client, and those may be waiting for the client. */
-  #closeInOutage(): void {
-    if (this.#stopWatching !== undefined) return;
-    const closed = new Promise<void>((resolve) => (this.#stopWatching = resolve));
+  #closeInOutage(closed: Promise<void>, sinceMs: number): void {
     let error: unknown;
     // A client that is not connected learns nothing new.
     const probe = async (): Promise<unknown> => {
       const probing = this.#connecting?.then((engine) => probeServers(engine, this.#options.service), String);
-      return probing === undefined ? error : (error = await probing);
+      return probing === undefined ? error : (error = (await probing) ?? (this.#isStalled ? 'stalled' : undefined));
     };
-    void watchForOutage(this.#startDeadline(), closed, probe, () => {
+    void watchForOutage(this.#startDeadline(sinceMs), closed, probe, () => {
       error ??= 'no response';
       this.#closeOnce().catch(() => {});
       this.#closeDeadline?.end();
-    }).then(() => (this.#stopWatching = undefined));
+    });
   }
 
   #closeOnce(): Promise<void> {
@@ -256,13 +265,17 @@ export class TrunklineClient extends ClientProxy {
   }
 
   /** Nest closes a client after the servers, whose time counts too. */
-  #startDeadline(): ShutdownDeadline {
+  #startDeadline(sinceMs = this.#availableSinceMs): ShutdownDeadline {
     const { clock = nodeClock, logger = nestLogger() } = this.#options;
     const deadline = new ShutdownDeadline({ engine: this.#records.engine, clock, logger });
-    deadline.start(shutdownElapsedMs(this.#availableSinceMs));
+    deadline.start(shutdownElapsedMs(sinceMs));
     deadline.addPending(() => this.#emitting > 0);
-    if (this.#emitting === 0 || nodeClock.monotonicMs() - this.#progressMs < STALL_MS) deadline.extendForFlush();
+    if (!this.#isStalled) deadline.extendForFlush();
     return deadline;
+  }
+
+  get #isStalled(): boolean {
+    return this.#emitting > 0 && nodeClock.monotonicMs() - this.#progressMs >= STALL_MS;
   }
 
   async #disconnect(deadline: ShutdownDeadline): Promise<void> {
