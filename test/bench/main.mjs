@@ -1,5 +1,5 @@
 // `npm run bench -- [--all | --documented | --jobs | --only NAME,...] [--json FILE] [--runs N]` measures Trunkline and its
-// baselines alternately in one run: by default the headline set, with `--documented` the suites of docs/performance.md,
+// baselines alternately in one run: by default the headline set, with `--documented` comparisons with other products,
 // with `--jobs` the job suites, with `--all` every suite. README.md describes the suites and their options.
 // Each value is the median of the runs. Goals are ratios, because absolute numbers depend on the machine.
 // For the suites on three nodes, `--peer-only` measures only Apache Kafka, and `--trace` prints
