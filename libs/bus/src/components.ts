@@ -9,6 +9,7 @@ import { Channels } from './core/channels.js';
 import { keepsJobPayloads } from './core/messages/claims.js';
 import { type BusContext, booleanOption, createContext } from './core/context.js';
 import { ShutdownDeadline } from './core/shutdown-deadline.js';
+import { PendingOperations } from './queues/pending-operations.js';
 import { cleanUpPayloads } from './queues/payloads/payload-cleanup.js';
 import { LogStore } from './queues/log-store/log-store.js';
 import { QueueRouter } from './queues/queue-router.js';
@@ -43,6 +44,7 @@ export interface Components extends BusContext, Compat {
   readonly setUps: SetUpWaits;
   readonly channels: Channels;
   readonly shutdownDeadline: ShutdownDeadline;
+  readonly operations: PendingOperations;
   readonly batcher: SendBatcher;
   readonly fullChannels: FullChannels;
   readonly codecs: CodecPreparer;
@@ -78,10 +80,10 @@ export interface Components extends BusContext, Compat {
 function withStartUp(
   context: BusContext,
   options: BusOptions,
-): BusContext & Pick<Components, 'startPolicy' | 'setUps'> {
+): BusContext & Pick<Components, 'startPolicy' | 'setUps' | 'operations'> {
   const isWanted = booleanOption('connectInBackground', options.connectInBackground);
   const startPolicy = new StartPolicy(context, isWanted && context.engine.capabilities.retriableStart === true);
-  return { ...context, startPolicy, setUps: new SetUpWaits(context) };
+  return { ...context, startPolicy, setUps: new SetUpWaits(context), operations: new PendingOperations(context.logger) };
 }
 
 /** Wires a bus together. Only `Bus` sees the whole result; every other class declares the members that it uses. */

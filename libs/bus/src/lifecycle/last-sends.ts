@@ -47,13 +47,15 @@ export class LastSends {
     return before === this.#oldest ? before : undefined;
   }
 
-  giveUp(): void {
+  /** Returns whether any send was pending. */
+  giveUp(): boolean {
     const { batcher, setUps, logger } = this.deps;
     const sends = Math.max(this.#calls, batcher.pending);
     const detail = 'the shutdown reached its deadline; the message may or may not have been stored';
     const error = new TrunklineError('ENGINE_UNAVAILABLE', detail);
     const channels = [...batcher.failAll(error), ...setUps.failAll(error)].join(', ');
-    if (sends === 0) return; // Only calls were waiting for a set-up.
+    if (sends === 0) return false; // Only calls were waiting for a set-up.
     logger.warn('shutdown gave up sends at its deadline; they may not have been stored', { sends, channels });
+    return true;
   }
 }

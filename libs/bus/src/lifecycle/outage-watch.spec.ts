@@ -14,7 +14,10 @@ async function firstReportMs(fromMs: number, untilMs: number) {
   deadline.start();
   const probe = async () => (elapsedMs() >= fromMs && elapsedMs() < untilMs ? new Error('refused') : undefined);
   const reports: number[] = [];
-  const watching = watchForOutage(deadline, new Promise(() => {}), probe, () => reports.push(elapsedMs()));
+  const watching = watchForOutage(deadline, new Promise(() => {}), probe, () => {
+    reports.push(elapsedMs());
+    return false;
+  });
   await Promise.all([watching, world.pass(60_000)]);
   return reports[0];
 }

@@ -7,10 +7,10 @@ const TICK_MS = 250;
 /** This many ticks without a response are an outage. They are counted, so that a blocked event loop is not taken for one. */
 const SILENT_TICKS = 6;
 /** A caller may retry what was given up, and that must fail in time too. */
-const SILENT_TICKS_AFTER_OUTAGE = 2;
+const SILENT_TICKS_AFTER_OUTAGE = 4;
 /** An outage must be known by the time that the end of the hooks could extend the deadline. */
 const PROBING_MS = FLUSH_MS + SILENT_TICKS * TICK_MS;
-/** A process that is still running this long after the deadline is not being held up by its waits. */
+/** A process that runs this long after the deadline, and after its last failed send, is not being held up by its waits. */
 const OVERDUE_MS = 5_000;
 
 /**
@@ -31,18 +31,19 @@ export async function probeServers(engine: BusEngine, service: string): Promise<
 /**
  * Calls `onOutage` repeatedly if there is an outage at the deadline, until that ends or `closed` resolves. Nest closes a bus
  * or a client only after its HTTP requests and hooks have ended, so their waits must be ended first. `probe` resolves with
- * undefined unless it finds a fault.
+ * undefined unless it finds a fault. `onOutage` returns whether it has given up a send.
  */
 export async function watchForOutage(
   deadline: ShutdownDeadline,
   closed: Promise<unknown>,
   probe: () => Promise<unknown>,
-  onOutage: () => void,
+  onOutage: () => boolean,
 ): Promise<void> {
   let silentTicks = 0;
   let isProbing = false;
   let hasRespondedLate = false;
   let hadOutage = false;
+  let endsAtRemainingMs = -OVERDUE_MS;
   const sendProbe = async (): Promise<void> => {
     isProbing = true;
     const error = await probe();
@@ -51,7 +52,7 @@ export async function watchForOutage(
     silentTicks = 0;
     hasRespondedLate = !hadOutage && deadline.remainingMs <= 0;
   };
-  while (!hasRespondedLate && deadline.remainingMs > -OVERDUE_MS) {
+  while (!hasRespondedLate && deadline.remainingMs > endsAtRemainingMs) {
     if (deadline.remainingMs > PROBING_MS) silentTicks = 0;
     else if (!isProbing) void sendProbe();
     if (await deadline.poll(closed, TICK_MS)) return;
@@ -60,6 +61,6 @@ export async function watchForOutage(
     deadline.markOutage();
     if (deadline.remainingMs > 0) continue;
     hadOutage = true;
-    onOutage();
+    if (onOutage()) endsAtRemainingMs = deadline.remainingMs - OVERDUE_MS;
   }
 }

@@ -86,9 +86,9 @@ describe('a shutdown in an outage', () => {
   });
 
   it.each([
-    ['a first send', () => Promise.resolve(), Unused],
-    ['a further send after a failed one', undefined, Signed],
-  ])('is not held up by a hook that waits for %s', async (_, before, contract) => {
+    ['a first send', () => Promise.resolve(), Unused, 27],
+    ['a further send after a failed one', undefined, Signed, 28],
+  ])('is not held up by a hook that waits for %s', async (_, before, contract, seconds) => {
     const { bus, send, outcome } = await inOutage(120_000);
     const hook = async () => {
       await bus.handlerControl.stop();
@@ -97,7 +97,29 @@ describe('a shutdown in an outage', () => {
     };
     const sent = hook();
     const closed = sent.then(() => bus.drain());
-    expect(await outcome(closed, sent)).toMatchObject({ seconds: 27, send: 'ENGINE_UNAVAILABLE' });
+    expect(await outcome(closed, sent)).toMatchObject({ seconds, send: 'ENGINE_UNAVAILABLE' });
+  });
+
+  it('gives up every send of a hook that keeps sending', async () => {
+    const { clock, bus, send, outcome } = await inOutage(120_000);
+    const hook = async () => {
+      await bus.handlerControl.stop();
+      for (let count = 0; count < 8; count++) await send().then(() => sleep(clock, 1_000));
+    };
+    expect((await outcome(hook().then(() => bus.drain()))).seconds).toBeLessThan(50);
+  });
+
+  it('lets a healthy call finish after it has given up a send', async () => {
+    const { world, clock, bus, send, outcome } = await inOutage(120_000);
+    const Echo = call('echo', { request: text(), reply: text() });
+    const responder = world.bus('responder');
+    responder.respond(Echo, (value) => sleep(clock, 400).then(() => value));
+    await responder.start();
+    const sent = bus.handlerControl.stop().then(send);
+    const hook = sent.then(() => sleep(clock, 100));
+    const reply = hook.then(() => bus.request(Echo, 'a')).catch(String);
+    const closed = reply.then(() => bus.drain());
+    expect((await outcome(closed, reply)).send).toBe('a');
   });
 
   it('ends a pending call too if the server responds but a send is stalled', async () => {

@@ -124,8 +124,8 @@ export class Shutdown {
     // A server can respond and still be unable to store a send, for example while a partition has no leader.
     const probe = async (): Promise<unknown> => (await probeServers(engine, service)) ?? this.sends.findStalled();
     await watchForOutage(deadline, flushed, probe, () => {
-      this.sends.giveUp();
       void this.#runPhase('outage');
+      return this.sends.giveUp();
     });
   }
 

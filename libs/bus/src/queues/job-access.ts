@@ -13,6 +13,7 @@ import { checkCleanOptions, checkFilter, checkListOptions, checkPurgeOptions, sc
 import { TrackedJob } from './job-handle.js';
 import type { AnyTrackedQueue, JobCleanOptions, JobHandle, QueueJobs } from './job-types.js';
 import type { AnyQueue, JobsOperations, QueueBackend } from './queue-backend.js';
+import type { PendingOperations } from './pending-operations.js';
 import type { StoreSelector } from './store-selector.js';
 import { checkContract } from '../core/options/input-types.js';
 
@@ -35,8 +36,6 @@ export interface JobOutbox {
 export class JobAccess {
   readonly metrics: BacklogMetrics;
   readonly #waits = new Set<() => void>();
-  /** The pending operations, each as a function that rejects it. */
-  readonly #operations = new Set<() => void>();
 
   /** `beforeSend` returns what an operation must wait for, and throws if the bus is not running. */
   constructor(
@@ -45,6 +44,7 @@ export class JobAccess {
       readonly channels: Channels;
       readonly stores: StoreSelector;
       readonly failures: FailureRecords;
+      readonly operations: PendingOperations;
     },
     private readonly beforeSend: (contract: Contract) => Promise<void> | undefined,
     private readonly stored: StoredJobAccess,
@@ -115,14 +115,14 @@ export class JobAccess {
     this.stored.endWatches();
   }
 
-  /** Rejects every pending operation, including the waits for results. */
+  /** Ends the waits for results. */
   failPending(): void {
-    for (const end of [...this.#waits, ...this.#operations]) end();
+    for (const end of this.#waits) end();
   }
 
   close(): void {
     this.endWatches();
-    for (const end of this.#waits) end();
+    this.failPending();
     this.deps.failures.close();
   }
 
@@ -135,16 +135,7 @@ export class JobAccess {
   }
 
   #use<T>(queue: AnyQueue, operation: (store: QueueBackend) => Promise<T>): Promise<T> {
-    return new Promise((resolve, reject) => {
-      const giveUp = (): void => {
-        const detail = 'the shutdown reached its deadline; the operation may or may not have taken effect';
-        reject(new TrunklineError('ENGINE_UNAVAILABLE', `${queue.name}: ${detail}`));
-      };
-      this.#operations.add(giveUp);
-      void this.#run(queue, operation)
-        .then(resolve, reject)
-        .finally(() => this.#operations.delete(giveUp));
-    });
+    return this.deps.operations.track(queue.name, this.#run(queue, operation));
   }
 
   /** It waits for the connection exactly as `enqueue` does, so that neither overtakes the other. */

@@ -99,6 +99,7 @@ export class SendBatcher {
   /** @internal Rejects the sends in flight, which the engine may still store. Returns their channels. */
   failAll(error: TrunklineError): readonly string[] {
     const sends = [...this.#inFlight].flat().filter(({ isSettled }) => !isSettled);
+    this.#inFlight.clear();
     this.#settle(sends, () => error);
     return [...new Set(sends.map(({ message }) => message.channel))];
   }

@@ -10,6 +10,7 @@ import type { JobOutbox, StoredJobAccess } from '../job-access.js';
 import { jobName } from '../job-errors.js';
 import type { AnyTrackedQueue, JobHandle, QueueJobs } from '../job-types.js';
 import type { AnyQueue } from '../queue-backend.js';
+import type { PendingOperations } from '../pending-operations.js';
 import type { StoreSelector } from '../store-selector.js';
 import { jobStoreFeature } from '../../send/job-options.js';
 import type { PreparedMessage } from '../../send/message-builder.js';
@@ -25,6 +26,7 @@ import { Watches } from './watches.js';
 export interface FeatureDependencies extends ScheduleDependencies, Pick<BusContext, 'names' | 'engine' | 'logger'> {
   readonly channels: Channels;
   readonly stores: StoreSelector;
+  readonly operations: PendingOperations;
   readonly jobEvents: typeof jobEvents;
 }
 
@@ -111,12 +113,13 @@ export class JobFeatures implements StoredJobAccess {
   }
 
   #use(queue: AnyQueue, feature: string): UseQueue {
-    return async (operation) => {
+    const run: UseQueue = async (operation) => {
       await this.beforeSend(queue);
       const store = await this.deps.stores.find(queue.name, queue);
       if (store === undefined) throw needsJobStore(queue.name, feature);
       return await operation(store.open);
     };
+    return (operation) => this.deps.operations.track(queue.name, run(operation));
   }
 
   readonly #prepareFinalJob = async (given: AnyQueue, payload: unknown, options: object): Promise<PreparedMessage> => {
