@@ -82,7 +82,13 @@ async function startHttp() {
   const job = () => sender.job(Jobs, 'a');
   const waits = transport
     ? [() => emit(sender), () => sender.send(Echo.name, 1).toPromise()]
-    : [() => sender.request(Echo, 1), () => job().result(), () => job().status(), () => emit(nonProvider)];
+    : [
+        () => sender.request(Echo, 1),
+        () => job().result(),
+        () => job().status(),
+        () => sender.jobs(Jobs).sets(),
+        () => emit(nonProvider),
+      ];
   const arrived = Promise.withResolvers();
   app.getHttpAdapter().get('/', async (_, reply) => {
     arrived.resolve();

@@ -1,6 +1,7 @@
 import { Inject, Injectable, Logger } from '@nestjs/common';
 import { HttpAdapterHost, LazyModuleLoader, ModulesContainer } from '@nestjs/core';
 import { Bus, type BusHealth } from '@trunkline/bus';
+import { nodeClock } from '@trunkline/platform';
 import { HandlerBinder, checkBuses } from '../discovery/binder.js';
 import { type DiscoveredHandler, HandlerExplorer } from '../discovery/explorer.js';
 import { isStub } from '../module/stub-bus.js';
@@ -89,6 +90,7 @@ export class AppLifecycle {
 
   async stopConsuming(): Promise<void> {
     const isRepeated = this.#isStopping;
+    const startedMs = nodeClock.monotonicMs();
     this.#isStopping = true;
     announceShutdown();
     this.#stopSweeping ??= sweepIdleConnections(this.http.httpAdapter?.getHttpServer());
@@ -99,7 +101,8 @@ export class AppLifecycle {
       ...[...this.#servers].map((server) => server.stopConsuming()),
     ]);
     if (isRepeated) return;
-    this.#announceClosed = announceHandlersStopped();
+    const longestDrainMs = Math.max(0, ...this.#binders.map(({ drainMs }) => drainMs ?? 0));
+    this.#announceClosed = announceHandlersStopped(startedMs, longestDrainMs);
     for (const { bus } of [...this.#binders, ...this.#servers]) bus.handlerControl.warnOfRunningHandlers?.();
   }
 

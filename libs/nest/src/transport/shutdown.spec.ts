@@ -1,5 +1,5 @@
 import 'reflect-metadata';
-import { afterEach, describe, expect, it, jest } from '@jest/globals';
+import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { type BeforeApplicationShutdown, Controller, Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { Ctx, MessagePattern, Payload, Transport } from '@nestjs/microservices';
@@ -8,6 +8,7 @@ import { sleep } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { BusWorld, RecordingLogger, until } from '@trunkline/testing';
 import { NEVER, concat, lastValueFrom, of } from 'rxjs';
+import { TrunklineModule } from '../index.js';
 import { TrunklineClient, type TrunklineContext, TrunklineServer, TrunklineTransportModule } from './index.js';
 
 it.each([{}, { replaces: Transport.NATS } as const])(
@@ -121,28 +122,27 @@ it('lets the call of an HTTP request outlast the deadline while the server respo
 });
 
 describe('while the server responds but stores nothing', () => {
+  let world: BusWorld;
+  let processTimeMs = nodeClock.monotonicMs();
+  // The process's time follows the virtual clock, and starts long after the shutdown of any earlier test.
+  beforeEach(() => {
+    world = new BusWorld();
+    processTimeMs += 1_000_000;
+    jest.spyOn(nodeClock, 'monotonicMs').mockImplementation(() => processTimeMs + world.clock.monotonicMs());
+  });
   afterEach(() => void jest.restoreAllMocks());
 
-  /** The process's time follows the virtual clock, and starts long after the shutdown of any earlier test. */
-  function createWorld() {
-    const world = new BusWorld();
-    const offsetMs = (processTimeMs += 1_000_000);
-    jest.spyOn(nodeClock, 'monotonicMs').mockImplementation(() => offsetMs + world.clock.monotonicMs());
-    return world;
-  }
-  let processTimeMs = nodeClock.monotonicMs();
-
   /** Closes an application whose hook waits for an emit, as Nest waits for an HTTP request. */
-  async function closeWhileEmitting(Client: typeof TrunklineClient, isProvider: boolean) {
-    const world = createWorld();
+  async function closeWhileEmitting(Client: typeof TrunklineClient, isProvider: boolean, drainMs?: number) {
     const { clock } = world;
     const [engine, logger] = [new MemoryEngine({ clock }), new RecordingLogger()];
     engine.publish = () => new Promise(() => {});
     const client = new Client({ service: 'shop', engine, clock, logger });
+    const module = drainMs
+      ? TrunklineModule.forRoot({ service: 'shop', engine: new MemoryEngine(), drainMs })
+      : TrunklineTransportModule;
     let outcome: { code: string; seconds: number } | undefined;
-    @Module(
-      isProvider ? { providers: [{ provide: 'client', useValue: client }] } : { imports: [TrunklineTransportModule] },
-    )
+    @Module(isProvider ? { providers: [{ provide: 'client', useValue: client }] } : { imports: [module] })
     class App {
       async beforeApplicationShutdown() {
         const sinceMs = clock.monotonicMs();
@@ -162,6 +162,16 @@ describe('while the server responds but stores nothing', () => {
     expect(await closeWhileEmitting(TrunklineClient, isProvider)).toEqual(GIVEN_UP);
   });
 
+  it('waits as long as the drainMs of the module', async () => {
+    expect(await closeWhileEmitting(TrunklineClient, false, 40_000)).toEqual({ ...GIVEN_UP, seconds: 42 });
+  });
+
+  it('does not count the shutdown of an earlier application', async () => {
+    await (await NestFactory.createApplicationContext(TrunklineTransportModule, { logger: false })).close();
+    await world.pass(26_000);
+    expect(await closeWhileEmitting(TrunklineClient, false)).toEqual(GIVEN_UP);
+  });
+
   it('gives up the emit of a subclass, and calls its own hook', async () => {
     const signals: string[] = [];
     class Subclass extends TrunklineClient {
@@ -174,7 +184,6 @@ describe('while the server responds but stores nothing', () => {
   });
 
   it('leaves a client alone once an application has closed', async () => {
-    const world = createWorld();
     const { clock } = world;
     const engine = new MemoryEngine({ clock });
     const publish = engine.publish.bind(engine);

@@ -12,7 +12,7 @@ import {
 } from '@trunkline/bus/engine';
 import { nodeClock } from '@trunkline/platform';
 import { Observable, type Subscription, from } from 'rxjs';
-import { applicationClosed, shutdownElapsedMs } from '../lifecycle/shutdown-start.js';
+import { closingApplication, shutdownElapsedMs } from '../lifecycle/shutdown-start.js';
 import { nestLogger } from '../module/nest-logger.js';
 import { type TrunklineClientOptions, checkClientOptions } from './client-options.js';
 import { ConnectionStatus } from './connection-status.js';
@@ -56,7 +56,7 @@ export class TrunklineClient extends ClientProxy {
   #closing: Promise<void> | undefined;
   #closeDeadline: ShutdownDeadline | undefined;
   #stopWatching: (() => void) | undefined;
-  /** Set from the first `connect` until `close`. */
+  /** Set while it is connected or connecting. */
   #shutdowns: Subscription | undefined;
 
   constructor(options: TrunklineClientOptions) {
@@ -85,13 +85,16 @@ export class TrunklineClient extends ClientProxy {
   /** Rejects if the engine is unreachable. The next call tries again. */
   connect(): Promise<AdaptedEngine> {
     const { signal } = this.#attempt;
-    // Nest calls no hook of a client that is not a provider.
-    this.#shutdowns ??= applicationClosed.subscribe((closed) => closed && this.#closeInOutage(closed, -Infinity));
     this.#connecting ??= this.#connect(signal).catch((reason: unknown) => {
       signal.throwIfAborted();
-      this.#connecting = undefined;
+      this.#forgetConnection();
       this.#connection.failedToOpen(reason);
       throw reason;
+    });
+    // Nest calls no hook of a client that is not a provider.
+    this.#shutdowns ??= closingApplication.subscribe((application) => {
+      if (application === undefined) return;
+      this.#closeInOutage(application.closed, shutdownElapsedMs(-Infinity, application.startedMs));
     });
     return this.#connecting;
   }
@@ -100,8 +103,7 @@ export class TrunklineClient extends ClientProxy {
   close(): Promise<void> {
     return this.#closeOnce().finally(() => {
       this.#stopWatching?.();
-      this.#shutdowns?.unsubscribe();
-      this.#stopWatching = this.#shutdowns = undefined;
+      this.#stopWatching = undefined;
     });
   }
 
@@ -218,26 +220,31 @@ export class TrunklineClient extends ClientProxy {
 
   /** The hook is not a declared method, because a subclass may have its own with any signature, which it then calls. */
   #addShutdownHook(): void {
-    const value = (...args: unknown[]): unknown => {
+    const watch = (): void => {
       if (this.#stopWatching === undefined)
-        this.#closeInOutage(new Promise((resolve) => (this.#stopWatching = resolve)), this.#availableSinceMs);
-      return Object.getPrototypeOf(this).beforeApplicationShutdown?.apply(this, args);
+        this.#closeInOutage(new Promise((resolve) => (this.#stopWatching = resolve)));
     };
+    const prototype = Object.getPrototypeOf(this);
+    function value(this: unknown, ...args: unknown[]): unknown {
+      watch();
+      return prototype.beforeApplicationShutdown?.apply(this, args);
+    }
     Object.defineProperty(this, 'beforeApplicationShutdown', { value, writable: true, configurable: true });
   }
 
   /** Nest waits for HTTP requests before it closes the client, and those may be waiting for the client. */
-  #closeInOutage(closed: Promise<void>, sinceMs: number): void {
+  #closeInOutage(closed: Promise<void>, elapsedMs?: number): void {
     let error: unknown;
     // A client that is not connected learns nothing new.
     const probe = async (): Promise<unknown> => {
       const probing = this.#connecting?.then((engine) => probeServers(engine, this.#options.service), String);
       return probing === undefined ? error : (error = (await probing) ?? (this.#isStalled ? 'stalled' : undefined));
     };
-    void watchForOutage(this.#startDeadline(sinceMs), closed, probe, () => {
+    void watchForOutage(this.#startDeadline(elapsedMs), closed, probe, () => {
       error ??= 'no response';
       this.#closeOnce().catch(() => {});
       this.#closeDeadline?.end();
+      return this.#emitting > 0;
     });
   }
 
@@ -265,10 +272,13 @@ export class TrunklineClient extends ClientProxy {
   }
 
   /** Nest closes a client after the servers, whose time counts too. */
-  #startDeadline(sinceMs = this.#availableSinceMs): ShutdownDeadline {
+  #startDeadline(elapsedMs = shutdownElapsedMs(this.#availableSinceMs)): ShutdownDeadline {
     const { clock = nodeClock, logger = nestLogger() } = this.#options;
     const deadline = new ShutdownDeadline({ engine: this.#records.engine, clock, logger });
-    deadline.start(shutdownElapsedMs(sinceMs));
+    deadline.start(elapsedMs);
+    const application = closingApplication.value;
+    if (application !== undefined)
+      deadline.extend(application.startedMs + application.drainMs - nodeClock.monotonicMs());
     deadline.addPending(() => this.#emitting > 0);
     if (!this.#isStalled) deadline.extendForFlush();
     return deadline;
@@ -288,9 +298,14 @@ export class TrunklineClient extends ClientProxy {
       await this.#records.close(deadline);
     } finally {
       // `ClientsModule.register` gives the same client to every application that is compiled from its module.
-      this.#connecting = this.#calls = undefined;
+      this.#forgetConnection();
       this.#records = this.#createRecordClient();
     }
+  }
+
+  #forgetConnection(): void {
+    this.#shutdowns?.unsubscribe();
+    this.#connecting = this.#calls = this.#shutdowns = undefined;
   }
 
   /** A subclass may replace the serializers after this constructor has run. */
