@@ -83,7 +83,12 @@ function withStartUp(
 ): BusContext & Pick<Components, 'startPolicy' | 'setUps' | 'operations'> {
   const isWanted = booleanOption('connectInBackground', options.connectInBackground);
   const startPolicy = new StartPolicy(context, isWanted && context.engine.capabilities.retriableStart === true);
-  return { ...context, startPolicy, setUps: new SetUpWaits(context), operations: new PendingOperations(context.logger) };
+  return {
+    ...context,
+    startPolicy,
+    setUps: new SetUpWaits(context),
+    operations: new PendingOperations(context.logger),
+  };
 }
 
 /** Wires a bus together. Only `Bus` sees the whole result; every other class declares the members that it uses. */
