@@ -31,4 +31,6 @@ export const SHORTER_THAN_KAFKA_FAILOVER = [
   'of a stream request deliver each item once',
   // A lookup of the responders that times out turns NO_RESPONDER into RESPONDER_LOST.
   'not for a request that was given up',
+  // `bus.backlog` rejects if a leader or coordinator does not respond within 5 s.
+  'is read by a process without workers',
 ];
