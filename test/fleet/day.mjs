@@ -33,7 +33,7 @@ export async function runDay({ system, programs, directory, seed, hasKills, isSh
       await waitForEveryWorkload(fleet, history, workloads);
     }
     load.stop();
-    await finishWork(sender, history, log, workloads);
+    await finishWork(sender, history, log, workloads, system.isPeer);
     await Promise.all(fleet.running.map((instance) => instance.stop()));
   } catch (error) {
     log.write('error', { text: error.message });
@@ -58,7 +58,7 @@ async function waitForEveryWorkload(fleet, history, workloads) {
 }
 
 /** The server decides when the work is done, because an item that has succeeded may still be about to run again. */
-async function finishWork(sender, history, log, workloads) {
+async function finishWork(sender, history, log, workloads, isPeer) {
   const stored = workloads.filter(({ pattern }) => pattern === 'queue' || pattern === 'topic');
   async function countsOf(command) {
     const counts = stored.map(async ({ name }) => ({ workload: name, count: await sender.run(command, name) }));
@@ -71,6 +71,7 @@ async function finishWork(sender, history, log, workloads) {
     return send.filter(({ id }) => !settled.has(id));
   });
   await waitForNone('the broken items to be redriven', () => {
+    if (isPeer) return []; // A peer redrives nothing, so a marked item that fails never finishes.
     const { send = [], rejected = [], end = [] } = Object.groupBy(history.read(), ({ type }) => type);
     const finished = new Set([...rejected, ...end].map(({ id }) => id));
     return send.filter(({ id, isBroken }) => isBroken === true && !finished.has(id));
