@@ -80,21 +80,20 @@ export interface Components extends BusContext, Compat {
 function withStartUp(
   context: BusContext,
   options: BusOptions,
-): BusContext & Pick<Components, 'startPolicy' | 'setUps' | 'operations'> {
+): BusContext & Pick<Components, 'startPolicy' | 'setUps'> {
   const isWanted = booleanOption('connectInBackground', options.connectInBackground);
   const startPolicy = new StartPolicy(context, isWanted && context.engine.capabilities.retriableStart === true);
-  return {
-    ...context,
-    startPolicy,
-    setUps: new SetUpWaits(context),
-    operations: new PendingOperations(context.logger),
-  };
+  return { ...context, startPolicy, setUps: new SetUpWaits(context) };
+}
+
+function shutdownComponents(context: BusContext): Pick<Components, 'shutdownDeadline' | 'operations'> {
+  return { shutdownDeadline: new ShutdownDeadline(context), operations: new PendingOperations(context.logger) };
 }
 
 /** Wires a bus together. Only `Bus` sees the whole result; every other class declares the members that it uses. */
 export function createComponents(options: BusOptions): Components {
   const base = withStartUp(createContext(options), options);
-  const context = { ...base, shutdownDeadline: new ShutdownDeadline(base) };
+  const context = { ...base, ...shutdownComponents(base) };
   const { engine, clock, limits, setUps } = context;
   for (const text of retryWarnings('bus options', options.retry)) context.logger.warn(text);
   const channels = new Channels(engine, context.logger);
