@@ -6,7 +6,7 @@ import { Controller, Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { ClientsModule, EventPattern } from '@nestjs/microservices';
 import { FastifyAdapter } from '@nestjs/platform-fastify';
-import { Bus, TrunklineModule, call, json, queue, topic } from 'trunkline';
+import { Bus, TrunklineModule, call, json, queue, topic, topicPattern } from 'trunkline';
 import { kafka } from 'trunkline/kafka';
 import { redis } from 'trunkline/redis';
 import { TrunklineClient, TrunklineServer } from 'trunkline/transport';
@@ -62,6 +62,35 @@ async function startTransport() {
   return { app, send };
 }
 
+/** What else an HTTP request can wait for. */
+function otherOperations(bus, Jobs) {
+  const Events = topic(`${service}.events`, json());
+  const [letters, group] = [bus.deadLetters(`${Jobs.name}.workers`), bus.group(Events)];
+  let count = 0;
+  const unused = () => `${service}.unused-${++count}`;
+  return [
+    () => Array.fromAsync(letters.list()),
+    () => letters.redrive(),
+    () => Array.fromAsync(bus.history(Events)),
+    () => group.pause(),
+    () => group.isPaused(),
+    () => group.getLimits(),
+    () => group.setLimits({ concurrency: 1 }),
+    () => group.moveTo(new Date()),
+    () => group.drain(),
+    () => bus.group(Jobs).drain(),
+    () => bus.supports(queue(unused(), json()), 'jobStore'),
+    async () => await bus.prepared.send([await bus.prepared.create(topic(unused(), json()), 1)]),
+    () => bus.subscribe(topic(unused(), json()), () => {}).ready(),
+    () => bus.subscribe(topicPattern(new RegExp(unused()), json()), () => {}).ready(),
+    () => bus.table(topic(unused(), json(), { compact: true, tombstones: true })).ready(),
+    () => bus.backlog(Jobs),
+    () => bus.enqueue(Jobs, 1),
+    () => bus.enqueue(queue(unused(), json()), 1, { delayMs: 1000 }),
+    () => Array.fromAsync(bus.job(Jobs, 'a').watch()),
+  ];
+}
+
 /** Its HTTP requests begin to wait for the bus, or for a client, during the shutdown. Nest closes both after them. */
 async function startHttp() {
   class App {}
@@ -87,6 +116,7 @@ async function startHttp() {
         () => job().result(),
         () => job().status(),
         () => sender.jobs(Jobs).sets(),
+        ...otherOperations(sender, Jobs),
         () => emit(nonProvider),
       ];
   const arrived = Promise.withResolvers();

@@ -459,8 +459,9 @@ export class Bus implements BusApi {
     of: Topic<T, In> | Queue<T, In>,
     options: HistoryOptions = {},
   ): AsyncGenerator<PastMessage<T>, void, undefined> {
-    await this.#assembly.lifecycle.beforeSend(this.#names.of(of));
-    yield* decodedHistory(this.#components, this.#names.of(of), options);
+    const [contract, { operations }] = [this.#names.of(of), this.#components];
+    await operations.track(contract.name, Promise.resolve(this.#assembly.lifecycle.beforeSend(contract)));
+    yield* operations.trackEach(contract.name, decodedHistory(this.#components, contract, options));
   }
 
   /**

@@ -9,7 +9,7 @@ import { Channels } from './core/channels.js';
 import { keepsJobPayloads } from './core/messages/claims.js';
 import { type BusContext, booleanOption, createContext } from './core/context.js';
 import { ShutdownDeadline } from './core/shutdown-deadline.js';
-import { PendingOperations } from './queues/pending-operations.js';
+import { PendingOperations } from './core/pending-operations.js';
 import { cleanUpPayloads } from './queues/payloads/payload-cleanup.js';
 import { LogStore } from './queues/log-store/log-store.js';
 import { QueueRouter } from './queues/queue-router.js';

@@ -2,6 +2,7 @@ import { sleep } from '@trunkline/kernel';
 import { type BusContext, booleanOption } from '../core/context.js';
 import { deadLetterSpec } from '../core/dead-letter-channels.js';
 import { TrunklineError } from '../core/errors/error.js';
+import type { PendingOperations } from '../core/pending-operations.js';
 import { readHistory } from '../engine-kit/read-history.js';
 import type { FailedJobActions } from '../queues/failure-records.js';
 import { toDeadLetter } from './dead-letter-records.js';
@@ -32,6 +33,7 @@ const PACE_STEP_MS = 100;
 
 interface BoxDependencies extends EventRedriveDependencies, Pick<BusContext, 'clock' | 'logger'> {
   readonly failures: FailureRegistry;
+  readonly operations: PendingOperations;
 }
 
 const FAILURES = new WeakMap<DeadLetterBox, FailureRegistry>();
@@ -68,7 +70,11 @@ export class DeadLetterBox {
   }
 
   /** Streams the dead letters, oldest first. They are read on demand, not loaded into memory. */
-  async *list({ fromOffset, untilOffset }: DeadLetterRange = {}): AsyncGenerator<DeadLetter, void, undefined> {
+  list(range: DeadLetterRange = {}): AsyncGenerator<DeadLetter, void, undefined> {
+    return this.deps.operations.trackEach(this.channel, this.#list(range));
+  }
+
+  async *#list({ fromOffset, untilOffset }: DeadLetterRange): AsyncGenerator<DeadLetter, void, undefined> {
     const range = {
       ...(fromOffset !== undefined && { since: { offset: this.#checkedOffset('fromOffset', fromOffset) } }),
       ...(untilOffset !== undefined && { until: { offset: this.#checkedOffset('untilOffset', untilOffset) } }),
@@ -97,7 +103,7 @@ export class DeadLetterBox {
     }
     const results: RedriveResult[] = [];
     const settings = { maxRedrives: Infinity, force: true, dryRun: false, onResult: results.push.bind(results) };
-    await new Redrive(this.deps, this.#failures, settings).send([letter]);
+    await this.#track(new Redrive(this.deps, this.#failures, settings).send([letter]));
     if (results[0]?.outcome === 'redriven') return;
     throw new TrunklineError('MISUSE', `${this.channel}: dead letter ${offset} was not retried: ${results[0]?.reason}`);
   }
@@ -111,7 +117,7 @@ export class DeadLetterBox {
    */
   async discard(offset: number): Promise<void> {
     const letter = await this.#letterAt(offset);
-    if (!letter.isRedriven) await discardLetters(this.#failures, [indexedLetter(letter)]);
+    if (!letter.isRedriven) await this.#discard([indexedLetter(letter)]);
   }
 
   /** Discards the selected dead letters that were neither redriven nor discarded, and resolves with their number. */
@@ -122,10 +128,9 @@ export class DeadLetterBox {
     for await (const letter of this.list(options)) {
       if (signal?.aborted === true) break;
       if (letter.isRedriven || !where(letter)) continue;
-      if (batch.push(indexedLetter(letter)) === BATCH_SIZE)
-        count += await discardLetters(this.#failures, batch.splice(0));
+      if (batch.push(indexedLetter(letter)) === BATCH_SIZE) count += await this.#discard(batch.splice(0));
     }
-    return count + (await discardLetters(this.#failures, batch));
+    return count + (await this.#discard(batch));
   }
 
   /**
@@ -156,7 +161,7 @@ export class DeadLetterBox {
     let batch: DeadLetter[] = [];
     let batchBytes = 0;
     const flush = async (): Promise<void> => {
-      await redrive.send(batch);
+      await this.#track(redrive.send(batch));
       batch = [];
       batchBytes = 0;
     };
@@ -173,8 +178,16 @@ export class DeadLetterBox {
       if (delayMs() > 0) await sleep(this.deps.clock, delayMs(), signal);
     }
     await flush();
-    if (report.matched === 0) await warnOfStoredQueue(this.deps, this.group);
+    if (report.matched === 0) await this.#track(warnOfStoredQueue(this.deps, this.group));
     return report;
+  }
+
+  #discard(letters: readonly IndexedLetter[]): Promise<number> {
+    return this.#track(discardLetters(this.#failures, letters));
+  }
+
+  #track<T>(operation: Promise<T>): Promise<T> {
+    return this.deps.operations.track(this.channel, operation);
   }
 
   #checkedOffset(name: string, offset: number): number {

@@ -4,6 +4,7 @@ import { PAUSED } from '../consume/group-pauses.js';
 import type { Channels } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
 import { type Contract, checkedTimeout, groupName, isBroadcastCall, isCall } from '../core/contracts/contract.js';
+import type { Delivery } from '../core/engine.js';
 import { TrunklineError, unsupportedFeature } from '../core/errors/error.js';
 import {
   type GroupLimitChanges,
@@ -18,6 +19,7 @@ import { HEADER, headerNumber } from '../core/messages/headers.js';
 import { needsJobStore } from '../core/contracts/job-kinds.js';
 import { equalsAscii } from '../core/messages/message.js';
 import { TENANT_LIMIT_NAMES } from '../core/options/tenant-limits.js';
+import type { PendingOperations } from '../core/pending-operations.js';
 import { readHistory } from '../engine-kit/read-history.js';
 import type { FoundSchedule, StoreSelector } from '../queues/store-selector.js';
 import type { SendBatcher } from '../send/send-batcher.js';
@@ -47,6 +49,7 @@ interface GroupDependencies extends Pick<
   readonly channels: Channels;
   readonly batcher: SendBatcher;
   readonly stores: StoreSelector;
+  readonly operations: PendingOperations;
 }
 
 /**
@@ -85,9 +88,8 @@ export class HandlerGroup {
 
   /** Reads the stored state. */
   async isPaused(): Promise<boolean> {
-    await this.deps.channels.create([this.deps.shared.pauses]);
     let isPaused = false;
-    for await (const { key, value } of readHistory(this.deps, this.deps.shared.pauses.channel)) {
+    for await (const { key, value } of this.#readState()) {
       if (key !== null && equalsAscii(key, this.name)) isPaused = value !== null;
     }
     return isPaused;
@@ -108,7 +110,7 @@ export class HandlerGroup {
    * await group.resume();
    */
   async moveTo(target: MoveTarget, options: MoveOptions = {}): Promise<void> {
-    await new GroupMover(this.deps, this).move(target, options);
+    await this.#track(new GroupMover(this.deps, this).move(target, options));
   }
 
   /**
@@ -122,15 +124,15 @@ export class HandlerGroup {
    * await bus.group(Sync).setLimits({ concurrency: 4, rate: { count: 10, perMs: 1_000 } });
    */
   async setLimits(changes: GroupLimitChanges): Promise<void> {
-    const { engine, channels, batcher, shared } = this.deps;
+    const { engine, batcher, shared } = this.deps;
     const records = encodeLimitChanges(this.name, changes);
     if (isCall(this.contract)) {
       const detail = 'only workers and subscribers have stored limits; set concurrency on the responder instead';
       throw new TrunklineError('UNSUPPORTED', `${this.name}: ${detail}`);
     }
     const tenantLimit = TENANT_LIMIT_NAMES.find((name) => (changes[name] ?? null) !== null);
-    if (tenantLimit !== undefined) await this.#requireTenants(tenantLimit);
-    await channels.create([shared.pauses]);
+    if (tenantLimit !== undefined) await this.#track(this.#requireTenants(tenantLimit));
+    await this.#createChannel();
     if (typeof changes.globalConcurrency === 'number' && engine.capabilities.permits === undefined)
       throw unsupportedFeature(engine, this.name, 'the limit globalConcurrency', 'globalConcurrency');
     if (changes.rate?.global === true && engine.capabilities.rates === undefined)
@@ -141,9 +143,8 @@ export class HandlerGroup {
 
   /** Reads the stored limits. They do not include the options of the handlers. */
   async getLimits(): Promise<GroupLimits> {
-    await this.deps.channels.create([this.deps.shared.pauses]);
     let limits: GroupLimits = {};
-    for await (const { key, value } of readHistory(this.deps, this.deps.shared.pauses.channel, { catchUp: true })) {
+    for await (const { key, value } of this.#readState({ catchUp: true })) {
       const record = decodeLimitRecord(key, value);
       if (record?.group === this.name) limits = withLimit(limits, record);
     }
@@ -165,9 +166,9 @@ export class HandlerGroup {
     const { engine, clock, uniqueId } = this.deps;
     if (!engine.capabilities.members) throw unsupportedFeature(engine, this.name, 'drain', 'countsMembers');
     const untilMs = clock.monotonicMs() + checkedTimeout(`drain ${this.name}`, timeoutMs);
-    await this.inbox.open();
+    await this.#track(Promise.resolve(this.inbox.open()));
     const { kind, name } = this.contract;
-    const schedule = kind === 'queue' ? await this.deps.stores.findSchedule(name) : undefined;
+    const schedule = kind === 'queue' ? await this.#track(this.deps.stores.findSchedule(name)) : undefined;
     const id = uniqueId();
     let round = 0;
     let reports = NO_REPORTS;
@@ -192,7 +193,7 @@ export class HandlerGroup {
         const remainingMs = Math.max(1, untilMs - clock.monotonicMs());
         const delayMs = Math.min(remainingMs, backoffDelayMs(POLL_BACKOFF, round));
         await sleep(clock, delayMs);
-        const obstacle = await this.#whyNotDrained(reports, schedule, timeoutMs);
+        const obstacle = await this.#track(this.#whyNotDrained(reports, schedule, timeoutMs));
         if (obstacle === undefined) return;
         if (clock.monotonicMs() < untilMs) continue;
         throw new TrunklineError('TIMED_OUT', `${this.name}: ${obstacle}; the group stays paused`);
@@ -224,9 +225,22 @@ export class HandlerGroup {
     if ((await this.deps.stores.find(contract.name, contract)) === undefined) throw needsJobStore(this.name, limit);
   }
 
+  #track<T>(operation: Promise<T>): Promise<T> {
+    return this.deps.operations.track(this.name, operation);
+  }
+
+  #createChannel(): Promise<void> {
+    return this.#track(this.deps.channels.create([this.deps.shared.pauses]));
+  }
+
+  async *#readState(mode: { readonly catchUp?: true } = {}): AsyncGenerator<Delivery, void, undefined> {
+    await this.#createChannel();
+    yield* this.deps.operations.trackEach(this.name, readHistory(this.deps, this.deps.shared.pauses.channel, mode));
+  }
+
   async #writeState(value: Uint8Array | null, headers: readonly (readonly [string, Uint8Array])[] = []): Promise<void> {
-    const { channels, batcher, shared } = this.deps;
-    await channels.create([shared.pauses]);
+    const { batcher, shared } = this.deps;
+    await this.#createChannel();
     await batcher.send({ channel: shared.pauses.channel, key: utf8(this.name), value, headers: new Map(headers) });
   }
 }

@@ -37,6 +37,7 @@ import { SkippedDuplicates } from './skipped-duplicates.js';
 import { requireTransactions } from './require-transactions.js';
 import type { SkippedRuns } from './skipped-runs.js';
 import { fromStart, subscriptionOptions } from './subscription-options.js';
+import type { PendingOperations } from '../core/pending-operations.js';
 import { engineOf } from '../core/engine-roles.js';
 
 /** A handler's counts since the process started. */
@@ -48,6 +49,7 @@ export interface ConsumerDependencies extends Pick<BusContext, 'engine' | 'lookA
   readonly channels: Channels;
   readonly startPolicy: StartPolicy;
   readonly shutdownDeadline: ShutdownDeadline;
+  readonly operations: PendingOperations;
   readonly flowIds: FlowIds;
   /** Undefined unless the `journal` option is set. */
   readonly journal: Journal | undefined;
@@ -156,7 +158,7 @@ export class HandlerConsumer implements RegisteredHandler {
 
   ready(): Promise<void> {
     this.activate();
-    return this.start.ready();
+    return this.deps.operations.track(this.name, this.start.ready());
   }
 
   /** Ends a {@link hold}. */

@@ -3,13 +3,14 @@ import { MemoryEngine } from '@trunkline/engine-memory';
 import { sleep } from '@trunkline/kernel';
 import { BusWorld, RecordingLogger } from '@trunkline/testing';
 import { wrapEngine } from '../compat/aliases/engine-adapter.js';
+import type { Bus } from '../bus.js';
 import { text } from '../core/contracts/codec.js';
 import { call, queue, topic } from '../core/contracts/contract.js';
 import type { TrunklineError } from '../core/errors/error.js';
 import { unlessAborted } from '../core/waiting.js';
 
 const [Print, Signed] = [queue('print', text()), topic('signed', text())];
-/** Its channel cannot be created during the outage. */
+/** Its channels cannot be created during the outage. */
 const Unused = topic('unused', text());
 
 /** A started bus whose engine responds to sends and to `close` only after `outageMs`, and takes 10 ms for a send. */
@@ -21,7 +22,7 @@ async function inOutage(outageMs: number, deliveryTimeoutMs?: number) {
   const engine = wrapEngine(inner, {
     capabilities: { ...inner.capabilities, deliveryTimeoutMs },
     ensure: async (specs) => {
-      if (specs[0]?.channel === Unused.name) await restored;
+      if (specs[0]?.channel.startsWith(Unused.name)) await restored;
       await inner.ensure(specs);
     },
     publish: async (messages) => {
@@ -132,6 +133,24 @@ describe('a shutdown in an outage', () => {
     void bus.handlerControl.stop().then(send);
     const closed = requested.then(() => bus.drain());
     expect(await outcome(closed, requested)).toMatchObject({ seconds: 27, send: 'CLOSED' });
+  });
+
+  it.each<[string, (bus: Bus) => Promise<unknown>]>([
+    ['history', (bus) => bus.history(Unused).next()],
+    ['dead letters', (bus) => bus.deadLetters('unused.shop').list().next()],
+    ['a new handler', (bus) => bus.subscribe(Unused, () => {}).ready()],
+    ['a prepared message', async (bus) => await bus.prepared.send([await bus.prepared.create(Unused, 'a')])],
+  ])('is not held up by a hook that waits for %s', async (_, operation) => {
+    const { bus, send, outcome } = await inOutage(120_000);
+    void send(); // The server responds, so only a stalled send shows the outage.
+    const ended = bus.handlerControl.stop().then(() => operation(bus).catch(({ code }: TrunklineError) => code));
+    const closed = ended.then(() => bus.drain());
+    const { seconds, ...result } = await outcome(closed, ended);
+    expect(seconds).toBeLessThan(29);
+    expect(result).toEqual({
+      send: 'ENGINE_UNAVAILABLE',
+      warnings: expect.arrayContaining([expect.stringContaining('gave up operations')]),
+    });
   });
 
   it.each([100_000, Infinity])('waits longer for a handler with drainMs %d', async (drainMs) => {

@@ -9,6 +9,7 @@ import { needsJobStore } from '../core/contracts/job-kinds.js';
 import { HEADER } from '../core/messages/headers.js';
 import { asOrdinaryJob } from '../core/jobs/job-names.js';
 import type { EnqueueOptions, PublishOptions, TrackedEnqueueOptions } from '../core/options/send-options.js';
+import type { PendingOperations } from '../core/pending-operations.js';
 import { jobStoreFeature } from './job-options.js';
 import type { OneWayContract, PreparedMessage } from './message-builder.js';
 import { PayloadCopies } from './payload-copies.js';
@@ -31,6 +32,7 @@ interface PreparedDependencies extends Pick<BusContext, 'limits' | 'claims' | 'c
   readonly batcher: SendBatcher;
   readonly delays: Delays;
   readonly router: StoredJobRouter;
+  readonly operations: PendingOperations;
   /** By channel, the routes of those among these jobs that the state of a log-based queue must record. */
   readonly trackedRoutesOf: (messages: readonly OutgoingMessage[]) => ReadonlyMap<string, StoredJobRoute>;
 }
@@ -118,13 +120,9 @@ export class PreparedMessages {
    * channels cannot be created.
    */
   async send(prepared: readonly PreparedMessage[]): Promise<readonly (TrunklineError | undefined)[]> {
-    const { channels, batcher, delays, limits, router } = this.deps;
+    const { batcher, delays, limits, operations } = this.deps;
     const messages = prepared.map(({ message }) => message);
-    const found = await router.routesOf(messages);
-    const plain = new Map(messages.filter((_, at) => found[at] === undefined).map((each) => [each.channel, each]));
-    await channels.create([...plain.values()].flatMap((message) => specsOf(channels, message)));
-    // Another process may have created a queue in the job store first.
-    const routes = plain.size === 0 ? found : await router.routesOf(messages);
+    const routes = await operations.track('prepared messages', this.#findRoutes(messages));
     const tracked = this.deps.trackedRoutesOf(messages.filter((_, at) => routes[at] === undefined));
     const sent = prepared.map(async (each, at) => {
       const { dueAtMs } = each;
@@ -140,6 +138,16 @@ export class PreparedMessages {
     return results.map((result) => {
       return result.status === 'fulfilled' ? undefined : TrunklineError.from(result.reason, 'ENGINE_UNAVAILABLE');
     });
+  }
+
+  /** Creates the missing channels of the messages that have no route. */
+  async #findRoutes(messages: readonly OutgoingMessage[]): ReturnType<StoredJobRouter['routesOf']> {
+    const { channels, router } = this.deps;
+    const found = await router.routesOf(messages);
+    const plain = new Map(messages.filter((_, at) => found[at] === undefined).map((each) => [each.channel, each]));
+    await channels.create([...plain.values()].flatMap((message) => specsOf(channels, message)));
+    // Another process may have created a queue in the job store first.
+    return plain.size === 0 ? found : await router.routesOf(messages);
   }
 }
 

@@ -3,6 +3,7 @@ import type { HandlerConsumer } from '../consume/handler-consumer.js';
 import type { Topic } from '../core/contracts/contract.js';
 import { hasCallers, isMixed } from '../core/contracts/mixed-channels.js';
 import type { HandlerHealth } from '../core/monitoring/health.js';
+import type { PendingOperations } from '../core/pending-operations.js';
 import type { InitialTopics } from './initial-topics.js';
 import { SubscriberSet } from './subscriber-set.js';
 import { type TopicPattern, matchedTopic, matches } from './topic-pattern.js';
@@ -40,7 +41,7 @@ export class PatternSubscriber extends SubscriberSet {
     readonly pattern: TopicPattern<unknown>,
     suffix: string,
     private readonly subscribeTo: SubscribeTo,
-    private readonly logger: Logger,
+    private readonly deps: { readonly logger: Logger; readonly operations: PendingOperations },
     readonly initial: InitialTopics | undefined,
   ) {
     super(pattern.name, suffix);
@@ -76,7 +77,7 @@ export class PatternSubscriber extends SubscriberSet {
   }
 
   report(problem: string | undefined): void {
-    if (problem !== undefined && problem !== this.problem) this.logger.warn(`${this.name}: ${problem}`);
+    if (problem !== undefined && problem !== this.problem) this.deps.logger.warn(`${this.name}: ${problem}`);
     this.problem = problem;
   }
 
@@ -87,7 +88,7 @@ export class PatternSubscriber extends SubscriberSet {
 
   override async ready(): Promise<void> {
     this.#isAwaited = true;
-    await this.#listed;
+    await this.deps.operations.track(this.name, this.#listed);
     await super.ready();
   }
 
@@ -115,7 +116,7 @@ export class PatternSubscriber extends SubscriberSet {
       this.#absences.set(member, absences);
       if (absences < LISTINGS_UNTIL_DELETED) continue;
       this.#preexisting.delete(name);
-      this.logger.info(`${this.name}: unsubscribing from ${name}, which is no longer listed as a topic`);
+      this.deps.logger.info(`${this.name}: unsubscribing from ${name}, which is no longer listed as a topic`);
       member.close(DELETED_TOPIC_DEADLINE_MS).catch(() => {});
     }
   }
@@ -138,7 +139,7 @@ export class PatternSubscriber extends SubscriberSet {
       });
       if (consumer === undefined) {
         this.#yielded.add(name);
-        this.logger.info(`${this.name}: skipping ${name}, which another handler consumes in the same group`);
+        this.deps.logger.info(`${this.name}: skipping ${name}, which another handler consumes in the same group`);
         return undefined;
       }
       this.add(consumer);

@@ -128,7 +128,7 @@ export class Subscriptions {
   }
 
   #subscribeToPattern(pattern: TopicPattern<unknown>, handler: Handler, options: Options): SubscriberSet {
-    const { engine, service, logger } = this.deps;
+    const { engine, service } = this.deps;
     const name = this.#nameOf(pattern, options);
     if (engine.capabilities.listChannels === undefined) {
       const detail = `the ${engine.name} engine cannot list its topics; subscribe to a list of topics instead`;
@@ -155,7 +155,7 @@ export class Subscriptions {
     };
     const skipsHistory = options.from === 'latest' && replays;
     const initial = skipsHistory ? this.#initialTopics(pattern, options) : undefined;
-    const subscriber = new PatternSubscriber(pattern, this.#suffixOf(options), subscribeTo, logger, initial);
+    const subscriber = new PatternSubscriber(pattern, this.#suffixOf(options), subscribeTo, this.deps, initial);
     this.discovery.add(subscriber);
     return subscriber;
   }

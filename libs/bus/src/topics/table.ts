@@ -90,7 +90,7 @@ export class Table<T> {
     if (this.#loading?.state === 'failed') this.#loading = undefined;
     const loading = (this.#loading ??= new Start(this.deps.startPolicy));
     loading.run(() => loading.step(() => this.#load()));
-    await loading.ready();
+    await this.deps.operations.track(this.consumer.name, loading.ready());
     this.#check();
   }
 

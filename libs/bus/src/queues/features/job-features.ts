@@ -10,7 +10,7 @@ import type { JobOutbox, StoredJobAccess } from '../job-access.js';
 import { jobName } from '../job-errors.js';
 import type { AnyTrackedQueue, JobHandle, QueueJobs } from '../job-types.js';
 import type { AnyQueue } from '../queue-backend.js';
-import type { PendingOperations } from '../pending-operations.js';
+import type { PendingOperations } from '../../core/pending-operations.js';
 import type { StoreSelector } from '../store-selector.js';
 import { jobStoreFeature } from '../../send/job-options.js';
 import type { PreparedMessage } from '../../send/message-builder.js';
@@ -71,6 +71,10 @@ export class JobFeatures implements StoredJobAccess {
       const detail = `bus.supports needs one of the features ${FEATURES.join(', ')}, got ${JSON.stringify(feature)}`;
       throw new TrunklineError('MISUSE', `${queue.name}: ${detail}`);
     }
+    return await this.deps.operations.track(queue.name, this.#supports(queue, feature));
+  }
+
+  async #supports(queue: AnyQueue, feature: QueueFeature): Promise<boolean> {
     await this.beforeSend(queue);
     const { engine, stores } = this.deps;
     if (feature === 'dedupeMs' && (!engine.capabilities.dedupes || queue.maxWaiting !== undefined)) return false;
