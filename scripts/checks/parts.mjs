@@ -118,7 +118,7 @@ export const NIGHTLY = [
   },
   { name: 'simulation', command: 'npm run test:sim' },
   { name: 'fuzz', command: 'npm run test:fuzz' },
-  { name: 'smoke', command: withKafka('npm run test:smoke'), programs: ['redis-server', 'nats-server', ...KAFKA] },
+  { name: 'smoke', command: withKafka('npm run test:smoke'), programs: [...STORES, 'nats-server', ...KAFKA] },
   { name: 'cluster-network', ...clusters, specs: ['test/e2e/cluster/network/**'], programs: [...KAFKA, 'ip', 'nft'] },
   { name: 'cluster-faults', ...clusters, specs: ['test/e2e/cluster/**'] },
   { name: 'cluster-clients', ...clusters, specs: ['test/{conformance,integration}/**'] },

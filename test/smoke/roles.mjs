@@ -3,7 +3,9 @@
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 // Imported by path, because the index of @trunkline/testing needs Jest.
+import { postgresFolder } from '../../libs/testing/dist/postgres-folder.js';
 import { startRedisSentinel } from '../../libs/testing/dist/redis-sentinel.js';
+import { startPostgres } from '../../libs/testing/dist/servers/postgres-server.js';
 import { countConnections } from '../bench/lib/connections.mjs';
 import { createTopic } from '../bench/lib/kafka-wire.mjs';
 import { Role } from '../bench/lib/measure.mjs';
@@ -37,6 +39,12 @@ class Fixture {
     const group = await startRedisSentinel();
     this.#cleanups.push(() => group.close());
     return group;
+  }
+
+  async postgres() {
+    const postgres = await startPostgres();
+    this.#cleanups.push(() => postgres.close());
+    return postgres;
   }
 
   /** Starts a role and waits for its first message. */
@@ -185,6 +193,14 @@ async function redisPeers(fixture) {
   assertPositive(await replicated.role.request({ count: 20 }), 'perSecond');
 }
 
+async function outbox(fixture) {
+  covered.add('outbox.mjs');
+  if (postgresFolder() === undefined) return { skipped: 'PostgreSQL is not installed' };
+  const [{ port }, { url }] = [await fixture.broker(), await fixture.postgres()];
+  const { role } = await fixture.start('outbox.mjs', { system: 'option', url, port });
+  assert.ok((await role.request({ load: 'throughput', durationMs: 100 })) > 0);
+}
+
 const withFixture = (check) => async () => {
   const fixture = new Fixture();
   try {
@@ -209,5 +225,6 @@ export const roleChecks = [
   ['the schedule and watcher roles report results', withFixture(schedulesAndWatchers)],
   ['the transaction, table and telemetry roles report results', withFixture(transactionsAndTables)],
   ['the Redis, Nest transport and BullMQ roles report results', withFixture(redisPeers)],
+  ['the outbox role reports results', withFixture(outbox)],
   ['every role has been run', checkCoverage],
 ];
