@@ -21,6 +21,7 @@ export class ControllerFixture {
 
   private constructor(
     readonly metadata: MetadataManager,
+    readonly log: DiskMetadataLog,
     clock: ManualClock,
     lines: string[],
   ) {
@@ -57,7 +58,7 @@ export class ControllerFixture {
       random: new SimRandom(2),
       statics: { nodeId: nodeId(1), values: new Map() },
     });
-    const fixture = new ControllerFixture(metadata, clock, lines);
+    const fixture = new ControllerFixture(metadata, log, clock, lines);
     for (const id of brokers) await fixture.admit(id);
     return fixture;
   }

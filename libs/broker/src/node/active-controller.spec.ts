@@ -1,4 +1,4 @@
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import { until } from '@trunkline/testing';
 import { ControllerFixture, HEARTBEAT_MS, SESSION_MS } from '../../test/controller-fixture.js';
 import { settled } from '../../test/server-fixture.js';
@@ -30,6 +30,23 @@ describe('ActiveController', () => {
     }
     expect(fixture.clock.monotonicMs()).toBeGreaterThanOrEqual(SESSION_MS);
     await until('2 is fenced', () => fixture.fenced.join() === '2');
+  });
+
+  it('fences only the silent broker while heartbeats wait behind a slow change', async () => {
+    const fixture = await ControllerFixture.open(2, 3);
+    let finishWrite = () => {};
+    const written = new Promise<void>((resolve) => (finishWrite = resolve));
+    const append = fixture.log.append.bind(fixture.log);
+    jest.spyOn(fixture.log, 'append').mockImplementationOnce((records) => written.then(() => append(records)));
+    const pending: Promise<unknown>[] = [fixture.register(4)];
+    for (let elapsedMs = 0; elapsedMs < 4 * SESSION_MS; elapsedMs += HEARTBEAT_MS) {
+      await advance(fixture, HEARTBEAT_MS);
+      pending.push(fixture.heartbeat(3));
+    }
+    finishWrite();
+    await Promise.all(pending);
+    await until('2 is fenced', () => fixture.lines.join().includes('broker 2 is fenced'));
+    expect(fixture.lines.join()).not.toContain('broker 3 is fenced');
   });
 
   it('does not fence its own broker while no other is registered', async () => {

@@ -94,6 +94,9 @@ export class ActiveController {
     const { metadata, clock } = this.#options;
     const liveness = this.#active();
     const nowMs = clock.monotonicMs();
+    // The heartbeat may have to wait behind a slow change and a check of the sessions, so it counts from its arrival.
+    const isCurrent = metadata.image.brokers.get(beat.brokerId)?.epoch === beat.brokerEpoch;
+    if (isCurrent && liveness.hasSession(beat.brokerId, nowMs)) liveness.heard(beat.brokerId, nowMs);
     this.#enableFeatures(); // First, so that the brokers of a new cluster have the features when they are unfenced.
     const response = await metadata.submit((controller) => {
       const decision = controller.brokerHeartbeat(beat, liveness, nowMs);

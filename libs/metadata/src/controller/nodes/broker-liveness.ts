@@ -56,13 +56,14 @@ export class BrokerLiveness {
 
   /**
    * Records contact from a broker with its current epoch. `metadataOffset` is the highest offset it has applied, if
-   * known.
+   * known. A later contact may already have been recorded.
    */
   heard(id: NodeId, nowMs: number, metadataOffset = -1): void {
     const before = this.#sessions.get(id);
+    const lastContactMs = Math.max(before?.lastContactMs ?? nowMs, nowMs);
     this.#sessions.set(id, {
-      lastContactMs: nowMs,
-      deadlineMs: nowMs + this.#options.sessionTimeoutMs,
+      lastContactMs,
+      deadlineMs: lastContactMs + this.#options.sessionTimeoutMs,
       isSuspect: false,
       metadataOffset: Math.max(before?.metadataOffset ?? -1, metadataOffset),
       shutdownOffset: before?.shutdownOffset,
