@@ -71,6 +71,7 @@ export class KafkaSubscription implements Subscription {
   #state: 'starting' | 'running' | 'paused' | 'closed' = 'starting';
   #handOverTimer: Timer | undefined;
   #closing: Promise<void> | undefined;
+  readonly #history: HistoryWatch | undefined;
   #end: () => void = () => {};
   readonly ended = new Promise<void>((resolve) => (this.#end = resolve));
 
@@ -84,6 +85,7 @@ export class KafkaSubscription implements Subscription {
   ) {
     const { order, concurrency, mode, from } = options;
     const history = mode.kind === 'history' ? new HistoryWatch(() => void this.close(0)) : undefined;
+    this.#history = history;
     const transactions =
       options.transactional === true && mode.kind === 'group'
         ? this.#createTransactions(mode.group, deliver)
@@ -162,6 +164,10 @@ export class KafkaSubscription implements Subscription {
     }
     if (subscription.#state === 'starting') subscription.#state = 'running';
     return subscription;
+  }
+
+  get isUnfinished(): boolean {
+    return this.#history?.isUnfinished === true;
   }
 
   status(): SubscriptionStatus {

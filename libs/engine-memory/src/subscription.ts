@@ -64,6 +64,10 @@ export class MemorySubscription implements Subscription, Member {
     return this.options.channels;
   }
 
+  get isUnfinished(): boolean {
+    return this.#history?.isUnfinished === true;
+  }
+
   status(): SubscriptionStatus {
     const assigned = [...this.#states.keys()].map(({ channel, index }) => `${channel}/${index}`);
     const { inFlight, stalledMs, failure, notice } = this.#dispatcher;

@@ -98,6 +98,10 @@ export class RedisSubscription implements Subscription {
     return subscription;
   }
 
+  get isUnfinished(): boolean {
+    return this.#history?.isUnfinished === true;
+  }
+
   status(): SubscriptionStatus {
     const { inFlight, stalledMs, failure } = this.#dispatcher;
     const loss = this.context.lostStreams.noticeFor(this.options.channels);

@@ -4,9 +4,15 @@ import type { AssignedPartition } from './dispatcher.js';
 /** Detects when a `history` subscription has finished all its messages. For engines with partitions. */
 export class HistoryWatch {
   readonly #ends = new Map<string, number>();
+  #hasBegun = false;
 
   /** `finished` is called once, inside `moved` or `begin`. */
   constructor(readonly finished: () => void) {}
+
+  /** Whether messages may remain. */
+  get isUnfinished(): boolean {
+    return !this.#hasBegun || this.#ends.size > 0;
+  }
 
   /** Adds a partition, which is finished when its position reaches `endOffset`. Add all partitions before `begin`. */
   expect(channel: string, partition: number, endOffset: number): void {
@@ -29,6 +35,7 @@ export class HistoryWatch {
   }
 
   begin(): void {
+    this.#hasBegun = true;
     if (this.#ends.size === 0) this.finished();
   }
 

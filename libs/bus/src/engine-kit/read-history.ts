@@ -16,7 +16,8 @@ interface Offered {
 
 /**
  * Iterates over the stored messages of a channel in partition order, at the reader's pace. Leaving the loop, or aborting `signal`, closes the
- * subscription. Throws `ENGINE_UNAVAILABLE` if the engine is unreachable and delivers nothing for 30 seconds.
+ * subscription. Throws `ENGINE_UNAVAILABLE` if the engine is unreachable and delivers nothing for 30 seconds, and `CLOSED` if
+ * it closes before the end.
  */
 export async function* readHistory(
   { engine, clock }: { readonly engine: AnyEngine; readonly clock: Clock },
@@ -51,7 +52,9 @@ export async function* readHistory(
         }
         continue;
       }
-      if (hasEnded) return;
+      if (hasEnded && subscription.isUnfinished !== true) return;
+      if (hasEnded)
+        throw new TrunklineError('CLOSED', `${channel}: the connection was closed before all messages were read`);
       const isAwake = await waitForWake(clock, (awake) => (wake = awake));
       const { state, reason = 'the engine is unreachable' } = subscription.status();
       if (!isAwake && state === 'failed') throw new TrunklineError('ENGINE_UNAVAILABLE', `${channel}: ${reason}`);

@@ -201,6 +201,8 @@ export interface Subscription {
    * acknowledged. Never rejects: `status` reports read failures in the meantime.
    */
   readonly ended: Promise<void>;
+  /** True while a `history` subscription has messages left. After `ended`, it shows that it was closed early. */
+  readonly isUnfinished?: boolean;
   status(): SubscriptionStatus;
   /** No new deliveries start. Running ones finish. */
   pause(): void;
