@@ -44,7 +44,10 @@ export interface Components extends BusContext, Compat {
   readonly setUps: SetUpWaits;
   readonly channels: Channels;
   readonly shutdownDeadline: ShutdownDeadline;
+  /** What the application waits for, apart from sends and calls. */
   readonly operations: PendingOperations;
+  /** The waits of sends for the connection, a codec or the claim store. */
+  readonly sendSteps: PendingOperations;
   readonly batcher: SendBatcher;
   readonly fullChannels: FullChannels;
   readonly codecs: CodecPreparer;
@@ -86,15 +89,16 @@ function withStartUp(
   return { ...context, startPolicy, setUps: new SetUpWaits(context) };
 }
 
-function shutdownComponents(context: BusContext): Pick<Components, 'shutdownDeadline' | 'operations'> {
-  return { shutdownDeadline: new ShutdownDeadline(context), operations: new PendingOperations(context.logger) };
+function shutdownComponents(context: BusContext): Pick<Components, 'shutdownDeadline' | 'operations' | 'sendSteps'> {
+  const shutdownDeadline = new ShutdownDeadline(context);
+  return { shutdownDeadline, operations: new PendingOperations(), sendSteps: new PendingOperations() };
 }
 
 /** Wires a bus together. Only `Bus` sees the whole result; every other class declares the members that it uses. */
 export function createComponents(options: BusOptions): Components {
   const base = withStartUp(createContext(options), options);
   const context = { ...base, ...shutdownComponents(base) };
-  const { engine, clock, limits, setUps } = context;
+  const { engine, clock, limits, sendSteps } = context;
   for (const text of retryWarnings('bus options', options.retry)) context.logger.warn(text);
   const channels = new Channels(engine, context.logger);
   const fullChannels = new FullChannels(clock);
@@ -104,7 +108,7 @@ export function createComponents(options: BusOptions): Components {
   const validator = booleanOption('validateOnSend', options.validateOnSend)
     ? new SendValidator(clock, limits)
     : undefined;
-  const codecs = new CodecPreparer(limits);
+  const codecs = new CodecPreparer(limits, sendSteps);
   const hasFlowIds = booleanOption('flowIds', options.flowIds ?? true);
   const flowIds = new FlowIds(engine.capabilities, limits, hasFlowIds, propagatedHeaders(options.propagateHeaders));
   const sendPipeline = new SendPipeline({ ...context, flowIds, validator, codecs });
@@ -112,7 +116,7 @@ export function createComponents(options: BusOptions): Components {
   const builder = new MessageBuilder({ ...context, encoder, ownGroups });
   const delays: Delays = new Delays({ ...context, channels, batcher, toJobStore: (...job) => leftovers.copy(...job) });
   const telemetry = telemetrySettings(options);
-  const sender = new Sender({ setUps, channels, sendPipeline, builder, claimOrder, batcher, delays, flowIds });
+  const sender = new Sender({ ...context, channels, sendPipeline, builder, claimOrder, batcher, delays, flowIds });
   const failures: FailureRegistry = new FailureRegistry(() => ({ ...context, channels, stores }));
   const sending = { ...context, failures, channels, batcher, encoder, sender };
   const logStore = new LogStore({ ...sending, delays });

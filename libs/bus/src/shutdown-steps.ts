@@ -25,7 +25,7 @@ export function addShutdownSteps(shutdown: Shutdown, components: Components, fea
 
   // An HTTP server closes only after its streams of events have ended.
   shutdown.add('handlersStopped', () => jobs.endWatches());
-  for (const each of [jobs, components.operations, ...callers]) shutdown.add('outage', () => each.failPending());
+  for (const each of [jobs, ...callers]) shutdown.add('outage', () => each.failPending());
   shutdown.add('stopTakingWork', () => void (tasksStopped = tasks.stop()));
   for (const each of [components.leftovers, ...checks]) shutdown.add('finishRuns', () => each.close?.());
   shutdown.add('finishRuns', (drainMs) => components.delays.close(drainMs));

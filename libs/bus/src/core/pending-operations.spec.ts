@@ -1,10 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
-import { silentLogger } from '@trunkline/kernel';
 import { PendingOperations } from './pending-operations.js';
 
 /** A tracked generator that yields 1, waits for `next`, and yields 2 and 3. */
 function tracked(next: Promise<unknown> = Promise.resolve()) {
-  const operations = new PendingOperations(silentLogger);
+  const operations = new PendingOperations();
   const source = { isClosed: false };
   async function* numbers() {
     try {
@@ -32,7 +31,7 @@ describe('trackEach', () => {
     await items.next();
     const step = items.next();
     await new Promise(setImmediate);
-    operations.failPending();
+    operations.failAll('given up');
     await expect(step).rejects.toMatchObject({ code: 'ENGINE_UNAVAILABLE' });
     resume();
     for (let turn = 0; turn < 3; turn++) await new Promise(setImmediate);

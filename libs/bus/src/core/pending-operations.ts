@@ -1,14 +1,16 @@
-import type { Logger } from '@trunkline/kernel';
 import { TrunklineError } from './errors/error.js';
 import { closeIterator } from './iterators.js';
 
-/** The operations other than sends and calls that the application is waiting for, which a shutdown gives up in an outage. */
+/** Waits of the application that a shutdown can give up, whatever they are waiting for. */
 export class PendingOperations {
   readonly #pending = new Set<{ readonly subject: string; readonly reject: (error: TrunklineError) => void }>();
 
-  constructor(private readonly logger: Logger) {}
+  /** Identifies the one that has taken longest. */
+  get oldest(): object | undefined {
+    return this.#pending.values().next().value;
+  }
 
-  /** Settles like `operation`, unless `failPending` is called first. `subject` is a name for the error and the log. */
+  /** Settles like `operation`, unless `failAll` is called first. `subject` is a name for the error and the log. */
   track<T>(subject: string, operation: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       const entry = { subject, reject };
@@ -35,14 +37,12 @@ export class PendingOperations {
     }
   }
 
-  failPending(): void {
+  /** Rejects each one with `ENGINE_UNAVAILABLE`, and returns its subject. */
+  failAll(detail: string): readonly string[] {
     const pending = [...this.#pending];
-    if (pending.length === 0) return;
     this.#pending.clear();
-    const detail = 'the shutdown reached its deadline; the operation may or may not have taken effect';
     for (const { subject, reject } of pending)
       reject(new TrunklineError('ENGINE_UNAVAILABLE', `${subject}: ${detail}`));
-    const subjects = [...new Set(pending.map(({ subject }) => subject))].join(', ');
-    this.logger.warn('shutdown gave up operations at its deadline', { operations: pending.length, subjects });
+    return pending.map(({ subject }) => subject);
   }
 }

@@ -56,8 +56,9 @@ export class SetUpWaits {
 
   /** Rejects those that are waiting. Returns what they waited for. */
   failAll(error: TrunklineError): readonly string[] {
-    for (const { waiters } of this.#lists.values()) for (const { settle } of waiters) settle(error);
-    return [...this.#lists.keys()];
+    const awaited = [...this.#lists].filter(([, { waiters }]) => waiters.size > 0);
+    for (const [, { waiters }] of awaited) for (const { settle } of waiters) settle(error);
+    return awaited.map(([name]) => name);
   }
 
   close(): void {

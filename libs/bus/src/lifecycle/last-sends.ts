@@ -1,18 +1,23 @@
 import type { BusContext } from '../core/context.js';
 import { TrunklineError } from '../core/errors/error.js';
+import type { PendingOperations } from '../core/pending-operations.js';
 import type { SetUpWaits } from '../core/set-up-waits.js';
 import type { ShutdownDeadline } from '../core/shutdown-deadline.js';
 import { IdleWaiter } from '../core/waiting.js';
 import type { SendBatcher } from '../send/send-batcher.js';
+import { GivenUpLog } from './given-up-log.js';
 
 export interface ShutdownDependencies extends Pick<BusContext, 'service' | 'engine' | 'clock' | 'logger'> {
   readonly batcher: SendBatcher;
   readonly setUps: SetUpWaits;
+  readonly operations: PendingOperations;
+  readonly sendSteps: PendingOperations;
   readonly shutdownDeadline: ShutdownDeadline;
 }
 
 /** The sends that a shutdown waits for, and gives up at its deadline. */
 export class LastSends {
+  readonly log: GivenUpLog;
   /** The running calls of `publish` and `enqueue`, which may not have reached the batcher yet. */
   #calls = 0;
   readonly #idle = new IdleWaiter(() => this.#calls === 0);
@@ -20,6 +25,8 @@ export class LastSends {
   #oldest: object | undefined;
 
   constructor(private readonly deps: ShutdownDependencies) {
+    const message = 'shutdown gave up sends at its deadline; they may not have been stored';
+    this.log = new GivenUpLog(deps, message, ['sends', 'channels']);
     deps.shutdownDeadline.addPending(() => this.#calls + deps.batcher.pending > 0);
   }
 
@@ -40,22 +47,20 @@ export class LastSends {
     return this.#idle.wait();
   }
 
-  /** Returns the oldest pending batch or set-up, if it was also the oldest at the previous call. */
+  /** Returns the oldest pending batch, set-up or step, if it was also the oldest at the previous call. */
   findStalled(): object | undefined {
+    const { batcher, setUps, sendSteps } = this.deps;
     const before = this.#oldest;
-    this.#oldest = this.deps.batcher.oldestBatch ?? this.deps.setUps.oldest;
+    this.#oldest = batcher.oldestBatch ?? setUps.oldest ?? sendSteps.oldest;
     return before === this.#oldest ? before : undefined;
   }
 
-  /** Returns whether any send was pending. */
-  giveUp(): boolean {
-    const { batcher, setUps, logger } = this.deps;
-    const sends = Math.max(this.#calls, batcher.pending);
+  giveUp(): void {
+    const { batcher, setUps, sendSteps } = this.deps;
+    const sends = Math.max(this.#calls, batcher.pending); // It is 0 if only calls are waiting for a set-up.
     const detail = 'the shutdown reached its deadline; the message may or may not have been stored';
     const error = new TrunklineError('ENGINE_UNAVAILABLE', detail);
-    const channels = [...batcher.failAll(error), ...setUps.failAll(error)].join(', ');
-    if (sends === 0) return false; // Only calls were waiting for a set-up.
-    logger.warn('shutdown gave up sends at its deadline; they may not have been stored', { sends, channels });
-    return true;
+    const channels = [...batcher.failAll(error), ...setUps.failAll(error), ...sendSteps.failAll(detail)];
+    this.log.add(channels.length === 0 ? 0 : sends, channels);
   }
 }

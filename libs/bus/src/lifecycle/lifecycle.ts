@@ -10,6 +10,7 @@ import type { AttachedOutbox } from '../core/port/outbox.js';
 import type { BusHealth } from '../core/monitoring/health.js';
 import { Start } from '../core/start.js';
 import { engineLogger } from '../engine-kit/engine-logger.js';
+import type { PendingOperations } from '../core/pending-operations.js';
 import type { Journal } from '../telemetry/journal.js';
 import type { TopicDiscovery } from '../topics/topic-discovery.js';
 import { type FurtherUses, type SetUpDependencies, setUpHandlers } from './handler-set-up.js';
@@ -20,6 +21,7 @@ const RESPONDER_STARTING = 'its responder in this process is still starting; use
 
 interface LifecycleDependencies extends SetUpDependencies, Pick<BusContext, 'service' | 'limits' | 'clock' | 'logger'> {
   readonly journal: Journal | undefined;
+  readonly sendSteps: PendingOperations;
 }
 
 /** The components that start and close with a bus. The bus keeps adding to `consumers` and `declared`. */
@@ -176,8 +178,10 @@ export class Lifecycle implements HandlerControl {
     if (this.#state === 'running' || this.#state === 'draining') return undefined;
     if (this.#state !== 'starting') throw this.notRunning(contract.name);
     const timeoutMs = deadline?.timeoutMs ?? Infinity;
-    if (this.#isBackground)
-      return this.#gates[roleOfContract(contract)].wait(contract.name, timeoutMs, deadline?.signal);
+    if (this.#isBackground) {
+      const opened = this.#gates[roleOfContract(contract)].wait(contract.name, timeoutMs, deadline?.signal);
+      return this.#deps.sendSteps.track(contract.name, opened);
+    }
     this.#hasEarlySends ||= !isCall(contract);
     return deadline === undefined ? this.#connected : this.#connected && deadline.watch(this.#connected);
   }

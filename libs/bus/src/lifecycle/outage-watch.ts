@@ -10,7 +10,9 @@ const SILENT_TICKS = 6;
 const SILENT_TICKS_AFTER_OUTAGE = 4;
 /** An outage must be known by the time that the end of the hooks could extend the deadline. */
 const PROBING_MS = FLUSH_MS + SILENT_TICKS * TICK_MS;
-/** A process that runs this long after the deadline, and after its last failed send, is not being held up by its waits. */
+/** A caller may start a further wait after each one that was given up, so a lasting outage ends them at this interval. */
+const REPEAT_MS = 5;
+/** The watch ends this long after the deadline, and after the last call of `onOutage` that asked it to continue. */
 const OVERDUE_MS = 5_000;
 
 /**
@@ -31,7 +33,7 @@ export async function probeServers(engine: BusEngine, service: string): Promise<
 /**
  * Calls `onOutage` repeatedly if there is an outage at the deadline, until that ends or `closed` resolves. Nest closes a bus
  * or a client only after its HTTP requests and hooks have ended, so their waits must be ended first. `probe` resolves with
- * undefined unless it finds a fault. `onOutage` returns whether it has given up a send.
+ * undefined unless it finds a fault. `onOutage` returns whether the watch must continue.
  */
 export async function watchForOutage(
   deadline: ShutdownDeadline,
@@ -40,6 +42,8 @@ export async function watchForOutage(
   onOutage: () => boolean,
 ): Promise<void> {
   let silentTicks = 0;
+  /** The ticks that have called `onOutage` since the last response. A probe is sent between the first two. */
+  let outageTicks = 0;
   let isProbing = false;
   let hasRespondedLate = false;
   let hadOutage = false;
@@ -49,18 +53,31 @@ export async function watchForOutage(
     const error = await probe();
     isProbing = false;
     if (error !== undefined) return;
-    silentTicks = 0;
+    silentTicks = outageTicks = 0;
     hasRespondedLate = !hadOutage && deadline.remainingMs <= 0;
   };
+  const report = (): void => {
+    if (onOutage()) endsAtRemainingMs = deadline.remainingMs - OVERDUE_MS;
+  };
+  /** Resolves with whether `closed` has resolved. */
+  const waitForTick = async (): Promise<boolean> => {
+    for (let leftMs = TICK_MS; leftMs > 0; leftMs -= REPEAT_MS) {
+      if (outageTicks < 2 || deadline.remainingMs > 0) return await deadline.poll(closed, leftMs);
+      report();
+      if (await deadline.poll(closed, REPEAT_MS)) return true;
+    }
+    return false;
+  };
   while (!hasRespondedLate && deadline.remainingMs > endsAtRemainingMs) {
-    if (deadline.remainingMs > PROBING_MS) silentTicks = 0;
+    if (deadline.remainingMs > PROBING_MS) silentTicks = outageTicks = 0;
     else if (!isProbing) void sendProbe();
-    if (await deadline.poll(closed, TICK_MS)) return;
+    if (await waitForTick()) return;
     silentTicks += 1;
     if (silentTicks < (hadOutage ? SILENT_TICKS_AFTER_OUTAGE : SILENT_TICKS)) continue;
     deadline.markOutage();
     if (deadline.remainingMs > 0) continue;
     hadOutage = true;
-    if (onOutage()) endsAtRemainingMs = deadline.remainingMs - OVERDUE_MS;
+    outageTicks += 1;
+    report();
   }
 }

@@ -13,14 +13,21 @@ const [Print, Signed] = [queue('print', text()), topic('signed', text())];
 /** Its channels cannot be created during the outage. */
 const Unused = topic('unused', text());
 
-/** A started bus whose engine responds to sends and to `close` only after `outageMs`, and takes 10 ms for a send. */
-async function inOutage(outageMs: number, deliveryTimeoutMs?: number) {
+const stall = () => new Promise<never>(() => {});
+const STALLED_CLAIMS = { overBytes: 100, put: stall, get: stall };
+
+/** A started bus whose engine responds to sends and to `close` only after `outageMs`, and takes 10 ms for a send. A frozen one does not respond to probes either. */
+async function inOutage(outageMs: number, deliveryTimeoutMs?: number, isFrozen = false) {
   const world = new BusWorld();
   const { clock, store } = world;
   const [inner, logger] = [new MemoryEngine({ clock, store }), new RecordingLogger()];
   const restored = sleep(clock, outageMs);
   const engine = wrapEngine(inner, {
-    capabilities: { ...inner.capabilities, deliveryTimeoutMs },
+    capabilities: {
+      ...inner.capabilities,
+      deliveryTimeoutMs,
+      ...(isFrozen && { hasChannel: () => restored.then(() => false) }),
+    },
     ensure: async (specs) => {
       if (specs[0]?.channel.startsWith(Unused.name)) await restored;
       await inner.ensure(specs);
@@ -31,7 +38,7 @@ async function inOutage(outageMs: number, deliveryTimeoutMs?: number) {
     },
     close: (options) => unlessAborted(options?.signal, () => restored).catch(() => {}),
   });
-  const bus = world.bus('shop', { engine, logger });
+  const bus = world.bus('shop', { engine, logger, claims: STALLED_CLAIMS });
   await bus.start();
   const sinceMs = clock.monotonicMs();
   const send = () =>
@@ -108,6 +115,39 @@ describe('a shutdown in an outage', () => {
       for (let count = 0; count < 8; count++) await send().then(() => sleep(clock, 1_000));
     };
     expect((await outcome(hook().then(() => bus.drain()))).seconds).toBeLessThan(50);
+  });
+
+  it('ends a long series of sends and operations in time, with few warnings', async () => {
+    const { bus, send, outcome } = await inOutage(120_000, undefined, true);
+    const hook = async () => {
+      await bus.handlerControl.stop();
+      for (let count = 0; count < 30; count++) await send();
+      for (let count = 0; count < 30; count++) await expect(bus.history(Unused).next()).rejects.toThrow('deadline');
+    };
+    const { seconds, warnings } = await outcome(hook().then(() => bus.drain()));
+    expect(seconds).toBe(28);
+    expect(warnings.length).toBeLessThan(5);
+  });
+
+  it('ends a wait that begins long after the deadline', async () => {
+    const { clock, bus, send, outcome } = await inOutage(120_000, undefined, true);
+    const hook = bus.handlerControl.stop().then(() => sleep(clock, 40_000));
+    const sent = hook.then(send);
+    const closed = sent.then(() => bus.drain());
+    expect(await outcome(closed, sent)).toEqual({ seconds: 40, ...GIVEN_UP });
+  });
+
+  it.each([
+    ['the claim store', 'x'.repeat(200), text()],
+    ['a codec', 'a', { ...text(), prepare: () => new Promise<void>(() => {}) }],
+  ])('gives up a send that waits for %s', async (_, value, codec) => {
+    const { bus, outcome } = await inOutage(0);
+    const sent = bus.handlerControl
+      .stop()
+      .then(() => bus.publish(topic('large', codec), value))
+      .catch(({ code }: TrunklineError) => code);
+    const closed = sent.then(() => bus.drain());
+    expect(await outcome(closed, sent)).toEqual({ seconds: 27, ...GIVEN_UP });
   });
 
   it('lets a healthy call finish after it has given up a send', async () => {

@@ -2,6 +2,7 @@ import type { HandlerConsumer } from '../consume/handler-consumer.js';
 import { DEFAULT_DRAIN_MS, SHUTDOWN_WAIT_MS } from '../core/options/run-times.js';
 import { FLUSH_MS } from '../core/shutdown-deadline.js';
 import type { TopicDiscovery } from '../topics/topic-discovery.js';
+import { GivenUpLog } from './given-up-log.js';
 import { LastSends, type ShutdownDependencies } from './last-sends.js';
 import { probeServers, watchForOutage } from './outage-watch.js';
 
@@ -21,6 +22,7 @@ type Step = (drainMs: number) => unknown;
 /** Stops the handlers of a bus, runs the steps that its components have registered, and closes the engine. */
 export class Shutdown {
   readonly sends: LastSends;
+  readonly #operationsLog: GivenUpLog;
   readonly #steps: { readonly phase: Phase; readonly step: Step }[] = [];
   /** The handlers that `stopHandlers` has removed from `consumers`. They may still have runs. */
   readonly #stopped = new Set<HandlerConsumer>();
@@ -37,6 +39,10 @@ export class Shutdown {
     private readonly discovery: TopicDiscovery,
   ) {
     this.sends = new LastSends(deps);
+    this.#operationsLog = new GivenUpLog(deps, 'shutdown gave up operations at its deadline', [
+      'operations',
+      'subjects',
+    ]);
     deps.shutdownDeadline.addPending(() => this.#closing.some(hasRuns));
     deps.shutdownDeadline.addPending(
       () =>
@@ -125,8 +131,21 @@ export class Shutdown {
     const probe = async (): Promise<unknown> => (await probeServers(engine, service)) ?? this.sends.findStalled();
     await watchForOutage(deadline, flushed, probe, () => {
       void this.#runPhase('outage');
-      return this.sends.giveUp();
+      this.sends.giveUp();
+      this.#giveUpOperations();
+      return true;
     });
+    this.#flushLogs();
+  }
+
+  #giveUpOperations(): void {
+    const detail = 'the shutdown reached its deadline; the operation may or may not have taken effect';
+    const subjects = this.deps.operations.failAll(detail);
+    this.#operationsLog.add(subjects.length, subjects);
+  }
+
+  #flushLogs(): void {
+    for (const log of [this.sends.log, this.#operationsLog]) log.flush();
   }
 
   #allowRuns(drainMs: number): void {
@@ -155,6 +174,7 @@ export class Shutdown {
     await this.#runPhase('flush', untilMs);
     this.#stopWatching?.();
     if (deadline.remainingMs <= 0) this.sends.giveUp();
+    this.#flushLogs();
     await this.#runPhase('close');
     await deadline.close(engine).finally(() => deadline.end());
   }

@@ -4,6 +4,7 @@ import type { Contract } from '../core/contracts/contract.js';
 import { TrunklineError } from '../core/errors/error.js';
 import { withoutKind } from '../core/contracts/job-kinds.js';
 import type { BusLimits } from '../core/options/limits.js';
+import type { PendingOperations } from '../core/pending-operations.js';
 import { errorMessage } from '../core/errors/thrown-value.js';
 
 /** A preparation, and how many sends have yet to resume from it. */
@@ -20,7 +21,10 @@ export class CodecPreparer {
   readonly #preparations = new Map<Contract, Preparation>();
   readonly #handled = new WeakMap<object, Contract>();
 
-  constructor(private readonly limits: BusLimits) {}
+  constructor(
+    private readonly limits: BusLimits,
+    private readonly sendSteps: PendingOperations,
+  ) {}
 
   /** Records that `consumer` encodes the replies or results of `contract`. */
   handles<Consumer extends object>(consumer: Consumer, contract: Contract): Consumer {
@@ -70,7 +74,7 @@ export class CodecPreparer {
       preparation.waiting -= 1;
       if (preparation.waiting === 0) this.#preparations.delete(shared);
     };
-    return preparation.done.then(
+    return this.sendSteps.track(contract.name, preparation.done).then(
       () => {
         resume();
         return send();
