@@ -28,7 +28,8 @@ export class CallLinks {
     const client = new CallClient(this.cluster, id, {
       up: (call) => isolated(() => reached(call, 'up')),
       down: (call, error) => {
-        if (error.is('DISCONNECTED', 'UNREACHABLE', 'TIMED_OUT')) disconnected.add(call);
+        // A broker that stops gracefully gives up its calls first, and may be back before the next attempt.
+        if (error.is('DISCONNECTED', 'UNREACHABLE', 'TIMED_OUT', 'NOT_LEADER_OR_FOLLOWER')) disconnected.add(call);
         isolated(() => listener.down(call, asTrunklineError(error)));
       },
       unrouted: (call) => isolated(() => reached(call, 'unrouted')),
