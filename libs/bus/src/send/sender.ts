@@ -6,7 +6,6 @@ import { TrunklineError } from '../core/errors/error.js';
 import { DeliveredMessage } from '../core/messages/message.js';
 import type { EnqueueOptions, SendOptions } from '../core/options/send-options.js';
 import type { FlowIds } from '../telemetry/flow-ids.js';
-import type { PendingOperations } from '../core/pending-operations.js';
 import type { SetUpWaits } from '../core/set-up-waits.js';
 import { checkJobOptions } from './job-options.js';
 import type { MessageBuilder, OneWayContract, PreparedMessage } from './message-builder.js';
@@ -22,7 +21,6 @@ export interface Delays {
 interface SenderDependencies {
   readonly channels: Channels;
   readonly setUps: SetUpWaits;
-  readonly sendSteps: PendingOperations;
   readonly sendPipeline: SendPipeline;
   readonly builder: MessageBuilder;
   readonly claimOrder: SendOrder;
@@ -59,7 +57,7 @@ export class Sender {
     output: (prepared: PreparedMessage) => Promise<unknown>,
     onClaimed?: (copy: PayloadCopy) => void,
   ): Promise<unknown> {
-    const { sendPipeline, builder, claimOrder, flowIds, sendSteps } = this.deps;
+    const { sendPipeline, builder, claimOrder, flowIds } = this.deps;
     if (contract.kind === 'queue') checkJobOptions(contract, options);
     const cause = flowIds.causeOf(options);
     return sendPipeline.run(
@@ -76,9 +74,8 @@ export class Sender {
             flowIds.addTo(prepared.message, cause);
             return output(prepared);
           };
-          if (isPromise(built))
-            return claimOrder.after(contract, options.key, sendSteps.track(contract.name, built), proceed);
-          return claimOrder.after(contract, options.key, built, proceed, built.message.value?.byteLength);
+          const bytes = isPromise(built) ? 0 : built.message.value?.byteLength;
+          return claimOrder.after(contract, options.key, built, proceed, bytes);
         }
         flowIds.addTo(built.message, cause, hasOwnHeadersOnly);
         return output(built);

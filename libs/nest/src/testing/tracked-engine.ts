@@ -236,6 +236,9 @@ export class TrackedEngine implements BusEngine {
     setConsuming(true);
     return {
       ended: subscription.ended,
+      get isUnfinished() {
+        return subscription.isUnfinished === true;
+      },
       status: () => subscription.status(),
       pause: () => {
         setConsuming(false);
