@@ -125,6 +125,7 @@ async function startHttp() {
     await terminated;
     await work(workMs);
     await Promise.allSettled(waits.map((wait) => wait().catch(() => work(100).then(wait))));
+    for (let count = 0; count < 12; count++) await waits[0]().catch(() => {});
     return reply.header('connection', 'close').send('done');
   });
   if (!transport) sender.respond(Echo, (value) => value);

@@ -46,7 +46,7 @@ export interface Components extends BusContext, Compat {
   readonly shutdownDeadline: ShutdownDeadline;
   /** What the application waits for, apart from sends and calls. */
   readonly operations: PendingOperations;
-  /** The waits of sends for the connection, a codec or the claim store. */
+  /** The waits of sends for the connection, a codec, the claim store or a queue's store. */
   readonly sendSteps: PendingOperations;
   readonly batcher: SendBatcher;
   readonly fullChannels: FullChannels;
@@ -98,7 +98,7 @@ function shutdownComponents(context: BusContext): Pick<Components, 'shutdownDead
 export function createComponents(options: BusOptions): Components {
   const base = withStartUp(createContext(options), options);
   const context = { ...base, ...shutdownComponents(base) };
-  const { engine, clock, limits, sendSteps } = context;
+  const { engine, clock, limits, setUps, sendSteps } = context;
   for (const text of retryWarnings('bus options', options.retry)) context.logger.warn(text);
   const channels = new Channels(engine, context.logger);
   const fullChannels = new FullChannels(clock);
@@ -116,7 +116,7 @@ export function createComponents(options: BusOptions): Components {
   const builder = new MessageBuilder({ ...context, encoder, ownGroups });
   const delays: Delays = new Delays({ ...context, channels, batcher, toJobStore: (...job) => leftovers.copy(...job) });
   const telemetry = telemetrySettings(options);
-  const sender = new Sender({ ...context, channels, sendPipeline, builder, claimOrder, batcher, delays, flowIds });
+  const sender = new Sender({ setUps, channels, sendPipeline, builder, claimOrder, batcher, delays, flowIds });
   const failures: FailureRegistry = new FailureRegistry(() => ({ ...context, channels, stores }));
   const sending = { ...context, failures, channels, batcher, encoder, sender };
   const logStore = new LogStore({ ...sending, delays });

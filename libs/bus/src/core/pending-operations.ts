@@ -15,7 +15,16 @@ export class PendingOperations {
     return new Promise((resolve, reject) => {
       const entry = { subject, reject };
       this.#pending.add(entry);
-      void operation.then(resolve, reject).finally(() => this.#pending.delete(entry));
+      operation.then(
+        (value) => {
+          this.#pending.delete(entry);
+          resolve(value);
+        },
+        (reason: unknown) => {
+          this.#pending.delete(entry);
+          reject(reason);
+        },
+      );
     });
   }
 

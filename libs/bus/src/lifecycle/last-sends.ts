@@ -55,12 +55,13 @@ export class LastSends {
     return before === this.#oldest ? before : undefined;
   }
 
-  giveUp(): void {
+  /** The last call also logs the sends that it cannot reject, such as those in an interceptor. */
+  giveUp({ isLast = false } = {}): void {
     const { batcher, setUps, sendSteps } = this.deps;
     const sends = Math.max(this.#calls, batcher.pending); // It is 0 if only calls are waiting for a set-up.
     const detail = 'the shutdown reached its deadline; the message may or may not have been stored';
     const error = new TrunklineError('ENGINE_UNAVAILABLE', detail);
     const channels = [...batcher.failAll(error), ...setUps.failAll(error), ...sendSteps.failAll(detail)];
-    this.log.add(channels.length === 0 ? 0 : sends, channels);
+    this.log.add(channels.length > 0 || isLast ? sends : 0, channels);
   }
 }

@@ -33,13 +33,14 @@ export async function probeServers(engine: BusEngine, service: string): Promise<
 /**
  * Calls `onOutage` repeatedly if there is an outage at the deadline, until that ends or `closed` resolves. Nest closes a bus
  * or a client only after its HTTP requests and hooks have ended, so their waits must be ended first. `probe` resolves with
- * undefined unless it finds a fault. `onOutage` returns whether the watch must continue.
+ * undefined unless it finds a fault. `onOutage` returns whether the watch must continue. `isRepeat` marks its
+ * calls between two ticks.
  */
 export async function watchForOutage(
   deadline: ShutdownDeadline,
   closed: Promise<unknown>,
   probe: () => Promise<unknown>,
-  onOutage: () => boolean,
+  onOutage: (isRepeat: boolean) => boolean,
 ): Promise<void> {
   let silentTicks = 0;
   /** The ticks that have called `onOutage` since the last response. A probe is sent between the first two. */
@@ -56,14 +57,14 @@ export async function watchForOutage(
     silentTicks = outageTicks = 0;
     hasRespondedLate = !hadOutage && deadline.remainingMs <= 0;
   };
-  const report = (): void => {
-    if (onOutage()) endsAtRemainingMs = deadline.remainingMs - OVERDUE_MS;
+  const report = (isRepeat: boolean): void => {
+    if (onOutage(isRepeat)) endsAtRemainingMs = deadline.remainingMs - OVERDUE_MS;
   };
   /** Resolves with whether `closed` has resolved. */
   const waitForTick = async (): Promise<boolean> => {
     for (let leftMs = TICK_MS; leftMs > 0; leftMs -= REPEAT_MS) {
       if (outageTicks < 2 || deadline.remainingMs > 0) return await deadline.poll(closed, leftMs);
-      report();
+      report(true);
       if (await deadline.poll(closed, REPEAT_MS)) return true;
     }
     return false;
@@ -78,6 +79,6 @@ export async function watchForOutage(
     if (deadline.remainingMs > 0) continue;
     hadOutage = true;
     outageTicks += 1;
-    report();
+    report(false);
   }
 }

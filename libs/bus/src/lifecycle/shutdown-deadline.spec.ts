@@ -150,6 +150,23 @@ describe('a shutdown in an outage', () => {
     expect(await outcome(closed, sent)).toEqual({ seconds: 27, ...GIVEN_UP });
   });
 
+  it('gives up a tracked job of a log-based queue', async () => {
+    const world = new BusWorld({ jobStore: false });
+    const inner = new MemoryEngine({ clock: world.clock, store: world.store, jobStore: false });
+    let isDown = false;
+    const engine = wrapEngine(inner, { publish: (messages) => (isDown ? stall() : inner.publish(messages)) });
+    const bus = world.bus('shop', { engine });
+    const Tracked = queue('tracked', text(), { tracked: true });
+    await bus.start();
+    await bus.enqueue(Tracked, 'a', { id: 'a' });
+    await bus.handlerControl.stop();
+    isDown = true;
+    let code;
+    bus.enqueue(Tracked, 'b', { id: 'b' }).catch((error: TrunklineError) => (code = error.code));
+    await world.pass(29_000);
+    expect(code).toBe('ENGINE_UNAVAILABLE');
+  });
+
   it('lets a healthy call finish after it has given up a send', async () => {
     const { world, clock, bus, send, outcome } = await inOutage(120_000);
     const Echo = call('echo', { request: text(), reply: text() });

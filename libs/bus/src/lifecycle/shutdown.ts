@@ -173,7 +173,7 @@ export class Shutdown {
     ]);
     await this.#runPhase('flush', untilMs);
     this.#stopWatching?.();
-    if (deadline.remainingMs <= 0) this.sends.giveUp();
+    if (deadline.remainingMs <= 0) this.sends.giveUp({ isLast: true });
     this.#flushLogs();
     await this.#runPhase('close');
     await deadline.close(engine).finally(() => deadline.end());

@@ -4,6 +4,7 @@ import type { BusContext } from '../core/context.js';
 import type { Contract } from '../core/contracts/contract.js';
 import { TrunklineError } from '../core/errors/error.js';
 import type { BusLimits } from '../core/options/limits.js';
+import type { PendingOperations } from '../core/pending-operations.js';
 import type { SendOptions } from '../core/options/send-options.js';
 import { IdleWaiter } from '../core/waiting.js';
 
@@ -11,6 +12,8 @@ import { IdleWaiter } from '../core/waiting.js';
 interface Step {
   /** Completes "sends are waiting for". */
   readonly name: string;
+  /** Lets a shutdown give up the step. */
+  readonly sendSteps?: PendingOperations | undefined;
   /** For a step without a deadline of its own. It is called when a later send starts to wait for this one. */
   readonly startTimeout?: (channel: string, fail: (error: TrunklineError) => void) => Timer;
 }
@@ -89,6 +92,7 @@ export class SendOrder {
           onFollowed = () => void (timer = this.step.startTimeout?.(channel, reject));
           result.then(resolve, reject);
         });
+    const awaited = isPromise(limited) ? (this.step.sendSteps?.track(channel, limited) ?? limited) : limited;
     const previous = queue === undefined ? undefined : this.#tails.get(queue);
     previous?.onFollowed();
     if (queue !== undefined) this.#tails.set(queue, { passed, onFollowed });
@@ -97,7 +101,7 @@ export class SendOrder {
     let sending: Promise<R>;
     try {
       // A failed send waits for its predecessor too, or its successor could overtake that predecessor.
-      const [outcome] = await Promise.allSettled([limited, previous?.passed]);
+      const [outcome] = await Promise.allSettled([awaited, previous?.passed]);
       if (outcome.status === 'rejected') throw outcome.reason;
       sending = proceed(outcome.value);
     } finally {
@@ -118,10 +122,15 @@ export class SendOrder {
 }
 
 /** The order of sends across the upload of their payloads to the claim store. */
-export function createClaimOrder({ clock, limits }: Pick<BusContext, 'clock' | 'limits'>): SendOrder {
+export function createClaimOrder({
+  clock,
+  limits,
+  sendSteps,
+}: Pick<BusContext, 'clock' | 'limits'> & Pick<Step, 'sendSteps'>): SendOrder {
   const { claimBlockingMs } = limits;
   return new SendOrder(limits, {
     name: 'the claim store',
+    sendSteps,
     startTimeout: (channel, fail) =>
       clock.after(claimBlockingMs, () => {
         const detail = `${channel}: storing the payload blocked a later send for ${claimBlockingMs} ms (limits.claimBlockingMs)`;

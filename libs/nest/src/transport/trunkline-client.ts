@@ -22,6 +22,8 @@ import { BusClient } from './replaces/bus-client.js';
 
 /** Emits that make no progress for this long indicate an outage. */
 const STALL_MS = 1_000;
+/** Each repeat aborts a new connection before it can find that the server is back, so they end after about a second. */
+const OUTAGE_REPEATS_MAX = 200;
 
 /** Nest leaves the results of `send` and `emit` untyped. */
 type Untyped = ReadPacket['data'];
@@ -235,12 +237,14 @@ export class TrunklineClient extends ClientProxy {
   /** Nest waits for HTTP requests before it closes the client, and those may be waiting for the client. */
   #closeInOutage(closed: Promise<void>, elapsedMs?: number): void {
     let error: unknown;
+    let repeats = 0;
     // A client that is not connected learns nothing new.
     const probe = async (): Promise<unknown> => {
       const probing = this.#connecting?.then((engine) => probeServers(engine, this.#options.service), String);
       return probing === undefined ? error : (error = (await probing) ?? (this.#isStalled ? 'stalled' : undefined));
     };
-    void watchForOutage(this.#startDeadline(elapsedMs), closed, probe, () => {
+    void watchForOutage(this.#startDeadline(elapsedMs), closed, probe, (isRepeat) => {
+      if (isRepeat && (error === 'stalled' || ++repeats > OUTAGE_REPEATS_MAX)) return false;
       error ??= 'no response';
       this.#closeOnce().catch(() => {});
       this.#closeDeadline?.end();
