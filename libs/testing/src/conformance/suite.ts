@@ -9,6 +9,7 @@ import { describeBusDeadLetters } from './bus/dead-letters.js';
 import { describeBusDelays } from './bus/delays.js';
 import { describeBusHandling } from './bus/handlers.js';
 import { describeBusOptions } from './bus/options.js';
+import { describeClosedHistory } from './bus/closed-history.js';
 import { describeBusPausing } from './bus/pausing.js';
 import { describeBusPubSub } from './bus/pub-sub.js';
 import { describeBusQueues } from './bus/queues.js';
@@ -74,6 +75,7 @@ export function describeEngine(name: string, tested: EngineUnderTest): void {
     if (tested.features.leases === true) describeLeases(kit);
     describeBroadcast(kit);
     if (tested.features.replay) describeHistory(kit);
+    if (tested.features.replay) describeClosedHistory(kit);
     describeBusPubSub(kit);
     describeBusQueues(kit);
     if (tested.hasJobStore === true) describeJobStore(kit);

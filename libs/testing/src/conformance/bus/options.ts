@@ -91,20 +91,6 @@ export function describeBusOptions(kit: Kit): void {
         expect(wanted).toHaveLength(3);
         expect(await read({ partition: 1, since: { offset: 1 }, until: { offset: 4 } })).toEqual(wanted);
       });
-
-      it('of history: a read that the bus closes fails instead of ending early', async () => {
-        const placed = topic(kit.name('placed'), json<number>(), { partitions: 1 });
-        const bus = kit.bus('shop');
-        await bus.start();
-        await Promise.all(Array.from({ length: 500 }, (_, order) => bus.publish(placed, order)));
-        const history = bus.history(placed);
-        await history.next();
-        await bus.close();
-        const readRest = async () => {
-          while ((await history.next()).done !== true);
-        };
-        await expect(readRest()).rejects.toMatchObject({ code: 'CLOSED' });
-      });
     }
 
     if (!kit.tested.features.partitionedBroadcast) return;
