@@ -167,18 +167,10 @@ export class Bus implements BusApi {
     sends.started(queue.name);
     try {
       if (connecting !== undefined) await connecting;
-      const { engine, stores, sendSteps } = this.#components;
+      const { engine, stores } = this.#components;
       checkTransactionServer(engine, queue.name, options);
-      // A store has waits of its own, such as for a delay log or a job's state.
-      if (isTracked(queue))
-        return await sendSteps.track(
-          queue.name,
-          stores.send(queue, (store) => store.enqueueTracked(queue, job, options)),
-        );
-      await sendSteps.track(
-        queue.name,
-        stores.send(queue, (store) => store.enqueue(queue, job, options)),
-      );
+      if (isTracked(queue)) return await stores.send(queue, (store) => store.enqueueTracked(queue, job, options));
+      await stores.send(queue, (store) => store.enqueue(queue, job, options));
     } finally {
       sends.ended();
     }

@@ -56,7 +56,7 @@ export class LastSends {
   }
 
   /** The last call also logs the sends that it cannot reject, such as those in an interceptor. */
-  giveUp({ isLast = false } = {}): void {
+  giveUp({ isLast = false }: { readonly isLast?: boolean } = {}): void {
     const { batcher, setUps, sendSteps } = this.deps;
     const sends = Math.max(this.#calls, batcher.pending); // It is 0 if only calls are waiting for a set-up.
     const detail = 'the shutdown reached its deadline; the message may or may not have been stored';

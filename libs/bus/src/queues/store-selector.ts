@@ -4,10 +4,12 @@ import type { ChannelSpec } from '../core/engine.js';
 import { TrunklineError } from '../core/errors/error.js';
 import type { JobStore, EngineQueue } from '../core/port/job-store.js';
 import type { AnyQueue, MovingBackend, MovingStores, QueueBackend, JobStoreBackend } from './queue-backend.js';
+import type { PendingOperations } from '../core/pending-operations.js';
 import type { SetUpWaits } from '../core/set-up-waits.js';
 
 export interface SelectorDependencies extends Pick<BusContext, 'engine' | 'groupService' | 'clock' | 'logger'> {
   readonly setUps: SetUpWaits;
+  readonly sendSteps: PendingOperations;
   readonly logStore: QueueBackend;
   readonly movingStores: MovingStores;
   readonly serverStore: (channel: string, stored: EngineQueue) => JobStoreBackend;
@@ -62,9 +64,9 @@ export class StoreSelector {
     return this.#use(queue, operation, 0);
   }
 
-  /** Like `use`, but waits out an outage for as long as any send does. */
+  /** Like `use`, but waits out an outage for as long as any send does. A shutdown can give up the store's waits. */
   send<T>(queue: AnyQueue, operation: (store: QueueBackend) => Promise<T>): Promise<T> {
-    return this.#use(queue, operation, undefined);
+    return this.deps.sendSteps.track(queue.name, this.#use(queue, operation, undefined));
   }
 
   #use<T>(queue: AnyQueue, operation: (store: QueueBackend) => Promise<T>, timeoutMs: number | undefined): Promise<T> {
