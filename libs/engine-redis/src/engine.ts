@@ -178,7 +178,8 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
       this.#starting = undefined; // Allows a retry.
       throw reason;
     });
-    await this.#starting;
+    const keepAlive = setInterval(() => {}, KEEP_ALIVE_MS); // No socket keeps the process alive during a backoff.
+    await this.#starting.finally(() => clearInterval(keepAlive));
   }
 
   async ensure(channels: readonly ChannelSpec[]): Promise<void> {
