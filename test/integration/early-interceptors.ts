@@ -8,6 +8,7 @@ import { until } from '@trunkline/testing';
 import { once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
 import { catchError, from, lastValueFrom, of, timeout } from 'rxjs';
+import { failedInterceptorCases } from './failed-interceptors.js';
 import type { System } from './transport/system.js';
 
 const WAIT_MS = 30_000;
@@ -23,6 +24,7 @@ const Store = call.upload('store', { request: text, part: text, reply: text, tim
 
 const timesOut: NestInterceptor = { intercept: (_, next) => next.handle().pipe(timeout(20)) };
 const fallsBack: NestInterceptor = { intercept: (_, next) => next.handle().pipe(catchError(() => of('early'))) };
+const fallsBackToList: NestInterceptor = { intercept: (_, next) => next.handle().pipe(catchError(() => of([]))) };
 const detaches: NestInterceptor = {
   intercept: (_, next) => {
     next.handle().subscribe();
@@ -71,6 +73,7 @@ export function earlyInterceptorCases(system: System): void {
     requestCases(system);
     transportCases(system);
   });
+  failedInterceptorCases(system);
 }
 
 async function expectShutdownToWait(app: { close(): unknown }): Promise<void> {
@@ -195,10 +198,9 @@ function requestCases(system: System): void {
       ['the timeoutMs of a call', Respond(Ask, limit), request],
       ['the timeoutMs of a stream', Respond(List, limit), read],
       ['the timeoutMs of an upload', Respond(Store, limit), (bus, payload) => bus.upload(Store, payload, [])],
-      ['the deadline of a failed call', Respond(Ask), requestWithin],
     ])('still aborts it at %s', async (_, decorator, send) => {
-      const bus = await system.native([[intercepted(decorator), follow]]);
-      await expect(send(bus, 'a')).rejects.toThrow('Timeout has occurred');
+      const bus = await system.native([[intercepted(decorator, [fallsBackToList, timesOut]), follow]]);
+      await send(bus, 'a');
       await until('it is aborted', () => method.started.includes('aborted'), 5_000);
     });
 

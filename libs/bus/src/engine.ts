@@ -29,6 +29,7 @@ export { storedRecurrence } from './queues/job-store/schedules/stored-recurrence
 export { statusOf as storedJobStatus } from './queues/job-store/stored-job.js';
 export { manualTick } from './queues/log-store/schedules/manual-tick.js';
 export { continueAfterResponse, untilSlotIsFree } from './core/messages/early-responses.js';
+export { InnerSignal } from './core/messages/inner-signal.js';
 export { SharedSlots } from './consume/shared-slots.js';
 export { reportDuplicateCheck } from './consume/skipped-duplicates.js';
 export { type RequestWatch, watchRequest } from './core/messages/request-watch.js';
@@ -95,7 +96,7 @@ export { HEADER, isUserHeader } from './core/messages/headers.js';
 export { type BusLimits, resolveLimits } from './core/options/limits.js';
 export type { PlannedAcl, PlannedGroup, PlannedResources, PlannedTopic } from './core/port/resources.js';
 export { ShutdownDeadline } from './core/shutdown-deadline.js';
-export { probeServers, watchForOutage } from './lifecycle/outage-watch.js';
+export { extendWhileResponding, probeServers, watchForOutage } from './lifecycle/outage-watch.js';
 export { SetUpWaits } from './core/set-up-waits.js';
 export { IdleWaiter, unlessAborted, waitAtMost } from './core/waiting.js';
 export {

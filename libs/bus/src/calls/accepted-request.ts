@@ -12,7 +12,7 @@ import {
   idHeader,
   parseReplyTo,
 } from '../core/messages/headers.js';
-import { afterRemainingWork, keepsDeadline } from '../core/messages/early-responses.js';
+import { afterRemainingWork } from '../core/messages/early-responses.js';
 import { DeliveredMessage } from '../core/messages/message.js';
 import type { RepeatReason } from '../core/monitoring/observer.js';
 import type { CancellationListener } from './cancellation-listener.js';
@@ -126,12 +126,9 @@ export function watchCancellation(
   return {
     ignoreDeadline: () => timer?.cancel(),
     end: () => {
-      if (!keepsDeadline(delivery)) timer?.cancel();
+      timer?.cancel(); // After a successful response, the caller may rely on the remaining work.
       cancellations.forget(id);
-      afterRemainingWork(delivery, () => {
-        timer?.cancel();
-        consumer.untrack(message);
-      });
+      afterRemainingWork(delivery, () => consumer.untrack(message));
     },
   };
 }

@@ -129,6 +129,7 @@ export class HandlerConsumer implements RegisteredHandler {
     this.failureLog = new FailureLog(deps.logger, name, group, queue, spec.observer);
     if (spec.isFromDefault && mode.kind === 'group') this.#newGroup = new NewGroupWarning(deps, spec, mode.group);
     this.#hung = new HungRuns(deps.clock, spec, this.#running, this.failureLog);
+    this.blockers.watch(this.#hung.problem);
     if (!Number.isInteger(concurrency) || concurrency < 1 || concurrency > CONCURRENCY_MAX) {
       throw new TrunklineError('MISUSE', `${name}: concurrency must be an integer from 1 to 10000, got ${concurrency}`);
     }
@@ -156,9 +157,12 @@ export class HandlerConsumer implements RegisteredHandler {
     if (this.spec.transactional === true) requireTransactions(this.name, engineOf(this.deps.engine, this.spec.channel));
   }
 
-  ready(): Promise<void> {
+  async ready(): Promise<void> {
+    const { operations, startPolicy, shutdownDeadline } = this.deps;
     this.activate();
-    return this.deps.operations.track(this.name, this.start.ready());
+    await operations.track(this.name, this.start.ready());
+    if (this.start.state === 'cancelled' && startPolicy.isBackground && shutdownDeadline.hasStarted)
+      throw new TrunklineError('CLOSED', `${this.name}: the shutdown began before the handler had started`);
   }
 
   /** Ends a {@link hold}. */
@@ -267,7 +271,7 @@ export class HandlerConsumer implements RegisteredHandler {
   track(message: DeliveredMessage): void {
     message.isRuntimeUntested = this.#isRuntimeUntested;
     this.#running.add(message);
-    this.#hung.watch();
+    this.#hung.watch(message);
     this.#stopping?.drain.add(message);
   }
 

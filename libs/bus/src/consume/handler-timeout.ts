@@ -13,7 +13,7 @@ import type { Handle, Handler } from './intercepted-handler.js';
 import type { HandlerObserver } from './handler-observer.js';
 
 /** How long a handler may take to react to its aborted signal before health reports it. */
-const REACTION_MS = 1_000;
+export const REACTION_MS = 1_000;
 
 const overdueTimes = new WeakMap<Delivery, number>();
 

@@ -5,7 +5,7 @@ import { positionOf } from '../core/messages/log-position.js';
 import type { DeliveredMessage } from '../core/messages/message.js';
 import type { ConsumerSpec } from './consumer-spec.js';
 import type { FailureLog } from './failure-log.js';
-import { overdueAtMs } from './handler-timeout.js';
+import { REACTION_MS, overdueAtMs } from './handler-timeout.js';
 
 const CHECK_MS = 1_000;
 /** How long a run without `timeoutMs` may take before it is logged. A request's time counts from its abort. */
@@ -18,6 +18,8 @@ export class HungRuns {
   readonly #kind: keyof typeof LIMITS_MS;
   readonly #firstSeenMs = new WeakMap<DeliveredMessage, number>();
   readonly #logged = new WeakSet<DeliveredMessage>();
+  /** The runs that have outlasted their interceptors, each with the time by which it should have reacted. */
+  readonly #outlasting = new Map<DeliveredMessage, number>();
   #timer: Timer | undefined;
   #delayMs = Infinity;
 
@@ -39,9 +41,28 @@ export class HungRuns {
     return undefined;
   }
 
+  /** For health: describes the oldest run that outlasts its interceptors. */
+  readonly problem = (): string | undefined => {
+    const [[message, overdueMs = Infinity] = []] = this.#outlasting;
+    if (message === undefined || this.clock.monotonicMs() < overdueMs) return undefined;
+    return `the handler of ${positionOf(message.delivery)} outlasted its interceptors' timeout and is still running; it must observe message.signal`;
+  };
+
   /** Call when a run starts. */
-  watch(): void {
+  watch(message: DeliveredMessage): void {
+    message.onOverdue = this.#onOverdue;
     if (this.#delayMs > CHECK_MS) this.#schedule(CHECK_MS);
+  }
+
+  readonly #onOverdue = (message: DeliveredMessage, ended: Promise<unknown>): void => {
+    if (!this.#outlasting.has(message)) this.#outlasting.set(message, this.clock.monotonicMs() + REACTION_MS);
+    void ended.then(() => this.#outlasting.delete(message));
+    this.watch(message);
+  };
+
+  #overdueAtMs(message: DeliveredMessage): number | undefined {
+    const [outlastedMs, timedOutMs] = [this.#outlasting.get(message), overdueAtMs(message.delivery)];
+    return outlastedMs === undefined ? timedOutMs : Math.min(outlastedMs, timedOutMs ?? Infinity);
   }
 
   /** See `SubscriptionOptions`. An engine may have delivered a copy of what it passes here. */
@@ -52,7 +73,7 @@ export class HungRuns {
         run.offset === offset && run.partition === partition && run.channel === channel && run.insertion === insertion,
     );
     // An abandoned run of the same message may still be there.
-    return runs.length > 0 && runs.every(({ delivery }) => nowMs >= (overdueAtMs(delivery) ?? Infinity));
+    return runs.length > 0 && runs.every((run) => nowMs >= (this.#overdueAtMs(run) ?? Infinity));
   };
 
   close(): void {
@@ -83,7 +104,7 @@ export class HungRuns {
     if (this.#kind === 'request' && !message.isAborted && !hasResponded) return Infinity;
     if (!this.#firstSeenMs.has(message)) this.#firstSeenMs.set(message, nowMs);
     const limitMs = hasResponded ? RESPONDED_LIMIT_MS : LIMITS_MS[this.#kind];
-    return overdueAtMs(message.delivery) ?? this.#firstSeenMs.get(message)! + limitMs;
+    return this.#overdueAtMs(message) ?? this.#firstSeenMs.get(message)! + limitMs;
   }
 
   #report(message: DeliveredMessage): void {
@@ -92,10 +113,12 @@ export class HungRuns {
   }
 
   /** The limit that a hung run has passed, and the remedy. */
-  #limitOf({ delivery }: DeliveredMessage): string {
+  #limitOf(message: DeliveredMessage): string {
+    const { delivery } = message;
+    const remedy = 'the handler must observe message.signal';
+    if (this.#outlasting.has(message)) return `its interceptors' timeout; ${remedy}`;
     if (remainingWork(delivery) !== undefined)
       return `${RESPONDED_LIMIT_MS / 1_000} s, although its interceptors have ended; it keeps its slot until its method returns`;
-    const remedy = 'the handler must observe message.signal';
     if (this.#kind === 'request') return `its caller stopped waiting; ${remedy}`;
     if (overdueAtMs(delivery) !== undefined) return `its timeoutMs; ${remedy}`;
     return `${LIMITS_MS[this.#kind] / 1_000} s; set timeoutMs to the longest time that it may take`;

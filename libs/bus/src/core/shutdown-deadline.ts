@@ -9,6 +9,8 @@ export const FLUSH_MS = 2_500;
 const CLEANUP_MS = 7_000;
 const CLEANUP_MS_MIN = 300;
 const POLL_MS = 50;
+/** For an engine that does not state one. */
+const DELIVERY_TIMEOUT_MS = 30_000;
 /** An outage counts as current for this long after it was last seen. */
 const OUTAGE_MS = 1_000;
 
@@ -23,8 +25,18 @@ export class ShutdownDeadline {
 
   constructor(private readonly deps: { readonly engine: BusEngine; readonly clock: Clock; readonly logger: Logger }) {}
 
+  get hasStarted(): boolean {
+    return this.#atMs !== undefined;
+  }
+
   get remainingMs(): number {
     return this.#hasEnded || this.#atMs === undefined ? 0 : this.#atMs - this.deps.clock.monotonicMs();
+  }
+
+  /** How long a send may take while the server responds. */
+  get deliveryTimeoutMs(): number {
+    const { deliveryTimeoutMs, setUpTimeouts } = this.deps.engine.capabilities;
+    return setUpTimeouts?.deliveryMs || deliveryTimeoutMs || DELIVERY_TIMEOUT_MS;
   }
 
   /** Only the first call has an effect. `elapsedMs` is how long the application has been shutting down. */
@@ -34,8 +46,8 @@ export class ShutdownDeadline {
   }
 
   /** Leaves time to wait for `drainMs` from now, and to flush after that. */
-  extend(drainMs: number): void {
-    if (this.#atMs !== undefined) this.#atMs = Math.max(this.#atMs, this.deps.clock.monotonicMs() + drainMs + FLUSH_MS);
+  extend(drainMs: number, flushMs = FLUSH_MS): void {
+    if (this.#atMs !== undefined) this.#atMs = Math.max(this.#atMs, this.deps.clock.monotonicMs() + drainMs + flushMs);
   }
 
   markOutage(): void {

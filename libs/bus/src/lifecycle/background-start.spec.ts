@@ -205,3 +205,12 @@ it('starts as usual on an engine that cannot retry its start', async () => {
   await bus.start();
   expect(bus.health().status).toBe('up');
 });
+
+it('rejects the ready() of a worker if the shutdown begins before the server is up', async () => {
+  const bus = create();
+  const worker = bus.work(Jobs, () => {});
+  await bus.start();
+  const ready = worker.ready().catch((reason: unknown) => reason);
+  await Promise.all([bus.handlerControl.stop(), harness.pass(1_000)]);
+  expect(await ready).toMatchObject({ code: 'CLOSED' });
+});

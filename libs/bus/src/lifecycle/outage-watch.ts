@@ -31,6 +31,21 @@ export async function probeServers(engine: BusEngine, service: string): Promise<
 }
 
 /**
+ * Keeps the deadline ahead until `done` settles, for as long as `responds` resolves with true. Sends and calls then end by
+ * their own timeouts, and an outage still ends them within `FLUSH_MS`.
+ */
+export async function extendWhileResponding(
+  deadline: ShutdownDeadline,
+  done: Promise<unknown>,
+  responds: () => Promise<boolean>,
+): Promise<void> {
+  while (!(await deadline.poll(done, 0)) && deadline.remainingMs > 0) {
+    if (deadline.remainingMs < FLUSH_MS && (await responds())) deadline.extend(0);
+    await deadline.poll(done, TICK_MS);
+  }
+}
+
+/**
  * Calls `onOutage` repeatedly if there is an outage at the deadline, until that ends or `closed` resolves. Nest closes a bus
  * or a client only after its HTTP requests and hooks have ended, so their waits must be ended first. `probe` resolves with
  * undefined unless it finds a fault. `onOutage` returns whether the watch must continue. `isRepeat` marks its

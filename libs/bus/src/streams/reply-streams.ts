@@ -50,7 +50,7 @@ export class ReplyStreams implements ReplyStreamer {
   ): Promise<void> {
     const { deps, call } = this;
     const { message } = request;
-    const release = await deps.streamSlots.acquire(message.signal);
+    const release = await deps.streamSlots.acquire(message.unreadSignal);
     try {
       await deps.inbox.open();
       // Without a slot the request has been aborted, which the response reports to its caller.

@@ -68,7 +68,7 @@ export class StreamResponse<Req, Item, ReqIn, ItemIn> {
     const { message } = this.request;
     this.deps.inbox.receive(this.#id, (frame) => this.#receive(frame));
     const onAbort = (): void => this.#onCredit?.();
-    message.signal.addEventListener('abort', onAbort, { once: true });
+    message.unreadSignal.addEventListener('abort', onAbort, { once: true });
     const startedMs = this.deps.clock.monotonicMs();
     this.#scheduleHeartbeat();
     try {
@@ -82,7 +82,7 @@ export class StreamResponse<Req, Item, ReqIn, ItemIn> {
       if (!this.#isCancelled()) this.#fail(this.#sendError ?? reason);
     } finally {
       this.#heartbeatTimer?.cancel();
-      message.signal.removeEventListener('abort', onAbort);
+      message.unreadSignal.removeEventListener('abort', onAbort);
       this.deps.inbox.forget(this.#id);
     }
     await this.#firstSent;
@@ -143,7 +143,7 @@ export class StreamResponse<Req, Item, ReqIn, ItemIn> {
   /** Settles as `result` does, or rejects with the abort reason if that comes first. */
   #orAbort<T>(result: Promise<T>): Promise<T> {
     const { message } = this.request;
-    const { signal } = message;
+    const { unreadSignal: signal } = message; // A failure of the interceptors aborts only the handler's own signal.
     return new Promise<T>((resolve, reject) => {
       const onAbort = (): void => reject(message.aborted ?? new TrunklineError('ABORTED', this.call.name));
       if (signal.aborted) onAbort();

@@ -25,7 +25,7 @@ export function fastPathOverrides(
 ): object {
   const intercept: Intercept = (interceptors, args, instance, callback, next, type) => {
     if (interceptors.length === 0) return next();
-    const run = new InterceptedRun(interceptors, args, next);
+    const run = new InterceptedRun(interceptors, args, next, { message: args[1], isCall });
     const intercepted = consumer.intercept(run.interceptors, args, instance, callback, run.next, type);
     return interceptedResult(run, intercepted, isCall ? args[1] : undefined);
   };

@@ -1,6 +1,6 @@
 import type { CallHandler, ExecutionContext, NestInterceptor } from '@nestjs/common';
 import { TrunklineError } from '@trunkline/bus';
-import { IdleWaiter, isPromise } from '@trunkline/bus/engine';
+import { IdleWaiter, InnerSignal, isPromise } from '@trunkline/bus/engine';
 import { Observable, isObservable } from 'rxjs';
 import { tapped } from './observables.js';
 
@@ -27,9 +27,24 @@ export class InterceptedRun {
   /** The method's calls, and the interceptors and subscriptions that may still call it. */
   #pending = 0;
   #calls = 0;
+  #runningCalls = 0;
+  readonly #callsEnded = new IdleWaiter(() => this.#runningCalls === 0);
+  /** The subscriptions that an interceptor has given up. */
+  #unsubscribed = 0;
   #hasFailed = false;
+  /** Empty once they are released. */
+  readonly #signals: InnerSignal[];
+  readonly #isCall: boolean;
 
-  constructor(interceptors: readonly unknown[], args: readonly unknown[], method: Next) {
+  /** `message` is an array for a batch. Call `failed` or `finished` afterwards. */
+  constructor(
+    interceptors: readonly unknown[],
+    args: readonly unknown[],
+    method: Next,
+    { message, isCall }: { readonly message: unknown; readonly isCall: boolean },
+  ) {
+    this.#signals = InnerSignal.acquire(message);
+    this.#isCall = isCall;
     this.interceptors = interceptors.map((each) => this.#counted(each as NestInterceptor));
     this.#method = method;
     runs.set(args, this);
@@ -48,15 +63,49 @@ export class InterceptedRun {
   }
 
   /**
-   * Call when the interceptors have failed. One of them may still call the method from a promise, such as that of a
-   * transaction. Once the run has ended, that call is rejected, because it would overlap the next attempt.
+   * Call when the whole chain of interceptors has failed. It aborts the signal of a running method. An interceptor may still
+   * call the method from a promise, such as that of a transaction. That call is rejected.
    */
-  failed(): void {
-    void this.ended().then(() => (this.#hasFailed = true));
+  failed(reason: unknown): void {
+    this.#hasFailed = true;
+    if (this.#runningCalls === 0) this.finished();
+    else for (const signal of this.#signals.splice(0)) signal.fail(reason, this.#callsEnded.wait());
+  }
+
+  /** Call when the interceptors have ended in any other way. A running method continues. */
+  finished(): void {
+    const signals = this.#signals.splice(0);
+    const release = (): void => signals.forEach((signal) => signal.release());
+    if (this.#runningCalls === 0) release();
+    else void this.#callsEnded.wait().then(release);
   }
 
   /** Nest must call this instead of the method. */
-  readonly next: Next = async () => {
+  readonly next: Next = () =>
+    this.#unsubscribed > 0 && this.#runningCalls > 0 && !this.#isCall ? this.#afterEarlierCalls() : this.#call();
+
+  /**
+   * With `timeout()` and `retry()`, the earlier try is still running. A job or event must not run twice at once. A request
+   * may, as on Nest's own transports, because its caller is waiting.
+   */
+  async #afterEarlierCalls(): Promise<unknown> {
+    const unsubscribed = this.#unsubscribed;
+    const end = this.#begin();
+    try {
+      while (this.#runningCalls > 0) {
+        const ended = this.#callsEnded.wait();
+        for (const signal of this.#signals) signal.reportOverdue(ended);
+        await ended;
+        if (this.#unsubscribed > unsubscribed)
+          throw new TrunklineError('ABORTED', 'the handler was not started, because its interceptors stopped waiting');
+      }
+      return this.#call();
+    } finally {
+      end();
+    }
+  }
+
+  async #call(): Promise<unknown> {
     if (this.#hasFailed)
       throw new TrunklineError('ABORTED', 'the handler was not started, because its interceptors had already failed');
     const end = this.#begin();
@@ -66,6 +115,7 @@ export class InterceptedRun {
     };
     const error = (reason: unknown): void => record({ isFailure: true, reason });
     this.outcome = undefined;
+    this.#runningCalls += 1;
     try {
       const result = await this.#method();
       if (isObservable(result)) return tapped(result, { error, complete: () => record(SUCCESS) });
@@ -75,9 +125,11 @@ export class InterceptedRun {
       error(reason);
       throw reason;
     } finally {
+      this.#runningCalls -= 1;
+      this.#callsEnded.changed();
       end();
     }
-  };
+  }
 
   #counted(interceptor: NestInterceptor): NestInterceptor {
     return {
@@ -96,8 +148,16 @@ export class InterceptedRun {
     const results = next.handle(); // Nest captures the async context here.
     return new Observable((subscriber) => {
       const end = this.#begin();
-      subscriber.add(end);
-      return tapped(results, { error: end, complete: end }).subscribe(subscriber);
+      let hasSettled = false;
+      const settle = (): void => {
+        hasSettled = true;
+        end();
+      };
+      subscriber.add(() => {
+        if (!hasSettled) this.#unsubscribed += 1;
+        end();
+      });
+      return tapped(results, { error: settle, complete: settle }).subscribe(subscriber);
     });
   }
 

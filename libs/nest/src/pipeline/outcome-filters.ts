@@ -1,5 +1,6 @@
 import { type ArgumentsHost, HttpException, HttpStatus, Logger } from '@nestjs/common';
 import { BatchFailed, CallFailed, Reject, RetryLater } from '@trunkline/bus';
+import { InnerSignal } from '@trunkline/bus/engine';
 import { types } from 'node:util';
 import { FilterResponse } from '../errors.js';
 import type { FilterChain, NestInternals } from './nest-internals.js';
@@ -27,7 +28,7 @@ export function filterRunner(label: string): RunFilters {
       const result = await invoke();
       // Microservice filters return observables, and rethrow through them.
       const value = await resultOf(result);
-      if (result !== undefined && !isFailure(value, reason)) {
+      if (result !== undefined && !isFailure(value, reason) && !InnerSignal.mayHaveStopped(message)) {
         reportHandledError(message);
         return value;
       }

@@ -21,13 +21,16 @@ export async function interceptedResult(
     if (isObservable(result)) result = await lastValueFrom(result, { defaultValue: undefined });
   } catch (reason) {
     failure = { reason };
-    run.failed();
   }
+  const earlier = run.outcome;
+  if (failure === undefined) run.finished();
+  else run.failed(failure.reason);
   if (run.isRunning) {
     if (request === undefined) await run.ended();
-    else continueAfterResponse(request, run.ended(), failure !== undefined);
+    else continueAfterResponse(request, run.ended());
   }
-  const { outcome } = run;
+  // As with `timeoutMs`, it does not matter what a method does after its signal was aborted.
+  const outcome = failure === undefined ? run.outcome : earlier;
   if (outcome?.isFailure === true && isPreserved(outcome.reason) && !isPreserved(failure?.reason)) throw outcome.reason;
   if (failure !== undefined) throw failure.reason;
   return result;

@@ -29,27 +29,37 @@ function followMethods(consumer: NestInternals['interceptorsConsumer']): void {
     const context = args[1];
     if (interceptors.length === 0 || !isHandlerContext(context))
       return intercept(interceptors, args, instance, callback, next, type);
-    const run = new InterceptedRun(interceptors, args, next);
-    return intercept(run.interceptors, args, instance, callback, run.next, type).then((results) =>
-      isObservable(results) ? outlasted(results, run, context) : results,
+    const { message } = context;
+    const run = new InterceptedRun(interceptors, args, next, { message, isCall: !isEventContext(context) });
+    return intercept(run.interceptors, args, instance, callback, run.next, type).then(
+      (results) => {
+        if (isObservable(results)) return outlasted(results, run, context);
+        run.finished();
+        return results;
+      },
+      (reason: unknown) => {
+        run.failed(reason);
+        throw reason;
+      },
     );
   };
 }
 
 /** The results of an event end when its method does. Those of a request do not wait, but it keeps its slot. */
 function outlasted(results: Observable<unknown>, run: InterceptedRun, context: HandlerContext): Observable<unknown> {
-  const end = (notify: () => void, hasFailed = false): void => {
+  const end = (notify: () => void): void => {
+    run.finished();
     if (!run.isRunning) return notify();
     if (isEventContext(context)) return void run.ended().then(notify);
-    continueAfterResponse(context.message, run.ended(), hasFailed);
+    continueAfterResponse(context.message, run.ended());
     notify();
   };
   return new Observable((subscriber) => {
     const subscription = results.subscribe({
       next: (value) => subscriber.next(value),
       error: (reason: unknown) => {
-        run.failed();
-        end(() => subscriber.error(reason), true);
+        run.failed(reason);
+        end(() => subscriber.error(reason));
       },
       complete: () => end(() => subscriber.complete()),
     });

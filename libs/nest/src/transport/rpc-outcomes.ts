@@ -2,7 +2,7 @@ import { type ArgumentsHost, Logger } from '@nestjs/common';
 import { BaseRpcExceptionFilter, KafkaRetriableException, RpcException } from '@nestjs/microservices';
 import { RpcExceptionsHandler } from '@nestjs/microservices/exceptions/rpc-exceptions-handler.js';
 import { Reject, RetryLater } from '@trunkline/bus';
-import { watchRequest } from '@trunkline/bus/engine';
+import { InnerSignal, watchRequest } from '@trunkline/bus/engine';
 import { Observable, isObservable, of, throwError } from 'rxjs';
 import type { FilterChain } from '../pipeline/nest-internals.js';
 import { filtersOfOutcomes, isFailure, isTranslation, withFilters } from '../pipeline/outcome-filters.js';
@@ -96,7 +96,7 @@ function runFilters(
         },
         error: (thrown: unknown) => (isEvent ? onFilterError(thrown) : subscriber.error(thrown)),
         complete: () => {
-          if (!isHandled) return useDefault();
+          if (!isHandled || (isEvent && InnerSignal.mayHaveStopped(context.message))) return useDefault();
           if (isEvent) reportHandledError(context);
           subscriber.complete();
         },

@@ -3,16 +3,14 @@ import type { Delivery } from '../engine.js';
 import { DeliveredMessage } from './message.js';
 
 const runs = new WeakMap<Delivery, Promise<void>>();
-const failedRequests = new WeakSet<Delivery>();
 
 /**
  * Keeps a request's slot after its response, and makes a shutdown wait, until `ended` resolves. Call it before the handler
- * returns. `ended` must not reject. `hasFailed` says whether the response is an error.
+ * returns. `ended` must not reject.
  */
-export function continueAfterResponse(message: unknown, ended: Promise<void>, hasFailed: boolean): void {
+export function continueAfterResponse(message: unknown, ended: Promise<void>): void {
   if (!(message instanceof DeliveredMessage)) return;
   const { delivery } = message;
-  if (hasFailed) failedRequests.add(delivery);
   const all: Promise<void> = Promise.all([runs.get(delivery), ended]).then(() => {
     if (runs.get(delivery) === all) runs.delete(delivery);
   });
@@ -22,11 +20,6 @@ export function continueAfterResponse(message: unknown, ended: Promise<void>, ha
 /** The work of a request that continues after its response, if there is any. */
 export function remainingWork(delivery: Delivery): Promise<void> | undefined {
   return runs.get(delivery);
-}
-
-/** Whether the caller's deadline aborts the remaining work. After a successful response, the caller may rely on that work. */
-export function keepsDeadline(delivery: Delivery): boolean {
-  return failedRequests.has(delivery);
 }
 
 /** Calls `end` once a request has no remaining work, which is usually immediately. */

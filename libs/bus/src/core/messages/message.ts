@@ -145,6 +145,10 @@ export class DeliveredMessage implements Message, Placed {
   declare duplicateCheck?: { readonly isDuplicate: boolean; readonly hasOwnKey: boolean };
   /** What its handler threw, if a framework replaces that with a response. */
   declare maskedError?: unknown;
+  /** See `InnerSignal`. */
+  declare inner?: { readonly signal: AbortSignal };
+  /** Reports to its consumer that the run has outlasted its interceptors, until `ended` resolves. */
+  onOverdue: ((message: DeliveredMessage, ended: Promise<unknown>) => void) | undefined;
   #job: RunningJob | undefined;
   #key: string | null | undefined;
   #headers: MessageHeaders | undefined;
@@ -249,7 +253,7 @@ export class DeliveredMessage implements Message, Placed {
   get signal(): AbortSignal {
     this.signals.wasObtained = true;
     if (this.isAborted) this.signals.wasNoticed = true;
-    return this.unreadSignal;
+    return this.inner?.signal ?? this.unreadSignal;
   }
 
   /** Shared with its copies. */

@@ -11,8 +11,8 @@ export function checkedTimeout(what: string, timeoutMs: number): number {
 const handlerTimeouts = new WeakSet<TrunklineError>();
 
 /** The error of a run that exceeded its own time limit. */
-export function handlerTimedOut(detail: string): TrunklineError {
-  const error = new TrunklineError('TIMED_OUT', detail);
+export function handlerTimedOut(detail: string, cause?: unknown): TrunklineError {
+  const error = new TrunklineError('TIMED_OUT', detail, cause === undefined ? {} : { cause });
   handlerTimeouts.add(error);
   return error;
 }
