@@ -31,11 +31,10 @@ export function addShutdownSteps(shutdown: Shutdown, components: Components, fea
   shutdown.add('finishRuns', (drainMs) => components.delays.close(drainMs));
 
   shutdown.add('flush', (drainMs) => {
-    const waitMs = Math.max(0, Math.min(drainMs, deadline.remainingMs - AFTER_CALLS_MS));
     const responded = async (): Promise<void> => {
       for (const each of [validator, claimOrder, ...callers]) await each?.idle();
     };
-    return asPending(waitAtMost(clock, waitMs, responded()));
+    return deadline.wait(shutdown.whileResponding(asPending(waitAtMost(clock, drainMs, responded()))), AFTER_CALLS_MS);
   });
   for (const each of callers) shutdown.add('flush', () => each.close());
   shutdown.add('flush', (drainMs) => shutdown.sends.flush(Math.max(drainMs, ACCEPTS_SENDS_MS)));

@@ -2,10 +2,12 @@ import type { BusContext } from '../core/context.js';
 import { TrunklineError } from '../core/errors/error.js';
 import type { PendingOperations } from '../core/pending-operations.js';
 import type { SetUpWaits } from '../core/set-up-waits.js';
-import type { ShutdownDeadline } from '../core/shutdown-deadline.js';
-import { IdleWaiter } from '../core/waiting.js';
+import { FLUSH_MS, type ShutdownDeadline } from '../core/shutdown-deadline.js';
+import { IdleWaiter, waitAtMost } from '../core/waiting.js';
 import type { SendBatcher } from '../send/send-batcher.js';
 import { GivenUpLog } from './given-up-log.js';
+
+const CHECK_MS = 250;
 
 export interface ShutdownDependencies extends Pick<BusContext, 'service' | 'engine' | 'clock' | 'logger'> {
   readonly batcher: SendBatcher;
@@ -22,7 +24,6 @@ export class LastSends {
   #calls = 0;
   readonly #idle = new IdleWaiter(() => this.#calls === 0);
   #acceptsUntilMs: number | undefined;
-  #oldest: object | undefined;
 
   constructor(private readonly deps: ShutdownDependencies) {
     const message = 'shutdown gave up sends at its deadline; they may not have been stored';
@@ -47,12 +48,28 @@ export class LastSends {
     return this.#idle.wait();
   }
 
-  /** Returns the oldest pending batch, set-up or step, if it was also the oldest at the previous call. */
-  findStalled(): object | undefined {
+  /** Whether a send is waiting for the engine, a codec or the claim store. */
+  get areWaiting(): boolean {
+    return this.#oldest !== undefined;
+  }
+
+  /**
+   * After the deadline, gives up the sends once one has waited for the delivery timeout. A codec or a claim store may have
+   * no timeout of its own.
+   */
+  async enforceTimeout(until: Promise<unknown>): Promise<void> {
+    const { clock, shutdownDeadline: deadline } = this.deps;
+    let [oldest, sinceMs] = [this.#oldest, clock.monotonicMs()];
+    while (!(await waitAtMost(clock, CHECK_MS, until))) {
+      if (this.#oldest !== oldest) [oldest, sinceMs] = [this.#oldest, clock.monotonicMs()];
+      const isOverdue = oldest !== undefined && clock.monotonicMs() - sinceMs >= deadline.deliveryTimeoutMs;
+      if (isOverdue && deadline.remainingMs <= FLUSH_MS) this.giveUp();
+    }
+  }
+
+  get #oldest(): object | undefined {
     const { batcher, setUps, sendSteps } = this.deps;
-    const before = this.#oldest;
-    this.#oldest = batcher.oldestBatch ?? setUps.oldest ?? sendSteps.oldest;
-    return before === this.#oldest ? before : undefined;
+    return sendSteps.oldest ?? setUps.oldest ?? batcher.oldestBatch;
   }
 
   /** The last call also logs the sends that it cannot reject, such as those in an interceptor. */

@@ -16,8 +16,8 @@ const Unused = topic('unused', text());
 const stall = () => new Promise<never>(() => {});
 const STALLED_CLAIMS = { overBytes: 100, put: stall, get: stall };
 
-/** A started bus whose engine responds to sends and to `close` only after `outageMs`, and takes 10 ms for a send. A frozen one does not respond to probes either. */
-async function inOutage(outageMs: number, deliveryTimeoutMs?: number, isFrozen = false) {
+/** A started bus whose engine responds to sends and to `close` only after `outageMs`, and takes 10 ms for a send. Only one that is not frozen responds to probes. */
+async function inOutage(outageMs: number, deliveryTimeoutMs?: number, isFrozen = true) {
   const world = new BusWorld();
   const { clock, store } = world;
   const [inner, logger] = [new MemoryEngine({ clock, store }), new RecordingLogger()];
@@ -95,7 +95,7 @@ describe('a shutdown in an outage', () => {
 
   it.each([
     ['a first send', () => Promise.resolve(), Unused, 27],
-    ['a further send after a failed one', undefined, Signed, 28],
+    ['a further send after a failed one', undefined, Signed, 27],
   ])('is not held up by a hook that waits for %s', async (_, before, contract, seconds) => {
     const { bus, send, outcome } = await inOutage(120_000);
     const hook = async () => {
@@ -118,7 +118,7 @@ describe('a shutdown in an outage', () => {
   });
 
   it('ends a long series of sends and operations in time, with few warnings', async () => {
-    const { bus, send, outcome } = await inOutage(120_000, undefined, true);
+    const { bus, send, outcome } = await inOutage(120_000);
     const hook = async () => {
       await bus.handlerControl.stop();
       for (let count = 0; count < 30; count++) await send();
@@ -130,31 +130,21 @@ describe('a shutdown in an outage', () => {
   });
 
   it('ends a wait that begins long after the deadline', async () => {
-    const { clock, bus, send, outcome } = await inOutage(120_000, undefined, true);
+    const { clock, bus, send, outcome } = await inOutage(120_000);
     const hook = bus.handlerControl.stop().then(() => sleep(clock, 40_000));
     const sent = hook.then(send);
     const closed = sent.then(() => bus.drain());
     expect(await outcome(closed, sent)).toEqual({ seconds: 40, ...GIVEN_UP });
   });
 
-  it.each([
-    ['the claim store', 'x'.repeat(200), text()],
-    ['a codec', 'a', { ...text(), prepare: () => new Promise<void>(() => {}) }],
-  ])('gives up a send that waits for %s', async (_, value, codec) => {
-    const { bus, outcome } = await inOutage(0);
-    const sent = bus.handlerControl
-      .stop()
-      .then(() => bus.publish(topic('large', codec), value))
-      .catch(({ code }: TrunklineError) => code);
-    const closed = sent.then(() => bus.drain());
-    expect(await outcome(closed, sent)).toEqual({ seconds: 27, ...GIVEN_UP });
-  });
-
   it('gives up a tracked job of a log-based queue', async () => {
     const world = new BusWorld({ jobStore: false });
     const inner = new MemoryEngine({ clock: world.clock, store: world.store, jobStore: false });
     let isDown = false;
-    const engine = wrapEngine(inner, { publish: (messages) => (isDown ? stall() : inner.publish(messages)) });
+    const engine = wrapEngine(inner, {
+      capabilities: { ...inner.capabilities, hasChannel: () => (isDown ? stall() : Promise.resolve(false)) },
+      publish: (messages) => (isDown ? stall() : inner.publish(messages)),
+    });
     const bus = world.bus('shop', { engine });
     const Tracked = queue('tracked', text(), { tracked: true });
     await bus.start();
@@ -167,39 +157,13 @@ describe('a shutdown in an outage', () => {
     expect(code).toBe('ENGINE_UNAVAILABLE');
   });
 
-  it('lets a healthy call finish after it has given up a send', async () => {
-    const { world, clock, bus, send, outcome } = await inOutage(120_000);
-    const Echo = call('echo', { request: text(), reply: text() });
-    const responder = world.bus('responder');
-    responder.respond(Echo, (value) => sleep(clock, 400).then(() => value));
-    await responder.start();
-    const sent = bus.handlerControl.stop().then(send);
-    const hook = sent.then(() => sleep(clock, 100));
-    const reply = hook.then(() => bus.request(Echo, 'a')).catch(String);
-    const closed = reply.then(() => bus.drain());
-    expect((await outcome(closed, reply)).send).toBe('a');
-  });
-
-  it('ends a pending call too if the server responds but a send is stalled', async () => {
-    const { world, bus, send, outcome } = await inOutage(120_000);
-    const Slow = call('slow', { request: text(), reply: text(), timeoutMs: 100_000 });
-    const responder = world.bus('responder');
-    responder.respond(Slow, () => new Promise<string>(() => {}));
-    await responder.start();
-    const requested = bus.request(Slow, 'a').catch(({ code }: TrunklineError) => code);
-    void bus.handlerControl.stop().then(send);
-    const closed = requested.then(() => bus.drain());
-    expect(await outcome(closed, requested)).toMatchObject({ seconds: 27, send: 'CLOSED' });
-  });
-
   it.each<[string, (bus: Bus) => Promise<unknown>]>([
     ['history', (bus) => bus.history(Unused).next()],
     ['dead letters', (bus) => bus.deadLetters('unused.shop').list().next()],
     ['a new handler', (bus) => bus.subscribe(Unused, () => {}).ready()],
     ['a prepared message', async (bus) => await bus.prepared.send([await bus.prepared.create(Unused, 'a')])],
   ])('is not held up by a hook that waits for %s', async (_, operation) => {
-    const { bus, send, outcome } = await inOutage(120_000);
-    void send(); // The server responds, so only a stalled send shows the outage.
+    const { bus, outcome } = await inOutage(120_000);
     const ended = bus.handlerControl.stop().then(() => operation(bus).catch(({ code }: TrunklineError) => code));
     const closed = ended.then(() => bus.drain());
     const { seconds, ...result } = await outcome(closed, ended);
@@ -220,7 +184,7 @@ describe('a shutdown in an outage', () => {
   });
 
   it('has a few seconds for the last send of a slow hook', async () => {
-    const { clock, bus, send, outcome } = await inOutage(62_000);
+    const { clock, bus, send, outcome } = await inOutage(62_000, undefined, false);
     const hook = bus.handlerControl.stop().then(() => sleep(clock, 60_000));
     const sent = hook.then(send);
     expect(
@@ -229,6 +193,70 @@ describe('a shutdown in an outage', () => {
         sent,
       ),
     ).toEqual({ seconds: 62, ...STORED });
+  });
+});
+
+describe('a shutdown while the server responds', () => {
+  const withSlowSends = (untilMs: number) => inOutage(untilMs, undefined, false);
+
+  it.each([
+    ['a hook awaits it', 24_000, true],
+    ['nothing awaits it', 24_000, false],
+    ['it follows a slow hook, and nothing awaits it', 32_000, false],
+  ])('stores a send that takes 20 s if %s', async (_, hookMs, isAwaited) => {
+    const { clock, bus, send, outcome } = await withSlowSends(hookMs + 20_000);
+    const hook = bus.handlerControl.stop().then(() => sleep(clock, hookMs));
+    const sent = hook.then(send);
+    const closed = (isAwaited ? sent : hook).then(() => bus.drain());
+    expect(await outcome(closed, sent)).toEqual({ seconds: hookMs / 1_000 + 20, ...STORED });
+  });
+
+  it.each([true, false])('lets a late call finish beside a slow send (awaited: %s)', async (isAwaited) => {
+    const { world, clock, bus, send, outcome } = await withSlowSends(40_000);
+    const Slow = call('slow', { request: text(), reply: text(), timeoutMs: 20_000 });
+    const responder = world.bus('responder');
+    responder.respond(Slow, (value) => sleep(clock, 8_000).then(() => value));
+    await responder.start();
+    const hook = bus.handlerControl.stop().then(() => sleep(clock, 24_000));
+    void hook.then(send);
+    const reply = hook.then(() => bus.request(Slow, 'a')).catch(String);
+    const closed = (isAwaited ? reply : hook).then(() => bus.drain());
+    expect(await outcome(closed, reply)).toEqual({ seconds: 40, send: 'a', warnings: [] });
+  });
+
+  it('gives up a send after the delivery timeout, if its engine does not', async () => {
+    const { bus, send, outcome } = await withSlowSends(120_000);
+    const sent = send();
+    const { seconds, ...result } = await outcome(bus.drain(), sent);
+    expect(result).toEqual(GIVEN_UP);
+    expect(seconds).toBeGreaterThanOrEqual(30);
+    expect(seconds).toBeLessThan(34);
+  });
+
+  it.each([
+    ['the claim store', 'x'.repeat(200), text()],
+    ['a codec', 'a', { ...text(), prepare: () => new Promise<void>(() => {}) }],
+  ])('gives up a send that has waited for %s for the delivery timeout', async (_, value, codec) => {
+    const { bus, outcome } = await inOutage(0);
+    const sent = bus.handlerControl
+      .stop()
+      .then(() => bus.publish(topic('large', codec), value))
+      .catch(({ code }: TrunklineError) => code);
+    const closed = sent.then(() => bus.drain());
+    expect(await outcome(closed, sent)).toEqual({ seconds: 30, ...GIVEN_UP });
+  });
+
+  it('lets a healthy call finish after it has given up a send', async () => {
+    const { world, clock, bus, send, outcome } = await withSlowSends(120_000);
+    const Echo = call('echo', { request: text(), reply: text() });
+    const responder = world.bus('responder');
+    responder.respond(Echo, (value) => sleep(clock, 400).then(() => value));
+    await responder.start();
+    const sent = bus.handlerControl.stop().then(send);
+    const hook = sent.then(() => sleep(clock, 100));
+    const reply = hook.then(() => bus.request(Echo, 'a')).catch(String);
+    const closed = reply.then(() => bus.drain());
+    expect((await outcome(closed, reply)).send).toBe('a');
   });
 });
 

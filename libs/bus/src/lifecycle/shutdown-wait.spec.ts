@@ -140,3 +140,17 @@ describe('a shutdown during an upload', () => {
     expect(result).toMatchObject({ remoteCode: 'CLOSED', retriable: true });
   });
 });
+
+it.each([
+  [900, []],
+  [5_000, ['Shutdown is waiting for work print (1 running), respond quote (1 running)']],
+])('a shutdown that waits %i ms for handlers logs %j', async (runMs, expected) => {
+  const logger = new RecordingLogger();
+  const bus = world.bus('shop', { logger });
+  for (const { handle } of [PATTERNS.job, PATTERNS.event, PATTERNS.call]) handle(bus, lasting(runMs));
+  await bus.start();
+  const sent = Promise.all([PATTERNS.job.send(bus), PATTERNS.call.send(bus)]);
+  await world.pass(50);
+  await Promise.all([bus.drain(), sent, world.pass(10_000)]);
+  expect(logger.lines).toMatchObject(expected.map((message) => ({ level: 'info', message })));
+});

@@ -1,19 +1,22 @@
 import type { HandlerConsumer } from '../consume/handler-consumer.js';
 import { DEFAULT_DRAIN_MS, SHUTDOWN_WAIT_MS } from '../core/options/run-times.js';
 import { FLUSH_MS } from '../core/shutdown-deadline.js';
+import { waitAtMost } from '../core/waiting.js';
 import type { TopicDiscovery } from '../topics/topic-discovery.js';
 import { GivenUpLog } from './given-up-log.js';
 import { LastSends, type ShutdownDependencies } from './last-sends.js';
-import { probeServers, watchForOutage } from './outage-watch.js';
+import { extendWhileResponding, probeServers, watchForOutage } from './outage-watch.js';
 
 /** The last shutdown hook may have waited for a run's work, so the run gets this long to return. */
 const RUNS_SETTLE_MS = 1_000;
 /** Lets the timers of the runs fire before the wait for them ends. */
 const RUNS_LATE_MS = 50;
+/** A longer wait for handlers is logged. */
+const QUIET_WAIT_MS = 1_000;
 
 /**
  * The phases in their order. Only a graceful shutdown has `handlersStopped`, and it may run more than once. `outage` runs
- * beside the others, from the deadline on, while a server is unreachable or a send is stalled.
+ * beside the others, from the deadline on, while a server is unreachable.
  */
 type Phase = 'handlersStopped' | 'stopTakingWork' | 'finishRuns' | 'flush' | 'close' | 'outage';
 /** `drainMs` is the time that remains for runs and calls. */
@@ -116,6 +119,14 @@ export class Shutdown {
     this.#stopWatching?.();
   }
 
+  /** Lets `step` pass the deadline while `isPending` holds and the servers respond. */
+  whileResponding<T>(step: Promise<T>, isPending = (): boolean => true): Promise<T> {
+    const { engine, service, shutdownDeadline: deadline } = this.deps;
+    const responds = async (): Promise<boolean> => isPending() && (await probeServers(engine, service)) === undefined;
+    void extendWhileResponding(deadline, step, responds);
+    return step;
+  }
+
   #start(drainMs: number | undefined): void {
     this.deps.engine.capabilities.shutdownStarted?.();
     if (this.#stopWatching !== undefined) return;
@@ -123,12 +134,19 @@ export class Shutdown {
     this.#allowRuns(drainMs ?? SHUTDOWN_WAIT_MS);
     const flushed = new Promise<void>((resolve) => (this.#stopWatching = resolve));
     void this.#watchServers(flushed);
+    void this.sends.enforceTimeout(flushed);
+    void waitAtMost(this.deps.clock, QUIET_WAIT_MS, flushed).then((hasEnded) => hasEnded || this.#logAwaitedHandlers());
+  }
+
+  #logAwaitedHandlers(): void {
+    const awaited = [...new Set([...this.#stopped, ...this.#closing])].filter(hasRuns);
+    const names = awaited.map(({ name, running }) => `${name} (${running.size} running)`);
+    if (names.length > 0) this.deps.logger.info(`Shutdown is waiting for ${names.join(', ')}`);
   }
 
   async #watchServers(flushed: Promise<void>): Promise<void> {
     const { engine, service, shutdownDeadline: deadline } = this.deps;
-    // A server can respond and still be unable to store a send, for example while a partition has no leader.
-    const probe = async (): Promise<unknown> => (await probeServers(engine, service)) ?? this.sends.findStalled();
+    const probe = (): Promise<unknown> => probeServers(engine, service);
     await watchForOutage(deadline, flushed, probe, () => {
       void this.#runPhase('outage');
       this.sends.giveUp();
@@ -171,7 +189,9 @@ export class Shutdown {
       deadline.wait(Promise.allSettled([this.#stopping, ...closed])),
       this.#runPhase('finishRuns', untilMs),
     ]);
-    await this.#runPhase('flush', untilMs);
+    const isSending = (): boolean =>
+      this.sends.areWaiting && clock.monotonicMs() < untilMs + deadline.deliveryTimeoutMs;
+    await this.whileResponding(this.#runPhase('flush', untilMs), isSending);
     this.#stopWatching?.();
     if (deadline.remainingMs <= 0) this.sends.giveUp({ isLast: true });
     this.#flushLogs();

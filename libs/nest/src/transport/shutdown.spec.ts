@@ -121,7 +121,7 @@ it('lets the call of an HTTP request outlast the deadline while the server respo
   await Promise.all([client.close(), world.pass(1_000)]);
 });
 
-describe('while the server responds but stores nothing', () => {
+describe('while the server is slow', () => {
   let world: BusWorld;
   let processTimeMs = nodeClock.monotonicMs();
   // The process's time follows the virtual clock, and starts long after the shutdown of any earlier test.
@@ -137,6 +137,7 @@ describe('while the server responds but stores nothing', () => {
     const { clock } = world;
     const [engine, logger] = [new MemoryEngine({ clock }), new RecordingLogger()];
     engine.publish = () => new Promise(() => {});
+    Object.assign(engine.capabilities, { hasChannel: () => new Promise(() => {}) });
     const client = new Client({ service: 'shop', engine, clock, logger });
     const module = drainMs
       ? TrunklineModule.forRoot({ service: 'shop', engine: new MemoryEngine(), drainMs })
@@ -181,6 +182,27 @@ describe('while the server responds but stores nothing', () => {
     }
     expect(await closeWhileEmitting(Subclass, true)).toEqual(GIVEN_UP);
     expect(signals).toEqual(['SIGTERM']);
+  });
+
+  it.each([true, false])('stores a late emit if the server responds (awaited: %s)', async (isAwaited) => {
+    const { clock } = world;
+    const [engine, logger] = [new MemoryEngine({ clock }), new RecordingLogger()];
+    const publish = engine.publish.bind(engine);
+    engine.publish = (messages) => sleep(clock, 15_000).then(() => publish(messages));
+    const client = new TrunklineClient({ service: 'shop', engine, clock, logger });
+    let emitted: Promise<string> | undefined;
+    @Module({ imports: [TrunklineTransportModule], providers: [{ provide: 'client', useValue: client }] })
+    class App {
+      async onModuleDestroy() {
+        await sleep(clock, 24_000);
+        emitted = lastValueFrom(client.emit('signed', 'a')).then(() => 'stored', String);
+        await (isAwaited ? emitted : sleep(clock, 5_000));
+        await client.close();
+      }
+    }
+    const app = await NestFactory.createApplicationContext(App, { logger: false });
+    await Promise.all([app.close(), world.pass(60_000)]);
+    expect({ emitted: await emitted, lines: logger.lines }).toEqual({ emitted: 'stored', lines: [] });
   });
 
   it('leaves a client alone once an application has closed', async () => {

@@ -7,7 +7,9 @@ import {
   IdleWaiter,
   ShutdownDeadline,
   checkKey,
+  extendWhileResponding,
   probeServers,
+  waitAtMost,
   watchForOutage,
 } from '@trunkline/bus/engine';
 import { nodeClock } from '@trunkline/platform';
@@ -20,8 +22,9 @@ import { FailedEmitLog } from './failed-emit-log.js';
 import { RecordClient } from './record-client.js';
 import { BusClient } from './replaces/bus-client.js';
 
-/** Emits that make no progress for this long indicate an outage. */
+/** Emits that make no progress for this long may be in an outage, so the deadline is extended only for one probe. */
 const STALL_MS = 1_000;
+const PROBE_MS = 400;
 /** Each repeat aborts a new connection before it can find that the server is back, so they end after about a second. */
 const OUTAGE_REPEATS_MAX = 200;
 
@@ -241,10 +244,10 @@ export class TrunklineClient extends ClientProxy {
     // A client that is not connected learns nothing new.
     const probe = async (): Promise<unknown> => {
       const probing = this.#connecting?.then((engine) => probeServers(engine, this.#options.service), String);
-      return probing === undefined ? error : (error = (await probing) ?? (this.#isStalled ? 'stalled' : undefined));
+      return probing === undefined ? error : (error = await probing);
     };
     void watchForOutage(this.#startDeadline(elapsedMs), closed, probe, (isRepeat) => {
-      if (isRepeat && (error === 'stalled' || ++repeats > OUTAGE_REPEATS_MAX)) return false;
+      if (isRepeat && ++repeats > OUTAGE_REPEATS_MAX) return false;
       error ??= 'no response';
       this.#closeOnce().catch(() => {});
       this.#closeDeadline?.end();
@@ -268,8 +271,11 @@ export class TrunklineClient extends ClientProxy {
       this.#attempt.abort(new TrunklineError('CLOSED', 'the client was closed before it had connected'));
       this.#attempt = new AbortController();
     }
-    if (!(await deadline.wait(this.#emitted.wait()))) {
-      const { logger = nestLogger() } = this.#options;
+    const { service, clock = nodeClock, logger = nestLogger() } = this.#options;
+    const emitted = this.#emitted.wait();
+    const responds = async (): Promise<boolean> => (await probeServers(this.#records.engine, service)) === undefined;
+    void extendWhileResponding(deadline, waitAtMost(clock, deadline.deliveryTimeoutMs, emitted), responds);
+    if (!(await deadline.wait(emitted))) {
       logger.warn('shutdown gave up emits at its deadline; they may not have been stored', { emits: this.#emitting });
     }
     await this.#disconnect(deadline);
@@ -284,7 +290,8 @@ export class TrunklineClient extends ClientProxy {
     if (application !== undefined)
       deadline.extend(application.startedMs + application.drainMs - nodeClock.monotonicMs());
     deadline.addPending(() => this.#emitting > 0);
-    if (!this.#isStalled) deadline.extendForFlush();
+    if (this.#isStalled) deadline.extend(0, PROBE_MS);
+    else deadline.extendForFlush();
     return deadline;
   }
 
