@@ -39,6 +39,8 @@ export interface ManagedComponents extends FurtherUses {
 export interface HandlerControl {
   /** @internal What an error advises if the bus is used before it has started. */
   startAdvice?: string;
+  /** @internal Called when a handler that takes messages from a group is added. */
+  onGroupHandler?: (() => void) | undefined;
   /**
    * Keeps handlers from consuming until `activate`, including those registered later; `start` does not wait for them. A
    * handler that the application waits for, through `ready()` or a request from this bus, starts early.
@@ -63,6 +65,7 @@ export interface HandlerControl {
 /** The state of a bus. It connects the engine, starts the handlers, and closes both. */
 export class Lifecycle implements HandlerControl {
   startAdvice = 'await bus.start() first';
+  onGroupHandler: (() => void) | undefined;
   readonly #deps: LifecycleDependencies;
   readonly #components: ManagedComponents;
   readonly #start: Start;
@@ -140,6 +143,7 @@ export class Lifecycle implements HandlerControl {
   add(consumer: HandlerConsumer): void {
     consumer.onClose(() => this.#components.shutdown.handlerClosing(consumer));
     if (this.#held !== undefined) consumer.hold();
+    if (consumer.spec.mode.kind === 'group') this.onGroupHandler?.();
     if (this.#state === 'new') return;
     this.#startAlone(consumer, this.#connectedEarly(consumer) ?? this.#connected);
     consumer.start.ready().catch((reason: unknown) => {

@@ -20,7 +20,7 @@ import { DEFAULT_BUS } from '../decorators/handler-metadata.js';
 import { dto } from '../codecs/dto.js';
 import { misuse, toBusError } from '../errors.js';
 import type { DiscoveredHandler } from './explorer.js';
-import { logDisabled, logWhenBound } from './handler-log.js';
+import { logDisabled, logWhenBound, warnOfHandlersInCode } from './handler-log.js';
 import type { HandlerRunner } from '../pipeline/handler-runner.js';
 import { checkSettingNames, applySettings } from './handler-settings.js';
 import { payloadIndex } from '../decorators/parameter-decorators.js';
@@ -40,7 +40,9 @@ export class HandlerBinder {
     private readonly options: TrunklineModuleOptions,
     readonly hooks: TestHooks,
     private readonly runner: HandlerRunner,
-  ) {}
+  ) {
+    if (options.handlers === false) this.#pending.push(() => warnOfHandlersInCode(bus));
+  }
 
   /** The name of the bus. */
   get name(): string {

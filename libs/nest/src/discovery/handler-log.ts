@@ -1,4 +1,4 @@
-import type { RegisteredHandler } from '@trunkline/bus';
+import type { Bus, RegisteredHandler } from '@trunkline/bus';
 import type { Logger } from '@trunkline/kernel';
 import { handlerName, hasSeveralTopics } from '../decorators/handler-target.js';
 import type { DiscoveredHandler } from './explorer.js';
@@ -25,4 +25,22 @@ function describe({ label: where, metadata }: DiscoveredHandler): string {
   if (metadata.kind === 'schedule') return `${where}: schedule ${metadata.name}, ${metadata.when.text}${bus}`;
   const { kind: verb, contract } = metadata;
   return `${where}: ${verb} ${handlerName(contract)}${bus}`;
+}
+
+/**
+ * For a bus with `handlers: false`: warns once of the handlers that are registered in code, now or later. A broadcast
+ * subscriber or a table takes no work from other instances.
+ */
+export function warnOfHandlersInCode(bus: Bus): void {
+  const check = (): void => {
+    const names = bus.health().lanes.flatMap(({ name, group }) => (group === undefined ? [] : name));
+    if (names.length === 0) return;
+    bus.handlerControl.onGroupHandler = undefined;
+    bus.logger.warn(
+      `handlers: false turns off only decorated methods, so this process runs ${names.join(', ')}. ` +
+        'Register such a handler only where it should run, or use a decorator with settings in the handlers option',
+    );
+  };
+  bus.handlerControl.onGroupHandler = check;
+  check();
 }

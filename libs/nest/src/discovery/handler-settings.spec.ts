@@ -3,7 +3,7 @@ import { Injectable } from '@nestjs/common';
 import { Test, type TestingModule } from '@nestjs/testing';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { memory } from '@trunkline/engine-memory';
-import { until } from '@trunkline/testing';
+import { RecordingLogger, until } from '@trunkline/testing';
 import {
   Bus,
   type HandlerSettings,
@@ -13,6 +13,7 @@ import {
   TrunklineModule,
   Work,
   call,
+  cron,
   every,
   fixed,
   json,
@@ -156,3 +157,73 @@ function handlerHealth(name: string) {
   if (found === undefined) throw new Error(`no handler ${name}`);
   return found;
 }
+
+describe('the recurrence of a schedule', () => {
+  @Injectable()
+  class Reports {
+    runs = 0;
+
+    @Schedule('report', cron('0 3 * * *', { timeZone: 'Asia/Tokyo' }))
+    run(): void {
+      this.runs++;
+    }
+  }
+
+  async function startWith(recurrence: unknown): Promise<TestingModule> {
+    const handlers = { report: { recurrence } as HandlerSettings };
+    const imports = [TrunklineModule.forRoot({ service: 'shop', engine: memory(), handlers })];
+    app = await Test.createTestingModule({ imports, providers: [Reports] }).compile();
+    return await app.init();
+  }
+  const textOf = (running: TestingModule) =>
+    (running.get(Bus).handler('schedule report') as { recurrence?: { text: string } }).recurrence?.text;
+
+  it.each([
+    ['* * * * * *', '* * * * * * Asia/Tokyo'],
+    [every(1_000), 'every 1000 ms'],
+  ])("replaces the decorator's with %j", async (recurrence, text) => {
+    const running = await startWith(recurrence);
+    await until('it has run', () => running.get(Reports).runs > 0);
+    expect(textOf(running)).toBe(text);
+  });
+
+  it("stays the decorator's if the setting is missing", async () => {
+    expect(textOf(await startWith(undefined))).toBe('0 3 * * * Asia/Tokyo');
+  });
+
+  it.each(['', 'nightly', 60_000, null, {}])('fails start-up for %j', async (recurrence) => {
+    await expect(startWith(recurrence)).rejects.toThrow('handlers["report"].recurrence');
+    app = undefined;
+  });
+});
+
+describe('handlers: false', () => {
+  async function startApi(onInit: (bus: Bus) => void) {
+    const logger = new RecordingLogger();
+    const imports = [TrunklineModule.forRoot({ service: 'shop', engine: memory(), handlers: false, logger })];
+    const useFactory = (bus: Bus) => ({ onModuleInit: () => onInit(bus) });
+    const providers = [Handlers, { provide: 'setup', inject: [Bus], useFactory }];
+    app = await (await Test.createTestingModule({ imports, providers }).compile()).init();
+    return { bus: app.get(Bus), warnings: () => logger.messages('warn') };
+  }
+
+  it('runs the handlers that are registered in code, and names them in one warning', async () => {
+    const { bus, warnings } = await startApi((starting) => {
+      starting.schedule('report', every(60_000), () => {});
+      starting.respond(PriceOf, () => 7);
+    });
+    bus.work(SendEmail, () => {});
+    expect(await bus.request(PriceOf, 'pen')).toBe(7);
+    expect(warnings()).toEqual([expect.stringContaining('runs work shop.report.schedule, respond price.of.')]);
+  });
+
+  it('warns of a later handler, but not of a broadcast subscriber or a table', async () => {
+    const { bus, warnings } = await startApi((starting) => {
+      starting.subscribe(OrderPlaced, () => {}, { broadcast: true });
+      starting.table(topic('prices', json<number>(), { compact: true, tombstones: true }));
+    });
+    expect(warnings()).toEqual([]);
+    bus.work(SendEmail, () => {});
+    expect(warnings()).toEqual([expect.stringContaining('runs work email.send.')]);
+  });
+});

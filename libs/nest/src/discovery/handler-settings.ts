@@ -1,4 +1,5 @@
-import type { BatchOptions, BreakerOptions, DeliveryOrder, RateLimit, RetryPolicy } from '@trunkline/bus';
+import type { BatchOptions, BreakerOptions, DeliveryOrder, RateLimit, Recurrence, RetryPolicy } from '@trunkline/bus';
+import { TrunklineError, cron } from '@trunkline/bus';
 import type { HandlerMetadata } from '../decorators/handler-metadata.js';
 import { handlerName, isList, targetName } from '../decorators/handler-target.js';
 import { misuse } from '../errors.js';
@@ -6,7 +7,7 @@ import type { DiscoveredHandler } from './explorer.js';
 
 /**
  * Run-time settings that override a handler's decorator. An undefined value keeps the decorator's value. Responders
- * accept `concurrency`, and schedules accept `retry`, `leaseMs` and `drainMs`. A number or boolean may be a string,
+ * accept `concurrency`, and schedules accept `recurrence`, `retry`, `leaseMs` and `drainMs`. A number or boolean may be a string,
  * as `ConfigService` returns it.
  */
 export interface HandlerSettings {
@@ -22,6 +23,8 @@ export interface HandlerSettings {
   readonly breaker?: boolean | Optional<BreakerOptions> | undefined;
   /** Allowed only if the handler's decorator sets `batch`. */
   readonly batch?: Optional<BatchOptions> | undefined;
+  /** The times of a schedule. A string is a cron expression, in the time zone of the decorator's `cron`, or else in UTC. */
+  readonly recurrence?: Recurrence | string | undefined;
 }
 type Optional<Options> = { readonly [Name in keyof Options]?: Options[Name] | undefined };
 
@@ -31,7 +34,7 @@ const ALLOWED_SETTINGS: Readonly<Record<HandlerMetadata['kind'], readonly string
   work: CONSUMER_SETTINGS,
   onJobFailed: ['concurrency', 'from'],
   respond: ['concurrency'],
-  schedule: ['retry', 'leaseMs', 'drainMs'],
+  schedule: ['recurrence', 'retry', 'leaseMs', 'drainMs'],
 };
 /** The settings whose values are strings. All others are numbers or objects of numbers. */
 const STRING_SETTINGS = ['order', 'from'];
@@ -138,6 +141,10 @@ function nameOf(metadata: HandlerMetadata): string {
 }
 
 function withSettings(metadata: HandlerMetadata, settings: HandlerSettings, name: string): HandlerMetadata {
+  if (metadata.kind === 'schedule' && settings.recurrence !== undefined) {
+    const when = recurrenceOf(`handlers["${name}"].recurrence`, settings.recurrence, metadata.when);
+    return withSettings({ ...metadata, when }, { ...settings, recurrence: undefined }, name);
+  }
   const options: Record<string, unknown> = { ...metadata.options };
   for (const [setting, given] of Object.entries(withoutUndefined(settings))) {
     const path = `handlers["${name}"].${setting}`;
@@ -153,6 +160,18 @@ function withSettings(metadata: HandlerMetadata, settings: HandlerSettings, name
     if (!isNoRate) options[setting] = merged; // `perMs` is often a constant, while `count` may be missing from the configuration.
   }
   return { ...metadata, options } as HandlerMetadata;
+}
+
+function recurrenceOf(path: string, given: Recurrence | string, { definition }: Recurrence): Recurrence {
+  if (typeof given !== 'string') {
+    if (typeof given?.next === 'function') return given;
+    throw misuse(`${path} must be a cron expression, cron() or every(), got ${JSON.stringify(given)}`);
+  }
+  try {
+    return cron(given, definition !== undefined && 'timeZone' in definition ? { timeZone: definition.timeZone } : {});
+  } catch (reason) {
+    throw misuse(`${path}: ${TrunklineError.from(reason).detail}`);
+  }
 }
 
 /** Environment variables are strings, whatever type the configuration service claims. */

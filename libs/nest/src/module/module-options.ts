@@ -32,8 +32,8 @@ export interface TrunklineModuleOptions extends Omit<BusOptions, 'clock' | 'rand
    * Settings that override the handlers' decorators, such as `{ 'email.send': { concurrency: 50 } }`. A name that
    * matches no handler fails start-up.
    *
-   * `{ 'email.send': { enabled: false } }` turns one handler off, and `false` turns all of them off, including
-   * schedules. The bus still sends. Default: `true`, which binds every handler as its decorator declares it.
+   * `{ 'email.send': { enabled: false } }` turns one handler off, and `false` turns off all decorated methods, including
+   * schedules. The bus still sends, and still runs a handler that is registered in code, with a warning. Default: `true`, which binds every handler as its decorator declares it.
    */
   readonly handlers?: boolean | Readonly<Record<string, HandlerSettings>>;
   /**
