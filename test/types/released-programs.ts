@@ -19,6 +19,8 @@ export const Mistyped: Topic<string> = Orders.eventKind('mistyped', json<number>
 const Pages = queue('pages', json(), { tracked: true, result: json<number>() });
 const Index = Pages.jobKind('index', json<string>());
 
+// Its type is inferred, so a declaration file must be able to write it.
+export const handle = (bus: Bus) => bus.job(Index, 'home');
 export const ignored = (bus: Bus): Promise<void> => bus.job(Index, 'home').result();
 export const awaited = async (bus: Bus): Promise<void> => await bus.job(Index, 'home').result();
 // @ts-expect-error The handler may have returned nothing.

@@ -98,6 +98,7 @@ export {
   type HistoryOptions,
   idempotent,
   type IdempotentOptions,
+  type IgnorableResult,
   type Interceptor,
   invalidPayload,
   type Items,
