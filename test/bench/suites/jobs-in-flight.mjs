@@ -1,4 +1,4 @@
-// Tracked jobs between two Nest processes with 1, 8 and 200 enqueues in flight, against BullMQ and the last release.
+// Tracked jobs between two Nest processes with 1, 8 and 200 enqueues in flight, against BullMQ and 0.4.0.
 import { FIFTH_RELEASE, whyUnavailable } from '../../upgrade/release.mjs';
 import { BULLMQ_SYSTEMS, reportLoad, selectLoads, startSystem, trunklineSystems } from '../lib/in-flight.mjs';
 
@@ -37,8 +37,8 @@ const LOADS = [
     comparisons: [
       ['broker', 'bullmq', { aimAtLeast: 5 }],
       ['redis', 'bullmq', { aimAtLeast: 5 }],
-      ['broker', 'released-broker', { atLeast: 0.95 }],
-      ['redis', 'released-redis', { atLeast: 0.95 }],
+      ['broker', 'released-broker', { atLeast: 0.97 }],
+      ['redis', 'released-redis', { atLeast: 0.97 }],
     ],
   },
 ];

@@ -6,12 +6,18 @@ import { LOADS, ROUNDS_PER_RUN, SEND_MS, alternate, logRatios } from '../lib/rou
 
 const LAST_RELEASE = SIXTH_RELEASE;
 const GOAL = { atLeast: 0.95, aim: 1 };
+const RELEASE_LOADS = {
+  ...LOADS,
+  'events, 1 in flight': { ...LOADS.events, inFlight: 1 },
+  'events, 200 in flight': { ...LOADS.events, inFlight: 200 },
+  'tracked jobs, 1 in flight': { ...LOADS['tracked jobs'], inFlight: 1 },
+};
 
 export async function releaseSuite(report, runs, options) {
   const { flush, jobStores } = options;
   const engines = options.engine === undefined ? ['broker', 'redis'] : [options.engine];
   const systems = jobSystems({ engines, jobStores, brokers: [{ flush }], peers: [LAST_RELEASE], isBundled: true });
-  const loads = Object.entries(LOADS).filter(([name]) => options.isLoadSelected(name));
+  const loads = Object.entries(RELEASE_LOADS).filter(([name]) => options.isLoadSelected(name));
   for (const current of systems.filter(({ peer }) => peer === undefined)) {
     const released = systems.find(({ peer, engine }) => peer !== undefined && engine === current.engine);
     if (released === undefined) continue;

@@ -1,19 +1,27 @@
+import { InFlight, type Placed } from '@trunkline/kernel';
 import { TrunklineError } from './errors/error.js';
 import { closeIterator } from './iterators.js';
 
+interface Operation extends Placed {
+  readonly sequence: number;
+  readonly subject: string;
+  readonly reject: (error: TrunklineError) => void;
+}
+
 /** Waits of the application that a shutdown can give up, whatever they are waiting for. */
 export class PendingOperations {
-  readonly #pending = new Set<{ readonly subject: string; readonly reject: (error: TrunklineError) => void }>();
+  readonly #pending = new InFlight<Operation>();
+  #sequence = 0;
 
   /** Identifies the one that has taken longest. */
   get oldest(): object | undefined {
-    return this.#pending.values().next().value;
+    return this.#inOrder()[0];
   }
 
   /** Settles like `operation`, unless `failAll` is called first. `subject` is a name for the error and the log. */
   track<T>(subject: string, operation: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
-      const entry = { subject, reject };
+      const entry = { place: undefined, sequence: this.#sequence++, subject, reject };
       this.#pending.add(entry);
       operation.then(
         (value) => {
@@ -48,10 +56,14 @@ export class PendingOperations {
 
   /** Rejects each one with `ENGINE_UNAVAILABLE`, and returns its subject. */
   failAll(detail: string): readonly string[] {
-    const pending = [...this.#pending];
-    this.#pending.clear();
+    const pending = this.#inOrder();
+    for (const operation of pending) this.#pending.delete(operation);
     for (const { subject, reject } of pending)
       reject(new TrunklineError('ENGINE_UNAVAILABLE', `${subject}: ${detail}`));
     return pending.map(({ subject }) => subject);
+  }
+
+  #inOrder(): Operation[] {
+    return [...this.#pending].toSorted((one, other) => one.sequence - other.sequence);
   }
 }

@@ -79,8 +79,8 @@ export class StoreSelector {
   /** Returns undefined if the queue's store is known. */
   #choose(queue: AnyQueue): Promise<Choice> | undefined {
     const { name } = queue;
-    const jobs = this.#jobs;
-    if (jobs === undefined || this.#chosen.has(name)) return undefined;
+    const jobs = this.#chosen.has(name) ? undefined : this.#jobs; // Reading the engine's capabilities is not free.
+    if (jobs === undefined) return undefined;
     const needsLog = queue.sharing === 'partitions' || this.#needingLog.has(name);
     return this.#open(name, () => (needsLog ? jobs.find(name) : this.#openWhole(jobs, queue)));
   }

@@ -100,14 +100,17 @@ export class JobStoreAdapter implements JobStoreBackend {
 
   enqueueTracked(queue: AnyTrackedQueue, payload: unknown, options: TrackedEnqueueOptions): Promise<EnqueuedJob> {
     const { sender, order, unread, uniqueId } = this.#deps;
+    const add = (job: PreparedMessage, id: string): Promise<boolean | void> => {
+      try {
+        const adding = this.#enqueue(job, queue, options);
+        // Most queues need no further promise for each job.
+        return dropsJobsSoon(queue) ? adding.then((isAdded) => (unread.add(id), isAdded)) : adding;
+      } catch (reason) {
+        return Promise.reject(reason);
+      }
+    };
     const sending = order.enqueue(options, uniqueId, (withId, inOrder) =>
-      sender.build(queue, payload, withId, (job) =>
-        inOrder(async () => {
-          const isAdded = await this.#enqueue(job, queue, options);
-          if (dropsJobsSoon(queue)) unread.add(withId.id);
-          return isAdded;
-        }, job.message.value?.byteLength),
-      ),
+      sender.build(queue, payload, withId, (job) => inOrder(() => add(job, withId.id), job.message.value?.byteLength)),
     );
     if (options.set !== undefined) this.open.members.add(options.set, sending);
     return sending;
