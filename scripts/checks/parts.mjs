@@ -69,6 +69,7 @@ export const GATE = [
   { name: 'getting-started', ...installed, specs: ['test/package/getting-started.*'], programs: ['curl'] },
   { name: 'conformance', ...conformance, specs: ['test/conformance/engines/{kafka-trunkline,kafka-apache,redis}.*'] },
   { name: 'lifecycle-sample', ...lifecycle, specs: ['test/conformance/engines/lifecycle-sample.*'] },
+  { name: 'programs', ...lifecycle, specs: ['test/conformance/engines/programs.*'] },
   { name: 'stored-formats', ...upgrade, specs: ['test/upgrade/{api,data}/**'] },
   { name: 'simulation-short', command: 'RUNS=8 npm run test:sim' },
   {

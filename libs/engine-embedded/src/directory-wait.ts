@@ -1,5 +1,6 @@
 import { resolve } from 'node:path';
-import { type Logger, sleep, systemCode } from '@trunkline/kernel';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type Logger, systemCode } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { type EmbeddedOptions, embeddedSettings } from './options.js';
 
@@ -26,7 +27,7 @@ export async function openWhenUnlocked<T>(
       const wait = `waiting up to ${lockWaitMs} ms (lockWaitMs) for the process that uses it to exit`;
       if (isFirst) logger.warn(`The data directory ${resolve(dataDir)} is locked; ${wait}`);
     }
-    await sleep(nodeClock, POLL_MS);
+    await sleep(POLL_MS); // Unlike the clock's timers, this one keeps the process alive.
     requireOpen();
   }
 }
