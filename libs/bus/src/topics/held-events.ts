@@ -93,7 +93,8 @@ export class HeldEvents {
 
   get problem(): string | undefined {
     const waiting = this.#describe(this.deps.clock.nowMs() - STUCK_MS);
-    return waiting && `${waiting}; finish the deploy, or after a rollback wait until they become dead letters`;
+    const remedy = 'finish the deploy, or after a rollback wait until they become dead letters';
+    return waiting && `${waiting}; ${remedy}. With a long canary, deploy the handler first, and the publisher later`;
   }
 
   close(): void {
