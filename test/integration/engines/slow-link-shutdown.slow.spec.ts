@@ -41,8 +41,8 @@ const ENGINES = {
   },
   'the broker': async (port: number) => {
     const target = await freePort();
-    const settings = { 'advertised.listeners': `PLAINTEXT://127.0.0.1:${port}` };
-    servers.push(await EmbeddedBroker.start({ memory: true, listeners: `PLAINTEXT://127.0.0.1:${target}`, settings }));
+    const set = { 'advertised.listeners': `PLAINTEXT://127.0.0.1:${port}` };
+    servers.push(await EmbeddedBroker.start({ memory: true, listeners: `PLAINTEXT://127.0.0.1:${target}`, set }));
     await slowLink(port, target);
     return kafka({ brokers: [`127.0.0.1:${port}`] });
   },
