@@ -59,7 +59,10 @@ export class BusStatus {
     const { engine, fullChannels } = this.components;
     const whyFull = state === 'running' ? (fullChannels.problem ?? engine.capabilities.whyFull?.()) : undefined;
     if (whyFull !== undefined) return { ...health, status: 'down', reason: whyFull, isServerFull: true };
-    return withCodecProblem(this.#withFailedServers(health), this.contracts);
+    const detailed = this.#withFailedServers(health);
+    if (state !== 'running') return detailed;
+    const problem = engine.capabilities.whyUnreachable?.() ?? codecProblem(this.contracts);
+    return problem === undefined ? detailed : { reason: problem, ...detailed, status: 'down' };
   }
 
   /** Names each server of a combined engine on which something has failed. */
@@ -129,10 +132,4 @@ function isFailed(status: Pick<HandlerHealth, 'state'> | undefined): boolean {
 
 function isInactive({ state }: Pick<HandlerHealth, 'state'>): boolean {
   return state !== 'running' && state !== 'paused';
-}
-
-/** A running bus is also `down` while a service that one of its codecs depends on is unavailable. */
-function withCodecProblem(health: BusHealth, contracts: readonly Contract[]): BusHealth {
-  const problem = health.state === 'running' ? codecProblem(contracts) : undefined;
-  return problem === undefined ? health : { reason: problem, ...health, status: 'down' };
 }

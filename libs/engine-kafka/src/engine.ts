@@ -43,6 +43,7 @@ import {
   nodeScramHashes,
   withIsolatedContext,
 } from '@trunkline/platform';
+import { BrokerOutages } from './broker-outages.js';
 import { CallLinks } from './calls/call-links.js';
 import { countUnroutedMembers } from './calls/unrouted-members.js';
 import { Channels } from './channels.js';
@@ -60,7 +61,6 @@ import { openGroup } from './leases/open-group.js';
 import { KafkaSubscription, type SharedState } from './subscription.js';
 import { type KafkaOptions, type KafkaSettings, kafkaSettings } from './options.js';
 import { GlobalLimits } from './limits/global-limits.js';
-import { outageObserver } from './outage-observer.js';
 import { planKafka } from './plan.js';
 import { checkCompression } from './producer-options.js';
 import { Publisher } from './publisher.js';
@@ -82,7 +82,7 @@ interface Running {
   readonly publisher: Publisher;
   readonly limits: GlobalLimits;
   readonly channels: Channels;
-  readonly outages: OutageLog;
+  readonly outages: BrokerOutages;
   readonly jobs: KafkaJobStore | undefined;
   readonly calls: CallLinks;
 }
@@ -259,6 +259,7 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
       insertsDeliveries: true,
       runtime: nodeRuntime,
       shutdownStarted: () => this.#running?.outages.shutdownStarted(),
+      whyUnreachable: () => this.#running?.outages.whyUnreachable,
       admin: {
         plan: (uses, { brokerType }) => planKafka(uses, settings, brokerType),
         plansJobStore: ({ brokerType }) => brokerType === 'trunkline' && settings.jobStore,
@@ -293,11 +294,8 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
     // Only open connections keep the process alive, so without this timer a worker would exit silently during an
     // outage.
     if (this.ports.network === undefined) this.#keepAlive ??= setInterval(() => {}, KEEP_ALIVE_MS);
-    const outages = new OutageLog(logger, this.ports.clock ?? nodeClock);
-    const client: KafkaClient = this.#createClient(
-      logger,
-      outageObserver(outages, () => client.cluster.image),
-    );
+    const outages = new BrokerOutages(new OutageLog(logger, this.ports.clock ?? nodeClock), () => client.cluster);
+    const client: KafkaClient = this.#createClient(logger, outages.observer);
     this.#connecting = client;
     let transactions: boolean;
     let leases: boolean;
@@ -315,6 +313,7 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
       ]);
     } catch (reason) {
       await client.close();
+      outages.close();
       const where = this.#settings.bootstrap.join(', ');
       const error = asTrunklineError(reason);
       if (error.code !== 'ENGINE_UNAVAILABLE') throw error;
@@ -345,7 +344,10 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
       ...(hasLimits && {
         dedupes: true,
         rates: { acquire: async (rate) => await this.#requireRunning().limits.acquire(rate) },
-        permits: { update: async (update) => await this.#requireRunning().limits.update(update) },
+        permits: {
+          graceMs: limits.graceMs,
+          update: async (update) => await this.#requireRunning().limits.update(update),
+        },
       }),
     };
   }

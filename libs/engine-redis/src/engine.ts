@@ -53,7 +53,7 @@ import { type ChannelOverview, hasChannel, listChannels, overviewOf } from './ov
 import { storageId } from './storage-id.js';
 import type { RedisContext } from './context.js';
 import { checkPermissions, requireWrite } from './connection/permissions.js';
-import { Permits } from './permits.js';
+import { Permits, permitGraceMs } from './permits.js';
 import { Publisher } from './publisher.js';
 import { RedisSubscription } from './subscription.js';
 import { ServerCheck } from './connection/server-check.js';
@@ -129,7 +129,10 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
         unroutedMembers: (call, group) => this.#withContext((context) => countUnroutedMembers(context, call, group)),
       },
       rates: { acquire: (rate) => this.#withContext((context) => acquireRatePermit(context, rate)) },
-      permits: { update: (update) => this.#withContext(() => this.#requireRunning().permits.update(update)) },
+      permits: {
+        graceMs: permitGraceMs(this.#settings),
+        update: (update) => this.#withContext(() => this.#requireRunning().permits.update(update)),
+      },
       members: {
         count: (channel, group) => this.#withContext((context) => countMembers(context, channel, group)),
         emptyGroupMs: EMPTY_GROUP_MS,
@@ -147,6 +150,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
       runtime: nodeRuntime,
       shutdownStarted: () => this.#running?.outages.shutdownStarted(),
       whyFull: () => this.#running?.publisher.whyFull,
+      whyUnreachable: () => this.#running?.context.writes.whyUnreachable ?? this.#running?.context.reads.whyUnreachable,
       admin: {
         inspect: () => this.#withContext(inspectChannels),
         workChannels: () => this.#withContext(workChannels),

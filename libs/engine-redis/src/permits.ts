@@ -3,7 +3,12 @@ import type { GlobalConcurrency } from '@trunkline/bus/engine';
 import { PERMIT_GRACE_MS_MIN, PERMIT_RENEW_MS } from '@trunkline/kernel';
 import { withoutSubscriber } from './connection/subscribers.js';
 import type { RedisContext } from './context.js';
+import type { RedisSettings } from './options.js';
 import { UPDATE_PERMITS } from './permit-script.js';
+
+export function permitGraceMs({ leaseMs }: RedisSettings): number {
+  return Math.max(PERMIT_GRACE_MS_MIN, Math.ceil(leaseMs));
+}
 
 /**
  * Updates the permits of this process. Its presence subscription shows that it is alive while it blocks. A process that
@@ -26,7 +31,7 @@ export class Permits {
     const { group, holderId, sequence, limit, inUse, wanted, leaseMs } = update;
     const { keys, reads, settings } = this.context;
     // Redis counts from the last update, and the connection may close as late as the next one.
-    const graceMs = PERMIT_RENEW_MS + Math.max(PERMIT_GRACE_MS_MIN, Math.ceil(settings.leaseMs));
+    const graceMs = PERMIT_RENEW_MS + permitGraceMs(settings);
     const presence = update.endsWithProcess === true && (await this.#listen()) ? ` ${graceMs} ${this.#processId}` : '';
     const connectedForMs = Math.floor(settings.clock.monotonicMs() - this.#connectedMs);
     const args = [

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
-import { Bus, type BusEngine, type Message, queue, text } from '@trunkline/bus';
+import { Bus, type BusEngine, type Message, combined, queue, text, topic } from '@trunkline/bus';
 import { embedded } from '@trunkline/engine-embedded';
 import { KafkaEngine, kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
@@ -12,6 +12,7 @@ import { type TcpRelay, startTcpRelay } from './tcp-relay.js';
 
 const WAIT_MS = 40_000;
 const Imports = queue('imports', text(), { tracked: true });
+const Prices = topic('prices', text(), { partitions: 1 });
 const fixture = new RedisFixture();
 
 type Options = { readonly graceMs?: number };
@@ -104,5 +105,62 @@ function testPermits(startServer: StartServer): void {
   });
 }
 
+/** A subscriber runs an event that ignores its signal, and another holder asks for the only permit. */
+async function startSubscriber(engine: BusEngine, direct: BusEngine, options: { broadcast?: true } = {}) {
+  const signals: AbortSignal[] = [];
+  let finish!: () => void;
+  const finished = new Promise<void>((resolve) => (finish = resolve));
+  const bus = new Bus({ service: 'shop', engine, clock: nodeClock, random: nodeRandom });
+  fixture.defer(() => (finish(), bus.close()));
+  const run = (_: string, { signal }: Message) => (signals.push(signal), finished);
+  bus.subscribe(Prices, run, { globalConcurrency: 1, ...options });
+  await bus.start();
+  await bus.publish(Prices, 'first');
+  const signal = await until('the event runs', () => signals[0], WAIT_MS);
+  fixture.defer(() => direct.close());
+  await direct.start({});
+  let sequence = 0;
+  const group = options.broadcast ? 'prices.shop.broadcast' : 'prices.shop';
+  const terms = { group, holderId: 'other', limit: 1, inUse: 0, wanted: 1, leaseMs: 64_000 };
+  const isPermitFree = async () =>
+    (await direct.capabilities.permits!.update({ ...terms, sequence: sequence++ })) === 1;
+  expect(await isPermitFree()).toBe(false);
+  return { signal, isPermitFree };
+}
+
+function testSubscribers(startServer: StartServer): void {
+  const withTopicsElsewhere = (rest: BusEngine) =>
+    combined({ topics: embedded({ memory: true, set: { 'group.initial.rebalance.delay.ms': '0' } }), rest });
+
+  it.each([
+    ['its topic is on another server', withTopicsElsewhere, {}],
+    ['it is a broadcast subscriber', (engine: BusEngine) => engine, { broadcast: true } as const],
+  ])('has its signal aborted before its permit returns, if %s', async (_, wrap, options) => {
+    const { relay, relayed, direct } = await startServer({});
+    fixture.defer(() => relay.cut());
+    const { signal, isPermitFree } = await startSubscriber(wrap(relayed), direct, options);
+    relay.cut();
+    await until('the permit returns', isPermitFree, WAIT_MS).finally(() => relay.restore());
+    expect(String(signal.reason)).toContain('its globalConcurrency permit could not be renewed for 9500 ms');
+  });
+
+  it('keeps running through a short outage, and a block that outlasts the grace period', async () => {
+    const { relay, relayed, direct } = await startServer({ graceMs: 8_000 });
+    fixture.defer(() => relay.cut());
+    const { signal, isPermitFree } = await startSubscriber(withTopicsElsewhere(relayed), direct);
+    relay.cut();
+    await sleep(2_500);
+    await relay.restore();
+    await sleep(3_000);
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 8_500);
+    await sleep(3_000);
+    expect({ isAborted: signal.aborted, isFree: await isPermitFree() }).toEqual({ isAborted: false, isFree: false });
+  });
+}
+
+describe("a subscriber that is cut off from Trunkline's broker", () => testSubscribers(startBroker));
+describeUnless(whyLeftOut('redis-server'), 'a subscriber that is cut off from Redis', () =>
+  testSubscribers(startRedis),
+);
 describe("a worker that is cut off from Trunkline's broker", () => testPermits(startBroker));
 describeUnless(whyLeftOut('redis-server'), 'a worker that is cut off from Redis', () => testPermits(startRedis));

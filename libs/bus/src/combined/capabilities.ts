@@ -25,6 +25,11 @@ export function combinedCapabilities(combination: EngineCombination, roles: Chan
   const [topics, rest] = [engines.topics.capabilities, engines.rest.capabilities];
   const longer = (name: 'connectMs' | 'deliveryMs'): number =>
     Math.max(topics.setUpTimeouts?.[name] ?? 0, rest.setUpTimeouts?.[name] ?? 0);
+  const problems = (name: 'whyFull' | 'whyUnreachable'): string[] =>
+    ENGINE_ROLES.flatMap((role) => {
+      const why = engines[role].capabilities[name]?.();
+      return why === undefined ? [] : `${describeRole(engines, role)}: ${why}`;
+    });
   const common = OF_BOTH.filter((name) => topics[name] !== undefined);
   return {
     ...pick(topics, [...OF_TOPICS, ...OF_EITHER]),
@@ -43,11 +48,8 @@ export function combinedCapabilities(combination: EngineCombination, roles: Chan
       topics.shutdownStarted?.();
       rest.shutdownStarted?.();
     },
-    whyFull: () =>
-      ENGINE_ROLES.flatMap((role) => {
-        const why = engines[role].capabilities.whyFull?.();
-        return why === undefined ? [] : `${describeRole(engines, role)}: ${why}`;
-      })[0],
+    whyFull: () => problems('whyFull')[0],
+    whyUnreachable: () => problems('whyUnreachable').join('; ') || undefined,
     admin: combinedAdmin(combination),
   };
 }

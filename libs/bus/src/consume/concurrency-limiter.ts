@@ -1,4 +1,4 @@
-import { type Clock, type Logger, PERMIT_RENEW_MS, type Timer } from '@trunkline/kernel';
+import { type Clock, type Logger, PERMIT_RENEW_MS, type Timer, afterPendingIo } from '@trunkline/kernel';
 import { RedeliverAfter } from '../core/errors/engine-errors.js';
 import type { Delivery, GlobalConcurrency } from '../core/engine.js';
 import { TrunklineError } from '../core/errors/error.js';
@@ -21,6 +21,8 @@ export interface ConcurrencyLimiterOptions {
   /** Their signals are aborted if the lease ends. */
   readonly running: () => RunningMessages;
   readonly lease: SharedLease;
+  /** How long its permits outlast a disconnection. Undefined if its subscription aborts the runs in time. */
+  readonly graceMs: () => number | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Resolves with the number of further permits. */
@@ -32,6 +34,8 @@ const LEASE_MS = { min: 15_000, max: 3_600_000 };
 /** While messages wait, the interval between requests doubles from the first value to the second. */
 const POLL_MS = { first: 5, max: 100 };
 const RETRY_MS = 500;
+/** Runs are aborted this long before the grace period of their permits can end. */
+const ABORT_MARGIN_MS = 500;
 
 /**
  * Runs each delivery under a permit that is leased from the engine. A permit serves one delivery and is then given
@@ -51,6 +55,10 @@ export class ConcurrencyLimiter {
   #isRetired = false;
   #timer: Timer | undefined;
   #leaseTimer: Timer | undefined;
+  /** Runs while an update is outstanding, because the server may have taken the process for a dead one. */
+  #graceTimer: Timer | undefined;
+  /** When the last successful update was sent. */
+  #renewedMs = -Infinity;
   #failure: string | undefined;
 
   constructor(
@@ -149,8 +157,10 @@ export class ConcurrencyLimiter {
       wanted: this.#wanted(),
       endsWithProcess: !this.#hasGivenUp(),
     };
+    if (state.inUse > 0) this.#watchGracePeriod(sentMs);
     try {
       this.#onGranted(await update({ holderId, limit, leaseMs, ...state }), sentMs + leaseMs);
+      this.#renewedMs = sentMs;
     } catch (reason) {
       this.#onFailed(reason);
     }
@@ -158,11 +168,26 @@ export class ConcurrencyLimiter {
     this.#scheduleUpdate();
   }
 
+  #watchGracePeriod(nowMs: number): void {
+    if (this.#graceTimer !== undefined || this.#leaseTimer === undefined) return;
+    const graceMs = this.options.graceMs();
+    if (graceMs === undefined) return;
+    // A process that was blocked has kept its connection, so its overdue update gets time to succeed.
+    const delayMs = Math.max(PERMIT_RENEW_MS, this.#renewedMs + graceMs - nowMs) - ABORT_MARGIN_MS;
+    this.#graceTimer = afterPendingIo(this.options.clock, delayMs, () => this.#abortRuns(graceMs - ABORT_MARGIN_MS));
+  }
+
+  #cancelTimers(): void {
+    this.#leaseTimer?.cancel();
+    this.#graceTimer?.cancel();
+    this.#leaseTimer = this.#graceTimer = undefined;
+  }
+
   #onGranted(granted: number, leaseEndMs: number): void {
     const { clock } = this.options;
     const remainingMs = leaseEndMs - clock.monotonicMs();
     this.#failure = undefined;
-    this.#leaseTimer?.cancel();
+    this.#cancelTimers();
     this.#leaseTimer = clock.after(Math.max(0, remainingMs), () => this.#onLeaseEnded(leaseEndMs));
     this.#pollMs = granted > 0 ? POLL_MS.first : Math.min(POLL_MS.max, this.#pollMs * 2);
     this.#spare = remainingMs > 0 ? granted : 0;
@@ -185,10 +210,7 @@ export class ConcurrencyLimiter {
     // Other processes would wait for the rest of the lease, if a run has ended during an outage.
     const mustGiveBack = this.#failure !== undefined && this.#leaseTimer !== undefined && !this.#isClosed;
     const isIdle = !mustGiveBack && this.#held() + this.#spare + this.#wanted() === 0;
-    if (isIdle) {
-      this.#leaseTimer?.cancel();
-      this.#leaseTimer = undefined;
-    }
+    if (isIdle) this.#cancelTimers();
     if (this.#failure !== undefined) {
       if (isIdle)
         this.#failure = undefined; // The engine takes the permits back when their lease ends.
@@ -199,7 +221,7 @@ export class ConcurrencyLimiter {
   }
 
   #onLeaseEnded(dueMs: number): void {
-    const { clock, handlerName, running } = this.options;
+    const { clock } = this.options;
     this.#leaseTimer = undefined;
     this.#spare = 0;
     if (this.#isRetired) return;
@@ -209,7 +231,13 @@ export class ConcurrencyLimiter {
       this.#leaseTimer = clock.after(PERMIT_RENEW_MS, () => this.#onLeaseEnded(nowMs + PERMIT_RENEW_MS));
       return;
     }
-    const detail = `${handlerName}: its globalConcurrency permit could not be renewed for ${this.#leaseMs()} ms`;
+    this.#abortRuns(this.#leaseMs());
+  }
+
+  #abortRuns(afterMs: number): void {
+    if (this.#isRetired) return;
+    const { handlerName, running } = this.options;
+    const detail = `${handlerName}: its globalConcurrency permit could not be renewed for ${afterMs} ms`;
     for (const message of running()) message.interrupt(new TrunklineError('ABORTED', detail));
   }
 }

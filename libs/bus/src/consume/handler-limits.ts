@@ -1,5 +1,6 @@
 import type { BusContext } from '../core/context.js';
-import type { RatePermit, SubscriptionCapacity } from '../core/engine.js';
+import type { RatePermit, SubscriptionCapacity, SubscriptionOptions } from '../core/engine.js';
+import { engineFor, engineOf } from '../core/engine-roles.js';
 import { TrunklineError, unsupportedFeature } from '../core/errors/error.js';
 import {
   CONCURRENCY_MAX,
@@ -32,6 +33,8 @@ export interface SharedLimits {
 
 export interface LimitedHandler {
   readonly name: string;
+  readonly contract: { readonly name: string };
+  readonly mode: SubscriptionOptions['mode'];
   readonly group: string;
   readonly options: WorkOptions & Partial<Batched>;
   /** Applies to the limits in `options`. A stored limit belongs to `group` alone. Default: limits of its own. */
@@ -121,6 +124,12 @@ export class HandlerLimits {
     return this.stored.globalConcurrency ?? this.handler.options.globalConcurrency;
   }
 
+  /** Whether its subscription aborts its runs when the process is cut off from the server of the permits. */
+  get #isAbortedWhenCutOff(): boolean {
+    const [{ engine }, { contract, mode }] = [this.deps, this.handler];
+    return mode.kind === 'group' && engineOf(engine, contract.name) === engineFor(engine, 'rest');
+  }
+
   #obstacles({ concurrency = 1, rate }: GroupLimits): Readonly<Record<keyof GroupLimits, string | false>> {
     const { batch } = this.handler.options;
     const { rates, permits } = this.deps.engine.capabilities;
@@ -176,6 +185,7 @@ export class HandlerLimits {
       holderId: random.uuid(),
       running: this.handler.running,
       lease: this.handler.lease,
+      graceMs: () => (this.#isAbortedWhenCutOff ? undefined : engine.capabilities.permits?.graceMs),
       clock,
       logger,
       update: (update) => engine.capabilities.permits!.update({ group, ...update }),

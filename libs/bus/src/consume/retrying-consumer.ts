@@ -84,7 +84,7 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
   const lease = new SharedLease(runTimesOf(kind, spec).leaseMs, defaultLeaseOf(deps.engine, contract.name));
   const first = prepareHandler(deps, name, by, spec, lease);
   const running = (): RunningMessages => consumer.running;
-  const limits = new HandlerLimits(deps, { name, group, options, shared: spec.limits, running, lease });
+  const limits = new HandlerLimits(deps, { name, contract, mode, group, options, shared: spec.limits, running, lease });
   const breaker = createBreaker(deps, name, options, () => [consumer, pipeline]);
   const payloadQueue = kind === 'work' && keepsJobPayloads(deps) ? contract.name : undefined;
   const deadLetters = new DeadLetterWriter(deps, group, deadLetterSpec(group), payloadQueue);

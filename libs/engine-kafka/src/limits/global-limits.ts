@@ -6,12 +6,11 @@ import { digestOf } from './digest.js';
 
 /** The engine's global rate and concurrency limits, on Trunkline's broker. */
 export class GlobalLimits {
+  readonly graceMs: number;
   readonly #client: PermitClient;
 
-  constructor(
-    cluster: Cluster,
-    private readonly graceMs: number,
-  ) {
+  constructor(cluster: Cluster, graceMs: number) {
+    this.graceMs = Math.max(PERMIT_GRACE_MS_MIN, Math.ceil(graceMs));
     this.#client = new PermitClient(cluster);
   }
 
@@ -22,7 +21,7 @@ export class GlobalLimits {
   }
 
   update({ group, endsWithProcess, ...update }: GlobalConcurrency): Promise<number> {
-    const graceMs = Math.min(update.leaseMs, Math.max(PERMIT_GRACE_MS_MIN, Math.ceil(this.graceMs)));
+    const graceMs = Math.min(update.leaseMs, this.graceMs);
     return this.#client.updatePermits(group, update, endsWithProcess === true ? graceMs : 0).catch(rethrow);
   }
 }

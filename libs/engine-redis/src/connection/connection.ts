@@ -3,6 +3,7 @@ import { ExponentialBackoff, asError } from '@trunkline/kernel';
 import { untraced } from '@trunkline/platform';
 import type { Cluster, Redis } from 'ioredis';
 import { RETRY_BACKOFF, createClient } from './client.js';
+import { FailedPrimaries, addressOf } from './failed-primaries.js';
 import { watchHandshake } from './handshake.js';
 import { CONNECTION_MARK } from './release-mark.js';
 import { withSlotGuard } from './slot-guard.js';
@@ -35,6 +36,9 @@ export class Connection {
   readonly #sentScripts = new Set<string>();
   /** A server that lacked one script probably lacks the others, so each is then sent in full at its first use. */
   #lacksScripts = false;
+  /** `lost`: the connection has closed, as an idle one may. `failed`: an attempt to replace it has failed too. */
+  #state: 'connected' | 'lost' | 'failed' = 'connected';
+  #failedPrimaries: FailedPrimaries | undefined;
   #wasReady = false;
   #isClosed = false;
   #isDemoted = false;
@@ -46,14 +50,20 @@ export class Connection {
   ) {
     this.client = createClient(settings, `trunkline-${name}${CONNECTION_MARK}`);
     this.client.on('ready', () => {
-      if (isReady(this.client)) this.#lastError = undefined;
+      if (isReady(this.client)) [this.#state, this.#lastError] = ['connected', undefined];
       this.#obstacle = undefined;
       this.#wasReady = true;
       this.#restartBackoff.reset();
     });
     this.client.on('end', () => this.#restart());
-    this.client.on('error', (reason: unknown) => (this.#lastError = this.#describe(reason)));
-    this.client.on('close', () => (this.#lastError ??= 'the connection was closed'));
+    this.client.on('error', (reason: unknown) => {
+      this.#lastError = this.#describe(reason);
+      if (this.#state === 'lost') this.#state = 'failed';
+    });
+    this.client.on('close', () => {
+      this.#lastError ??= 'the connection was closed';
+      this.#state = this.#state === 'connected' ? 'lost' : 'failed';
+    });
     if ('nodes' in this.client) return;
     this.client.on('connecting', () => (this.#obstacle = undefined));
     watchHandshake(this.client, (obstacle) => {
@@ -77,6 +87,12 @@ export class Connection {
   /** Why the connection is unusable, if it is. */
   get lastError(): string | undefined {
     return this.#lastError === undefined ? undefined : `Redis at ${this.settings.where}: ${this.#lastError}`;
+  }
+
+  /** For health: why it cannot reconnect to its server, or to a primary of its cluster. */
+  get whyUnreachable(): string | undefined {
+    if (this.#state !== 'failed') return this.#failedPrimaries?.whyUnreachable;
+    return `Redis at ${this.settings.where} is unreachable: ${this.#lastError}`;
   }
 
   /** Connects. On failure, or after the connect timeout, it closes the client and rejects. */
@@ -120,9 +136,13 @@ export class Connection {
       if (isReady(client)) outages.reachable(server);
     });
     if (!('nodes' in client)) return;
+    const primaries = (this.#failedPrimaries = new FailedPrimaries(client, this.settings.clock));
     const watch = (node: Redis): void => {
-      const name = `Redis node ${node.options.host}:${node.options.port}`;
-      node.on('error', (reason: unknown) => report(name, reason));
+      const name = `Redis node ${addressOf(node)}`;
+      node.on('error', (reason: unknown) => {
+        report(name, reason);
+        primaries.suspect(addressOf(node));
+      });
       node.on('ready', () => outages.reachable(name));
     };
     for (const node of client.nodes()) watch(node);
@@ -138,6 +158,7 @@ export class Connection {
     this.#isClosed = true;
     clearTimeout(this.#restartTimer);
     this.#watchdog?.close();
+    this.#failedPrimaries?.close();
     this.client.disconnect();
   }
 

@@ -52,15 +52,15 @@ export interface HandlerHealth {
 
 /** The health of a bus. */
 export interface BusHealth {
-  /** `up` only if the bus has started, and every handler and the inbox are consuming or deliberately paused. */
+  /** `up` only if the bus has started, its server is reachable, and every handler and the inbox are consuming or deliberately paused. */
   readonly status: 'up' | 'down';
   readonly state: 'new' | 'starting' | 'running' | 'draining' | 'closed' | 'failed';
   readonly lanes: readonly HandlerHealth[];
   /** The reply inbox of this process. Absent until it is first needed. */
   readonly inbox?: { readonly state: HandlerHealth['state']; readonly reason?: string; readonly partition: number };
   /**
-   * Why a background start has not finished, or why an internal channel or an outbox relay is stalled. With `combined`,
-   * it also names each server on which a subscription has failed.
+   * Why a background start has not finished, a server is unreachable, or an internal channel or an outbox relay is
+   * stalled. With `combined`, it also names each server on which a subscription has failed.
    */
   readonly reason?: string;
   /** Present while a full server rejects the sends of this process. The status is then `down`, with a `reason`. */

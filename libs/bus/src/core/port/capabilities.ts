@@ -114,6 +114,11 @@ export interface ServerCapabilities {
    * error must be `ENGINE_UNAVAILABLE` with the details `{ isServerFull: true }`.
    */
   readonly whyFull?: () => string | undefined;
+  /**
+   * For health: which server that sends need is unreachable, and why. It must not do I/O. The engine must notice the end
+   * of the outage without a further send.
+   */
+  readonly whyUnreachable?: () => string | undefined;
   readonly admin?: EngineAdmin;
 }
 
@@ -123,6 +128,8 @@ export interface GlobalRates {
 }
 
 export interface GlobalPermits {
+  /** With `endsWithProcess`, the permits of a disconnected holder last at least this long after its last update. */
+  readonly graceMs?: number;
   /** Resolves with the number of further permits that the holder gets. */
   readonly update: (update: GlobalConcurrency) => Promise<number>;
 }
