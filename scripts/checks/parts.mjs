@@ -69,6 +69,13 @@ export const GATE = [
   { name: 'getting-started', ...installed, specs: ['test/package/getting-started.*'], programs: ['curl'] },
   { name: 'conformance', ...conformance, specs: ['test/conformance/engines/{kafka-trunkline,kafka-apache,redis}.*'] },
   { name: 'lifecycle-sample', ...lifecycle, specs: ['test/conformance/engines/lifecycle-sample.*'] },
+  {
+    name: 'health',
+    project: 'engines',
+    command: `${lifecycle.command} --maxConcurrency=10`,
+    specs: ['test/integration/engines/health-{table,servers}.*'],
+    programs: STORES,
+  },
   { name: 'stored-formats', ...upgrade, specs: ['test/upgrade/{api,data}/**'] },
   { name: 'simulation-short', command: 'RUNS=8 npm run test:sim' },
   {
