@@ -69,6 +69,7 @@ export const GATE = [
   { name: 'getting-started', ...installed, specs: ['test/package/getting-started.*'], programs: ['curl'] },
   { name: 'conformance', ...conformance, specs: ['test/conformance/engines/{kafka-trunkline,kafka-apache,redis}.*'] },
   { name: 'lifecycle-sample', ...lifecycle, specs: ['test/conformance/engines/lifecycle-sample.*'] },
+  { name: 'programs', ...lifecycle, specs: ['test/conformance/engines/programs.*'] },
   {
     name: 'health',
     project: 'engines',
