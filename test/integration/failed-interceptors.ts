@@ -7,7 +7,7 @@ import { call, fixed, json, queue, topic } from '@trunkline/nest';
 import { until } from '@trunkline/testing';
 import { once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
-import { TimeoutError, lastValueFrom, of, retry, timeout } from 'rxjs';
+import { TimeoutError, catchError, lastValueFrom, of, retry, timeout } from 'rxjs';
 import type { System } from './transport/system.js';
 
 const WAIT_MS = 30_000;
@@ -102,14 +102,43 @@ function messageCases(system: System): void {
     expect(laneOf(bus)).toMatchObject({ handled: 1, retried: 0 });
   });
 
-  it('make health down while a method ignores its signal', async () => {
+  it('abort a method that starts after the failure, so that a filter cannot acknowledge its job', async () => {
+    const startsLate: NestInterceptor = {
+      intercept: async (_, next) => of(await delay(150).then(() => lastValueFrom(next.handle()))),
+    };
+    const seen: boolean[] = [];
+    const decorator = applyDecorators(
+      UseFilters(IgnoresTimeouts),
+      UseInterceptors(timesOut, startsLate),
+      Work(Jobs) as never,
+    );
+    const bus = await system.native([[decorator, (_: string, { signal }: Message) => void seen.push(signal.aborted)]]);
+    await enqueue(bus);
+    await expectDeadLetter(bus);
+    expect(seen).toEqual([true, true]);
+  });
+
+  it.each<[string, NestInterceptor, string]>([
+    ['ignores its signal', timesOut, 'it must observe message.signal'],
+    [
+      'outlasts a timeout with a fallback',
+      {
+        intercept: (_, next) =>
+          next.handle().pipe(
+            timeout(50),
+            catchError(() => of('early')),
+          ),
+      },
+      'only timeoutMs aborts its signal',
+    ],
+  ])('make health down while a method %s', async (_, interceptor, remedy) => {
     const released = Promise.withResolvers<void>();
-    const bus = await system.native([[intercepted(Work(Jobs)), () => released.promise]]);
+    const bus = await system.native([[intercepted(Work(Jobs), interceptor), () => released.promise]]);
     await enqueue(bus);
     await until('it is down', () => bus.health().status === 'down', 5_000).finally(() => {
       const { reason } = laneOf(bus);
       released.resolve();
-      expect(reason).toContain('outlasted its interceptors');
+      expect(reason).toMatch(new RegExp(`outlasted its interceptors.*${remedy}`));
     });
     await until('it is up', () => bus.health().status === 'up');
   });
@@ -118,7 +147,6 @@ function messageCases(system: System): void {
     'abort an event of the transport once its other handler has ended (replaces: %s)',
     async (replaces) => {
       const [{ reasons, run }, others] = [hanging(), [] as boolean[]];
-      const patient: NestInterceptor = { intercept: (_, next) => next.handle() };
       const other = async (_: unknown, context: Argument) => {
         const signal = signalOf(context);
         others.push(await delay(200).then(() => signal.aborted));
@@ -127,7 +155,7 @@ function messageCases(system: System): void {
       const { count } = await system.serve(
         [
           [failing, run],
-          [intercepted(EventPattern('seen'), patient), other],
+          [EventPattern('seen') as MethodDecorator, other],
         ],
         { replaces, retry: twice },
       );

@@ -13,13 +13,20 @@ const LIMITS_MS = { event: 60_000, job: 600_000, request: 5_000 };
 /** The same for a request that continues after its response. */
 const RESPONDED_LIMIT_MS = 60_000;
 
+/** A run that continues after its interceptors have stopped waiting for it. */
+interface OutlastingRun {
+  /** When it has had the time to end. */
+  readonly overdueMs: number;
+  /** False if the interceptors have not failed, for example because they returned a fallback. */
+  readonly isAborted: boolean;
+}
+
 /** Finds the runs of one handler that seem never to end, and logs each once. One timer serves them all. */
 export class HungRuns {
   readonly #kind: keyof typeof LIMITS_MS;
   readonly #firstSeenMs = new WeakMap<DeliveredMessage, number>();
   readonly #logged = new WeakSet<DeliveredMessage>();
-  /** The runs that have outlasted their interceptors, each with the time by which it should have reacted. */
-  readonly #outlasting = new Map<DeliveredMessage, number>();
+  readonly #outlasting = new Map<DeliveredMessage, OutlastingRun>();
   #timer: Timer | undefined;
   #delayMs = Infinity;
 
@@ -43,9 +50,10 @@ export class HungRuns {
 
   /** For health: describes the oldest run that outlasts its interceptors. */
   readonly problem = (): string | undefined => {
-    const [[message, overdueMs = Infinity] = []] = this.#outlasting;
-    if (message === undefined || this.clock.monotonicMs() < overdueMs) return undefined;
-    return `the handler of ${positionOf(message.delivery)} outlasted its interceptors' timeout and is still running; it must observe message.signal`;
+    const [oldest] = this.#outlasting;
+    if (oldest === undefined || this.clock.monotonicMs() < oldest[1].overdueMs) return undefined;
+    const [{ delivery }, run] = oldest;
+    return `the handler of ${positionOf(delivery)} outlasted its interceptors' timeout and is still running; ${remedyFor(run)}`;
   };
 
   /** Call when a run starts. */
@@ -54,15 +62,17 @@ export class HungRuns {
     if (this.#delayMs > CHECK_MS) this.#schedule(CHECK_MS);
   }
 
-  readonly #onOverdue = (message: DeliveredMessage, ended: Promise<unknown>): void => {
-    if (!this.#outlasting.has(message)) this.#outlasting.set(message, this.clock.monotonicMs() + REACTION_MS);
+  readonly #onOverdue = (message: DeliveredMessage, ended: Promise<unknown>, isAborted: boolean): void => {
+    const overdueMs = this.#outlasting.get(message)?.overdueMs ?? this.clock.monotonicMs() + REACTION_MS;
+    this.#outlasting.set(message, { overdueMs, isAborted });
     void ended.then(() => this.#outlasting.delete(message));
     this.watch(message);
   };
 
-  #overdueAtMs(message: DeliveredMessage): number | undefined {
-    const [outlastedMs, timedOutMs] = [this.#outlasting.get(message), overdueAtMs(message.delivery)];
-    return outlastedMs === undefined ? timedOutMs : Math.min(outlastedMs, timedOutMs ?? Infinity);
+  /** A run whose signal is not aborted may still succeed, so it must not be given up. */
+  #timedOutAtMs(message: DeliveredMessage): number {
+    const run = this.#outlasting.get(message);
+    return Math.min(run?.isAborted === true ? run.overdueMs : Infinity, overdueAtMs(message.delivery) ?? Infinity);
   }
 
   /** See `SubscriptionOptions`. An engine may have delivered a copy of what it passes here. */
@@ -73,7 +83,7 @@ export class HungRuns {
         run.offset === offset && run.partition === partition && run.channel === channel && run.insertion === insertion,
     );
     // An abandoned run of the same message may still be there.
-    return runs.length > 0 && runs.every((run) => nowMs >= (this.#overdueAtMs(run) ?? Infinity));
+    return runs.length > 0 && runs.every((run) => nowMs >= this.#timedOutAtMs(run));
   };
 
   close(): void {
@@ -104,7 +114,8 @@ export class HungRuns {
     if (this.#kind === 'request' && !message.isAborted && !hasResponded) return Infinity;
     if (!this.#firstSeenMs.has(message)) this.#firstSeenMs.set(message, nowMs);
     const limitMs = hasResponded ? RESPONDED_LIMIT_MS : LIMITS_MS[this.#kind];
-    return this.#overdueAtMs(message) ?? this.#firstSeenMs.get(message)! + limitMs;
+    const timedOutMs = this.#outlasting.get(message)?.overdueMs ?? overdueAtMs(message.delivery);
+    return timedOutMs ?? this.#firstSeenMs.get(message)! + limitMs;
   }
 
   #report(message: DeliveredMessage): void {
@@ -116,11 +127,16 @@ export class HungRuns {
   #limitOf(message: DeliveredMessage): string {
     const { delivery } = message;
     const remedy = 'the handler must observe message.signal';
-    if (this.#outlasting.has(message)) return `its interceptors' timeout; ${remedy}`;
+    const outlasting = this.#outlasting.get(message);
+    if (outlasting !== undefined) return `its interceptors' timeout; ${remedyFor(outlasting)}`;
     if (remainingWork(delivery) !== undefined)
       return `${RESPONDED_LIMIT_MS / 1_000} s, although its interceptors have ended; it keeps its slot until its method returns`;
     if (this.#kind === 'request') return `its caller stopped waiting; ${remedy}`;
     if (overdueAtMs(delivery) !== undefined) return `its timeoutMs; ${remedy}`;
     return `${LIMITS_MS[this.#kind] / 1_000} s; set timeoutMs to the longest time that it may take`;
   }
+}
+
+function remedyFor({ isAborted }: OutlastingRun): string {
+  return isAborted ? 'it must observe message.signal' : 'they have not failed, so only timeoutMs aborts its signal';
 }

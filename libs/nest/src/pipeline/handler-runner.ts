@@ -1,6 +1,6 @@
 import { ContextIdFactory, type ExternalContextCreator, ModuleRef, type ModulesContainer } from '@nestjs/core';
 import type { Bus, Message } from '@trunkline/bus';
-import { handledContracts } from '@trunkline/bus/engine';
+import { InnerSignal, handledContracts } from '@trunkline/bus/engine';
 import { ChangedResultLog } from './changed-result-log.js';
 import { checkDeclaredEnhancers } from './declared-enhancers.js';
 import { misuse, toBusError } from '../errors.js';
@@ -96,6 +96,7 @@ function requestScoped(
   const perRequest = wrappers.filter((each) => !each.isDependencyTreeStatic());
   const isDurable = perRequest.length > 0 && perRequest.every((each) => each.isDependencyTreeDurable());
   return async (payload, message) => {
+    InnerSignal.install(message);
     const request: TrunklineRequest = { payload, message };
     const contextId = ContextIdFactory.getByRequest(request);
     const parent: unknown = contextId.payload;

@@ -26,7 +26,7 @@ import {
 import { Test, type TestingModule } from '@nestjs/testing';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { memory } from '@trunkline/engine-memory';
-import { catchError, of, throwError, timeout } from 'rxjs';
+import { catchError, of, throwError } from 'rxjs';
 import { BatchFailed, Bus, CallFailed, Reject, Respond, RetryLater, TrunklineModule, Work } from '../index.js';
 import { call, fixed, json, queue } from '../index.js';
 import { createTestBus } from '../testing/index.js';
@@ -175,7 +175,7 @@ it.each([
   });
 });
 
-it('reports a responder that still hangs a minute after its interceptor has timed out', async () => {
+it('reports a responder that still hangs a minute after its interceptor has responded', async () => {
   let release: ((reply: string) => void) | undefined;
 
   @Injectable()
@@ -185,9 +185,12 @@ it('reports a responder that still hangs a minute after its interceptor has time
       return new Promise((resolve) => (release = resolve));
     }
   }
-  const intercept = (_: unknown, next: CallHandler) => next.handle().pipe(timeout(1));
+  const intercept = (_: unknown, next: CallHandler) => {
+    next.handle().subscribe();
+    return of('early');
+  };
   const { test, bus } = await start([Hanging, { provide: APP_INTERCEPTOR, useValue: { intercept } }]);
-  await expect(bus.request(Echo, 'a')).rejects.toThrow('Timeout has occurred');
+  expect(await bus.request(Echo, 'a')).toBe('early');
   await test.time.advance(70_000);
   const health = JSON.stringify(bus.health());
   release?.('late');

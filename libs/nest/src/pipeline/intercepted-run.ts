@@ -31,12 +31,14 @@ export class InterceptedRun {
   readonly #callsEnded = new IdleWaiter(() => this.#runningCalls === 0);
   /** The subscriptions that an interceptor has given up. */
   #unsubscribed = 0;
-  #hasFailed = false;
+  #failure: { readonly reason: unknown } | undefined;
+  /** Set once a failed run has ended. */
+  #hasEnded = false;
   /** Empty once they are released. */
   readonly #signals: InnerSignal[];
   readonly #isCall: boolean;
 
-  /** `message` is an array for a batch. Call `failed` or `finished` afterwards. */
+  /** `message` is an array for a batch. Call `failed`, `succeeded` or `releaseWhenEnded` afterwards. */
   constructor(
     interceptors: readonly unknown[],
     args: readonly unknown[],
@@ -63,21 +65,37 @@ export class InterceptedRun {
   }
 
   /**
-   * Call when the whole chain of interceptors has failed. It aborts the signal of a running method. An interceptor may still
-   * call the method from a promise, such as that of a transaction. That call is rejected.
+   * Call when the whole chain of interceptors has failed. It aborts the signal of the method, even one that starts later. An
+   * interceptor may still call it from a promise, such as that of a transaction. Once the run has ended, that call is
+   * rejected, because it would overlap the next attempt.
    */
   failed(reason: unknown): void {
-    this.#hasFailed = true;
-    if (this.#runningCalls === 0) this.finished();
-    else for (const signal of this.#signals.splice(0)) signal.fail(reason, this.#callsEnded.wait());
+    this.#failure = { reason };
+    this.#abortIfFailed();
+    void this.ended().then(() => (this.#hasEnded = true));
+    this.releaseWhenEnded();
   }
 
-  /** Call when the interceptors have ended in any other way. A running method continues. */
-  finished(): void {
-    const signals = this.#signals.splice(0);
-    const release = (): void => signals.forEach((signal) => signal.release());
-    if (this.#runningCalls === 0) release();
-    else void this.#callsEnded.wait().then(release);
+  /** Call when the interceptors have succeeded. A method that they gave up continues, and shows in health. */
+  succeeded(): void {
+    if (this.#unsubscribed > 0 && this.#runningCalls > 0) this.#reportOverdue();
+    this.releaseWhenEnded();
+  }
+
+  /** Call when nothing waits for the interceptors any more. */
+  releaseWhenEnded(): void {
+    const release = (): void => this.#signals.splice(0).forEach((signal) => signal.release());
+    if (this.isRunning) void this.ended().then(release);
+    else release();
+  }
+
+  #abortIfFailed(): void {
+    if (this.#failure === undefined || this.#runningCalls === 0) return;
+    for (const signal of this.#signals.splice(0)) signal.fail(this.#failure.reason, this.#callsEnded.wait());
+  }
+
+  #reportOverdue(): void {
+    for (const signal of this.#signals) signal.reportOverdue(this.#callsEnded.wait());
   }
 
   /** Nest must call this instead of the method. */
@@ -93,9 +111,8 @@ export class InterceptedRun {
     const end = this.#begin();
     try {
       while (this.#runningCalls > 0) {
-        const ended = this.#callsEnded.wait();
-        for (const signal of this.#signals) signal.reportOverdue(ended);
-        await ended;
+        this.#reportOverdue();
+        await this.#callsEnded.wait();
         if (this.#unsubscribed > unsubscribed)
           throw new TrunklineError('ABORTED', 'the handler was not started, because its interceptors stopped waiting');
       }
@@ -106,7 +123,7 @@ export class InterceptedRun {
   }
 
   async #call(): Promise<unknown> {
-    if (this.#hasFailed)
+    if (this.#hasEnded)
       throw new TrunklineError('ABORTED', 'the handler was not started, because its interceptors had already failed');
     const end = this.#begin();
     const call = ++this.#calls;
@@ -116,6 +133,7 @@ export class InterceptedRun {
     const error = (reason: unknown): void => record({ isFailure: true, reason });
     this.outcome = undefined;
     this.#runningCalls += 1;
+    this.#abortIfFailed();
     try {
       const result = await this.#method();
       if (isObservable(result)) return tapped(result, { error, complete: () => record(SUCCESS) });

@@ -23,7 +23,7 @@ export async function interceptedResult(
     failure = { reason };
   }
   const earlier = run.outcome;
-  if (failure === undefined) run.finished();
+  if (failure === undefined) run.succeeded();
   else run.failed(failure.reason);
   if (run.isRunning) {
     if (request === undefined) await run.ended();

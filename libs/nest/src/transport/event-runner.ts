@@ -57,6 +57,7 @@ export class EventRunner {
       .filter((handler) => !earlier.some((run) => run.handler === handler))
       .map((handler): Run => ({ handler }));
     const contexts = runs.map((_, index) => contextOf(index));
+    for (const context of contexts) markAsEvent(context, runs.length > 1);
     let onVerdict: (() => void) | undefined;
     const stops = (this.#isRmq ? runs : []).map((run, index) =>
       this.channel.expectVerdict(contexts[index]!.getArgByIndex(0) as object, (verdict) => {
@@ -83,7 +84,6 @@ export class EventRunner {
   }
 
   async #invoke(run: Run, data: unknown, context: HandlerContext): Promise<void> {
-    markAsEvent(context);
     try {
       const result: unknown = await run.handler(data, context);
       if (isObservable(result)) await lastValueFrom(result, { defaultValue: undefined });

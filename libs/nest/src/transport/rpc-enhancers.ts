@@ -7,7 +7,7 @@ import { InterceptedRun } from '../pipeline/intercepted-run.js';
 import { type NestInternals, whileOverridden } from '../pipeline/nest-internals.js';
 import { ReversedOutcomeLog } from '../pipeline/reversed-outcome-log.js';
 import { type HandlerContext, isHandlerContext } from './handler-context.js';
-import { isEventContext } from './rpc-outcomes.js';
+import { isEventContext, isSharedEvent } from './rpc-outcomes.js';
 
 /** Nest's `RpcContextCreator`, with two of its private fields. Each server has its own. */
 export interface RpcContexts {
@@ -27,14 +27,15 @@ function followMethods(consumer: NestInternals['interceptorsConsumer']): void {
   const intercept = consumer.intercept.bind(consumer);
   consumer.intercept = (interceptors, args, instance, callback, next, type) => {
     const context = args[1];
-    if (interceptors.length === 0 || !isHandlerContext(context))
+    // A handler without interceptors must still keep the others from aborting the signal that they share.
+    if (!isHandlerContext(context) || (interceptors.length === 0 && !isSharedEvent(context)))
       return intercept(interceptors, args, instance, callback, next, type);
     const { message } = context;
     const run = new InterceptedRun(interceptors, args, next, { message, isCall: !isEventContext(context) });
     return intercept(run.interceptors, args, instance, callback, run.next, type).then(
       (results) => {
         if (isObservable(results)) return outlasted(results, run, context);
-        run.finished();
+        run.succeeded();
         return results;
       },
       (reason: unknown) => {
@@ -48,7 +49,6 @@ function followMethods(consumer: NestInternals['interceptorsConsumer']): void {
 /** The results of an event end when its method does. Those of a request do not wait, but it keeps its slot. */
 function outlasted(results: Observable<unknown>, run: InterceptedRun, context: HandlerContext): Observable<unknown> {
   const end = (notify: () => void): void => {
-    run.finished();
     if (!run.isRunning) return notify();
     if (isEventContext(context)) return void run.ended().then(notify);
     continueAfterResponse(context.message, run.ended());
@@ -61,10 +61,14 @@ function outlasted(results: Observable<unknown>, run: InterceptedRun, context: H
         run.failed(reason);
         end(() => subscriber.error(reason));
       },
-      complete: () => end(() => subscriber.complete()),
+      complete: () => {
+        run.succeeded();
+        end(() => subscriber.complete());
+      },
     });
     return () => {
       subscription.unsubscribe();
+      run.releaseWhenEnded();
       end(() => {}); // A caller that cancels does not stop the method either.
     };
   });

@@ -12,17 +12,22 @@ import { type HandlerContext, isHandlerContext } from './handler-context.js';
 type Catch = (this: unknown, exception: unknown, host: ArgumentsHost, ...rest: never[]) => Observable<unknown>;
 
 let isInstalled = false;
-const events = new WeakSet<HandlerContext>();
+/** Each with whether it has several handlers. */
+const events = new WeakMap<HandlerContext, boolean>();
 /** The topics for which a crashed filter has been logged. */
 const warned = new Set<string>();
 
 /** Marks a message that has no caller. Its error goes to the log and the dead letter, so Nest must not mask it. */
-export function markAsEvent(context: HandlerContext): void {
-  events.add(context);
+export function markAsEvent(context: HandlerContext, isShared = false): void {
+  events.set(context, isShared);
 }
 
 export function isEventContext(context: HandlerContext): boolean {
   return events.has(context);
+}
+
+export function isSharedEvent(context: HandlerContext): boolean {
+  return events.get(context) === true;
 }
 
 /**

@@ -24,10 +24,15 @@ export class InnerSignal {
   static acquire(argument: unknown): InnerSignal[] {
     return deliveredIn(argument).map((message) => {
       const shared = message.inner;
-      const inner = shared instanceof InnerSignal && shared.#users > 0 ? shared : new InnerSignal(message);
+      const inner = shared instanceof InnerSignal && !shared.#isAborted ? shared : new InnerSignal(message);
       inner.#users += 1;
       return (message.inner = inner);
     });
+  }
+
+  /** For code that may read the signal before the interceptors run, as the constructor of a request-scoped provider does. */
+  static install(argument: unknown): void {
+    for (const inner of InnerSignal.acquire(argument)) inner.release();
   }
 
   /** Whether the handler of a job or event may have stopped early. Its message must then not be acknowledged. */
@@ -69,10 +74,10 @@ export class InnerSignal {
     this.#controller?.abort(this.#failure);
   }
 
-  /** Makes the run count as one that has exceeded `timeoutMs`, until `ended` resolves. */
+  /** Makes health treat the run as one that has exceeded `timeoutMs`, until `ended` resolves. */
   reportOverdue(ended: Promise<unknown>): void {
     const { original } = this.message;
-    original.onOverdue?.(original, ended);
+    original.onOverdue?.(original, ended, this.#isAborted);
   }
 
   get #isAborted(): boolean {

@@ -148,7 +148,7 @@ export class DeliveredMessage implements Message, Placed {
   /** See `InnerSignal`. */
   declare inner?: { readonly signal: AbortSignal };
   /** Reports to its consumer that the run has outlasted its interceptors, until `ended` resolves. */
-  onOverdue: ((message: DeliveredMessage, ended: Promise<unknown>) => void) | undefined;
+  onOverdue: ((message: DeliveredMessage, ended: Promise<unknown>, isAborted: boolean) => void) | undefined;
   #job: RunningJob | undefined;
   #key: string | null | undefined;
   #headers: MessageHeaders | undefined;
