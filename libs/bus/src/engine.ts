@@ -129,7 +129,7 @@ export {
   movedPosition,
   needsSummary,
 } from './engine-kit/progress.js';
-export { copyDelivery } from './engine-kit/dispatch/entry.js';
+export { copyDelivery } from './engine-kit/message-memory.js';
 export {
   type CrashRecord,
   MAX_RECORDED_OFFSETS,

@@ -5,6 +5,7 @@ import {
   type PendingRetry,
   type Progress,
   type SubscriptionOptions,
+  copyDelivery,
   movedPosition,
 } from '@trunkline/bus/engine';
 import {
@@ -17,8 +18,9 @@ import {
   type TopicPartition,
   nameOfPartition,
 } from '@trunkline/client';
-import { type Timer, asError } from '@trunkline/kernel';
+import { type Timer, asError, soon } from '@trunkline/kernel';
 import { deliveryOf } from './delivery.js';
+import { excerptOf } from './excerpt.js';
 import type { KafkaSettings } from './options.js';
 import { StableOffsetWatch } from './stable-offset-watch.js';
 
@@ -52,8 +54,10 @@ interface HistoryRange {
 
 interface ReadState extends TopicPartition {
   assigned: AssignedPartition;
-  /** The next offset to fetch. */
+  /** The next offset to offer. */
   nextOffset: number;
+  /** The next records, still encoded, for which the dispatcher had no space. Fetching is paused, and continues after them. */
+  unread?: FetchedPartition | undefined;
   /** How often the log has lost records that were read. See `Delivery.epoch`. */
   losses?: number;
   /** For requests: the end of the log when it was first read. An earlier owner may have started those before it. */
@@ -86,7 +90,7 @@ export class PartitionReader {
     private readonly history?: HistoryWatch,
     offsetCount = Infinity,
     private readonly missed?: SubscriptionOptions['missed'],
-    readBytes = Infinity,
+    private readonly readBytes = Infinity,
   ) {
     const sink: FetchSink = {
       records: (fetched) => this.#onRecords(fetched),
@@ -206,7 +210,8 @@ export class PartitionReader {
 
   /** Call when that buffer has space again. */
   ready({ channel, partition }: AssignedPartition): void {
-    if (this.#fetcher.position(channel, partition) !== undefined) this.#fetcher.resume(channel, partition);
+    const state = this.#states.get(this.#nameOf(channel, partition));
+    if (state !== undefined) this.#resume(state);
   }
 
   stop(): void {
@@ -215,6 +220,21 @@ export class PartitionReader {
       state.isStopped = true;
     }
     this.#fetcher.stop();
+  }
+
+  #resume(state: ReadState): void {
+    const { topic, partition, unread } = state;
+    if (this.#fetcher.position(topic, partition) === undefined) return;
+    if (unread === undefined) return this.#fetcher.resume(topic, partition);
+    // The dispatcher must not be called from its own event.
+    soon(() => {
+      if (state.isStopped === true) return;
+      if (state.unread === unread) {
+        state.unread = undefined;
+        this.#offer(state, unread);
+      }
+      if (!state.assigned.full && state.retry === undefined) this.#resume(state);
+    });
   }
 
   #blockedError(): string | undefined {
@@ -236,6 +256,7 @@ export class PartitionReader {
 
   #seek(state: ReadState, offset: number, leaderEpoch = -1): void {
     state.nextOffset = offset;
+    state.unread = undefined;
     this.#fetcher.seek(state.topic, state.partition, offset, leaderEpoch);
     const { position, progress } = state.assigned;
     this.#fetcher.validateUntil(state.topic, state.partition, Math.max(position, endOf(progress)));
@@ -247,30 +268,32 @@ export class PartitionReader {
     return (names[partition] ??= nameOfPartition({ topic, partition }));
   }
 
-  #onRecords({
-    topic,
-    partition,
-    batches,
-    nextOffset,
-    sizeBytes,
-    highWatermark,
-    lastStableOffset,
-  }: FetchedPartition): void {
+  #onRecords(fetched: FetchedPartition): void {
+    const { topic, partition, sizeBytes } = fetched;
     const state = this.#states.get(this.#nameOf(topic, partition));
     if (state === undefined) return;
     // The dispatcher limits buffered messages by count and size, and pauses the partition itself.
     this.#fetcher.drained(topic, partition, sizeBytes);
+    this.#offer(state, fetched);
+  }
+
+  #offer(state: ReadState, fetched: FetchedPartition): void {
+    const { topic, partition, batches, nextOffset, highWatermark, lastStableOffset } = fetched;
     const { assigned } = state;
     const end = this.history === undefined ? Infinity : (this.history.endOf(topic, partition) ?? 0);
     const inheritedEnd = this.dispatcher.isRequests ? (state.inheritedEnd ??= highWatermark) : 0;
     try {
       for (const batch of batches) {
         const records = batch.reader();
+        // Every partition may start a message now, and each would retain a batch that is larger than a read.
+        const copies = batch.recordBytes().byteLength > this.readBytes;
         for (let record = records.next(); record !== undefined; record = records.next()) {
           if (record.offset >= end) break;
+          if (assigned.full && assigned.spareBytes!() <= 0) return this.#keepUnread(state, fetched, record.offset);
           const delivery = deliveryOf(record);
           if (state.losses !== undefined) delivery.epoch = state.losses;
-          assigned.offer(record.offset < inheritedEnd ? { ...delivery, isInherited: true } : delivery);
+          if (record.offset < inheritedEnd) delivery.isInherited = true;
+          assigned.offer(copies ? copyDelivery(delivery) : delivery);
           state.nextOffset = record.offset + 1;
         }
       }
@@ -284,6 +307,16 @@ export class PartitionReader {
     } catch (reason) {
       this.#retryLater(state, asError(reason).message);
     }
+  }
+
+  /** Keeps about one read of the records from `offset` on. The others, and those in flight, are fetched again later. */
+  #keepUnread(state: ReadState, fetched: FetchedPartition, offset: number): void {
+    const unread = excerptOf(fetched, offset, Math.min(this.readBytes, MAX_READ_BYTES));
+    this.#seek(state, unread.nextOffset, this.leaderEpochOf(state));
+    this.#fetcher.pause(state.topic, state.partition);
+    state.nextOffset = offset;
+    state.unread = unread;
+    state.lastError = undefined;
   }
 
   #failed(name: string, error: KafkaError): void {
@@ -369,7 +402,7 @@ export class PartitionReader {
     this.#fetcher.pause(topic, partition);
     state.retry = this.cluster.after(RETRY_MS, () => {
       state.retry = undefined;
-      if (this.#fetcher.position(topic, partition) !== undefined) this.#fetcher.resume(topic, partition);
+      this.#resume(state);
     });
   }
 }

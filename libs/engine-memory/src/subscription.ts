@@ -47,6 +47,7 @@ export class MemorySubscription implements Subscription, Member {
       assigned: options.assigned,
       hasTimedOut: options.hasTimedOut,
       lookAhead: options.lookAhead,
+      isLogInMemory: true,
       skipsInheritedDelays: options.skipsInheritedDelays,
       log: options.isEvents === true ? { read: this.#reread.bind(this), missed: options.missed } : undefined,
       clock: settings.clock,

@@ -29,6 +29,15 @@ export function deliveryOf(channel: string, partition: number, entry: unknown): 
   return deliveryFrom({ channel, partition, offset, timestampMs: Number(text.slice(dash + 1)) }, fields);
 }
 
+/** Reads a stream entry that a script has packed. See {@link readDelivery} for `names`. */
+export function readRecord(reader: ValueReader, channel: string, partition: number, names: string[] = []): Delivery {
+  reader.count();
+  const id = reader.text();
+  const dash = id.indexOf('-');
+  const at = { channel, partition, offset: Number(id.slice(0, dash)) - 1, timestampMs: Number(id.slice(dash + 1)) };
+  return readDelivery(reader, reader.count(), at, names);
+}
+
 /**
  * Reads the `count` fields of an entry. `names` holds the header names of the previous entry, which usually repeat, and
  * is updated.

@@ -5,17 +5,17 @@ import type { BatchItem } from './connection/batched-script.js';
 import { RETRY_BACKOFF } from './connection/client.js';
 import { type ChannelConfig, streamTtlMs } from './channels.js';
 import { type Cursor, reportTruncation } from './cursor.js';
-import { deliveryOf } from './delivery.js';
 import type { PartitionKeys } from './keys.js';
 import type { RedisContext } from './context.js';
 import { type PushedBatch, pushedBatch } from './batch-codec.js';
+import { readEntries } from './read-entries.js';
 import { readOffsets } from './read-offsets.js';
 import { PROMOTE_DELAYED, REWIND, STREAM_ORIGIN } from './scripts.js';
 
-/** The size of a read. It adapts to the size of the previous messages. */
-const MAX_READ_MESSAGES = 250;
-const INITIAL_READ_MESSAGES = 16;
-const TARGET_READ_BYTES = 4_194_304;
+/** The size of a read, unless the process's budget is small. */
+const MAX_READ_BYTES = 4_194_304;
+/** A partition with little space still reads this share of that size, which bounds the round trips. */
+const MIN_READ_SHARE = 0.25;
 /** The limit on buffered pushed batches. Further ones are read from the stream. */
 const MAX_PUSHED_BATCHES = 100;
 /** Telemetry is polled less often, because its next periodic record also reveals a lost notification. */
@@ -75,7 +75,6 @@ export class PartitionReader {
   /** Batches that arrived inside notifications. */
   #pushed: PushedBatch[] = [];
   readonly #readBytes: number;
-  #readSize: number;
   #isReading = false;
   #needsCheck = false;
   #isStopped = false;
@@ -92,8 +91,7 @@ export class PartitionReader {
     this.#keys = context.keys.partition(channel, partition);
     this.#pollItem = { key: this.#keys.end, onResult: (end) => this.#polled(end), onError: () => this.read(true) };
     this.#idleCheckMs = context.trimmer.idleIntervalMs(options.config);
-    this.#readBytes = Math.min(TARGET_READ_BYTES, options.readBytes ?? Infinity);
-    this.#readSize = Math.ceil((INITIAL_READ_MESSAGES * this.#readBytes) / TARGET_READ_BYTES);
+    this.#readBytes = Math.min(MAX_READ_BYTES, options.readBytes ?? Infinity);
     this.#cursor = options.cursor;
     this.#until = options.until ?? Infinity;
     this.#assigned = options.assigned;
@@ -207,7 +205,8 @@ export class PartitionReader {
         return;
       }
       for (const delivery of batch.deliveries(assigned.channel, assigned.partition)) {
-        if (delivery.offset === cursor.offset) this.#offer(delivery);
+        if (this.#isOutOfSpace()) this.#hasMore = true;
+        else if (delivery.offset === cursor.offset) this.#offer(delivery);
       }
       assigned.advance(cursor.offset);
     }
@@ -217,6 +216,11 @@ export class PartitionReader {
     this.#cursor.offset = delivery.offset + 1;
     this.#cursor.timeMs = delivery.timestampMs;
     this.#assigned.offer(this.#epoch > 0 ? { ...delivery, epoch: this.#epoch } : delivery);
+  }
+
+  /** The rest of a read or a pushed batch is then discarded, and read again later. */
+  #isOutOfSpace(): boolean {
+    return this.#assigned.full && this.#assigned.spareBytes!() <= 0;
   }
 
   #isHistory(): boolean {
@@ -255,28 +259,22 @@ export class PartitionReader {
     const until = this.#until;
     const assigned = this.#assigned;
     const cursor = this.#cursor;
-    const count = this.#readSize;
+    const maxBytes = Math.min(this.#readBytes, Math.max(MIN_READ_SHARE * this.#readBytes, assigned.spareBytes!()));
     this.#hasMore = false;
     // The range starts right after the id of the last entry read, so it includes a newer entry at the same offset.
-    const last = until === Infinity ? '+' : String(until);
-    const range = [this.#keys.log, `${cursor.offset}-${cursor.timeMs + 1}`, last, 'COUNT', count];
-    const { reads } = this.context;
-    // The sender repeats what a failover discards, so a message that no replica has would be delivered twice.
-    const entries = (await reads.replicated(reads.command('xrange', range, true))) as readonly unknown[];
-    let bytes = 0;
-    let isExhausted = entries.length < count;
-    for (const entry of entries) {
-      const delivery = deliveryOf(assigned.channel, assigned.partition, entry);
+    const range = [`${cursor.offset}-${cursor.timeMs + 1}`, until === Infinity ? '+' : String(until)] as const;
+    const read = await readEntries(this.context, assigned, range, maxBytes);
+    let { isExhausted } = read;
+    for (const delivery of read.deliveries) {
       if (delivery.offset < cursor.offset) return await this.#recover();
       isExhausted ||= delivery.offset >= until;
       if (delivery.offset >= until) break;
-      bytes += (delivery.value?.byteLength ?? 0) + 1;
+      if (this.#isOutOfSpace()) {
+        isExhausted = false;
+        break;
+      }
       if (delivery.offset > cursor.offset) this.#reportGap(delivery.offset);
       this.#offer(delivery);
-    }
-    if (bytes > 0) {
-      const fitting = Math.floor((this.#readBytes * entries.length) / bytes);
-      this.#readSize = Math.max(1, Math.min(MAX_READ_MESSAGES, 4 * count, fitting));
     }
     if (!isExhausted) this.#hasMore = true;
     else if (until !== Infinity) cursor.offset = until;

@@ -10,8 +10,8 @@ import { VarintReader } from './varint.js';
  * For a repeated name, the last value wins. A null value is returned as empty bytes.
  */
 export class NamedHeaders implements ReadonlyMap<string, Uint8Array> {
-  readonly #reader: VarintReader;
-  readonly #at: number;
+  #reader: VarintReader;
+  #at: number;
   /** A Bloom filter of the names, filled by the first lookup. Most lookups are for names that are absent. */
   #nameFilter = 0;
   /** The position and the length of each name, from the first lookup on. */
@@ -43,6 +43,19 @@ export class NamedHeaders implements ReadonlyMap<string, Uint8Array> {
   /** Whether the header count and encoded size, including lengths and repeated names, are within the limits. */
   areWithin(countMax: number, bytesMax: number): boolean {
     return this.#reader.end - this.#at <= bytesMax && this.#reader.varintAt(this.#at) <= countMax;
+  }
+
+  get encodedBytes(): number {
+    return this.#reader.end - this.#at;
+  }
+
+  /** Copies the encoded headers, so that they no longer retain their batch. */
+  detach(): void {
+    const bytes = new Uint8Array(this.#reader.bytes.subarray(this.#at, this.#reader.end));
+    this.#reader = new VarintReader(bytes, 0, bytes.length);
+    this.#at = 0;
+    this.#spans = undefined;
+    this.#map = undefined;
   }
 
   has(name: string): boolean {

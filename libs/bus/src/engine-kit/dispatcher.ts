@@ -131,6 +131,7 @@ export class PartitionDispatcher {
       get busy() {
         return queue.running > 0;
       },
+      spareBytes: () => this.#lookAhead.spareBytes(queue),
       offer: (delivery) => this.#offer(queue, delivery),
       advance: (offset) => this.#advance(queue, offset),
       reachedEnd: () => this.#reachedEnd(queue),
@@ -255,6 +256,7 @@ export class PartitionDispatcher {
       const entry = queue.push(delivery);
       if (entry !== undefined) this.#admit(entry);
     }
+    this.#lookAhead.detachLater();
     if (isRestoring) this.#releaseDeferred(queue);
     if (!queue.full && this.#lookAhead.isFilled(queue, 1)) {
       queue.full = true;
@@ -359,7 +361,7 @@ export class PartitionDispatcher {
     this.#settlingMs = undefined;
     if (entry.retry === undefined) {
       entry.queue.progressedMs = entry.startedMs;
-      entry.queue.runningBytes += entry.bytes;
+      entry.queue.runningMemoryBytes += entry.memoryBytes;
     }
     if (this.#moves.size > 0) this.#moves.get(entry.queue)?.runStarted(entry);
     this.#resumeIfDrained(entry.queue);
@@ -374,7 +376,7 @@ export class PartitionDispatcher {
     this.#settlingMs = this.#options.clock.monotonicMs();
     this.#durations.add(this.#settlingMs - entry.startedMs!, this.#settlingMs);
     entry.startedMs = undefined;
-    if (entry.retry === undefined) entry.queue.runningBytes -= entry.bytes;
+    if (entry.retry === undefined) entry.queue.runningMemoryBytes -= entry.memoryBytes;
   }
 
   #acknowledged(entry: Entry): void {

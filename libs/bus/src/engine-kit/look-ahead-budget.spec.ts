@@ -12,11 +12,11 @@ const fail = () => Promise.reject(new RedeliverAfter(3_600_000));
 const log = { read: async () => ({ deliveries: [], logStart: 0 }) };
 
 /** A subscriber on a bus of its own, with a backlog of 100 MiB. */
-function subscriber(clock: VirtualClock, budgetBytes: number, options: Partial<DispatcherOptions> = {}) {
+function subscriber(clock: VirtualClock, budgetBytes: number, options: Partial<DispatcherOptions> = {}, content = {}) {
   let offset = 0;
   const read = () => {
     const message = { channel: 'c', partition: 0, key: null, value, headers: new Map(), timestampMs: 0, attempt: 1 };
-    while (!partition.full && offset < 800) partition.offer({ ...message, offset: offset++ });
+    while (!partition.full && offset < 800) partition.offer({ ...message, ...content, offset: offset++ });
   };
   const lookAhead = lookAheadBudget(clock, budgetBytes);
   const events = { ready: () => queueMicrotask(read) };
@@ -32,7 +32,7 @@ function subscriber(clock: VirtualClock, budgetBytes: number, options: Partial<D
   });
   const partition = dispatcher.assign('c', 0, 0);
   queueMicrotask(read);
-  return { dispatcher, partition, readMib: () => offset / 8 };
+  return { dispatcher, partition, readCount: () => offset, readMib: () => offset / 8 };
 }
 
 describe('the look-ahead budget of a process', () => {
@@ -58,6 +58,30 @@ describe('the look-ahead budget of a process', () => {
     const all = Array.from({ length: 20 }, () => subscriber(clock, defaultLookAheadBytes(4_096 * MIB)));
     await clock.pass(10);
     expect(new Set(all.map((each) => each.readMib()))).toEqual(new Set([64]));
+  });
+
+  const headersOf = (count: number, bytes: number) =>
+    new Map(Array.from({ length: count }, (_, at) => [`x-${at}`, new Uint8Array(bytes)]));
+  const SMALL_MESSAGES = [
+    ['no headers', headersOf(0, 0), 400],
+    ['many headers', headersOf(100, 1), 20],
+    ['a large header', headersOf(1, 100_000), 5],
+  ] as const;
+
+  it.each(SMALL_MESSAGES)('counts all that a small message with %s occupies', async (_, headers, most) => {
+    const clock = new VirtualClock();
+    const { readCount } = subscriber(clock, 320_000, {}, { value: new Uint8Array(1), headers });
+    await clock.pass(10);
+    expect(readCount()).toBeLessThanOrEqual(most);
+  });
+
+  it.each(SMALL_MESSAGES)('stalls no retries of messages with %s on a large host', async (_, headers) => {
+    const clock = new VirtualClock();
+    const options = { deliver: fail, lookAheadBytesMax: 1_000 };
+    const content = { value: new Uint8Array(1), headers };
+    const { dispatcher, readCount } = subscriber(clock, defaultLookAheadBytes(4_096 * MIB), options, content);
+    await clock.pass(6_000);
+    expect({ read: readCount(), failure: dispatcher.failure }).toEqual({ read: 800, failure: undefined });
   });
 
   it('names the option in a stall, which ends when the others have returned their part', async () => {

@@ -2,7 +2,7 @@ import { type Timer, InFlightMap, invariant } from '@trunkline/kernel';
 import type { Delivery, DeliveryOrder } from '../core/engine.js';
 import { IdleWaiter } from '../core/waiting.js';
 import type { EntryList } from './dispatch/entry-list.js';
-import { type EntryOf, type Retry, UNORDERED, createEntry, sizeOf } from './dispatch/entry.js';
+import { type EntryOf, type Retry, UNORDERED, createEntry } from './dispatch/entry.js';
 import { ParkedKeys } from './dispatch/parked-keys.js';
 import { ProgressCursor } from './dispatch/progress-cursor.js';
 import { listProgress, summarize } from './dispatch/progress-snapshot.js';
@@ -39,6 +39,7 @@ export class PartitionQueue {
   /** With `canPark`: the number and size of the entries that have failed. */
   retrying = 0;
   retryingBytes = 0;
+  retryingMemoryBytes = 0;
   /** The offset after the last finished message. */
   finishedUntil = 0;
   /** The summary fits into a commit, whichever messages before this offset finish. */
@@ -52,8 +53,8 @@ export class PartitionQueue {
   /** Set while it is full and waits to see whether its runs are slow. */
   parkTimer: Timer | undefined;
   running = 0;
-  /** The size of the messages whose first attempt is running. */
-  runningBytes = 0;
+  /** The memory of the messages whose first attempt is running. */
+  runningMemoryBytes = 0;
   /** The number of messages that wait only for a concurrency slot. */
   ready = 0;
   /** The ready messages that `mayStart` or a move holds back, and since when on the monotonic clock. */
@@ -136,7 +137,6 @@ export class PartitionQueue {
   /** Skips an offered message if the partition's previous owner finished it, and returns whether it did. */
   skipIfFinished(delivery: Delivery): boolean {
     if (this.#inherited?.isFinished(delivery) !== true) return false;
-    this.entries.noteRead(delivery.offset, sizeOf(delivery));
     this.finishedUntil = delivery.offset + 1;
     this.advance(delivery.offset + 1);
     return true;
@@ -157,12 +157,11 @@ export class PartitionQueue {
   push(delivery: Delivery): Entry | undefined {
     invariant(delivery.offset >= this.#next, 'deliveries of a partition come in the order of their offsets');
     const entry = this.#entryOf(delivery);
-    const { offset, orderKey, bytes } = entry;
+    const { offset, orderKey, memoryBytes } = entry;
     const retry = this.#inherited && this.#retryOf(offset);
     this.advance(offset + 1);
-    this.entries.noteRead(offset, bytes);
     if ((this.parked.count > 0 || this.isRestoring) && this.#mustPark(orderKey)) {
-      this.parked.append(orderKey, offset, bytes);
+      this.parked.append(orderKey, offset, memoryBytes);
       return undefined;
     }
     if (retry !== undefined) this.setRetry(entry, retry);
@@ -191,6 +190,7 @@ export class PartitionQueue {
     if (this.#inserted.has(entry)) return;
     this.retrying += 1;
     this.retryingBytes += entry.bytes;
+    this.retryingMemoryBytes += entry.memoryBytes;
   }
 
   /** Parks the messages that wait for the `blockers`. The first of each key stays in memory, and so do inserted ones. */
@@ -209,7 +209,7 @@ export class PartitionQueue {
         this.#clearFailure(entry);
         this.entries.remove(entry);
         offsets.push(entry.offset);
-        maxBytes = Math.max(maxBytes, entry.bytes);
+        maxBytes = Math.max(maxBytes, entry.memoryBytes);
       }
       this.#lastByKey.set(blocker.orderKey, kept);
       if (offsets.length > 0) this.parked.prepend(blocker.orderKey, offsets, maxBytes);
@@ -319,6 +319,7 @@ export class PartitionQueue {
     if (!this.#failed.delete(entry) || this.#inserted.has(entry)) return;
     this.retrying -= 1;
     this.retryingBytes -= entry.bytes;
+    this.retryingMemoryBytes -= entry.memoryBytes;
   }
 
   #mustPark(orderKey: number): boolean {

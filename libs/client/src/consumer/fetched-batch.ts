@@ -1,5 +1,5 @@
 import { ApiError, type Compression, type Offset } from '@trunkline/kernel';
-import { RecordCursor, type RecordBatch } from '@trunkline/records';
+import { BATCH_HEADER_BYTES, RecordBatch, RecordCursor, sealBatchSubset } from '@trunkline/records';
 import type { KafkaErrorName } from '../error.js';
 import { FetchError } from './fetch-error.js';
 import { FetchedRecord } from './fetched-record.js';
@@ -65,6 +65,33 @@ export class FetchedBatch {
     } catch (reason) {
       throw this.broken(reason, Math.max(this.#from, this.batch.baseOffset));
     }
+  }
+
+  /**
+   * @internal Copies the records from the offset `from` on into an uncompressed batch without a checksum, as far as they
+   * fit into `maxBytes`. `omittedFrom` is the offset of the first one that does not. Throws like {@link BatchReader.next}.
+   */
+  excerpt(from: number, maxBytes: number): { copy: FetchedBatch | undefined; omittedFrom: number | undefined } {
+    const records = this.recordBytes();
+    const cursor = new RecordCursor(this.batch, records);
+    let [start, end, count] = [0, 0, 0];
+    let omittedFrom: number | undefined;
+    try {
+      while (omittedFrom === undefined && cursor.next()) {
+        if (cursor.offset < from) start = end = cursor.end;
+        else if (cursor.end - start > maxBytes) omittedFrom = cursor.offset;
+        else [end, count] = [cursor.end, count + 1];
+      }
+    } catch (reason) {
+      throw this.broken(reason, from);
+    }
+    if (count === 0) return { copy: undefined, omittedFrom };
+    const bytes = new Uint8Array(BATCH_HEADER_BYTES + end - start);
+    bytes.set(this.batch.bytes.subarray(0, BATCH_HEADER_BYTES));
+    bytes.set(records.subarray(start, end), BATCH_HEADER_BYTES);
+    sealBatchSubset(bytes, count, () => 0);
+    const copy = new FetchedBatch(this.topic, this.partition, RecordBatch.parse(bytes), from, this.#unpacking);
+    return { copy, omittedFrom };
   }
 
   /** Converts a decoding error in this batch to a FetchError. `position` is the first offset that was not read. */

@@ -2,7 +2,7 @@ import type { ClaimedJob, JobRecord, JobReport, Page, StoredJob } from '@trunkli
 import { type FailedAttempt, JOB_STATES, type JobError, type JobFailures, type JobState } from '@trunkline/jobs';
 import { invariant } from '@trunkline/kernel';
 import { decodeBatch } from '../batch-codec.js';
-import { readDelivery } from '../delivery.js';
+import { readRecord } from '../delivery.js';
 import type { ValueReader } from '../message-pack.js';
 
 // Decodes the results of the scripts, in which 0 stands for an absent value.
@@ -73,15 +73,6 @@ export function readClaimedJobs(
     }
   }
   return jobs;
-}
-
-/** Reads a stream entry. */
-export function readRecord(reader: ValueReader, channel: string, partition: number, names: string[] = []): JobRecord {
-  reader.count();
-  const id = reader.text();
-  const dash = id.indexOf('-');
-  const at = { channel, partition, offset: Number(id.slice(0, dash)) - 1, timestampMs: Number(id.slice(dash + 1)) };
-  return readDelivery(reader, reader.count(), at, names);
 }
 
 /** Reads the result of `describe` in reading.lua. */

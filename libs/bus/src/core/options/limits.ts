@@ -61,7 +61,7 @@ export interface BusLimits {
    */
   readonly unhandledKindWaitMs?: number;
   /**
-   * The total size of the messages that the handlers of this process have read ahead, or keep for a retry. Default: an
+   * The memory for the messages that the handlers of this process have read ahead, or keep for a retry. Default: an
    * eighth of the first 512 MiB of the heap or container limit, whichever is smaller, and half of the rest.
    */
   readonly maxLookAheadBytes?: number;

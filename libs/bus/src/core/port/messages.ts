@@ -7,6 +7,10 @@ import type { JobAdmission } from '@trunkline/jobs';
 export interface MessageHeaders extends ReadonlyMap<string, Uint8Array> {
   /** For lazily parsed headers: true if their count and total size are certainly within these limits. */
   areWithin?(countMax: number, bytesMax: number): boolean;
+  /** @internal For lazily parsed headers: their size. */
+  readonly encodedBytes?: number;
+  /** @internal For lazily parsed headers: copies their bytes out of the buffer in which they arrived. */
+  detach?(): void;
 }
 
 /** A message to be published. */

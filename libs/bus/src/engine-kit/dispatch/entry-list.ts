@@ -1,28 +1,18 @@
 import type { LookAheadAccount } from '../../core/port/look-ahead.js';
-import { type EntryOf, copyDelivery } from './entry.js';
-
-/** Payloads are copied when about this many bytes have been read after them, or sooner on a small budget. */
-const COPY_AFTER_BYTES = 8_388_608;
-/** An estimate of a message's headers and framing. */
-const OVERHEAD_BYTES = 128;
+import { detach } from '../message-memory.js';
+import type { EntryOf } from './entry.js';
 
 /** The unfinished messages of a partition that are in memory, linked in offset order. */
 export class EntryList<Queue> {
   count = 0;
   bytes = 0;
+  memoryBytes = 0;
   first: EntryOf<Queue> | undefined;
   last: EntryOf<Queue> | undefined;
-  #readBytes = 0;
-  #copiedUntil = 0;
+  #detachedUntil = 0;
   #checkedUntil = 0;
-  readonly #copyAfterBytes: number;
 
-  constructor(
-    private readonly account?: LookAheadAccount,
-    readBytes = Infinity,
-  ) {
-    this.#copyAfterBytes = Math.min(COPY_AFTER_BYTES, 2 * readBytes);
-  }
+  constructor(private readonly account?: LookAheadAccount) {}
 
   /** Without `previous`, the entry becomes the first. */
   addAfter(previous: EntryOf<Queue> | undefined, entry: EntryOf<Queue>): void {
@@ -35,7 +25,8 @@ export class EntryList<Queue> {
     else next.previous = entry;
     this.count += 1;
     this.bytes += entry.bytes;
-    this.account?.add(entry.bytes);
+    this.memoryBytes += entry.memoryBytes;
+    this.account?.add(entry.memoryBytes);
   }
 
   remove(entry: EntryOf<Queue>): void {
@@ -48,29 +39,26 @@ export class EntryList<Queue> {
     entry.next = undefined;
     this.count -= 1;
     this.bytes -= entry.bytes;
-    this.account?.add(-entry.bytes);
+    this.memoryBytes -= entry.memoryBytes;
+    this.account?.add(-entry.memoryBytes);
   }
 
-  /**
-   * Call for every message that is read. A payload is a view of its fetch response, so a few messages that lie far apart
-   * would retain many responses. Those that reading has left far behind are therefore copied.
-   */
-  noteRead(offset: number, bytes: number): void {
-    this.#readBytes += bytes + OVERHEAD_BYTES;
-    if (this.#readBytes < this.#copyAfterBytes + 2 * this.bytes) return;
-    for (let entry = this.first; entry !== undefined && entry.offset < this.#checkedUntil; entry = entry.next)
-      if (entry.offset >= this.#copiedUntil) entry.delivery = copyDelivery(entry.delivery!);
-    this.#readBytes = 0;
-    this.#copiedUntil = this.#checkedUntil;
-    this.#checkedUntil = offset;
+  /** Detaches the messages that were already here at the previous call. Returns whether there are newer ones. */
+  detachOld(): boolean {
+    for (let entry = this.last; entry !== undefined && entry.offset >= this.#detachedUntil; entry = entry.previous)
+      if (entry.offset < this.#checkedUntil) detach(entry.delivery!);
+    this.#detachedUntil = this.#checkedUntil;
+    this.#checkedUntil = Math.max(this.#checkedUntil, (this.last?.offset ?? -1) + 1);
+    return this.#checkedUntil > this.#detachedUntil;
   }
 
   clear(): void {
-    this.account?.add(-this.bytes);
+    this.account?.add(-this.memoryBytes);
     this.first = undefined;
     this.last = undefined;
     this.count = 0;
     this.bytes = 0;
+    this.memoryBytes = 0;
   }
 
   *[Symbol.iterator](): Iterator<EntryOf<Queue>> {

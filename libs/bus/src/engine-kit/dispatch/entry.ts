@@ -1,11 +1,15 @@
 import type { Timer } from '@trunkline/kernel';
 import type { Delivery, Failures } from '../../core/engine.js';
+import { memoryBytesOf, payloadBytesOf } from '../message-memory.js';
 
 /** An unfinished message of a partition. */
 export interface EntryOf<Queue> {
   readonly queue: Queue;
   readonly offset: number;
+  /** The size of its key and value. */
   readonly bytes: number;
+  /** What it counts against the process's budget. */
+  readonly memoryBytes: number;
   readonly orderKey: number;
   /** Undefined once it is finished. */
   delivery: Delivery | undefined;
@@ -45,7 +49,8 @@ export function createEntry<Queue>(queue: Queue, delivery: Delivery, orderKey: n
   return {
     queue,
     offset: delivery.offset,
-    bytes: sizeOf(delivery),
+    bytes: payloadBytesOf(delivery),
+    memoryBytes: memoryBytesOf(delivery),
     orderKey,
     delivery,
     retry: undefined,
@@ -55,20 +60,4 @@ export function createEntry<Queue>(queue: Queue, delivery: Delivery, orderKey: n
     nextWithKey: undefined,
     nextReady: undefined,
   };
-}
-
-export function sizeOf({ key, value }: Delivery): number {
-  return (value?.byteLength ?? 0) + (key?.byteLength ?? 0);
-}
-
-/** Copies a delivery, so that it does not retain the response from which it was read. */
-export function copyDelivery(delivery: Delivery): Delivery {
-  const { key, value } = delivery;
-  const headers = new Map([...delivery.headers].map(([name, bytes]) => [name, copyBytes(bytes)]));
-  return { ...delivery, key: key && copyBytes(key), value: value && copyBytes(value), headers };
-}
-
-/** A `Buffer` stays a `Buffer`, whose own `slice` does not copy. */
-function copyBytes(bytes: Uint8Array): Uint8Array {
-  return Uint8Array.prototype.slice.call(bytes);
 }

@@ -1,3 +1,4 @@
+import type { Clock, Timer } from '@trunkline/kernel';
 import type { LookAheadAccount } from '../../core/port/look-ahead.js';
 import type { Entry, PartitionQueue } from '../partition-queue.js';
 import { EntryList } from './entry-list.js';
@@ -10,6 +11,10 @@ const REREAD_SHARE = 0.25;
 const STALL_AFTER_MS = 5_000;
 /** One count of the unfinished keys admits at most this many further offsets. */
 const OFFSETS_PER_COUNT = 1_000;
+/** A message is copied after it has been here for one or two such periods. Most finish sooner, and need no copy. */
+const DETACH_PERIOD_MS = 200;
+/** A reader may pass a partition's own limit by this much, so that it seldom has to discard what it has fetched. */
+const OVERSHOOT_BYTES = 8_388_608;
 
 /** The limits on the unfinished messages of a dispatcher's partitions. */
 export class LookAhead {
@@ -19,7 +24,9 @@ export class LookAhead {
   readonly #isRequests: boolean;
   readonly #summaryCapacity: PartitionLog['summaryCapacity'];
   readonly #account: LookAheadAccount | undefined;
-  readonly #readBytes: number | undefined;
+  readonly #clock: Clock;
+  readonly #detaches: boolean;
+  #detachTimer: Timer | undefined;
 
   /** `recheck` is called when the process's budget may have space for a partition again. */
   constructor(
@@ -32,7 +39,8 @@ export class LookAhead {
     this.#maxParked = options.maxParkedMessages ?? 250_000;
     this.#isRequests = options.requeue !== undefined;
     this.#summaryCapacity = options.log?.summaryCapacity;
-    this.#readBytes = options.lookAhead?.readBytes;
+    this.#clock = options.clock;
+    this.#detaches = options.isLogInMemory !== true;
     this.#account = options.lookAhead?.open(() => {
       for (const queue of partitions.keys()) if (queue.isActive) recheck(queue);
     });
@@ -40,10 +48,23 @@ export class LookAhead {
 
   /** Creates the list of a partition's messages, which count against the process's budget. */
   createList(): EntryList<PartitionQueue> {
-    return new EntryList(this.#account, this.#readBytes);
+    return new EntryList(this.#account);
+  }
+
+  /**
+   * Call when a message was added. Its bytes are views of a buffer that holds a whole response, and perhaps those of other
+   * subscriptions. The budget counts only its own bytes, so it must not retain that buffer for long.
+   */
+  detachLater(): void {
+    if (this.#detachTimer !== undefined || !this.#detaches) return;
+    this.#detachTimer = this.#clock.after(DETACH_PERIOD_MS, () => {
+      this.#detachTimer = undefined;
+      for (const { entries } of this.partitions.keys()) if (entries.detachOld()) this.detachLater();
+    });
   }
 
   close(): void {
+    this.#detachTimer?.cancel();
     this.#account?.close();
   }
 
@@ -51,16 +72,22 @@ export class LookAhead {
   isFilled(queue: PartitionQueue, fraction: number): boolean {
     // The previous owner held these messages within the same limits.
     if (queue.isRestoring) return false;
-    const { entries, retrying, retryingBytes } = queue;
+    const { entries, retrying, retryingBytes, retryingMemoryBytes } = queue;
     const count = this.#isRequests ? entries.count - queue.running : entries.count;
     if (count - retrying >= (this.#maxCount - retrying) * fraction) return true;
     if (entries.bytes - retryingBytes >= (this.#maxBytes - retryingBytes) * fraction) return true;
     if (queue.parked.count >= this.#maxParked) return true;
     // Running messages are left out, so that a small budget lowers neither the concurrency nor the size of batches.
-    const waitingBytes = entries.bytes - queue.runningBytes - retryingBytes;
-    if (waitingBytes < (this.#budgetBytes - retryingBytes) * fraction) return false;
+    const waitingBytes = entries.memoryBytes - queue.runningMemoryBytes - retryingMemoryBytes;
+    if (waitingBytes < (this.#budgetBytes - retryingMemoryBytes) * fraction) return false;
     this.#account?.recheckLater();
     return true;
+  }
+
+  /** See `AssignedPartition.spareBytes`. */
+  spareBytes({ entries, runningMemoryBytes }: PartitionQueue): number {
+    const inBudget = this.#budgetBytes - (entries.memoryBytes - runningMemoryBytes);
+    return Math.min(inBudget, this.#maxBytes + OVERSHOOT_BYTES - entries.bytes);
   }
 
   /** A fetch may deliver far more than the look-ahead. Starting them all could leave more retries than a commit can name. */
@@ -108,7 +135,7 @@ export class LookAhead {
     const awaited = queue.hasFailures ? 'retry' : 'handler';
     if (retrying >= this.#maxCount) return `${this.#maxCount} messages that wait for a ${awaited}`;
     if (retryingBytes >= this.#maxBytes) return `${Math.floor(this.#maxBytes)} bytes that wait for a ${awaited}`;
-    if (retryingBytes >= this.#budgetBytes)
+    if (queue.retryingMemoryBytes >= this.#budgetBytes)
       return `bytes that wait for a ${awaited}, which is its share of limits.maxLookAheadBytes`;
     if (hasRetries && deferred.length > 0) return 'blocked keys that a commit can name';
     if (!hasRetries || parked.count < this.#maxParked) return undefined;

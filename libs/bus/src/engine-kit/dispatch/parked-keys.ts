@@ -3,7 +3,7 @@ export interface ParkedKey {
   readonly orderKey: number;
   /** Ascending, and never empty. */
   offsets: number[];
-  /** The size of its largest message, by which a read is limited. */
+  /** The memory of its largest message, by which a read is limited. */
   maxBytes: number;
 }
 

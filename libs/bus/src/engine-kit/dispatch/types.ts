@@ -63,10 +63,12 @@ export interface DispatcherOptions {
   readonly lookAheadMax?: number;
   /** @deprecated Has no effect: only unfinished messages are limited. */
   readonly lookAheadSpanMax?: number;
-  /** The maximum bytes of unfinished messages, divided equally among the partitions. Default: 64 MiB. */
+  /** The maximum size of the unfinished keys and values, divided equally among the partitions. Default: 64 MiB. */
   readonly lookAheadBytesMax?: number;
   /** See `SubscriptionOptions`. It can only lower `lookAheadBytesMax`. */
   readonly lookAhead?: LookAheadBudget | undefined;
+  /** @internal The log itself holds the offered messages in this process, so copying those that wait would free nothing. */
+  readonly isLogInMemory?: boolean;
   /** Channels whose messages start first. Every eighth start goes to another channel, so that none starves. */
   readonly preferred?: readonly string[];
   /** See `SubscriptionOptions`. */
@@ -91,6 +93,8 @@ export interface AssignedPartition {
   readonly full: boolean;
   /** Whether one of its deliveries is running. */
   readonly busy: boolean;
+  /** @internal How much more memory its messages may take. Once it is `full` and has none, offer nothing until `ready`. */
+  spareBytes?(): number;
   /**
    * Adds the next message. Offsets must increase, and may have gaps. Ignored once the partition is released or revoked.
    */

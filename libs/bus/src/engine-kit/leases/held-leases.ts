@@ -1,6 +1,7 @@
 import { type Timer, InFlight } from '@trunkline/kernel';
 import type { LookAheadAccount } from '../../core/port/look-ahead.js';
 import type { Delivery } from '../../core/engine.js';
+import { detach, memoryBytesOf, payloadBytesOf } from '../message-memory.js';
 import { fnv1a } from '../partition-queue.js';
 import type { Lease, LeaseSource } from './lease-source.js';
 
@@ -26,7 +27,10 @@ export type HeldState = 'behind' | 'ready' | 'blocked' | 'suspect' | 'running' |
 /** A lease that this member holds. */
 export interface HeldLease<L extends Lease> {
   readonly lease: L;
+  /** The size of its key and value. */
   readonly bytes: number;
+  /** What it counts against the process's budget. */
+  readonly memoryBytes: number;
   readonly isPreferred: boolean;
   /** The hash of its key and channel; undefined if it is not ordered. Equal hashes only reduce concurrency. */
   readonly orderKey: number | undefined;
@@ -66,7 +70,8 @@ export class HeldLeases<L extends Lease> {
     ended: 0,
   };
   bytes = 0;
-  #runningBytes = 0;
+  /** The memory of the messages that are not running. */
+  #waitingBytes = 0;
   /** The `queued` messages that are selective. */
   selective = 0;
   readonly #all = new InFlight<HeldLease<L>>();
@@ -88,9 +93,15 @@ export class HeldLeases<L extends Lease> {
 
   /** How much more may be claimed. The budget leaves out running messages, so that it does not lower the concurrency. */
   bytesFree(): number {
-    const inBudget = Math.ceil(this.account?.maxBytes ?? Infinity) - (this.bytes - this.#runningBytes);
+    const inBudget = Math.ceil(this.account?.maxBytes ?? Infinity) - this.#waitingBytes;
     if (inBudget <= 0) this.account?.recheckLater();
     return Math.min(inBudget, this.bytesMax - this.bytes);
+  }
+
+  /** How much of the space that it may use is taken, from 0 to 1. */
+  usedShare(): number {
+    const inBudget = this.#waitingBytes / (this.account?.maxBytes ?? Infinity);
+    return Math.max(inBudget, this.bytes / this.bytesMax);
   }
 
   /** A snapshot, in offset order. */
@@ -121,15 +132,16 @@ export class HeldLeases<L extends Lease> {
   move(held: HeldLease<L>, state: HeldState): void {
     this.counts[held.state] -= 1;
     if (held.isSelective) this.selective += Number(state === 'queued') - Number(held.state === 'queued');
-    if (held.state === 'running') this.#runningBytes -= held.bytes;
-    if (state === 'running') this.#runningBytes += held.bytes;
+    if (held.state !== 'running') this.#waitingBytes -= held.memoryBytes;
+    if (state !== 'running' && state !== 'ended') this.#waitingBytes += held.memoryBytes;
+    if (state === 'queued' || state === 'delayed') detachHeld(held);
     held.state = state;
     held.timer?.cancel();
     held.timer = undefined;
     if (state === 'ended') {
       this.#all.delete(held);
       this.bytes -= held.bytes;
-      this.account?.add(-held.bytes);
+      this.account?.add(-held.memoryBytes);
     } else this.counts[state] += 1;
     if (state === 'ready') (held.isPreferred ? this.#preferred : this.#normal).push(held);
     else if (this.counts.ready === 0) this.#dropEnded();
@@ -157,7 +169,8 @@ export class HeldLeases<L extends Lease> {
     const { key, channel } = delivery;
     const held: HeldLease<L> = {
       lease,
-      bytes: (delivery.value?.byteLength ?? 0) + (key?.byteLength ?? 0),
+      bytes: payloadBytesOf(delivery),
+      memoryBytes: memoryBytesOf(delivery),
       isPreferred: this.preferredChannels.includes(channel),
       orderKey: key === null || !this.isOrdered ? undefined : fnv1a(key) ^ this.channels.indexOf(channel),
       delivery,
@@ -176,9 +189,17 @@ export class HeldLeases<L extends Lease> {
     this.#all.add(held);
     this.counts.behind += 1;
     this.bytes += held.bytes;
-    this.account?.add(held.bytes);
+    this.#waitingBytes += held.memoryBytes;
+    this.account?.add(held.memoryBytes);
     return held;
   }
+}
+
+/** A message that may wait long must not retain the response of its claim. */
+function detachHeld(held: HeldLease<Lease>): void {
+  const { delivery } = held.lease;
+  detach(delivery);
+  if (held.delivery !== delivery) Object.assign(held.delivery, { key: delivery.key, value: delivery.value });
 }
 
 /** A FIFO list that skips the messages that have ended since they were added. */

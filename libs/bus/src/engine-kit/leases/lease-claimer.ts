@@ -1,4 +1,5 @@
 import type { Timer } from '@trunkline/kernel';
+import { MESSAGE_OVERHEAD_BYTES } from '../message-memory.js';
 import { ClaimPacer } from './claim-pacer.js';
 import { NORMAL_EVERY } from './held-leases.js';
 import type { Lease, LeaseSource } from './lease-source.js';
@@ -54,8 +55,10 @@ export class LeaseClaimer<L extends Lease> {
     this.#mayHaveMessages = true;
   }
 
-  /** Claims up to `count` messages, unless it is too early for another claim. */
-  claim(count: number, bytes: number): void {
+  /** Claims up to `wanted` messages that fit into `bytes`, unless it is too early for another claim. */
+  claim(wanted: number, bytes: number): void {
+    // A store counts only the bytes that it sends.
+    const count = Math.min(wanted, Math.ceil(bytes / MESSAGE_OVERHEAD_BYTES));
     if (count <= 0 || bytes <= 0) return this.#call.reset();
     if (!this.#mayHaveMessages || !this.#call.canStart || this.isPausing) return;
     const { clock, source, window } = this.deps;

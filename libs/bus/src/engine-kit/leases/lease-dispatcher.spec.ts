@@ -101,9 +101,10 @@ describe('prefetch', () => {
   it('is stalled while its own retries fill its budget, and continues when another handler frees some', async () => {
     const cluster = new Cluster();
     for (let index = 0; index < 10; index++) cluster.store.add(undefined, { value: new Uint8Array(100) });
-    const lookAhead = lookAheadBudget(cluster.clock, 2_400);
+    // An eighth of it holds three jobs, each with about 800 bytes besides its value.
+    const lookAhead = lookAheadBudget(cluster.clock, 20_000);
     const other = lookAhead.open(() => {});
-    other.add(2_400);
+    other.add(20_000);
     const fail = () => Promise.reject(new RedeliverAfter(60_000));
     const { dispatcher, started } = cluster.member(fail, { lookAhead, storesRetries: false });
     await cluster.pass(500);
@@ -112,6 +113,21 @@ describe('prefetch', () => {
     other.close();
     await cluster.pass(1_000);
     expect([started.length, dispatcher.stalledMs]).toEqual([10, 0]);
+  });
+
+  it("does not retain a claim's response for a job that waits here", async () => {
+    const cluster = new Cluster();
+    const response = new Uint8Array(1_000_000);
+    const headers = new Map([['x-trace', response.subarray(5, 8)]]);
+    cluster.store.add(undefined, { value: response.subarray(0, 5), headers });
+    const retained: number[] = [];
+    const fail = (delivery: Delivery) => {
+      retained.push(delivery.value!.buffer.byteLength + delivery.headers.get('x-trace')!.buffer.byteLength);
+      return Promise.reject(new RedeliverAfter(400));
+    };
+    cluster.member(fail, { storesRetries: false });
+    await cluster.pass(500);
+    expect(retained).toEqual([2_000_000, 8]);
   });
 
   it('starts prefetched preferred jobs first, and a normal one every eighth time', async () => {

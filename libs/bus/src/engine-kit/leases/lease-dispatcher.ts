@@ -439,8 +439,8 @@ export class LeaseDispatcher<L extends Lease = Lease> {
 
   /** How much of the positions or bytes is used. Claims need the rest to look past the waiting messages. */
   #usedShare(): number {
-    const { counts, bytes } = this.#held;
-    return counts.queued === 0 ? 0 : Math.max(counts.queued / WAITING_MAX, bytes / (bytes + this.#held.bytesFree()));
+    const { queued } = this.#held.counts;
+    return queued === 0 ? 0 : Math.max(queued / WAITING_MAX, this.#held.usedShare());
   }
 
   #redeliver(held: HeldLease<L>): void {
