@@ -74,6 +74,8 @@ export class HandlerConsumer implements RegisteredHandler {
   ignored: WeakSet<Delivery> | undefined;
   /** Set if its positions are checkpointed. */
   positions: PositionListener | undefined;
+  /** Set once it is closing. */
+  onRunEnded: (() => void) | undefined;
   readonly start: Start;
   readonly losses: HandlerLosses;
   readonly duplicates: SkippedDuplicates;
@@ -274,6 +276,7 @@ export class HandlerConsumer implements RegisteredHandler {
   untrack(message: DeliveredMessage): void {
     this.#running.delete(message);
     this.#stopping?.drain.delete(message);
+    this.onRunEnded?.();
     // The message has another owner now, so nothing here would clear a blocker that it set after its abort.
     if (message.aborted?.code === 'ABORTED') this.blockers.clear(positionOf(message.delivery));
   }

@@ -11,6 +11,7 @@ export class SubscriberSet implements RegisteredHandler {
   /** The open subscribers, by topic. */
   readonly members = new Map<string, HandlerConsumer>();
   readonly #handles = new WeakMap<HandlerConsumer, RegisteredHandler>();
+  readonly #closeListeners: (() => void)[] = [];
   #isPaused = false;
   #isClosed = false;
 
@@ -35,6 +36,11 @@ export class SubscriberSet implements RegisteredHandler {
     if (this.#isPaused) consumer.pause();
   }
 
+  /** Calls `listener` when closing starts. */
+  onClose(listener: () => void): void {
+    this.#closeListeners.push(listener);
+  }
+
   pause(): void {
     this.#isPaused = true;
     for (const member of this.members.values()) member.pause();
@@ -51,6 +57,7 @@ export class SubscriberSet implements RegisteredHandler {
 
   async close(deadlineMs?: number): Promise<void> {
     this.#isClosed = true;
+    for (const listener of this.#closeListeners.splice(0)) listener();
     await Promise.all([...this.members.values()].map((member) => this.#handles.get(member)!.close(deadlineMs)));
   }
 

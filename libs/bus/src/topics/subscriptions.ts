@@ -41,7 +41,8 @@ export class Subscriptions {
   readonly discovery: TopicDiscovery;
   /** Those that the handler of a kind may join, which excludes the subscribers of patterns. */
   readonly #subscribers = new WeakMap<HandlerConsumer, Subscriber>();
-  #sets: readonly SubscriberSet[] = [];
+  /** The open handlers of lists and patterns. */
+  readonly #sets = new Set<SubscriberSet>();
 
   constructor(
     private readonly deps: SubscriberDependencies & InitialTopicStoreDependencies,
@@ -69,7 +70,7 @@ export class Subscriptions {
 
   /** The handler of a list or pattern. */
   find(name: string): RegisteredHandler | undefined {
-    return this.#sets.find((set) => set.name === name && !set.isClosed);
+    return [...this.#sets].find((set) => set.name === name);
   }
 
   subscribe(source: TopicSource, handler: Handler, options: Options): RegisteredHandler {
@@ -110,7 +111,8 @@ export class Subscriptions {
   }
 
   #remember(set: SubscriberSet): SubscriberSet {
-    this.#sets = [...this.#sets.filter(({ isClosed }) => !isClosed), set];
+    this.#sets.add(set);
+    set.onClose(() => this.#sets.delete(set));
     return set;
   }
 

@@ -25,11 +25,12 @@ export class TopicDiscovery {
 
   /** The open pattern subscribers. */
   get subscribers(): readonly PatternSubscriber[] {
-    return this.#subscribers.filter(({ isClosed }) => !isClosed);
+    return this.#subscribers;
   }
 
   add(subscriber: PatternSubscriber): void {
-    this.#subscribers = [...this.subscribers, subscriber];
+    this.#subscribers = [...this.#subscribers, subscriber];
+    subscriber.onClose(() => (this.#subscribers = this.#subscribers.filter((each) => each !== subscriber)));
     if (this.#state === 'running') this.#refreshInBackground();
   }
 

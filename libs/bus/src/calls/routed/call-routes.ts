@@ -96,6 +96,9 @@ export class CallRoutes {
     if (call === undefined) return undefined;
     const responder = new RoutedSubscription(this.#deps, call.connection, options, deliver, shared);
     if (call.responder?.isClosed === false) responder.replace(call.responder);
+    void responder.ended.then(() => {
+      if (call.responder === responder) call.responder = undefined;
+    });
     return (call.responder = responder);
   };
 

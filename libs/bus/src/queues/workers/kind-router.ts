@@ -53,6 +53,7 @@ export class KindRouter implements HandledKinds {
     this.#routes.delete(kind);
     this.#changed();
     await route?.idle.wait();
+    await route?.pipeline.idle.wait(); // The jobs that started before the worker had kinds.
   }
 
   pauseKinds(kinds: ReadonlySet<string>): void {

@@ -10,6 +10,7 @@ import { handledContracts, isJobKind, kindNameOf, labelOf, queueOfAllKinds } fro
 import type { Message } from '../../core/messages/message.js';
 import { checkSharedOptions } from '../../core/options/shared-options.js';
 import { handleOf } from '../../consume/kind-handle.js';
+import { ReleasableHandler } from '../../consume/releasable-handler.js';
 import { waitAtMost } from '../../core/waiting.js';
 import type { CodecPreparer } from '../../send/codec-preparer.js';
 import { FailureHook, type HookDependencies, hookName } from './failure-hook.js';
@@ -56,9 +57,12 @@ export class Workers {
     const options = concurrency === undefined ? given : { ...given, concurrency };
     if (isJobKind(contract)) checkKindOptions(contract, options);
     const existing = this.#workers.get(contract.name);
-    if (existing !== undefined) this.#join(existing, contract, handler, options);
-    const worker = existing ?? this.#create(contract, handler, options);
-    return this.#handle(worker, contract, existing === undefined ? undefined : this.#checkStore(worker, contract));
+    if (existing === undefined) {
+      const first = new ReleasableHandler(handler);
+      return this.#handle(this.#create(contract, first.run, options), contract, undefined, first);
+    }
+    this.#join(existing, contract, handler, options);
+    return this.#handle(existing, contract, this.#checkStore(existing, contract));
   }
 
   /** Registers the failure hook of a queue, or of one of its kinds. */
@@ -141,10 +145,18 @@ export class Workers {
     return checked;
   }
 
-  #handle({ consumer, kinds }: Worker, contract: AnyQueue, checked: Promise<void> | undefined): RegisteredHandler {
+  #handle(
+    { consumer, kinds }: Worker,
+    contract: AnyQueue,
+    checked: Promise<void> | undefined,
+    first?: ReleasableHandler,
+  ): RegisteredHandler {
     const close = async (deadlineMs: number): Promise<void> => {
-      if (kinds.names.length === 1) await consumer.close(deadlineMs);
-      else await waitAtMost(this.deps.clock, deadlineMs, kinds.remove(kindNameOf(contract)));
+      if (kinds.names.length === 1) return await consumer.close(deadlineMs);
+      const isOpen = kinds.names.includes(kindNameOf(contract));
+      const removed = kinds.remove(kindNameOf(contract));
+      if (isOpen) void removed.then(() => first?.release());
+      await waitAtMost(this.deps.clock, deadlineMs, removed);
     };
     return handleOf(consumer, () => checked ?? consumer.ready(), close);
   }
