@@ -32,6 +32,7 @@ import { Semaphore } from './streams/semaphore.js';
 import { FlowIds } from './telemetry/flow-ids.js';
 import { Journal } from './telemetry/journal.js';
 import { type TelemetrySettings, telemetrySettings } from './telemetry/telemetry-options.js';
+import { KindReporter } from './topics/kind-reporter.js';
 import { PeerKinds } from './topics/peer-kinds.js';
 import { type Compat, createCompat } from './compat/index.js';
 import { engineFor } from './core/engine-roles.js';
@@ -60,6 +61,7 @@ export interface Components extends BusContext, Compat {
   readonly sender: Sender;
   readonly ownGroups: OwnGroups;
   readonly peerKinds: PeerKinds;
+  readonly kindReporter: KindReporter;
   readonly replayMarks: ReplayMarks;
   readonly logStore: LogStore;
   readonly stores: StoreSelector;
@@ -147,6 +149,7 @@ export function createComponents(options: BusOptions): Components {
     ownGroups,
     replayMarks: new ReplayMarks(),
     peerKinds: new PeerKinds({ ...context, telemetry }),
+    kindReporter: new KindReporter({ ...context, telemetry }),
     logStore,
     stores,
     cleanUpPayloads: keepsJobPayloads(context)

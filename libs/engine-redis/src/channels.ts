@@ -266,7 +266,7 @@ export function configOf(channel: string, reply: unknown): ChannelConfig {
     isStored: store === '1',
     isMoved: store === '1' && move !== null,
     isCompact: Number(retentionMs) === FOREVER_MS,
-    isTelemetry: /trunkline\.(announcements|journal)$/.test(channel),
+    isTelemetry: /trunkline\.(announcements|journal)$|\.tl-kinds$/.test(channel),
     isJobState,
     isDeadLetters,
     isEssential: isJobState || isDeadLetters || channel.endsWith('.redriven') || channel.endsWith('trunkline.pauses'),

@@ -160,5 +160,5 @@ export class Trimmer {
 }
 
 function isAnnouncements({ channel }: PartitionKeys): boolean {
-  return channel.endsWith('trunkline.announcements');
+  return channel.endsWith('trunkline.announcements') || channel.endsWith('.tl-kinds');
 }

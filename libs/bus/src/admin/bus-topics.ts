@@ -12,7 +12,9 @@ export function busTopics(topics: readonly string[], groups: readonly string[]):
   const isBusTopic = (name: string): boolean => {
     if (
       /^trunkline\.(delays|pauses)\.|trunkline\.(delays|pauses|announcements|journal)$/.test(name) ||
-      /\.(inbox|tl-checkpoints|tl-delays|tl-imports|tl-jobs|tl-output|tl-retry|tl-schedules|tl-snapshots)$/.test(name)
+      /\.(inbox|tl-checkpoints|tl-delays|tl-imports|tl-jobs|tl-kinds|tl-output|tl-retry|tl-schedules|tl-snapshots)$/.test(
+        name,
+      )
     )
       return true;
     if (name.endsWith('.schedule'))

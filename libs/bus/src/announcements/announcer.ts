@@ -10,6 +10,7 @@ import type { Journal } from '../telemetry/journal.js';
 import { reportedText } from '../telemetry/reported-text.js';
 import type { TelemetrySettings } from '../telemetry/telemetry-options.js';
 import { TelemetryWriter } from '../telemetry/telemetry-writer.js';
+import type { KindReporter } from '../topics/kind-reporter.js';
 import { definedSettings } from './announced-contracts.js';
 import { HandlerDescriptions, announcedOutcomes } from './announced-handlers.js';
 import { encodeAnnouncement } from './announcement-encoder.js';
@@ -24,6 +25,7 @@ interface AnnouncerDependencies extends BusContext {
   readonly sendPipeline: Pick<SendPipeline, 'metrics'>;
   readonly flowIds: FlowIds;
   readonly journal: Journal | undefined;
+  readonly kindReporter: KindReporter;
 }
 
 /** The bus that is announced. */
@@ -58,6 +60,7 @@ export class Announcer {
   connected(): void {
     this.#startedAtMs = this.deps.clock.nowMs();
     this.#schedule(Infinity);
+    this.deps.kindReporter.connected();
   }
 
   started(): void {
@@ -68,6 +71,7 @@ export class Announcer {
   close(): void {
     this.#isClosed = true;
     this.#timer?.cancel();
+    this.deps.kindReporter.close();
     this.#writer.close(() => [encodeAnnouncement(this.#describe(), undefined, this.#writer.maxRecordBytes)]);
   }
 

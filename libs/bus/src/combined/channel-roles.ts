@@ -3,7 +3,7 @@ import type { ChannelPattern, EngineRole } from '../core/engine.js';
 import { TrunklineError } from '../core/errors/error.js';
 import { type Engines, lookUpContract, lookUpGroup } from './channel-lookup.js';
 
-const OF_TOPICS = /trunkline\.(?:pauses|announcements|journal|tl-checkpoints)$|\.tl-retry$/;
+const OF_TOPICS = /trunkline\.(?:pauses|announcements|journal|tl-checkpoints)$|\.tl-(?:kinds|retry)$/;
 const OF_QUEUES = /trunkline\.delays$|\.tl-[a-z]+$/;
 /** No contract has such a name, but a pattern of `trunkline/transport` may. */
 const OF_CALLS = /\.(?:inbox|control)$/;

@@ -15,6 +15,7 @@ import type { Delays } from '../queues/log-store/delays/delays.js';
 import { checkpointedGroupOf, deadLetterGroupOf } from '../losses/loss-monitor.js';
 import type { AnyQueue } from '../queues/queue-backend.js';
 import { type StoreSelector, schedulesChannel } from '../queues/store-selector.js';
+import { kindsChannel } from '../topics/kind-reporter.js';
 import { redriveSpec } from '../redrives/records.js';
 import type { TelemetrySettings } from '../telemetry/telemetry-options.js';
 import type { Declarations } from './declarations.js';
@@ -111,16 +112,18 @@ function moveUses(sources: UseSources): ResourceUse[] {
 }
 
 /** The uses that a bus can do without. */
-export function optionalUsesOf({ telemetry, shared, consumers, channels }: UseSources): ResourceUse[] {
+export function optionalUsesOf({ telemetry, shared, consumers, channels, groupService }: UseSources): ResourceUse[] {
   const hasKinds = consumers.some(({ channel, mode }) => {
     const contract = channels.contractOf(channel);
     return mode.kind === 'group' && contract !== undefined && eventKindsOf(contract).size > 0;
   });
   const features = ['announcements', 'journal'] as const;
   const enabled = features.filter((feature) => telemetry[feature] !== undefined);
+  const [by, kinds] = ['new event kinds', kindsChannel(groupService)];
+  const kindUses = [...reads(by, [shared.announcements, kinds]), ...writes(by, [kinds])];
   return [
     ...enabled.flatMap((feature) => writes(feature, [shared[feature]])),
-    ...(hasKinds && enabled.includes('announcements') ? reads('new event kinds', [shared.announcements]) : []),
+    ...(hasKinds && enabled.includes('announcements') ? kindUses : []),
     ...lossUses(shared.checkpoints, consumers),
   ];
 }

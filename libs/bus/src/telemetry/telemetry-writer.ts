@@ -26,11 +26,11 @@ export class TelemetryWriter {
   #isClosed = false;
   #retryAtMs = -Infinity;
 
-  /** `option` names the bus option that turns it off. */
+  /** `option` names the bus option that turns it off. Without it, a failure is not worth a warning. */
   constructor(
     private readonly deps: WriterDependencies,
     private readonly spec: ChannelSpec,
-    private readonly option: string,
+    private readonly option?: string,
   ) {
     this.maxRecordBytes = Math.min(MAX_RECORD_BYTES, engineFor(deps.engine, 'topics').capabilities.maxMessageBytes);
   }
@@ -84,7 +84,7 @@ export class TelemetryWriter {
     this.#wasLastStored = false;
     if (mayBeDeleted) return;
     this.#retryAtMs = this.deps.clock.monotonicMs() + REJECTED_RETRY_MS;
-    if (this.#hasWarned) return;
+    if (this.#hasWarned || this.option === undefined) return;
     this.#hasWarned = true;
     const advice = `grant what "trunkline plan" lists as optional, or set ${this.option}: false`;
     const text = `cannot write to ${this.spec.channel}, which the bus can run without; ${advice}`;

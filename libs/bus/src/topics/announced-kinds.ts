@@ -48,6 +48,18 @@ export class AnnouncedKinds {
     return Math.max(untilMsOf(kinds?.get(kind)), untilMsOf(kinds?.get('')));
   }
 
+  /** The other live instances that have announced a handler in a group. */
+  instancesOf(group: string): readonly string[] {
+    const peers = [...this.#peers].filter(([, { handlers }]) => handlers.some((handler) => handler.group === group));
+    return peers.map(([instance]) => instance);
+  }
+
+  /** Call when it stops receiving announcements. The live instances would otherwise stay live indefinitely. */
+  forgetLive(): void {
+    this.#peers.clear();
+    for (const kinds of this.#groups.values()) for (const { live } of kinds.values()) live.clear();
+  }
+
   /** Takes the announcements in the order of their channel, and ignores invalid ones. */
   add(record: Uint8Array | null, atMs: number): void {
     const outageMs = Math.max(0, atMs - this.#latestMs - this.own.intervalMs);

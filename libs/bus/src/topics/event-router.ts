@@ -7,6 +7,7 @@ import { type KindSource, eventKindIn } from '../core/messages/event-kind.js';
 import { HEADER } from '../core/messages/headers.js';
 import { equalsAscii, historyOf } from '../core/messages/message.js';
 import type { HandlerHealth } from '../core/monitoring/health.js';
+import type { GroupKinds } from './group-kinds.js';
 import { type HeldEvents, type HeldEventsDependencies, isRedriven } from './held-events.js';
 
 /** A publisher chooses the kinds, so the others are counted together. */
@@ -19,36 +20,30 @@ const CLOSED_RETRY_MS = 1_000;
 export class EventRouter {
   hasDelivered = false;
   readonly #routes = new Map<string, DeliveryPipeline>();
-  /** The kinds whose handlers have closed, and whether an event waits for each. */
-  readonly #closed = new Map<string, boolean>();
+  /** The kinds whose handlers have closed, and for which an event waits. */
+  readonly #awaited = new Set<string>();
   readonly #skipped = new Map<string, number>();
 
   /** `rejecting` returns the pipeline that dead-letters an event without a handler. A broadcast group has no `held`. */
   constructor(
     private readonly deps: HeldEventsDependencies,
     private readonly topic: KindSource,
+    private readonly registered: GroupKinds,
     private readonly rejecting: (kind: string) => DeliveryPipeline,
     private readonly held: HeldEvents | undefined,
   ) {}
 
-  get kinds(): readonly string[] {
-    return [...this.#routes.keys()];
-  }
-
-  skips(kind: string): boolean {
-    return !(this.#routes.has(kind) || this.#routes.has('') || this.#closed.has(kind) || this.#closed.has(''));
-  }
-
   add(kind: string, pipeline: DeliveryPipeline): void {
     this.#routes.set(kind, pipeline);
-    this.#closed.delete(kind);
+    this.registered.add(kind);
+    this.#awaited.delete(kind);
   }
 
   /** Resolves when the handler has nothing running. With `keepsEvents`, its later events wait instead of being skipped. */
   async remove(kind: string, keepsEvents: boolean): Promise<void> {
     const route = this.#routes.get(kind);
     this.#routes.delete(kind);
-    if (keepsEvents) this.#closed.set(kind, false);
+    this.registered.remove(kind, keepsEvents);
     await route?.idle.wait();
   }
 
@@ -61,23 +56,24 @@ export class EventRouter {
 
   health(): Pick<HandlerHealth, 'eventKinds' | 'skippedKinds' | 'notice'> {
     const notice = this.held?.notice;
+    const { kinds } = this.registered;
     return {
       ...(notice !== undefined && { notice }),
-      ...(this.kinds.some((kind) => kind !== '') && { eventKinds: this.kinds }),
+      ...(kinds.some((kind) => kind !== '') && { eventKinds: kinds }),
       ...(this.#skipped.size > 0 && { skippedKinds: Object.fromEntries(this.#skipped) }),
     };
   }
 
   readonly problem = (): string | undefined => {
-    const [kind] = [...this.#closed].find(([, isAwaited]) => isAwaited) ?? [];
+    const [kind] = this.#awaited;
     if (kind === undefined || this.#routes.has('')) return this.held?.problem;
     const handler = kind === '' ? 'the topic itself' : `the kind ${JSON.stringify(kind)}`;
     return `events wait for the handler of ${handler}, which was closed; subscribe again, or close the group's other handlers`;
   };
 
   async #unhandled(kind: string, delivery: Delivery, consumer: HandlerConsumer): Promise<void> {
-    if (!this.skips(kind)) {
-      this.#closed.set(this.#closed.has(kind) ? kind : '', true);
+    if (this.registered.expects(kind)) {
+      this.#awaited.add(this.registered.isClosed(kind) ? kind : '');
       throw new RedeliverAfter(CLOSED_RETRY_MS, {
         localState: historyOf(delivery).localState,
         parksKey: true,
@@ -86,8 +82,8 @@ export class EventRouter {
     }
     const { held } = this;
     if (held !== undefined && kind !== '' && !isForOtherGroup(delivery, held.group)) {
-      const opening = this.deps.peerKinds.open();
-      if (opening !== undefined) await opening;
+      const refreshing = this.deps.peerKinds.refresh(held.group, delivery);
+      if (refreshing !== undefined) await refreshing;
       const verdict = held.check(kind, delivery);
       if (verdict === 'hold') throw held.hold(kind, delivery);
       if (verdict === 'overdue') return await this.rejecting(kind).deliver(delivery, consumer);

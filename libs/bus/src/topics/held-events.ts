@@ -57,12 +57,12 @@ export class HeldEvents {
     readonly group: string,
   ) {
     this.#startedMs = deps.clock.nowMs();
-    deps.peerKinds.announced.watch(group);
+    deps.peerKinds.watch(group);
   }
 
   check(kind: string, delivery: Delivery): Verdict {
     const { clock, limits, peerKinds } = this.deps;
-    const handledUntilMs = peerKinds.announced.handledUntilMs(this.group, kind);
+    const handledUntilMs = peerKinds.handledUntilMs(this.group, kind);
     if (!this.#isExpected(delivery, handledUntilMs)) return 'unexpected';
     const nowMs = clock.nowMs();
     const publishedMs = this.#expected.get(delivery.headers) ?? Math.min(delivery.timestampMs, nowMs);
@@ -71,7 +71,7 @@ export class HeldEvents {
     wait.checkedMs = nowMs;
     wait.publishedMs = Math.max(wait.publishedMs, publishedMs);
     // Without announcements, further events of the kind are the only sign that its handler is still deployed.
-    const knownMs = peerKinds.isReading ? Math.max(handledUntilMs, publishedMs) : wait.publishedMs;
+    const knownMs = peerKinds.isReading(this.group) ? Math.max(handledUntilMs, publishedMs) : wait.publishedMs;
     return nowMs < Math.max(wait.sinceMs, knownMs) + limits.unhandledKindWaitMs ? 'hold' : 'overdue';
   }
 
@@ -99,6 +99,7 @@ export class HeldEvents {
   close(): void {
     this.#timer?.cancel();
     this.#waits.clear();
+    this.deps.peerKinds.unwatch(this.group);
   }
 
   #isExpected(delivery: Delivery, handledUntilMs: number): boolean {
@@ -122,9 +123,11 @@ export class HeldEvents {
   }
 
   #checkLater(): Timer {
-    const { clock, limits } = this.deps;
+    const { clock, limits, peerKinds } = this.deps;
     return clock.after(CHECK_MS, () => {
       for (const [kind, wait] of this.#waits) {
+        const [oldest] = wait.events;
+        if (oldest !== undefined) void peerKinds.refresh(this.group, oldest.delivery);
         const released = [...wait.events].filter(({ delivery }) => this.check(kind, delivery) !== 'hold');
         for (const event of released) if (wait.events.delete(event)) event.redeliver();
         // A later deploy of the kind gets a full wait again.

@@ -1,97 +1,155 @@
-import { lacksFeature } from '../compat/aliases/missing-features.js';
+import type { Timer } from '@trunkline/kernel';
 import type { BusContext } from '../core/context.js';
-import type { Subscription } from '../core/engine.js';
-import { engineFor } from '../core/engine-roles.js';
-import { TrunklineError } from '../core/errors/error.js';
+import type { Delivery } from '../core/engine.js';
 import { waitAtMost } from '../core/waiting.js';
-import { readHistory } from '../engine-kit/read-history.js';
 import { type TelemetrySettings, idleIntervalMs } from '../telemetry/telemetry-options.js';
-import { AnnouncedKinds, silenceMs } from './announced-kinds.js';
+import { AnnouncementFeed, type FeedDependencies } from './announcement-feed.js';
+import { kindsChannel } from './kind-reporter.js';
 
-/** How long events wait for the first read of the announcements. */
-const FIRST_READ_MS = 5_000;
-const UNAVAILABLE_RETRY_MS = 5_000;
-/** Missing rights or topics need an operator, and every attempt adds a line to the broker's audit log. */
-const REJECTED_RETRY_MS = 300_000;
+/** An event without a handler relies on a count of its group's members for this long. */
+const COUNT_VALID_MS = 1_000;
+const COUNT_TIMEOUT_MS = 2_000;
+/** How often it checks whether it can stop reading the announcements of all services. */
+const REVIEW_MS = 5_000;
+/** An instance that was a member when an event was published has hardly left the group within this time. */
+const FRESH_EVENT_MS = 5_000;
 
-interface PeerDependencies extends Pick<BusContext, 'engine' | 'clock' | 'logger' | 'shared' | 'instance' | 'limits'> {
+interface PeerDependencies extends FeedDependencies, Pick<BusContext, 'shared' | 'groupService'> {
   readonly telemetry: TelemetrySettings;
 }
 
-/** Reads the announcements for {@link AnnouncedKinds}. A process that has a handler for every event reads none. */
+/** A group that has received an event for which this process has no handler. */
+interface CheckedGroup {
+  readonly topic: string;
+  /** Whether each of its members reported its kinds at the last count. */
+  isReported: boolean;
+  /** When to count again, on the monotonic clock. */
+  dueMs: number;
+  checking: Promise<void> | undefined;
+}
+
+/**
+ * The kinds of event that the other instances of this process's groups handle. A process that has a handler for every
+ * event reads nothing. Any other reads the reports of its own service, which `KindReporter` writes.
+ *
+ * An earlier release writes no reports, and neither does an instance without the rights. While a group has more members
+ * than reports, the process therefore also reads the announcements of all services.
+ */
 export class PeerKinds {
-  readonly announced: AnnouncedKinds;
-  /** The longest time between two announcements of this process. */
-  readonly #intervalMs: number;
-  readonly #closed = new AbortController();
-  #subscription: Subscription | undefined;
-  #firstRead: Promise<void> | undefined;
-  /** When it may try to subscribe. It is Infinity while it is subscribed, or if announcements are off. */
-  #dueMs: number;
-  #hasFailed = false;
+  readonly #service: AnnouncementFeed;
+  readonly #fleet: AnnouncementFeed;
+  readonly #groups = new Map<string, CheckedGroup>();
+  readonly #startedMs: number;
+  #isActive: boolean;
+  #hasOpenedFleet = false;
+  #review: Timer | undefined;
 
   constructor(private readonly deps: PeerDependencies) {
     const { announcements } = deps.telemetry;
-    this.#intervalMs = announcements === undefined ? 0 : idleIntervalMs(announcements.intervalMs);
-    this.#dueMs = announcements === undefined ? Infinity : -Infinity;
-    this.announced = new AnnouncedKinds({ instance: deps.instance, intervalMs: this.#intervalMs });
+    const intervalMs = announcements === undefined ? 0 : idleIntervalMs(announcements.intervalMs);
+    const fallback = 'so this process reads the announcements of all services instead';
+    const advice = 'so deploy the handler of a new kind before another service publishes that kind';
+    this.#service = new AnnouncementFeed(deps, kindsChannel(deps.groupService), intervalMs, fallback);
+    this.#fleet = new AnnouncementFeed(deps, deps.shared.announcements, intervalMs, advice);
+    this.#isActive = announcements !== undefined;
+    this.#startedMs = deps.clock.nowMs();
   }
 
-  get isReading(): boolean {
-    return this.#subscription !== undefined;
+  /** Whether it would learn of every instance of the group that announces a handler. */
+  isReading(group: string): boolean {
+    return this.#fleet.isReading || this.#groups.get(group)?.isReported === true;
   }
 
-  /** Starts reading if necessary. Returns a promise only during the first read, and that never rejects. */
-  open(): Promise<void> | undefined {
+  /** See {@link AnnouncedKinds.handledUntilMs}. Call `refresh` first. */
+  handledUntilMs(group: string, kind: string): number {
+    return Math.max(
+      this.#service.announced.handledUntilMs(group, kind),
+      this.#fleet.announced.handledUntilMs(group, kind),
+    );
+  }
+
+  watch(group: string): void {
+    for (const { announced } of [this.#service, this.#fleet]) announced.watch(group);
+  }
+
+  /** Call when this process has closed its handlers in a group. */
+  unwatch(group: string): void {
+    this.#groups.delete(group);
+  }
+
+  /** Reads what is needed to judge an event without a handler. Returns a promise only if it must wait. It never rejects. */
+  refresh(group: string, event: Delivery): Promise<void> | undefined {
+    if (!this.#isActive) return undefined;
     const { clock } = this.deps;
-    if (this.#dueMs === Infinity || clock.monotonicMs() < this.#dueMs || this.#closed.signal.aborted)
-      return this.#firstRead;
-    this.#dueMs = Infinity;
-    const reading = this.#read().catch((reason: unknown) => this.#failed(reason));
-    if (this.#hasFailed) return undefined;
-    this.#firstRead = waitAtMost(clock, FIRST_READ_MS, reading).then(() => (this.#firstRead = undefined));
-    return this.#firstRead;
+    const checked = this.#checkedGroup(group, event.channel);
+    if (checked.checking !== undefined) return checked.checking.then(() => this.refresh(group, event));
+    if (this.#fleet.isReading) return undefined;
+    if (clock.monotonicMs() < checked.dueMs && !this.#mayPredateReports(event)) return undefined;
+    checked.checking = this.#check(group, checked, event).then(() => {
+      checked.checking = undefined;
+      checked.dueMs = clock.monotonicMs() + COUNT_VALID_MS;
+    });
+    return checked.checking;
   }
 
   close(): void {
-    this.#closed.abort();
-    this.#unsubscribe();
+    this.#isActive = false;
+    this.#review?.cancel();
+    this.#service.close();
+    this.#fleet.close();
   }
 
-  async #read(): Promise<void> {
-    const { engine, clock, shared, limits } = this.deps;
-    const { channel } = shared.announcements;
-    await engine.ensure([shared.announcements]);
-    if ((await engineFor(engine, 'topics').capabilities.isReadDenied?.(channel)) === true)
-      throw new TrunklineError('ENGINE_REFUSED', 'Read is not allowed; grant what "trunkline plan" lists as optional');
-    const options = { order: 'partition', concurrency: 1, from: 'latest', isQuiet: true, paused: true } as const;
-    this.#subscription = await engine.subscribe(
-      { ...options, channels: [channel], mode: { kind: 'broadcast' } },
-      async ({ value }) => this.announced.add(value, clock.nowMs()),
-    );
-    if (this.#closed.signal.aborted) return this.#unsubscribe();
-    if (!lacksFeature(engine, 'replay')) {
-      // After a rollback, this process may inherit events that wait for an instance which stopped before it started.
-      const timeMs = Math.max(0, clock.nowMs() - 2 * (limits.unhandledKindWaitMs + silenceMs(this.#intervalMs)));
-      for await (const each of readHistory(this.deps, channel, { since: { timeMs } }, this.#closed.signal))
-        this.announced.add(each.value, Math.min(each.timestampMs, clock.nowMs()));
+  #checkedGroup(group: string, topic: string): CheckedGroup {
+    if (!this.#groups.has(group)) this.#groups.set(group, { topic, isReported: false, dueMs: 0, checking: undefined });
+    return this.#groups.get(group)!;
+  }
+
+  async #check(group: string, checked: CheckedGroup, event: Delivery): Promise<void> {
+    await this.#count(group, checked);
+    if (!this.#isActive || (checked.isReported && !this.#mayPredateReports(event))) return;
+    this.#hasOpenedFleet = true;
+    this.#review ??= this.#reviewLater();
+    await this.#fleet.open();
+  }
+
+  /** Whether the event may be meant for an instance of an earlier release that has already left, as in an upgrade. */
+  #mayPredateReports({ timestampMs }: Delivery): boolean {
+    if (this.#hasOpenedFleet || this.#service.hasFullHistory) return false;
+    return timestampMs < Math.max(this.#startedMs, this.deps.clock.nowMs() - FRESH_EVENT_MS);
+  }
+
+  async #count(group: string, checked: CheckedGroup): Promise<void> {
+    const { engine, clock } = this.deps;
+    const { members } = engine.capabilities;
+    let count = Infinity;
+    await this.#service.open();
+    if (members !== undefined && this.#service.isReading) {
+      const counting = members.count(checked.topic, group).then(
+        (found) => void (count = found),
+        () => {}, // Its members are then unknown.
+      );
+      await waitAtMost(clock, COUNT_TIMEOUT_MS, counting);
     }
-    this.#subscription?.resume();
+    checked.isReported = count <= this.#service.announced.instancesOf(group).length + 1;
   }
 
-  #unsubscribe(): void {
-    this.#subscription?.close(0).catch(() => {});
-    this.#subscription = undefined;
+  #reviewLater(): Timer {
+    return this.deps.clock.after(REVIEW_MS, async () => {
+      const isNeeded = await this.#needsFleet();
+      if (!isNeeded && this.#fleet.isReading) this.#fleet.stop();
+      this.#review = this.#isActive && isNeeded ? this.#reviewLater() : undefined;
+    });
   }
 
-  #failed(reason: unknown): void {
-    const { clock, logger, shared } = this.deps;
-    const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
-    this.#unsubscribe();
-    this.#dueMs = clock.monotonicMs() + (error.retriable ? UNAVAILABLE_RETRY_MS : REJECTED_RETRY_MS);
-    if (this.#hasFailed || this.#closed.signal.aborted) return;
-    this.#hasFailed = true;
-    const effect = 'so deploy the handler of a new kind before another service publishes that kind';
-    logger.info(`cannot read ${shared.announcements.channel}, ${effect}`, { error: error.message });
+  async #needsFleet(): Promise<boolean> {
+    if (!this.#fleet.isReading) return true;
+    for (const [group, checked] of this.#groups) {
+      // The report of a crashed instance outlives its membership, so the count alone could hide an earlier release.
+      const reporting = new Set(this.#service.announced.instancesOf(group));
+      if (this.#fleet.announced.instancesOf(group).some((instance) => !reporting.has(instance))) return true;
+      await this.#count(group, checked);
+      if (!checked.isReported) return true;
+    }
+    return false;
   }
 }

@@ -2,6 +2,7 @@ import type { DeliveryPipeline } from '../consume/delivery-pipeline.js';
 import type { HandlerConsumer } from '../consume/handler-consumer.js';
 import type { SharedLimits } from '../consume/handler-limits.js';
 import type { Handler } from '../consume/intercepted-handler.js';
+import { ReleasableHandler } from '../consume/releasable-handler.js';
 import {
   type HandlerDefinition,
   type RetryingConsumerDependencies,
@@ -21,12 +22,17 @@ import { waitAtMost } from '../core/waiting.js';
 import { GroupRedrives } from '../redrives/group-redrives.js';
 import type { OwnGroups } from '../send/own-groups.js';
 import { EventRouter } from './event-router.js';
+import { GroupKinds } from './group-kinds.js';
 import { HeldEvents, type HeldEventsDependencies } from './held-events.js';
+import type { KindReporter } from './kind-reporter.js';
 
 export type SubscriberDependencies = RetryingConsumerDependencies &
   HeldEventsDependencies &
   GroupNaming &
-  Pick<BusContext, 'service' | 'retry' | 'uniqueId'> & { readonly ownGroups: OwnGroups };
+  Pick<BusContext, 'service' | 'retry' | 'uniqueId'> & {
+    readonly ownGroups: OwnGroups;
+    readonly kindReporter: KindReporter;
+  };
 
 type AnyTopic = Topic<unknown, never>;
 
@@ -53,6 +59,9 @@ const WITHOUT_HANDLER =
 export class Subscriber {
   readonly consumer: HandlerConsumer;
   readonly #router: EventRouter;
+  readonly #kinds: GroupKinds;
+  readonly #first: EventHandler;
+  readonly #firstHandler: ReleasableHandler;
   #pipelineOf!: (definition: HandlerDefinition) => DeliveryPipeline;
   /** By the text of their error. */
   readonly #rejecting = new Map<string, DeliveryPipeline>();
@@ -62,14 +71,17 @@ export class Subscriber {
   constructor(
     private readonly deps: SubscriberDependencies,
     private readonly topic: AnyTopic,
-    private readonly first: EventHandler,
+    given: EventHandler,
   ) {
+    this.#firstHandler = new ReleasableHandler(given.handler);
+    const first = (this.#first = { ...given, handler: this.#firstHandler.run });
     const broadcast = first.options.broadcast ?? false;
     const group = subscriberGroup(deps, topic, first.options);
     deps.channels.declare(topic); // A topic that a pattern has matched is not claimed.
     deps.engine.capabilities.combination?.declareGroup(group, topic.name);
     const held = broadcast ? undefined : new HeldEvents(deps, group);
-    const router = new EventRouter(deps, topic, (kind) => this.#rejectingPipeline(kind), held);
+    this.#kinds = new GroupKinds(group);
+    const router = new EventRouter(deps, topic, this.#kinds, (kind) => this.#rejectingPipeline(kind), held);
     this.#router = router;
     this.#hasKinds = eventKindsOf(topic).size > 0;
     this.consumer = createRetryingConsumer(deps, {
@@ -91,6 +103,9 @@ export class Subscriber {
     this.consumer.eventKinds = router;
     this.consumer.blockers.watch(router.problem);
     this.consumer.onClose(() => held?.close());
+    let left = Promise.resolve();
+    this.consumer.onSubscribed(({ ended }) => (left = ended));
+    this.consumer.onClose(() => void left.then(() => deps.kindReporter.delete(this.#kinds)));
   }
 
   get hasKinds(): boolean {
@@ -99,9 +114,11 @@ export class Subscriber {
 
   /** Call once it is registered. The events that this process publishes then name its group, if that handles them. */
   addToOwnGroups(): this {
-    const { mode } = this.consumer.spec;
-    if (mode.kind === 'group')
-      this.deps.ownGroups.set(this.topic.name, mode.group, (kind) => !this.#router.skips(kind));
+    if (this.consumer.spec.mode.kind !== 'group') return this;
+    const kinds = this.#kinds;
+    // A closure would share this scope, and retain the handlers after they have closed.
+    this.deps.ownGroups.set(this.topic.name, kinds.group, kinds.expects.bind(kinds));
+    if (this.#hasKinds) this.deps.kindReporter.add(kinds);
     return this;
   }
 
@@ -114,7 +131,7 @@ export class Subscriber {
       ...options,
       broadcast: options.broadcast ?? false,
     });
-    checkSharedOptions(subject, 'group', shared(this.first), shared(added));
+    checkSharedOptions(subject, 'group', shared(this.#first), shared(added));
     const pipeline = this.#pipelineOf(this.#definitionOf(contract, added));
     return () => {
       this.#hasKinds = true;
@@ -124,26 +141,30 @@ export class Subscriber {
 
   /** Removes the handlers of these kinds. The consumer closes with its last handler. */
   async remove(kinds: readonly string[], deadlineMs: number): Promise<void> {
-    if (this.#router.kinds.every((kind) => kinds.includes(kind))) return await this.consumer.close(deadlineMs);
-    const removed = kinds.map((kind) => this.#router.remove(kind, this.#isCommitting));
+    if (this.#kinds.kinds.every((kind) => kinds.includes(kind))) return await this.consumer.close(deadlineMs);
+    const removed = kinds.map(async (kind) => {
+      const isFirst = kind === kindNameOf(this.topic) && this.#kinds.kinds.includes(kind);
+      await this.#router.remove(kind, this.#isCommitting);
+      if (isFirst) this.#firstHandler.release();
+    });
     await waitAtMost(this.deps.clock, deadlineMs, Promise.all(removed));
   }
 
   /** Whether the group may be moving past events, which no later handler would receive. */
   get #isCommitting(): boolean {
-    if (this.first.options.broadcast === true) return false;
+    if (this.#first.options.broadcast === true) return false;
     return this.#router.hasDelivered || (this.consumer.isSubscribed && this.consumer.health().state !== 'waiting');
   }
 
   #conflict(contract: AnyTopic, { options, limits }: EventHandler): string | undefined {
     const kind = kindNameOf(contract);
-    if (this.#router.kinds.includes(kind))
+    if (this.#kinds.kinds.includes(kind))
       return `registered twice in the service ${this.deps.service}; ${SECOND_HANDLER_ADVICE}`;
     if (contract.kindHeader !== this.topic.kindHeader)
       return 'kindHeader differs from another handler of this group; share one definition of the topic';
-    if (limits !== this.first.limits && (options.rate ?? options.globalConcurrency) !== undefined)
+    if (limits !== this.#first.limits && (options.rate ?? options.globalConcurrency) !== undefined)
       return `a list of several topics shares its rate and globalConcurrency with no other handler; ${SECOND_HANDLER_ADVICE}`;
-    if (this.#isCommitting && this.#router.skips(kind))
+    if (this.#isCommitting && !this.#kinds.expects(kind))
       return 'its group is already consuming, and has been skipping its events; register all handlers of a group together, or set the group option';
     return undefined;
   }
@@ -168,11 +189,11 @@ export class Subscriber {
 
   /** It fails while decoding, so that no interceptor sees an event that has no handler. */
   #failingPipeline(problem: string): DeliveryPipeline {
-    const { topic, first } = this;
+    const { topic } = this;
     const reject = (): never => {
       throw new TrunklineError('DECODE_FAILED', `${topic.name}: ${problem}`);
     };
-    const { leaseMs } = first.options;
+    const { leaseMs } = this.#first.options;
     const contract = { ...topic, tombstones: false, codec: { ...bytes(), decode: reject } };
     return this.#pipelineOf(
       this.#definitionOf(contract, { handler: reject, options: leaseMs === undefined ? {} : { leaseMs } }),

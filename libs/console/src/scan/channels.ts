@@ -6,7 +6,7 @@ import type { ChannelRange } from './window-reader.js';
 
 /** Channels that hold the state of the bus or the broker, not an application's messages. */
 const STATE_CHANNEL =
-  /^_|trunkline\.(?:pauses|announcements|journal)$|\.(?:redriven|tl-checkpoints|tl-imports|tl-jobs|tl-output|tl-retry|tl-snapshots)$/;
+  /^_|trunkline\.(?:pauses|announcements|journal)$|\.(?:redriven|tl-checkpoints|tl-imports|tl-jobs|tl-kinds|tl-output|tl-retry|tl-snapshots)$/;
 
 const PARALLEL_LOOKUPS = 32;
 

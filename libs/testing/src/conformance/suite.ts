@@ -45,6 +45,7 @@ import { describeLeases } from './port/leases.js';
 import { describePoison } from './bus/poison-messages.js';
 import { describePublishing } from './port/publishing.js';
 import { describeRetries } from './port/retries.js';
+import { describeClosedHandlers } from './bus/closed-handlers.js';
 import { describeLookAhead } from './bus/look-ahead.js';
 import { describeBlockedKeys } from './bus/blocked-keys.js';
 import { describeGroupMoves } from './bus/group-moves.js';
@@ -118,6 +119,7 @@ export function describeEngine(name: string, tested: EngineUnderTest): void {
     describeSlowHandlers(kit);
     describeBlockedKeys(kit);
     describeLookAhead(kit);
+    describeClosedHandlers(kit);
     describeGroupMoves(kit);
     if (tested.features.replay) describePoison(kit);
     if (tested.features.replay) describeRestarts(kit);
