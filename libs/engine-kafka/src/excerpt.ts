@@ -2,6 +2,8 @@ import type { FetchedBatch, FetchedPartition } from '@trunkline/client';
 
 /** The heap of the objects that represent a batch. */
 const BATCH_OVERHEAD_BYTES = 512;
+/** A smaller batch has too few records to be worth copying as a whole. */
+const MIN_COPIED_BYTES = 4_096;
 
 /**
  * Copies the records of a fetch from the offset `from` on, as far as they fit into `maxBytes`. The copy is uncompressed
@@ -18,4 +20,14 @@ export function excerptOf(fetched: FetchedPartition, from: number, maxBytes: num
     if (omittedFrom !== undefined) return { ...fetched, batches, sizeBytes, nextOffset: omittedFrom };
   }
   return { ...fetched, batches, sizeBytes };
+}
+
+/**
+ * Copies a batch that fits into a read out of a receive buffer that does not. The dispatcher of a process with a small
+ * budget would otherwise have to copy each waiting message, which costs much more.
+ */
+export function withoutLargeBuffer(batch: FetchedBatch, from: number, readBytes: number): FetchedBatch {
+  const { byteLength, buffer } = batch.recordBytes();
+  if (byteLength < MIN_COPIED_BYTES || byteLength > readBytes || buffer.byteLength <= readBytes) return batch;
+  return batch.excerpt(from, Infinity).copy ?? batch;
 }

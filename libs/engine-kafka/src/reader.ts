@@ -20,7 +20,7 @@ import {
 } from '@trunkline/client';
 import { type Timer, asError, soon } from '@trunkline/kernel';
 import { deliveryOf } from './delivery.js';
-import { excerptOf } from './excerpt.js';
+import { excerptOf, withoutLargeBuffer } from './excerpt.js';
 import type { KafkaSettings } from './options.js';
 import { StableOffsetWatch } from './stable-offset-watch.js';
 
@@ -284,7 +284,7 @@ export class PartitionReader {
     const inheritedEnd = this.dispatcher.isRequests ? (state.inheritedEnd ??= highWatermark) : 0;
     try {
       for (const batch of batches) {
-        const records = batch.reader();
+        const records = withoutLargeBuffer(batch, state.nextOffset, this.readBytes).reader();
         // Every partition may start a message now, and each would retain a batch that is larger than a read.
         const copies = batch.recordBytes().byteLength > this.readBytes;
         for (let record = records.next(); record !== undefined; record = records.next()) {

@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { VirtualClock } from '@trunkline/platform';
+import type { Delivery } from '../core/engine.js';
 import { RedeliverAfter } from '../core/errors/engine-errors.js';
 import { lookAheadBudget } from '../core/look-ahead-budget.js';
 import { defaultLookAheadBytes } from '../core/options/limits.js';
@@ -96,6 +97,31 @@ describe('the look-ahead budget of a process', () => {
     await clock.pass(1_500);
     expect({ failure: dispatcher.failure, readMib: readMib() }).toEqual({ failure: undefined, readMib: 100 });
   });
+});
+
+it.each([
+  ['copies the messages of an advancing partition that retain large buffers', () => new Uint8Array(MIB), 10],
+  [
+    'does not copy those that share a small one',
+    (
+      (shared) => () =>
+        shared
+    )(new Uint8Array(1_000)),
+    1_000,
+  ],
+])('%s', async (_, bufferOf, retainedBytes) => {
+  const clock = new VirtualClock();
+  const retained: number[] = [];
+  const deliver = ({ value: bytes }: Delivery) => {
+    retained.push(bytes!.buffer.byteLength);
+    return new Promise<void>((resolve) => clock.after(100, resolve));
+  };
+  const partition = new PartitionDispatcher({ order: 'key', concurrency: 1, clock, deliver }).assign('c', 0, 0);
+  const message = { channel: 'c', partition: 0, key: null, headers: new Map(), timestampMs: 0, attempt: 1 };
+  for (let offset = 0; offset < 20; offset++)
+    partition.offer({ ...message, offset, value: bufferOf().subarray(0, 10) });
+  await clock.pass(1_000);
+  expect(retained.at(-1)).toBe(retainedBytes);
 });
 
 it('does not speak of failures when a partition is stalled by events that wait for a handler', async () => {
