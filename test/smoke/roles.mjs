@@ -109,6 +109,8 @@ async function calls(fixture) {
   await fixture.measure('overloaded-call.mjs', { port, role: 'caller', ...load }, 'successesPerSecond');
   const { role } = await fixture.start('idle-service.mjs', { port, calls: ['idle.call'], topics: ['idle.topic'] });
   assert.equal(await role.request('wait until up'), 'up');
+  const backlog = await fixture.start('backlog-service.mjs', { port, topics: ['backlog'], handlerMs: 1 });
+  assert.equal(await backlog.role.request('count'), 0);
 }
 
 async function jobs(fixture) {

@@ -28,6 +28,8 @@ import { redisCommandsSuite } from './redis-commands.mjs';
 import { redisInstructionsSuite } from './redis-instructions.mjs';
 import { releaseSuite } from './release.mjs';
 import { replicaWaitSuite } from './replica-wait.mjs';
+import { skippedKindSuite } from './skipped-kind.mjs';
+import { smallContainerSuite } from './small-container.mjs';
 import { emailSampleSuite, querySampleSuite } from './samples.mjs';
 import { aclsSuite, tlsSuite } from './security.mjs';
 import { startUpSuite } from './start-up.mjs';
@@ -91,6 +93,8 @@ export const suites = {
   'idle-fleet': idleFleetSuite,
   'idle-workers': redisCommandsSuite,
   'metered-redis': meteredRedisSuite,
+  'skipped-kind': skippedKindSuite,
+  'small-container': smallContainerSuite,
   'jobs-in-flight': jobsInFlightSuite,
   'events-in-flight': eventsInFlightSuite,
   'redis-instructions': redisInstructionsSuite,
