@@ -25,6 +25,7 @@ import * as jobFeatures from './scenarios/job-features.mjs';
 import * as jobPacing from './scenarios/job-pacing.mjs';
 import * as jobPayloads from './scenarios/job-payloads.mjs';
 import * as jobRepairs from './scenarios/job-repairs.mjs';
+import * as kindReports from './scenarios/kind-reports.mjs';
 import * as leases from './scenarios/leases.mjs';
 import * as limits from './scenarios/limits.mjs';
 import * as logLoss from './scenarios/log-loss.mjs';
@@ -124,4 +125,5 @@ export const VERSIONS = {
   v15: { stores: { 'single-node': { jobPacing }, redis: { jobPacing, importCheckpoint } } },
   v16: { stores: { 'single-node': { handledBy }, redis: { handledBy, positionKeys }, postgres: { inboxPositions } } },
   v17: { stores: { redis: { channelIndex }, postgres: { outboxOption } } },
+  v18: { stores: { 'single-node': { kindReports }, redis: { kindReports } } },
 };
