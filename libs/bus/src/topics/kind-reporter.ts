@@ -1,5 +1,5 @@
 import { type Timer, utf8 } from '@trunkline/kernel';
-import { AnnouncementPacer } from '../announcements/announcement-pacer.js';
+import { AnnouncementPacer } from '../telemetry/announcement-pacer.js';
 import type { BusContext } from '../core/context.js';
 import type { ChannelSpec } from '../core/engine.js';
 import { sharedChannels } from '../core/shared-channels.js';
