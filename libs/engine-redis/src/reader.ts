@@ -77,7 +77,7 @@ export class PartitionReader {
   readonly #readBytes: number;
   #readSize: number;
   #isReading = false;
-  #needsCheck = false;
+  #needsCheck = true;
   #isStopped = false;
   #timer: Timer | undefined;
   #unlisten: () => void = () => {};
@@ -108,7 +108,7 @@ export class PartitionReader {
   async start(): Promise<void> {
     const { notifications, polls } = this.context;
     const listener = (notification: Buffer | undefined): void =>
-      notification === undefined ? this.read(true) : this.#onNotification(notification);
+      notification === undefined ? this.#onReconnect() : this.#onNotification(notification);
     this.#unlisten = await notifications.listen(this.#keys.log, listener);
     if (this.#isStopped) return this.#unlisten();
     this.#endPolls = polls.interval.onTick(() => this.#poll());
@@ -139,6 +139,12 @@ export class PartitionReader {
     const epoch = this.#epoch;
     const stored = await readOffsets(this.context, this.#assigned.channel, this.#assigned.partition, offsets);
     return epoch === 0 ? stored : { ...stored, deliveries: stored.deliveries.map((each) => ({ ...each, epoch })) };
+  }
+
+  /** Redis may have lost the batches that it pushed before. The check finds those that it still has. */
+  #onReconnect(): void {
+    this.#pushed = [];
+    this.read(true);
   }
 
   /** A notification is a batch, `delayed`, or empty if there are new messages to read. */

@@ -1,10 +1,12 @@
+import { type Socket, connect, createServer } from 'node:net';
 import { expect, it } from '@jest/globals';
 import { call, queue, text, topic } from '@trunkline/bus';
-import { type RedisServer, describeUnless, until, whyLeftOut } from '@trunkline/testing';
+import { type RedisServer, describeUnless, freePort, until, whyLeftOut } from '@trunkline/testing';
 import { RedisFixture, collect, numbered, publish } from './redis-fixture.js';
 
 const GROUP = { kind: 'group', group: 'billing' } as const;
 const BROADCAST = { kind: 'broadcast' } as const;
+const LOG = 'tl:{orders/0}:log';
 
 describeUnless(whyLeftOut('redis-server'), 'a Redis that loses data', () => {
   const fixture = new RedisFixture();
@@ -14,6 +16,66 @@ describeUnless(whyLeftOut('redis-server'), 'a Redis that loses data', () => {
     await server.kill();
     await server.start();
   };
+
+  /** Forwards to a server. While `held` is set, it collects what Redis sends to the subscriber of the log instead. */
+  async function startRelay(server: RedisServer) {
+    const port = await freePort();
+    const relay = { url: `redis://127.0.0.1:${port}` } as { url: string; subscriber?: Socket; held?: Buffer[] };
+    const listener = createServer((client) => {
+      const upstream = connect(server.port, '127.0.0.1');
+      client.on('error', () => {}).on('close', () => upstream.destroy());
+      upstream.on('error', () => {}).on('close', () => client.destroy());
+      client.on('data', (data: Buffer) => {
+        if (data.includes('\nsubscribe\r') && data.includes(LOG)) relay.subscriber = client;
+        upstream.write(data);
+      });
+      upstream.on('data', (data: Buffer) => {
+        if (client === relay.subscriber && relay.held !== undefined) relay.held.push(data);
+        else client.write(data);
+      });
+    });
+    await new Promise<void>((resolve) => listener.listen(port, '127.0.0.1', resolve));
+    fixture.defer(() => void listener.close());
+    return relay;
+  }
+
+  it.each([
+    ['a group', GROUP],
+    ['a broadcast reader', BROADCAST],
+  ])('gives %s the message at a reused offset if the next one arrives with its new subscription', async (_, mode) => {
+    const server = await fixture.server();
+    const relay = await startRelay(server);
+    const [sender, engine] = [await fixture.engine({ url: server.url }), await fixture.engine({ url: relay.url })];
+    await sender.ensure([{ channel: 'orders' }]);
+    const { values } = await collect(engine, 'orders', mode);
+    const handle = async (value: string) => {
+      await publish(sender, 'orders', [value]);
+      const isCommitted = async () =>
+        mode.kind !== 'group' || (await sender.capabilities.lag!('orders', mode.group)) === 0;
+      await until(`${value} is handled`, async () => values.includes(value) && (await isCommitted()));
+    };
+    // A restart would take long enough for a poll to fail, which also starts a check.
+    const forEachKey = (lua: string) =>
+      server.cli('eval', `for _, key in ipairs(KEYS) do ${lua} end`, '2', LOG, 'tl:{orders/0}:end');
+    await handle('kept');
+    forEachKey(`redis.call('COPY', key, 'copy:' .. key)`);
+    await handle('lost');
+    relay.held = [];
+    forEachKey(`redis.call('RENAME', 'copy:' .. key, key)`);
+    await publish(sender, 'orders', ['first']);
+    const hasHeld = (value: string) => Buffer.concat(relay.held!).includes(value);
+    await until('its notification is withheld', () => hasHeld('first'));
+    relay.held = [];
+    relay.subscriber!.destroy();
+    await until('the reader has subscribed again', () => hasHeld(LOG));
+    await publish(sender, 'orders', ['second']);
+    // A group that has detected the loss gives the partition up.
+    await until('its notification is withheld', () => hasHeld('second') || hasHeld('unsubscribe'));
+    relay.subscriber!.write(Buffer.concat(relay.held));
+    delete relay.held;
+    await until('the last message arrives', () => values.includes('second'));
+    expect(values).toEqual(['kept', 'lost', 'first', 'second']);
+  });
 
   it.each([
     ['a group', 5, GROUP],

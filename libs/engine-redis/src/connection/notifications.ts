@@ -132,12 +132,18 @@ export class Notifications {
   async #resubscribe(): Promise<void> {
     if (!this.#connection.client.isCluster && this.#listeners.size > 0) {
       const names = [...this.#listeners.keys()];
+      // Redis may have lost data, and a notification can arrive together with the reply. Readers must check first.
+      this.#pollAll();
       await this.#connection.command('subscribe', names.flatMap(withMark)).catch((reason: unknown) => {
         if (isOutOfMemory(reason)) for (const name of names) this.#postpone(name);
       });
     }
-    for (const listeners of this.#listeners.values()) for (const listener of listeners) listener(undefined);
+    this.#pollAll();
     for (const listener of this.#reconnectListeners) listener();
+  }
+
+  #pollAll(): void {
+    for (const listeners of this.#listeners.values()) for (const listener of listeners) listener(undefined);
   }
 
   #tick(): void {
