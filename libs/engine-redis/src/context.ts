@@ -5,6 +5,7 @@ import type { BatchedScript } from './connection/batched-script.js';
 import type { Connection } from './connection/connection.js';
 import type { ReplicaWait } from './connection/replica-wait.js';
 import type { Heartbeat } from './group/heartbeat.js';
+import type { SeenJobs } from './jobs/seen-jobs.js';
 import type { Keys } from './keys.js';
 import type { ChannelLister } from './listing/channel-lister.js';
 import type { LostStreams } from './lost-streams.js';
@@ -27,6 +28,7 @@ export interface RedisContext {
   /** With Sentinel, both connections wait through it. */
   readonly replicas: ReplicaWait | undefined;
   readonly lostStreams: LostStreams;
+  readonly seenJobs: SeenJobs;
   /** Polls the partitions of all readers together. */
   readonly polls: { readonly interval: SharedInterval; readonly batch: BatchedScript };
   /** Checks the idle queues of the job store together. */

@@ -39,6 +39,7 @@ import { moveGroup } from './group/move-group.js';
 import { inspectChannels } from './inspection.js';
 import { jobStoreCapability } from './jobs/capability.js';
 import { CHECK_QUEUES } from './jobs/idle-check.js';
+import { SeenJobs } from './jobs/seen-jobs.js';
 import { RedisJobStore } from './jobs/store.js';
 import { Keys } from './keys.js';
 import { ChannelIndex } from './listing/channel-index.js';
@@ -284,6 +285,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
       reads,
       replicas,
       lostStreams: new LostStreams(settings.clock, logger),
+      seenJobs: new SeenJobs(),
       polls: {
         interval: new SharedInterval(settings.clock, READER_POLL_MS),
         batch: new BatchedScript(reads, POLL_PARTITIONS),

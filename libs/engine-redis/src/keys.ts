@@ -111,6 +111,7 @@ export class Keys {
     const base = `${this.prefix}:{${channel}/${partition}}`;
     return {
       channel,
+      partition,
       base,
       log: `${base}:log`,
       end: `${base}:end`,
@@ -178,6 +179,7 @@ export function jobKeys(partition: PartitionKeys): JobKeys {
 /** The keys of a partition that do not depend on a group or sender. */
 export interface PartitionKeys {
   readonly channel: string;
+  readonly partition: number;
   /** Their common prefix. */
   readonly base: string;
   /** Also the name of the pub/sub channel that announces new messages. */

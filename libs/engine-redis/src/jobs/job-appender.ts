@@ -25,7 +25,7 @@ export class JobAppender {
 
   constructor(
     private readonly context: RedisContext,
-    keys: PartitionKeys,
+    private readonly keys: PartitionKeys,
     private readonly onFull: (bytes: number) => void,
   ) {
     this.#jobKeys = jobKeys(keys).all;
@@ -37,7 +37,7 @@ export class JobAppender {
     encoded: Buffer,
     batch: readonly JobMessage[],
   ): Promise<readonly JobAdmission[]> {
-    const { writes, settings } = this.context;
+    const { writes, settings, seenJobs } = this.context;
     const needsOutcome = batch.some(({ onAdmission }) => onAdmission !== undefined);
     const mode = needsOutcome ? 1 : batch.length === 1 && isPlain(batch[0]!) ? 'plain' : 0;
     const allKeys = [...keys, ...this.#jobKeys];
@@ -48,9 +48,11 @@ export class JobAppender {
         this.onFull(encoded.length);
         return writes.run(APPEND_JOBS_TO_RESERVE, allKeys, args);
       });
-      if (typeof reply !== 'string') continue;
+      if (!Array.isArray(reply)) continue;
+      const [outcome, lastSeq, timeMs] = reply as [string, number?, number?];
+      if (lastSeq !== undefined) seenJobs.add({ keys: this.keys, offset: lastSeq, timeMs: timeMs! });
       // A repeated batch lacks its first messages if they have expired since.
-      return Array.from(reply.slice(-batch.length), (letter) => ADMISSIONS[letter]!);
+      return Array.from(outcome.slice(-batch.length), (letter) => ADMISSIONS[letter]!);
     }
   }
 }

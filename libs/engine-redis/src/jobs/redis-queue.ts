@@ -176,7 +176,11 @@ export class RedisQueue implements EngineQueue {
     else this.#monitor.poll();
     this.#updates.checkAll();
     for (const { ends, changes } of this.#waits) for (const waits of [ends, changes]) waits.checkAll();
-    for (const worker of this.#workers) worker.undoLostClaim().catch(() => {}); // The next check repeats it.
+    for (const worker of this.#workers) worker.endOrphanedLeases().catch(() => {}); // The next check repeats it.
+  }
+
+  suspectLoss(): void {
+    for (const worker of this.#workers) worker.suspectLoss();
   }
 
   /** Writes the retention again, which Redis may have lost. */

@@ -35,7 +35,7 @@ const APPEND_HOOKS: AppendHooks = {
   afterDelaying: 'appending.note_skipped(seq, false)',
   beforeNotifying:
     'local message = appending.index_appended(args[1], before, seq) if seq > before then notification = message end',
-  result: 'appending.append_result()',
+  result: 'appending.append_result(before, seq)',
 };
 
 /** Some managed services have no MEMORY USAGE. The batch then serves as a sample. */

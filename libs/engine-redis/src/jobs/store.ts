@@ -7,6 +7,7 @@ import { hasPlainTraces, RedisQueueMoves } from '../compat/index.js';
 import type { JobPartition } from './job-partition.js';
 import { RedisQueue } from './redis-queue.js';
 import { jobTiming } from './timing.js';
+import { TruncationCheck } from './truncation-check.js';
 import { listJobs } from './listing.js';
 import { QueuePartitions } from './queue-partitions.js';
 
@@ -16,14 +17,18 @@ type Condition = 'untouched' | 'drained';
 export class RedisJobStore implements JobStore {
   readonly moves: RedisQueueMoves;
   readonly #queues = new Map<string, RedisQueue>();
+  readonly #truncations: TruncationCheck;
   #timer: Timer | undefined;
   #isClosed = false;
 
   constructor(private readonly context: RedisContext) {
     this.moves = new RedisQueueMoves(context, (channel) => this.find(channel));
+    this.#truncations = new TruncationCheck(context);
     const { reads, writes, notifications, presence } = context;
     for (const listener of [notifications, presence]) listener.onReconnect(() => this.#check());
     for (const { client } of [reads, writes]) {
+      // In a cluster, a node has disconnected or a slot has another master.
+      for (const event of ['close', '-node', 'refresh']) client.on(event, () => this.#suspectLoss());
       client.on('close', () => this.#check()); // Waiting claims must report the outage.
       client.on('ready', () => {
         for (const queue of this.#queues.values()) queue.restore();
@@ -119,12 +124,21 @@ export class RedisJobStore implements JobStore {
     const { settings } = this.context;
     this.#timer = settings.clock.after(jobTiming(settings).checkMs, () => {
       for (const queue of this.#queues.values()) queue.check({ isPeriodic: true });
+      this.#truncations.run();
       this.#scheduleCheck();
     });
   }
 
   #check(): void {
-    if (!this.#isClosed) for (const queue of this.#queues.values()) queue.check();
+    if (this.#isClosed) return;
+    this.#truncations.run();
+    for (const queue of this.#queues.values()) queue.check();
+  }
+
+  /** Redis may have restarted or failed over. The next check finds out what it has lost. */
+  #suspectLoss(): void {
+    this.#truncations.suspectLoss();
+    for (const queue of this.#queues.values()) queue.suspectLoss();
   }
 }
 

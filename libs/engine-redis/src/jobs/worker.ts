@@ -17,7 +17,9 @@ import {
 } from '@trunkline/jobs';
 import { ValueReader } from '../message-pack.js';
 import { demandArguments, integerOf, settlementArguments } from './arguments.js';
+import { HeldLeases } from './held-leases.js';
 import { type JobPartition, stepsOf } from './job-partition.js';
+import { endOrphans } from './orphaned-leases.js';
 import type { MonitoredWorker, QueueMonitor } from './queue-monitor.js';
 import { readClaimedJobs, readList } from './replies.js';
 import type { QueuePartitions } from './queue-partitions.js';
@@ -39,7 +41,10 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
   readonly leaseMs: number;
   readonly graceMs: number;
   readonly #requests = new WorkerRequests();
+  /** For the partitions in which it has claimed a job. */
+  readonly #leases = new Map<JobPartition, HeldLeases>();
   #claims = 0;
+  #currentClaim: Promise<unknown> | undefined;
   #lostClaim: LostClaim | undefined;
   /** The kinds of the latest claim. */
   #kinds: readonly string[] = [];
@@ -107,10 +112,12 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
     this.#isClaiming = true;
     try {
       for (;;) {
-        if (this.#lostClaim !== undefined) await this.undoLostClaim();
+        if (this.#lostClaim !== undefined) await this.#undoLostClaim();
         this.#isWoken = false;
         const sinceMs = this.queue.context.settings.clock.monotonicMs();
-        const jobs = await this.#claimFromAny(demand);
+        const claiming = this.#claimFromAny(demand);
+        this.#currentClaim = claiming;
+        const jobs = await claiming;
         if (jobs.length === 0) await this.#waitForWake(signal);
         else this.monitor.expectLeases();
         if (jobs.length > 0 || signal.aborted) return { jobs, sinceMs };
@@ -118,19 +125,29 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
       }
     } finally {
       this.#isClaiming = false;
+      this.#currentClaim = undefined;
     }
   }
 
-  async undoLostClaim(): Promise<void> {
-    const lost = this.#lostClaim;
-    if (lost === undefined) return;
-    await lost.partition.request('undo_claim', [this.name, lost.number]);
-    if (this.#lostClaim === lost) this.#lostClaim = undefined;
+  /** Redis may have lost settlements. */
+  suspectLoss(): void {
+    for (const leases of this.#leases.values()) leases.suspectLoss();
+  }
+
+  /** Ends the leases that only Redis has, because the response to a claim or a settlement was lost. */
+  async endOrphanedLeases(): Promise<void> {
+    await this.#undoLostClaim();
+    const worker = { workerChannel: this.channel, currentClaim: () => this.#currentClaim };
+    const due = [...this.#leases].filter(([, leases]) => leases.needsSearch);
+    await Promise.all(
+      due.map(([partition, leases]) => endOrphans(this.queue.context, { ...worker, partition, leases })),
+    );
   }
 
   async settle(settlements: readonly (JobSettlement & LeaseReference)[]): Promise<void> {
     await this.#inSteps(settlements, async (partition, step) => {
       await this.#requests.settle(partition, settlementArguments(step));
+      this.#leases.get(partition)?.remove(step);
       this.queue.freed(partition, step.length);
     });
   }
@@ -208,13 +225,29 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
         const onDeleted = (): void => this.queue.context.lostStreams.addJobs(partition.keys);
         const reply = await this.#requests.claim(partition, args);
         const jobs = readClaimedJobs(reply, this.queue.channel, index, onDeleted);
-        if (jobs.length > 0) return jobs;
+        if (jobs.length === 0) continue;
+        this.#hold(partition, jobs);
+        return jobs;
       } catch (reason) {
         this.#lostClaim = { partition, number };
         throw reason;
       }
     }
     return [];
+  }
+
+  #hold(partition: JobPartition, jobs: readonly ClaimedJob[]): void {
+    if (!this.#leases.has(partition)) this.#leases.set(partition, new HeldLeases());
+    this.#leases.get(partition)!.add(jobs);
+    const { record } = jobs.reduce((newest, job) => (job.record.offset > newest.record.offset ? job : newest));
+    this.queue.context.seenJobs.add({ keys: partition.keys, offset: record.offset + 1, timeMs: record.timestampMs });
+  }
+
+  async #undoLostClaim(): Promise<void> {
+    const lost = this.#lostClaim;
+    if (lost === undefined) return;
+    await lost.partition.request('undo_claim', [this.name, lost.number]);
+    if (this.#lostClaim === lost) this.#lostClaim = undefined;
   }
 
   async #waitForWake(signal: AbortSignal): Promise<void> {
@@ -263,7 +296,7 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
     this.monitor.remove(this);
     this.#unlisten?.();
     this.wake();
-    await this.undoLostClaim().catch(() => {});
+    await this.#undoLostClaim().catch(() => {});
     await Promise.allSettled(this.queue.all.map((partition) => partition.request('leave', [this.name])));
     this.onClosed();
   }

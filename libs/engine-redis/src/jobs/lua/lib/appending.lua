@@ -1,8 +1,9 @@
 -- The parts of the append that index its entries.
 -- KEYS[4] and KEYS[5] are its sender and ids. ARGV[1] is its batch, ARGV[3] the number of its messages, and ARGV[4]
 -- is '1' if the sender needs the admissions, or 'plain' for a single job that late_indexing.lua applies to.
--- Result: 1 if nothing was appended and the call must be repeated. Otherwise a letter for each message (added, taken, full
--- or unknown), or '' if all were added.
+-- Result: 1 if nothing was appended and the call must be repeated. Otherwise { the outcome, the seq and time of the last
+-- new entry if there is one }. The outcome has a letter for each message (added, taken, full or unknown), or is '' if all
+-- were added.
 local storage = require('lib.storage')
 
 local now = storage.now
@@ -34,13 +35,16 @@ local function known_end()
   return seq ~= 0 and seq
 end
 
-local function append_result() return outcome end
+local function append_result(before, last)
+  if last == before then return { outcome } end
+  return { outcome, last, now }
+end
 
 -- The result for a batch that was appended before.
 local function repeated_result(number)
   local stored = needs_outcome and redis.call('HGET', sender_key, 'outcome') or ''
   if string.sub(stored, 1, #number + 1) == number .. ' ' then outcome = string.sub(stored, #number + 2) end
-  return append_result()
+  return { outcome }
 end
 
 -- Returns false if the append must be repeated. An error here must not fail the append: the next request indexes the
