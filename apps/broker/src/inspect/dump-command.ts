@@ -1,6 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { readdirSync, realpathSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { ConfigFault, loadInspection } from '@trunkline/broker';
 import { asError } from '@trunkline/kernel';
 import { compression, crc32c } from '@trunkline/platform';
@@ -27,10 +28,16 @@ export async function runDumpCommand(args: readonly string[]): Promise<void> {
     .action(async (paths: readonly string[], options: { readonly records: boolean; readonly fromOffset: number }) => {
       const { dumpFile } = await loadInspection();
       const print = linePrinter();
+      const dumpOptions = { ...options, disk: readOnlyDisk, sleep, crc32c, compression };
       for (const path of paths.flatMap(filesOf)) {
-        for await (const entry of dumpFile(path, { ...options, disk: readOnlyDisk, crc32c, compression })) {
-          if (entry.type === 'error') process.exitCode = 1;
-          await print(JSON.stringify(entry, toJson));
+        try {
+          for await (const entry of dumpFile(path, dumpOptions)) {
+            if (entry.type === 'error') process.exitCode = 1;
+            await print(JSON.stringify(entry, toJson));
+          }
+        } catch (error) {
+          // A running broker may have removed the segment since it was listed.
+          if (Reflect.get(asError(error), 'code') !== 'ENOENT') throw error;
         }
       }
     });

@@ -12,6 +12,8 @@ import { METADATA_DIR } from '../directories/metadata-directory.js';
 
 export interface DumpOptions {
   readonly disk: Disk;
+  /** Resolves after a delay, and keeps the process alive meanwhile. */
+  readonly sleep: (delayMs: number) => Promise<void>;
   readonly crc32c: Crc32c;
   readonly compression: Compression;
   /** Whether each batch is followed by its records. */
@@ -26,6 +28,13 @@ export interface DumpEntry {
   readonly [field: string]: unknown;
 }
 
+/** What a file has at a position. */
+type Found =
+  | { readonly type: 'batch' | 'mismatch'; readonly batch: RecordBatch }
+  | { readonly type: 'padding' | 'invalid'; readonly sizeBytes: number };
+
+/** A running broker may be writing the bytes that look damaged, so they are read again for about half a second. */
+const REREADS = { count: 25, delayMs: 20 } as const;
 const HIDDEN = '(hidden)';
 const SECRET_CONFIG = /password|secret|jaas\.config$|\.key$/;
 
@@ -37,17 +46,31 @@ export async function* dumpFile(path: string, options: DumpOptions): AsyncGenera
   const isMetadata = path.includes(METADATA_DIR) || path.endsWith('.checkpoint');
   const file = await options.disk.open(path);
   let position = 0;
+  let isDamaged = false;
+  const read = async (fileBytes: number): Promise<Found> => {
+    const batch = await readBatch(file, position, fileBytes);
+    if (batch !== undefined) return { type: batch.checksumHolds(options.crc32c) ? 'batch' : 'mismatch', batch };
+    const isZeros = !isMetadata && (await isPadding(file, position));
+    return { type: isZeros ? 'padding' : 'invalid', sizeBytes: fileBytes - position };
+  };
   try {
     for (const size = await file.size(); position < size;) {
-      const batch = await readBatch(file, position, size);
-      if (batch === undefined) {
-        const sizeBytes = size - position;
-        if (isMetadata || !(await isPadding(file, position)))
-          throw new Error(`the last ${sizeBytes} bytes do not start with a batch`);
-        yield { type: 'padding', file: path, position, sizeBytes };
+      let found = await read(size);
+      for (let left = isDamaged ? 0 : REREADS.count; left > 0 && looksDamaged(found); left--) {
+        await options.sleep(REREADS.delayMs);
+        const currentSize = await file.size();
+        if (currentSize <= position) return; // The log was truncated meanwhile.
+        found = await read(currentSize);
+      }
+      if (!('batch' in found)) {
+        const { type, sizeBytes } = found;
+        if (type === 'invalid') throw new Error(`the last ${sizeBytes} bytes do not start with a batch`);
+        yield { type, file: path, position, sizeBytes };
         return;
       }
-      if (!batch.checksumHolds(options.crc32c)) {
+      const { type, batch } = found;
+      if (type === 'mismatch') {
+        isDamaged = true;
         yield { type: 'error', file: path, position, message: `checksum mismatch at offset ${batch.baseOffset}` };
       } else if (batch.lastOffset >= options.fromOffset) {
         yield describeBatch(batch, path, position);
@@ -62,12 +85,17 @@ export async function* dumpFile(path: string, options: DumpOptions): AsyncGenera
   }
 }
 
+function looksDamaged({ type }: Found): boolean {
+  return type === 'mismatch' || type === 'invalid';
+}
+
 async function readBatch(file: DiskFile, position: number, fileBytes: number): Promise<RecordBatch | undefined> {
   const header = await file.read(position, BATCH_HEADER_BYTES);
   const left = fileBytes - position;
   const size = header.byteLength < BATCH_HEADER_BYTES ? 0 : batchSizeAt(header, 0);
   if (size < BATCH_HEADER_BYTES || size > left) return undefined;
-  return RecordBatch.parse(await file.read(position, size));
+  const bytes = await file.read(position, size);
+  return bytes.byteLength < size ? undefined : RecordBatch.parse(bytes);
 }
 
 function describeBatch(batch: RecordBatch, file: string, position: number): DumpEntry {
