@@ -60,7 +60,8 @@ export class Broker {
    */
   static async start(options: BrokerOptions): Promise<Broker> {
     const closeStack = new CloseStack();
-    const device = new HangDetectingDisk(options.disk, options.clock);
+    const device = new HangDetectingDisk(options.disk, options.clock, options.logger);
+    closeStack.add(async () => device.close());
     const spaceDisk = new SpaceRetryDisk(device, options.clock, options.logger);
     const disk = new DescriptorRetryDisk(spaceDisk, options.clock, options.logger);
     try {

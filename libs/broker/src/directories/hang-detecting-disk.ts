@@ -1,10 +1,16 @@
-import type { Clock, Disk, DiskFile } from '@trunkline/kernel';
+import type { Clock, Disk, DiskFile, Logger, Timer } from '@trunkline/kernel';
 import { ForwardingDisk } from './forwarding-disk.js';
 
 /** Far longer than a busy disk takes, and shorter than a producer's request timeout. */
 export const DISK_HANG_MS = 10_000;
+/** The log counts ticks instead of time, because a blocked event loop also delays the end of an operation. */
+const TICK_MS = 1_000;
 /** The recent average follows about this many syncs, and starts again after this long without one. */
 const RECENT = { count: 64, ms: 300_000 } as const;
+
+export function describeHang(path: string): string {
+  return `a write or sync of ${path} has not returned for ${DISK_HANG_MS / 1000} s; check the disk`;
+}
 
 /** Durations include the wait for a thread. */
 export interface SyncStats {
@@ -17,17 +23,28 @@ export interface SyncStats {
   readonly pendingMs: number;
 }
 
-/** A disk that times syncs, and notices writes and syncs that do not return. It costs nothing while idle. */
+interface Operation {
+  readonly path: string;
+  readonly sinceMs: number;
+}
+
+/** A disk that times syncs, and notices and logs writes and syncs that do not return. It costs nothing while idle. */
 export class HangDetectingDisk extends ForwardingDisk {
   /** The operations in flight, oldest first. */
-  readonly #running = new Set<{ readonly path: string; readonly sinceMs: number }>();
+  readonly #running = new Set<Operation>();
   #syncCount = 0;
   #syncMs = 0;
   readonly #recent = { count: 0, averageMs: 0, endedMs: -Infinity };
+  /** The oldest operation at the latest tick, and for how long the ticks have seen it. */
+  #observed: { readonly operation: Operation; ms: number } | undefined;
+  #hasLoggedHang = false;
+  #timer: Timer | undefined;
+  #isClosed = false;
 
   constructor(
     inner: Disk,
-    private readonly clock: Pick<Clock, 'monotonicMs'>,
+    private readonly clock: Clock,
+    private readonly logger: Logger,
   ) {
     super(inner);
   }
@@ -57,7 +74,7 @@ export class HangDetectingDisk extends ForwardingDisk {
       ...(file.writeAndSync !== undefined && {
         writeAndSync: (at, chunks) => this.#watched('sync', path, file.writeAndSync!(at, chunks)),
       }),
-      writeNow: (at, chunks) => file.writeNow(at, chunks),
+      writeNow: (at, chunks) => this.#writeNow(path, file, at, chunks),
       size: () => file.size(),
       read: (at, length) => file.read(at, length),
       truncate: (size) => file.truncate(size),
@@ -69,6 +86,20 @@ export class HangDetectingDisk extends ForwardingDisk {
     return this.#watched('sync', dir, this.inner.syncDir(dir));
   }
 
+  close(): void {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+  }
+
+  /** No timer fires during this write, so a hang can be logged only afterwards. */
+  #writeNow(path: string, file: DiskFile, at: number, chunks: readonly Uint8Array[]): void {
+    const sinceMs = this.clock.monotonicMs();
+    file.writeNow(at, chunks);
+    const durationMs = this.clock.monotonicMs() - sinceMs;
+    if (durationMs < DISK_HANG_MS) return;
+    this.logger.error(`a write of ${path} blocked the broker for ${Math.round(durationMs / 1000)} s; check the disk`);
+  }
+
   /** Returns the same promise, so that the caller resumes in the same microtask as without this class. */
   #watched(kind: 'write' | 'sync', path: string, operation: Promise<void>): Promise<void> {
     const entry = { path, sinceMs: this.clock.monotonicMs() };
@@ -77,8 +108,30 @@ export class HangDetectingDisk extends ForwardingDisk {
       if (kind === 'sync') this.#countSync(entry.sinceMs);
     };
     this.#running.add(entry);
+    if (this.#timer === undefined) this.#scheduleTick();
     operation.then(finish, finish);
     return operation;
+  }
+
+  #scheduleTick(): void {
+    if (!this.#isClosed) this.#timer = this.clock.after(TICK_MS, () => this.#tick());
+  }
+
+  #tick(): void {
+    this.#timer = undefined;
+    const [oldest] = this.#running;
+    if (oldest !== undefined && oldest === this.#observed?.operation) this.#observed.ms += TICK_MS;
+    else this.#observed = oldest && { operation: oldest, ms: 0 };
+    if (this.#hasLoggedHang && this.hungPath === undefined) {
+      this.#hasLoggedHang = false;
+      this.logger.info('the disk responds again');
+    }
+    if (oldest === undefined) return;
+    if (!this.#hasLoggedHang && this.#observed!.ms >= DISK_HANG_MS) {
+      this.#hasLoggedHang = true;
+      this.logger.error(describeHang(oldest.path));
+    }
+    this.#scheduleTick();
   }
 
   #countSync(sinceMs: number): void {

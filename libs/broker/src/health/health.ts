@@ -3,7 +3,7 @@ import { logFaultOf, type LogCleaner } from '@trunkline/log';
 import type { MetadataManager, QuorumMetadataLog } from '@trunkline/metadata';
 import type { BrokerConfig } from '../config/broker-config.js';
 import type { DescriptorRetryDisk } from '../directories/descriptor-retry-disk.js';
-import { DISK_HANG_MS, type HangDetectingDisk } from '../directories/hang-detecting-disk.js';
+import { type HangDetectingDisk, describeHang } from '../directories/hang-detecting-disk.js';
 import type { LogDirectories } from '../directories/log-directories.js';
 import type { SpaceRetryDisk } from '../directories/space-retry-disk.js';
 import type { BrokerProblem } from '../core/broker-problem.js';
@@ -51,8 +51,7 @@ export function problemsOf(
   const add = (severity: BrokerProblem['severity'], message: string): void => void problems.push({ severity, message });
   if (metadata.failure !== undefined) add('fatal', `the metadata cannot be changed: ${metadata.failure.message}`);
   if (disk.isWaiting) add('unavailable', 'out of file descriptors; disk operations wait');
-  if (hungPath !== undefined)
-    add('unavailable', `a write or sync of ${hungPath} has not returned for ${DISK_HANG_MS / 1000} s; check the disk`);
+  if (hungPath !== undefined) add('unavailable', describeHang(hungPath));
   if (spaceDisk.isWaiting) add('unavailable', 'the volume of the metadata log is full; metadata changes wait');
   for (const { path, logs, failure } of directories.all) {
     // With several data directories, a failed one is taken offline and the node continues on the others.
