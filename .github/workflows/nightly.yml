@@ -34,8 +34,8 @@ jobs:
     timeout-minutes: 135
     env:
       PART: ${{ matrix.part }}
-      # Without root, these skip the tests that drop packets or fill a volume.
-      AS_ROOT: ${{ matrix.part == 'cluster-network' || matrix.part == 'cluster-faults' }}
+      # Without root, these skip the tests that drop packets, fill a volume or cut its power.
+      AS_ROOT: ${{ matrix.part == 'cluster-network' || matrix.part == 'cluster-faults' || matrix.part == 'power-cuts' }}
     steps:
       - uses: actions/checkout@v5
         with:

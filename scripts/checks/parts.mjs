@@ -120,6 +120,13 @@ export const NIGHTLY = [
   { name: 'fuzz', command: 'npm run test:fuzz' },
   { name: 'smoke', command: withKafka('npm run test:smoke'), programs: [...STORES, 'nats-server', ...KAFKA] },
   { name: 'cluster-network', ...clusters, specs: ['test/e2e/cluster/network/**'], programs: [...KAFKA, 'ip', 'nft'] },
+  {
+    name: 'power-cuts',
+    project: 'clusters',
+    command: 'npm run test:clusters --',
+    specs: ['test/e2e/power-cut/**'],
+    programs: ['redis-server', 'python3-fusepy', 'mkfs.xfs'],
+  },
   { name: 'cluster-faults', ...clusters, specs: ['test/e2e/cluster/**'] },
   { name: 'cluster-clients', ...clusters, specs: ['test/{conformance,integration}/**'] },
   { name: 'cluster-operations', ...clusters, specs: REST },

@@ -14,6 +14,7 @@ const UNIT = [
   '<rootDir>/test/{fleet,released}/*.spec.mjs',
   '<rootDir>/test/soak/**/*.spec.ts',
   '<rootDir>/test/e2e/cluster/{checker,job-history,journal,proxy}.spec.ts',
+  '<rootDir>/test/e2e/power-cut/journal.spec.ts',
 ];
 
 /** `npm test -- PATH` also finds the slow specs. */
@@ -64,6 +65,7 @@ const clusters = {
     '<rootDir>/test/e2e/backup/under-load.spec.ts',
     '<rootDir>/test/e2e/cluster/{cluster,clients,disk-full,recovery,services}.spec.ts',
     '<rootDir>/test/e2e/cluster/network/*.spec.ts',
+    '<rootDir>/test/e2e/power-cut/power-cut.spec.ts',
   ],
   testPathIgnorePatterns: [],
 };
@@ -75,10 +77,11 @@ const e2e = {
   testTimeout: 120_000,
   testMatch: ['<rootDir>/test/e2e/**/*.spec.ts'],
   testPathIgnorePatterns: [
-    // `npm run test:clusters` and `npm test` run these three.
+    // `npm run test:clusters` and `npm test` run these four.
     '/test/e2e/backup/under-load',
     '/test/e2e/operations/',
     '/test/e2e/cluster/',
+    '/test/e2e/power-cut/',
   ],
 };
 

@@ -1,0 +1,104 @@
+import { type ChildProcessByStdio, execFile, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { Readable, Writable } from 'node:stream';
+import { promisify } from 'node:util';
+import { until } from '@trunkline/testing';
+import { volumesUnavailableReason } from '../cluster/volume.js';
+
+export type FileSystem = 'ext4' | 'xfs';
+
+/** What a cut leaves of the writes that the disk had not flushed. */
+export interface Survival {
+  readonly pieceBytes: number;
+  readonly percent: number;
+}
+
+/** Debian installs fusepy into its own Python, which may not be the first one on the PATH. */
+const PYTHON = '/usr/bin/python3';
+const SIZE_BYTES = 512 * 1024 * 1024;
+const FORMAT_OPTIONS = {
+  ext4: ['-q', '-F', '-b', '4096', '-E', 'nodiscard,assume_storage_prezeroed=1'],
+  xfs: ['-q', '-f', '-K'],
+};
+
+const run = promisify(execFile);
+
+/** A real file system on the mock disk of `mock_disk.py`, whose power a test can cut. */
+export class MockVolume {
+  readonly #base = mkdtempSync(join(tmpdir(), 'trunkline-power-'));
+  readonly #fuseDir = join(this.#base, 'fuse');
+  readonly #image = join(this.#fuseDir, 'image');
+  readonly dir = join(this.#base, 'volume');
+  readonly #disk: ChildProcessByStdio<Writable, Readable, null>;
+  readonly #exited: Promise<unknown>;
+  #isMounted = false;
+
+  /** Call `format` next, and `remove` in any case. */
+  constructor(seed: number) {
+    for (const dir of [this.#fuseDir, this.dir]) mkdirSync(dir);
+    const args = ['test/e2e/power-cut/mock_disk.py', this.#fuseDir, String(SIZE_BYTES), String(seed)];
+    this.#disk = spawn(PYTHON, args, { stdio: ['pipe', 'pipe', 'inherit'] });
+    this.#disk.stdin.on('error', () => {}); // `#command` reports its exit.
+    this.#exited = once(this.#disk, 'exit');
+  }
+
+  async format(type: FileSystem): Promise<void> {
+    await until('the mock disk is mounted', () => existsSync(this.#image));
+    await run(`mkfs.${type}`, [...FORMAT_OPTIONS[type], this.#image]);
+    await this.#mount();
+  }
+
+  /** No flush succeeds after this. Kill the volume's processes, and then call `restore`. */
+  cut(): Promise<void> {
+    return this.#command('cut');
+  }
+
+  /** Mounts what has survived. A killed process cannot exit during a hung flush, so this waits for the exits itself. */
+  async restore(exits: Promise<unknown>, { pieceBytes, percent }: Survival): Promise<void> {
+    await this.#command('release');
+    await exits;
+    await this.#unmount();
+    await this.#command(`restore ${pieceBytes} ${percent}`);
+    await this.#mount();
+  }
+
+  async remove(): Promise<void> {
+    try {
+      await this.#command('release');
+      await this.#unmount();
+    } finally {
+      for (const dir of [this.dir, this.#fuseDir]) spawnSync('umount', ['--lazy', dir]);
+      this.#disk.stdin.end();
+      await this.#exited;
+      rmSync(this.#base, { recursive: true, force: true });
+    }
+  }
+
+  async #mount(): Promise<void> {
+    await run('mount', ['-o', 'loop', this.#image, this.dir]);
+    this.#isMounted = true;
+  }
+
+  async #unmount(): Promise<void> {
+    if (this.#isMounted) await until('the volume is unmounted', () => run('umount', [this.dir]));
+    this.#isMounted = false;
+    await until('its loop device is free', async () => (await run('losetup', ['-j', this.#image])).stdout === '');
+  }
+
+  async #command(line: string): Promise<void> {
+    this.#disk.stdin.write(`${line}\n`);
+    const isDone = await Promise.race([once(this.#disk.stdout, 'data'), this.#exited.then(() => false)]);
+    if (isDone === false) throw new Error('the mock disk has exited');
+  }
+}
+
+/** The reason why this machine cannot create mock volumes, or undefined if it can. */
+export function mockVolumesUnavailableReason(): string | undefined {
+  if (!existsSync('/dev/fuse')) return 'this machine has no FUSE';
+  if (spawnSync(PYTHON, ['-c', 'import fusepy']).status !== 0) return "Debian's python3-fusepy is not installed";
+  if (spawnSync('mkfs.xfs', ['-V']).status !== 0) return "Debian's xfsprogs is not installed";
+  return volumesUnavailableReason();
+}
