@@ -14,6 +14,7 @@ import {
   keyOf,
   leaseOf,
   openQueue,
+  startRelay,
   valuesOf,
 } from './redis-job-store-fixture.js';
 
@@ -130,6 +131,42 @@ describeUnless(whyLeftOut('redis-server'), 'the job store on a Redis that loses 
     await sending;
     await until('the queue is empty', async () => (await buses[0]!.backlog(Mail)).jobs === 0, 60_000);
     expect({ runs: runs.toSorted(), warnings: lossWarnings() }).toEqual({ runs: names.toSorted(), warnings: [] });
+  });
+
+  it('reports nothing after the stream of an idle queue has expired and a cache was cleared', async () => {
+    const server = await fixture.server();
+    const { engine, join } = await openQueue(server);
+    const worker = await join();
+    await engine.publish([job('done')]);
+    await drain(worker);
+    await worker.close();
+    server.cli('del', keyOf('log'), keyOf('end'), keyOf('jobs:state'));
+    server.cli('client', 'kill', 'type', 'normal');
+    const isRestored = () => server.cli('get', keyOf('end')).trim() === '1';
+    await until('the queue is checked', () => isRestored() || lossWarnings().length > 0, SOON_MS);
+    expect(lossWarnings()).toEqual([]);
+  });
+
+  it('reports and repeats nothing when a cluster client resends a claim whose response was lost', async () => {
+    const servers = await startRedisCluster(0);
+    fixture.defer(() => Promise.all(servers.map((server) => server.close())));
+    const relays = await Promise.all(servers.map(startRelay));
+    const ports = relays.map(({ url }) => new URL(url).port);
+    for (const [at, server] of servers.entries()) server.cli('config', 'set', 'cluster-announce-port', ports[at]!);
+    const isRelayed = (nodes: string) => ports.every((port) => nodes.includes(`:${port}@`));
+    await until('every node names the relays', () => servers.every((each) => isRelayed(each.cli('cluster', 'nodes'))));
+    const bus = fixture.bus({ nodes: ports.map((port) => `127.0.0.1:${port}`) });
+    const Mail = queue(CHANNEL, text(), { tracked: true });
+    bus.work(Mail, () => {});
+    await bus.start();
+    await bus.enqueue(Mail, 'first', { id: 'first' });
+    await bus.job(Mail, 'first').result();
+    for (const relay of relays) relay.lose = 'the payload';
+    await bus.enqueue(Mail, 'the payload', { id: 'second' });
+    await bus.job(Mail, 'second').result({ timeoutMs: SOON_MS });
+    expect(relays.filter(({ lose }) => lose === undefined)).toHaveLength(1);
+    expect(lossWarnings()).toEqual([]);
+    expect(await bus.job(Mail, 'second').status()).toMatchObject({ attempt: 1 });
   });
 
   it('releases settled jobs and reports lost ones after one master of a cluster has restarted', async () => {

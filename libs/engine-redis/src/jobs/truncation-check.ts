@@ -4,8 +4,14 @@ import { reportTruncation } from '../cursor.js';
 import { script } from '../script.js';
 import type { SeenJob } from './seen-jobs.js';
 
-/** Keys: log, end. Arguments: a cursor (offset, time). Returns 1 if the log was truncated before it. */
+/**
+ * Keys: log, end. Arguments: a cursor (offset, time). Returns 1 if the log was truncated before it.
+ *
+ * If the log has expired and a cache has deleted its end, only the first value of the store's state still has the end.
+ */
 const IS_TRUNCATED = script(`
+local state = redis.call('EXISTS', KEYS[2]) == 0 and store_state(KEYS[2])
+if state and state ~= 'disowned' then restore_end(KEYS[2], cmsgpack.unpack(state)[1]) end
 return is_truncated(KEYS[1], end_of(KEYS[2]), ARGV[1], ARGV[2]) and 1 or 0`);
 
 /** Reports lost jobs. After a disconnect, it checks that each queue still has the newest job that this process has seen. */

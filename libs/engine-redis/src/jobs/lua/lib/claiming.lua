@@ -182,11 +182,9 @@ local function claim()
     end
   end
   if #leased == 0 then return nil end
-  local latest = storage.get_field('w' .. worker)
-  -- The worker has given this claim up, which was delayed in the network. Nothing of it is committed.
-  if latest and struct.unpack('>d', latest) >= number then error(redis.error_reply('TRYAGAIN the claim was undone')) end
   -- The record is removed together with the worker.
-  if not latest then storage.write('ZADD', storage.workers_key, 'NX', storage.text(now), worker) end
+  local has_record = storage.get_field('w' .. worker)
+  if not has_record then storage.write('ZADD', storage.workers_key, 'NX', storage.text(now), worker) end
   pending.fields['w' .. worker], state.is_touched = struct.pack('>ddd', number, leased[1].token, state.token), true
   idle_workers.remove(worker)
   events.report_claim()

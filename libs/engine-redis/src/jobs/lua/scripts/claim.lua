@@ -9,11 +9,12 @@ local pending = require('lib.pending')
 local request = require('lib.request')
 local states = require('lib.states')
 local steps = require('lib.steps')
+local storage = require('lib.storage')
 
 local args = request.args
 local state = require('lib.partition').state
 
-local settlements, worker, has_kinds = args[1], args[2], args[11] ~= nil
+local settlements, worker, number, has_kinds = args[1], args[2], args[3], args[11] ~= nil
 
 -- Tenants and sets update the index only in a commit.
 local function has_tenants_or_internal_jobs()
@@ -39,6 +40,10 @@ local function settle()
 end
 
 local function claim()
+  -- Either the worker has given this claim up, which was delayed in the network, or a cluster client has resent it after
+  -- a disconnect. The error makes the worker give back the leases of the first attempt, even if no job is ready now.
+  local latest = storage.get_field('w' .. worker)
+  if latest and struct.unpack('>d', latest) >= number then error(redis.error_reply('TRYAGAIN the claim was undone')) end
   local may_be_ready = state.counts[states.WAITING] > 0 or has_tenants_or_internal_jobs()
   local result = may_be_ready and require('lib.claiming').claim()
   if result then return result end
