@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it } from '@jest/globals';
 import { queue, text } from '@trunkline/bus';
 import type { ClaimedJob, JobWorker } from '@trunkline/bus/engine';
@@ -82,6 +83,24 @@ describeUnless(whyLeftOut('redis-server'), 'the job store on a Redis that loses 
     await untilCompleted(worker, jobs.slice(2));
     await until('no job is leased', async () => (await stored.stats()).counts.running === 0, SOON_MS);
     expect({ claimed: jobs.length, repeated: await drain(worker) }).toEqual({ claimed: 3, repeated: [] });
+  });
+
+  it('does not repeat a job beside the next one of its key, whose claim was lost too', async () => {
+    const server = await fixture.server();
+    const { engine, queue: stored, join } = await openQueue(server);
+    const worker = await join();
+    await engine.publish(['first', 'second'].map((name) => job(name, {}, 'ada')));
+    const first = await claim(worker, 1);
+    server.cli('save');
+    await complete(worker, first);
+    const second = await claim(worker, 1);
+    await rollBack(server);
+    await until('Redis responds', () => stored.stats().then(() => true));
+    await sleep(2_000);
+    expect((await stored.stats()).counts.running).toBe(1);
+    await untilCompleted(worker, second);
+    await until('the key is free', async () => (await stored.stats()).counts.running === 0, SOON_MS);
+    expect(await drain(worker)).toEqual(['first', 'second']);
   });
 
   it.each([0, 3, 20])('warns a sender that has lost 10 jobs, which %i new ones replace', async (count) => {

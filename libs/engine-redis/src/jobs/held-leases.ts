@@ -4,6 +4,7 @@ import { NumberMap, bytesEqual } from '@trunkline/kernel';
 
 interface HeldLease {
   readonly offset: number;
+  readonly hasKey: boolean;
   /** If its claim has several jobs of its key: the settlements of those that have ended. They all share this list. */
   settledOfKey: JobSettlement[] | undefined;
 }
@@ -16,6 +17,8 @@ export class HeldLeases {
   readonly #held = new NumberMap<HeldLease>();
   /** By token. Running one of these jobs again would put it after a later job of its key, so its outcome is resent. */
   readonly #resendable = new Map<number, JobSettlement>();
+  /** The tokens of jobs with a key whose claim Redis may have lost, by offset. */
+  readonly #doubtful = new Map<number, number>();
   #mayHaveOrphans = false;
   #settledDuringSearch: Set<number> | undefined;
 
@@ -26,13 +29,18 @@ export class HeldLeases {
 
   /** Takes the jobs of one claim, in which those of a key are adjacent. */
   add(jobs: readonly ClaimedJob[]): void {
-    if (jobs.some(({ crashes }) => crashes > 0)) this.#forgetSuperseded(jobs);
+    if (jobs.some(({ crashes, record }) => crashes > 0 || this.#doubtful.has(record.offset)))
+      this.#forgetSuperseded(jobs);
     let previous: HeldLease | undefined;
     let previousKey: Uint8Array | null = null;
     for (const { token, record } of jobs) {
       const { key, offset } = record;
       const hasSameKey = key !== null && previousKey !== null && bytesEqual(key, previousKey);
-      previous = { offset, settledOfKey: hasSameKey ? (previous!.settledOfKey ??= []) : undefined };
+      previous = {
+        offset,
+        hasKey: key !== null,
+        settledOfKey: hasSameKey ? (previous!.settledOfKey ??= []) : undefined,
+      };
       previousKey = key;
       this.#held.set(token, previous);
     }
@@ -50,6 +58,10 @@ export class HeldLeases {
   /** Redis may have lost the latest settlements. */
   suspectLoss(): void {
     this.#mayHaveOrphans = true;
+    for (const token of this.#held.keys()) {
+      const { hasKey, offset } = this.#held.get(token)!;
+      if (hasKey) this.#doubtful.set(offset, token);
+    }
     for (const settled of new Set(this.#held.values().map(({ settledOfKey }) => settledOfKey)))
       for (const settlement of settled ?? []) this.#resendable.set(settlement.token, settlement);
   }
@@ -67,6 +79,13 @@ export class HeldLeases {
     try {
       const stored = new Set(await listStored());
       const orphans = [...stored].filter((token) => this.#held.get(token) === undefined && !settled.has(token));
+      for (const [offset, token] of this.#doubtful)
+        if (stored.has(token) || this.#held.get(token) === undefined) this.#doubtful.delete(offset);
+      // An orphan may be all that keeps other workers from the key of a job that is running here without a lease.
+      if (orphans.length > 0 && this.#doubtful.size > 0) {
+        this.#mayHaveOrphans = true;
+        return 0;
+      }
       const release = (token: number): JobSettlement => ({ kind: 'release', token, hasStarted: true });
       await settle(orphans.toSorted((a, b) => a - b).map((token) => this.#resendable.get(token) ?? release(token)));
       if (!this.#mayHaveOrphans) this.#resendable.clear();
@@ -79,7 +98,7 @@ export class HeldLeases {
     }
   }
 
-  /** A run whose lease has expired may continue under the job's next lease. The earlier one is then never settled. */
+  /** A run whose lease has expired or was lost may continue under the job's next lease. The earlier one is then never settled. */
   #forgetSuperseded(jobs: readonly ClaimedJob[]): void {
     const offsets = new Set(jobs.map(({ record }) => record.offset));
     for (const token of this.#held.keys()) if (offsets.has(this.#held.get(token)!.offset)) this.#held.delete(token);
