@@ -130,7 +130,7 @@ export {
   movedPosition,
   needsSummary,
 } from './engine-kit/progress.js';
-export { copyDelivery } from './engine-kit/message-memory.js';
+export { copyDelivery, memoryBytesOf } from './engine-kit/message-memory.js';
 export {
   type CrashRecord,
   MAX_RECORDED_OFFSETS,

@@ -5,17 +5,13 @@ import type { BatchItem } from './connection/batched-script.js';
 import { RETRY_BACKOFF } from './connection/client.js';
 import { type ChannelConfig, streamTtlMs } from './channels.js';
 import { type Cursor, reportTruncation } from './cursor.js';
+import { EntryReader } from './entry-reader.js';
 import type { PartitionKeys } from './keys.js';
 import type { RedisContext } from './context.js';
 import { type PushedBatch, pushedBatch } from './batch-codec.js';
-import { readEntries } from './read-entries.js';
 import { readOffsets } from './read-offsets.js';
 import { PROMOTE_DELAYED, REWIND, STREAM_ORIGIN } from './scripts.js';
 
-/** The size of a read, unless the process's budget is small. */
-const MAX_READ_BYTES = 4_194_304;
-/** A partition with little space still reads this share of that size, which bounds the round trips. */
-const MIN_READ_SHARE = 0.25;
 /** The limit on buffered pushed batches. Further ones are read from the stream. */
 const MAX_PUSHED_BATCHES = 100;
 /** Telemetry is polled less often, because its next periodic record also reveals a lost notification. */
@@ -74,7 +70,7 @@ export class PartitionReader {
   #hasMore = false;
   /** Batches that arrived inside notifications. */
   #pushed: PushedBatch[] = [];
-  readonly #readBytes: number;
+  readonly #entries: EntryReader;
   #isReading = false;
   #needsCheck = false;
   #isStopped = false;
@@ -91,7 +87,7 @@ export class PartitionReader {
     this.#keys = context.keys.partition(channel, partition);
     this.#pollItem = { key: this.#keys.end, onResult: (end) => this.#polled(end), onError: () => this.read(true) };
     this.#idleCheckMs = context.trimmer.idleIntervalMs(options.config);
-    this.#readBytes = Math.min(MAX_READ_BYTES, options.readBytes ?? Infinity);
+    this.#entries = new EntryReader(context, { channel, partition }, options.readBytes);
     this.#cursor = options.cursor;
     this.#until = options.until ?? Infinity;
     this.#assigned = options.assigned;
@@ -259,11 +255,10 @@ export class PartitionReader {
     const until = this.#until;
     const assigned = this.#assigned;
     const cursor = this.#cursor;
-    const maxBytes = Math.min(this.#readBytes, Math.max(MIN_READ_SHARE * this.#readBytes, assigned.spareBytes!()));
     this.#hasMore = false;
     // The range starts right after the id of the last entry read, so it includes a newer entry at the same offset.
     const range = [`${cursor.offset}-${cursor.timeMs + 1}`, until === Infinity ? '+' : String(until)] as const;
-    const read = await readEntries(this.context, assigned, range, maxBytes);
+    const read = await this.#entries.read(range, assigned.spareBytes!());
     let { isExhausted } = read;
     for (const delivery of read.deliveries) {
       if (delivery.offset < cursor.offset) return await this.#recover();

@@ -5,6 +5,7 @@ import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
 import { type RedisServer, describeUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
+import { Redis } from 'ioredis';
 
 const BUDGET_BYTES = 200_000;
 const READ_BYTES = 65_536;
@@ -27,7 +28,7 @@ let channels = 0;
 afterEach(() => engine.close());
 
 /** Subscribes to a backlog, and blocks the handler at the offset `blockedAt` until `unblock` is called. */
-async function consume(created: BusEngine, contents: readonly Content[], blockedAt = 0) {
+async function consume(created: BusEngine, contents: readonly Content[], blockedAt = 0, readBytes = READ_BYTES) {
   const channel = `backlog-${channels++}`;
   engine = created;
   await engine.start();
@@ -43,7 +44,7 @@ async function consume(created: BusEngine, contents: readonly Content[], blocked
   const seen: Delivery[] = [];
   let unblock!: () => void;
   const unblocked = new Promise<void>((resolve) => (unblock = resolve));
-  const lookAhead = { readBytes: READ_BYTES, open: () => account };
+  const lookAhead = { readBytes, open: () => account };
   const mode = { kind: 'group', group: channel } as const;
   const options = { channels: [channel], mode, order: 'partition', concurrency: 1, from: 'earliest' } as const;
   await engine.subscribe({ ...options, lookAhead }, async (delivery) => {
@@ -105,5 +106,34 @@ describeUnless(whyLeftOut('redis-server'), 'a subscription on Redis', () => {
     await until('it has read large events', () => held.count >= BUDGET_BYTES / LARGE.length);
     expect(sentBytes() - before).toBeLessThan(20 * LARGE.length);
     await finish();
+  });
+
+  /** The commands that Redis runs to read a backlog of large events, with `lua` as the source of those in scripts. */
+  async function rangesOf(readBytes: number): Promise<{ source: string; count: number }[]> {
+    const client = new Redis(server.url, { lazyConnect: true });
+    const monitor = await client.monitor();
+    const ranges: { source: string; count: number }[] = [];
+    monitor.on('monitor', (_time: string, [name, , , last, , count]: string[], source: string) => {
+      if (name!.toLowerCase() === 'xrange' && last === '+') ranges.push({ source, count: Number(count) });
+    });
+    try {
+      await (await consume(redis({ url: server.url }), times(100, LARGE), 0, readBytes)).finish();
+      return ranges;
+    } finally {
+      monitor.disconnect();
+      client.disconnect();
+    }
+  }
+
+  it('does not make Redis load many more large events than it returns', async () => {
+    const loaded = (await rangesOf(READ_BYTES)).reduce((sum, { count }) => sum + count, 0);
+    expect(loaded).toBeGreaterThanOrEqual(100);
+    expect(loaded).toBeLessThan(250);
+  });
+
+  it('reads no events in a script if the budget is large', async () => {
+    const reads = (await rangesOf(Infinity)).filter(({ count }) => count > 1);
+    expect(reads).not.toEqual([]);
+    expect(reads.filter(({ source }) => source === 'lua')).toEqual([]);
   });
 });
