@@ -351,7 +351,14 @@ describe('a restore', () => {
 
   it("does not warn of the bus's calls and telemetry, but of other topics with such names", async () => {
     const { path, backups, live } = await setUp();
-    const ofBus = ['shop.inbox', 'shop.replies', 'price', 'price.control', 'eu.trunkline.announcements'];
+    const ofBus = [
+      'shop.inbox',
+      'shop.replies',
+      'shop.tl-kinds',
+      'price',
+      'price.control',
+      'eu.trunkline.announcements',
+    ];
     for (const topic of [...ofBus, 'clicks'])
       await live.create(topic, { 'retention.ms': '1', 'trunkline.flush': 'os' });
     for (const topic of ['mail.inbox', 'mail.replies']) await live.create(topic, { 'retention.ms': '1' });

@@ -11,7 +11,7 @@ import type { VerifiedBackup } from './verify-backup.js';
 
 /** The default of `log.retention.check.interval.ms`. */
 const FIRST_CHECK_MS = 300_000;
-const TRANSIENT_NAME = /(\.(inbox|replies|control)|trunkline\.(announcements|journal))$/;
+const TRANSIENT_NAME = /(\.(inbox|replies|control|tl-kinds)|trunkline\.(announcements|journal))$/;
 
 /**
  * The topics with records that the restored broker's first retention check may delete. Its settings file is not known,
