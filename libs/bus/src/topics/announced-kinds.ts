@@ -13,6 +13,15 @@ interface Instances {
   stoppedMs: number;
 }
 
+/** The latest announcement of a live instance. */
+interface Peer {
+  readonly handlers: readonly AnnouncedHandler[];
+  /** When it should announce itself again. */
+  readonly dueMs: number;
+  /** When it counts as stopped otherwise. */
+  readonly untilMs: number;
+}
+
 /** How long an instance that announces itself at this interval may be silent. */
 export function silenceMs(intervalMs: number): number {
   return Math.max(MIN_SILENCE_MS, SILENT_INTERVALS * intervalMs);
@@ -26,7 +35,7 @@ export class AnnouncedKinds {
   /** By group, and then by kind. The empty kind stands for the topic's own handler. */
   readonly #groups = new Map<string, Map<string, Instances>>();
   /** The handlers of each live instance, for a group that is watched before its next announcement. */
-  readonly #peers = new Map<string, { readonly handlers: readonly AnnouncedHandler[]; readonly untilMs: number }>();
+  readonly #peers = new Map<string, Peer>();
   #latestMs = 0;
 
   constructor(private readonly own: { readonly instance: string; readonly intervalMs: number }) {}
@@ -48,9 +57,11 @@ export class AnnouncedKinds {
     return Math.max(untilMsOf(kinds?.get(kind)), untilMsOf(kinds?.get('')));
   }
 
-  /** The other live instances that have announced a handler in a group. */
-  instancesOf(group: string): readonly string[] {
-    const peers = [...this.#peers].filter(([, { handlers }]) => handlers.some((handler) => handler.group === group));
+  /** The other live instances that have announced a handler in a group, except those that were due before `sinceMs`. */
+  instancesOf(group: string, sinceMs = -Infinity): readonly string[] {
+    const peers = [...this.#peers].filter(
+      ([, { handlers, dueMs }]) => dueMs >= sinceMs && handlers.some((handler) => handler.group === group),
+    );
     return peers.map(([instance]) => instance);
   }
 
@@ -75,7 +86,7 @@ export class AnnouncedKinds {
       return;
     const { instance, handlers, intervalMs } = announcement;
     const untilMs = this.#latestMs + silenceMs(intervalMs);
-    this.#peers.set(instance, { handlers, untilMs });
+    this.#peers.set(instance, { handlers, dueMs: atMs + intervalMs, untilMs });
     this.#addHandlers(instance, handlers, untilMs);
   }
 

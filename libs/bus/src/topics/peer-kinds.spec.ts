@@ -47,6 +47,11 @@ async function start(kinds: readonly (typeof Created)[], { isDenied = false } = 
   return {
     bus,
     logger,
+    /** Leaves the group without a last report. */
+    crash: async () => {
+      engine.publish = () => Promise.reject(new TrunklineError('ENGINE_UNAVAILABLE', 'crashed'));
+      await stop({ bus });
+    },
     hasRead: () => [...new Set(reads.map(({ channel }) => channel))],
     state: () => ({
       reads: reads.filter(({ isOpen }) => isOpen).map(({ channel }) => channel),
@@ -93,6 +98,16 @@ it('reads all announcements only while a member does not report, and remembers t
     await world.pass(120_000);
     expect(old.state()).toEqual({ reads: [OWN], isHolding: false, dead: dead + 1 });
   }
+});
+
+it('does not take a member without reports for a crashed instance whose report is overdue', async () => {
+  const [old, crashed] = [await start([Created]), await start([Created])];
+  await world.pass(60_000);
+  await crashed.crash();
+  await start([Created, Deleted], { isDenied: true });
+  await world.pass(22_000);
+  await publish(Deleted);
+  expect(old.state()).toEqual({ reads: [OWN, ALL], isHolding: true, dead: 0 });
 });
 
 it('holds the backlog of an earlier release that stopped before it started', async () => {

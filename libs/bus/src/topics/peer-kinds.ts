@@ -9,6 +9,8 @@ import { kindsChannel } from './kind-reporter.js';
 /** An event without a handler relies on a count of its group's members for this long. */
 const COUNT_VALID_MS = 1_000;
 const COUNT_TIMEOUT_MS = 2_000;
+/** An instance whose report is this late may have crashed, and a member without reports may have taken its place. */
+const OVERDUE_MS = 2_000;
 /** How often it checks whether it can stop reading the announcements of all services. */
 const REVIEW_MS = 5_000;
 /** An instance that was a member when an event was published has hardly left the group within this time. */
@@ -130,7 +132,8 @@ export class PeerKinds {
       );
       await waitAtMost(clock, COUNT_TIMEOUT_MS, counting);
     }
-    checked.isReported = count <= this.#service.announced.instancesOf(group).length + 1;
+    const reporting = this.#service.announced.instancesOf(group, clock.nowMs() - OVERDUE_MS);
+    checked.isReported = count <= reporting.length + 1;
   }
 
   #reviewLater(): Timer {
