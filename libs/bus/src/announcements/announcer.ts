@@ -14,7 +14,7 @@ import type { KindReporter } from '../topics/kind-reporter.js';
 import { definedSettings } from './announced-contracts.js';
 import { HandlerDescriptions, announcedOutcomes } from './announced-handlers.js';
 import { encodeAnnouncement } from './announcement-encoder.js';
-import { AnnouncementPacer } from '../telemetry/announcement-pacer.js';
+import { AnnouncementPacer } from './announcement-pacer.js';
 
 /** The time from a successful start to the first announcement. A process that ends sooner announces nothing. */
 const FIRST_DELAY_MS = 500;

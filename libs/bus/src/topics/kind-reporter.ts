@@ -1,5 +1,4 @@
 import { type Timer, utf8 } from '@trunkline/kernel';
-import { AnnouncementPacer } from '../telemetry/announcement-pacer.js';
 import type { BusContext } from '../core/context.js';
 import type { ChannelSpec } from '../core/engine.js';
 import { sharedChannels } from '../core/shared-channels.js';
@@ -27,11 +26,11 @@ export function kindsChannel(groupService: string): ChannelSpec {
  * announcement that `AnnouncedKinds` reads. It writes nothing if announcements are off, or if no group has kinds.
  *
  * A member is reported from before it joins until it has left, so that its peers do not take it for an earlier release.
+ * Unlike announcements, reports do not slow down, so that of a crashed instance is overdue before its membership ends.
  */
 export class KindReporter {
   readonly #members = new Set<ReportedMember>();
   readonly #writer: TelemetryWriter;
-  readonly #pacer: AnnouncementPacer;
   readonly #intervalMs: number | undefined;
   #isConnected = false;
   #hasChanged = false;
@@ -40,7 +39,6 @@ export class KindReporter {
   constructor(private readonly deps: ReporterDependencies) {
     this.#intervalMs = deps.telemetry.announcements?.intervalMs;
     this.#writer = new TelemetryWriter(deps, kindsChannel(deps.groupService));
-    this.#pacer = new AnnouncementPacer(this.#intervalMs ?? 0);
   }
 
   /** Call again when the member has a further kind. */
@@ -62,7 +60,7 @@ export class KindReporter {
   close(): void {
     this.#isConnected = false;
     this.#timer?.cancel();
-    this.#writer.close(() => [this.#encode('closed', this.#intervalMs ?? 0, [])]);
+    this.#writer.close(() => [this.#encode('closed', [])]);
   }
 
   #changed(): void {
@@ -83,14 +81,13 @@ export class KindReporter {
     const isStored = await this.#writer.write(() => {
       this.#hasChanged = false;
       const handlers = [...this.#members].map(({ group, kinds }) => ({ group, eventKinds: kinds }));
-      const intervalMs = this.#pacer.next(JSON.stringify(handlers), this.deps.clock.monotonicMs());
-      return intervalMs === undefined ? [] : [this.#encode('up', intervalMs, handlers)];
+      return [this.#encode('up', handlers)];
     });
-    if (!isStored) this.#pacer.reset();
-    else if (this.#hasChanged) this.#schedule(0);
+    if (isStored && this.#hasChanged) this.#schedule(0);
   }
 
-  #encode(status: 'up' | 'closed', intervalMs: number, handlers: readonly object[]): Uint8Array {
+  #encode(status: 'up' | 'closed', handlers: readonly object[]): Uint8Array {
+    const intervalMs = this.#intervalMs ?? 0;
     return utf8(JSON.stringify({ version: 1, instance: this.deps.instance, intervalMs, status, handlers }));
   }
 }

@@ -105,7 +105,7 @@ it('does not take a member without reports for a crashed instance whose report i
   await world.pass(60_000);
   await crashed.crash();
   await start([Created, Deleted], { isDenied: true });
-  await world.pass(22_000);
+  await world.pass(8_000); // Less than the time for which a server keeps a crashed member.
   await publish(Deleted);
   expect(old.state()).toEqual({ reads: [OWN, ALL], isHolding: true, dead: 0 });
 });

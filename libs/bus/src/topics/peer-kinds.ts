@@ -51,7 +51,12 @@ export class PeerKinds {
     const intervalMs = announcements === undefined ? 0 : idleIntervalMs(announcements.intervalMs);
     const fallback = 'so this process reads the announcements of all services instead';
     const advice = 'so deploy the handler of a new kind before another service publishes that kind';
-    this.#service = new AnnouncementFeed(deps, kindsChannel(deps.groupService), intervalMs, fallback);
+    this.#service = new AnnouncementFeed(
+      deps,
+      kindsChannel(deps.groupService),
+      announcements?.intervalMs ?? 0,
+      fallback,
+    );
     this.#fleet = new AnnouncementFeed(deps, deps.shared.announcements, intervalMs, advice);
     this.#isActive = announcements !== undefined;
     this.#startedMs = deps.clock.nowMs();

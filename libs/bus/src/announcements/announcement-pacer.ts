@@ -1,4 +1,4 @@
-import { idleIntervalMs } from './telemetry-options.js';
+import { idleIntervalMs } from '../telemetry/telemetry-options.js';
 
 /** A console averages its rates over this many announcements, so they reach zero before the announcements slow down. */
 const REPEATS_BEFORE_IDLE = 3;
