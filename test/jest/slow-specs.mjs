@@ -29,7 +29,7 @@ export const SLOW_SPECS = [
   'test/conformance/embedded',
   'test/integration/!(nest-embedded|bullmq-rows)',
   'test/simulation/{calls-cut,client-cut,client-cut-recovery,corpus,elections-after-crashes,idle-process}',
-  'test/simulation/{silent-faults,transactions-after-power-failure}',
+  'test/simulation/{damaged-copy,silent-faults,transactions-after-power-failure}',
   'test/wire/{admin-configs,relay}',
   'test/wire/{authentication,authorization,broker-app,calls,calls-cluster,calls-security,groups-transactions,hang-groups}',
   'test/wire/{job-exchange,job-exchange-features,push,push-idle,queue-moves,security-guards,server-fuzz,share-groups}',

@@ -1,5 +1,6 @@
 // Which replica leads when crashes have emptied the ISR and the ELR of running brokers.
 import { afterEach, expect, it } from '@jest/globals';
+import { CONFIG_RESOURCE_TYPES, logLossesOf } from '@trunkline/metadata';
 import { ElectLeaders, IncrementalAlterConfigs } from '@trunkline/protocol';
 import type { ClusterNode } from './cluster/node.js';
 import { ProbedCluster } from './cluster/probed-cluster.js';
@@ -24,6 +25,14 @@ async function setFlush(value: string): Promise<void> {
   await cluster.sim.run(200);
 }
 
+/** Sets the topic to sync before the controller gives up the absent node, and with it the partitions' leader. */
+async function crashAllAndRestartSyncing(returning: readonly ClusterNode[]): Promise<void> {
+  for (const node of cluster.nodes) node.crash();
+  await cluster.startNodes(returning);
+  await setFlush('group-commit');
+  await cluster.sim.run(2_500);
+}
+
 /** Node 1 misses records. Then the others crash, and node 3 does not return. */
 async function leaveOneStaleAndOneComplete(settings: Record<string, string>): Promise<void> {
   cluster = await ProbedCluster.start(settings);
@@ -46,8 +55,21 @@ it('two of three replicas that sync serve again after a power failure of all, wi
   expect(await cluster.longestStallMs(1_000)).toBeLessThan(500);
 }, 60_000);
 
-it('replicas that do not sync wait for the third, which may have more', async () => {
+it('two of three replicas that do not sync serve again after a power failure of all, with a recorded loss', async () => {
   cluster = await ProbedCluster.start({ flush: 'os' });
+  await cluster.sim.run(6_000);
+  await crashAllAndRestart(cluster.nodes.slice(0, 2));
+  const { configs } = cluster.nodes[0]!.broker!.components.metadata.image;
+  const losses = [0, 1, 2].map((at) => logLossesOf(configs.of(CONFIG_RESOURCE_TYPES.topic, 't'), at).length);
+  expect(losses).toEqual([1, 1, 1]);
+  expect(await cluster.longestStallMs(1_000)).toBeLessThan(500);
+  const reports = cluster.sim.warnings.filter((line) => /missing|lost|torn/.test(line));
+  expect([1, 2]).toContain(reports.length); // At most one line per node
+  for (const line of reports) expect(line).toContain('which a flush mode without syncs allows');
+}, 60_000);
+
+it('replicas with a minimum of 1 wait for the third, which may have more', async () => {
+  cluster = await ProbedCluster.start({ 'min.insync.replicas': '1' });
   await crashAllAndRestart(cluster.nodes.slice(0, 2));
   expect(leaders()).toEqual([-1, -1, -1]);
   const messages = cluster.nodes[0]!.broker!.problems().map(({ message }) => message);
@@ -56,9 +78,7 @@ it('replicas that do not sync wait for the third, which may have more', async ()
 
 it('replicas that did not sync before the crash keep waiting if the topic is then set to sync', async () => {
   cluster = await ProbedCluster.start({ flush: 'os' });
-  await crashAllAndRestart(cluster.nodes.slice(0, 2));
-  await setFlush('group-commit');
-  await cluster.sim.run(2_500);
+  await crashAllAndRestartSyncing(cluster.nodes.slice(0, 2));
   expect(replicasOf(cluster.nodes[0]!)[0]!.config.flush).toBe('group-commit');
   expect(leaders()).toEqual([-1, -1, -1]);
 }, 60_000);
@@ -75,8 +95,7 @@ it('replicas that did not sync keep waiting through a second crash, and count ag
   cluster = await ProbedCluster.start();
   const survivors = cluster.nodes.slice(0, 2);
   await setFlush('os');
-  await crashAllAndRestart(survivors);
-  await setFlush('group-commit');
+  await crashAllAndRestartSyncing(survivors);
   for (const node of survivors) node.crash();
   await cluster.startNodes(survivors);
   await cluster.sim.run(2_500);
@@ -124,7 +143,7 @@ it('a replica that missed records is not elected, although it comes first', asyn
 }, 60_000);
 
 it('an operator’s unclean election chooses the longest log', async () => {
-  await leaveOneStaleAndOneComplete({ flush: 'os' });
+  await leaveOneStaleAndOneComplete({ 'min.insync.replicas': '1' });
   expect(leaders()).toEqual([-1, -1, -1]);
   const request = { electionType: 1, topicPartitions: [{ topic: 't', partitions: [0, 1, 2] }], timeoutMs: 5_000 };
   await cluster.sim.settle('the election', cluster.nodes[0]!.connect()!.send(ElectLeaders, 2, request), 10_000);

@@ -13,7 +13,7 @@ import { JobQueues } from './jobs/job-queues.js';
 import { DataPath } from './node/data-path.js';
 import type { FoundDirectory } from './directories/log-directory.js';
 import { lockDirectory, ignoresCase, openDirectories } from './directories/open-directories.js';
-import { checkPartitions, requireMetadataDirectory } from './directories/partition-check.js';
+import { checkPartitions, type MissingDirectory, requireMetadataDirectory } from './directories/partition-check.js';
 import { ActiveController } from './node/active-controller.js';
 import { ClusterLinks } from './node/cluster-links.js';
 import { createTopicsViaController } from './node/create-topics-via-controller.js';
@@ -38,10 +38,12 @@ type OpenOptions = BrokerOptions &
   Required<Pick<BrokerOptions, 'onDefect'>> &
   Pick<BrokerComponents, 'authentication' | 'device'>;
 
-interface OpenComponents {
+export interface OpenComponents {
   readonly components: BrokerComponents;
   readonly dataPath: DataPath;
   readonly links: ClusterLinks;
+  /** Only for a single node. */
+  readonly missing: readonly MissingDirectory[];
 }
 
 /** Opens the directories, and creates and connects every component. `closeStack` closes them. */
@@ -65,6 +67,7 @@ export async function openComponents(
   const found = await openDirectories({ config, disk, random, logger, identity, closeStack });
   const { metadata, quorum } = await openMetadata({ ...options, identity, peers }, found, closeStack);
   here.metadata = metadata;
+  const missing = cluster.isAlone ? await checkPartitions(options, metadata) : []; // A cluster node catches up first.
   const controllerChannel = new RoutedControllerChannel({
     nodeId,
     metadata,
@@ -112,7 +115,7 @@ export async function openComponents(
   here.components = { ...platform, metrics: new BrokerMetrics(), events, metadata, autoTopics, ...services };
   const retention = new LogQueueRetention(here.components);
   closeStack.add(async () => retention.close());
-  return { components: here.components, dataPath, links };
+  return { components: here.components, dataPath, links, missing };
 }
 
 function createActiveController(
@@ -162,7 +165,6 @@ async function openMetadata(
     bytesBetweenSnapshots: config.integer('metadata.log.max.record.bytes.between.snapshots'),
   });
   closeStack.add(() => metadata.close());
-  if (config.cluster.isAlone) await checkPartitions(options, metadata); // A cluster node checks once it has caught up.
   return { metadata, quorum };
 }
 

@@ -15,7 +15,7 @@ import { Router } from './server/router.js';
 import { Server } from './server/server.js';
 import { StartFault, directoryError } from './core/start-fault.js';
 import type { BrokerOptions } from './broker-options.js';
-import { openComponents } from './open-components.js';
+import { type OpenComponents, openComponents } from './open-components.js';
 
 type StartOptions = BrokerOptions & { readonly device: HangDetectingDisk };
 
@@ -36,7 +36,7 @@ export async function startBroker(options: StartOptions, closeStack: CloseStack)
   await authentication.open();
   const onDefect = options.onDefect ?? throwLater;
   const secured = { ...options, onDefect, network: authentication.peerNetwork, authentication };
-  const { components, dataPath, links } = await openComponents(secured, handlers, closeStack).catch(
+  const { components, dataPath, links, missing } = await openComponents(secured, handlers, closeStack).catch(
     (error: unknown) => {
       throw error instanceof StartFault ? error : directoryError(config.dataDir, error);
     },
@@ -79,8 +79,7 @@ export async function startBroker(options: StartOptions, closeStack: CloseStack)
   closeStack.add(() => server.stopListening());
   const addresses = await bindListeners(server, config, (name) => authentication.listener(name));
   if (config.cluster.isAlone) {
-    await register(components, addresses, closeStack);
-    dataPath.startDirectoryReports();
+    await startAlone({ components, dataPath, missing }, addresses, closeStack);
   } else {
     const isDiskHung = (): boolean => device.hungPath !== undefined;
     const lifecycle = { components, disk: options.disk, isDiskHung, closeStack, onEnded: options.onEnded };
@@ -98,12 +97,13 @@ export async function startBroker(options: StartOptions, closeStack: CloseStack)
 }
 
 /** Registers a single-node broker with its own controller, and arranges for its shutdown to be recorded. */
-async function register(
-  components: BrokerComponents,
+async function startAlone(
+  { components, dataPath, missing }: Omit<OpenComponents, 'links'>,
   addresses: readonly BoundListener[],
   closeStack: CloseStack,
 ): Promise<void> {
   const { metadata, config, random, directories } = components;
+  dataPath.findLosses(missing);
   const registered = metadata.submit((controller) =>
     controller.registerBroker({
       brokerId: config.nodeId,
@@ -117,6 +117,8 @@ async function register(
   const enabled = metadata.submit((controller) => controller.enableAutomaticFeatures());
   const [{ brokerEpoch }] = await Promise.all([registered, enabled]);
   closeStack.add(() => metadata.submit((controller) => controller.beginBrokerShutdown(config.nodeId, brokerEpoch)));
+  dataPath.startCheckpoints();
+  dataPath.startDirectoryReports();
 }
 
 /** Throws outside any handler, which by default terminates the process. */

@@ -8,7 +8,12 @@ export type {
 export type { BrokerHeartbeat, BrokerHeartbeatAnswer } from './controller/nodes/broker-control.js';
 export { BrokerImpairments, type ImpairmentReport } from './controller/nodes/broker-impairments.js';
 export type { ImpairmentContext } from './controller/partitions/demotions.js';
-export type { ReplicaLog, ReplicaLogs } from './controller/partitions/replica-logs.js';
+export {
+  DESCRIBED_EPOCHS_MAX,
+  type ReplicaLog,
+  type ReplicaLogs,
+  UNKNOWN_LOG,
+} from './controller/partitions/replica-logs.js';
 export { BrokerLiveness, type BrokerLivenessOptions } from './controller/nodes/broker-liveness.js';
 export type { BrokerRegistration, LivenessContext } from './controller/nodes/broker-registration.js';
 export type { ConfigAlteration, ConfigChange, ConfigOperation } from './controller/config-decisions.js';

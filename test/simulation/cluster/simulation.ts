@@ -13,6 +13,7 @@ import { TRANSACTIONS_CONFIG, hasTransactions } from '../transactions/environmen
 import { runIntoSegmentSwap } from '../transactions/segment-swap.js';
 import { TransactionWorkload } from '../transactions/transaction-workload.js';
 import { checkClosedSegmentDamage } from './closed-segment-fault.js';
+import { checkDamagedRestart, type DamagedRestartOptions } from './damaged-restart.js';
 import { GroupLedger, Member } from './group.js';
 import { healthProblems } from './health.js';
 import { createNetwork } from './network.js';
@@ -46,6 +47,8 @@ const START_MS_MAX = 30_000;
 const RECOVERY_MS_MAX = 45_000;
 /** One seed in this many ends with a flipped bit in a closed segment. */
 const SEEDS_PER_DAMAGE = 5;
+/** Even seeds whose brokers sync end with this many restarts of all nodes, each with damaged copies. */
+const DAMAGED_RESTARTS = 2;
 /** Leasing workers cost more per step than plain clients, so their runs are shorter. */
 const LEASE_STEPS_SHARE = 0.75;
 const TRANSACTION_STATE = { name: '__transaction_state', partitions: 2 };
@@ -140,7 +143,9 @@ class ClusterSimulation {
     await this.#setUp();
     for (let step = 0; step < this.options.steps && this.#isPassing(); step++) await this.#step();
     if (this.#isPassing()) await this.#awaitRecovery();
-    if (this.#isPassing() && this.options.seed % SEEDS_PER_DAMAGE === 0) await this.#damageClosedSegment();
+    if (this.#isPassing() && this.options.seed % SEEDS_PER_DAMAGE === 0) await this.#inject(checkClosedSegmentDamage);
+    if (this.options.seed % 2 !== 0 || this.#env.config['flush'] !== 'group-commit') return;
+    for (let round = 0; round < DAMAGED_RESTARTS && this.#isPassing(); round++) await this.#inject(checkDamagedRestart);
   }
 
   async #runLeases(): Promise<void> {
@@ -330,11 +335,12 @@ class ClusterSimulation {
     workload.end();
   }
 
-  async #damageClosedSegment(): Promise<void> {
-    const violations = await checkClosedSegmentDamage({
+  async #inject(damage: (options: DamagedRestartOptions) => Promise<readonly string[]>): Promise<void> {
+    const violations = await damage({
       sim: this.#sim,
       nodes: this.#nodes,
       topics: this.#topics,
+      write: (topic) => this.#writers[0]!.act(topic),
       healthProblems: () => this.#healthProblems(),
       waitFor: (what, pending) => this.#until(what, pending, RECOVERY_MS_MAX),
     });

@@ -139,4 +139,32 @@ export const RECOVERY = [
       },
     ],
   },
+  {
+    name: 'the last leader is elected before the logs are compared',
+    source: 'one damaged copy loses no committed record (release 0.5.0)',
+    foundBy: 'cluster',
+    first: 2,
+    stride: 2,
+    changes: [
+      {
+        file: 'libs/metadata/src/controller/partitions/partition-change-set.ts',
+        find: 'comparesLogs: true,',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'a replica that knows of a loss stays eligible to lead',
+    source: 'one damaged copy loses no committed record (release 0.5.0)',
+    foundBy: 'cluster',
+    first: 2,
+    stride: 2,
+    changes: [
+      {
+        file: 'libs/broker/src/replica/recovery/report-lost-replicas.ts',
+        find: 'while (waiting.length > 0) {',
+        replace: 'while (false) {',
+      },
+    ],
+  },
 ];

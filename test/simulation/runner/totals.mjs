@@ -37,6 +37,8 @@ const REQUIRED_FAULTS = {
   cluster: [
     'flipped bit in an active segment',
     'flipped bit in a closed segment',
+    'damaged copy after a crash of all nodes',
+    'damaged copy after a clean stop of all nodes',
     ...TRANSACTION_EVENTS,
     ...LEASE_EVENTS,
     ...PUSH_EVENTS,

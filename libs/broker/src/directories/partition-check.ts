@@ -1,17 +1,23 @@
-import type { Disk, Logger } from '@trunkline/kernel';
+import type { Disk } from '@trunkline/kernel';
 import { type LogIdentity, readOwnIdentity } from '@trunkline/log';
 import type { MetadataImage, MetadataManager } from '@trunkline/metadata';
 import type { BrokerConfig } from '../config/broker-config.js';
 import { METADATA_DIR, metadataDirOf } from './metadata-directory.js';
+import { abridged, counted } from '../core/partition-names.js';
 import { StartFault } from '../core/start-fault.js';
 
 const CONCURRENT_READS = 16;
-const NAMES_SHOWN_MAX = 5;
 
 export interface PartitionCheckOptions {
   readonly config: BrokerConfig;
   readonly disk: Disk;
-  readonly logger: Logger;
+}
+
+/** A replica of this node whose directory is missing or empty. */
+export interface MissingDirectory {
+  readonly identity: LogIdentity;
+  /** Whether the metadata expects the replica to have every committed record. */
+  readonly isCountedOn: boolean;
 }
 
 /**
@@ -25,9 +31,12 @@ export async function requireMetadataDirectory(options: PartitionCheckOptions): 
 }
 
 /** Compares the partition directories with the metadata, which must be up to date. No log may be open yet. */
-export async function checkPartitions(options: PartitionCheckOptions, metadata: MetadataManager): Promise<void> {
+export async function checkPartitions(
+  options: PartitionCheckOptions,
+  metadata: MetadataManager,
+): Promise<readonly MissingDirectory[]> {
   const unidentified = await requireKnownPartitions(options, metadata);
-  await reportMissingPartitions(options, metadata.image, unidentified);
+  return await findMissingDirectories(options, metadata.image, unidentified);
 }
 
 /**
@@ -45,15 +54,14 @@ async function requireKnownPartitions(
   });
 }
 
-/** Logs the partitions that this node should have every record of, and whose directory is missing or empty. */
-async function reportMissingPartitions(
+async function findMissingDirectories(
   options: PartitionCheckOptions,
   image: MetadataImage,
   unidentified: ReadonlySet<string>,
-): Promise<void> {
-  const { config, disk, logger } = options;
+): Promise<readonly MissingDirectory[]> {
+  const { config, disk } = options;
   const listings = await Promise.all(config.logDirs.map((dir) => disk.list(dir).catch(() => undefined)));
-  if (listings.includes(undefined)) return; // They may be in the offline directory, which is reported by itself.
+  if (listings.includes(undefined)) return []; // They may be in the offline directory, which is reported by itself.
   const present = new Set<string>();
   for (const [at, dir] of config.logDirs.entries()) {
     for (const name of listings[at]!) {
@@ -62,19 +70,15 @@ async function reportMissingPartitions(
       if (!isEmpty) present.add(name.toLowerCase());
     }
   }
-  const missing: string[] = [];
-  for (const topic of image.topics) {
-    for (const { index, isr, elr, lastKnownElr } of topic.partitions) {
-      const name = `${topic.name}-${index}`;
+  const missing: MissingDirectory[] = [];
+  for (const { name: topic, id: topicId, partitions } of image.topics) {
+    for (const { index, replicas, isr, elr, lastKnownElr } of partitions) {
+      if (!replicas.includes(config.nodeId) || present.has(`${topic}-${index}`.toLowerCase())) continue;
       const isCountedOn = [isr, elr, lastKnownElr].some((ids) => ids.includes(config.nodeId));
-      if (isCountedOn && !present.has(name.toLowerCase())) missing.push(name);
+      missing.push({ identity: { topic, topicId, partition: index }, isCountedOn });
     }
   }
-  if (missing.length === 0) return;
-  logger.error(
-    `no directory was found for ${counted(missing)} (${abridged(missing)}) in ${config.logDirs.join(', ')}; ` +
-      'an empty log is created for each, and any records that only this node had are missing',
-  );
+  return missing;
 }
 
 /** Resolves with the paths that do not identify a partition. */
@@ -102,12 +106,4 @@ async function rejectPartitions(
       'than the data. Restore the current metadata, or move these directories out of the data directory to start ' +
       'without them. Nothing was deleted',
   );
-}
-
-function counted({ length }: readonly string[]): string {
-  return length === 1 ? '1 partition' : `${length} partitions`;
-}
-
-function abridged(names: readonly string[]): string {
-  return names.toSorted().slice(0, NAMES_SHOWN_MAX).join(', ') + (names.length > NAMES_SHOWN_MAX ? ', ...' : '');
 }

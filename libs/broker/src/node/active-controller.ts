@@ -17,6 +17,7 @@ import {
   type BrokerRegistration,
   type ImpairmentContext,
   type ImpairmentReport,
+  type LivenessContext,
   type MetadataManager,
 } from '@trunkline/metadata';
 import type { RequestContext } from '../server/request-context.js';
@@ -123,6 +124,11 @@ export class ActiveController {
   /** Preferred elections need this to skip demoted brokers. */
   get impairmentContext(): ImpairmentContext {
     return { impairments: this.#impairments, nowMs: this.#options.clock.monotonicMs() };
+  }
+
+  /** Elections need this to wait for brokers that are starting. Undefined unless this node is active. */
+  get livenessContext(): LivenessContext | undefined {
+    return this.#liveness && { liveness: this.#liveness, nowMs: this.#options.clock.monotonicMs() };
   }
 
   /** Resolves when live brokers have applied everything that is committed now, or after a time limit. Never rejects. */

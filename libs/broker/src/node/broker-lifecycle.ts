@@ -48,6 +48,8 @@ export interface BrokerLifecycleOptions {
   readonly offlineLogDirs: () => readonly Uuid[];
   /** While the disk hangs, the broker requests to be fenced, so that other replicas lead and do not wait for it. */
   readonly isDiskHung: () => boolean;
+  /** Until its logs are open and their losses reported, the broker stays fenced. Default: always true. */
+  readonly areLogsChecked?: () => boolean;
   /** Called once if the cluster unregisters or replaces this broker. */
   readonly onEnded: (reason: StartFault) => void;
 }
@@ -128,7 +130,9 @@ export class BrokerLifecycle {
 
   /** Resolves once this node's metadata shows it as unfenced. Rejects with a {@link StartFault} on timeout. */
   async waitUntilUnfenced(): Promise<void> {
-    await this.#untilImage((broker) => broker.epoch === this.#epoch && !broker.fenced, this.#deadlineMs);
+    // The recovery of the logs does not count against the deadline.
+    const deadlineMs = this.#options.clock.monotonicMs() + this.#options.joinMsMax;
+    await this.#untilImage((broker) => broker.epoch === this.#epoch && !broker.fenced, deadlineMs);
     this.#state = 'running';
     this.heartbeatNow();
   }
@@ -265,11 +269,12 @@ export class BrokerLifecycle {
     const { metadata, channel, logger, nodeId, heartbeatMs } = this.#options;
     const offset = metadata.image.endOffset - 1;
     const shouldHandOver = this.#options.isDiskHung() && metadata.image.brokers.size > 1;
+    const isPrepared = this.#self?.epoch === this.#epoch && this.#options.areLogsChecked?.() !== false;
     const request = {
       brokerId: nodeId,
       brokerEpoch: this.#epoch,
       currentMetadataOffset: BigInt(offset),
-      wantFence: (this.#state === 'catching-up' && this.#self?.epoch !== this.#epoch) || shouldHandOver,
+      wantFence: (this.#state === 'catching-up' && !isPrepared) || shouldHandOver,
       wantShutDown: this.#state === 'shutting-down',
       offlineLogDirs: this.#options.offlineLogDirs(),
     };

@@ -9,7 +9,7 @@ import {
   type Random,
   type Uuid,
 } from '@trunkline/kernel';
-import { type CleanStop, type LogCleaner, ProducerBudget } from '@trunkline/log';
+import { type CleanStop, type LogCleaner, type LogIdentity, ProducerBudget } from '@trunkline/log';
 import { brokerConfigText, type MetadataManager, type ProducerIdBlock } from '@trunkline/metadata';
 import { AllocateProducerIds, errorName } from '@trunkline/protocol';
 import type { BrokerConfig } from '../config/broker-config.js';
@@ -17,6 +17,7 @@ import type { ResourceLimits } from '../config/resource-limits.js';
 import { DirectoryAssignments } from '../directories/directory-assignments.js';
 import { LogDirectories } from '../directories/log-directories.js';
 import type { FoundDirectory } from '../directories/log-directory.js';
+import type { MissingDirectory } from '../directories/partition-check.js';
 import { CopyThrottle } from '../directories/copy-throttle.js';
 import { Fetches } from '../fetch/fetches.js';
 import { nearestReplica } from '../fetch/nearest-replica.js';
@@ -28,6 +29,8 @@ import { ProducerIds } from '../transactions/producer-ids.js';
 import type { Partition } from '../replica/partition.js';
 import { cleanerConfigOf, startLogCleaner } from '../replica/log-cleaning.js';
 import { Purgatory } from '../replica/purgatory.js';
+import { warnOfDoubtfulLeaders } from '../replica/recovery/doubtful-leaders.js';
+import { LostRecords } from '../replica/recovery/lost-records.js';
 import { ReplicaRecovery } from '../replica/recovery/replica-recovery.js';
 import { ReplicaManager } from '../replica/replica-manager.js';
 import { Replication, type ReplicationPeers } from '../replica/replication.js';
@@ -36,6 +39,7 @@ import { ReplicaFlows } from '../replica/throttle/replica-flows.js';
 import { LateTransactions } from '../replica/transactions/late-transactions.js';
 import { MarkerWriter } from '../replica/transactions/marker-writer.js';
 import { UnsyncedTopics } from '../replica/unsynced-topics.js';
+import { WatermarkCheckpoints } from '../replica/watermark-checkpoints.js';
 
 export interface DataPathOptions {
   readonly config: BrokerConfig;
@@ -88,6 +92,8 @@ export class DataPath {
   /** Called when a directory fails, after it has been taken offline. */
   onDirectoryFailed: (() => void) | undefined;
   readonly #assignments: DirectoryAssignments;
+  readonly #lostRecords: LostRecords;
+  #checkpoints: WatermarkCheckpoints | undefined;
   #replication: Replication | undefined;
   #recovery: ReplicaRecovery | undefined;
   #closed = false;
@@ -104,6 +110,14 @@ export class DataPath {
     // With several directories, opening is also what locates a replica and resumes its move.
     const lazyOpenThreshold =
       directories.all.length === 1 ? config.integer('trunkline.log.lazy.open.threshold') : Infinity;
+    this.#lostRecords = new LostRecords({
+      clock,
+      logger,
+      logDirs: config.logDirs,
+      wasShutDownCleanly: directories.lastStop !== undefined,
+      knownWatermark: (identity) => directories.knownWatermark(identity),
+      wasUnsynced: (topicId) => this.unsyncedTopics?.has(topicId) === true,
+    });
     this.replicas = new ReplicaManager({
       nodeId,
       clock,
@@ -113,6 +127,7 @@ export class DataPath {
       logger,
       isHeld,
       lazyOpenThreshold,
+      lostRecords: this.#lostRecords,
       maySkipSync: (topicId) => this.unsyncedTopics?.maySkipSync(topicId) ?? true,
     });
     const dirs = (): readonly string[] => directories.online.map(({ path }) => path);
@@ -180,8 +195,30 @@ export class DataPath {
       path.unsyncedTopics?.unmarkRecovered();
       if (directories.all.length > 1) path.#assignments.compare(delta, image);
     });
+    await metadata.subscribe(warnOfDoubtfulLeaders(path.replicas, options.logger));
     path.lateTransactions.start();
     return path;
+  }
+
+  /**
+   * Logs the records that are missing since the previous run, and returns the replicas that no election may trust. Call
+   * it once the logs are open.
+   */
+  findLosses(missing: readonly MissingDirectory[]): readonly LogIdentity[] {
+    const { metadata } = this.options;
+    // A sole replica that does not open loses nothing by waiting for its files.
+    const unreadable = [...this.replicas.offline()].flatMap(({ identity, fault }) => {
+      const { replicas = [] } = metadata.image.topics.byId(identity.topicId)?.partitions[identity.partition] ?? {};
+      return fault !== 'shortage' && replicas.length > 1 ? [identity] : [];
+    });
+    return [...this.#lostRecords.report(missing), ...unreadable];
+  }
+
+  /** Starts checkpointing the high watermarks of a single node. In a cluster, {@link replicate} does that. */
+  startCheckpoints(): void {
+    const { config, clock, logger } = this.options;
+    const { checkpointMs } = replicationSettings(config);
+    this.#checkpoints = new WatermarkCheckpoints({ replicas: this.replicas, clock, logger }, checkpointMs);
   }
 
   /**
@@ -205,6 +242,7 @@ export class DataPath {
       settings,
       flow: flows.follower,
     });
+    this.#checkpoints = this.#replication.checkpoints;
     await replicas.release();
     this.unsyncedTopics?.onRegistered();
   }
@@ -290,11 +328,14 @@ export class DataPath {
     this.lateTransactions.close();
     this.#recovery?.close();
     this.#replication?.close();
+    this.#checkpoints?.close();
+    this.#lostRecords.close();
     this.#assignments.close();
     this.delayed.close();
     this.replicas.close();
     await this.cleaner.close();
     await this.unsyncedTopics?.close();
+    await this.#checkpoints?.write();
     // A cluster node opens no log until it has caught up with the metadata.
     const hasUnopenedLogs = this.replicas.image === undefined || this.replicas.unopenedCount > 0;
     await this.directories.close(Number(this.#epoch), hasUnopenedLogs);

@@ -5,6 +5,7 @@ import type { BrokerConfig } from '../config/broker-config.js';
 import type { LogDirectories } from '../directories/log-directories.js';
 import type { ControllerChannel } from '../peers/controller-channel.js';
 import type { Peers } from '../peers/peers.js';
+import { reportLostReplicas } from '../replica/recovery/report-lost-replicas.js';
 import type { ReplicaManager } from '../replica/replica-manager.js';
 import type { BrokerMetrics } from '../server/metrics.js';
 import type { ActiveController } from './active-controller.js';
@@ -119,6 +120,7 @@ async function joinBrokers(options: JoinClusterOptions): Promise<void> {
   const { config, metadata, random, clock, logger, controllerChannel } = components;
   const retries = config.integer('controlled.shutdown.max.retries');
   const leaveMsMax = retries * config.integer('controlled.shutdown.retry.backoff.ms');
+  let areLogsChecked = false;
   const lifecycle = new BrokerLifecycle({
     nodeId: config.nodeId,
     clusterId: metadata.image.clusterId,
@@ -135,6 +137,7 @@ async function joinBrokers(options: JoinClusterOptions): Promise<void> {
     joinMsMax: joinMsMax(config),
     leaveMsMax: config.flag('controlled.shutdown.enable') ? leaveMsMax : 0,
     isDiskHung: options.isDiskHung,
+    areLogsChecked: () => areLogsChecked,
     offlineLogDirs: () => dataPath.offlineDirs(),
     onEnded: (reason) => shutDown(options, reason),
   });
@@ -148,8 +151,9 @@ async function joinBrokers(options: JoinClusterOptions): Promise<void> {
   // Only after the broker registration: a duplicate process must not replace the live node's controller registration.
   await Promise.all([joinControllers(options), lifecycle.waitUntilCaughtUp()]);
   if (components.authorizer !== undefined) components.authorizer.isLoaded = true;
-  await checkPartitions({ config, disk: options.disk, logger }, metadata);
-  await metadata.release();
+  await openLogs(options, lifecycle.epoch);
+  areLogsChecked = true;
+  lifecycle.heartbeatNow();
   await dataPath.replicate({ brokerEpoch: () => lifecycle.epoch, peers: links.peers, controller: controllerChannel });
   dataPath.startDirectoryReports();
   const { nodeId } = config;
@@ -157,6 +161,19 @@ async function joinBrokers(options: JoinClusterOptions): Promise<void> {
   const monitor = new ImpairmentMonitor({ ...components, nodeId, peers: links.peers, lifecycle, sessionTimeoutMs });
   closeStack.add(async () => monitor.close());
   await lifecycle.waitUntilUnfenced();
+}
+
+/** Opens the logs, and reports those that have lost records. */
+async function openLogs(
+  { components, disk, dataPath, closeStack }: JoinClusterOptions,
+  brokerEpoch: bigint,
+): Promise<void> {
+  const { config, metadata, clock, controllerChannel: controller } = components;
+  const missing = await checkPartitions({ config, disk }, metadata);
+  await metadata.release();
+  const isClosing = (): boolean => closeStack.isClosing;
+  const report = { nodeId: config.nodeId, brokerEpoch, controller, clock, timeoutMs: joinMsMax(config), isClosing };
+  await reportLostReplicas(report, dataPath.findLosses(missing));
 }
 
 /** How long this node may take from startup until it is unfenced. */
@@ -184,6 +201,7 @@ export function startPeriodicElections(
     balanceMs: balances ? config.integer('leader.imbalance.check.interval.seconds') * 1000 : Infinity,
     uncleanMs: config.integer('unclean.leader.election.interval.ms'),
     impairments: () => activeController.impairmentContext,
+    liveness: () => activeController.livenessContext,
     surveyLogs: () => surveyReplicaLogs(metadata.image, peers),
   });
   closeStack.add(async () => rounds.close());

@@ -1,5 +1,5 @@
 import { type Clock, type Logger, type Timer, asError } from '@trunkline/kernel';
-import type { Controller, ImpairmentContext, MetadataManager, ReplicaLogs } from '@trunkline/metadata';
+import type { Controller, ImpairmentContext, LivenessContext, MetadataManager, ReplicaLogs } from '@trunkline/metadata';
 
 /** Runs one step, and returns whether more work may remain. */
 type Step = (controller: Controller) => ReturnType<Controller['balanceLeaders']>;
@@ -22,6 +22,8 @@ export interface PeriodicElectionsOptions {
   readonly uncleanMs: number;
   /** Default: no broker is demoted. */
   readonly impairments?: () => ImpairmentContext;
+  /** Default: every fenced broker counts as down. */
+  readonly liveness?: () => LivenessContext | undefined;
   /** Describes the logs of the leaderless partitions; undefined if there are none. Default: they stay leaderless. */
   readonly surveyLogs?: () => Promise<ReplicaLogs | undefined>;
 }
@@ -30,15 +32,25 @@ export interface PeriodicElectionsOptions {
 const STEPS_MAX = 100;
 /** The longest interval between checks for leaderless partitions. */
 const SURVEY_MS_MAX = 1_000;
+/** The delay of that check after a broker has changed, in which the other brokers apply the change. */
+const SURVEY_DELAY_MS = 50;
 
 /** Periodically elects preferred leaders, and compares logs to find leaders for the partitions that have none. */
 export class PeriodicElections {
   readonly #timers = new Map<string, Timer>();
+  #survey: Round | undefined;
+  /** Whether a broker has changed since the latest survey started. */
+  #isSurveyDue = false;
   #closed = false;
 
   constructor(private readonly options: PeriodicElectionsOptions) {
     const { metadata } = options;
     metadata.watchRole(() => this.#roleChanged());
+    let { brokers } = metadata.image;
+    metadata.watchImage((image) => {
+      if (image.brokers !== brokers) this.#surveySoon();
+      ({ brokers } = image);
+    });
     this.#roleChanged();
   }
 
@@ -50,17 +62,24 @@ export class PeriodicElections {
   #roleChanged(): void {
     this.#stop();
     if (!this.options.metadata.role.isActive || this.#closed) return;
-    const { balanceMs, uncleanMs, impairments, surveyLogs } = this.options;
+    const { balanceMs, uncleanMs, impairments, liveness, surveyLogs } = this.options;
     const balance: Step = (controller) => controller.balanceLeaders(undefined, impairments?.());
     const compareLogs = async (): Promise<Step | undefined> => {
+      this.#isSurveyDue = false;
       const logs = await surveyLogs?.();
-      return logs && ((controller) => controller.electUncleanLeaders(undefined, logs));
+      return logs && ((controller) => controller.electUncleanLeaders(undefined, logs, liveness?.()));
     };
-    const rounds: readonly Round[] = [
-      { name: 'preferred leaders', everyMs: balanceMs, prepare: async () => balance },
-      { name: 'missing leaders', everyMs: Math.min(uncleanMs, SURVEY_MS_MAX), prepare: compareLogs },
-    ];
-    for (const round of rounds) if (round.everyMs !== Infinity) this.#schedule(round);
+    if (balanceMs !== Infinity)
+      this.#schedule({ name: 'preferred leaders', everyMs: balanceMs, prepare: async () => balance });
+    this.#survey = { name: 'missing leaders', everyMs: Math.min(uncleanMs, SURVEY_MS_MAX), prepare: compareLogs };
+    this.#schedule(this.#survey);
+  }
+
+  /** A broker that was fenced or unfenced may be what a comparison of logs was waiting for. */
+  #surveySoon(): void {
+    if (this.#survey === undefined || this.#isSurveyDue) return;
+    this.#isSurveyDue = true;
+    if (this.#timers.has(this.#survey.name)) this.#schedule(this.#survey);
   }
 
   #stop(): void {
@@ -69,7 +88,12 @@ export class PeriodicElections {
   }
 
   #schedule(round: Round): void {
-    const timer = this.options.clock.after(round.everyMs, () => void this.#run(round));
+    this.#timers.get(round.name)?.cancel();
+    const delayMs = round === this.#survey && this.#isSurveyDue ? SURVEY_DELAY_MS : round.everyMs;
+    const timer = this.options.clock.after(delayMs, () => {
+      this.#timers.delete(round.name);
+      void this.#run(round);
+    });
     this.#timers.set(round.name, timer);
   }
 

@@ -1,14 +1,11 @@
 import { ApiError, type NodeId, type Uuid } from '@trunkline/kernel';
-import type { MetadataImage, ReplicaLog, ReplicaLogs } from '@trunkline/metadata';
+import { type MetadataImage, type ReplicaLog, type ReplicaLogs, UNKNOWN_LOG } from '@trunkline/metadata';
 import { DescribeReplicaLogs } from '@trunkline/protocol';
 import type { PeerResponse, Peers } from '../peers/peers.js';
 
 /** The limit per request. */
 export const SURVEYED_PARTITIONS_MAX = 1_000;
 const TIMING = { connectionName: 'replica-logs', timeoutMs: 2_000 };
-
-/** It ranks last and proves nothing, but lets an unclean election go ahead. */
-const UNKNOWN_LOG = { leaderEpoch: -1, startOffset: 0, endOffset: 0, epochs: [], isDurable: false, hasCrashed: false };
 
 interface PartitionId {
   readonly topicId: Uuid;

@@ -19,6 +19,7 @@ import { HostedReplicas, type HostedTopic } from './hosted-replicas.js';
 import { UNKNOWN_BROKER_EPOCH } from './isr.js';
 import { Partition } from './partition.js';
 import type { IsrProposer, ReplicationContext } from './partition-types.js';
+import type { LostRecords } from './recovery/lost-records.js';
 import type { ReplicaFault } from './replica-faults.js';
 import { ReplicaPlacer } from './replica-placer.js';
 import { runLimited } from './run-limited.js';
@@ -48,6 +49,8 @@ export interface ReplicaManagerOptions {
   readonly lazyOpenThreshold?: number;
   /** While this returns false, a topic uses `group-commit` instead of its own flush mode. Default: always true. */
   readonly maySkipSync?: (topicId: Uuid) => boolean;
+  /** Checks each log that the previous run left. Default: none is checked. */
+  readonly lostRecords?: Pick<LostRecords, 'check'>;
 }
 
 const QUEUED_UPDATES_MAX = 1000;
@@ -78,7 +81,7 @@ export class ReplicaManager extends HostedReplicas {
 
   constructor(private readonly options: ReplicaManagerOptions) {
     super(options.logger);
-    const { nodeId, clock, lagMaxMs, logs, logger, isHeld = false } = options;
+    const { nodeId, clock, lagMaxMs, logs, logger, lostRecords, isHeld = false } = options;
     this.awaitedRetries = new AwaitedRetries(clock);
     const onFault = (): void => this.onFault?.();
     const context: ReplicationContext = {
@@ -94,7 +97,7 @@ export class ReplicaManager extends HostedReplicas {
       this.#listener?.placed(partition);
       this.onChanged?.(partition);
     };
-    this.#placer = new ReplicaPlacer({ nodeId, logs, logger, context, onPlaced, onFault }, isHeld);
+    this.#placer = new ReplicaPlacer({ nodeId, logs, logger, lostRecords, context, onPlaced, onFault }, isHeld);
   }
 
   /** Starts opening the logs that no request has needed yet. */
@@ -179,13 +182,19 @@ export class ReplicaManager extends HostedReplicas {
     for (const partition of this.partitions()) partition.tick();
   }
 
-  /** Checkpoints the high watermarks of replicated partitions for the next run. */
+  /** Checkpoints the high watermarks for the next run. A replica without an open log keeps its earlier one. */
   async writeWatermarks(): Promise<void> {
+    const { logs } = this.options;
     const known: { identity: LogIdentity; highWatermark: Offset }[] = [];
-    for (const { topic, topicId, index, isReplicated, highWatermark } of this.partitions()) {
-      if (isReplicated) known.push({ identity: { topic, topicId, partition: index }, highWatermark });
+    for (const { name: topic, id: topicId, partitions } of this.byId.values()) {
+      for (const [partition, found] of partitions.entries()) {
+        if (found === undefined) continue;
+        const identity = { topic, topicId, partition };
+        const highWatermark = found instanceof Partition ? found.highWatermark : logs.knownWatermark(identity);
+        if (highWatermark !== undefined) known.push({ identity, highWatermark });
+      }
     }
-    if (known.length > 0) await this.options.logs.writeWatermarks(known);
+    await logs.writeWatermarks(known);
   }
 
   /** Fails all waiters, for a shutdown. The log store closes the logs. */

@@ -2,6 +2,7 @@ import { ApiError, asError, type Logger, type NodeId, type Offset } from '@trunk
 import { DamagedLog, type Log, type LogConfig, logFaultOf, type LogIdentity } from '@trunkline/log';
 import { directoryIn, type PartitionImage } from '@trunkline/metadata';
 import type { LogStore } from '../directories/log-store.js';
+import type { LostRecords } from './recovery/lost-records.js';
 
 /** A replica that is assigned to this node and has no usable log. It has not fetched or led in the current leader epoch. */
 export interface OfflineReplica {
@@ -24,6 +25,7 @@ interface OpenerOptions {
   readonly nodeId: NodeId;
   readonly logs: LogStore;
   readonly logger: Logger;
+  readonly lostRecords?: Pick<LostRecords, 'check'> | undefined;
 }
 
 /**
@@ -54,12 +56,7 @@ export async function openReplicaLog(options: OpenerOptions, replica: OpeningRep
   }
   if (previous?.served === undefined) {
     // The checkpoint is the previous run's, so it says nothing about a replica that is assigned after the start.
-    const committedEnd = logs.knownWatermark(identity) ?? 0;
-    if (replica.isHeld && log.endOffset < committedEnd) {
-      logger.warn(
-        `offsets ${log.endOffset} to ${committedEnd - 1} of ${name} were committed, and are missing from its log`,
-      );
-    }
+    if (replica.isHeld || state.replicas.length === 1) options.lostRecords?.check(identity, log.endOffset, config);
     return log;
   }
   const { durableEnd } = previous.served;

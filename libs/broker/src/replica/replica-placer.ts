@@ -5,12 +5,14 @@ import type { LogStore } from '../directories/log-store.js';
 import type { HostedTopic } from './hosted-replicas.js';
 import { Partition } from './partition.js';
 import type { PartitionState, ReplicationContext } from './partition-types.js';
+import type { LostRecords } from './recovery/lost-records.js';
 import { isDispensable, type OfflineReplica, offlineReplica, openReplicaLog } from './replica-opener.js';
 
 interface ReplicaPlacerOptions {
   readonly nodeId: NodeId;
   readonly logs: LogStore;
   readonly logger: Logger;
+  readonly lostRecords: Pick<LostRecords, 'check'> | undefined;
   readonly context: ReplicationContext;
   /** Called when a partition is opened, or when its role on this node may have changed. */
   readonly onPlaced: (partition: Partition) => void;

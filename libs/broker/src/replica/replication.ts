@@ -1,4 +1,4 @@
-import { asError, type Clock, type Crc32c, type Logger, type NodeId, type Timer } from '@trunkline/kernel';
+import { type Clock, type Crc32c, type Logger, type NodeId, type Timer } from '@trunkline/kernel';
 import type { ControllerChannel } from '../peers/controller-channel.js';
 import type { ReleasedControllerChannel, ReleasedPeers } from '../compat/aliases/peers.js';
 import type { Peers } from '../peers/peers.js';
@@ -8,6 +8,7 @@ import { IsrProposals } from './isr-proposals.js';
 import type { ReplicaManager } from './replica-manager.js';
 import type { ReplicaFlow } from './throttle/replica-flow.js';
 import type { ReplicationSettings } from './replication-settings.js';
+import { WatermarkCheckpoints } from './watermark-checkpoints.js';
 
 /** The connections to the other nodes, and this broker's epoch. */
 export interface ReplicationPeers {
@@ -35,10 +36,10 @@ export interface ReplicationOptions extends Pick<ReplicationPeers, 'brokerEpoch'
  * Create it once the broker is registered, so that its fetches carry the epoch of this run (KIP-903).
  */
 export class Replication {
+  readonly checkpoints: WatermarkCheckpoints;
   readonly #fetchers: ReplicaFetchers;
   readonly #proposals: IsrProposals;
   #timer: Timer | undefined;
-  #checkpoint: Timer | undefined;
   #closed = false;
 
   constructor(private readonly options: ReplicationOptions) {
@@ -49,14 +50,14 @@ export class Replication {
       placed: (partition) => this.#fetchers.placed(partition),
     });
     this.#tick();
-    this.#scheduleCheckpoint();
+    this.checkpoints = new WatermarkCheckpoints(options, options.settings.checkpointMs);
   }
 
   /** Stops fetching and proposing. */
   close(): void {
     this.#closed = true;
     this.#timer?.cancel();
-    this.#checkpoint?.cancel();
+    this.checkpoints.close();
     this.#fetchers.close();
     this.#proposals.close();
   }
@@ -68,22 +69,6 @@ export class Replication {
       if (this.#closed) return;
       replicas.tick();
       this.#tick();
-    });
-  }
-
-  /** Checkpoints the watermarks, so that the next run can serve reads even if too few replicas are in sync. */
-  #scheduleCheckpoint(): void {
-    const { clock, settings, replicas, logger } = this.options;
-    this.#checkpoint = clock.after(settings.checkpointMs, () => {
-      if (this.#closed) return;
-      void replicas
-        .writeWatermarks()
-        .catch((reason: unknown) =>
-          logger.warn('could not checkpoint the high watermarks', { why: asError(reason).message }),
-        )
-        .finally(() => {
-          if (!this.#closed) this.#scheduleCheckpoint();
-        });
     });
   }
 }

@@ -5,7 +5,7 @@ import type { LogIdentity } from '../log-options.js';
 /** Like Kafka's replication-offset-checkpoint, but keyed by topic id, so that a recreated topic does not match. */
 const WATERMARK_FILE = 'watermark-checkpoint';
 
-/** The last known high watermark of a replicated partition. */
+/** The last known high watermark of a partition. */
 export interface KnownWatermark {
   readonly identity: LogIdentity;
   readonly highWatermark: Offset;
@@ -23,9 +23,32 @@ export async function readWatermarks(disk: Disk, dir: string): Promise<Map<strin
   return watermarks;
 }
 
-export async function writeWatermarks(disk: Disk, dir: string, known: readonly KnownWatermark[]): Promise<void> {
-  const rows = known.map(({ identity, highWatermark }) => `${watermarkKey(identity)} ${highWatermark}`);
-  await replaceFile(disk, dir, WATERMARK_FILE, formatCheckpoint(rows));
+/** Writes the checkpoint of one data directory, one write at a time, and only if a watermark has changed. */
+export class WatermarkWriter {
+  /** The rows of the file; undefined after a failed write. */
+  #written: string | undefined;
+  #writing: Promise<unknown> = Promise.resolve();
+
+  constructor(
+    private readonly disk: Disk,
+    private readonly dir: string,
+    stored: ReadonlyMap<string, Offset> | undefined,
+  ) {
+    this.#written = stored && Array.from(stored, ([key, watermark]) => `${key} ${watermark}`).join();
+  }
+
+  write(known: readonly KnownWatermark[]): Promise<void> {
+    const rows = known.map(({ identity, highWatermark }) => `${watermarkKey(identity)} ${highWatermark}`);
+    const writing = this.#writing.then(async () => {
+      const text = rows.join();
+      if (text === this.#written) return;
+      this.#written = undefined;
+      await replaceFile(this.disk, this.dir, WATERMARK_FILE, formatCheckpoint(rows));
+      this.#written = text;
+    });
+    this.#writing = writing.catch(() => {}); // The caller gets the error.
+    return writing;
+  }
 }
 
 export function watermarkKey({ topicId, partition }: Pick<LogIdentity, 'topicId' | 'partition'>): string {

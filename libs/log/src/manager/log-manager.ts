@@ -21,7 +21,7 @@ import { deletedName, removeDeleted, removeOldStrays, strayName } from './strays
 import { ReadAhead } from '../partition/read-ahead.js';
 import { TailBudget } from '../partition/tail-cache.js';
 import { KeyedMutex } from './keyed-mutex.js';
-import { type KnownWatermark, readWatermarks, watermarkKey, writeWatermarks } from '../files/watermark-file.js';
+import { type KnownWatermark, readWatermarks, watermarkKey, WatermarkWriter } from '../files/watermark-file.js';
 import { WriteProbe } from './write-probe.js';
 
 export interface LogManagerOptions extends LogDependencies, Pick<LogOptions, 'onLogFailed'> {
@@ -54,6 +54,7 @@ export class LogManager {
   readonly #background = new Set<Promise<unknown>>();
   readonly #diskSpace: DiskSpaceTracker;
   readonly #probe: WriteProbe;
+  readonly #watermarkWriter: WatermarkWriter;
   readonly #recovered = new Set<string>();
   #closed = false;
   #failed: Error | undefined;
@@ -62,13 +63,15 @@ export class LogManager {
     private readonly options: LogManagerOptions,
     /** The last clean shutdown. If it is undefined, the shutdown was unclean and every log is recovered. */
     readonly lastStop: CleanStop | undefined,
-    private readonly watermarks: ReadonlyMap<string, Offset>,
+    /** Undefined if their checkpoint is unreadable. */
+    private readonly watermarks: ReadonlyMap<string, Offset> | undefined,
   ) {
     this.#config = { ...DEFAULT_LOG_MANAGER_CONFIG, ...options.config };
     this.#budget = new TailBudget(this.#config.tailBudgetBytes);
     this.#readAhead = new ReadAhead(options.clock);
     this.damagedCopies = new DamagedCopies(options);
     this.#probe = new WriteProbe(options.disk, options.dir);
+    this.#watermarkWriter = new WatermarkWriter(options.disk, options.dir, watermarks);
     const { reserveBytes } = this.#config;
     this.#diskSpace = new DiskSpaceTracker({
       ...options,
@@ -85,7 +88,7 @@ export class LogManager {
         dir,
         why: asError(reason).message,
       });
-      return new Map<string, Offset>();
+      return undefined;
     });
     const manager = new LogManager(options, await takeCleanMarker(disk, dir), watermarks);
     await removeDeleted(options, dir);
@@ -133,12 +136,12 @@ export class LogManager {
 
   /** The high watermark that the previous process checkpointed for a partition, if any. It may be too low. */
   knownWatermark(identity: Pick<LogIdentity, 'topicId' | 'partition'>): Offset | undefined {
-    return this.watermarks.get(watermarkKey(identity));
+    return this.watermarks?.get(watermarkKey(identity));
   }
 
   /** Checkpoints the high watermarks of all partitions for the next start. */
   async writeWatermarks(known: readonly KnownWatermark[]): Promise<void> {
-    await writeWatermarks(this.options.disk, this.dir, known);
+    await this.#watermarkWriter.write(known);
   }
 
   /** Whether an existing log could not be opened. */

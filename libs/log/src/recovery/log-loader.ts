@@ -385,7 +385,8 @@ class LogLoader {
     if (!torn) throw corruptLog(segment, position, end, problem);
     const isLastWritten = segments.slice(index + 1).every(({ sizeBytes }) => sizeBytes === 0);
     if (scan !== undefined && isLastWritten && (await isPadding(await segment.ready(), position))) return;
-    this.options.logger.warn('truncated a torn tail', {
+    // A log that does not sync is usually torn by a power failure. The broker reports the records that it has lost.
+    this.options.logger[this.options.config.flush === 'group-commit' ? 'warn' : 'info']('truncated a torn tail', {
       file: segment.path,
       position,
       offset: end,

@@ -162,6 +162,7 @@ describe('a controller of several brokers', () => {
         show orders-0
         elect preferred orders-0
         heartbeat 1
+        unclean-round
         show orders-0
         isr orders-0 1,2 recovering
         isr orders-0 1,2
@@ -198,8 +199,9 @@ describe('a controller of several brokers', () => {
        response PREFERRED_LEADER_NOT_AVAILABLE: broker 1 is not online and in sync
      > heartbeat 1
        broker-registration-change 1 unfenced
-       partition-change orders-0 isr 1 last leader none leader 1 recovering
        response isCaughtUp
+     > unclean-round
+       partition-change orders-0 isr 1 last leader none leader 1 recovering
      > show orders-0
        orders-0 leader 1 e2.5 replicas 1,2 isr 1 recovering
      > isr orders-0 1,2 recovering

@@ -330,11 +330,15 @@ export class Controller implements ReplicatedState<MetadataRecord> {
   }
 
   /**
-   * Elects leaders outside the ISR and ELR: a replica that `logs` prove complete, or else the best one if the topic
-   * allows unclean elections. The response is true if the limit was reached.
+   * Elects leaders outside the ISR and ELR: the replica that a comparison of `logs` chooses, or else the best one if
+   * the topic allows unclean elections. The response is true if the limit was reached.
    */
-  electUncleanLeaders(electionsMax = ELECTIONS_MAX, logs?: ReplicaLogs): Decision<MetadataRecord, boolean> {
-    return electByLogs(this.#replication, electionsMax, logs);
+  electUncleanLeaders(
+    electionsMax = ELECTIONS_MAX,
+    logs?: ReplicaLogs,
+    context?: LivenessContext,
+  ): Decision<MetadataRecord, boolean> {
+    return electByLogs(this.#replication, electionsMax, logs, context);
   }
 
   /**

@@ -1,5 +1,5 @@
 import { api } from '../api.js';
-import { array, bool, float64, int16, int32, int64, struct, uuid, withDefault } from '../schema.js';
+import { array, bool, float64, int16, int32, int64, struct, tagged, uuid, withDefault } from '../schema.js';
 
 const request = struct({ partitions: array(struct({ topicId: uuid, partition: int32 })) });
 
@@ -21,6 +21,8 @@ const response = struct({
       isDurable: bool,
       /** Whether the log was left by a run that did not shut down cleanly. */
       hasCrashed: bool,
+      /** The replica knows that its records below this offset were committed. Releases up to 0.5.0 omit it. */
+      highWatermark: tagged(0, float64),
     }),
   ),
 });

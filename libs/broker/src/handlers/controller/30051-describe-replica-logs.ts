@@ -1,6 +1,6 @@
 import { epoch, offset } from '@trunkline/kernel';
 import type { Log } from '@trunkline/log';
-import type { ReplicaLog } from '@trunkline/metadata';
+import { DESCRIBED_EPOCHS_MAX, type ReplicaLog } from '@trunkline/metadata';
 import { DescribeReplicaLogs, errorCode } from '@trunkline/protocol';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import type { LogDirectories } from '../../directories/log-directories.js';
@@ -17,9 +17,6 @@ interface Dependencies {
   readonly replicas: ReplicaManager;
 }
 
-/** A replica that has missed more leader epochs than this cannot be shown to agree with this one. */
-const EPOCHS_MAX = 16;
-
 /** DescribeReplicaLogs (30051), Trunkline's extension: returns where this broker's logs end. It reads no disk. */
 export const describeReplicaLogs = handler<typeof DescribeReplicaLogs, Dependencies>({
   api: DescribeReplicaLogs,
@@ -29,7 +26,7 @@ export const describeReplicaLogs = handler<typeof DescribeReplicaLogs, Dependenc
     const logs = partitions.flatMap(({ topicId, partition }) => {
       const replica = replicas.partitionById(topicId, partition);
       if (replica === undefined || replica.ended !== undefined) return [];
-      const { log, leaderEpoch } = replica;
+      const { log, leaderEpoch, highWatermark } = replica;
       const { startOffset, endOffset } = log;
       // Changing the mode after a crash does not bring back what the crash has lost.
       const hasSynced = replica.config.flush === 'group-commit' && unsyncedTopics?.has(topicId) !== true;
@@ -37,7 +34,9 @@ export const describeReplicaLogs = handler<typeof DescribeReplicaLogs, Dependenc
       const identity = { topic: replica.topic, topicId, partition };
       const hasCrashed = directories.logsOf(identity)?.wasRecovered(identity) === true;
       const epochs = latestEpochs(log);
-      return [{ topicId, partition, leaderEpoch, startOffset, endOffset, epochs, isDurable, hasCrashed }];
+      return [
+        { topicId, partition, leaderEpoch, startOffset, endOffset, highWatermark, epochs, isDurable, hasCrashed },
+      ];
     });
     const brokerEpoch = replicas.image?.brokers.get(config.nodeId)?.epoch ?? -1n;
     return { errorCode: 0, brokerEpoch, logs };
@@ -47,7 +46,7 @@ export const describeReplicaLogs = handler<typeof DescribeReplicaLogs, Dependenc
 
 function latestEpochs(log: Log): ReplicaLog['epochs'] {
   const epochs: ReplicaLog['epochs'][number][] = [];
-  for (let end = log.endOffset; end > log.startOffset && epochs.length < EPOCHS_MAX;) {
+  for (let end = log.endOffset; end > log.startOffset && epochs.length < DESCRIBED_EPOCHS_MAX;) {
     const last = log.epochForOffset(offset(end - 1));
     if (last === undefined) break;
     epochs.push({ epoch: last, endOffset: end });

@@ -127,7 +127,10 @@ export class ReplicaRecovery {
     const { lost, unassigned } = RESERVED_DIRECTORIES;
     if (state.isr.length === 0) {
       // A controller of an earlier release removes even the last in-sync replica. It has to become electable again.
-      return state.elr.includes(nodeId) && directoryIn(state, nodeId) === lost ? unassigned : undefined;
+      if (state.elr.includes(nodeId)) return directoryIn(state, nodeId) === lost ? unassigned : undefined;
+      // The log must be open to be compared. From a fenced broker, the report would mean that it has lost records.
+      const isFenced = this.options.replicas.image?.brokers.get(nodeId)?.fenced !== false;
+      return fault === 'shortage' && !isFenced && (await this.#acceptsWrites(identity, probes)) ? lost : undefined;
     }
     const hasOther = state.isr.some((id) => id !== nodeId);
     if (fault === 'damage') return hasOther ? lost : undefined;

@@ -77,7 +77,7 @@ export class BrokerControl {
       fenced: isSame ? before.fenced : heartbeats,
       inControlledShutdown: isSame && before.inControlledShutdown,
     });
-    if (!isSame) context?.liveness.forget(brokerId);
+    if (!isSame) context?.liveness.registered(brokerId, context.nowMs);
     return { records, response: { brokerEpoch } };
   }
 

@@ -35,12 +35,15 @@ const LATE_MS = 250;
  */
 export class BrokerLiveness {
   readonly #sessions = new Map<NodeId, Session>();
+  readonly #registeredMs = new Map<NodeId, number>();
+  readonly #activeSinceMs: number;
   readonly #options: BrokerLivenessOptions;
   #wakeAtMs = Number.POSITIVE_INFINITY;
 
   /** @param brokers The unfenced brokers. Each has `takeoverMs` to send its first heartbeat. */
   constructor(options: BrokerLivenessOptions, brokers: Iterable<NodeId> = [], nowMs = 0) {
     this.#options = options;
+    this.#activeSinceMs = nowMs;
     const deadlineMs = nowMs + Math.min(options.takeoverMs, options.sessionTimeoutMs);
     for (const id of brokers) {
       this.#sessions.set(id, {
@@ -92,7 +95,23 @@ export class BrokerLiveness {
     this.#updateWakeTime();
   }
 
-  /** Removes the session of a broker that was fenced, has exited or has registered again. */
+  /** Records that a new process has registered as this broker, which ends the session of the previous one. */
+  registered(id: NodeId, nowMs: number): void {
+    this.#registeredMs.set(id, nowMs);
+    this.forget(id);
+  }
+
+  /**
+   * What is known of a broker that is not active. It is `starting` for one session timeout after its registration, and
+   * `down` once it has been silent for that long.
+   */
+  presence(id: NodeId, nowMs: number): 'starting' | 'fenced' | 'down' {
+    const sinceMs = nowMs - this.#options.sessionTimeoutMs;
+    if ((this.#registeredMs.get(id) ?? -Infinity) > sinceMs) return 'starting';
+    return this.hasSession(id, nowMs) || this.#activeSinceMs > sinceMs ? 'fenced' : 'down';
+  }
+
+  /** Removes the session of a broker that was fenced or has exited. */
   forget(id: NodeId): void {
     this.#sessions.delete(id);
     this.#updateWakeTime();

@@ -1,7 +1,9 @@
 import { ApiError, type Decision, type NodeId } from '@trunkline/kernel';
 import type { PartitionImage, TopicImage } from '../../image/image.js';
-import { directoryIn, hasDirectory } from '../nodes/directories.js';
-import { bestFirst, completeReplica, type ReplicaLog, type ReplicaLogs } from './replica-logs.js';
+import type { LivenessContext } from '../nodes/broker-registration.js';
+import { directoryIn, directoryOfNew, hasDirectory, RESERVED_DIRECTORIES } from '../nodes/directories.js';
+import { type ComparedReplica, compareLogs, type ComparisonResult } from './log-comparison.js';
+import { bestFirst, type ReplicaLog, type ReplicaLogs, UNKNOWN_LOG } from './replica-logs.js';
 import type { Demotions } from './demotions.js';
 import { NO_LEADER, type Election } from './partition-changes.js';
 import { PartitionChangeSet, type ReplicationState } from './partition-change-set.js';
@@ -77,31 +79,64 @@ export function balanceLeaders(
 }
 
 /**
- * Elects leaders for at most `electionsMax` leaderless partitions: a replica whose log is provably complete, or else
- * the best one if the topic allows unclean elections. With `logs`, partitions for which no replica responded are left
- * as they are. The response is true if the limit was reached.
+ * Elects leaders for at most `electionsMax` leaderless partitions: the replica that a comparison of their logs chooses,
+ * or else the best one if the topic allows unclean elections. Without `logs`, the last known leader is trusted. The
+ * response is true if the limit was reached.
  */
 export function electByLogs(
   state: ReplicationState,
   electionsMax: number,
   logs: ReplicaLogs | undefined,
+  context?: LivenessContext,
 ): Decision<MetadataRecord, boolean> {
   return electWhere(state, electionsMax, (changeSet, topic, partition) => {
     if (partition.leader !== NO_LEADER) return;
-    const current = (logs ?? NO_LOGS)(topic.id, partition.index).filter((log) => isCurrent(state, partition, log));
-    const complete = completeReplica(partition, changeSet.minIsrOf(topic), current);
-    if (complete !== undefined) changeSet.change(topic, partition, { isr: [complete] });
-    else if (changeSet.allowsUnclean(topic) && (logs === undefined || current.length > 0)) {
-      changeSet.change(topic, partition, { election: 'unclean', ranking: rankingOf(current) });
+    const described = logs?.(topic.id, partition.index);
+    const replicas = partition.replicas.map((id) => comparedReplica(state, partition, id, described, context));
+    const result = compareLogs({
+      partition,
+      replicas,
+      minIsr: changeSet.minIsrOf(topic),
+      syncs: changeSet.syncs(topic),
+    });
+    if (result !== undefined) return applyComparison(state, changeSet, topic, partition, result);
+    const ranking = rankingOf(replicas.flatMap(({ copy, log }) => (copy === 'replaced' ? [] : (log ?? []))));
+    if (changeSet.allowsUnclean(topic) && (logs === undefined || ranking.length > 0)) {
+      changeSet.change(topic, partition, { election: 'unclean', ranking });
     }
   });
 }
 
-/** Whether a log was described by the broker's current run, and is in the directory that has always held it. */
-function isCurrent({ brokers }: ReplicationState, partition: PartitionImage, log: ReplicaLog): boolean {
-  const broker = brokers.get(log.brokerId);
-  if (broker?.epoch !== log.brokerEpoch || !brokers.isActive(broker.id)) return false;
-  return partition.replicas.includes(broker.id) && hasDirectory(broker, directoryIn(partition, broker.id));
+function applyComparison(
+  { brokers }: ReplicationState,
+  changeSet: PartitionChangeSet,
+  topic: TopicImage,
+  partition: PartitionImage,
+  { leader, completeness }: ComparisonResult,
+): void {
+  const isLost = directoryIn(partition, leader) === RESERVED_DIRECTORIES.lost;
+  const directories = new Map(isLost ? [[leader, directoryOfNew(brokers.get(leader))]] : []);
+  changeSet.change(topic, partition, completeness === 'proven' ? { isr: [leader], directories } : { chosen: leader });
+  if (completeness === 'doubtful') changeSet.recordLoss(topic, partition);
+}
+
+function comparedReplica(
+  { brokers }: ReplicationState,
+  partition: PartitionImage,
+  id: NodeId,
+  logs: readonly ReplicaLog[] | undefined,
+  context: LivenessContext | undefined,
+): ComparedReplica {
+  const broker = brokers.get(id);
+  const directory = directoryIn(partition, id);
+  const hasDisk = broker === undefined || hasDirectory(broker, directory);
+  const copy = directory === RESERVED_DIRECTORIES.lost ? 'lost' : hasDisk ? 'intact' : 'replaced';
+  if (broker === undefined || !brokers.isActive(id)) {
+    return { id, copy, broker: context?.liveness.presence(id, context.nowMs) ?? 'down', log: undefined };
+  }
+  // A description from an earlier run of the broker is outdated.
+  const log = logs?.find(({ brokerId, brokerEpoch }) => brokerId === id && brokerEpoch === broker.epoch);
+  return { id, copy, broker: 'active', log: logs ? log : { ...UNKNOWN_LOG, brokerId: id, brokerEpoch: broker.epoch } };
 }
 
 function rankingOf(logs: readonly ReplicaLog[]): readonly NodeId[] {

@@ -69,24 +69,30 @@ export class PartitionChangeSet {
     invariant(before !== undefined, 'a partition that changes belongs to its topic');
     this.records.push(record);
     this.#changed.set(before, changedPartition(partition, record));
-    if (isUncleanElection(partition, update, record) || this.#mayLackUnsynced(topic, partition, record))
-      this.#recordLoss(topic, partition);
+    const mayLose = isUncleanElection(partition, update, record) || this.#mayLackUnsynced(topic, partition, record);
+    if (mayLose && update.chosen === undefined) this.recordLoss(topic, partition);
     return record;
   }
 
   /** Whether the last known leader returns from a crash to a log whose records are read before they are synced. */
   #mayLackUnsynced(
-    { name }: TopicImage,
+    topic: TopicImage,
     { leader: before, lastKnownElr, leaderRecoveryState }: PartitionImage,
     record: PartitionChangeRecord,
   ): boolean {
     const { leader } = record;
     if (leader === undefined || before >= 0 || leader !== lastKnownElr[0]) return false;
     if ((record.leaderRecoveryState ?? leaderRecoveryState) !== LEADER_RECOVERY_STATES.recovering) return false;
-    return topicConfigText(this.state.configs, this.state.statics, name, 'trunkline.flush') !== 'group-commit';
+    return !this.syncs(topic);
   }
 
-  #recordLoss({ name }: TopicImage, { index, leaderEpoch }: PartitionImage): void {
+  /** Whether the topic's records are synced before they are acknowledged. */
+  syncs({ name }: TopicImage): boolean {
+    return topicConfigText(this.state.configs, this.state.statics, name, 'trunkline.flush') === 'group-commit';
+  }
+
+  /** Records that the partition may have lost records up to its leader epoch. */
+  recordLoss({ name }: TopicImage, { index, leaderEpoch }: PartitionImage): void {
     const { clock, configs } = this.state;
     if (clock === undefined) return;
     const loss = { leaderEpoch, timeMs: clock.nowMs() };
@@ -115,6 +121,7 @@ export class PartitionChangeSet {
     const text = (name: string): string => topicConfigText(configs, statics, topic.name, name) ?? '';
     const rules: TopicRules = {
       minIsr: Number(text('min.insync.replicas')),
+      comparesLogs: true,
       isUncleanAllowed: text('unclean.leader.election.enable').trim().toLowerCase() === 'true',
       isActive: (id) => {
         if (this.pending.going?.has(id) === true) return false;

@@ -1,6 +1,6 @@
 import type { NodeId, Uuid } from '@trunkline/kernel';
 import type { PartitionImage } from '../../image/image.js';
-import { directoryIn } from '../nodes/directories.js';
+import { directoryIn, RESERVED_DIRECTORIES } from '../nodes/directories.js';
 import { settledReassignment } from './reassignment-completion.js';
 import { LEADER_RECOVERY_STATES, type LeaderRecoveryState, type PartitionChangeRecord } from '../../records.js';
 
@@ -10,9 +10,10 @@ export const NO_LEADER = -1 as NodeId;
 /**
  * How a leader is elected.
  *
- * - `online`: the current leader, else the first live replica of the ISR, else of the ELR, else the last known leader.
+ * - `online`: the current leader, else the first live replica of the ISR, else of the ELR, else the last known leader
+ *   unless {@link PartitionRules.comparesLogs} is set.
  * - `preferred`: like `online`, but the first replica takes precedence.
- * - `unclean`: like `online`, then the best live replica, or the only one. Records may be lost.
+ * - `unclean`: like `online` with the last known leader, then the best live replica, or the only one. Records may be lost.
  * - `any`: like `unclean`, then a replica whose disk was replaced. All records are lost; only operators may request it.
  */
 export type Election = 'online' | 'preferred' | 'unclean' | 'any';
@@ -35,6 +36,8 @@ export interface PartitionUpdate {
   readonly successors?: readonly NodeId[];
   /** The replicas with the best logs first. Without it, an unclean election does not choose between several. */
   readonly ranking?: readonly NodeId[];
+  /** Leads, as after an unclean election, if no replica is eligible. It was chosen by comparing the logs. */
+  readonly chosen?: NodeId;
   /** Starts a new leader epoch even if the leader stays, which fences every request of the current one. */
   readonly bumpsLeaderEpoch?: boolean;
 }
@@ -43,6 +46,8 @@ export interface PartitionUpdate {
 export interface PartitionRules {
   /** min.insync.replicas of the topic. */
   readonly minIsr: number;
+  /** Whether the last known leader of several replicas waits until their logs are compared. Default: false. */
+  readonly comparesLogs?: boolean;
   /** Whether a broker is neither fenced nor shutting down. */
   isActive(id: NodeId): boolean;
   /** Whether a broker has the directory: its disk has neither failed nor been replaced. */
@@ -142,14 +147,20 @@ function elected(partition: PartitionImage, target: Target, update: PartitionUpd
   const first = election === 'preferred' ? replicas.slice(0, 1) : successors;
   const clean = [...first, partition.leader, ...replicas].find(isEligible);
   if (clean !== undefined) return { leader: clean, isUnclean: false };
+  if (update.chosen !== undefined) return { leader: update.chosen, isUnclean: true };
+  const allowsLoss = election === 'unclean' || election === 'any';
   const [lastLeader] = partition.lastKnownElr;
-  if (eligible.length === 0 && lastLeader !== undefined && canLead(lastLeader)) {
+  const awaitsComparison = rules.comparesLogs === true && replicas.length > 1 && !allowsLoss;
+  if (eligible.length === 0 && lastLeader !== undefined && canLead(lastLeader) && !awaitsComparison) {
     return { leader: lastLeader, isUnclean: true };
   }
   const live = replicas.filter(canLead);
-  const best = ranking === undefined && live.length > 1 ? undefined : [...(ranking ?? []), ...live].find(canLead);
+  // A ranked replica has a readable log, which may be the best although it has lost records.
+  const hasLog = (id: NodeId): boolean =>
+    canLead(id) || (rules.isActive(id) && directories[replicas.indexOf(id)] === RESERVED_DIRECTORIES.lost);
+  const best = ranking === undefined && live.length > 1 ? undefined : [...(ranking ?? []), ...live].find(hasLog);
   const blank = election === 'any' ? replicas.find((id) => rules.isActive(id)) : undefined;
-  const any = election === 'unclean' || election === 'any' ? (best ?? blank) : undefined;
+  const any = allowsLoss ? (best ?? blank) : undefined;
   return { leader: any ?? NO_LEADER, isUnclean: any !== undefined };
 }
 

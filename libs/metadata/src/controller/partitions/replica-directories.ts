@@ -1,5 +1,5 @@
 import { ApiError, type Decision, type NodeId, type Uuid } from '@trunkline/kernel';
-import { hasDirectory, RESERVED_DIRECTORIES } from '../nodes/directories.js';
+import { directoryIn, hasDirectory, RESERVED_DIRECTORIES } from '../nodes/directories.js';
 import type { BrokerImage, TopicImage } from '../../image/image.js';
 import { PartitionChangeSet, type ReplicationState } from './partition-change-set.js';
 import type { MetadataRecord } from '../../records.js';
@@ -55,6 +55,13 @@ function assign(
     return new ApiError('NOT_LEADER_OR_FOLLOWER', `broker ${broker.id} has no replica of ${topic.name}-${index}`);
   }
   const directories = new Map([[broker.id, directory]]);
+  if (directory === RESERVED_DIRECTORIES.lost && partition.isr.length === 0 && broker.fenced) {
+    // The broker has found at its start that its log is short or unreadable. It must not be elected on trust.
+    // A replica whose disk was replaced keeps its directory, because that disk may return.
+    if (hasDirectory(broker, directoryIn(partition, broker.id)))
+      changeSet.change(topic, partition, { directories, unclean: new Set([broker.id]) });
+    return undefined;
+  }
   if (directory === RESERVED_DIRECTORIES.lost) {
     // The broker wants to replace or reopen its log. The replica leaves the ISR and the ELR unless no other one is in
     // sync, and the new leader epoch keeps a delayed fetch of the old log from bringing it back.
@@ -63,6 +70,9 @@ function assign(
     changeSet.change(topic, partition, { ...removal, bumpsLeaderEpoch: true });
     return undefined;
   }
+  // A loss is remembered until the replica is in sync again.
+  const isCountedOn = partition.isr.includes(broker.id) || partition.elr.includes(broker.id);
+  if (directoryIn(partition, broker.id) === RESERVED_DIRECTORIES.lost && !isCountedOn) return undefined;
   const isr = hasDirectory(broker, directory) ? partition.isr : partition.isr.filter((id) => id !== broker.id);
   changeSet.change(topic, partition, { directories, isr, election: changeSet.electionOf(topic) });
   return undefined;

@@ -4,12 +4,15 @@ import { ControllerFixture, newTopic } from '../../../test/fixture.js';
 import type { ConfigResource, PartitionImage } from '../../image/image.js';
 import { CONFIG_RESOURCE_TYPES } from '../../records.js';
 import type { ConfigAlteration } from '../config-decisions.js';
-import { bestFirst, completeReplica, type ReplicaLog } from './replica-logs.js';
+import { type ComparedReplica, compareLogs } from './log-comparison.js';
+import { bestFirst, type ReplicaLog } from './replica-logs.js';
 
 const PARTITION = {
   replicas: [1, 2, 3].map(nodeId),
   addingReplicas: [],
   removingReplicas: [],
+  elr: [nodeId(3)],
+  lastKnownElr: [nodeId(3)],
   leaderEpoch: 5,
 } as unknown as PartitionImage;
 
@@ -28,13 +31,115 @@ function log(id: number, ends: Record<number, number>, more: Partial<ReplicaLog>
   };
 }
 
-describe('completeReplica', () => {
+type Replica = ReplicaLog | Partial<ComparedReplica>;
+
+/** Compares replicas 1, 2 and 3. A log stands for an intact replica, and a replica that is left out is down. */
+function compare(given: Replica[], { minIsr = 2, syncs = true, ...changes }: Record<string, unknown> = {}) {
+  const partition = { ...PARTITION, ...changes } as PartitionImage;
+  const known = given.map((one) => ('epochs' in one ? { id: one.brokerId, log: one } : one));
+  const replicas = partition.replicas.map((id) => {
+    const found = known.find((one) => one.id === id);
+    return { id, copy: 'intact', broker: found ? 'active' : 'down', log: undefined, ...found } as ComparedReplica;
+  });
+  const result = compareLogs({ partition, replicas, minIsr: minIsr as number, syncs: syncs as boolean });
+  return result && `${result.leader} ${result.completeness}`;
+}
+
+const lost = (one: ReplicaLog): Replica => ({ id: one.brokerId, copy: 'lost', log: one });
+const without = (id: number, more: Partial<ComparedReplica>): Replica => ({ id: nodeId(id), ...more });
+
+describe('when no eligible replica is left and replica 1 led last', () => {
+  const LAST = { elr: [], lastKnownElr: [1] };
+  const manyEpochs = Object.fromEntries(Array.from({ length: 16 }, (_, at) => [at + 1, at + 6]));
+
+  it.each<[string, Replica[], string | undefined, Record<string, unknown>?]>([
+    ['a longer log beats the last leader', [log(1, { 0: 5 }), log(2, { 0: 9 }), log(3, { 0: 9 })], '2 proven'],
+    [
+      'a log that is many epochs ahead beats it',
+      [log(1, { 0: 5 }), log(2, manyEpochs), log(3, manyEpochs)],
+      '2 proven',
+    ],
+    [
+      'a later epoch that was never committed loses',
+      [log(1, { 0: 6 }), log(2, { 0: 5, 1: 6 }), log(3, { 0: 5 })],
+      '1 proven',
+    ],
+    [
+      'a watermark decides between diverged logs',
+      [log(1, { 0: 4 }), log(2, { 0: 5, 1: 6 }, { highWatermark: 5 }), log(3, { 0: 6 }, { highWatermark: 6 })],
+      '3 proven',
+    ],
+    [
+      'a watermark below the divergence does not',
+      [log(1, { 0: 4 }), log(2, { 0: 5, 1: 6 }, { highWatermark: 3 }), log(3, { 0: 6 }, { highWatermark: 5 })],
+      '2 proven',
+    ],
+    [
+      'two logs wait for a broker that is starting',
+      [log(1, { 0: 5 }), log(2, { 0: 5 }), without(3, { broker: 'starting' })],
+      undefined,
+    ],
+    [
+      'it waits for a broker that is recovering its logs',
+      [log(1, { 0: 5 }), without(2, { broker: 'fenced' })],
+      undefined,
+    ],
+    ['it leads if the others are down', [log(1, { 0: 5 })], '1 presumed'],
+    ['it leads with a minimum of 1', [log(1, { 0: 5 }), without(2, { broker: 'fenced' })], '1 presumed', { minIsr: 1 }],
+    [
+      'it leads in a reassignment',
+      [log(1, { 0: 5 }), without(2, { broker: 'fenced' })],
+      '1 presumed',
+      { addingReplicas: [3] },
+    ],
+    [
+      'it leads beside a release that describes no logs',
+      [log(1, { 0: 5 }), log(2, {}, { leaderEpoch: -1 })],
+      '1 presumed',
+    ],
+    ['it waits if it knows of a loss', [lost(log(1, { 0: 5 })), log(2, { 0: 9 })], undefined],
+    ['it waits if it knows of a loss, also with a minimum of 1', [lost(log(1, { 0: 5 }))], undefined, { minIsr: 1 }],
+    ['it leads despite a loss if it is the only replica', [lost(log(1, { 0: 5 }))], '1 doubtful', { replicas: [1] }],
+    [
+      'the best of all damaged logs leads',
+      [lost(log(1, { 0: 5 })), lost(log(2, { 0: 7 })), log(3, { 0: 6 })],
+      '2 doubtful',
+    ],
+    [
+      'two diverged logs replace an unreadable one',
+      [without(1, { copy: 'lost' }), log(2, { 0: 8 }), log(3, { 0: 7, 3: 9 })],
+      '3 doubtful',
+    ],
+    [
+      'they do not if it could commit alone',
+      [without(1, { copy: 'lost' }), log(2, { 0: 8 }), log(3, { 0: 8 })],
+      undefined,
+      { minIsr: 1 },
+    ],
+    [
+      'a replaced disk does not lead',
+      [without(1, { copy: 'replaced', log: log(1, {}) })],
+      undefined,
+      { replicas: [1] },
+    ],
+    [
+      'two logs suffice without syncs',
+      [lost(log(1, { 0: 5 })), log(2, { 0: 9 }, { isDurable: false })],
+      '2 doubtful',
+      { syncs: false },
+    ],
+  ])('%s', (_, replicas, expected, changes = {}) => {
+    expect(compare(replicas, { ...LAST, ...changes })).toBe(expected);
+  });
+});
+
+describe('while the last eligible replica is down, a complete log', () => {
   it.each([
     ['the longer of two logs', [log(1, { 0: 5 }), log(2, { 0: 9 })]],
     ['a log that continues the other in a later epoch', [log(1, { 0: 5 }), log(2, { 0: 7, 3: 9 })]],
     ['a log that starts after the other ends', [log(1, { 0: 5 }), log(2, { 3: 9 }, { startOffset: 6 })]],
   ])('is %s', (_, logs) => {
-    expect(completeReplica(PARTITION, 2, logs)).toBe(2);
+    expect(compare(logs)).toBe('2 proven');
   });
 
   it.each([
@@ -46,7 +151,7 @@ describe('completeReplica', () => {
     ['a replica that may still be fetching', 2, [log(1, { 0: 5 }, { leaderEpoch: 4 }), log(2, { 0: 9 })]],
     ['replicas that did not crash', 2, [1, 2].map((id) => log(id, { 0: 5 }, { hasCrashed: false }))],
   ])('is not proven by %s', (_, minIsr, logs) => {
-    expect(completeReplica(PARTITION, minIsr, logs)).toBeUndefined();
+    expect(compare(logs, { minIsr })).toBeUndefined();
   });
 });
 

@@ -1,5 +1,7 @@
 import type { NodeId, Uuid } from '@trunkline/kernel';
-import type { PartitionImage } from '../../image/image.js';
+
+/** The number of leader epochs that a replica describes. */
+export const DESCRIBED_EPOCHS_MAX = 16;
 
 /** A replica's description of its log. */
 export interface ReplicaLog {
@@ -7,18 +9,33 @@ export interface ReplicaLog {
   readonly brokerEpoch: bigint;
   /** Whether the log was left by a run that did not shut down cleanly. */
   readonly hasCrashed: boolean;
-  /** The current leader epoch, as the replica knows it. */
+  /** The current leader epoch, as the replica knows it. -1 if its release cannot describe logs. */
   readonly leaderEpoch: number;
   readonly startOffset: number;
   readonly endOffset: number;
+  /** The replica knows that its records below this offset were committed. Default: 0. */
+  readonly highWatermark?: number;
   /** The latest leader epochs that have records, newest first. */
   readonly epochs: readonly { readonly epoch: number; readonly endOffset: number }[];
   /** Whether the replica syncs before it acknowledges, and has no known damage. */
   readonly isDurable: boolean;
 }
 
+/** Stands for a log that cannot be described. It ranks last and proves nothing, but lets an election go ahead. */
+export const UNKNOWN_LOG = {
+  leaderEpoch: -1,
+  startOffset: 0,
+  endOffset: 0,
+  highWatermark: 0,
+  epochs: [],
+  isDurable: false,
+  hasCrashed: false,
+} as const;
+
 /** Returns the logs of those replicas of a partition that responded. */
 export type ReplicaLogs = (topicId: Uuid, index: number) => readonly ReplicaLog[];
+
+type Extent = Pick<ReplicaLog, 'startOffset' | 'endOffset' | 'epochs'>;
 
 /** Orders logs by their latest epoch and then their length, best first (KIP-966). */
 export function bestFirst(logs: readonly ReplicaLog[]): readonly ReplicaLog[] {
@@ -27,38 +44,44 @@ export function bestFirst(logs: readonly ReplicaLog[]): readonly ReplicaLog[] {
 }
 
 /**
- * Returns a replica of a leaderless partition that provably has every committed record, although crashes have removed
- * it from the ELR. `logs` must come from running brokers that still have the replica's directory.
+ * Returns the log that is most likely to have every committed record, and of equal logs the first.
  *
- * Every committed record is on at least `minIsr` replicas, which `checkMinIsrChange` keeps true. Any
- * `replicas - minIsr + 1` durable logs therefore have all of them between them, and a log that contains that many is
- * complete. At least two are compared, because a crash can hide damage.
+ * The latest epoch alone can mislead, because a leader commits the records of earlier epochs without writing one of
+ * its own. So a log must first continue that of the last leader, and have what any replica knows to be committed.
  */
-export function completeReplica(
-  { replicas, addingReplicas, removingReplicas, leaderEpoch }: PartitionImage,
-  minIsr: number,
-  logs: readonly ReplicaLog[],
-): NodeId | undefined {
-  if (addingReplicas.length > 0 || removingReplicas.length > 0) return undefined;
-  // A replica in an older epoch may still be fetching from a former leader.
-  const stopped = logs.filter((log) => log.leaderEpoch === leaderEpoch);
-  const [best] = bestFirst(stopped);
-  if (best === undefined) return undefined;
-  const witnesses = stopped.filter((log) => log.isDurable && contains(best, log));
-  // Without a crash the ELR is exact.
-  if (!witnesses.some(({ hasCrashed }) => hasCrashed)) return undefined;
-  return witnesses.length >= witnessesNeeded(replicas.length, minIsr) ? best.brokerId : undefined;
+export function bestLog(logs: readonly ReplicaLog[], lastLeader: ReplicaLog | undefined): ReplicaLog | undefined {
+  let candidates = bestFirst(logs);
+  for (const required of [...(lastLeader === undefined ? [] : [lastLeader]), ...candidates.map(committedPart)]) {
+    const remaining = candidates.filter((log) => mayContain(log, required));
+    if (remaining.length > 0) candidates = remaining;
+  }
+  return candidates[0];
 }
 
-/** How many logs a complete one must contain, if every committed record is on at least `copies` replicas. */
+/**
+ * How many durable logs a complete one must contain, if every committed record is on at least `copies` replicas. Any
+ * `replicaCount - copies + 1` have all of them between them. At least two are compared, because a crash can hide damage.
+ */
 export function witnessesNeeded(replicaCount: number, copies: number): number {
   return Math.max(2, replicaCount - copies + 1);
 }
 
 /** Logs that have the same epoch at an offset agree up to it. Records below a log's start were deleted on purpose. */
-function contains(log: ReplicaLog, other: ReplicaLog): boolean {
+export function contains(log: Extent, other: Extent): boolean {
   if (other.endOffset <= log.startOffset) return true;
   const [last] = other.epochs;
   if (last === undefined) return other.startOffset === other.endOffset && other.endOffset <= log.endOffset;
   return log.epochs.some(({ epoch, endOffset }) => epoch === last.epoch && endOffset >= last.endOffset);
+}
+
+/** Like {@link contains}, but also true if `other` ends before the epochs that `log` describes. */
+function mayContain(log: Extent, other: Extent): boolean {
+  const oldest = log.epochs[DESCRIBED_EPOCHS_MAX - 1];
+  return contains(log, other) || (oldest !== undefined && (other.epochs[0]?.epoch ?? -1) < oldest.epoch);
+}
+
+function committedPart({ startOffset, highWatermark = 0, epochs }: ReplicaLog): Extent {
+  const last = epochs.findLast(({ endOffset }) => endOffset >= highWatermark);
+  if (last === undefined || highWatermark <= startOffset) return { startOffset: 0, endOffset: 0, epochs: [] };
+  return { startOffset, endOffset: highWatermark, epochs: [{ epoch: last.epoch, endOffset: highWatermark }] };
 }

@@ -1,0 +1,101 @@
+import type { Clock, Logger, Offset, Timer, Uuid } from '@trunkline/kernel';
+import type { LogConfig, LogIdentity } from '@trunkline/log';
+import { abridged, counted } from '../../core/partition-names.js';
+import type { MissingDirectory } from '../../directories/partition-check.js';
+
+export interface LostRecordsOptions {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly logDirs: readonly string[];
+  readonly wasShutDownCleanly: boolean;
+  /** The high watermark that the previous run checkpointed. */
+  readonly knownWatermark: (identity: LogIdentity) => Offset | undefined;
+  /** Whether a topic that syncs now may have skipped syncs in the previous run. */
+  readonly wasUnsynced: (topicId: Uuid) => boolean;
+}
+
+interface Gap {
+  readonly identity: LogIdentity;
+  readonly endOffset: number;
+  readonly committedEnd: number;
+  /** Whether the flush mode explains it. */
+  readonly isAllowed: boolean;
+}
+
+/** Logs that are opened after the start are reported together, after this delay. */
+const LATE_REPORT_MS = 1_000;
+
+/** Compares the logs with the high watermarks of the previous run, and reports the records that they have lost. */
+export class LostRecords {
+  readonly #checked = new Set<string>();
+  readonly #withoutDirectory = new Set<string>();
+  #gaps: Gap[] = [];
+  #isStarting = true;
+  #timer: Timer | undefined;
+
+  constructor(private readonly options: LostRecordsOptions) {}
+
+  /** Checks a log that the previous run left, before anything is appended to it. */
+  check(identity: LogIdentity, endOffset: Offset, { flush }: LogConfig): void {
+    const { knownWatermark, wasShutDownCleanly, wasUnsynced, clock } = this.options;
+    const committedEnd = knownWatermark(identity) ?? 0;
+    const key = `${identity.topicId} ${identity.partition}`;
+    if (endOffset >= committedEnd || this.#checked.has(key)) return;
+    this.#checked.add(key);
+    const isAllowed = !wasShutDownCleanly && (flush !== 'group-commit' || wasUnsynced(identity.topicId));
+    this.#gaps.push({ identity, endOffset, committedEnd, isAllowed });
+    if (!this.#isStarting) this.#timer ??= clock.after(LATE_REPORT_MS, () => this.#logGaps());
+  }
+
+  /** Logs what the start has found, and returns the replicas that may have lost records which they had synced. */
+  report(missing: readonly MissingDirectory[]): readonly LogIdentity[] {
+    const { knownWatermark, wasShutDownCleanly, logDirs, logger } = this.options;
+    this.#isStarting = false;
+    const lost: LogIdentity[] = [];
+    const hadRecords: string[] = [];
+    for (const { identity, isCountedOn } of missing) {
+      const committedEnd = knownWatermark(identity);
+      // A crash can precede the creation of a directory. Releases up to 0.5.0 checkpoint only some partitions.
+      if (committedEnd === undefined && !(wasShutDownCleanly && isCountedOn)) continue;
+      lost.push(identity);
+      this.#withoutDirectory.add(nameOf(identity));
+      if (committedEnd !== 0) hadRecords.push(nameOf(identity));
+    }
+    if (hadRecords.length > 0) {
+      logger.error(
+        `no directory was found for ${counted(hadRecords)} (${abridged(hadRecords)}) in ${logDirs.join(', ')}; ` +
+          'an empty log is created for each, and any records that only this node had are missing',
+      );
+    }
+    return [...lost, ...this.#logGaps().flatMap(({ identity, isAllowed }) => (isAllowed ? [] : [identity]))];
+  }
+
+  close(): void {
+    this.#logGaps();
+  }
+
+  #logGaps(): readonly Gap[] {
+    const { logger } = this.options;
+    const gaps = this.#gaps.filter(({ identity }) => !this.#withoutDirectory.has(nameOf(identity)));
+    this.#gaps = [];
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    for (const { identity, endOffset, committedEnd, isAllowed } of gaps) {
+      const range = `offsets ${endOffset} to ${committedEnd - 1} of ${nameOf(identity)}`;
+      if (isAllowed) logger.info(`${range} were not synced, and did not survive the crash`);
+      else logger.warn(`${range} were committed, and are missing from its log`);
+    }
+    const unsynced = gaps.flatMap(({ identity, isAllowed }) => (isAllowed ? [nameOf(identity)] : []));
+    if (unsynced.length > 0) {
+      logger.warn(
+        `the last records of ${counted(unsynced)} (${abridged(unsynced)}) are missing on this node after a crash, ` +
+          'which a flush mode without syncs allows',
+      );
+    }
+    return gaps;
+  }
+}
+
+function nameOf({ topic, partition }: LogIdentity): string {
+  return `${topic}-${partition}`;
+}

@@ -1,0 +1,48 @@
+import { asError, type Clock, type Logger, type Timer } from '@trunkline/kernel';
+import type { ReplicaManager } from './replica-manager.js';
+
+export interface WatermarkCheckpointsOptions {
+  readonly replicas: Pick<ReplicaManager, 'writeWatermarks'>;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/**
+ * Checkpoints the high watermarks periodically. With them, the next run notices lost records, and serves reads even if
+ * too few replicas are in sync.
+ */
+export class WatermarkCheckpoints {
+  #timer: Timer | undefined;
+  #isFailing = false;
+  #closed = false;
+
+  constructor(
+    private readonly options: WatermarkCheckpointsOptions,
+    private readonly intervalMs: number,
+  ) {
+    this.#schedule();
+  }
+
+  /** Never rejects. Logs only the first of consecutive failures. */
+  async write(): Promise<void> {
+    const { replicas, logger } = this.options;
+    try {
+      await replicas.writeWatermarks();
+      this.#isFailing = false;
+    } catch (reason) {
+      if (!this.#isFailing) logger.warn('could not checkpoint the high watermarks', { why: asError(reason).message });
+      this.#isFailing = true;
+    }
+  }
+
+  /** Stops the periodic checkpoints. */
+  close(): void {
+    this.#closed = true;
+    this.#timer?.cancel();
+  }
+
+  #schedule(): void {
+    if (this.#closed) return;
+    this.#timer = this.options.clock.after(this.intervalMs, () => void this.write().then(() => this.#schedule()));
+  }
+}

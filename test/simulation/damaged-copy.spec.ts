@@ -1,0 +1,125 @@
+// All nodes stop, and one copy of each partition is damaged. Partition N has its damaged copy on node N + 1.
+import { afterEach, describe, expect, it } from '@jest/globals';
+import type { ClusterNode } from './cluster/node.js';
+import { ProbedCluster } from './cluster/probed-cluster.js';
+import { copyPartitionFiles, type Damage, damageCopy, DAMAGES, type PartitionFiles } from './damaged-copies.js';
+
+const INDEXES = [0, 1, 2];
+const TEST_MS = 60_000;
+let cluster: ProbedCluster;
+let earlier: PartitionFiles[];
+afterEach(() => cluster.close());
+
+const endsAt = ({ broker }: ClusterNode) =>
+  INDEXES.map((at) => broker?.components.replicas.partition('t', at)?.log.endOffset);
+const leaders = () => cluster.partitions().map(({ leader }) => leader);
+const warnings = () => cluster.sim.warnings.join('\n');
+
+async function start(settings: Record<string, string> = {}): Promise<void> {
+  // The recovery point stays behind, as it does for a minute by default.
+  cluster = await ProbedCluster.start({ 'log.flush.offset.checkpoint.interval.ms': undefined, ...settings });
+  earlier = INDEXES.map((at) => copyPartitionFiles(cluster.nodes[at]!.disk, `t-${at}`));
+}
+
+async function stopAll(how: 'a crash' | 'a clean stop'): Promise<void> {
+  if (how === 'a crash') for (const node of cluster.nodes) node.crash();
+  else await cluster.sim.settle('the shutdown', Promise.all(cluster.nodes.map((node) => node.stop())), 30_000);
+}
+
+async function damage(node: ClusterNode, index: number, kind: Damage): Promise<void> {
+  await cluster.sim.settle('the damage', damageCopy(node.disk, `t-${index}`, kind, earlier[index]!), 10_000);
+}
+
+async function untilInSync(): Promise<void> {
+  for (let waits = 0; waits < 80 && cluster.partitions().some(({ isr }) => isr.length < 3); waits++)
+    await cluster.sim.run(250);
+  expect(cluster.partitions().map(({ isr }) => isr.length)).toEqual([3, 3, 3]);
+}
+
+describe.each(['a crash', 'a clean stop'] as const)('after %s of all nodes', (how) => {
+  it.each(DAMAGES)(
+    'a copy that is %s loses no record',
+    async (kind) => {
+      await start();
+      await cluster.longestStallMs(1_000);
+      await cluster.sim.run(600);
+      const committed = endsAt(cluster.first);
+      await stopAll(how);
+      for (const at of INDEXES) await damage(cluster.nodes[at]!, at, kind);
+      await cluster.startNodes(cluster.nodes);
+      await untilInSync();
+      expect(cluster.nodes.map(endsAt)).toEqual([committed, committed, committed]);
+      expect(warnings()).not.toContain('may be lost');
+    },
+    TEST_MS,
+  );
+
+  it(
+    'a replica that knows of its loss waits for the only complete one, also through another crash',
+    async () => {
+      await start();
+      const [damaged, stale, complete] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
+      stale.kill();
+      await cluster.longestStallMs(2_000);
+      await cluster.sim.run(6_000);
+      const committed = endsAt(complete);
+      await stopAll(how);
+      await damage(damaged, 0, 'old');
+      for (let round = 0; round < 2; round++) {
+        for (const node of cluster.nodes) node.crash();
+        await cluster.startNodes([damaged, stale]);
+        await cluster.sim.run(7_000);
+        expect(leaders()[0]).toBe(-1);
+      }
+      await cluster.startNodes([complete]);
+      await untilInSync();
+      expect(cluster.nodes.map(endsAt)).toEqual([committed, committed, committed]);
+    },
+    TEST_MS,
+  );
+
+  it(
+    'the best log leads if every copy has lost records, and the loss is reported',
+    async () => {
+      await start();
+      const [remaining] = endsAt(cluster.nodes[0]!);
+      await cluster.longestStallMs(1_000);
+      await cluster.sim.run(6_000);
+      await stopAll(how);
+      for (const node of cluster.nodes) await damage(node, 0, node.id === 2 ? 'old' : 'missing');
+      await cluster.startNodes(cluster.nodes);
+      await untilInSync();
+      expect(cluster.nodes.map((node) => endsAt(node)[0])).toEqual([remaining, remaining, remaining]);
+      expect(warnings()).toContain(`committed records of 1 partition may be lost (t-0 from offset ${remaining})`);
+    },
+    TEST_MS,
+  );
+
+  it(
+    'undamaged partitions have leaders as soon as the nodes serve',
+    async () => {
+      await start();
+      await stopAll(how);
+      await cluster.startNodes(cluster.nodes);
+      await cluster.sim.run(200);
+      expect(leaders()).not.toContain(-1);
+      expect(warnings()).not.toMatch(/missing|lost/);
+    },
+    TEST_MS,
+  );
+});
+
+it(
+  'logs that could not be opened for lack of space are compared once there is space',
+  async () => {
+    await start();
+    await stopAll('a crash');
+    for (const { disk } of cluster.nodes) disk.fail('write', /data\/t-0\/|probe/, 'ENOSPC', Infinity);
+    await cluster.startNodes(cluster.nodes);
+    await cluster.sim.run(3_000);
+    expect(leaders()[0]).toBe(-1);
+    for (const { disk } of cluster.nodes) disk.heal();
+    await untilInSync();
+  },
+  TEST_MS,
+);
