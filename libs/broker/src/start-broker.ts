@@ -103,7 +103,7 @@ async function startAlone(
   closeStack: CloseStack,
 ): Promise<void> {
   const { metadata, config, random, directories } = components;
-  dataPath.findLosses(missing);
+  const cleanStop = dataPath.findLosses(missing).length === 0 ? dataPath.lastStop : undefined;
   const registered = metadata.submit((controller) =>
     controller.registerBroker({
       brokerId: config.nodeId,
@@ -112,6 +112,7 @@ async function startAlone(
       features: SUPPORTED_FEATURES,
       rack: config.rack,
       logDirs: directories.online.map(({ id }) => id),
+      previousBrokerEpoch: BigInt(cleanStop?.brokerEpoch ?? -1),
     }),
   );
   const enabled = metadata.submit((controller) => controller.enableAutomaticFeatures());

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { type Logger, silentLogger } from '@trunkline/kernel';
+import { OffsetCommit, OffsetFetch } from '@trunkline/protocol';
 import { batchSizeAt } from '@trunkline/records';
 import { startTestBroker, type TestBroker, until } from '@trunkline/testing';
 import { createTopic, produce, type SendRequest } from '../../../test/requests.js';
@@ -55,6 +56,44 @@ function keepFirstRecord(dataDir: string, index: number, tornBytes = 0): void {
 }
 
 describe('a single broker', () => {
+  const replica = () => broker.broker.components.replicas.mustFind('orders', 0);
+
+  it('starts a new leader epoch after a crash or a loss, and only then', async () => {
+    await start();
+    const epochs = [replica().leaderEpoch];
+    const removeDirectory = (dataDir: string) => rmSync(join(dataDir, 'orders-1'), { recursive: true });
+    for (const [after, damage] of [
+      ['a clean stop'],
+      ['a crash'],
+      ['a clean stop'],
+      ['a clean stop', removeDirectory],
+    ] as const) {
+      await restart(after, damage ?? (() => {}));
+      epochs.push(replica().leaderEpoch);
+    }
+    expect(epochs).toEqual([0, 0, 1, 1, 2]);
+  });
+
+  it('moves a commit without a leader epoch back to where an unsynced log has lost records', async () => {
+    await start({ flush: 'os', 'offsets.topic.num.partitions': '1' });
+    await broker.broker.components.autoTopics.createOffsetsTopic();
+    const topics = [{ name: 'orders', partitions: [{ partitionIndex: 0, committedOffset: 3n }] }];
+    await until('it is committed', async () => {
+      const response = await send(OffsetCommit, 5, { groupId: 'g', topics });
+      return response.topics[0]!.partitions[0]!.errorCode === 0;
+    });
+    await restart('a crash', (dataDir) => keepFirstRecord(dataDir, 0));
+    for (const value of 'defg') await produce(send, 'orders', 0, value);
+    const fetched = await until('the offsets are loaded', async () => {
+      const response = await send(OffsetFetch, 5, {
+        groupId: 'g',
+        topics: [{ name: 'orders', partitionIndexes: [0] }],
+      });
+      return response.errorCode === 0 && response.topics[0]!.partitions[0]!;
+    });
+    expect(fetched.committedOffset).toBe(1n);
+  });
+
   it.each([
     ['at its start', {}],
     ['in the background', { 'trunkline.log.lazy.open.threshold': '1' }],

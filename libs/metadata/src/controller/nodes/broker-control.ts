@@ -5,6 +5,7 @@ import {
   removeFromIsrs,
   handleLostDirectories,
   leadsAny,
+  startNewEpochs,
 } from './broker-partitions.js';
 import {
   checkDirectories,
@@ -69,6 +70,10 @@ export class BrokerControl {
     const records: MetadataRecord[] = [...this.features.initialize().records];
     if (heartbeats) records.push(...this.#minIsrOfCluster());
     if (!isSame) records.push(...this.#partitionChangesOnRestart(brokerId, heartbeats, hadCleanShutdown));
+    // A start that failed after a crash leaves a clean marker, but has not recorded a shutdown.
+    const mayHaveLost =
+      registration.previousBrokerEpoch !== undefined && !(hadCleanShutdown && before.inControlledShutdown);
+    if (!isSame && !heartbeats && mayHaveLost) records.push(...startNewEpochs(this.state, brokerId));
     const brokerEpoch = isSame ? before.epoch : BigInt(nextOffset + records.length);
     records.push({
       kind: 'register-broker',

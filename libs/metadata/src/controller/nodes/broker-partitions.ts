@@ -37,6 +37,20 @@ export function electForReturningBroker(state: ReplicationState, id: NodeId): re
   return changeSet.records;
 }
 
+/**
+ * Starts a new leader epoch in each partition of a single node that may have lost records, so that consumers can locate
+ * the loss. Topics that do not sync also record it, for consumers that use no epochs.
+ */
+export function startNewEpochs(state: ReplicationState, id: NodeId): readonly MetadataRecord[] {
+  const changeSet = new PartitionChangeSet(state, { coming: id });
+  for (const [topic, partition] of changeSet.partitions()) {
+    if (partition.leader !== id) continue;
+    changeSet.change(topic, partition, { bumpsLeaderEpoch: true });
+    if (!changeSet.syncs(topic)) changeSet.recordLoss(topic, partition);
+  }
+  return changeSet.records;
+}
+
 /** Removes the replicas in a broker's failed directories from their ISRs, and elects new leaders. */
 export function handleLostDirectories(
   state: ReplicationState,

@@ -18,12 +18,13 @@ export interface BrokerRegistration {
   readonly logDirs: readonly Uuid[];
   /**
    * The broker epoch of its last run, if its directories prove that the run shut down cleanly. If it is missing or -1n,
-   * the broker is removed from the ISR and ELR of all its partitions.
+   * the broker is removed from the ISR and ELR of all its partitions. A broker without heartbeats stays their leader,
+   * and gets new leader epochs if it passes -1n.
    */
   readonly previousBrokerEpoch?: bigint;
   /**
    * Whether the broker sends heartbeats, in which case it stays fenced until a heartbeat unfences it. Default: false,
-   * for the only node of a cluster, which is never fenced and needs no proof of a clean shutdown.
+   * for the only node of a cluster, which is never fenced.
    */
   readonly heartbeats?: boolean;
 }
