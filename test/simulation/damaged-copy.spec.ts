@@ -2,6 +2,7 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
 import type { ClusterNode } from './cluster/node.js';
 import { ProbedCluster } from './cluster/probed-cluster.js';
+import { DATA_DIR, storedBatches } from './segment-files.js';
 import { copyPartitionFiles, type Damage, damageCopy, DAMAGES, type PartitionFiles } from './damaged-copies.js';
 
 const INDEXES = [0, 1, 2];
@@ -123,3 +124,63 @@ it(
   },
   TEST_MS,
 );
+
+describe('if the only intact copy is absent, and the damaged one cannot know of its loss', () => {
+  /** Returns the node with the intact copy, which is still stopped, and its batches. */
+  async function electWithoutIntactCopy(settings: Record<string, string> = {}) {
+    await start(settings);
+    const [damaged, stale, complete] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
+    stale.kill();
+    await cluster.longestStallMs(2_000);
+    await cluster.sim.run(6_000);
+    for (const node of cluster.nodes) node.kill();
+    await damage(damaged, 0, 'old');
+    await cluster.sim.settle('the removal', damaged.disk.remove(`${DATA_DIR}/watermark-checkpoint`), 1_000);
+    await cluster.startNodes([damaged, stale]);
+    await cluster.sim.run(2_500);
+    const [end] = endsAt(damaged);
+    return { complete, lost: storedBatches(complete.disk, 't-0').filter(({ baseOffset }) => baseOffset >= end!) };
+  }
+  const keptAt = ({ disk }: ClusterNode) =>
+    disk.names(DATA_DIR).flatMap((name) => (name.endsWith('-stray') ? storedBatches(disk, name) : []));
+
+  it(
+    'the returning node keeps the committed records aside before it truncates them',
+    async () => {
+      const { complete, lost } = await electWithoutIntactCopy();
+      const expected = lost.map(({ bytes }) => [...bytes]);
+      await cluster.startNodes([complete]);
+      await untilInSync();
+      complete.crash();
+      expect(expected.length).toBeGreaterThan(0);
+      expect(keptAt(complete).map(({ bytes }) => [...bytes])).toEqual(expected);
+      expect(warnings()).toMatch(
+        /truncating the committed offsets \d+ to \d+ of t-0.* are kept in \/data\/t-0\..*-stray/,
+      );
+    },
+    TEST_MS,
+  );
+
+  it(
+    'the returning node gets back in sync although it cannot keep them',
+    async () => {
+      const { complete } = await electWithoutIntactCopy();
+      complete.disk.fail('open', /-stray/, 'ENOSPC', Infinity);
+      await cluster.startNodes([complete]);
+      await untilInSync();
+      expect(warnings()).toMatch(/truncating the committed offsets .* could not be kept/);
+    },
+    TEST_MS,
+  );
+
+  it(
+    'nothing is kept of a topic that does not sync',
+    async () => {
+      const { complete, lost } = await electWithoutIntactCopy({ flush: 'os' });
+      await cluster.startNodes([complete]);
+      await untilInSync();
+      expect({ hasLost: lost.length > 0, kept: keptAt(complete) }).toEqual({ hasLost: true, kept: [] });
+    },
+    TEST_MS,
+  );
+});

@@ -1,6 +1,7 @@
 import { type Admin, type KafkaClient, KafkaError, supportsExtension } from '@trunkline/client';
 import { asError } from '@trunkline/kernel';
 import { type Decoded, DescribeDisks } from '@trunkline/protocol';
+import { listed } from '../cluster/operation.js';
 import { formatBytes } from '../core/bytes.js';
 import { formatDuration } from '../core/time.js';
 import type { Finding } from './findings.js';
@@ -42,11 +43,24 @@ async function readLogDirs(admin: Admin, nodeId: number, timeoutMs: number): Pro
     totalBytes,
     logBytes: replicas.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
   }));
-  return { recentSyncMs: 0, pendingMs: 0, directories };
+  return { recentSyncMs: 0, pendingMs: 0, directories, keptTails: [] };
 }
 
 function diskFindings(nodeId: number, report: DiskReport): readonly Finding[] {
-  return [...report.directories.map((one) => spaceFinding(nodeId, one)), ...speedFindings(nodeId, report)];
+  return [
+    ...report.directories.map((one) => spaceFinding(nodeId, one)),
+    ...speedFindings(nodeId, report),
+    ...keptTailFindings(nodeId, report),
+  ];
+}
+
+function keptTailFindings(nodeId: number, { keptTails }: DiskReport): readonly Finding[] {
+  if (keptTails.length === 0) return [];
+  const partitions = listed([...new Set(keptTails.map(({ topic, partition }) => `${topic}/${partition}`))]);
+  const text = `broker ${nodeId} has truncated committed records of ${partitions}, because a new leader did not have them`;
+  const paths = listed(keptTails.map(({ path }) => path));
+  const advice = `read them with "trunkline-broker dump-log", send again what you need, and then delete ${paths}`;
+  return [{ level: 'notice', text, advice }];
 }
 
 function spaceFinding(nodeId: number, directory: DiskReport['directories'][number]): Finding {

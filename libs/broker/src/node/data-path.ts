@@ -30,6 +30,7 @@ import type { Partition } from '../replica/partition.js';
 import { cleanerConfigOf, startLogCleaner } from '../replica/log-cleaning.js';
 import { Purgatory } from '../replica/purgatory.js';
 import { warnOfDoubtfulLeaders } from '../replica/recovery/doubtful-leaders.js';
+import { keepCommitted } from '../replica/recovery/keep-committed.js';
 import { LostRecords } from '../replica/recovery/lost-records.js';
 import { ReplicaRecovery } from '../replica/recovery/replica-recovery.js';
 import { ReplicaManager } from '../replica/replica-manager.js';
@@ -128,6 +129,7 @@ export class DataPath {
       isHeld,
       lazyOpenThreshold,
       lostRecords: this.#lostRecords,
+      keepCommitted: (partition, to) => keepCommitted(directories, logger, partition, to),
       maySkipSync: (topicId) => this.unsyncedTopics?.maySkipSync(topicId) ?? true,
     });
     const dirs = (): readonly string[] => directories.online.map(({ path }) => path);

@@ -13,6 +13,8 @@ export interface CommitListener {
   moved(): void;
   /** Whether a consumer is waiting for the high watermark to move. */
   isRead(): boolean;
+  /** Called before a follower truncates below its high watermark. The truncation waits for the result. */
+  losesCommitted?(to: Offset): Promise<void> | undefined;
 }
 
 const NONE: readonly [] = [];
@@ -131,6 +133,10 @@ export class CommitTracker implements FollowingPartition {
   /** Discards the previous leader's watermark at the start of a leader epoch. */
   resetLeaderWatermark(): void {
     this.#leaderWatermark = this.#highWatermark;
+  }
+
+  beforeTruncation(to: Offset): Promise<void> | undefined {
+    return to < this.#highWatermark ? this.listener.losesCommitted?.(to) : undefined;
   }
 
   /** Records that a follower's log was truncated to `end`. */

@@ -20,6 +20,8 @@ export interface FollowingPartition {
   appended(nextOffset: Offset, sizeBytes: number): void;
   /** Records the leader's high watermark. The local one follows it, up to the durable end of the log. */
   updateLeaderWatermark(highWatermark: Offset): void;
+  /** Resolves when the log may be truncated to `to` in order to agree with the leader's. */
+  beforeTruncation?(to: Offset): Promise<void> | undefined;
   /** Records that the log was truncated to `end`. */
   truncated(end: Offset): void;
 }
@@ -119,7 +121,7 @@ export class FollowerRole {
         return this.#setCopyEpoch(this.leaderEpoch).then(() => this.#takeCopied(chunks, response, crc32c));
       }
     } else if (isBehind && (log.copyEpoch ?? this.leaderEpoch) !== this.leaderEpoch && hasRemovedRecords(chunks)) {
-      return this.truncate(log.startOffset);
+      return this.#do(() => this.#truncateTo(log.startOffset));
     }
     return this.#takeCopied(chunks, response, crc32c);
   }
@@ -166,10 +168,17 @@ export class FollowerRole {
 
   /** Removes the batch that contains `to`, and everything after it. */
   truncate(to: Offset): Promise<void> {
-    return this.#do(async ({ log }) => {
-      await log.truncateTo(to);
-      this.partition.truncated(log.endOffset);
+    return this.#do(async () => {
+      await this.partition.beforeTruncation?.(to);
+      // A later leader may have the records.
+      if (!this.#ended) await this.#truncateTo(to);
     });
+  }
+
+  async #truncateTo(to: Offset): Promise<void> {
+    const { log } = this.partition;
+    await log.truncateTo(to);
+    this.partition.truncated(log.endOffset);
   }
 
   /** Restarts the log at the leader's log start, because the leader has deleted the next offset. */

@@ -40,6 +40,8 @@ export interface PartitionOptions {
   readonly context: ReplicationContext;
   /** The high watermark that this replica knew before it was closed, if any. */
   readonly knownWatermark?: Offset;
+  /** Called before a follower truncates to an offset below its high watermark. It must not reject. */
+  readonly keepCommitted?: (to: Offset) => Promise<void> | undefined;
 }
 
 /** A partition that has an ISR to propose. */

@@ -74,6 +74,7 @@ export class Partition implements IsrProposer {
     this.#commits = new CommitTracker(this.name, log, known, {
       moved: () => this.#notify(),
       isRead: () => this.#watchers.size > 0,
+      losesCommitted: (to) => options.keepCommitted?.(to),
     });
     log.onDurable = (end) => this.#reached(end);
     log.replicatedEnd = () => this.highWatermark;

@@ -51,6 +51,8 @@ export interface ReplicaManagerOptions {
   readonly maySkipSync?: (topicId: Uuid) => boolean;
   /** Checks each log that the previous run left. Default: none is checked. */
   readonly lostRecords?: Pick<LostRecords, 'check'>;
+  /** Called before a follower truncates to an offset below its high watermark. It must not reject. */
+  readonly keepCommitted?: (partition: Partition, to: Offset) => Promise<void>;
 }
 
 const QUEUED_UPDATES_MAX = 1000;
@@ -81,7 +83,7 @@ export class ReplicaManager extends HostedReplicas {
 
   constructor(private readonly options: ReplicaManagerOptions) {
     super(options.logger);
-    const { nodeId, clock, lagMaxMs, logs, logger, lostRecords, isHeld = false } = options;
+    const { nodeId, clock, lagMaxMs, logs, logger, lostRecords, keepCommitted, isHeld = false } = options;
     this.awaitedRetries = new AwaitedRetries(clock);
     const onFault = (): void => this.onFault?.();
     const context: ReplicationContext = {
@@ -97,7 +99,10 @@ export class ReplicaManager extends HostedReplicas {
       this.#listener?.placed(partition);
       this.onChanged?.(partition);
     };
-    this.#placer = new ReplicaPlacer({ nodeId, logs, logger, lostRecords, context, onPlaced, onFault }, isHeld);
+    this.#placer = new ReplicaPlacer(
+      { nodeId, logs, logger, lostRecords, keepCommitted, context, onPlaced, onFault },
+      isHeld,
+    );
   }
 
   /** Starts opening the logs that no request has needed yet. */

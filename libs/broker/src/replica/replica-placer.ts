@@ -1,4 +1,4 @@
-import { asError, epoch, type Logger, type NodeId } from '@trunkline/kernel';
+import { asError, epoch, type Logger, type NodeId, type Offset } from '@trunkline/kernel';
 import { DamagedLog, logFaultOf, type LogIdentity } from '@trunkline/log';
 import type { PartitionImage } from '@trunkline/metadata';
 import type { LogStore } from '../directories/log-store.js';
@@ -13,6 +13,7 @@ interface ReplicaPlacerOptions {
   readonly logs: LogStore;
   readonly logger: Logger;
   readonly lostRecords: Pick<LostRecords, 'check'> | undefined;
+  readonly keepCommitted: ((partition: Partition, to: Offset) => Promise<void>) | undefined;
   readonly context: ReplicationContext;
   /** Called when a partition is opened, or when its role on this node may have changed. */
   readonly onPlaced: (partition: Partition) => void;
@@ -120,8 +121,13 @@ export class ReplicaPlacer {
     });
     log.onDamaged = () => this.options.onFault();
     const knownWatermark = previous?.served?.highWatermark ?? this.options.logs.knownWatermark(identity);
-    const options = { topic: name, topicId: id, index, log, config, context: this.options.context };
-    return Partition.open({ ...options, ...(knownWatermark === undefined ? {} : { knownWatermark }) }, state);
+    const keepCommitted = (to: Offset): Promise<void> | undefined => this.options.keepCommitted?.(partition, to);
+    const options = { topic: name, topicId: id, index, log, config, context: this.options.context, keepCommitted };
+    const partition: Partition = await Partition.open(
+      { ...options, ...(knownWatermark === undefined ? {} : { knownWatermark }) },
+      state,
+    );
+    return partition;
   }
 }
 

@@ -20,6 +20,7 @@ import { pathExists, markIn, listIfExists, type ReplicaMark, removeMark, writeMa
 import { deletedName, removeDeleted, removeOldStrays, strayName } from './strays.js';
 import { ReadAhead } from '../partition/read-ahead.js';
 import { TailBudget } from '../partition/tail-cache.js';
+import { KeptTails } from './kept-tails.js';
 import { KeyedMutex } from './keyed-mutex.js';
 import { type KnownWatermark, readWatermarks, watermarkKey, WatermarkWriter } from '../files/watermark-file.js';
 import { WriteProbe } from './write-probe.js';
@@ -40,6 +41,7 @@ export interface LogManagerOptions extends LogDependencies, Pick<LogOptions, 'on
  */
 export class LogManager {
   readonly damagedCopies: DamagedCopies;
+  readonly keptTails: KeptTails;
   readonly #config: LogManagerConfig;
   readonly #logs = new Map<string, PartitionLog>();
   /** Logs that exist but could not be opened, and may therefore have lost records. */
@@ -73,6 +75,7 @@ export class LogManager {
     this.#probe = new WriteProbe(options.disk, options.dir);
     this.#watermarkWriter = new WatermarkWriter(options.disk, options.dir, watermarks);
     const { reserveBytes } = this.#config;
+    this.keptTails = new KeptTails(options, () => this.#diskSpace.freeBytes - reserveBytes);
     this.#diskSpace = new DiskSpaceTracker({
       ...options,
       reserveBytes,

@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import { type Logger, silentLogger, type Uuid } from '@trunkline/kernel';
+import { type Logger, offset, silentLogger, type Uuid } from '@trunkline/kernel';
 import { compression, crc32c } from '@trunkline/platform';
 import { appendTo, ManualClock, SimDisk } from '@trunkline/testing';
-import { DEFAULT_LOG_CONFIG, LogManager, type LogIdentity } from '../index.js';
+import { DEFAULT_LOG_CONFIG, DEFAULT_LOG_MANAGER_CONFIG, LogManager, type LogIdentity } from '../index.js';
 
 const DAY = 24 * 3_600_000;
 const ROUND = 300_000;
@@ -111,5 +111,47 @@ describe('a stray log', () => {
     clock.advance(DAY);
     await leaveStray();
     expect(of('orders')).toHaveLength(2);
+  });
+});
+
+describe('a kept tail', () => {
+  const MIB = 1024 * 1024;
+  async function withRecords(count: number, valueBytes: number) {
+    const manager = await open();
+    const log = await manager.openLog(orders, DEFAULT_LOG_CONFIG);
+    for (let at = 0; at < count; at++) {
+      appendTo(log, ['x'.repeat(valueBytes)]);
+      await log.flush();
+    }
+    return { manager, log };
+  }
+
+  it('is told from other strays, and expires like them', async () => {
+    await leaveStray();
+    const { manager, log } = await withRecords(3, 10);
+    const { dir, endOffset } = await manager.keptTails.keep(orders, log, offset(1));
+    expect({ endOffset, files: disk.names(dir) }).toEqual({
+      endOffset: 3,
+      files: ['00000000000000000001.log', 'partition.metadata'],
+    });
+    expect(await manager.keptTails.list()).toMatchObject([{ dir, identity: orders }]);
+    await advance(7 * DAY + ROUND);
+    expect(await manager.keptTails.list()).toEqual([]);
+    await manager.close();
+  });
+
+  it('takes at most half of the spare space, and nothing of the reserve', async () => {
+    const { manager, log } = await withRecords(6, 0.75 * MIB);
+    const leaveSpare = async (bytes: number): Promise<void> => {
+      disk.capacityBytes = 2 ** 40;
+      disk.capacityBytes -= (await disk.space()).freeBytes - DEFAULT_LOG_MANAGER_CONFIG.reserveBytes - bytes;
+      await manager.probeWrites();
+    };
+    await leaveSpare(4 * MIB);
+    expect(await manager.keptTails.keep(orders, log, offset(0))).toMatchObject({ endOffset: 2 });
+    await leaveSpare(0);
+    await expect(manager.keptTails.keep(orders, log, offset(0))).rejects.toThrow('no space');
+    expect(await manager.keptTails.list()).toHaveLength(1);
+    await manager.close();
   });
 });

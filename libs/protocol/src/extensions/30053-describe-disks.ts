@@ -1,5 +1,5 @@
 import { api } from '../api.js';
-import { array, bool, float64, int16, string, struct } from '../schema.js';
+import { array, bool, float64, int16, int32, string, struct, tagged } from '../schema.js';
 
 const response = struct({
   errorCode: int16,
@@ -19,9 +19,11 @@ const response = struct({
       logBytes: float64,
     }),
   ),
+  /** Committed records that this broker copied aside before it truncated them. Empty if its disks did not respond. */
+  keptTails: tagged(0, array(struct({ topic: string, partition: int32, path: string }))),
 });
 
-/** DescribeDisks (30053): the space and speed of a broker's disks. Unlike DescribeLogDirs, it never waits for one. */
+/** DescribeDisks (30053): the space and speed of a broker's disks. Unlike DescribeLogDirs, it does not wait for a stalled one. */
 export const DescribeDisks = api({
   key: 30053,
   name: 'DescribeDisks',
