@@ -48,15 +48,15 @@ export interface ElectOptions {
 }
 
 export async function elect(session: Session, { topic, partition, unclean = false }: ElectOptions): Promise<void> {
-  if (topic === undefined && (partition !== undefined || unclean)) {
-    throw new UsageError('--partition and --unclean need --topic');
-  }
+  if (topic === undefined && partition !== undefined) throw new UsageError('--partition needs --topic');
   const admin = await session.admin();
   const ofTopic = async (name: string) =>
     partition === undefined ? await describePartitions(admin, [name]) : [{ topic: name, partition }];
   const partitions = topic === undefined ? undefined : await ofTopic(topic);
-  if (unclean)
-    await session.confirm(`elect leaders for ${escapeControls(topic ?? '')} that may lack acknowledged records`);
+  if (unclean) {
+    const scope = topic === undefined ? 'all leaderless partitions' : escapeControls(topic);
+    await session.confirm(`elect leaders for ${scope} that may lack acknowledged records`);
+  }
   const outcomes = await admin.cluster.electLeaders(unclean ? 'unclean' : 'preferred', partitions);
   const elected = outcomes.keys().filter((key) => outcomes.get(key)?.ok === true);
   session.print.result({ elected }, () => ({

@@ -77,6 +77,11 @@ async function consumerFindings(
   topics: readonly TopicDescription[],
 ): Promise<Finding[]> {
   const store = await checkJobStore(session, topics);
+  // Reading the offsets of such a partition would wait for the whole timeout, and the counts would be incomplete.
+  if (topics.some(({ partitions }) => partitions.some(({ leader }) => leader === undefined))) {
+    const text = 'groups and dead letters were not checked, because partitions have no leader';
+    return [...store.findings, { level: 'notice', text }];
+  }
   // The groups that a queue has left on its move into the job store have no work.
   const isInUse = ({ groupId }: GroupListing): boolean =>
     !store.queues.has(queueOfWorkers(groupId) ?? '') && !isLeftover(groupId.replace(/\.keepers$/, ''), store.queues);

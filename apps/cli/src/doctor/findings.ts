@@ -82,8 +82,9 @@ export function replicaFindings(topics: readonly TopicDescription[]): readonly F
   if (leaderless.length > 0) {
     const advice =
       'start the brokers that host them ("trunkline topics describe" lists the replicas). After a crash, two of three ' +
-      'replicas suffice only if they ran with min.insync.replicas=2 and flush=group-commit. If a broker cannot return, ' +
-      '"trunkline cluster elect --unclean" elects the most complete replica, which may lose records';
+      'replicas suffice only if they are undamaged and ran with min.insync.replicas=2. If a broker cannot return, ' +
+      '"trunkline cluster elect --unclean" elects the most complete replicas, which may lose records. With --topic, ' +
+      'it also starts a partition empty on a replaced disk';
     findings.push({ level: 'broken', text: `partitions without a leader: ${topicPartitions(leaderless)}`, advice });
   }
   if (underReplicated.length > 0) {
