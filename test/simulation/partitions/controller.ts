@@ -97,6 +97,8 @@ export class SimController implements Endpoint {
   #check(): void {
     this.sim.schedule(CHECK_MS * 1000, 'controller', this.lifetime, () => {
       this.decide((controller) => controller.fenceExpiredBrokers(this.liveness, this.sim.nowMs));
+      // Without logs to compare, this elects the last known leader. The `cluster` simulation covers the comparison.
+      this.decide((controller) => controller.electUncleanLeaders());
       this.#check();
     });
   }
