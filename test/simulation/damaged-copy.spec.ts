@@ -43,7 +43,6 @@ describe.each(['a crash', 'a clean stop'] as const)('after %s of all nodes', (ho
     async (kind) => {
       await start();
       await cluster.longestStallMs(1_000);
-      await cluster.sim.run(600);
       const committed = endsAt(cluster.first);
       await stopAll(how);
       for (const at of INDEXES) await damage(cluster.nodes[at]!, at, kind);
@@ -109,6 +108,32 @@ describe.each(['a crash', 'a clean stop'] as const)('after %s of all nodes', (ho
     TEST_MS,
   );
 });
+
+it(
+  'a follower that stops before it learns of the last commit notices an older copy of its log',
+  async () => {
+    await start();
+    const [leader, follower, other] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
+    other.kill();
+    await cluster.sim.run(2_000);
+    // A node that has leaderships to hand over would fetch again during its shutdown.
+    await cluster.sim.settle('the shutdown', follower.stop(), 30_000);
+    await cluster.startNodes([follower]);
+    await cluster.longestStallMs(2_000);
+    await cluster.sim.run(1_000);
+    earlier[0] = copyPartitionFiles(follower.disk, 't-0');
+    expect(await cluster.sim.settle('the record', cluster.produce(leader, 0, 1_000), 2_000)).toBe('NONE');
+    const committed = endsAt(leader);
+    for (const node of [follower, leader]) await cluster.sim.settle('the shutdown', node.stop(), 30_000);
+    await damage(follower, 0, 'old');
+    await cluster.startNodes([follower, other]);
+    await cluster.sim.run(5_000);
+    await cluster.startNodes([leader]);
+    await untilInSync();
+    expect(cluster.nodes.map(endsAt)).toEqual([committed, committed, committed]);
+  },
+  TEST_MS,
+);
 
 it(
   'logs that could not be opened for lack of space are compared once there is space',

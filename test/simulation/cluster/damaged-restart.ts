@@ -7,7 +7,7 @@ import type { ClusterNode } from './node.js';
 const STEP_MS_MAX = 45_000;
 const WRITES = 12;
 /** Followers learn the high watermark within a fetch, and checkpoint it within 5 s. */
-const WATERMARK_MS = { learned: 1_000, checkpointed: 6_500 };
+const CHECKPOINT_MS = 6_500;
 const START_GAP_MS_MAX = 3_000;
 
 export interface DamagedRestartOptions {
@@ -52,8 +52,7 @@ export async function checkDamagedRestart(options: DamagedRestartOptions): Promi
     await sim.run(sim.random.below(stale === undefined ? 60 : 400));
   }
   // Beside a stale replica, only one copy is complete. The rule then holds if the damaged one can know of its loss.
-  if (stale !== undefined) await sim.run(2 * WATERMARK_MS.checkpointed);
-  else if (isClean) await sim.run(WATERMARK_MS.learned);
+  if (stale !== undefined && !isClean) await sim.run(2 * CHECKPOINT_MS);
 
   const committed = partitions.map(committedBatches);
   if (isClean) await sim.settle('the shutdown', Promise.all(nodes.map((node) => node.stop())), STEP_MS_MAX);

@@ -161,6 +161,11 @@ export class LogDirectories implements LogStore {
     return undefined;
   }
 
+  /** The end of a replica's log at the last clean shutdown, in whichever directory it was then. */
+  knownEnd(identity: LogIdentity): Offset | undefined {
+    return this.online.map(({ logs }) => logs.knownEnd(identity)).find((end) => end !== undefined);
+  }
+
   async writeWatermarks(known: readonly KnownWatermark[]): Promise<void> {
     if (this.#single !== undefined) return this.#single.logs.writeWatermarks(known);
     for (const directory of this.online) {

@@ -1,5 +1,5 @@
 import type { Offset, Uuid } from '@trunkline/kernel';
-import type { Log, LogConfig, LogIdentity } from '@trunkline/log';
+import type { KnownWatermark, Log, LogConfig, LogIdentity } from '@trunkline/log';
 
 /** Opens each log once, and deletes it with its topic. The `LogManager` of the log library implements it. */
 export interface LogStore {
@@ -13,5 +13,5 @@ export interface LogStore {
   setAsideDamaged?(identity: LogIdentity): Promise<void>;
   /** The high watermark that the previous run checkpointed. */
   knownWatermark(identity: LogIdentity): Offset | undefined;
-  writeWatermarks(known: readonly { readonly identity: LogIdentity; readonly highWatermark: Offset }[]): Promise<void>;
+  writeWatermarks(known: readonly KnownWatermark[]): Promise<void>;
 }

@@ -117,6 +117,7 @@ export class DataPath {
       logDirs: config.logDirs,
       wasShutDownCleanly: directories.lastStop !== undefined,
       knownWatermark: (identity) => directories.knownWatermark(identity),
+      knownEnd: (identity) => directories.knownEnd(identity),
       wasUnsynced: (topicId) => this.unsyncedTopics?.has(topicId) === true,
     });
     this.replicas = new ReplicaManager({
@@ -337,7 +338,7 @@ export class DataPath {
     this.replicas.close();
     await this.cleaner.close();
     await this.unsyncedTopics?.close();
-    await this.#checkpoints?.write();
+    await this.#checkpoints?.write(true);
     // A cluster node opens no log until it has caught up with the metadata.
     const hasUnopenedLogs = this.replicas.image === undefined || this.replicas.unopenedCount > 0;
     await this.directories.close(Number(this.#epoch), hasUnopenedLogs);

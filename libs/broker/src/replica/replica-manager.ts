@@ -1,5 +1,5 @@
 import { type Clock, SerialQueue, type Logger, type NodeId, type Offset, type Uuid } from '@trunkline/kernel';
-import type { LogIdentity } from '@trunkline/log';
+import type { KnownWatermark } from '@trunkline/log';
 import {
   CONFIG_RESOURCE_TYPES,
   INTERNAL_TOPICS,
@@ -187,16 +187,20 @@ export class ReplicaManager extends HostedReplicas {
     for (const partition of this.partitions()) partition.tick();
   }
 
-  /** Checkpoints the high watermarks for the next run. A replica without an open log keeps its earlier one. */
-  async writeWatermarks(): Promise<void> {
+  /**
+   * Checkpoints the high watermarks for the next run. A replica without an open log keeps its earlier one. At a
+   * shutdown, the logs' ends are stored too, because a follower may not have learned of the last commits.
+   */
+  async writeWatermarks(isShutdown = false): Promise<void> {
     const { logs } = this.options;
-    const known: { identity: LogIdentity; highWatermark: Offset }[] = [];
+    const known: KnownWatermark[] = [];
     for (const { name: topic, id: topicId, partitions } of this.byId.values()) {
       for (const [partition, found] of partitions.entries()) {
         if (found === undefined) continue;
         const identity = { topic, topicId, partition };
         const highWatermark = found instanceof Partition ? found.highWatermark : logs.knownWatermark(identity);
-        if (highWatermark !== undefined) known.push({ identity, highWatermark });
+        const endOffset = isShutdown && found instanceof Partition ? found.log.durableEnd : undefined;
+        if (highWatermark !== undefined) known.push({ identity, highWatermark, endOffset });
       }
     }
     await logs.writeWatermarks(known);

@@ -24,10 +24,10 @@ export class WatermarkCheckpoints {
   }
 
   /** Never rejects. Logs only the first of consecutive failures. */
-  async write(): Promise<void> {
+  async write(isShutdown = false): Promise<void> {
     const { replicas, logger } = this.options;
     try {
-      await replicas.writeWatermarks();
+      await replicas.writeWatermarks(isShutdown);
       this.#isFailing = false;
     } catch (reason) {
       if (!this.#isFailing) logger.warn('could not checkpoint the high watermarks', { why: asError(reason).message });

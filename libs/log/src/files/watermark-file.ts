@@ -5,20 +5,29 @@ import type { LogIdentity } from '../log-options.js';
 /** Like Kafka's replication-offset-checkpoint, but keyed by topic id, so that a recreated topic does not match. */
 const WATERMARK_FILE = 'watermark-checkpoint';
 
-/** The last known high watermark of a partition. */
-export interface KnownWatermark {
-  readonly identity: LogIdentity;
+/** The offsets that a checkpoint stores for a partition. */
+export interface SavedOffsets {
   readonly highWatermark: Offset;
+  /** The durable end of the log. Only a shutdown stores it, because a running follower may truncate. */
+  readonly endOffset?: Offset | undefined;
+}
+
+/** The last known high watermark of a partition. */
+export interface KnownWatermark extends SavedOffsets {
+  readonly identity: LogIdentity;
 }
 
 /** Reads the checkpointed high watermarks, if there are any. Rejects if the file is damaged. */
-export async function readWatermarks(disk: Disk, dir: string): Promise<Map<string, Offset>> {
-  const watermarks = new Map<string, Offset>();
+export async function readWatermarks(disk: Disk, dir: string): Promise<Map<string, SavedOffsets>> {
+  const watermarks = new Map<string, SavedOffsets>();
   if (!(await disk.list(dir)).includes(WATERMARK_FILE)) return watermarks;
   const path = `${dir}/${WATERMARK_FILE}`;
   for (const row of parseCheckpoint(await readWhole(disk, path), path)) {
-    const [topicId = '', partition = '', watermark] = row.split(' ');
-    watermarks.set(`${topicId} ${partition}`, offset(checkpointNumber(watermark, path)));
+    const [topicId = '', partition = '', watermark, end] = row.split(' ');
+    watermarks.set(`${topicId} ${partition}`, {
+      highWatermark: offset(checkpointNumber(watermark, path)),
+      endOffset: end === undefined ? undefined : offset(checkpointNumber(end, path)),
+    });
   }
   return watermarks;
 }
@@ -32,13 +41,13 @@ export class WatermarkWriter {
   constructor(
     private readonly disk: Disk,
     private readonly dir: string,
-    stored: ReadonlyMap<string, Offset> | undefined,
+    stored: ReadonlyMap<string, SavedOffsets> | undefined,
   ) {
-    this.#written = stored && Array.from(stored, ([key, watermark]) => `${key} ${watermark}`).join();
+    this.#written = stored && Array.from(stored, ([key, saved]) => rowOf(key, saved)).join();
   }
 
   write(known: readonly KnownWatermark[]): Promise<void> {
-    const rows = known.map(({ identity, highWatermark }) => `${watermarkKey(identity)} ${highWatermark}`);
+    const rows = known.map((saved) => rowOf(watermarkKey(saved.identity), saved));
     const writing = this.#writing.then(async () => {
       const text = rows.join();
       if (text === this.#written) return;
@@ -49,6 +58,10 @@ export class WatermarkWriter {
     this.#writing = writing.catch(() => {}); // The caller gets the error.
     return writing;
   }
+}
+
+function rowOf(key: string, { highWatermark, endOffset }: SavedOffsets): string {
+  return endOffset === undefined ? `${key} ${highWatermark}` : `${key} ${highWatermark} ${endOffset}`;
 }
 
 export function watermarkKey({ topicId, partition }: Pick<LogIdentity, 'topicId' | 'partition'>): string {

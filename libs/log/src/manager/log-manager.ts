@@ -22,7 +22,13 @@ import { ReadAhead } from '../partition/read-ahead.js';
 import { TailBudget } from '../partition/tail-cache.js';
 import { KeptTails } from './kept-tails.js';
 import { KeyedMutex } from './keyed-mutex.js';
-import { type KnownWatermark, readWatermarks, watermarkKey, WatermarkWriter } from '../files/watermark-file.js';
+import {
+  type KnownWatermark,
+  readWatermarks,
+  type SavedOffsets,
+  watermarkKey,
+  WatermarkWriter,
+} from '../files/watermark-file.js';
 import { WriteProbe } from './write-probe.js';
 
 export interface LogManagerOptions extends LogDependencies, Pick<LogOptions, 'onLogFailed'> {
@@ -66,7 +72,7 @@ export class LogManager {
     /** The last clean shutdown. If it is undefined, the shutdown was unclean and every log is recovered. */
     readonly lastStop: CleanStop | undefined,
     /** Undefined if their checkpoint is unreadable. */
-    private readonly watermarks: ReadonlyMap<string, Offset> | undefined,
+    private readonly watermarks: ReadonlyMap<string, SavedOffsets> | undefined,
   ) {
     this.#config = { ...DEFAULT_LOG_MANAGER_CONFIG, ...options.config };
     this.#budget = new TailBudget(this.#config.tailBudgetBytes);
@@ -139,7 +145,12 @@ export class LogManager {
 
   /** The high watermark that the previous process checkpointed for a partition, if any. It may be too low. */
   knownWatermark(identity: Pick<LogIdentity, 'topicId' | 'partition'>): Offset | undefined {
-    return this.watermarks?.get(watermarkKey(identity));
+    return this.watermarks?.get(watermarkKey(identity))?.highWatermark;
+  }
+
+  /** The end of a partition's log at the last shutdown. Undefined unless that was clean, and has stored it. */
+  knownEnd(identity: Pick<LogIdentity, 'topicId' | 'partition'>): Offset | undefined {
+    return this.lastStop && this.watermarks?.get(watermarkKey(identity))?.endOffset;
   }
 
   /** Checkpoints the high watermarks of all partitions for the next start. */

@@ -27,6 +27,7 @@ import * as jobPayloads from './scenarios/job-payloads.mjs';
 import * as jobRepairs from './scenarios/job-repairs.mjs';
 import * as leases from './scenarios/leases.mjs';
 import * as limits from './scenarios/limits.mjs';
+import * as logEnds from './scenarios/log-ends.mjs';
 import * as logLoss from './scenarios/log-loss.mjs';
 import * as migratedQueue from './scenarios/migrated-queue.mjs';
 import * as movedQueue from './scenarios/moved-queue.mjs';
@@ -124,4 +125,5 @@ export const VERSIONS = {
   v15: { stores: { 'single-node': { jobPacing }, redis: { jobPacing, importCheckpoint } } },
   v16: { stores: { 'single-node': { handledBy }, redis: { handledBy, positionKeys }, postgres: { inboxPositions } } },
   v17: { stores: { redis: { channelIndex }, postgres: { outboxOption } } },
+  v18: { stores: { 'single-node': { logEnds } } },
 };

@@ -10,6 +10,8 @@ export interface LostRecordsOptions {
   readonly wasShutDownCleanly: boolean;
   /** The high watermark that the previous run checkpointed. */
   readonly knownWatermark: (identity: LogIdentity) => Offset | undefined;
+  /** The end of the log when the previous run shut down cleanly. */
+  readonly knownEnd: (identity: LogIdentity) => Offset | undefined;
   /** Whether a topic that syncs now may have skipped syncs in the previous run. */
   readonly wasUnsynced: (topicId: Uuid) => boolean;
 }
@@ -17,6 +19,7 @@ export interface LostRecordsOptions {
 interface Gap {
   readonly identity: LogIdentity;
   readonly endOffset: number;
+  readonly expectedEnd: number;
   readonly committedEnd: number;
   /** Whether the flush mode explains it. */
   readonly isAllowed: boolean;
@@ -37,19 +40,20 @@ export class LostRecords {
 
   /** Checks a log that the previous run left, before anything is appended to it. */
   check(identity: LogIdentity, endOffset: Offset, { flush }: LogConfig): void {
-    const { knownWatermark, wasShutDownCleanly, wasUnsynced, clock } = this.options;
+    const { knownWatermark, knownEnd, wasShutDownCleanly, wasUnsynced, clock } = this.options;
     const committedEnd = knownWatermark(identity) ?? 0;
+    const expectedEnd = Math.max(committedEnd, knownEnd(identity) ?? 0);
     const key = `${identity.topicId} ${identity.partition}`;
-    if (endOffset >= committedEnd || this.#checked.has(key)) return;
+    if (endOffset >= expectedEnd || this.#checked.has(key)) return;
     this.#checked.add(key);
     const isAllowed = !wasShutDownCleanly && (flush !== 'group-commit' || wasUnsynced(identity.topicId));
-    this.#gaps.push({ identity, endOffset, committedEnd, isAllowed });
+    this.#gaps.push({ identity, endOffset, expectedEnd, committedEnd, isAllowed });
     if (!this.#isStarting) this.#timer ??= clock.after(LATE_REPORT_MS, () => this.#logGaps());
   }
 
   /** Logs what the start has found, and returns the replicas that may have lost records which they had synced. */
   report(missing: readonly MissingDirectory[]): readonly LogIdentity[] {
-    const { knownWatermark, wasShutDownCleanly, logDirs, logger } = this.options;
+    const { knownWatermark, knownEnd, wasShutDownCleanly, logDirs, logger } = this.options;
     this.#isStarting = false;
     const lost: LogIdentity[] = [];
     const hadRecords: string[] = [];
@@ -59,7 +63,7 @@ export class LostRecords {
       if (committedEnd === undefined && !(wasShutDownCleanly && isCountedOn)) continue;
       lost.push(identity);
       this.#withoutDirectory.add(nameOf(identity));
-      if (committedEnd !== 0) hadRecords.push(nameOf(identity));
+      if ((knownEnd(identity) ?? committedEnd) !== 0) hadRecords.push(nameOf(identity));
     }
     if (hadRecords.length > 0) {
       logger.error(
@@ -80,10 +84,13 @@ export class LostRecords {
     this.#gaps = [];
     this.#timer?.cancel();
     this.#timer = undefined;
-    for (const { identity, endOffset, committedEnd, isAllowed } of gaps) {
-      const range = `offsets ${endOffset} to ${committedEnd - 1} of ${nameOf(identity)}`;
+    for (const { identity, endOffset, expectedEnd, committedEnd, isAllowed } of gaps) {
+      const range = `offsets ${endOffset} to ${expectedEnd - 1} of ${nameOf(identity)}`;
       if (isAllowed) logger.info(`${range} were not synced, and did not survive the crash`);
-      else logger.warn(`${range} were committed, and are missing from its log`);
+      else
+        logger.warn(
+          `${range} were ${committedEnd < expectedEnd ? 'stored' : 'committed'}, and are missing from its log`,
+        );
     }
     const unsynced = gaps.flatMap(({ identity, isAllowed }) => (isAllowed ? [nameOf(identity)] : []));
     if (unsynced.length > 0) {
