@@ -5,7 +5,7 @@ import { positionOf } from '../core/messages/log-position.js';
 import type { DeliveredMessage } from '../core/messages/message.js';
 import type { ConsumerSpec } from './consumer-spec.js';
 import type { FailureLog } from './failure-log.js';
-import { overdueAtMs } from './handler-timeout.js';
+import { REACTION_MS, overdueAtMs } from './handler-timeout.js';
 
 const CHECK_MS = 1_000;
 /** How long a run without `timeoutMs` may take before it is logged. A request's time counts from its abort. */
@@ -13,11 +13,20 @@ const LIMITS_MS = { event: 60_000, job: 600_000, request: 5_000 };
 /** The same for a request that continues after its response. */
 const RESPONDED_LIMIT_MS = 60_000;
 
+/** A run that continues after its interceptors have stopped waiting for it. */
+interface OutlastingRun {
+  /** When it has had the time to end. */
+  readonly overdueMs: number;
+  /** False if the interceptors have not failed, for example because they returned a fallback. */
+  readonly isAborted: boolean;
+}
+
 /** Finds the runs of one handler that seem never to end, and logs each once. One timer serves them all. */
 export class HungRuns {
   readonly #kind: keyof typeof LIMITS_MS;
   readonly #firstSeenMs = new WeakMap<DeliveredMessage, number>();
   readonly #logged = new WeakSet<DeliveredMessage>();
+  readonly #outlasting = new Map<DeliveredMessage, OutlastingRun>();
   #timer: Timer | undefined;
   #delayMs = Infinity;
 
@@ -39,9 +48,31 @@ export class HungRuns {
     return undefined;
   }
 
+  /** For health: describes the oldest run that outlasts its interceptors. */
+  readonly problem = (): string | undefined => {
+    const [oldest] = this.#outlasting;
+    if (oldest === undefined || this.clock.monotonicMs() < oldest[1].overdueMs) return undefined;
+    const [{ delivery }, run] = oldest;
+    return `the handler of ${positionOf(delivery)} outlasted its interceptors' timeout and is still running; ${remedyFor(run)}`;
+  };
+
   /** Call when a run starts. */
-  watch(): void {
+  watch(message: DeliveredMessage): void {
+    message.onOverdue = this.#onOverdue;
     if (this.#delayMs > CHECK_MS) this.#schedule(CHECK_MS);
+  }
+
+  readonly #onOverdue = (message: DeliveredMessage, ended: Promise<unknown>, isAborted: boolean): void => {
+    const overdueMs = this.#outlasting.get(message)?.overdueMs ?? this.clock.monotonicMs() + REACTION_MS;
+    this.#outlasting.set(message, { overdueMs, isAborted });
+    void ended.then(() => this.#outlasting.delete(message));
+    this.watch(message);
+  };
+
+  /** A run whose signal is not aborted may still succeed, so it must not be given up. */
+  #timedOutAtMs(message: DeliveredMessage): number {
+    const run = this.#outlasting.get(message);
+    return Math.min(run?.isAborted === true ? run.overdueMs : Infinity, overdueAtMs(message.delivery) ?? Infinity);
   }
 
   /** See `SubscriptionOptions`. An engine may have delivered a copy of what it passes here. */
@@ -52,7 +83,7 @@ export class HungRuns {
         run.offset === offset && run.partition === partition && run.channel === channel && run.insertion === insertion,
     );
     // An abandoned run of the same message may still be there.
-    return runs.length > 0 && runs.every(({ delivery }) => nowMs >= (overdueAtMs(delivery) ?? Infinity));
+    return runs.length > 0 && runs.every((run) => nowMs >= this.#timedOutAtMs(run));
   };
 
   close(): void {
@@ -83,7 +114,8 @@ export class HungRuns {
     if (this.#kind === 'request' && !message.isAborted && !hasResponded) return Infinity;
     if (!this.#firstSeenMs.has(message)) this.#firstSeenMs.set(message, nowMs);
     const limitMs = hasResponded ? RESPONDED_LIMIT_MS : LIMITS_MS[this.#kind];
-    return overdueAtMs(message.delivery) ?? this.#firstSeenMs.get(message)! + limitMs;
+    const timedOutMs = this.#outlasting.get(message)?.overdueMs ?? overdueAtMs(message.delivery);
+    return timedOutMs ?? this.#firstSeenMs.get(message)! + limitMs;
   }
 
   #report(message: DeliveredMessage): void {
@@ -92,12 +124,19 @@ export class HungRuns {
   }
 
   /** The limit that a hung run has passed, and the remedy. */
-  #limitOf({ delivery }: DeliveredMessage): string {
+  #limitOf(message: DeliveredMessage): string {
+    const { delivery } = message;
+    const remedy = 'the handler must observe message.signal';
+    const outlasting = this.#outlasting.get(message);
+    if (outlasting !== undefined) return `its interceptors' timeout; ${remedyFor(outlasting)}`;
     if (remainingWork(delivery) !== undefined)
       return `${RESPONDED_LIMIT_MS / 1_000} s, although its interceptors have ended; it keeps its slot until its method returns`;
-    const remedy = 'the handler must observe message.signal';
     if (this.#kind === 'request') return `its caller stopped waiting; ${remedy}`;
     if (overdueAtMs(delivery) !== undefined) return `its timeoutMs; ${remedy}`;
     return `${LIMITS_MS[this.#kind] / 1_000} s; set timeoutMs to the longest time that it may take`;
   }
+}
+
+function remedyFor({ isAborted }: OutlastingRun): string {
+  return isAborted ? 'it must observe message.signal' : 'they have not failed, so only timeoutMs aborts its signal';
 }

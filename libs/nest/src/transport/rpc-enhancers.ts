@@ -7,7 +7,7 @@ import { InterceptedRun } from '../pipeline/intercepted-run.js';
 import { type NestInternals, whileOverridden } from '../pipeline/nest-internals.js';
 import { ReversedOutcomeLog } from '../pipeline/reversed-outcome-log.js';
 import { type HandlerContext, isHandlerContext } from './handler-context.js';
-import { isEventContext } from './rpc-outcomes.js';
+import { isEventContext, isSharedEvent } from './rpc-outcomes.js';
 
 /** Nest's `RpcContextCreator`, with two of its private fields. Each server has its own. */
 export interface RpcContexts {
@@ -27,34 +27,48 @@ function followMethods(consumer: NestInternals['interceptorsConsumer']): void {
   const intercept = consumer.intercept.bind(consumer);
   consumer.intercept = (interceptors, args, instance, callback, next, type) => {
     const context = args[1];
-    if (interceptors.length === 0 || !isHandlerContext(context))
+    // A handler without interceptors must still keep the others from aborting the signal that they share.
+    if (!isHandlerContext(context) || (interceptors.length === 0 && !isSharedEvent(context)))
       return intercept(interceptors, args, instance, callback, next, type);
-    const run = new InterceptedRun(interceptors, args, next);
-    return intercept(run.interceptors, args, instance, callback, run.next, type).then((results) =>
-      isObservable(results) ? outlasted(results, run, context) : results,
+    const { message } = context;
+    const run = new InterceptedRun(interceptors, args, next, { message, isCall: !isEventContext(context) });
+    return intercept(run.interceptors, args, instance, callback, run.next, type).then(
+      (results) => {
+        if (isObservable(results)) return outlasted(results, run, context);
+        run.succeeded();
+        return results;
+      },
+      (reason: unknown) => {
+        run.failed(reason);
+        throw reason;
+      },
     );
   };
 }
 
 /** The results of an event end when its method does. Those of a request do not wait, but it keeps its slot. */
 function outlasted(results: Observable<unknown>, run: InterceptedRun, context: HandlerContext): Observable<unknown> {
-  const end = (notify: () => void, hasFailed = false): void => {
+  const end = (notify: () => void): void => {
     if (!run.isRunning) return notify();
     if (isEventContext(context)) return void run.ended().then(notify);
-    continueAfterResponse(context.message, run.ended(), hasFailed);
+    continueAfterResponse(context.message, run.ended());
     notify();
   };
   return new Observable((subscriber) => {
     const subscription = results.subscribe({
       next: (value) => subscriber.next(value),
       error: (reason: unknown) => {
-        run.failed();
-        end(() => subscriber.error(reason), true);
+        run.failed(reason);
+        end(() => subscriber.error(reason));
       },
-      complete: () => end(() => subscriber.complete()),
+      complete: () => {
+        run.succeeded();
+        end(() => subscriber.complete());
+      },
     });
     return () => {
       subscription.unsubscribe();
+      run.releaseWhenEnded();
       end(() => {}); // A caller that cancels does not stop the method either.
     };
   });

@@ -2,7 +2,7 @@ import { type ArgumentsHost, Logger } from '@nestjs/common';
 import { BaseRpcExceptionFilter, KafkaRetriableException, RpcException } from '@nestjs/microservices';
 import { RpcExceptionsHandler } from '@nestjs/microservices/exceptions/rpc-exceptions-handler.js';
 import { Reject, RetryLater } from '@trunkline/bus';
-import { watchRequest } from '@trunkline/bus/engine';
+import { InnerSignal, watchRequest } from '@trunkline/bus/engine';
 import { Observable, isObservable, of, throwError } from 'rxjs';
 import type { FilterChain } from '../pipeline/nest-internals.js';
 import { filtersOfOutcomes, isFailure, isTranslation, withFilters } from '../pipeline/outcome-filters.js';
@@ -12,17 +12,22 @@ import { type HandlerContext, isHandlerContext } from './handler-context.js';
 type Catch = (this: unknown, exception: unknown, host: ArgumentsHost, ...rest: never[]) => Observable<unknown>;
 
 let isInstalled = false;
-const events = new WeakSet<HandlerContext>();
+/** Each with whether it has several handlers. */
+const events = new WeakMap<HandlerContext, boolean>();
 /** The topics for which a crashed filter has been logged. */
 const warned = new Set<string>();
 
 /** Marks a message that has no caller. Its error goes to the log and the dead letter, so Nest must not mask it. */
-export function markAsEvent(context: HandlerContext): void {
-  events.add(context);
+export function markAsEvent(context: HandlerContext, isShared = false): void {
+  events.set(context, isShared);
 }
 
 export function isEventContext(context: HandlerContext): boolean {
   return events.has(context);
+}
+
+export function isSharedEvent(context: HandlerContext): boolean {
+  return events.get(context) === true;
 }
 
 /**
@@ -96,7 +101,7 @@ function runFilters(
         },
         error: (thrown: unknown) => (isEvent ? onFilterError(thrown) : subscriber.error(thrown)),
         complete: () => {
-          if (!isHandled) return useDefault();
+          if (!isHandled || (isEvent && InnerSignal.mayHaveStopped(context.message))) return useDefault();
           if (isEvent) reportHandledError(context);
           subscriber.complete();
         },

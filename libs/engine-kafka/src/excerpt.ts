@@ -1,0 +1,33 @@
+import type { FetchedBatch, FetchedPartition } from '@trunkline/client';
+
+/** The heap of the objects that represent a batch. */
+const BATCH_OVERHEAD_BYTES = 512;
+/** A smaller batch has too few records to be worth copying as a whole. */
+const MIN_COPIED_BYTES = 4_096;
+
+/**
+ * Copies the records of a fetch from the offset `from` on, as far as they fit into `maxBytes`. The copy is uncompressed
+ * and retains nothing of the response. Its `nextOffset` is where fetching must continue.
+ */
+export function excerptOf(fetched: FetchedPartition, from: number, maxBytes: number): FetchedPartition {
+  const batches: FetchedBatch[] = [];
+  let sizeBytes = 0;
+  for (const batch of fetched.batches) {
+    if (batch.nextOffset <= from) continue;
+    const { copy, omittedFrom } = batch.excerpt(from, maxBytes - sizeBytes);
+    if (copy !== undefined) batches.push(copy);
+    sizeBytes += (copy?.sizeBytes ?? 0) + BATCH_OVERHEAD_BYTES;
+    if (omittedFrom !== undefined) return { ...fetched, batches, sizeBytes, nextOffset: omittedFrom };
+  }
+  return { ...fetched, batches, sizeBytes };
+}
+
+/**
+ * Copies a batch that fits into a read out of a receive buffer that does not. The dispatcher of a process with a small
+ * budget would otherwise have to copy each waiting message, which costs much more.
+ */
+export function withoutLargeBuffer(batch: FetchedBatch, from: number, readBytes: number): FetchedBatch {
+  const { byteLength, buffer } = batch.recordBytes();
+  if (byteLength < MIN_COPIED_BYTES || byteLength > readBytes || buffer.byteLength <= readBytes) return batch;
+  return batch.excerpt(from, Infinity).copy ?? batch;
+}
