@@ -1,6 +1,6 @@
 import type { NodeId } from '@trunkline/kernel';
 import type { PartitionImage } from '../../image/image.js';
-import { bestLog, contains, type ReplicaLog, witnessesNeeded } from './replica-logs.js';
+import { bestFirst, bestLog, contains, type ReplicaLog, witnessesNeeded } from './replica-logs.js';
 
 /** What the controller knows about one replica of a leaderless partition. */
 export interface ComparedReplica {
@@ -48,7 +48,9 @@ export function compareLogs(comparison: Comparison): ComparisonResult | undefine
   // A replica in an older epoch may still be fetching from a former leader.
   const described = replicas.filter((one): one is DescribedReplica => one.log?.leaderEpoch === partition.leaderEpoch);
   const intact = described.filter(({ copy }) => copy === 'intact');
-  const logs = [...intact, ...described.filter(({ copy }) => copy === 'lost')].map(({ log }) => log);
+  const lost = described.filter(({ copy }) => copy === 'lost');
+  // The intact logs come first, because an older copy may have other records than those that its watermark refers to.
+  const logs = [intact, lost].flatMap((some) => bestFirst(some.map(({ log }) => log)));
   const last = replicas.find(({ id, copy }) => id === partition.lastKnownElr[0] && copy === 'intact');
   const lastLog = intact.find(({ id }) => id === last?.id)?.log;
   const best = bestLog(logs, lastLog);

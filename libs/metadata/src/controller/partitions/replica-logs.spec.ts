@@ -75,6 +75,20 @@ describe('when no eligible replica is left and replica 1 led last', () => {
       '2 proven',
     ],
     [
+      'the watermark of an older copy does not vouch for a tail that was never committed',
+      [
+        lost(log(1, { 0: 5, 1: 6 }, { highWatermark: 6 })),
+        log(2, { 0: 9 }, { highWatermark: 9 }),
+        log(3, { 0: 9 }, { highWatermark: 9 }),
+      ],
+      '2 proven',
+    ],
+    [
+      'a log that retention has emptied beats a stale one',
+      [lost(log(1, {})), log(2, { 0: 5 }), log(3, {}, { startOffset: 9, endOffset: 9, highWatermark: 9 })],
+      '3 proven',
+    ],
+    [
       'two logs wait for a broker that is starting',
       [log(1, { 0: 5 }), log(2, { 0: 5 }), without(3, { broker: 'starting' })],
       undefined,

@@ -48,10 +48,11 @@ export function bestFirst(logs: readonly ReplicaLog[]): readonly ReplicaLog[] {
  *
  * The latest epoch alone can mislead, because a leader commits the records of earlier epochs without writing one of
  * its own. So a log must first continue that of the last leader, and have what any replica knows to be committed.
+ * Where replicas contradict each other about that, the one that comes first in `logs` is believed.
  */
 export function bestLog(logs: readonly ReplicaLog[], lastLeader: ReplicaLog | undefined): ReplicaLog | undefined {
   let candidates = bestFirst(logs);
-  for (const required of [...(lastLeader === undefined ? [] : [lastLeader]), ...candidates.map(committedPart)]) {
+  for (const required of [...(lastLeader === undefined ? [] : [lastLeader]), ...logs.map(committedPart)]) {
     const remaining = candidates.filter((log) => mayContain(log, required));
     if (remaining.length > 0) candidates = remaining;
   }
@@ -81,7 +82,9 @@ function mayContain(log: Extent, other: Extent): boolean {
 }
 
 function committedPart({ startOffset, highWatermark = 0, epochs }: ReplicaLog): Extent {
+  // Only committed records are deleted, and their offsets must not be used again.
+  if (highWatermark <= startOffset) return { startOffset, endOffset: startOffset, epochs: [] };
   const last = epochs.findLast(({ endOffset }) => endOffset >= highWatermark);
-  if (last === undefined || highWatermark <= startOffset) return { startOffset: 0, endOffset: 0, epochs: [] };
+  if (last === undefined) return { startOffset: 0, endOffset: 0, epochs: [] };
   return { startOffset, endOffset: highWatermark, epochs: [{ epoch: last.epoch, endOffset: highWatermark }] };
 }
