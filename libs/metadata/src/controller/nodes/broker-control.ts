@@ -102,6 +102,7 @@ export class BrokerControl {
     const isCaughtUp = BigInt(request.currentMetadataOffset) >= broker.epoch;
     const nextState = this.#nextState(request, broker, isCaughtUp, liveness);
     const records = this.#recordsOf(broker, nextState, request.offlineLogDirs);
+    if (nextState === 'unfenced') liveness.unfenced(broker.id);
     if (nextState === 'controlled-shutdown') liveness.goesDown(broker.id, nextOffset + records.length - 1);
     if (nextState === 'shutdown-now') liveness.forget(broker.id);
     const response = {

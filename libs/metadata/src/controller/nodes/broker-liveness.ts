@@ -97,13 +97,19 @@ export class BrokerLiveness {
 
   /** Records that a new process has registered as this broker, which ends the session of the previous one. */
   registered(id: NodeId, nowMs: number): void {
-    this.#registeredMs.set(id, nowMs);
+    // A broker that fails at every start must not delay elections indefinitely.
+    if (!this.#registeredMs.has(id)) this.#registeredMs.set(id, nowMs);
     this.forget(id);
   }
 
+  /** Records that a broker has completed its start. */
+  unfenced(id: NodeId): void {
+    this.#registeredMs.delete(id);
+  }
+
   /**
-   * What is known of a broker that is not active. It is `starting` for one session timeout after its registration, and
-   * `down` once it has been silent for that long.
+   * What is known of a broker that is not active. It is `starting` for one session timeout after its first
+   * registration since it was last unfenced, and `down` once it has been silent for that long.
    */
   presence(id: NodeId, nowMs: number): 'starting' | 'fenced' | 'down' {
     const sinceMs = nowMs - this.#options.sessionTimeoutMs;

@@ -1,9 +1,10 @@
 import { describe, expect, it } from '@jest/globals';
 import { nodeId } from '@trunkline/kernel';
-import { ControllerFixture, newTopic } from '../../../test/fixture.js';
+import { ControllerFixture, newTopic, registration } from '../../../test/fixture.js';
 import type { ConfigResource, PartitionImage } from '../../image/image.js';
 import { CONFIG_RESOURCE_TYPES } from '../../records.js';
 import type { ConfigAlteration } from '../config-decisions.js';
+import { BrokerLiveness } from '../nodes/broker-liveness.js';
 import { type ComparedReplica, compareLogs } from './log-comparison.js';
 import { bestFirst, type ReplicaLog } from './replica-logs.js';
 
@@ -188,6 +189,27 @@ it('an automatic unclean election between several replicas waits for their logs'
   const logs = [2, 3].map((id) => log(id, { 0: id }, { brokerEpoch: fixture.image.brokers.get(nodeId(id))!.epoch }));
   fixture.commit(controller.electUncleanLeaders(undefined, () => logs));
   expect(leader()).toBe(3);
+});
+
+it('a broker that fails at every start is awaited only once, until a start succeeds', () => {
+  const fixture = new ControllerFixture();
+  const { controller } = fixture;
+  const liveness = new BrokerLiveness({ sessionTimeoutMs: 3_000, lostGraceMs: 300, takeoverMs: 1_500 });
+  const register = (nowMs: number) => {
+    const request = { ...registration(1, fixture.random), heartbeats: true };
+    return fixture.commit(controller.registerBroker(request, { liveness, nowMs })).brokerEpoch;
+  };
+  register(10_000);
+  register(12_000);
+  expect(liveness.presence(nodeId(1), 12_500)).toBe('starting');
+  const brokerEpoch = register(14_000);
+  expect(liveness.presence(nodeId(1), 14_500)).toBe('down');
+
+  const wishes = { wantFence: false, wantShutDown: false, offlineLogDirs: [] };
+  const heartbeat = { brokerId: nodeId(1), brokerEpoch, currentMetadataOffset: Number(brokerEpoch), ...wishes };
+  fixture.commit(controller.brokerHeartbeat(heartbeat, liveness, 15_000));
+  register(20_000);
+  expect(liveness.presence(nodeId(1), 20_500)).toBe('starting');
 });
 
 describe('raising min.insync.replicas', () => {
