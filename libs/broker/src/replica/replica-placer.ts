@@ -1,16 +1,19 @@
-import { asError, epoch, type Logger, type NodeId } from '@trunkline/kernel';
+import { asError, epoch, type Logger, type NodeId, type Offset } from '@trunkline/kernel';
 import { DamagedLog, logFaultOf, type LogIdentity } from '@trunkline/log';
 import type { PartitionImage } from '@trunkline/metadata';
 import type { LogStore } from '../directories/log-store.js';
 import type { HostedTopic } from './hosted-replicas.js';
 import { Partition } from './partition.js';
 import type { PartitionState, ReplicationContext } from './partition-types.js';
+import type { LostRecords } from './recovery/lost-records.js';
 import { isDispensable, type OfflineReplica, offlineReplica, openReplicaLog } from './replica-opener.js';
 
 interface ReplicaPlacerOptions {
   readonly nodeId: NodeId;
   readonly logs: LogStore;
   readonly logger: Logger;
+  readonly lostRecords: Pick<LostRecords, 'check'> | undefined;
+  readonly keepCommitted: ((partition: Partition, to: Offset) => Promise<void>) | undefined;
   readonly context: ReplicationContext;
   /** Called when a partition is opened, or when its role on this node may have changed. */
   readonly onPlaced: (partition: Partition) => void;
@@ -118,8 +121,13 @@ export class ReplicaPlacer {
     });
     log.onDamaged = () => this.options.onFault();
     const knownWatermark = previous?.served?.highWatermark ?? this.options.logs.knownWatermark(identity);
-    const options = { topic: name, topicId: id, index, log, config, context: this.options.context };
-    return Partition.open({ ...options, ...(knownWatermark === undefined ? {} : { knownWatermark }) }, state);
+    const keepCommitted = (to: Offset): Promise<void> | undefined => this.options.keepCommitted?.(partition, to);
+    const options = { topic: name, topicId: id, index, log, config, context: this.options.context, keepCommitted };
+    const partition: Partition = await Partition.open(
+      { ...options, ...(knownWatermark === undefined ? {} : { knownWatermark }) },
+      state,
+    );
+    return partition;
   }
 }
 

@@ -5,6 +5,7 @@ import {
   removeFromIsrs,
   handleLostDirectories,
   leadsAny,
+  startNewEpochs,
 } from './broker-partitions.js';
 import {
   checkDirectories,
@@ -69,6 +70,10 @@ export class BrokerControl {
     const records: MetadataRecord[] = [...this.features.initialize().records];
     if (heartbeats) records.push(...this.#minIsrOfCluster());
     if (!isSame) records.push(...this.#partitionChangesOnRestart(brokerId, heartbeats, hadCleanShutdown));
+    // A start that failed after a crash leaves a clean marker, but has not recorded a shutdown.
+    const mayHaveLost =
+      registration.previousBrokerEpoch !== undefined && !(hadCleanShutdown && before.inControlledShutdown);
+    if (!isSame && !heartbeats && mayHaveLost) records.push(...startNewEpochs(this.state, brokerId));
     const brokerEpoch = isSame ? before.epoch : BigInt(nextOffset + records.length);
     records.push({
       kind: 'register-broker',
@@ -77,7 +82,7 @@ export class BrokerControl {
       fenced: isSame ? before.fenced : heartbeats,
       inControlledShutdown: isSame && before.inControlledShutdown,
     });
-    if (!isSame) context?.liveness.forget(brokerId);
+    if (!isSame) context?.liveness.registered(brokerId, context.nowMs);
     return { records, response: { brokerEpoch } };
   }
 
@@ -97,6 +102,7 @@ export class BrokerControl {
     const isCaughtUp = BigInt(request.currentMetadataOffset) >= broker.epoch;
     const nextState = this.#nextState(request, broker, isCaughtUp, liveness);
     const records = this.#recordsOf(broker, nextState, request.offlineLogDirs);
+    if (nextState === 'unfenced') liveness.unfenced(broker.id);
     if (nextState === 'controlled-shutdown') liveness.goesDown(broker.id, nextOffset + records.length - 1);
     if (nextState === 'shutdown-now') liveness.forget(broker.id);
     const response = {

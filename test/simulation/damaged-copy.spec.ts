@@ -1,0 +1,211 @@
+// All nodes stop, and one copy of each partition is damaged. Partition N has its damaged copy on node N + 1.
+import { afterEach, describe, expect, it } from '@jest/globals';
+import type { ClusterNode } from './cluster/node.js';
+import { ProbedCluster } from './cluster/probed-cluster.js';
+import { DATA_DIR, storedBatches } from './segment-files.js';
+import { copyPartitionFiles, type Damage, damageCopy, DAMAGES, type PartitionFiles } from './damaged-copies.js';
+
+const INDEXES = [0, 1, 2];
+const TEST_MS = 60_000;
+let cluster: ProbedCluster;
+let earlier: PartitionFiles[];
+afterEach(() => cluster.close());
+
+const endsAt = ({ broker }: ClusterNode) =>
+  INDEXES.map((at) => broker?.components.replicas.partition('t', at)?.log.endOffset);
+const leaders = () => cluster.partitions().map(({ leader }) => leader);
+const warnings = () => cluster.sim.warnings.join('\n');
+
+async function start(settings: Record<string, string> = {}): Promise<void> {
+  // The recovery point stays behind, as it does for a minute by default.
+  cluster = await ProbedCluster.start({ 'log.flush.offset.checkpoint.interval.ms': undefined, ...settings });
+  earlier = INDEXES.map((at) => copyPartitionFiles(cluster.nodes[at]!.disk, `t-${at}`));
+}
+
+async function stopAll(how: 'a crash' | 'a clean stop'): Promise<void> {
+  if (how === 'a crash') for (const node of cluster.nodes) node.crash();
+  else await cluster.sim.settle('the shutdown', Promise.all(cluster.nodes.map((node) => node.stop())), 30_000);
+}
+
+async function damage(node: ClusterNode, index: number, kind: Damage): Promise<void> {
+  await cluster.sim.settle('the damage', damageCopy(node.disk, `t-${index}`, kind, earlier[index]!), 10_000);
+}
+
+async function untilInSync(): Promise<void> {
+  for (let waits = 0; waits < 80 && cluster.partitions().some(({ isr }) => isr.length < 3); waits++)
+    await cluster.sim.run(250);
+  expect(cluster.partitions().map(({ isr }) => isr.length)).toEqual([3, 3, 3]);
+}
+
+describe.each(['a crash', 'a clean stop'] as const)('after %s of all nodes', (how) => {
+  it.each(DAMAGES)(
+    'a copy that is %s loses no record',
+    async (kind) => {
+      await start();
+      await cluster.longestStallMs(1_000);
+      const committed = endsAt(cluster.first);
+      await stopAll(how);
+      for (const at of INDEXES) await damage(cluster.nodes[at]!, at, kind);
+      await cluster.startNodes(cluster.nodes);
+      await untilInSync();
+      expect(cluster.nodes.map(endsAt)).toEqual([committed, committed, committed]);
+      expect(warnings()).not.toContain('may be lost');
+    },
+    TEST_MS,
+  );
+
+  it(
+    'a replica that knows of its loss waits for the only complete one, also through another crash',
+    async () => {
+      await start();
+      const [damaged, stale, complete] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
+      stale.kill();
+      await cluster.longestStallMs(2_000);
+      await cluster.sim.run(6_000);
+      const committed = endsAt(complete);
+      await stopAll(how);
+      await damage(damaged, 0, 'old');
+      for (let round = 0; round < 2; round++) {
+        for (const node of cluster.nodes) node.crash();
+        await cluster.startNodes([damaged, stale]);
+        await cluster.sim.run(7_000);
+        expect(leaders()[0]).toBe(-1);
+      }
+      await cluster.startNodes([complete]);
+      await untilInSync();
+      expect(cluster.nodes.map(endsAt)).toEqual([committed, committed, committed]);
+    },
+    TEST_MS,
+  );
+
+  it(
+    'the best log leads if every copy has lost records, and the loss is reported',
+    async () => {
+      await start();
+      const [remaining] = endsAt(cluster.nodes[0]!);
+      await cluster.longestStallMs(1_000);
+      await cluster.sim.run(6_000);
+      await stopAll(how);
+      for (const node of cluster.nodes) await damage(node, 0, node.id === 2 ? 'old' : 'missing');
+      await cluster.startNodes(cluster.nodes);
+      await untilInSync();
+      expect(cluster.nodes.map((node) => endsAt(node)[0])).toEqual([remaining, remaining, remaining]);
+      expect(warnings()).toContain(`committed records of 1 partition may be lost (t-0 from offset ${remaining})`);
+    },
+    TEST_MS,
+  );
+
+  it(
+    'undamaged partitions have leaders as soon as the nodes serve',
+    async () => {
+      await start();
+      await stopAll(how);
+      await cluster.startNodes(cluster.nodes);
+      await cluster.sim.run(200);
+      expect(leaders()).not.toContain(-1);
+      expect(warnings()).not.toMatch(/missing|lost/);
+    },
+    TEST_MS,
+  );
+});
+
+it(
+  'a follower that stops before it learns of the last commit notices an older copy of its log',
+  async () => {
+    await start();
+    const [leader, follower, other] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
+    other.kill();
+    await cluster.sim.run(2_000);
+    // A node that has leaderships to hand over would fetch again during its shutdown.
+    await cluster.sim.settle('the shutdown', follower.stop(), 30_000);
+    await cluster.startNodes([follower]);
+    await cluster.longestStallMs(2_000);
+    await cluster.sim.run(1_000);
+    earlier[0] = copyPartitionFiles(follower.disk, 't-0');
+    expect(await cluster.sim.settle('the record', cluster.produce(leader, 0, 1_000), 2_000)).toBe('NONE');
+    const committed = endsAt(leader);
+    for (const node of [follower, leader]) await cluster.sim.settle('the shutdown', node.stop(), 30_000);
+    await damage(follower, 0, 'old');
+    await cluster.startNodes([follower, other]);
+    await cluster.sim.run(5_000);
+    await cluster.startNodes([leader]);
+    await untilInSync();
+    expect(cluster.nodes.map(endsAt)).toEqual([committed, committed, committed]);
+  },
+  TEST_MS,
+);
+
+it(
+  'logs that could not be opened for lack of space are compared once there is space',
+  async () => {
+    await start();
+    await stopAll('a crash');
+    for (const { disk } of cluster.nodes) disk.fail('write', /data\/t-0\/|probe/, 'ENOSPC', Infinity);
+    await cluster.startNodes(cluster.nodes);
+    await cluster.sim.run(3_000);
+    expect(leaders()[0]).toBe(-1);
+    for (const { disk } of cluster.nodes) disk.heal();
+    await untilInSync();
+  },
+  TEST_MS,
+);
+
+describe('if the only intact copy is absent, and the damaged one cannot know of its loss', () => {
+  /** Returns the node with the intact copy, which is still stopped, and its batches. */
+  async function electWithoutIntactCopy(settings: Record<string, string> = {}) {
+    await start(settings);
+    const [damaged, stale, complete] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
+    stale.kill();
+    await cluster.longestStallMs(2_000);
+    await cluster.sim.run(6_000);
+    for (const node of cluster.nodes) node.kill();
+    await damage(damaged, 0, 'old');
+    await cluster.sim.settle('the removal', damaged.disk.remove(`${DATA_DIR}/watermark-checkpoint`), 1_000);
+    await cluster.startNodes([damaged, stale]);
+    await cluster.sim.run(2_500);
+    const [end] = endsAt(damaged);
+    return { complete, lost: storedBatches(complete.disk, 't-0').filter(({ baseOffset }) => baseOffset >= end!) };
+  }
+  const keptAt = ({ disk }: ClusterNode) =>
+    disk.names(DATA_DIR).flatMap((name) => (name.endsWith('-stray') ? storedBatches(disk, name) : []));
+
+  it(
+    'the returning node keeps the committed records aside before it truncates them',
+    async () => {
+      const { complete, lost } = await electWithoutIntactCopy();
+      const expected = lost.map(({ bytes }) => [...bytes]);
+      await cluster.startNodes([complete]);
+      await untilInSync();
+      complete.crash();
+      expect(expected.length).toBeGreaterThan(0);
+      expect(keptAt(complete).map(({ bytes }) => [...bytes])).toEqual(expected);
+      expect(warnings()).toMatch(
+        /truncating the committed offsets \d+ to \d+ of t-0.* are kept in \/data\/t-0\..*-stray/,
+      );
+    },
+    TEST_MS,
+  );
+
+  it(
+    'the returning node gets back in sync although it cannot keep them',
+    async () => {
+      const { complete } = await electWithoutIntactCopy();
+      complete.disk.fail('open', /-stray/, 'ENOSPC', Infinity);
+      await cluster.startNodes([complete]);
+      await untilInSync();
+      expect(warnings()).toMatch(/truncating the committed offsets .* could not be kept/);
+    },
+    TEST_MS,
+  );
+
+  it(
+    'nothing is kept of a topic that does not sync',
+    async () => {
+      const { complete, lost } = await electWithoutIntactCopy({ flush: 'os' });
+      await cluster.startNodes([complete]);
+      await untilInSync();
+      expect({ hasLost: lost.length > 0, kept: keptAt(complete) }).toEqual({ hasLost: true, kept: [] });
+    },
+    TEST_MS,
+  );
+});
