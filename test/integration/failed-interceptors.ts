@@ -54,7 +54,7 @@ const publish = (bus: Bus) => bus.publish(Events, 'a');
 async function expectDeadLetter(bus: Bus): Promise<void> {
   await until('it is settled', () => laneOf(bus).deadLettered + laneOf(bus).handled > 0, WAIT_MS);
   expect(laneOf(bus)).toMatchObject({ handled: 0, retried: 1, repeated: 0, deadLettered: 1 });
-  const { value: letter } = await bus.deadLetters(laneOf(bus).group!).list().next();
+  const [letter] = await Array.fromAsync(bus.deadLetters(laneOf(bus).group!).list());
   expect(JSON.stringify(letter)).toContain('Timeout has occurred');
   expect(JSON.stringify(letter)).not.toContain('interceptors');
 }
