@@ -68,7 +68,7 @@ const WAYS = {
   "a client's emit": () => emitWith(new TrunklineClient(options())),
   "a client's call": async () => {
     const client = new TrunklineClient(options({ replaces: Transport.RMQ }));
-    await lastValueFrom(client.send(`${service}.nobody`, 1)).catch((error) => {
+    await lastValueFrom(client.send(`${service}.unhandled`, 1)).catch((error) => {
       if (error.code !== 'NO_RESPONDER' && error.code !== 'TIMED_OUT') throw error;
     });
     return client;

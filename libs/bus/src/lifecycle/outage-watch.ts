@@ -31,16 +31,18 @@ export async function probeServers(engine: BusEngine, service: string): Promise<
 }
 
 /**
- * Keeps the deadline ahead until `done` settles, for as long as `responds` resolves with true. Sends and calls then end by
- * their own timeouts, and an outage still ends them within `FLUSH_MS`.
+ * Keeps the deadline ahead until `done` settles, while `isPending` holds and the servers respond. Sends and calls then
+ * end by their own timeouts, and an outage still ends them within `FLUSH_MS`.
  */
 export async function extendWhileResponding(
   deadline: ShutdownDeadline,
   done: Promise<unknown>,
-  responds: () => Promise<boolean>,
+  { engine, service }: { readonly engine: BusEngine; readonly service: string },
+  isPending = (): boolean => true,
 ): Promise<void> {
   while (!(await deadline.poll(done, 0)) && deadline.remainingMs > 0) {
-    if (deadline.remainingMs < FLUSH_MS && (await responds())) deadline.extend(0);
+    const needsTime = deadline.remainingMs < FLUSH_MS && isPending();
+    if (needsTime && (await probeServers(engine, service)) === undefined) deadline.extend(0);
     await deadline.poll(done, TICK_MS);
   }
 }

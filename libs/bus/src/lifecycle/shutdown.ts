@@ -123,10 +123,8 @@ export class Shutdown {
   }
 
   /** Lets `step` pass the deadline while `isPending` holds and the servers respond. */
-  whileResponding<T>(step: Promise<T>, isPending = (): boolean => true): Promise<T> {
-    const { engine, service, shutdownDeadline: deadline } = this.deps;
-    const responds = async (): Promise<boolean> => isPending() && (await probeServers(engine, service)) === undefined;
-    void extendWhileResponding(deadline, step, responds);
+  whileResponding<T>(step: Promise<T>, isPending?: () => boolean): Promise<T> {
+    void extendWhileResponding(this.deps.shutdownDeadline, step, this.deps, isPending);
     return step;
   }
 

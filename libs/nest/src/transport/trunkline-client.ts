@@ -273,8 +273,8 @@ export class TrunklineClient extends ClientProxy {
     }
     const { service, clock = nodeClock, logger = nestLogger() } = this.#options;
     const emitted = this.#emitted.wait();
-    const responds = async (): Promise<boolean> => (await probeServers(this.#records.engine, service)) === undefined;
-    void extendWhileResponding(deadline, waitAtMost(clock, deadline.deliveryTimeoutMs, emitted), responds);
+    const emittedOrOverdue = waitAtMost(clock, deadline.deliveryTimeoutMs, emitted);
+    void extendWhileResponding(deadline, emittedOrOverdue, { engine: this.#records.engine, service });
     if (!(await deadline.wait(emitted))) {
       logger.warn('shutdown gave up emits at its deadline; they may not have been stored', { emits: this.#emitting });
     }
