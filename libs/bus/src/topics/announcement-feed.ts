@@ -29,7 +29,6 @@ export class AnnouncementFeed {
   #hasFailed = false;
   /** The earliest time from which it has to read the stored announcements. */
   #unreadSinceMs = 0;
-  #oldestMs = Infinity;
 
   /** `intervalMs` is the longest time between two announcements of this process. `effect` is logged if it cannot read. */
   constructor(
@@ -45,11 +44,6 @@ export class AnnouncementFeed {
   /** Whether it has read the stored announcements, and receives the new ones. */
   get isReading(): boolean {
     return this.#isCaughtUp;
-  }
-
-  /** Whether its announcements reach back as far as it looks. */
-  get hasFullHistory(): boolean {
-    return this.#oldestMs <= this.deps.clock.nowMs() - this.#historyMs + silenceMs(this.intervalMs);
   }
 
   /** Starts reading if necessary. Returns a promise only while events should wait for that, and it never rejects. */
@@ -86,21 +80,16 @@ export class AnnouncementFeed {
     const options = { order: 'partition', concurrency: 1, from: 'latest', isQuiet: true, paused: true } as const;
     this.#subscription = await engine.subscribe(
       { ...options, channels: [channel], mode: { kind: 'broadcast' } },
-      async ({ value }) => this.#add(value, clock.nowMs()),
+      async ({ value }) => this.announced.add(value, clock.nowMs()),
     );
     if (this.#closed.signal.aborted) return this.#unsubscribe();
     if (!lacksFeature(engine, 'replay')) {
       const timeMs = Math.max(this.#unreadSinceMs, clock.nowMs() - this.#historyMs);
       for await (const each of readHistory(this.deps, channel, { since: { timeMs } }, this.#closed.signal))
-        this.#add(each.value, Math.min(each.timestampMs, clock.nowMs()));
+        this.announced.add(each.value, Math.min(each.timestampMs, clock.nowMs()));
     }
     this.#isCaughtUp = this.#subscription !== undefined;
     this.#subscription?.resume();
-  }
-
-  #add(record: Uint8Array | null, atMs: number): void {
-    this.#oldestMs = Math.min(this.#oldestMs, atMs);
-    this.announced.add(record, atMs);
   }
 
   #unsubscribe(): void {

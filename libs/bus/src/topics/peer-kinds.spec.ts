@@ -71,7 +71,7 @@ async function stop({ bus }: { readonly bus: Bus }): Promise<void> {
   await world.pass(1_000);
 }
 
-it("reads only its service's reports, also through a deploy and after a restart with a backlog", async () => {
+it("reads only its service's reports through a deploy, and all announcements briefly for a backlog", async () => {
   const old = await start([Created]);
   await publish(Renamed);
   await world.pass(600_000);
@@ -80,8 +80,9 @@ it("reads only its service's reports, also through a deploy and after a restart 
   expect(old.state()).toEqual({ reads: [OWN], isHolding: true, dead: 0 });
   for (const each of [next, old]) await stop(each);
   const restored = await start([Created]);
+  await world.pass(5_000);
   expect(restored.state()).toEqual({ reads: [OWN], isHolding: true, dead: 0 });
-  expect([...old.hasRead(), ...restored.hasRead()]).toEqual([OWN, OWN]);
+  expect([old.hasRead(), restored.hasRead()]).toEqual([[OWN], [OWN, ALL]]);
 });
 
 it('reads all announcements only while a member does not report, and remembers that member afterwards', async () => {
@@ -118,6 +119,23 @@ it('holds the backlog of an earlier release that stopped before it started', asy
   const upgraded = await start([Created]);
   await world.pass(10_000);
   expect(upgraded.state()).toEqual({ reads: [OWN], isHolding: true, dead: 0 });
+});
+
+it('holds the backlog of a member without reports that came and went while it was paused, each time', async () => {
+  const old = await start([Created]);
+  const handler = old.bus.handler('subscribe users')!;
+  for (const dead of [0, 1]) {
+    await world.pass(600_000);
+    handler.pause();
+    const earlier = await start([Created, Deleted], { isDenied: true });
+    earlier.bus.handler('subscribe users')!.pause();
+    await publish(Deleted);
+    await stop(earlier);
+    await world.pass(10_000);
+    handler.resume();
+    await world.pass(10_000);
+    expect(old.state()).toEqual({ reads: [OWN], isHolding: true, dead });
+  }
 });
 
 it("reads all announcements without the rights to its service's channel, and logs no warning", async () => {

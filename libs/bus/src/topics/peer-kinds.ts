@@ -43,7 +43,8 @@ export class PeerKinds {
   readonly #groups = new Map<string, CheckedGroup>();
   readonly #startedMs: number;
   #isActive: boolean;
-  #hasOpenedFleet = false;
+  /** The announcements of all services have been consulted for the events that were published before this time. */
+  #fleetReadMs = -Infinity;
   #review: Timer | undefined;
 
   constructor(private readonly deps: PeerDependencies) {
@@ -114,14 +115,14 @@ export class PeerKinds {
   async #check(group: string, checked: CheckedGroup, event: Delivery): Promise<void> {
     await this.#count(group, checked);
     if (!this.#isActive || (checked.isReported && !this.#mayPredateReports(event))) return;
-    this.#hasOpenedFleet = true;
+    this.#fleetReadMs = this.deps.clock.nowMs();
     this.#review ??= this.#reviewLater();
     await this.#fleet.open();
   }
 
-  /** Whether the event may be meant for an instance of an earlier release that has already left, as in an upgrade. */
+  /** Whether the event may be meant for a member without reports that has already left, as in an upgrade. */
   #mayPredateReports({ timestampMs }: Delivery): boolean {
-    if (this.#hasOpenedFleet || this.#service.hasFullHistory) return false;
+    if (timestampMs <= this.#fleetReadMs) return false;
     return timestampMs < Math.max(this.#startedMs, this.deps.clock.nowMs() - FRESH_EVENT_MS);
   }
 
@@ -144,7 +145,10 @@ export class PeerKinds {
   #reviewLater(): Timer {
     return this.deps.clock.after(REVIEW_MS, async () => {
       const isNeeded = await this.#needsFleet();
-      if (!isNeeded && this.#fleet.isReading) this.#fleet.stop();
+      if (!isNeeded && this.#fleet.isReading) {
+        this.#fleet.stop();
+        this.#fleetReadMs = this.deps.clock.nowMs();
+      }
       this.#review = this.#isActive && isNeeded ? this.#reviewLater() : undefined;
     });
   }
