@@ -133,7 +133,7 @@ export const NIGHTLY = [
     project: 'clusters',
     command: 'npm run test:clusters --',
     specs: ['test/e2e/power-cut/**'],
-    programs: ['redis-server', 'python3-fusepy', 'mkfs.xfs'],
+    programs: ['redis-server', 'python3-fusepy', 'mkfs.xfs', 'ip', 'nft'],
   },
   { name: 'cluster-faults', ...clusters, specs: ['test/e2e/cluster/**'] },
   { name: 'cluster-clients', ...clusters, specs: ['test/{conformance,integration}/**'] },

@@ -65,7 +65,7 @@ const clusters = {
     '<rootDir>/test/e2e/backup/under-load.spec.ts',
     '<rootDir>/test/e2e/cluster/{cluster,clients,disk-full,recovery,services}.spec.ts',
     '<rootDir>/test/e2e/cluster/network/*.spec.ts',
-    '<rootDir>/test/e2e/power-cut/power-cut.spec.ts',
+    '<rootDir>/test/e2e/power-cut/{power-cut,mixed-faults}.spec.ts',
   ],
   testPathIgnorePatterns: [],
 };

@@ -1,4 +1,5 @@
-// The load of `power-cut.spec.ts`: events, jobs and calls. It writes what happens to a journal outside the mock disk.
+// The load of this folder's specs: events, jobs and calls. It writes what happens to a journal outside the mock disk.
+// Each sender pauses for the last argument, in milliseconds; with `never`, the process only handles messages.
 // On SIGUSR2 it stops sending, adds what the server has stored to the journal, and prints `done`.
 import { appendFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -9,7 +10,7 @@ import { redis } from '@trunkline/engine-redis';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 
 const KEYS = ['a', 'b', 'c', 'd'];
-const [journal, engineName, engineOptions] = process.argv.slice(2);
+const [journal, engineName, engineOptions, pause = '50'] = process.argv.slice(2);
 const Events = topic('events', json(), { partitions: 2 });
 const Jobs = queue('jobs', json(), { tracked: true, keepFinishedCount: 1_000_000 });
 const Echo = call('echo', { request: json(), reply: json() });
@@ -32,14 +33,17 @@ await bus.start();
 
 const SENDS = {
   event: (payload, key) => bus.publish(Events, payload, { key }),
-  call: (payload) => bus.request(Echo, payload, { timeoutMs: 2_000 }),
+  async call(payload) {
+    const reply = await bus.request(Echo, payload, { timeoutMs: 2_000 });
+    if (reply !== payload.id) note('misdirected', payload.id);
+  },
   async job(payload, key) {
     await bus.enqueue(Jobs, payload, { id: payload.id, key });
     const result = bus.job(Jobs, payload.id).result({ timeoutMs: 10_000 });
     result.then(() => note('finished', payload.id)).catch(() => {});
   },
 };
-let isSending = true;
+let isSending = pause !== 'never';
 
 async function send(pattern, key) {
   for (let number = 0; isSending; number++) {
@@ -47,7 +51,7 @@ async function send(pattern, key) {
     // Payloads of up to several sectors can be torn.
     const sending = SENDS[pattern]({ id, filler: 'x'.repeat(Math.random() * 3_000) }, key);
     await sending.then(() => note('acknowledged', id)).catch(() => {});
-    await sleep(50);
+    await sleep(Number(pause));
   }
 }
 

@@ -12,6 +12,7 @@ it.each([
   ['ran 1, stored 1, stored 1', ['stored twice: job-a-1']],
   ['ran 1, finished 1, ran 1, stored 1', ['ran after its result: job-a-1']],
   ['acknowledged 1, acknowledged 2, ran 2, ran 1, stored 1, stored 2', ['out of order: job-a-2']],
+  ['misdirected 1', ["got another call's reply: job-a-1"]],
 ])('checks the journal "%s"', (steps, anomalies) => {
   expect(findAnomalies(journalOf(steps), () => false)).toEqual(anomalies);
 });

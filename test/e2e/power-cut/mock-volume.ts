@@ -18,7 +18,15 @@ export interface Survival {
 
 /** Debian installs fusepy into its own Python, which may not be the first one on the PATH. */
 const PYTHON = '/usr/bin/python3';
-const SIZE_BYTES = 512 * 1024 * 1024;
+/** Only the parts that are written take memory. */
+const SIZE_BYTES = 2 * 1024 ** 3;
+export const SURVIVALS: readonly Survival[] = [
+  { pieceBytes: 512, percent: 50 },
+  { pieceBytes: 512, percent: 90 },
+  { pieceBytes: 4_096, percent: 50 },
+  { pieceBytes: 4_096, percent: 0 },
+  { pieceBytes: 4_096, percent: 100 },
+];
 const FORMAT_OPTIONS = {
   ext4: ['-q', '-F', '-b', '4096', '-E', 'nodiscard,assume_storage_prezeroed=1'],
   xfs: ['-q', '-f', '-K'],

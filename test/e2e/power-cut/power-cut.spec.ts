@@ -2,42 +2,22 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterEach, expect, it } from '@jest/globals';
+import { expect, it } from '@jest/globals';
 import { type TestProcess, describeUnless, itUnless, startProcess, until, whyLeftOut } from '@trunkline/testing';
 import { seededRandom } from '../cluster/random.js';
-import { findAnomalies, readJournal, streamOf } from './journal.js';
-import { type FileSystem, MockVolume, type Survival, mockVolumesUnavailableReason } from './mock-volume.js';
+import { useCleanups } from './cleanups.js';
+import { Journal, findAnomalies } from './journal.js';
+import { type FileSystem, MockVolume, SURVIVALS, type Survival, mockVolumesUnavailableReason } from './mock-volume.js';
 import { type CreateSystem, brokers, embeddedBroker, redis } from './systems.js';
 
 const CUTS = Number(process.env['CUTS'] ?? 10);
 const SEED = Number(process.env['SEED'] ?? Date.now() % 1_000_000);
 const TIMEOUT_MS = 180_000 + CUTS * 60_000;
-/** Events, jobs and calls, each with four keys. */
-const STREAMS = 12;
 /** Redis with `everysec` delays a write by up to two seconds while a sync is running. */
 const UNSYNCED_MS = 3_000;
-const SURVIVALS: readonly Survival[] = [
-  { pieceBytes: 512, percent: 50 },
-  { pieceBytes: 512, percent: 90 },
-  { pieceBytes: 4_096, percent: 50 },
-  { pieceBytes: 4_096, percent: 0 },
-  { pieceBytes: 4_096, percent: 100 },
-];
-
-/** The limit is less than `leaseMs`, so a job that blocks its key fails the run. */
-async function finish(app: TestProcess): Promise<void> {
-  app.child.kill('SIGUSR2');
-  await until('every job has finished', () => app.lines.includes('done'), 45_000);
-}
 
 describeUnless(mockVolumesUnavailableReason(), `${CUTS} power cuts under load, with SEED=${SEED}`, () => {
-  const cleanups: (() => unknown)[] = [];
-  afterEach(async () => {
-    const failures: unknown[] = [];
-    for (const cleanup of cleanups.splice(0).toReversed())
-      await (async () => cleanup())().catch((reason: unknown) => failures.push(reason));
-    expect(failures).toEqual([]);
-  }, 120_000);
+  const cleanups = useCleanups();
 
   /** Starts a node on a volume of each type, and an app. */
   async function start(create: CreateSystem, types: readonly FileSystem[]) {
@@ -65,40 +45,29 @@ describeUnless(mockVolumesUnavailableReason(), `${CUTS} power cuts under load, w
       await Promise.all(nodes.map((node) => system.start(node)));
       if (system.isEmbedded) app = await startApp();
     };
-    return { cut, cutTimes, app: () => app, journal: () => readJournal(path) };
+    return { cut, cutTimes, app: () => app, journal: new Journal(path) };
   }
 
   async function run(create: CreateSystem, types: readonly FileSystem[], cuts = CUTS) {
     const { cut, cutTimes, app, journal } = await start(create, types);
     const random = seededRandom(SEED);
-    const waitForProgress = async () => {
-      const sinceMs = Date.now();
-      const recent = () => journal().filter(({ type, atMs }) => type === 'acknowledged' && atMs > sinceMs);
-      await until(
-        'every sender makes progress',
-        async () => (await sleep(200), new Set(recent().map(({ id }) => streamOf(id))).size === STREAMS),
-        60_000,
-      );
-    };
     for (let count = 0; count < cuts; count++) {
-      await waitForProgress();
+      await journal.waitForProgress();
       await sleep(500 + random(4_000));
       // All nodes first, and then fewer.
       const first = random(types.length);
       const nodes = types.map((_, at) => (first + at) % types.length).slice(count % types.length);
       await cut(nodes, SURVIVALS[random(SURVIVALS.length)]!);
     }
-    await waitForProgress();
-    await finish(app());
-    const hasCaughtUp = () => !findAnomalies(journal(), () => true).some((line) => line.startsWith('skipped'));
-    await until('the subscriber has caught up', hasCaughtUp, 45_000).catch(() => {}); // The checker names the events.
-    const entries = journal();
-    console.log(`${cuts} cuts, ${entries.filter(({ type }) => type === 'acknowledged').length} acknowledged sends`);
+    await journal.waitForProgress();
+    await journal.finish(app());
+    const entries = journal.read();
+    console.log(`${cuts} cuts, ${journal.ids('acknowledged').length} acknowledged sends`);
     const isNearCut = (atMs: number) => cutTimes.some((cutMs) => atMs > cutMs - UNSYNCED_MS && atMs < cutMs + 500);
     return {
       anomalies: findAnomalies(entries, () => false).slice(0, 20),
       beyondLastSeconds: findAnomalies(entries, isNearCut).slice(0, 20),
-      warnings: entries.flatMap(({ type, id }) => (type === 'warning' ? [id] : [])).join('\n'),
+      warnings: journal.ids('warning').join('\n'),
     };
   }
 
@@ -116,11 +85,10 @@ describeUnless(mockVolumesUnavailableReason(), `${CUTS} power cuts under load, w
     'are detected as a loss with a broker that does not sync',
     async () => {
       const { cut, app, journal } = await start(brokers({ flush: 'os' }), ['ext4']);
-      const acknowledged = () => journal().filter(({ type }) => type === 'acknowledged').length;
-      await until('sends are acknowledged', () => acknowledged() > 200);
+      await until('sends are acknowledged', () => journal.ids('acknowledged').length > 200);
       await cut([0], { pieceBytes: 4_096, percent: 0 });
-      await finish(app());
-      expect(findAnomalies(journal(), () => false)).toContainEqual(expect.stringContaining('lost: event'));
+      await journal.finish(app());
+      expect(findAnomalies(journal.read(), () => false)).toContainEqual(expect.stringContaining('lost: event'));
     },
     TIMEOUT_MS,
   );

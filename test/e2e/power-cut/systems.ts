@@ -56,20 +56,23 @@ export function brokers(settings: Settings = {}): CreateSystem {
   };
 }
 
+/** Starts Redis. If it rejects its log, repairs that as the manual describes. */
+export async function startRepairing(dir: string, start: () => Promise<void>): Promise<void> {
+  await start().catch((reason: unknown) => {
+    if (!String(reason).includes('Bad file format reading the append only file')) throw reason;
+    spawnSync('redis-check-aof', ['--fix', 'appendonlydir/appendonly.aof.manifest'], { cwd: dir, input: 'y\n' });
+    console.log('Redis rejected its log, which redis-check-aof has repaired');
+    return start();
+  });
+}
+
 export function redis(appendfsync: 'always' | 'everysec'): CreateSystem {
   return async ([dir]) => {
     const server = await startRedis('--dir', dir!, '--appendfsync', appendfsync);
     await server.kill();
     return {
       engine: ['redis', { url: server.url }],
-      // The repair is the one that the manual describes.
-      start: () =>
-        server.start().catch((reason: unknown) => {
-          if (!String(reason).includes('Bad file format reading the append only file')) throw reason;
-          spawnSync('redis-check-aof', ['--fix', 'appendonlydir/appendonly.aof.manifest'], { cwd: dir, input: 'y\n' });
-          console.log('Redis rejected its log, which redis-check-aof has repaired');
-          return server.start();
-        }),
+      start: () => startRepairing(dir!, () => server.start()),
       kill: () => server.kill(),
       close: () => server.close(),
     };

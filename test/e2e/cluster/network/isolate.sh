@@ -9,7 +9,7 @@ PATH=$PATH:/usr/sbin:/sbin
 unavailable_reason() {
   [ "$(uname)" = Linux ] || { echo 'network namespaces need Linux'; return; }
   [ "$(id -u)" = 0 ] || { echo 'network namespaces need root'; return; }
-  for tool in ip nft unshare setpriv; do
+  for tool in ip nft unshare nsenter setpriv; do
     command -v $tool >/dev/null || { echo "$tool is missing: install iproute2, nftables and util-linux"; return; }
   done
   output=$($namespaces sh -ec 'ip link add probe type bridge; ip link add type veth; nft add table ip probe' 2>&1) ||

@@ -10,6 +10,8 @@ export interface Drop {
   readonly from?: Host;
   /** The destination port. Default: all. */
   readonly port?: number;
+  /** The share of the packets, chosen at random. Default: 100. */
+  readonly percent?: number;
 }
 
 const CLIENT_HOST = 100;
@@ -54,15 +56,17 @@ export class Network {
 
   /** The command line that runs `command` on a host. The process keeps its id. */
   commandOn(host: Host, command: readonly string[]): string[] {
-    return host === 'client' ? [...command] : ['ip', 'netns', 'exec', this.#namespace(host), ...command];
+    // `ip netns exec` would copy the mounts, so that one node could keep another's volume from being unmounted.
+    return host === 'client' ? [...command] : ['nsenter', `--net=/run/netns/${this.#namespace(host)}`, ...command];
   }
 
   drop(drops: readonly Drop[]): void {
     for (const host of new Set(drops.map(({ to }) => to))) {
       const own = drops.filter(({ to }) => to === host);
-      const rules = own.map(({ from, port }) => {
+      const rules = own.map(({ from, port, percent }) => {
         const source = from === undefined ? `!= ${this.address(host)}` : this.address(from);
-        return `iifname != "lo" ip saddr ${source} ${port === undefined ? '' : `tcp dport ${port}`} drop`;
+        const share = percent === undefined ? '' : `numgen random mod 100 < ${percent}`;
+        return `iifname != "lo" ip saddr ${source} ${port === undefined ? '' : `tcp dport ${port}`} ${share} drop`;
       });
       const chain = ['chain input {', 'type filter hook input priority 0;', ...rules, '}'];
       this.#run(host, 'nft -f -', [`table ip ${this.#name} {`, ...chain, '}']);

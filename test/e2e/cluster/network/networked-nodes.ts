@@ -19,6 +19,8 @@ export interface NetworkedNodesOptions {
   readonly kafkaJars?: string | undefined;
   /** Whether the controllers use the client listener, which only Trunkline allows. */
   readonly sharedPort?: boolean;
+  /** The nodes' data directories. Default: temporary ones. */
+  readonly dataDirs?: readonly string[];
   readonly settings?: Readonly<Record<string, string>>;
 }
 
@@ -49,6 +51,10 @@ export class NetworkedNodes extends NodeProcesses implements Nodes {
 
   get bootstrap(): string {
     return this.ids.map((id) => `${this.network.address(id)}:${CLIENT_PORT}`).join(',');
+  }
+
+  override dataDir(id: number): string {
+    return this.options.dataDirs?.[id - 1] ?? super.dataDir(id);
   }
 
   /** Resolves when the node responds to clients. */
