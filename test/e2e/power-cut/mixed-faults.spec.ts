@@ -79,7 +79,8 @@ describeUnless(unavailable, `${MINUTES} minutes of mixed faults, with SEED=${SEE
     console.log(summary.join('\n'));
     return [
       ...findAnomalies(journal.read(), () => false),
-      ...journal.ids('warning').filter((text) => text.includes('lost data')),
+      // Only the topics of calls do not sync.
+      ...journal.ids('warning').filter((text) => /lost data|(events|jobs)\S* has lost/.test(text)),
       ...apps.flatMap(({ child, lines }) => (child.exitCode === null ? [] : [`an app exited: ${lines.join('\n')}`])),
     ].slice(0, 20);
   }
