@@ -14,16 +14,18 @@ async function reservePorts() {
 
 class TrunklineNodes extends NodeProcesses {
   name = 'Trunkline';
-  ids = IDS;
   #settings;
   #program;
 
-  constructor(ports, settings, program) {
+  constructor(ports, settings, program, ids) {
     super();
+    this.ids = ids;
     this.ports = ports;
+    this.#program = program;
+    this.#settings = settings;
+    if (ids.length === 1) return;
     const voters = votersOf(IDS, (id) => `127.0.0.1:${this.port(id)}`);
     this.#settings = { 'controller.quorum.voters': voters, ...THREE_REPLICAS, ...settings };
-    this.#program = program;
     const clusterId = newClusterId();
     for (const id of IDS) this.formatBroker(id, clusterId, program);
   }
@@ -31,14 +33,15 @@ class TrunklineNodes extends NodeProcesses {
   port = (id) => this.ports.get(id);
   pid = (id) => this.process(id).child.pid;
 
-  async start(ids = IDS) {
+  async start(ids = this.ids) {
     const startOne = (id) => this.startBroker(id, this.port(id), { 'node.id': id, ...this.#settings }, this.#program);
     await Promise.all(ids.map(startOne));
   }
 }
 
-/** Formats the nodes without starting them. */
-export const trunklineNodes = async (settings, program) => new TrunklineNodes(await reservePorts(), settings, program);
+/** Formats the nodes without starting them. With the `ids` `[1]`, it is a single broker. */
+export const trunklineNodes = async (settings, program, ids = IDS) =>
+  new TrunklineNodes(await reservePorts(), settings, program, ids);
 
 async function apacheKafkaNodes() {
   const ports = await reservePorts();

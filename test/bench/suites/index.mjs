@@ -24,6 +24,7 @@ import { meteredRedisSuite } from './metered-redis.mjs';
 import { networkSuite } from './network.mjs';
 import { outboxSuite } from './outbox.mjs';
 import { jobLatencySuite } from './job-latency.mjs';
+import { recoveryCostSuite } from './recovery-cost.mjs';
 import { redisCommandsSuite } from './redis-commands.mjs';
 import { redisInstructionsSuite } from './redis-instructions.mjs';
 import { releaseSuite } from './release.mjs';
@@ -102,6 +103,7 @@ export const suites = {
   release: releaseSuite,
   'cloud-disk': cloudDiskSuite,
   'local-disk': localDiskSuite,
+  'recovery-cost': recoveryCostSuite,
   'job-latency': jobLatencySuite,
   'timed-jobs': timedJobsSuite,
   'empty-jobs': emptyJobsSuite,
