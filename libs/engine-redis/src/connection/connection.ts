@@ -22,8 +22,9 @@ export interface Replication {
 }
 
 /**
- * A connection that reconnects by itself (in a cluster, one per node). Commands are never resent: those in flight
- * during a disconnect reject, and the caller decides whether a retry is safe.
+ * A connection that reconnects by itself (in a cluster, one per node). Commands that are in flight during a disconnect
+ * reject, and the caller decides whether a retry is safe. On Redis Cluster, however, ioredis resends them, so a command
+ * may run twice.
  */
 export class Connection {
   readonly client: Redis | Cluster;
