@@ -3,7 +3,7 @@ import type { SimDisk } from '@trunkline/testing';
 import { DATA_DIR, segmentPaths, splitBatches } from './segment-files.js';
 
 /** The ways in which one copy of a partition can be damaged. */
-export const DAMAGES = ['short', 'old', 'missing', 'unreadable'] as const;
+export const DAMAGES = ['short', 'old', 'missing', 'unreadable', 'without its first segment'] as const;
 export type Damage = (typeof DAMAGES)[number];
 
 /** The files of a partition's directory, by name. */
@@ -23,6 +23,10 @@ export async function damageCopy(
 ): Promise<void> {
   const dir = `${DATA_DIR}/${partition}`;
   if (damage === 'unreadable') return await overwrite(disk, `${dir}/recovery-point-offset-checkpoint`, utf8('noise'));
+  if (damage === 'without its first segment') {
+    await disk.remove(segmentPaths(disk, partition)[0]!);
+    return await disk.syncDir(dir);
+  }
   if (damage === 'short') {
     const path = segmentPaths(disk, partition).findLast((each) => splitBatches(disk.peek(each)).length > 0);
     if (path === undefined) return;

@@ -2,17 +2,19 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
 import type { ClusterNode } from './cluster/node.js';
 import { ProbedCluster } from './cluster/probed-cluster.js';
-import { DATA_DIR, storedBatches } from './segment-files.js';
+import { DATA_DIR, segmentPaths, storedBatches } from './segment-files.js';
 import { copyPartitionFiles, type Damage, damageCopy, DAMAGES, type PartitionFiles } from './damaged-copies.js';
 
 const INDEXES = [0, 1, 2];
 const TEST_MS = 60_000;
+const SMALL_SEGMENTS = { 'log.index.interval.bytes': '1', 'log.index.size.max.bytes': '24' };
 let cluster: ProbedCluster;
 let earlier: PartitionFiles[];
 afterEach(() => cluster.close());
 
 const endsAt = ({ broker }: ClusterNode) =>
   INDEXES.map((at) => broker?.components.replicas.partition('t', at)?.log.endOffset);
+const recordCountsAt = ({ disk }: ClusterNode) => INDEXES.map((at) => storedBatches(disk, `t-${at}`).length);
 const leaders = () => cluster.partitions().map(({ leader }) => leader);
 const warnings = () => cluster.sim.warnings.join('\n');
 
@@ -29,6 +31,12 @@ async function stopAll(how: 'a crash' | 'a clean stop'): Promise<void> {
 
 async function damage(node: ClusterNode, index: number, kind: Damage): Promise<void> {
   await cluster.sim.settle('the damage', damageCopy(node.disk, `t-${index}`, kind, earlier[index]!), 10_000);
+}
+
+async function removeSegment({ disk }: ClusterNode, index: number, position: number): Promise<void> {
+  const paths = segmentPaths(disk, `t-${index}`);
+  expect(paths.length).toBeGreaterThan(position + 1);
+  await cluster.sim.settle('the removal', disk.remove(paths[position]!), 1_000);
 }
 
 async function untilInSync(): Promise<void> {
@@ -50,6 +58,55 @@ describe.each(['a crash', 'a clean stop'] as const)('after %s of all nodes', (ho
       await untilInSync();
       expect(cluster.nodes.map(endsAt)).toEqual([committed, committed, committed]);
       expect(warnings()).not.toContain('may be lost');
+    },
+    TEST_MS,
+  );
+
+  it.each([
+    ['oldest', 0],
+    ['second', 1],
+  ])(
+    'a copy without its %s segment is replicated again',
+    async (_, position) => {
+      await start(SMALL_SEGMENTS);
+      await cluster.longestStallMs(3_000);
+      const committed = endsAt(cluster.first);
+      await stopAll(how);
+      for (const at of INDEXES) await removeSegment(cluster.nodes[at]!, at, position);
+      await cluster.startNodes(cluster.nodes);
+      await untilInSync();
+      expect(cluster.nodes.map(recordCountsAt)).toEqual([committed, committed, committed]);
+      expect(warnings()).not.toContain('may be lost');
+    },
+    TEST_MS,
+  );
+
+  it(
+    'a partition whose copies all lack their oldest segment continues, and the loss is reported',
+    async () => {
+      await start(SMALL_SEGMENTS);
+      await cluster.longestStallMs(3_000);
+      const committed = endsAt(cluster.first);
+      await stopAll(how);
+      for (const node of cluster.nodes) await removeSegment(node, 0, 0);
+      await cluster.startNodes(cluster.nodes);
+      await untilInSync();
+      expect(cluster.nodes.map(endsAt)).toEqual([committed, committed, committed]);
+      expect(warnings()).toContain('committed records of 1 partition may be lost');
+    },
+    TEST_MS,
+  );
+
+  it(
+    'segments that retention has deleted are not damage',
+    async () => {
+      await start({ ...SMALL_SEGMENTS, 'log.retention.bytes': '400', 'log.retention.check.interval.ms': '500' });
+      await cluster.longestStallMs(3_000);
+      await stopAll(how);
+      await cluster.startNodes(cluster.nodes);
+      await untilInSync();
+      expect(cluster.first.broker!.components.replicas.mustFind('t', 0).log.startOffset).toBeGreaterThan(0);
+      expect(warnings()).not.toMatch(/missing|lost|replicated again/);
     },
     TEST_MS,
   );
@@ -104,6 +161,59 @@ describe.each(['a crash', 'a clean stop'] as const)('after %s of all nodes', (ho
       await cluster.sim.run(200);
       expect(leaders()).not.toContain(-1);
       expect(warnings()).not.toMatch(/missing|lost/);
+    },
+    TEST_MS,
+  );
+});
+
+it(
+  'a node that restarts alone without its oldest segment replicates the log again',
+  async () => {
+    await start(SMALL_SEGMENTS);
+    await cluster.longestStallMs(3_000);
+    const committed = endsAt(cluster.first);
+    await cluster.sim.settle('the shutdown', cluster.first.stop(), 30_000);
+    for (const at of INDEXES) await removeSegment(cluster.first, at, 0);
+    await cluster.startNodes([cluster.first]);
+    await untilInSync();
+    expect(recordCountsAt(cluster.first)).toEqual(committed);
+  },
+  TEST_MS,
+);
+
+describe.each(['short', 'missing'] as const)('if one of the two copies of a recent commit is %s', (kind) => {
+  it.each([0, 2])(
+    'a stale replica with a later epoch does not lead (damaged node at position %i)',
+    async (position) => {
+      await start();
+      const [first, stale, third] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
+      const replica = ({ broker }: ClusterNode) => broker!.components.replicas.mustFind('t', 0);
+      // The first leader's last batch reaches only the third node, and the second leader's reaches no other node.
+      cluster.blockPort([stale], [first], 'broker');
+      cluster.blockPort([third], [stale], 'broker');
+      await cluster.sim.run(600); // The fetches that were waiting expire.
+      for (const leader of [first, stale]) {
+        while (!replica(leader).isLeader) await cluster.sim.run(10);
+        await cluster.sim.run(100);
+        cluster.produce(leader, 0, 100).catch(() => {});
+        await cluster.sim.run(100);
+        leader.kill();
+      }
+      cluster.heal();
+      await cluster.startNodes([first]);
+      while (replica(third).highWatermark < replica(first).log.endOffset || cluster.partitions()[0]!.isr.length < 2)
+        await cluster.sim.run(10);
+      const batchesAt = ({ disk }: ClusterNode) => storedBatches(disk, 't-0').map(({ bytes }) => [...bytes]);
+      const committed = batchesAt(third);
+      expect(batchesAt(stale)).toHaveLength(committed.length);
+      expect(batchesAt(stale)).not.toEqual(committed);
+
+      await stopAll('a crash');
+      await damage(cluster.nodes[position]!, 0, kind);
+      await cluster.startNodes(cluster.nodes);
+      await untilInSync();
+      expect(cluster.nodes.map(batchesAt)).toEqual([committed, committed, committed]);
+      expect(warnings()).not.toContain('may be lost');
     },
     TEST_MS,
   );

@@ -47,6 +47,8 @@ export interface Log {
   readonly transactions?: LogTransactions;
   /** Whether a read has found damaged records that are still in the log. */
   readonly isDamaged?: boolean;
+  /** Whether the log was opened without its oldest segments, although it had not deleted them. */
+  readonly hasLostStart?: boolean;
   /** See {@link setCopyEpoch}. */
   readonly copyEpoch?: Epoch | undefined;
   /** Called whenever a read finds damaged records. One listener. */

@@ -342,8 +342,12 @@ export class ClusterModel {
     const minIsr = this.#minIsr(topic, partition);
     invariant(isr.length < minIsr || elr.length === 0, `${where}the ELR is empty if the ISR is large enough to commit`);
     invariant(
-      (leader === -1) === (lastKnownElr.length === 1),
-      `${where}the last leader is recorded exactly when there is no leader`,
+      leader === -1 ? lastKnownElr.length > 0 : (lastKnownElr[0] ?? leader) === leader,
+      `${where}the last known ELR starts with the latest leader`,
+    );
+    invariant(
+      isr.length < minIsr || lastKnownElr.length === 0,
+      `${where}the last known ELR is empty if the ISR is large enough to commit`,
     );
     invariant(
       [...addingReplicas, ...removingReplicas].every(isIn),

@@ -119,6 +119,7 @@ export class DataPath {
       knownWatermark: (identity) => directories.knownWatermark(identity),
       knownEnd: (identity) => directories.knownEnd(identity),
       wasUnsynced: (topicId) => this.unsyncedTopics?.has(topicId) === true,
+      requestEpoch: config.cluster.isAlone ? (identity) => this.#requestEpoch(identity) : undefined,
     });
     this.replicas = new ReplicaManager({
       nodeId,
@@ -214,7 +215,20 @@ export class DataPath {
       const { replicas = [] } = metadata.image.topics.byId(identity.topicId)?.partitions[identity.partition] ?? {};
       return fault !== 'shortage' && replicas.length > 1 ? [identity] : [];
     });
-    return [...this.#lostRecords.report(missing), ...unreadable];
+    const withoutStart = [...this.replicas.partitions()]
+      .filter(({ log, isReplicated }) => log.hasLostStart === true && isReplicated)
+      .map(({ topic, topicId, index }) => ({ topic, topicId, partition: index }));
+    return [...this.#lostRecords.report(missing), ...unreadable, ...withoutStart];
+  }
+
+  /** Nothing may wait for the result, because a metadata change can itself be waiting for the log to open. */
+  #requestEpoch({ topic, topicId, partition }: LogIdentity): void {
+    const { metadata, config, logger } = this.options;
+    metadata
+      .submit((controller) => controller.startNewEpoch(config.nodeId, topicId, partition))
+      .catch((reason: unknown) => {
+        logger.error(`${topic}-${partition} stays offline until the broker restarts: ${asError(reason).message}`);
+      });
   }
 
   /** Starts checkpointing the high watermarks of a single node. In a cluster, {@link replicate} does that. */

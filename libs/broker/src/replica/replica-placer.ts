@@ -95,13 +95,22 @@ export class ReplicaPlacer {
    * followers truncate the records that they received from it and that it could not write.
    */
   async #retire(partition: Partition, current: PartitionImage): Promise<OfflineReplica | undefined> {
-    if (current.leaderEpoch <= partition.leaderEpoch) return undefined;
-    const isReplaced = this.#approved.delete(partition) && isDispensable(current, this.options.nodeId);
-    const failure = logFaultOf(partition.ended) === undefined ? undefined : partition.ended?.cause;
-    const reason = isReplaced ? new DamagedLog('a read found damaged records') : failure;
+    const reason = this.#reasonToRetire(partition, current);
     if (reason === undefined) return undefined;
     await partition.leave();
     return offlineReplica(reason, { durableEnd: partition.log.durableEnd, highWatermark: partition.highWatermark });
+  }
+
+  #reasonToRetire(partition: Partition, current: PartitionImage): unknown {
+    const isNewEpoch = current.leaderEpoch > partition.leaderEpoch;
+    const mayReplace = isDispensable(current, this.options.nodeId);
+    // A replica that was held has not fetched in the current epoch.
+    const startsFollowing = !this.isHeld && (isNewEpoch || partition.leader === NO_LEADER);
+    if (partition.log.hasLostStart === true && startsFollowing && mayReplace)
+      return new DamagedLog('its oldest segments have vanished');
+    if (!isNewEpoch) return undefined;
+    if (this.#approved.delete(partition) && mayReplace) return new DamagedLog('a read found damaged records');
+    return logFaultOf(partition.ended) === undefined ? undefined : partition.ended?.cause;
   }
 
   async #open(

@@ -84,6 +84,9 @@ export class MovableLog implements Log {
   get isDamaged(): boolean {
     return this.current.isDamaged;
   }
+  get hasLostStart(): boolean {
+    return this.#current.hasLostStart;
+  }
   get sizeBytes(): number {
     return this.#current.sizeBytes;
   }

@@ -38,6 +38,8 @@ export class PartitionLog implements Log {
   onExpired: ((segments: readonly ExpiredSegment[]) => void) | undefined;
   readonly compaction: LogCompaction;
   #startOffset: Offset;
+  /** The start offset with which the log was opened, if the segments before it had vanished. */
+  readonly #startAfterLoss: Offset | undefined;
   #endOffset: Offset;
   #config: LogConfig;
   /** The reason why appends are not accepted, if any. */
@@ -61,6 +63,7 @@ export class PartitionLog implements Log {
     this.#config = options.config;
     this.#chain = new SegmentChain(options, options.dir, loaded.segments);
     this.#startOffset = loaded.startOffset;
+    this.#startAfterLoss = loaded.hasLostStart ? loaded.startOffset : undefined;
     this.#endOffset = loaded.endOffset;
     this.#checkpoints = new LogCheckpoints(options, loaded.epochs, loaded.recoveryPoint, loaded.copyEpoch);
     this.#epochs = loaded.epochs;
@@ -147,6 +150,9 @@ export class PartitionLog implements Log {
   }
   get isDamaged(): boolean {
     return this.#reader.foundDamageFrom(this.#startOffset);
+  }
+  get hasLostStart(): boolean {
+    return this.#startOffset === this.#startAfterLoss;
   }
   /** Everything below this offset is known to be durable, so damage there is never treated as a torn tail. */
   get recoveryPoint(): Offset {

@@ -49,6 +49,8 @@ export interface LoadedLog {
   readonly epochs: EpochCache;
   readonly producers: ProducerState;
   readonly startOffset: Offset;
+  /** Whether `startOffset` is above the stored one, because the oldest segments have vanished. */
+  readonly hasLostStart: boolean;
   readonly endOffset: Offset;
   readonly recoveryPoint: Offset;
   /** The indexes, the producer snapshot and the recovery point on disk describe the log up to its end. */
@@ -115,7 +117,8 @@ class LogLoader {
     this.#epochs.truncateStart(startOffset);
     const cleaned = await this.#readCleaned(segments[0]!, end);
     // Retention stores the start offset before it removes a segment, so something else has removed these.
-    if (startOffset > this.#startOffset) {
+    const hasLostStart = startOffset > this.#startOffset;
+    if (hasLostStart) {
       const range = `offsets ${this.#startOffset} to ${startOffset - 1} of ${this.#partitionName}`;
       this.options.logger.warn(`${range} are missing: their segments have vanished from ${this.#dir}`);
     }
@@ -124,6 +127,7 @@ class LogLoader {
       epochs: this.#epochs,
       producers: this.#producers,
       startOffset,
+      hasLostStart,
       endOffset: end,
       recoveryPoint: offset(this.#recoveryPoint),
       isCheckpointed: this.#hasCleanTail && end === endOffset,

@@ -187,14 +187,14 @@ describe('a controller of several brokers', () => {
        register-broker 1 epoch 14 rack null fenced
        response brokerEpoch 14
      > register 2
-       partition-change orders-0 elr none
+       partition-change orders-0 elr none last leader 1,2
        register-broker 2 epoch 16 rack null fenced
        response brokerEpoch 16
      > heartbeat 2
        broker-registration-change 2 unfenced
        response isCaughtUp
      > show orders-0
-       orders-0 leader none e1.4 replicas 1,2 isr none last leader 1
+       orders-0 leader none e1.4 replicas 1,2 isr none last leader 1,2
      > elect preferred orders-0
        response PREFERRED_LEADER_NOT_AVAILABLE: broker 1 is not online and in sync
      > heartbeat 1

@@ -41,7 +41,7 @@ import { enableAutomaticFeatures, updateFeatures, type FeatureUpdate, type Featu
 import { Features } from './features.js';
 import type { ConfigResource, TopicImage } from '../image/image.js';
 import { withoutElr } from '../image/record-conversions.js';
-import { checkMinIsrChange } from './partitions/min-isr-changes.js';
+import { checkMinIsrChange, clearLastKnownElrs } from './partitions/min-isr-changes.js';
 import type { ReplicationState } from './partitions/partition-change-set.js';
 import { ProducerIds, type ProducerIdBlock } from './producer-ids.js';
 import { alterReassignments, type AlterReassignments, type ReassignmentOutcome } from './partitions/reassignments.js';
@@ -261,6 +261,11 @@ export class Controller implements ReplicatedState<MetadataRecord> {
     return this.#brokerControl.beginShutdown(id, brokerEpoch);
   }
 
+  /** Starts a new leader epoch in a partition of a single node that has found a loss after its registration. */
+  startNewEpoch(id: NodeId, topicId: Uuid, partition: number): Decision<MetadataRecord, void> {
+    return this.#brokerControl.startNewEpoch(id, topicId, partition);
+  }
+
   /**
    * Handles a heartbeat. The broker is unfenced once it has applied its own registration, and may ask to be fenced or
    * to shut down. In a controlled shutdown its partitions get new leaders first, and it may exit once all other brokers
@@ -403,7 +408,8 @@ export class Controller implements ReplicatedState<MetadataRecord> {
     const isAffected = ({ partitions }: TopicImage): boolean => partitions.some((item) => withoutElr(item) !== item);
     return names.flatMap((topicName): readonly MetadataRecord[] => {
       const topics = [...this.#topics].filter(({ name }) => topicName === '' || name === topicName);
-      return topics.some(isAffected) ? [{ kind: 'clear-elr', topicName }] : [];
+      const cleared = topics.some(isAffected) ? [{ kind: 'clear-elr', topicName } as const] : [];
+      return [...cleared, ...topics.flatMap(clearLastKnownElrs)];
     });
   }
 

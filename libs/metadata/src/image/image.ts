@@ -24,7 +24,10 @@ export interface PartitionImage {
   readonly directories: readonly Uuid[];
   /** Eligible leader replicas (KIP-966): replicas outside the ISR that have every committed record. */
   readonly elr: readonly NodeId[];
-  /** The last leader of a partition that currently has none. */
+  /**
+   * The latest leader, then the replicas that only a crash has removed from the ISR or the ELR since the last possible
+   * commit. Empty while there is a leader and no such replica.
+   */
   readonly lastKnownElr: readonly NodeId[];
 }
 

@@ -2,7 +2,7 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, truncateSync } from 'node:fs
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { type Logger, silentLogger } from '@trunkline/kernel';
+import { type Logger, offset, silentLogger } from '@trunkline/kernel';
 import { OffsetCommit, OffsetFetch } from '@trunkline/protocol';
 import { batchSizeAt } from '@trunkline/records';
 import { startTestBroker, type TestBroker, until } from '@trunkline/testing';
@@ -72,6 +72,19 @@ describe('a single broker', () => {
       epochs.push(replica().leaderEpoch);
     }
     expect(epochs).toEqual([0, 0, 1, 1, 2]);
+  });
+
+  it('starts a new leader epoch before it serves a log in which it finds a loss after its start', async () => {
+    await start({ 'trunkline.log.lazy.open.threshold': '1' });
+    await restart('a clean stop', (dataDir) => {
+      keepFirstRecord(dataDir, 0);
+      rmSync(join(dataDir, 'orders-0', 'recovery-point-offset-checkpoint'));
+    });
+    for (const index of [0, 1])
+      await until('it is stored', async () => (await produce(send, 'orders', index, 'd')) === 'NONE');
+    const { replicas } = broker.broker.components;
+    const epochs = [0, 1].map((index) => replicas.mustFind('orders', index).log.epochForOffset(offset(1)));
+    expect(epochs).toEqual([1, 0]);
   });
 
   it('moves a commit without a leader epoch back to where an unsynced log has lost records', async () => {

@@ -14,6 +14,8 @@ export interface LostRecordsOptions {
   readonly knownEnd: (identity: LogIdentity) => Offset | undefined;
   /** Whether a topic that syncs now may have skipped syncs in the previous run. */
   readonly wasUnsynced: (topicId: Uuid) => boolean;
+  /** Requests a new leader epoch. Only a single node needs it, because it keeps its epochs through a clean stop. */
+  readonly requestEpoch?: ((identity: LogIdentity) => void) | undefined;
 }
 
 interface Gap {
@@ -34,13 +36,18 @@ export class LostRecords {
   readonly #withoutDirectory = new Set<string>();
   #gaps: Gap[] = [];
   #isStarting = true;
+  /** Whether the start has found neither a crash nor a loss. */
+  #wasStartClean = false;
   #timer: Timer | undefined;
 
   constructor(private readonly options: LostRecordsOptions) {}
 
-  /** Checks a log that the previous run left, before anything is appended to it. */
+  /**
+   * Checks a log that the previous run left, before anything is appended to it. Throws if the log must not be served
+   * until its next leader epoch, without which consumers could not locate the loss.
+   */
   check(identity: LogIdentity, endOffset: Offset, { flush }: LogConfig): void {
-    const { knownWatermark, knownEnd, wasShutDownCleanly, wasUnsynced, clock } = this.options;
+    const { knownWatermark, knownEnd, wasShutDownCleanly, wasUnsynced, requestEpoch, clock } = this.options;
     const committedEnd = knownWatermark(identity) ?? 0;
     const expectedEnd = Math.max(committedEnd, knownEnd(identity) ?? 0);
     const key = `${identity.topicId} ${identity.partition}`;
@@ -49,6 +56,9 @@ export class LostRecords {
     const isAllowed = !wasShutDownCleanly && (flush !== 'group-commit' || wasUnsynced(identity.topicId));
     this.#gaps.push({ identity, endOffset, expectedEnd, committedEnd, isAllowed });
     if (!this.#isStarting) this.#timer ??= clock.after(LATE_REPORT_MS, () => this.#logGaps());
+    if (!this.#wasStartClean || requestEpoch === undefined) return;
+    requestEpoch(identity);
+    throw new Error('it has lost records, and is served again in its next leader epoch');
   }
 
   /** Logs what the start has found, and returns the replicas that may have lost records which they had synced. */
@@ -71,7 +81,9 @@ export class LostRecords {
           'an empty log is created for each, and any records that only this node had are missing',
       );
     }
-    return [...lost, ...this.#logGaps().flatMap(({ identity, isAllowed }) => (isAllowed ? [] : [identity]))];
+    const all = [...lost, ...this.#logGaps().flatMap(({ identity, isAllowed }) => (isAllowed ? [] : [identity]))];
+    this.#wasStartClean = wasShutDownCleanly && all.length === 0;
+    return all;
   }
 
   close(): void {

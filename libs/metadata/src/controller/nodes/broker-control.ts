@@ -92,6 +92,10 @@ export class BrokerControl {
     return { records: [changeOf(broker, { inControlledShutdown: true })], response: undefined };
   }
 
+  startNewEpoch(id: NodeId, topicId: Uuid, partition: number): Decision<MetadataRecord, void> {
+    return { records: startNewEpochs(this.state, id, { topicId, partition }), response: undefined };
+  }
+
   heartbeat(
     request: BrokerHeartbeat,
     nextOffset: number,

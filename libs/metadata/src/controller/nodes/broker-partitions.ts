@@ -41,10 +41,15 @@ export function electForReturningBroker(state: ReplicationState, id: NodeId): re
  * Starts a new leader epoch in each partition of a single node that may have lost records, so that consumers can locate
  * the loss. Topics that do not sync also record it, for consumers that use no epochs.
  */
-export function startNewEpochs(state: ReplicationState, id: NodeId): readonly MetadataRecord[] {
+export function startNewEpochs(
+  state: ReplicationState,
+  id: NodeId,
+  only?: { readonly topicId: Uuid; readonly partition: number },
+): readonly MetadataRecord[] {
   const changeSet = new PartitionChangeSet(state, { coming: id });
   for (const [topic, partition] of changeSet.partitions()) {
     if (partition.leader !== id) continue;
+    if (only !== undefined && (topic.id !== only.topicId || partition.index !== only.partition)) continue;
     changeSet.change(topic, partition, { bumpsLeaderEpoch: true });
     if (!changeSet.syncs(topic)) changeSet.recordLoss(topic, partition);
   }

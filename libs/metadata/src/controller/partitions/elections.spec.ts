@@ -183,14 +183,14 @@ describe('eligible leader replicas', () => {
        partition-change orders-0 isr none elr 2,3 last leader 3 leader none
        broker-registration-change 3 fenced
      > register 2 old-copy
-       partition-change orders-0 elr 3
+       partition-change orders-0 elr 3 last leader 3,2
        register-broker 2 epoch 18 rack null fenced
        response brokerEpoch 18
      > register 3 clean
        register-broker 3 epoch 19 rack null fenced
        response brokerEpoch 19
      > show orders-0
-       orders-0 leader none e3.4 replicas 1,2,3 isr none elr 3 last leader 3"
+       orders-0 leader none e3.4 replicas 1,2,3 isr none elr 3 last leader 3,2"
     `);
   });
 
@@ -215,12 +215,12 @@ describe('eligible leader replicas', () => {
        partition-change orders-0 isr 1 elr 2
        broker-registration-change 2 fenced
      > unregister 2
-       partition-change orders-0 elr none
+       partition-change orders-0 elr none last leader 1,2
        unregister-broker 2
      > unregister 2
        rejected BROKER_ID_NOT_REGISTERED: Broker 2 is not registered
      > show orders-0
-       orders-0 leader 1 e0.2 replicas 1,2 isr 1"
+       orders-0 leader 1 e0.2 replicas 1,2 isr 1 last leader 1,2"
     `);
   });
 });

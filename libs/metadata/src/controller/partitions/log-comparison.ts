@@ -1,6 +1,6 @@
 import type { NodeId } from '@trunkline/kernel';
 import type { PartitionImage } from '../../image/image.js';
-import { bestFirst, bestLog, contains, type ReplicaLog, witnessesNeeded } from './replica-logs.js';
+import { bestFirst, bestLog, committedPart, contains, type ReplicaLog, witnessesNeeded } from './replica-logs.js';
 
 /** What the controller knows about one replica of a leaderless partition. */
 export interface ComparedReplica {
@@ -28,7 +28,7 @@ export interface Comparison {
 export interface ComparisonResult {
   readonly leader: NodeId;
   /**
-   * `proven`: the leader has every committed record. `presumed`: it has the last leader's log, and no loss is known.
+   * `proven`: the leader has every committed record. `presumed`: it has the log of an intact replica that had them all.
    * `doubtful`: it may lack committed records.
    */
   readonly completeness: 'proven' | 'presumed' | 'doubtful';
@@ -49,11 +49,10 @@ export function compareLogs(comparison: Comparison): ComparisonResult | undefine
   const described = replicas.filter((one): one is DescribedReplica => one.log?.leaderEpoch === partition.leaderEpoch);
   const intact = described.filter(({ copy }) => copy === 'intact');
   const lost = described.filter(({ copy }) => copy === 'lost');
-  // The intact logs come first, because an older copy may have other records than those that its watermark refers to.
-  const logs = [intact, lost].flatMap((some) => bestFirst(some.map(({ log }) => log)));
+  const logs = [...intact, ...lost].map(({ log }) => log);
   const last = replicas.find(({ id, copy }) => id === partition.lastKnownElr[0] && copy === 'intact');
   const lastLog = intact.find(({ id }) => id === last?.id)?.log;
-  const best = bestLog(logs, lastLog);
+  const best = chooseLog(comparison, intact, lost);
 
   const needed = witnessesNeeded(replicas.length, comparison.minIsr);
   // Without a crash, the ELR is exact: its members have records that the others may lack.
@@ -70,7 +69,35 @@ export function compareLogs(comparison: Comparison): ComparisonResult | undefine
   // A topic that does not sync may lose its tail in a power failure anyway, so waiting for more would promise nothing.
   const hasEnough = !syncs && mayCount && logs.length >= needed;
   if (best === undefined || !(hasEnough || hasSeenAll(comparison, logs.length, intact.length))) return undefined;
-  return { leader: best.brokerId, completeness: 'doubtful' };
+  // Another copy is known to be damaged, so the intact ones are trusted.
+  const trusted = syncs && mayCount ? intact.filter(({ log }) => log.isDurable && contains(best, log)) : [];
+  return { leader: best.brokerId, completeness: hasEveryCommit(comparison, trusted) ? 'presumed' : 'doubtful' };
+}
+
+function chooseLog(
+  comparison: Comparison,
+  intact: readonly DescribedReplica[],
+  lost: readonly DescribedReplica[],
+): ReplicaLog | undefined {
+  const logsOf = (some: readonly DescribedReplica[]): readonly ReplicaLog[] => bestFirst(some.map(({ log }) => log));
+  const [lastLeader, ...lastInSync] = comparison.partition.lastKnownElr;
+  // A damaged log may have lost its first records, which the followers would then delete too.
+  const mayLead = ({ log }: DescribedReplica): boolean =>
+    !hasEveryCommit(comparison, intact) || intact.every((other) => log.startOffset <= other.log.startOffset);
+  return bestLog(logsOf([...intact, ...lost.filter(mayLead)]), [
+    ...logsOf(intact.filter(({ id }) => id === lastLeader)),
+    ...logsOf(intact).map(committedPart),
+    ...logsOf(intact.filter(({ id }) => lastInSync.includes(id))),
+    // An older copy may have other records than those that its watermark refers to.
+    ...logsOf(lost).map(committedPart),
+  ]);
+}
+
+/** Whether every committed record was stored on at least one of these replicas. */
+function hasEveryCommit({ partition, replicas, minIsr }: Comparison, some: readonly DescribedReplica[]): boolean {
+  return (
+    some.length > Math.max(0, replicas.length - minIsr) || some.some(({ id }) => partition.lastKnownElr.includes(id))
+  );
 }
 
 /** Whether the last leader has to wait, because the replicas that are running can show that it has lost records. */

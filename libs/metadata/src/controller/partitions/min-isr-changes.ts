@@ -1,7 +1,7 @@
 import { ApiError } from '@trunkline/kernel';
 import { topicConfigText } from '../../config/effective.js';
-import type { ConfigsImage } from '../../image/image.js';
-import { CONFIG_RESOURCE_TYPES, type ConfigRecord } from '../../records.js';
+import type { ConfigsImage, TopicImage } from '../../image/image.js';
+import { CONFIG_RESOURCE_TYPES, type ConfigRecord, type PartitionChangeRecord } from '../../records.js';
 import { MIN_ISR } from '../config-decisions.js';
 import type { ReplicationState } from './partition-change-set.js';
 import { witnessesNeeded } from './replica-logs.js';
@@ -56,4 +56,11 @@ function withChanges(configs: ConfigsImage, changes: readonly ConfigRecord[]): C
       return after;
     },
   };
+}
+
+/** Forgets the crashed replicas of the partitions that have a leader, which may commit without them under a new minimum. */
+export function clearLastKnownElrs({ id: topicId, partitions }: TopicImage): readonly PartitionChangeRecord[] {
+  return partitions
+    .filter(({ isr, lastKnownElr }) => isr.length > 0 && lastKnownElr.length > 0)
+    .map(({ index }) => ({ kind: 'partition-change', topicId, partitionId: index, lastKnownElr: [] }));
 }

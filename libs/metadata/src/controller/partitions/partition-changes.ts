@@ -90,6 +90,7 @@ export function changePartition(
   const target = withLeader(requested, leader, isUnclean, rules);
   const leadership = update.bumpsLeaderEpoch === true ? leader : leadershipChange(partition, target, leader);
   const recovery = isUnclean ? LEADER_RECOVERY_STATES.recovering : update.leaderRecoveryState;
+  const lastKnownElr = isUnclean ? [] : lastKnownElrOf(partition, target, leader, rules);
   const change: PartitionChangeRecord = {
     kind: 'partition-change',
     topicId,
@@ -102,7 +103,7 @@ export function changePartition(
     ...(!same(target.addingReplicas, partition.addingReplicas) && { addingReplicas: target.addingReplicas }),
     ...(!same(target.directories, partition.directories) && { directories: target.directories }),
     ...(!same(target.elr, partition.elr) && { eligibleLeaderReplicas: target.elr }),
-    ...lastKnownChange(partition, leader),
+    ...(!same(lastKnownElr, partition.lastKnownElr) && { lastKnownElr }),
   };
   return Object.keys(change).length > UNCHANGED_FIELDS ? change : undefined;
 }
@@ -188,12 +189,28 @@ function leadershipChange(partition: PartitionImage, { replicas }: Target, leade
   return leader === partition.leader && isSameAssignment ? undefined : leader;
 }
 
-function lastKnownChange(
-  { leader: before, lastKnownElr }: PartitionImage,
+/**
+ * Returns the latest leader, followed by the replicas that only a crash has removed from the ISR or the ELR since the
+ * last possible commit. Their logs decide between diverged ones. A leader is not listed unless another replica is.
+ */
+function lastKnownElrOf(
+  partition: PartitionImage,
+  target: Target,
   leader: NodeId,
-): Partial<PartitionChangeRecord> {
-  if (leader !== NO_LEADER) return lastKnownElr.length > 0 ? { lastKnownElr: [] } : {};
-  return before !== NO_LEADER && lastKnownElr.length === 0 ? { lastKnownElr: [before] } : {};
+  rules: PartitionRules,
+): readonly NodeId[] {
+  const latest = [leader, partition.leader, ...partition.lastKnownElr].find((id) => id !== NO_LEADER);
+  if (latest === undefined || target.isr.length >= minIsrOf(target, rules)) return [];
+  const wasComplete = [...partition.lastKnownElr, ...partition.isr, ...partition.elr];
+  const listed = [latest, ...target.isr, ...target.elr];
+  const crashed = target.replicas.filter(
+    (id, position) =>
+      rules.comparesLogs === true &&
+      wasComplete.includes(id) &&
+      !listed.includes(id) &&
+      rules.hasDirectory(id, target.directories[position]!),
+  );
+  return leader === NO_LEADER || crashed.length > 0 ? [latest, ...crashed] : [];
 }
 
 function directoriesOf(

@@ -90,6 +90,45 @@ describe('when no eligible replica is left and replica 1 led last', () => {
       '3 proven',
     ],
     [
+      'a longer log without its first records loses',
+      [lost(log(1, { 0: 9 }, { startOffset: 4 })), log(2, { 0: 8 }), log(3, { 0: 7 })],
+      '2 proven',
+    ],
+    [
+      'a log without its first records waits while it may have the only copy of its last ones',
+      [lost(log(1, { 0: 9 }, { startOffset: 4 })), log(2, { 0: 5 })],
+      undefined,
+    ],
+    [
+      'it beats a longer log without its first records',
+      [log(1, { 0: 8 }), lost(log(2, { 0: 9 }, { startOffset: 4 }))],
+      '1 presumed',
+    ],
+    [
+      'a replica that was in sync beats a later epoch',
+      [log(1, { 0: 4 }), log(2, { 0: 5, 1: 6 }), log(3, { 0: 6 })],
+      '3 proven',
+      { lastKnownElr: [1, 3] },
+    ],
+    [
+      'it also does if the last leader knows of its loss',
+      [lost(log(1, {})), log(2, { 0: 5, 1: 6 }), log(3, { 0: 6 })],
+      '3 presumed',
+      { lastKnownElr: [1, 3] },
+    ],
+    [
+      'the intact one of two replicas has every record',
+      [lost(log(1, { 0: 5 })), log(2, { 0: 9 })],
+      '2 presumed',
+      { replicas: [1, 2] },
+    ],
+    [
+      'it may not if the other could commit alone',
+      [lost(log(1, { 0: 5 })), log(2, { 0: 9 })],
+      '2 doubtful',
+      { replicas: [1, 2], minIsr: 1 },
+    ],
+    [
       'two logs wait for a broker that is starting',
       [log(1, { 0: 5 }), log(2, { 0: 5 }), without(3, { broker: 'starting' })],
       undefined,
@@ -189,6 +228,44 @@ it('an automatic unclean election between several replicas waits for their logs'
   const logs = [2, 3].map((id) => log(id, { 0: id }, { brokerEpoch: fixture.image.brokers.get(nodeId(id))!.epoch }));
   fixture.commit(controller.electUncleanLeaders(undefined, () => logs));
   expect(leader()).toBe(3);
+});
+
+it.each([
+  [
+    [1, 3],
+    [3, 1],
+  ],
+  [
+    [3, 1],
+    [1, 3],
+  ],
+])('the last two in-sync replicas are remembered when they return from a crash in the order %j', (order, expected) => {
+  const fixture = new ControllerFixture().withBrokers(1, 2, 3);
+  const { controller } = fixture;
+  const configs = [{ name: 'min.insync.replicas', value: '2' }];
+  const assignments = [{ partitionIndex: 0, brokerIds: [1, 2, 3] }];
+  fixture.commit(controller.createTopics([newTopic('t', { assignments, configs })]));
+  for (const id of [2, ...order]) {
+    const { logDirs } = fixture.image.brokers.get(nodeId(id))!;
+    fixture.commit(controller.registerBroker({ ...registration(id, fixture.random), logDirs, heartbeats: true }));
+  }
+  expect(fixture.image.topics.byName('t')!.partitions[0]).toMatchObject({ leader: -1, lastKnownElr: expected });
+});
+
+it('a crashed replica is forgotten when a lower minimum lets the leader commit without it', () => {
+  const fixture = new ControllerFixture().withBrokers(1, 2);
+  const { controller } = fixture;
+  const name = 'min.insync.replicas';
+  const assignments = [{ partitionIndex: 0, brokerIds: [1, 2] }];
+  const lastKnownElr = () => fixture.image.topics.byName('t')!.partitions[0]!.lastKnownElr;
+  fixture.commit(controller.createTopics([newTopic('t', { assignments, configs: [{ name, value: '2' }] })]));
+  fixture.commit(controller.registerBroker({ ...registration(2, fixture.random), heartbeats: true }));
+  expect(lastKnownElr()).toEqual([1, 2]);
+  const resource = { type: CONFIG_RESOURCE_TYPES.topic, name: 't' };
+  fixture.commit(
+    controller.alterConfigs([{ resource, mode: 'incremental', changes: [{ name, operation: 'set', value: '1' }] }]),
+  );
+  expect(lastKnownElr()).toEqual([]);
 });
 
 it('a broker that fails at every start is awaited only once, until a start succeeds', () => {

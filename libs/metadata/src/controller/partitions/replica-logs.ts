@@ -47,12 +47,11 @@ export function bestFirst(logs: readonly ReplicaLog[]): readonly ReplicaLog[] {
  * Returns the log that is most likely to have every committed record, and of equal logs the first.
  *
  * The latest epoch alone can mislead, because a leader commits the records of earlier epochs without writing one of
- * its own. So a log must first continue that of the last leader, and have what any replica knows to be committed.
- * Where replicas contradict each other about that, the one that comes first in `logs` is believed.
+ * its own. So a log must first contain the `expected` ranges. Where they contradict each other, the first one counts.
  */
-export function bestLog(logs: readonly ReplicaLog[], lastLeader: ReplicaLog | undefined): ReplicaLog | undefined {
+export function bestLog(logs: readonly ReplicaLog[], expected: readonly Extent[]): ReplicaLog | undefined {
   let candidates = bestFirst(logs);
-  for (const required of [...(lastLeader === undefined ? [] : [lastLeader]), ...logs.map(committedPart)]) {
+  for (const required of expected) {
     const remaining = candidates.filter((log) => mayContain(log, required));
     if (remaining.length > 0) candidates = remaining;
   }
@@ -81,7 +80,8 @@ function mayContain(log: Extent, other: Extent): boolean {
   return contains(log, other) || (oldest !== undefined && (other.epochs[0]?.epoch ?? -1) < oldest.epoch);
 }
 
-function committedPart({ startOffset, highWatermark = 0, epochs }: ReplicaLog): Extent {
+/** The part of a log that its replica knows to be committed. */
+export function committedPart({ startOffset, highWatermark = 0, epochs }: ReplicaLog): Extent {
   // Only committed records are deleted, and their offsets must not be used again.
   if (highWatermark <= startOffset) return { startOffset, endOffset: startOffset, epochs: [] };
   const last = epochs.findLast(({ endOffset }) => endOffset >= highWatermark);
