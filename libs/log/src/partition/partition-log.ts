@@ -36,10 +36,9 @@ export class PartitionLog implements Log {
   replicatedEnd: (() => Offset) | undefined;
   isFullyReplicated: (() => boolean) | undefined;
   onExpired: ((segments: readonly ExpiredSegment[]) => void) | undefined;
+  hasLostStart: boolean;
   readonly compaction: LogCompaction;
   #startOffset: Offset;
-  /** The start offset with which the log was opened, if the segments before it had vanished. */
-  readonly #startAfterLoss: Offset | undefined;
   #endOffset: Offset;
   #config: LogConfig;
   /** The reason why appends are not accepted, if any. */
@@ -63,7 +62,7 @@ export class PartitionLog implements Log {
     this.#config = options.config;
     this.#chain = new SegmentChain(options, options.dir, loaded.segments);
     this.#startOffset = loaded.startOffset;
-    this.#startAfterLoss = loaded.hasLostStart ? loaded.startOffset : undefined;
+    this.hasLostStart = loaded.hasLostStart;
     this.#endOffset = loaded.endOffset;
     this.#checkpoints = new LogCheckpoints(options, loaded.epochs, loaded.recoveryPoint, loaded.copyEpoch);
     this.#epochs = loaded.epochs;
@@ -150,9 +149,6 @@ export class PartitionLog implements Log {
   }
   get isDamaged(): boolean {
     return this.#reader.foundDamageFrom(this.#startOffset);
-  }
-  get hasLostStart(): boolean {
-    return this.#startOffset === this.#startAfterLoss;
   }
   /** Everything below this offset is known to be durable, so damage there is never treated as a torn tail. */
   get recoveryPoint(): Offset {
@@ -409,6 +405,7 @@ export class PartitionLog implements Log {
     await this.#writer.flush(to); // A start offset beyond the synced data would leave a gap after a power failure.
     await this.#checkpoints.writeStart(to);
     this.#startOffset = to;
+    this.hasLostStart = false;
     if (this.#epochs.truncateStart(to)) this.#checkpoints.epochsChanged();
   }
 
