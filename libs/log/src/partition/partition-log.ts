@@ -36,6 +36,7 @@ export class PartitionLog implements Log {
   replicatedEnd: (() => Offset) | undefined;
   isFullyReplicated: (() => boolean) | undefined;
   onExpired: ((segments: readonly ExpiredSegment[]) => void) | undefined;
+  hasLostStart: boolean;
   readonly compaction: LogCompaction;
   #startOffset: Offset;
   #endOffset: Offset;
@@ -61,6 +62,7 @@ export class PartitionLog implements Log {
     this.#config = options.config;
     this.#chain = new SegmentChain(options, options.dir, loaded.segments);
     this.#startOffset = loaded.startOffset;
+    this.hasLostStart = loaded.hasLostStart;
     this.#endOffset = loaded.endOffset;
     this.#checkpoints = new LogCheckpoints(options, loaded.epochs, loaded.recoveryPoint, loaded.copyEpoch);
     this.#epochs = loaded.epochs;
@@ -403,6 +405,7 @@ export class PartitionLog implements Log {
     await this.#writer.flush(to); // A start offset beyond the synced data would leave a gap after a power failure.
     await this.#checkpoints.writeStart(to);
     this.#startOffset = to;
+    this.hasLostStart = false;
     if (this.#epochs.truncateStart(to)) this.#checkpoints.epochsChanged();
   }
 
