@@ -43,6 +43,7 @@ export class MockVolume {
   readonly #disk: ChildProcessByStdio<Writable, Readable, null>;
   readonly #exited: Promise<unknown>;
   #isMounted = false;
+  #minPieceBytes = 0;
 
   /** Call `format` next, and `remove` in any case. */
   constructor(seed: number) {
@@ -54,6 +55,8 @@ export class MockVolume {
   }
 
   async format(type: FileSystem): Promise<void> {
+    // XFS can fail to replay its own journal onto a block that is torn, and then does not mount.
+    if (type === 'xfs') this.#minPieceBytes = 4_096;
     await until('the mock disk is mounted', () => existsSync(this.#image));
     await run(`mkfs.${type}`, [...FORMAT_OPTIONS[type], this.#image]);
     await this.#mount();
@@ -69,7 +72,7 @@ export class MockVolume {
     await this.#command('release');
     await exits;
     await this.#unmount();
-    await this.#command(`restore ${pieceBytes} ${percent}`);
+    await this.#command(`restore ${Math.max(pieceBytes, this.#minPieceBytes)} ${percent}`);
     await this.#mount();
   }
 
