@@ -219,6 +219,45 @@ describe.each(['short', 'missing'] as const)('if one of the two copies of a rece
   );
 });
 
+it.each([0, 6_000])(
+  'a last leader that is restored with a diverged tail does not lead (crash %i ms after the last commit)',
+  async (delayMs) => {
+    await start();
+    const [restored, second, third] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
+    const batchesAt = ({ disk }: ClusterNode) => storedBatches(disk, 't-0').map(({ bytes }) => [...bytes]);
+    cluster.blockPort([second, third], [restored], 'broker');
+    await cluster.sim.run(600); // The fetches that were waiting expire.
+    cluster.produce(restored, 0, 100).catch(() => {});
+    await cluster.sim.run(100);
+    restored.kill();
+    earlier[0] = copyPartitionFiles(restored.disk, 't-0');
+    cluster.heal();
+    await cluster.longestStallMs(3_000);
+    await cluster.startNodes([restored]);
+    await untilInSync();
+    for (const node of [second, third]) {
+      await cluster.sim.settle('the shutdown', node.stop(), 30_000);
+      await cluster.startNodes([node]);
+      await untilInSync();
+    }
+    await cluster.longestStallMs(400);
+    await cluster.sim.run(delayMs);
+    const committed = batchesAt(second);
+    expect(leaders()[0]).toBe(restored.id);
+
+    await stopAll('a crash');
+    await damage(restored, 0, 'old');
+    await cluster.sim.settle('the removal', restored.disk.remove(`${DATA_DIR}/watermark-checkpoint`), 1_000);
+    // The leadership would move on if this node registered before the others.
+    await cluster.startNodes([second, third]);
+    await cluster.startNodes([restored]);
+    await untilInSync();
+    expect(cluster.nodes.map((node) => batchesAt(node).length)).toEqual(Array(3).fill(committed.length));
+    expect(cluster.nodes.map(batchesAt)).toEqual([committed, committed, committed]);
+  },
+  TEST_MS,
+);
+
 it(
   'a follower that stops before it learns of the last commit notices an older copy of its log',
   async () => {

@@ -1,6 +1,14 @@
 import type { NodeId } from '@trunkline/kernel';
 import type { PartitionImage } from '../../image/image.js';
-import { bestFirst, bestLog, committedPart, contains, type ReplicaLog, witnessesNeeded } from './replica-logs.js';
+import {
+  bestFirst,
+  bestLog,
+  committedPart,
+  contains,
+  mayBeOldCopy,
+  type ReplicaLog,
+  witnessesNeeded,
+} from './replica-logs.js';
 
 /** What the controller knows about one replica of a leaderless partition. */
 export interface ComparedReplica {
@@ -80,14 +88,15 @@ function chooseLog(
   lost: readonly DescribedReplica[],
 ): ReplicaLog | undefined {
   const logsOf = (some: readonly DescribedReplica[]): readonly ReplicaLog[] => bestFirst(some.map(({ log }) => log));
-  const [lastLeader, ...lastInSync] = comparison.partition.lastKnownElr;
+  const { lastKnownElr } = comparison.partition;
+  const intactLogs = logsOf(intact);
   // A damaged log may have lost its first records, which the followers would then delete too.
   const mayLead = ({ log }: DescribedReplica): boolean =>
     !hasEveryCommit(comparison, intact) || intact.every((other) => log.startOffset <= other.log.startOffset);
   return bestLog(logsOf([...intact, ...lost.filter(mayLead)]), [
-    ...logsOf(intact.filter(({ id }) => id === lastLeader)),
-    ...logsOf(intact).map(committedPart),
-    ...logsOf(intact.filter(({ id }) => lastInSync.includes(id))),
+    ...intactLogs.filter((log) => log.brokerId === lastKnownElr[0] && !mayBeOldCopy(log, intactLogs)),
+    ...intactLogs.map(committedPart),
+    ...intactLogs.filter(({ brokerId }) => lastKnownElr.includes(brokerId)),
     // An older copy may have other records than those that its watermark refers to.
     ...logsOf(lost).map(committedPart),
   ]);

@@ -117,6 +117,29 @@ describe('when no eligible replica is left and replica 1 led last', () => {
       { lastKnownElr: [1, 3] },
     ],
     [
+      'its old copy with a diverged tail loses to later committed records',
+      [log(1, { 0: 6 }, { highWatermark: 5 }), log(2, { 0: 5, 1: 9 }, { highWatermark: 9 }), log(3, { 0: 6 })],
+      '2 presumed',
+    ],
+    [
+      'that copy also loses to a replica that was in sync',
+      [log(1, { 0: 6 }), log(2, { 0: 5, 1: 9 }), log(3, { 0: 5, 1: 9 })],
+      '2 proven',
+      { lastKnownElr: [1, 3] },
+    ],
+    [
+      'an old copy with a later epoch loses if a third replica has the log of the last leader',
+      [log(1, { 0: 6 }), log(2, { 0: 5, 1: 6 }), log(3, { 0: 6 })],
+      '1 proven',
+      { lastKnownElr: [1, 2] },
+    ],
+    [
+      'it also loses to the watermark of the last leader',
+      [log(1, { 0: 6 }, { highWatermark: 6 }), log(2, { 0: 5, 1: 6 }, { highWatermark: 5 }), log(3, { 0: 5 })],
+      '1 proven',
+      { lastKnownElr: [1, 2] },
+    ],
+    [
       'the intact one of two replicas has every record',
       [lost(log(1, { 0: 5 })), log(2, { 0: 9 })],
       '2 presumed',

@@ -37,9 +37,10 @@ export type ReplicaLogs = (topicId: Uuid, index: number) => readonly ReplicaLog[
 
 type Extent = Pick<ReplicaLog, 'startOffset' | 'endOffset' | 'epochs'>;
 
+const lastEpoch = ({ epochs }: Extent): number => epochs[0]?.epoch ?? -1;
+
 /** Orders logs by their latest epoch and then their length, best first (KIP-966). */
 export function bestFirst(logs: readonly ReplicaLog[]): readonly ReplicaLog[] {
-  const lastEpoch = ({ epochs }: ReplicaLog): number => epochs[0]?.epoch ?? -1;
   return logs.toSorted((a, b) => lastEpoch(b) - lastEpoch(a) || b.endOffset - a.endOffset);
 }
 
@@ -77,7 +78,17 @@ export function contains(log: Extent, other: Extent): boolean {
 /** Like {@link contains}, but also true if `other` ends before the epochs that `log` describes. */
 function mayContain(log: Extent, other: Extent): boolean {
   const oldest = log.epochs[DESCRIBED_EPOCHS_MAX - 1];
-  return contains(log, other) || (oldest !== undefined && (other.epochs[0]?.epoch ?? -1) < oldest.epoch);
+  return contains(log, other) || (oldest !== undefined && lastEpoch(other) < oldest.epoch);
+}
+
+/**
+ * Whether a log may have been restored with a tail that its replica had since truncated: another log has diverged from it
+ * in a later epoch. If a second replica has the same tail, the diverged log must also know of later commits.
+ */
+export function mayBeOldCopy(log: ReplicaLog, all: readonly ReplicaLog[]): boolean {
+  const isConfirmed = all.some((other) => other !== log && mayContain(other, log));
+  const diverged = all.filter((other) => lastEpoch(other) > lastEpoch(log) && !mayContain(other, log));
+  return diverged.some(({ highWatermark = 0 }) => !isConfirmed || highWatermark > (log.highWatermark ?? 0));
 }
 
 /** The part of a log that its replica knows to be committed. */
