@@ -219,15 +219,19 @@ describe.each(['short', 'missing'] as const)('if one of the two copies of a rece
   );
 });
 
-it.each([0, 6_000])(
-  'a last leader that is restored with a diverged tail does not lead (crash %i ms after the last commit)',
-  async (delayMs) => {
+it.each([
+  ['a crash', 0, 1],
+  ['a crash', 6_000, 1],
+  ['a clean stop', 100, 60],
+] as const)(
+  'a last leader that is restored with a diverged tail does not lead (%s %i ms after the last commit)',
+  async (how, delayMs, tailLength) => {
     await start();
     const [restored, second, third] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
     const batchesAt = ({ disk }: ClusterNode) => storedBatches(disk, 't-0').map(({ bytes }) => [...bytes]);
     cluster.blockPort([second, third], [restored], 'broker');
     await cluster.sim.run(600); // The fetches that were waiting expire.
-    cluster.produce(restored, 0, 100).catch(() => {});
+    for (let count = 0; count < tailLength; count++) cluster.produce(restored, 0, 100).catch(() => {});
     await cluster.sim.run(100);
     restored.kill();
     earlier[0] = copyPartitionFiles(restored.disk, 't-0');
@@ -245,12 +249,15 @@ it.each([0, 6_000])(
     const committed = batchesAt(second);
     expect(leaders()[0]).toBe(restored.id);
 
-    await stopAll('a crash');
+    if (how === 'a crash') await stopAll(how);
+    else for (const node of [third, second, restored]) await cluster.sim.settle('the shutdown', node.stop(), 60_000);
     await damage(restored, 0, 'old');
-    await cluster.sim.settle('the removal', restored.disk.remove(`${DATA_DIR}/watermark-checkpoint`), 1_000);
-    // The leadership would move on if this node registered before the others.
-    await cluster.startNodes([second, third]);
-    await cluster.startNodes([restored]);
+    if (how === 'a crash')
+      await cluster.sim.settle('the removal', restored.disk.remove(`${DATA_DIR}/watermark-checkpoint`), 1_000);
+    // In these orders, the leadership does not move to another node.
+    await cluster.startNodes([how === 'a crash' ? second : restored, third]);
+    await cluster.sim.run(how === 'a crash' ? 0 : 2_000);
+    await cluster.startNodes([how === 'a crash' ? restored : second]);
     await untilInSync();
     expect(cluster.nodes.map((node) => batchesAt(node).length)).toEqual(Array(3).fill(committed.length));
     expect(cluster.nodes.map(batchesAt)).toEqual([committed, committed, committed]);

@@ -21,6 +21,8 @@ const SENDER_PAUSE_MS = 250;
 /** Small segments, so that logs roll during the run. */
 const SETTINGS = { ...LOG_WORKLOAD_SETTINGS, 'log.segment.bytes': String(2 * 2 ** 20) };
 
+const BROKER_REPORTS_LOSS = /truncating the committed|may be lost \([^)]*(events|jobs|puts|__)/;
+
 const shuffled = <T>(items: readonly T[], random: RandomInt): T[] => {
   const rest = [...items];
   return items.map(() => rest.splice(random(rest.length), 1)[0]!);
@@ -81,7 +83,12 @@ describeUnless(unavailable, `${MINUTES} minutes of mixed faults, with SEED=${SEE
       ...findAnomalies(journal.read(), () => false),
       // Only the topics of calls do not sync.
       ...journal.ids('warning').filter((text) => /lost data|(events|jobs)\S* has lost/.test(text)),
-      ...apps.flatMap(({ child, lines }) => (child.exitCode === null ? [] : [`an app exited: ${lines.join('\n')}`])),
+      ...[...journal.ids('note'), ...servers.ids.map((id) => servers.log(id, 2_000))]
+        .flatMap((output) => output.split('\n'))
+        .filter((line) => BROKER_REPORTS_LOSS.test(line)),
+      ...apps.flatMap(({ child, lines }) =>
+        (child.exitCode ?? child.signalCode) === null ? [] : [`an app exited: ${lines.join('\n')}`],
+      ),
     ].slice(0, 20);
   }
 

@@ -166,6 +166,11 @@ export class LogDirectories implements LogStore {
     return this.online.map(({ logs }) => logs.knownEnd(identity)).find((end) => end !== undefined);
   }
 
+  /** The leader epoch of the record before {@link knownEnd}. */
+  knownLastEpoch(identity: LogIdentity): number | undefined {
+    return this.online.map(({ logs }) => logs.knownLastEpoch(identity)).find((epoch) => epoch !== undefined);
+  }
+
   async writeWatermarks(known: readonly KnownWatermark[]): Promise<void> {
     if (this.#single !== undefined) return this.#single.logs.writeWatermarks(known);
     for (const directory of this.online) {

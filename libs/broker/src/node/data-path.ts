@@ -118,6 +118,7 @@ export class DataPath {
       wasShutDownCleanly: directories.lastStop !== undefined,
       knownWatermark: (identity) => directories.knownWatermark(identity),
       knownEnd: (identity) => directories.knownEnd(identity),
+      knownLastEpoch: (identity) => directories.knownLastEpoch(identity),
       wasUnsynced: (topicId) => this.unsyncedTopics?.has(topicId) === true,
       requestEpoch: config.cluster.isAlone ? (identity) => this.#requestEpoch(identity) : undefined,
     });

@@ -19,7 +19,7 @@ import { HostedReplicas, type HostedTopic } from './hosted-replicas.js';
 import { UNKNOWN_BROKER_EPOCH } from './isr.js';
 import { Partition } from './partition.js';
 import type { IsrProposer, ReplicationContext } from './partition-types.js';
-import type { LostRecords } from './recovery/lost-records.js';
+import { epochBefore, type LostRecords } from './recovery/lost-records.js';
 import type { ReplicaFault } from './replica-faults.js';
 import { ReplicaPlacer } from './replica-placer.js';
 import { runLimited } from './run-limited.js';
@@ -199,8 +199,9 @@ export class ReplicaManager extends HostedReplicas {
         if (found === undefined) continue;
         const identity = { topic, topicId, partition };
         const highWatermark = found instanceof Partition ? found.highWatermark : logs.knownWatermark(identity);
-        const endOffset = isShutdown && found instanceof Partition ? found.log.durableEnd : undefined;
-        if (highWatermark !== undefined) known.push({ identity, highWatermark, endOffset });
+        const log = isShutdown && found instanceof Partition ? found.log : undefined;
+        const end = log && { endOffset: log.durableEnd, lastEpoch: epochBefore(log, log.durableEnd) };
+        if (highWatermark !== undefined) known.push({ identity, highWatermark, ...end });
       }
     }
     await logs.writeWatermarks(known);

@@ -56,7 +56,7 @@ export async function openReplicaLog(options: OpenerOptions, replica: OpeningRep
   }
   if (previous?.served === undefined) {
     // The checkpoint is the previous run's, so it says nothing about a replica that is assigned after the start.
-    if (replica.isHeld || state.replicas.length === 1) options.lostRecords?.check(identity, log.endOffset, config);
+    if (replica.isHeld || state.replicas.length === 1) options.lostRecords?.check(identity, log, config);
     return log;
   }
   const { durableEnd } = previous.served;

@@ -1,4 +1,4 @@
-import { type Disk, type Offset, offset } from '@trunkline/kernel';
+import { type Disk, type Epoch, type Offset, offset } from '@trunkline/kernel';
 import { checkpointNumber, formatCheckpoint, parseCheckpoint, readWhole, replaceFile } from './checkpoint-file.js';
 import type { LogIdentity } from '../log-options.js';
 
@@ -10,6 +10,8 @@ export interface SavedOffsets {
   readonly highWatermark: Offset;
   /** The durable end of the log. Only a shutdown stores it, because a running follower may truncate. */
   readonly endOffset?: Offset | undefined;
+  /** The leader epoch of the record before `endOffset`. */
+  readonly lastEpoch?: Epoch | undefined;
 }
 
 /** The last known high watermark of a partition. */
@@ -23,10 +25,11 @@ export async function readWatermarks(disk: Disk, dir: string): Promise<Map<strin
   if (!(await disk.list(dir)).includes(WATERMARK_FILE)) return watermarks;
   const path = `${dir}/${WATERMARK_FILE}`;
   for (const row of parseCheckpoint(await readWhole(disk, path), path)) {
-    const [topicId = '', partition = '', watermark, end] = row.split(' ');
+    const [topicId = '', partition = '', watermark, end, epoch] = row.split(' ');
     watermarks.set(`${topicId} ${partition}`, {
       highWatermark: offset(checkpointNumber(watermark, path)),
       endOffset: end === undefined ? undefined : offset(checkpointNumber(end, path)),
+      lastEpoch: epoch === undefined ? undefined : (checkpointNumber(epoch, path) as Epoch),
     });
   }
   return watermarks;
@@ -60,8 +63,8 @@ export class WatermarkWriter {
   }
 }
 
-function rowOf(key: string, { highWatermark, endOffset }: SavedOffsets): string {
-  return endOffset === undefined ? `${key} ${highWatermark}` : `${key} ${highWatermark} ${endOffset}`;
+function rowOf(key: string, { highWatermark, endOffset, lastEpoch }: SavedOffsets): string {
+  return [key, highWatermark, endOffset, lastEpoch].filter((column) => column !== undefined).join(' ');
 }
 
 export function watermarkKey({ topicId, partition }: Pick<LogIdentity, 'topicId' | 'partition'>): string {

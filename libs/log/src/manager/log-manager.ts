@@ -153,6 +153,11 @@ export class LogManager {
     return this.lastStop && this.watermarks?.get(watermarkKey(identity))?.endOffset;
   }
 
+  /** The leader epoch of the record before {@link knownEnd}, if the shutdown has stored it. */
+  knownLastEpoch(identity: Pick<LogIdentity, 'topicId' | 'partition'>): number | undefined {
+    return this.lastStop && this.watermarks?.get(watermarkKey(identity))?.lastEpoch;
+  }
+
   /** Checkpoints the high watermarks of all partitions for the next start. */
   async writeWatermarks(known: readonly KnownWatermark[]): Promise<void> {
     await this.#watermarkWriter.write(known);

@@ -1,5 +1,5 @@
-import type { Clock, Logger, Offset, Timer, Uuid } from '@trunkline/kernel';
-import type { LogConfig, LogIdentity } from '@trunkline/log';
+import { type Clock, type Epoch, type Logger, type Offset, offset, type Timer, type Uuid } from '@trunkline/kernel';
+import type { Log, LogConfig, LogIdentity } from '@trunkline/log';
 import { abridged, counted } from '../../core/partition-names.js';
 import type { MissingDirectory } from '../../directories/partition-check.js';
 
@@ -12,6 +12,8 @@ export interface LostRecordsOptions {
   readonly knownWatermark: (identity: LogIdentity) => Offset | undefined;
   /** The end of the log when the previous run shut down cleanly. */
   readonly knownEnd: (identity: LogIdentity) => Offset | undefined;
+  /** The leader epoch of the record before `knownEnd`. */
+  readonly knownLastEpoch: (identity: LogIdentity) => number | undefined;
   /** Whether a topic that syncs now may have skipped syncs in the previous run. */
   readonly wasUnsynced: (topicId: Uuid) => boolean;
   /** Requests a new leader epoch. Only a single node needs it, because it keeps its epochs through a clean stop. */
@@ -35,6 +37,7 @@ export class LostRecords {
   readonly #checked = new Set<string>();
   readonly #withoutDirectory = new Set<string>();
   #gaps: Gap[] = [];
+  readonly #diverged: LogIdentity[] = [];
   #isStarting = true;
   /** Whether the start has found neither a crash nor a loss. */
   #wasStartClean = false;
@@ -46,7 +49,9 @@ export class LostRecords {
    * Checks a log that the previous run left, before anything is appended to it. Throws if the log must not be served
    * until its next leader epoch, without which consumers could not locate the loss.
    */
-  check(identity: LogIdentity, endOffset: Offset, { flush }: LogConfig): void {
+  check(identity: LogIdentity, log: Log, { flush }: LogConfig): void {
+    const { endOffset } = log;
+    if (this.#isStarting && this.#hasDiverged(identity, log)) this.#diverged.push(identity);
     const { knownWatermark, knownEnd, wasShutDownCleanly, wasUnsynced, requestEpoch, clock } = this.options;
     const committedEnd = knownWatermark(identity) ?? 0;
     const expectedEnd = Math.max(committedEnd, knownEnd(identity) ?? 0);
@@ -81,13 +86,26 @@ export class LostRecords {
           'an empty log is created for each, and any records that only this node had are missing',
       );
     }
-    const all = [...lost, ...this.#logGaps().flatMap(({ identity, isAllowed }) => (isAllowed ? [] : [identity]))];
+    for (const identity of this.#diverged)
+      logger.warn(`the last records of ${nameOf(identity)} are missing from its log, which has other ones instead`);
+    const all = [
+      ...lost,
+      ...this.#diverged,
+      ...this.#logGaps().flatMap(({ identity, isAllowed }) => (isAllowed ? [] : [identity])),
+    ];
     this.#wasStartClean = wasShutDownCleanly && all.length === 0;
     return all;
   }
 
   close(): void {
     this.#logGaps();
+  }
+
+  /** An old copy can be long enough, if it has a tail that its replica had since truncated. */
+  #hasDiverged(identity: LogIdentity, log: Log): boolean {
+    const [end, expected] = [this.options.knownEnd(identity), this.options.knownLastEpoch(identity)];
+    if (end === undefined || expected === undefined || log.endOffset < end) return false;
+    return (epochBefore(log, end) ?? expected) !== expected;
   }
 
   #logGaps(): readonly Gap[] {
@@ -113,6 +131,11 @@ export class LostRecords {
     }
     return gaps;
   }
+}
+
+/** The leader epoch of the record before `end`, unless that has been deleted. */
+export function epochBefore(log: Log, end: Offset): Epoch | undefined {
+  return end > log.startOffset ? log.epochForOffset(offset(end - 1)) : undefined;
 }
 
 function nameOf({ topic, partition }: LogIdentity): string {
