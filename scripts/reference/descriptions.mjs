@@ -95,7 +95,7 @@ export const DESCRIPTIONS = {
   },
   HealthOptions: {
     stalledAfterMs:
-      'A handler is stalled if it has run this long while other messages wait for it. It can be a function of the handler. Default: five minutes, and no limit for workers.',
+      'A handler is stalled if it has run this long while other messages wait for it. It can be a function of the handler. A number is also the limit for the oldest waiting row of an outbox. Default: five minutes, and no limit for workers.',
   },
   HEADER: {
     contentType: "The codec's media type.",

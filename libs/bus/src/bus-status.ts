@@ -44,7 +44,9 @@ export class BusStatus {
 
   health(): BusHealth {
     const notices = this.sources.checks.flatMap((check) => check.notices);
-    return { ...this.#health(), ...(notices.length > 0 && { notices }) };
+    const ages = Array.from(this.components.prepared.oldestRows, ({ ageMs }) => ageMs);
+    const outbox = ages.length > 0 && { outboxWaitingMs: Math.max(...ages) };
+    return { ...this.#health(), ...(notices.length > 0 && { notices }), ...outbox };
   }
 
   #health(): BusHealth {

@@ -11,6 +11,7 @@ export interface HealthOptions {
   /**
    * A handler is stalled if it has run this long while other messages wait behind it or for its slot. A long job that
    * blocks no message is never stalled. Default: five minutes for subscribers and responders, and no limit for workers.
+   * A number is also the limit for the oldest waiting row of an outbox, which is otherwise five minutes.
    *
    * @example
    * { stalledAfterMs: (handler) => (handler.name === 'work reports.make' ? 3_600_000 : 60_000) }
@@ -32,7 +33,7 @@ export interface HealthSource {
 
 /**
  * A Terminus health indicator for all buses of the application. It is down when a handler's subscription has failed or
- * was closed, when the engine is unreachable, or when a handler is stalled.
+ * was closed, when the engine is unreachable, or when a handler or an outbox is stalled.
  *
  * @example
  * health.check([() => trunkline.check('bus', { stalledAfterMs: 60_000 })]);
@@ -102,7 +103,7 @@ export class TrunklineHealthIndicator {
 
 /** Returns why a bus is unhealthy, or undefined if it is healthy. */
 function problemOf(
-  { status, state, lanes, inbox, reason: busReason }: BusHealth,
+  { status, state, lanes, inbox, reason: busReason, outboxWaitingMs = 0 }: BusHealth,
   { stalledAfterMs = defaultLimitMs }: HealthOptions,
 ): string | undefined {
   if (busReason !== undefined && (state === 'starting' || state === 'failed')) return busReason;
@@ -118,7 +119,11 @@ function problemOf(
     );
   }
   if (problems.length > 0) return problems.join(', ');
-  if (status === 'up') return undefined;
+  if (status === 'up') {
+    const limitMs = typeof stalledAfterMs === 'number' ? stalledAfterMs : STALLED_AFTER_MS;
+    if (outboxWaitingMs <= limitMs) return undefined;
+    return `the outbox is stalled: its relay has not advanced past its oldest row for ${Math.round(outboxWaitingMs)} ms`;
+  }
   if (inbox?.reason !== undefined) return `the inbox is ${inbox.state}: ${inbox.reason}`;
   return state === 'running' && busReason !== undefined ? busReason : `the bus is ${state}`;
 }

@@ -43,6 +43,8 @@ export class PreparedMessages {
   readonly stalled = new Map<object, string>();
   /** The running relays. Each describes its unsent messages, or resolves with undefined. A test bus waits for them. */
   readonly relays = new Set<() => Promise<string | undefined>>();
+  /** @internal How long each running relay has seen its oldest row waiting. */
+  readonly oldestRows = new Set<{ readonly ageMs: number }>();
   readonly payloadCopies: PayloadCopies;
   /** The bus's clock, to which `isLocalTime` refers. */
   readonly clock: Clock;

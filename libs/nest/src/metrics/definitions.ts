@@ -120,6 +120,13 @@ export const METRICS: readonly MetricDefinition[] = [
     "1 if the handler's circuit breaker is open or half-open, otherwise 0",
     ({ breaker }) => (breaker === undefined ? undefined : Number(breaker !== 'closed')),
   ),
+  {
+    name: 'trunkline_outbox_oldest_waiting_seconds',
+    help: 'How long this process has seen the oldest row of its outbox waiting',
+    type: 'gauge',
+    read: ({ health: { outboxWaitingMs } }) =>
+      outboxWaitingMs === undefined ? [] : [{ labels: {}, value: outboxWaitingMs / 1_000 }],
+  },
   busMetric('gauge', 'trunkline_server_full', '1 while a full server rejects sends, otherwise 0', (health) =>
     Number(health.isServerFull === true),
   ),

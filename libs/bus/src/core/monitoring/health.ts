@@ -67,6 +67,11 @@ export interface BusHealth {
   readonly isServerFull?: true;
   /** Problems that are not failures, such as an option that the engine cannot honour. Absent if there are none. */
   readonly notices?: readonly string[];
+  /**
+   * How long this process has seen the same row as the oldest waiting one of its outbox; 0 if none waits. The time for
+   * which the relay has been unable to read the table also counts. Absent without a running relay.
+   */
+  readonly outboxWaitingMs?: number;
   readonly pendingRequests: number;
   readonly openStreams: number;
   /** Replies that arrived after their request had ended. */
