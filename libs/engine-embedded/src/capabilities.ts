@@ -1,5 +1,6 @@
+import { resolve } from 'node:path';
 import { type EngineCapabilities, TrunklineError } from '@trunkline/bus/engine';
-import type { EmbeddedOptions } from './options.js';
+import { DATA_DIR, type EmbeddedOptions } from './options.js';
 
 /**
  * A single broker always has its coordinator. In a cluster, groups need time to re-form after the coordinator fails.
@@ -22,9 +23,11 @@ export function embeddedCapabilities(inner: EngineCapabilities, options: Embedde
   const { durable: _durable, retriableStart: _retriableStart, ...forwarded } = inner;
   const { plan: _plan, ...admin } = inner.admin ?? {};
   const emptyGroupMs = EMPTY_GROUP_MS['nodes' in options ? 'several' : 'alone'];
+  const isDurable = (options.memory ?? false) === false;
   return {
     ...forwarded,
-    ...((options.memory ?? false) === false && { durable: true }),
+    ...(isDurable && { durable: true }),
+    embedded: isDurable ? { dataDir: resolve(options.dataDir ?? DATA_DIR) } : {},
     ...(inner.members && { members: { ...inner.members, emptyGroupMs } }),
     admin,
   };

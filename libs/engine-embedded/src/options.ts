@@ -54,7 +54,7 @@ export const OPTION_NAMES: Names<EmbeddedClusterOptions> = {
   nodes: true,
 };
 
-const DATA_DIR = './.trunkline';
+export const DATA_DIR = './.trunkline';
 /** Longer than a Nest application's shutdown waits for its handlers by default. */
 const LOCK_WAIT_MS = 30_000;
 const DEFAULT_MEMORY_BYTES = 1_073_741_824;

@@ -12,12 +12,16 @@ const CONNECTION_LOST = /^Connection terminated|is not queryable$/;
 /** The kinds of error with which Prisma's adapter replaces those of a socket. */
 const PRISMA_SOCKET_ERRORS = /^(DatabaseNotReachable|ConnectionClosed|SocketTimeout)$/;
 
-/** The driver's own error. Drizzle, Prisma and TypeORM wrap it, and Drizzle's message includes the statement's parameters. */
+/** The driver's own error. Most SQL libraries wrap it, and Drizzle's message includes the statement's parameters. */
 export function driverError(reason: unknown): Error {
   let error = asError(reason);
   for (let depth = 0; depth < CAUSES_MAX; depth++) {
     if (error.name === 'DriverAdapterError') return fromPrismaAdapter(error);
-    const inner = field(error, 'driverError') ?? field(field(error, 'meta'), 'driverAdapterError') ?? error.cause;
+    const inner =
+      field(error, 'driverError') ??
+      field(error, 'original') ??
+      field(field(error, 'meta'), 'driverAdapterError') ??
+      error.cause;
     if (typeof inner !== 'object' || inner === null) break;
     error = asError(inner);
   }

@@ -4,9 +4,12 @@ import { type Clock, type Logger, silentLogger } from '@trunkline/kernel';
 import { VirtualClock, nodeClock } from '@trunkline/platform';
 import { checkCopy } from './outbox-headers.js';
 import { OutboxRelay, type RelayDependencies } from './outbox-relay.js';
+import type { NewRow } from './outbox-row.js';
 import { OutboxServers } from './outbox-servers.js';
-import { type NewRow, OutboxTable } from './outbox-table.js';
+import { OutboxTable } from './outbox-table.js';
+import { RelayTransactions } from './relay-transactions.js';
 import { type Transaction, tableName } from './sql.js';
+import { TableLocation } from './table-location.js';
 
 export const OUTBOX_TABLE = 'trunkline_outbox';
 
@@ -27,28 +30,41 @@ export interface OutboxOptions {
   readonly clock?: Clock;
 }
 
+/** What the `outbox` option adds. */
+interface CoreExtensions extends Pick<RelayDependencies, 'canSend' | 'onPoll'> {
+  /** Whether sends go to the table that the relay reads, whatever their `search_path` is. */
+  readonly pinsSchema?: boolean;
+}
+
 /** The table and the relays of an outbox, which `PostgresOutbox` and the `outbox` option share. */
 export class OutboxCore {
   readonly table: OutboxTable;
   readonly pollMs: number;
+  /** Runs the outbox's own transactions. */
+  readonly transaction: Transaction;
   readonly #deps: RelayDependencies;
   /** One for each server, so that an outage of one does not delay the rows of the other. */
   #relays: readonly OutboxRelay[] | undefined;
 
-  constructor(options: OutboxOptions, hooks: Pick<RelayDependencies, 'canSend' | 'onPoll'> = {}) {
+  constructor(options: OutboxOptions, { pinsSchema = false, ...hooks }: CoreExtensions = {}) {
     const { table = OUTBOX_TABLE, batchSize = 500, pollMs = 200 } = options;
-    this.table = new OutboxTable(tableName(table));
+    const logger = options.logger ?? silentLogger;
+    const transactions = new RelayTransactions(options.transaction, logger);
+    const name = tableName(table);
+    const location = pinsSchema && !name.includes('.') ? new TableLocation(name, transactions.run) : undefined;
+    this.table = new OutboxTable(name, location);
+    this.transaction = transactions.run;
     this.pollMs = pollMs;
     this.#deps = {
       ...hooks,
       bus: options.bus,
-      transaction: options.transaction,
+      transactions,
       table: this.table,
       servers: new OutboxServers(options.bus, table),
       batchSize: checkInteger('batchSize', batchSize, 10_000),
       pollMs: checkInteger('pollMs', pollMs, 60_000),
       clock: options.clock ?? nodeClock,
-      logger: options.logger ?? silentLogger,
+      logger,
     };
   }
 
@@ -62,7 +78,7 @@ export class OutboxCore {
     checkCopy(built.message.channel, built.copy);
     // The time of a test bus passes without the database's.
     const delayMs = bus.prepared.clock instanceof VirtualClock ? undefined : built.delayMs;
-    return { ...built, delayMs, server: servers.labelOf(kind === 'topic' ? 'topics' : 'rest') };
+    return { ...built, delayMs, server: servers.rowLabel(kind === 'topic' ? 'topics' : 'rest') };
   }
 
   start(): void {

@@ -5,16 +5,22 @@ import { untraced } from '@trunkline/platform';
 import { DatabaseClock } from './database-clock.js';
 import { driverError } from './database-errors.js';
 import { HeldChannels } from './held-channels.js';
+import { OldestRow } from './oldest-row.js';
+import type { OutboxRow } from './outbox-row.js';
 import { type SendResult, sendRows } from './outbox-send.js';
 import type { OutboxServers } from './outbox-servers.js';
-import type { OutboxRow, OutboxTable, Poll } from './outbox-table.js';
+import type { OutboxTable, Poll } from './outbox-table.js';
 import { PollTimer } from './poll-timer.js';
+import { keepLock, relayLock } from './relay-lock.js';
+import type { RelayTransactions } from './relay-transactions.js';
 import { RoleFilter, isEvent } from './role-filter.js';
-import type { Sql, Transaction } from './sql.js';
+import { SentRows } from './sent-rows.js';
+import type { Sql } from './sql.js';
+import { StrandedRows } from './stranded-rows.js';
 
 export interface RelayDependencies {
   readonly bus: Pick<Bus, 'prepared' | 'health'>;
-  readonly transaction: Transaction;
+  readonly transactions: RelayTransactions;
   readonly table: OutboxTable;
   readonly servers: OutboxServers;
   readonly batchSize: number;
@@ -28,15 +34,15 @@ export interface RelayDependencies {
 
 /** The longest poll interval while a channel is held. */
 const HELD_POLL_MAX_MS = 1_000;
-/** A row of another bus is reported once it is this old, because that bus may have no relay. */
-const STRANDED_MS = 60_000;
-const STRANDED_CHECK_MS = 5_000;
 
 /** Sends the rows of one server, from its construction until it is closed. Only a combined engine has a `role`. */
 export class OutboxRelay {
   readonly #backoff = new ExponentialBackoff({ initialMs: 20, maxMs: 1_000 });
   readonly #databaseClock = new DatabaseClock();
   readonly #held: HeldChannels;
+  readonly #oldest: OldestRow;
+  readonly #sent: SentRows;
+  readonly #stranded: StrandedRows;
   readonly #filter: RoleFilter | undefined;
   readonly #relaying: Promise<void>;
   readonly #timer: PollTimer;
@@ -45,8 +51,6 @@ export class OutboxRelay {
   #isAborted = false;
   #abortBatch: ((error: Error) => void) | undefined;
   #databaseError: string | undefined;
-  #stranded: string | undefined;
-  #strandedCheckedAtMs = -Infinity;
 
   constructor(
     private readonly deps: RelayDependencies,
@@ -56,6 +60,9 @@ export class OutboxRelay {
   ) {
     this.#timer = new PollTimer(deps.clock);
     this.#held = new HeldChannels(deps.clock, deps.logger);
+    this.#oldest = new OldestRow(deps.clock);
+    this.#sent = new SentRows(deps.table);
+    this.#stranded = new StrandedRows(deps);
     this.#filter = role && new RoleFilter(role, deps.clock);
     if (role !== undefined)
       void deps.bus.prepared.capabilities.combination?.connected(role).then(() => (this.#isConnected = true));
@@ -64,7 +71,7 @@ export class OutboxRelay {
   }
 
   get lastError(): string | undefined {
-    return this.#databaseError ?? this.#held.firstError ?? this.#stranded;
+    return this.#databaseError ?? this.#held.firstError ?? this.#stranded.error;
   }
 
   wake(): void {
@@ -96,10 +103,13 @@ export class OutboxRelay {
     const { bus } = this.deps;
     const describeUnsent = (): Promise<string | undefined> => this.#describeUnsent();
     bus.prepared.relays.add(describeUnsent);
+    bus.prepared.oldestRows.add(this.#oldest);
     while (!this.#isClosed) {
       try {
         this.#timer.reset();
-        const hasMore = this.#canSend() && (await this.#sendBatch());
+        this.#oldest.batchStarted();
+        const hasMore = this.#canSend() && (await this.#relayBatch());
+        this.#oldest.batchSucceeded();
         this.#backoff.reset();
         this.#databaseError = undefined;
         this.#reportHealth();
@@ -118,6 +128,7 @@ export class OutboxRelay {
       }
     }
     bus.prepared.relays.delete(describeUnsent);
+    bus.prepared.oldestRows.delete(this.#oldest);
     bus.prepared.stalled.delete(this);
   }
 
@@ -132,7 +143,7 @@ export class OutboxRelay {
   async #describeUnsent(): Promise<string | undefined> {
     const outbox = `outbox ${this.deps.table.name}`;
     try {
-      const [oldest] = await this.deps.transaction((sql) =>
+      const [oldest] = await this.deps.transactions.run((sql) =>
         this.deps.table.oldest(sql, 1, [], this.deps.servers.foreignLabels()),
       );
       if (oldest === undefined) return undefined;
@@ -150,66 +161,91 @@ export class OutboxRelay {
     const { names, firstError } = this.#held;
     if (this.#databaseError !== undefined) stalled.set(this, `${outbox} cannot be relayed: ${this.#databaseError}`);
     else if (firstError !== undefined) stalled.set(this, `${outbox} cannot send to ${names.join(', ')}: ${firstError}`);
-    else if (this.#stranded !== undefined) stalled.set(this, `${outbox}: ${this.#stranded}`);
+    else if (this.#stranded.error !== undefined) stalled.set(this, `${outbox}: ${this.#stranded.error}`);
     else stalled.delete(this);
   }
 
-  /** Sends the next batch, and the oldest row of each held channel that is due. Resolves with whether there may be more. */
-  async #sendBatch(): Promise<boolean> {
-    const { transaction, table, servers, batchSize } = this.deps;
-    await servers.findAliases(this.deps.clock);
-    return await transaction(async (sql) => {
+  /** Runs one transaction. Resolves with whether there may be more to do. */
+  async #relayBatch(): Promise<boolean> {
+    const { bus, transactions, table, servers, clock, onPoll } = this.deps;
+    await servers.findAliases(clock);
+    const { areLowered } = transactions;
+    let isLocked = false;
+    const hasMore = await transactions.run(async (sql) => {
       const foreign = servers.foreignLabels();
-      if (!(await this.#poll(sql, foreign))) return false;
-      const read = await table.oldest(sql, batchSize, [...this.#held.names, ...(this.#filter?.skipped ?? [])], foreign);
-      const batch = this.#own(await this.#withoutPlaceholders(sql, read));
-      const batches = batch.length === 0 ? [] : [await this.#inLocalTime(sql, batch)];
-      for (const channel of this.#held.due(batch.length > 0)) {
-        const [oldest] = this.#own(await this.#withoutPlaceholders(sql, await table.oldestOf(sql, channel, foreign)));
-        if (oldest === undefined) this.#held.release(channel);
-        else batches.push(await this.#inLocalTime(sql, [oldest]));
+      const poll = await table.poll(sql, relayLock(this.role, bus.prepared.capabilities), onPoll !== undefined);
+      if (poll.isAboveReadCommitted && !areLowered) {
+        transactions.lower();
+        return true;
       }
-      if (this.role === 'topics') this.#declareTopics(batches.flat());
-      const startedMs = this.deps.clock.monotonicMs();
-      if (this.#isAborted) return false;
-      const results = await this.#send(sql, batches);
-      await this.#settle(sql, results, this.deps.clock.monotonicMs() - startedMs);
-      // Not while it is still passing over the other relay's rows, or it might never reach its own.
-      if (batch.length === read.length) this.#filter?.expire();
-      return read.length > 0 || batches.length > 0;
+      await this.#onPoll(sql, poll, foreign);
+      ({ isLocked } = poll);
+      if (!isLocked) return false;
+      if (this.#sent.isEmpty) return await this.#sendBatch(sql, poll, foreign);
+      await this.#sent.removeAgain(sql);
+      return true;
     });
+    if (isLocked) this.#sent.clear();
+    return hasMore;
   }
 
+  /** Sends the next batch, and the oldest row of each held channel that is due. Resolves with whether there may be more. */
+  async #sendBatch(sql: Sql, { isRestricted }: Poll, foreign: readonly string[]): Promise<boolean> {
+    const { table, batchSize, clock } = this.deps;
+    const read = await table.oldest(sql, batchSize, [...this.#held.names, ...(this.#filter?.skipped ?? [])], foreign);
+    const batch = this.#own(await this.#withoutPlaceholders(sql, read));
+    const batches = batch.length === 0 ? [] : [await this.#inLocalTime(sql, batch)];
+    for (const channel of this.#held.due(batch.length > 0)) {
+      const [oldest] = this.#own(await this.#withoutPlaceholders(sql, await table.oldestOf(sql, channel, foreign)));
+      if (oldest === undefined) this.#held.release(channel);
+      else batches.push(await this.#inLocalTime(sql, [oldest]));
+    }
+    // Otherwise every instance, and every restart, would send these rows once before it learns that they stay.
+    if (isRestricted) await table.checkRemovable(sql, positionsOf(batches.flat()));
+    if (this.role === 'topics') this.#declareTopics(batches.flat());
+    const startedMs = clock.monotonicMs();
+    if (this.#isAborted) return false;
+    const results = await keepLock(sql, clock, this.#send(sql, batches));
+    await this.#settle(sql, results, clock.monotonicMs() - startedMs);
+    // Not while it is still passing over the other relay's rows, or it might never reach its own.
+    if (batch.length === read.length) this.#filter?.expire();
+    return read.length > 0 || batches.length > 0;
+  }
+
+  /** If one batch fails, it still waits for the others, so that all sent rows are known. */
   #send(sql: Sql, batches: readonly (readonly OutboxRow[])[]): Promise<readonly SendResult[]> {
     const { bus, table } = this.deps;
-    const sending = batches.map((rows) => sendRows(bus.prepared, rows, (row) => table.updateHeaders(sql, row)));
+    const sending = batches.map(async (rows) => {
+      const results = await sendRows(bus.prepared, rows, (row) => table.updateHeaders(sql, row));
+      this.#sent.add(rows, results);
+      return results;
+    });
     return new Promise((resolve, reject) => {
       this.#abortBatch = reject;
-      Promise.all(sending).then((results) => resolve(results.flat()), reject);
+      Promise.allSettled(sending)
+        .then(() => Promise.all(sending))
+        .then((results) => resolve(results.flat()), reject);
     });
   }
 
-  /** Resolves with whether rows are waiting, and this relay may send them. */
-  async #poll(sql: Sql, foreign: readonly string[]): Promise<boolean> {
+  async #onPoll(sql: Sql, poll: Poll, foreign: readonly string[]): Promise<void> {
     const { other } = this;
-    const poll = await this.deps.table.poll(sql, this.role, this.deps.onPoll !== undefined);
     const isEmpty = poll.oldest === undefined;
     this.deps.onPoll?.(poll);
-    // Only a poll of its own clears the other relay's error.
-    if (other !== undefined) other.#timer.setPaused(isEmpty && other.lastError === undefined);
+    this.#oldest.saw(poll.oldest);
+    if (other !== undefined) {
+      // Only a poll of its own clears the other relay's error, and the age of its oldest row.
+      other.#timer.setPaused(isEmpty && other.lastError === undefined && other.#oldest.ageMs === 0);
+    }
     if (isEmpty) {
-      this.#stranded = undefined;
+      this.#stranded.clear();
       for (const channel of this.#held.names) this.#held.release(channel);
-    } else await this.#checkStranded(sql, foreign);
-    return poll.isLocked;
+    } else await this.#stranded.check(sql, foreign);
   }
 
   async #withoutPlaceholders(sql: Sql, rows: readonly OutboxRow[]): Promise<readonly OutboxRow[]> {
     const placeholders = rows.filter((row) => row.isPlaceholder);
-    await this.deps.table.remove(
-      sql,
-      placeholders.map(({ position }) => position),
-    );
+    await this.deps.table.removeOrThrow(sql, positionsOf(placeholders));
     for (const { message } of placeholders) {
       const detail = 'a transaction committed without the message of one of its sends, so that is lost';
       this.deps.logger.error(`${message.channel}: ${detail}; await every send in a transaction`);
@@ -225,19 +261,6 @@ export class OutboxRelay {
   #declareTopics(rows: readonly OutboxRow[]): void {
     const { combination } = this.deps.bus.prepared.capabilities;
     for (const row of rows) if (isEvent(row)) combination?.declare(row.message.channel, 'topic');
-  }
-
-  async #checkStranded(sql: Sql, foreign: readonly string[]): Promise<void> {
-    const { clock, table, logger } = this.deps;
-    if (foreign.length === 0 || clock.monotonicMs() - this.#strandedCheckedAtMs < STRANDED_CHECK_MS) return;
-    const channel = await table.strandedChannel(sql, foreign, STRANDED_MS);
-    this.#strandedCheckedAtMs = clock.monotonicMs();
-    const error =
-      channel &&
-      `a message for ${channel} was written by a bus on another server, and has waited for over a minute; ` +
-        `run that bus's relay, or let any relay send the waiting rows with: ${table.unlabelStatement}`;
-    if (error !== undefined && this.#stranded === undefined) logger.error('the outbox has stranded rows', { error });
-    this.#stranded = error;
   }
 
   /** Converts the end of each delay to the clock of the relay's bus, which a job store converts to its own. */
@@ -256,7 +279,7 @@ export class OutboxRelay {
       if (heldBy === undefined) this.#held.release(channel);
       else this.#held.hold(channel, heldBy.message, tookMs);
     }
-    await this.deps.table.remove(
+    await this.deps.table.removeOrThrow(
       sql,
       results.flatMap(({ sent }) => sent),
     );
@@ -270,4 +293,8 @@ export class OutboxRelay {
       }
     }
   }
+}
+
+function positionsOf(rows: readonly OutboxRow[]): readonly string[] {
+  return rows.map(({ position }) => position);
 }

@@ -1,6 +1,6 @@
 import { type Bus, TrunklineError } from '@trunkline/bus';
 import { groupBy } from '@trunkline/kernel';
-import type { OutboxRow } from './outbox-table.js';
+import type { OutboxRow } from './outbox-row.js';
 
 /** What happened to one channel's rows of a batch. Rows that are neither sent nor rejected keep waiting. */
 export interface SendResult {

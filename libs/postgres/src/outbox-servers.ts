@@ -6,6 +6,7 @@ import type { Clock } from '@trunkline/kernel';
 type OutboxBus = Pick<Bus, 'prepared' | 'health'>;
 
 const PROTOCOLS: readonly string[] = ['kafka:', 'redis:'];
+const IN_MEMORY = 'memory';
 const ROLES: readonly EngineRole[] = ['topics', 'rest'];
 /** How long a relay waits for the first comparison of two servers, one of which may be down. */
 const COMPARE_WAIT_MS = 2_000;
@@ -21,18 +22,20 @@ interface TableUser {
 const busesByTable = new Map<string, Map<Bus['prepared'], TableUser>>();
 
 /**
- * Decides which rows of a shared table belong to a bus. Each row has the label of its server, such as `redis:5f0c19a2`.
+ * Decides which rows of a shared table belong to a bus. Each row has the label of its server, such as
+ * `redis:5f0c19a2/5f0c19a2`: the protocol, the hash of the address, and the store. Rows of earlier releases have no store.
  *
- * Another label does not prove another server, because a standalone relay or a later deploy may use another address for
+ * Another address does not prove another server, because a standalone relay or a later deploy may use another address for
  * the same one. So a relay leaves only the rows of a protocol that it does not speak, and those of the other buses in its
- * process, unless their engines prove to have the same server.
+ * process, unless their engines prove to have the same server. An engine that runs in this process knows its store, and
+ * also leaves the rows of all other stores.
  */
 export class OutboxServers {
   readonly #buses: Map<Bus['prepared'], TableUser>;
   readonly #others: Set<string> = new Set();
   /** An embedded broker's address changes when it starts. */
   readonly #own = new Set<string>();
-  readonly #labels = new Map<string, string>();
+  readonly #hashes = new Map<string, string>();
   /** By the labels of two servers. */
   readonly #comparisons = new Map<string, { readonly atMs: number; readonly first: Promise<unknown> }>();
 
@@ -54,22 +57,48 @@ export class OutboxServers {
   }
 
   /** The label of a new row. Undefined if the engine has no address; any relay sends such a row. */
-  labelOf(role: EngineRole, bus: OutboxBus = this.bus): string | undefined {
-    const { address } = serverOf(bus, role);
-    if (address === undefined) return undefined;
-    if (!this.#labels.has(address)) {
-      const protocol = PROTOCOLS.find((each) => address.startsWith(each)) ?? 'other:';
-      this.#labels.set(address, protocol + createHash('sha256').update(address).digest('hex').slice(0, 8));
-    }
-    return this.#labels.get(address);
+  rowLabel(role: EngineRole): string | undefined {
+    const label = this.#labelOf(role);
+    return label && `${label}/${this.#storesOf(serverOf(this.bus, role))[0]}`;
   }
 
-  /** The prefixes of the labels whose rows this bus must not send. */
+  /** Regular expressions for the start of the labels whose rows this bus must not send. */
   foreignLabels(): readonly string[] {
     this.#noteLabels();
     const own = [...this.#own];
-    if (own.length === 0) return [];
-    return [...PROTOCOLS, ...this.#others].filter((prefix) => !own.some((label) => label.startsWith(prefix)));
+    const prefixes = own.length === 0 ? [] : [...PROTOCOLS, ...this.#others];
+    return [...prefixes.filter((prefix) => !own.some((label) => label.startsWith(prefix))), ...this.#otherStores()];
+  }
+
+  /** Matches the labels of other stores, except those that a remote server of this bus may have. */
+  #otherStores(): readonly string[] {
+    const servers = ROLES.map((role) => serverOf(this.bus, role));
+    const local = servers.filter(isInProcess);
+    if (local.length === 0) return [];
+    const protocols = servers.filter((server) => !isInProcess(server)).map(({ address }) => protocolOf(address ?? ''));
+    const stores = new Set(local.flatMap((server) => this.#storesOf(server)));
+    return [`${protocols.map((each) => `(?!${each})`).join('')}[a-z]+:[0-9a-f]+/(?!${[...stores].join('|')})`];
+  }
+
+  /**
+   * The names of a server's store, the best first. A data directory keeps its cluster id when it is restored, moved or
+   * grown into a cluster. Before its broker has started, only its path is known, and of a remote server only the address.
+   */
+  #storesOf(server: EngineCapabilities): readonly string[] {
+    const names = [server.clusterId?.(), server.embedded?.dataDir, server.address].filter((name) => name !== undefined);
+    const hashes = names.map((name) => this.#hash(name));
+    return isInProcess(server) && server.durable !== true ? [IN_MEMORY, ...hashes] : hashes;
+  }
+
+  /** A label without its store. */
+  #labelOf(role: EngineRole, bus: OutboxBus = this.bus): string | undefined {
+    const { address } = serverOf(bus, role);
+    return address && protocolOf(address) + this.#hash(address);
+  }
+
+  #hash(name: string): string {
+    if (!this.#hashes.has(name)) this.#hashes.set(name, createHash('sha256').update(name).digest('hex').slice(0, 8));
+    return this.#hashes.get(name)!;
   }
 
   /** Adopts the labels of the buses in this process that have another address for one of this bus's servers. */
@@ -82,7 +111,7 @@ export class OutboxServers {
 
   /** Only the first comparison is awaited, so that this bus's rows do not overtake the other's. */
   #compare(clock: Clock, other: OutboxBus, role: EngineRole): Promise<unknown> | undefined {
-    const [own, label] = [this.labelOf(role), this.labelOf(role, other)];
+    const [own, label] = [this.#labelOf(role), this.#labelOf(role, other)];
     if (own === undefined || label === undefined || own === label || this.#own.has(label)) return undefined;
     if (!PROTOCOLS.some((protocol) => own.startsWith(protocol) && label.startsWith(protocol))) return undefined;
     const [earlier, atMs] = [this.#comparisons.get(own + label), clock.monotonicMs()];
@@ -106,12 +135,20 @@ export class OutboxServers {
   }
 
   #labelsOf(bus: OutboxBus): readonly string[] {
-    return [this.labelOf('topics', bus), this.labelOf('rest', bus)].filter((label) => label !== undefined);
+    return [this.#labelOf('topics', bus), this.#labelOf('rest', bus)].filter((label) => label !== undefined);
   }
 }
 
 function serverOf({ prepared: { capabilities } }: OutboxBus, role: EngineRole): EngineCapabilities {
   return capabilities.combination?.engines[role].capabilities ?? capabilities;
+}
+
+function protocolOf(address: string): string {
+  return PROTOCOLS.find((each) => address.startsWith(each)) ?? 'other:';
+}
+
+function isInProcess({ embedded, durable, multiProcess }: EngineCapabilities): boolean {
+  return embedded !== undefined || (durable !== true && multiProcess !== true);
 }
 
 /** False if it is unknown. The relay then reports the rows that no relay sends. */

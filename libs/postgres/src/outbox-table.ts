@@ -1,19 +1,9 @@
-import { type PreparedMessage, TrunklineError } from '@trunkline/bus';
-import type { Dedupe, EngineRole, OutboxMessage } from '@trunkline/bus/engine';
-import { DATABASE_NOW_MS } from './database-clock.js';
-import { type RowExtras, SERVER_MARK, decodeHeaders, encodeHeaders } from './outbox-headers.js';
+import { SERVER_MARK, encodeHeaders } from './outbox-headers.js';
+import { COLUMNS, type NewRow, type OutboxRow, encodeRow, toOutboxRow } from './outbox-row.js';
+import { type RelayLock, tryRelayLock } from './relay-lock.js';
 import { SNAPSHOT, Snapshot, TRANSACTION_ID } from './snapshot.js';
-import { type Sql, TRY_LOCK, TRY_LOCK_PART, rowsOf } from './sql.js';
-
-/** An unsent message with its position in the table. */
-export interface OutboxRow extends PreparedMessage, RowExtras {
-  readonly position: string;
-  /** Its send had not stored its message when the transaction committed, and no longer can. */
-  readonly isPlaceholder: boolean;
-}
-
-/** A `delayMs` replaces the message's due time, and counts from the database's clock. */
-export interface NewRow extends OutboxMessage, Pick<RowExtras, 'server'> {}
+import { type Sql, rowsOf } from './sql.js';
+import type { TableLocation } from './table-location.js';
 
 export interface WrittenRow {
   readonly position: number;
@@ -39,12 +29,18 @@ export interface Poll extends TableView {
   readonly oldest: number | undefined;
   /** Whether this transaction has the relay lock. */
   readonly isLocked: boolean;
+  /** Whether this transaction is REPEATABLE READ or SERIALIZABLE. */
+  readonly isAboveReadCommitted: boolean;
+  /** Whether this role lacks the DELETE privilege, or is subject to row-level security. */
+  readonly isRestricted: boolean;
 }
 
 /** A placeholder has this in `refused`, so that the relay of an earlier release does not send it. */
 const PLACEHOLDER = `'unfinished'`;
 const IS_WAITING = `(refused IS NULL OR refused = ${PLACEHOLDER})`;
-const COLUMNS = 'channel, key, value, headers, due_at_ms, dedupe';
+const WRITTEN_AT = 'extract(epoch FROM written_at)::text';
+/** The list is one string, because SQL libraries encode arrays differently. */
+const HAS_POSITION = `position = ANY(string_to_array($1, ',')::bigint[])`;
 /** Matches the row `$7` only in the transaction `$8`. A connection may already be running another one. */
 const IS_OWN_ROW = `position = $7::text::bigint AND ${TRANSACTION_ID} = $8`;
 
@@ -63,7 +59,15 @@ const LABEL = 'substr(headers, 1, 64)';
  * stored the highest one would skip transactions that commit late.
  */
 export class OutboxTable {
-  constructor(readonly name: string) {}
+  constructor(
+    readonly name: string,
+    /** With it, all statements but that of `add` use one table, whatever their `search_path` is. */
+    readonly location?: TableLocation,
+  ) {}
+
+  get #table(): string {
+    return this.location?.qualifiedName ?? this.name;
+  }
 
   /** The `CREATE TABLE` statement. */
   get definition(): string {
@@ -89,21 +93,40 @@ export class OutboxTable {
   addTracked(sql: Sql, row: NewRow, beside?: WrittenRow): Promise<WrittenRow | undefined> {
     const { values, parameters } = encodeRow(row);
     const source =
-      beside === undefined ? `VALUES (${values})` : `SELECT ${values} FROM ${this.name} WHERE ${IS_OWN_ROW}`;
-    return write(sql, `INSERT INTO ${this.name} (${COLUMNS}) ${source}`, parameters, beside);
+      beside === undefined ? `VALUES (${values})` : `SELECT ${values} FROM ${this.#table} WHERE ${IS_OWN_ROW}`;
+    return this.#write(sql, `INSERT INTO ${this.#table} (${COLUMNS}) ${source}`, parameters, beside);
   }
 
   addPlaceholder(sql: Sql, channel: string): Promise<WrittenRow | undefined> {
-    return write(sql, `INSERT INTO ${this.name} (channel, headers, refused) VALUES ($1, '[]', ${PLACEHOLDER})`, [
-      channel,
-    ]);
+    return this.#write(
+      sql,
+      `INSERT INTO ${this.#table} (channel, headers, refused) VALUES ($1, '[]', ${PLACEHOLDER})`,
+      [channel],
+    );
   }
 
   /** Resolves with undefined if the placeholder was rolled back, or if its transaction has ended. */
   fill(sql: Sql, placeholder: WrittenRow, row: NewRow): Promise<WrittenRow | undefined> {
     const { values, parameters } = encodeRow(row);
-    const text = `UPDATE ${this.name} SET (${COLUMNS}, refused) = (${values}, NULL) WHERE ${IS_OWN_ROW}`;
-    return write(sql, text, parameters, placeholder);
+    const text = `UPDATE ${this.#table} SET (${COLUMNS}, refused) = (${values}, NULL) WHERE ${IS_OWN_ROW}`;
+    return this.#write(sql, text, parameters, placeholder);
+  }
+
+  /** Runs a statement that writes at most one row. `own` supplies the parameters of {@link IS_OWN_ROW}. */
+  async #write(sql: Sql, text: string, parameters: unknown[], own?: WrittenRow): Promise<WrittenRow | undefined> {
+    const { location } = this;
+    const schema = location && location.qualifiedName === undefined ? `, ${location.ambiguousSchema} AS schema` : '';
+    const returning = `${text} RETURNING position::text AS position, ${TRANSACTION_ID} AS id${schema}`;
+    // TypeORM returns the rows of an UPDATE in another shape than those of a SELECT.
+    const [row] = await (own === undefined
+      ? rowsOf(sql, returning, parameters)
+      : rowsOf(sql, `WITH written AS (${returning}) SELECT * FROM written`, [
+          ...parameters,
+          String(own.position),
+          String(own.transactionId),
+        ]));
+    if (typeof row?.['schema'] === 'string') await location?.confirm(row['schema']);
+    return row && { position: Number(row['position']), transactionId: Number(row['id']) };
   }
 
   /** The ranges in which `sql` sees a waiting row, with its snapshot, and its transaction's id if that has written. */
@@ -117,7 +140,7 @@ export class OutboxTable {
   string_agg(first::text, ',') FILTER (WHERE NOT waits) AS rejected,
   ${SNAPSHOT} AS snapshot, txid_current_if_assigned()::text AS own
 FROM json_to_recordset($1::text::json) AS wanted (index int, name text, first bigint, last bigint),
-LATERAL (SELECT ${IS_WAITING} AS waits FROM ${this.name} WHERE position BETWEEN first AND last
+LATERAL (SELECT ${IS_WAITING} AS waits FROM ${this.#table} WHERE position BETWEEN first AND last
   AND channel IN (name, name || '.high') AND (${IS_WAITING} OR first = last) ORDER BY position LIMIT 1) AS waiting`,
       [JSON.stringify(ranges.map(({ name, first, last }, index) => ({ index, name, first, last })))],
     );
@@ -125,31 +148,31 @@ LATERAL (SELECT ${IS_WAITING} AS waits FROM ${this.name} WHERE position BETWEEN 
     return { waiting, ...toView(row), transactionId: Number(row['own']) };
   }
 
-  async updateHeaders(sql: Sql, row: OutboxRow): Promise<void> {
-    await sql.query(`UPDATE ${this.name} SET headers = $1 WHERE position = $2`, [
-      encodeHeaders(row.message.headers, row),
-      row.position,
-    ]);
-  }
-
   /**
    * If a row is waiting, takes the relay lock until the transaction ends. Only its holder sends, which preserves the order.
    * The rows need a statement of their own, because this one may still see those that the previous holder has sent.
    * `withRejected` also reads the rows before the oldest waiting one, which are all rejected.
    */
-  async poll(sql: Sql, role: EngineRole | undefined, withRejected: boolean): Promise<Poll> {
-    const rejected = `array_to_string(ARRAY(SELECT position FROM ${this.name}
+  async poll(sql: Sql, lock: RelayLock, withRejected: boolean): Promise<Poll> {
+    await this.location?.find(sql);
+    const tryLock = tryRelayLock(this.name, lock);
+    const rejected = `array_to_string(ARRAY(SELECT position FROM ${this.#table}
   WHERE position < coalesce(oldest, ${Number.MAX_SAFE_INTEGER})
   ORDER BY position DESC LIMIT ${POLLED_REJECTED_MAX}), ',')`;
     const [row = {}] = await rowsOf(
       sql,
       `SELECT oldest::text AS oldest, ${SNAPSHOT} AS snapshot, ${withRejected ? rejected : `''`} AS rejected,
-  CASE WHEN oldest IS NOT NULL THEN ${role === undefined ? TRY_LOCK : TRY_LOCK_PART} END AS taken
-FROM (SELECT min(position) AS oldest FROM ${this.name} WHERE ${IS_WAITING}) AS waiting`,
-      role === undefined ? [this.name] : [this.name, `${this.name} ${role}`],
+  CASE WHEN oldest IS NOT NULL THEN ${tryLock.text} END AS taken, current_setting('transaction_isolation') AS level,
+  NOT has_table_privilege(outbox, 'DELETE') OR row_security_active(outbox) AS restricted,
+  ${this.location?.restoreSearchPath('outbox') ?? `''`} AS path
+FROM (SELECT min(position) AS oldest FROM ${this.#table} WHERE ${IS_WAITING}) AS waiting,
+  (SELECT $${tryLock.parameters.length + 1}::text AS outbox) AS named`,
+      [...tryLock.parameters, this.#table],
     );
     const oldest = typeof row['oldest'] === 'string' ? Number(row['oldest']) : undefined;
-    return { oldest, isLocked: row['taken'] === true, ...toView(row) };
+    const [isLocked, isRestricted] = [row['taken'] === true, row['restricted'] === true];
+    const isAboveReadCommitted = !String(row['level']).startsWith('read ');
+    return { oldest, isLocked, isRestricted, isAboveReadCommitted, ...toView(row) };
   }
 
   /** The oldest waiting messages, in order, except those of the `skipped` channels and the `foreign` labels. */
@@ -167,20 +190,9 @@ FROM (SELECT min(position) AS oldest FROM ${this.name} WHERE ${IS_WAITING}) AS w
     return this.#select(sql, 'channel = $1', channel, foreign, 1);
   }
 
-  /** The channel of the oldest waiting message, if that has a `foreign` label and is older than `ageMs`. */
-  async strandedChannel(sql: Sql, foreign: readonly string[], ageMs: number): Promise<string | undefined> {
-    const [row] = await rowsOf(
-      sql,
-      `SELECT channel FROM (SELECT * FROM ${this.name} WHERE refused IS NULL ORDER BY position LIMIT 1) AS oldest
-WHERE ${LABEL} LIKE ANY(string_to_array($1, ' ')) AND written_at < now() - interval '${ageMs} milliseconds'`,
-      [labelPatterns(foreign)],
-    );
-    return row?.['channel'] as string | undefined;
-  }
-
   /** The statement with which an operator lets any relay send the existing rows. */
   get unlabelStatement(): string {
-    return `UPDATE ${this.name} SET headers = replace(headers, '${SERVER_MARK}', '","')`;
+    return `UPDATE ${this.#table} SET headers = replace(headers, '${SERVER_MARK}', '","')`;
   }
 
   /** Every result column is one word, so that a library that converts names to camel case cannot hide one. */
@@ -193,10 +205,11 @@ WHERE ${LABEL} LIKE ANY(string_to_array($1, ' ')) AND written_at < now() - inter
   ): Promise<readonly OutboxRow[]> {
     const rows = await rowsOf(
       sql,
-      `SELECT position::text AS position, channel, key, value, headers, due_at_ms::text AS due, dedupe, refused FROM (
+      `SELECT position::text AS position, channel, key, value, headers, due_at_ms::text AS due, dedupe, refused,
+  ${WRITTEN_AT} AS written FROM (
   SELECT *, sum(bytes) OVER (ORDER BY position) - bytes AS before
   FROM (SELECT *, coalesce(octet_length(value), 0) + octet_length(headers) AS bytes
-    FROM ${this.name} WHERE ${IS_WAITING} AND ${condition} AND ${LABEL} NOT LIKE ALL(string_to_array($2, ' '))
+    FROM ${this.#table} WHERE ${IS_WAITING} AND ${condition} AND ${LABEL} !~ ALL(string_to_array($2, ' '))
     ORDER BY position LIMIT $3) AS next
 ) AS sized WHERE before < $4 ORDER BY sized.position`,
       [parameter, labelPatterns(foreign), limit, BATCH_BYTES_MAX],
@@ -206,49 +219,61 @@ WHERE ${LABEL} LIKE ANY(string_to_array($1, ' ')) AND written_at < now() - inter
 
   async remove(sql: Sql, positions: readonly string[]): Promise<void> {
     if (positions.length === 0) return;
-    const list = `string_to_array($1, ',')::bigint[]`; // The list is one string, because SQL libraries encode arrays differently.
-    await sql.query(`DELETE FROM ${this.name} WHERE position = ANY(${list})`, [positions.join(',')]);
+    await sql.query(`DELETE FROM ${this.#table} WHERE ${HAS_POSITION}`, [positions.join(',')]);
+  }
+
+  async clearRejected(sql: Sql): Promise<void> {
+    await sql.query(`UPDATE ${this.#table} SET refused = NULL WHERE refused <> ${PLACEHOLDER}`, []);
+  }
+
+  // The statements below are the relay's. They follow a `poll`, which has set the transaction's `search_path`.
+
+  /** The channel of the oldest waiting message, if that has a `foreign` label and is older than `ageMs`. */
+  async strandedChannel(sql: Sql, foreign: readonly string[], ageMs: number): Promise<string | undefined> {
+    const [row] = await rowsOf(
+      sql,
+      `SELECT channel FROM (SELECT * FROM ${this.name} WHERE refused IS NULL ORDER BY position LIMIT 1) AS oldest
+WHERE ${LABEL} ~ ANY(string_to_array($1, ' ')) AND written_at < now() - interval '${ageMs} milliseconds'`,
+      [labelPatterns(foreign)],
+    );
+    return row?.['channel'] as string | undefined;
+  }
+
+  async updateHeaders(sql: Sql, row: OutboxRow): Promise<void> {
+    await sql.query(`UPDATE ${this.name} SET headers = $1 WHERE position = $2::text::bigint`, [
+      encodeHeaders(row.message.headers, row),
+      row.position,
+    ]);
+  }
+
+  /** Deletes rows, and rejects if one remains. A policy or a trigger can prevent a deletion without an error. */
+  async removeOrThrow(sql: Sql, positions: readonly string[]): Promise<void> {
+    if (positions.length === 0) return;
+    await sql.query(`DELETE FROM ${this.name} WHERE ${HAS_POSITION}`, [positions.join(',')]);
+    if ((await this.existing(sql, positions)).size === 0) return;
+    throw new Error(`DELETE leaves rows in ${this.name}; check its row-level security policies and its triggers`);
+  }
+
+  /** Rejects if the rows cannot be deleted, and leaves them in the table. */
+  async checkRemovable(sql: Sql, positions: readonly string[]): Promise<void> {
+    if (positions.length === 0) return;
+    await sql.query('SAVEPOINT trunkline_trial', []);
+    await this.removeOrThrow(sql, positions);
+    await sql.query('ROLLBACK TO SAVEPOINT trunkline_trial', []);
+  }
+
+  /** By position, the `writtenAt` of those rows that exist. */
+  async existing(sql: Sql, positions: readonly string[]): Promise<ReadonlyMap<string, string>> {
+    if (positions.length === 0) return new Map();
+    const text = `SELECT position::text AS position, ${WRITTEN_AT} AS written FROM ${this.name} WHERE ${HAS_POSITION}`;
+    const rows = await rowsOf(sql, text, [positions.join(',')]);
+    return new Map(rows.map((row) => [String(row['position']), String(row['written'])]));
   }
 
   /** Marks a row as rejected. It stays in the table with the reason and is not retried automatically. */
   async markRejected(sql: Sql, position: string, reason: string): Promise<void> {
-    await sql.query(`UPDATE ${this.name} SET refused = $1 WHERE position = $2`, [reason, position]);
+    await sql.query(`UPDATE ${this.name} SET refused = $1 WHERE position = $2::text::bigint`, [reason, position]);
   }
-
-  async clearRejected(sql: Sql): Promise<void> {
-    await sql.query(`UPDATE ${this.name} SET refused = NULL WHERE refused <> ${PLACEHOLDER}`, []);
-  }
-}
-
-/** The expressions for {@link COLUMNS}, and their parameters. */
-function encodeRow({ message, dueAtMs, delayMs, copy, server }: NewRow): { values: string; parameters: unknown[] } {
-  const { channel, key, value, headers, dedupe } = message;
-  const isDatabaseTime = delayMs !== undefined && dueAtMs !== undefined;
-  return {
-    values: `$1, $2, $3, $4, ${isDatabaseTime ? `${DATABASE_NOW_MS} + $5` : '$5'}, $6`,
-    parameters: [
-      channel,
-      bytea(key),
-      bytea(value),
-      encodeHeaders(headers, { copy, isDatabaseTime, server }),
-      isDatabaseTime ? Math.ceil(Math.max(delayMs, 0)) : (dueAtMs ?? null),
-      dedupe === undefined ? null : JSON.stringify(dedupe),
-    ],
-  };
-}
-
-/** Runs a statement that writes at most one row. `own` supplies the parameters of {@link IS_OWN_ROW}. */
-async function write(sql: Sql, text: string, parameters: unknown[], own?: WrittenRow): Promise<WrittenRow | undefined> {
-  const returning = `${text} RETURNING position::text AS position, ${TRANSACTION_ID} AS id`;
-  // TypeORM returns the rows of an UPDATE in another shape than those of a SELECT.
-  const [row] = await (own === undefined
-    ? rowsOf(sql, returning, parameters)
-    : rowsOf(sql, `WITH written AS (${returning}) SELECT * FROM written`, [
-        ...parameters,
-        String(own.position),
-        String(own.transactionId),
-      ]));
-  return row && { position: Number(row['position']), transactionId: Number(row['id']) };
 }
 
 function toView(row: Readonly<Record<string, unknown>>): TableView {
@@ -259,30 +284,6 @@ function toNumbers(list: unknown): readonly number[] {
   return typeof list === 'string' && list !== '' ? list.split(',').map(Number) : [];
 }
 
-function labelPatterns(prefixes: readonly string[]): string {
-  return prefixes.map((prefix) => `%${SERVER_MARK}${prefix}%`).join(' ');
-}
-
-function bytea(bytes: Uint8Array | null | undefined): Buffer | null {
-  return bytes === null || bytes === undefined ? null : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-}
-
-function toOutboxRow(row: Readonly<Record<string, unknown>>): OutboxRow {
-  const { position, channel, key, value, headers, due: dueAtMs, dedupe } = row;
-  if (typeof position !== 'string' || typeof channel !== 'string' || typeof headers !== 'string') {
-    throw new TrunklineError(
-      'MISUSE',
-      'the outbox table has a row with unexpected column types; create the table with outbox.definition',
-    );
-  }
-  const { headers: decoded, ...extras } = decodeHeaders(headers);
-  const message = {
-    channel,
-    ...(key instanceof Uint8Array && { key }),
-    value: value instanceof Uint8Array ? value : null,
-    ...(typeof dedupe === 'string' && { dedupe: JSON.parse(dedupe) as Dedupe }),
-    headers: decoded,
-  };
-  const parsed = { position, message, ...extras, isPlaceholder: typeof row['refused'] === 'string' };
-  return typeof dueAtMs === 'string' ? { ...parsed, dueAtMs: Number(dueAtMs) } : parsed;
+function labelPatterns(labels: readonly string[]): string {
+  return labels.map((label) => SERVER_MARK + label).join(' ');
 }

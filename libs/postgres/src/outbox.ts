@@ -103,7 +103,7 @@ export class PostgresOutbox {
 
   /** Retries the messages that the engine rejected as too large or invalid. They stay in the table, with the reason. */
   async retryRefused(): Promise<void> {
-    await this.#options.transaction((sql) => this.#core.table.clearRejected(sql));
+    await this.#core.transaction((sql) => this.#core.table.clearRejected(sql));
     this.wake();
   }
 

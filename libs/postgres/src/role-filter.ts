@@ -1,6 +1,6 @@
 import type { EngineRole } from '@trunkline/bus/engine';
 import type { Clock } from '@trunkline/kernel';
-import type { OutboxRow } from './outbox-table.js';
+import type { OutboxRow } from './outbox-row.js';
 
 /** Only a job has this header. Those of the first releases lack it, so they are relayed with the events. */
 const QUEUE_HEADER = 'tl-queue';

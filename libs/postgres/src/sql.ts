@@ -15,7 +15,7 @@ export interface Sql {
 
 /**
  * Runs `run` in a new transaction and resolves with its result. It commits if `run` resolves and rolls back if it
- * rejects. The isolation level must be READ COMMITTED, which is PostgreSQL's default.
+ * rejects. It may have any isolation level: `inbox.once` keeps that, and a relay lowers its own to READ COMMITTED.
  */
 export type Transaction<S extends Sql = Sql> = <T>(run: (sql: S) => Promise<T>) => Promise<T>;
 

@@ -149,10 +149,10 @@ describeUnless(whyLeftOut('postgresql'), 'the outbox option of the module', () =
     expect(await enqueueAndRead(await db.startBus({ outbox }))).toBe('waiting');
   });
 
-  it('rejects functions that do not provide ambient READ COMMITTED transactions', async () => {
+  it('rejects functions that do not provide ambient transactions that can be READ COMMITTED', async () => {
     const startWith = (options: Parameters<Database['option']>[0]) => db.startBus({ outbox: db.option(options) });
     const serializable = <T>(run: () => Promise<T>) =>
-      db.commit(() => db.current()!.query('SET TRANSACTION ISOLATION LEVEL SERIALIZABLE').then(run));
+      db.commit(() => db.current()!.query('SET TRANSACTION ISOLATION LEVEL SERIALIZABLE; SELECT 1').then(run));
     await expect(startWith({ transaction: pgTransactions(db.pool) })).rejects.toThrow('undefined inside transaction');
     await expect(startWith({ current: () => db.current() ?? db.pool })).rejects.toThrow('not in a transaction');
     await expect(startWith({ transaction: serializable })).rejects.toThrow('must use READ COMMITTED');

@@ -109,6 +109,26 @@ export const INTEGRATION_SITUATIONS: readonly Situation[] = [
     },
   },
   {
+    name: "the outbox's oldest row has waited for stalledAfterMs",
+    ...redis,
+    roles: SENDING,
+    async arrange(scene) {
+      const { pool, outboxOf } = await startDatabase(scene);
+      await scene.start([handler(Subscribe(Orders))]);
+      const outbox = await outboxOf(scene.bus);
+      const otherRelay = await pool.connect();
+      scene.defer(() => otherRelay.release(true));
+      await otherRelay.query(`SELECT pg_advisory_lock(1953656427, hashtext('trunkline_outbox'))`);
+      outbox.start();
+      return {
+        cause: 'the outbox is stalled',
+        begin: () => outbox.publish(pool, Orders, 'order'),
+        end: () => otherRelay.query('SELECT pg_advisory_unlock_all()'),
+        checkOptions: { stalledAfterMs: 500 },
+      };
+    },
+  },
+  {
     name: 'the outbox has rows without a relay',
     on: ['broker'],
     roles: SENDING,

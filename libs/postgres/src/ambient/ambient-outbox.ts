@@ -35,6 +35,7 @@ export class AmbientOutbox implements AttachedOutbox {
     const shared = { transaction: this.#transaction, logger: bus.logger, clock: nodeClock };
     const outboxOptions = { ...options, ...shared, bus };
     const core = new OutboxCore(outboxOptions, {
+      pinsSchema: true,
       canSend: () => this.#isConnected,
       onPoll: (poll) => this.#onPoll(poll),
     });
@@ -115,9 +116,10 @@ export class AmbientOutbox implements AttachedOutbox {
       const outside = this.#current();
       if (outside !== undefined) await checkIsTransaction(outside);
       await this.#transaction(async (sql) => {
-        await checkIsTransaction(sql);
         await checkIsolation(sql);
+        await checkIsTransaction(sql);
         await checkTables(sql, this.tables);
+        await this.#deps.core.table.location?.find(sql);
       });
     } catch (reason) {
       // The relay reports an outage in the log and in health, and outlasts it.

@@ -1,4 +1,5 @@
 import { TrunklineError } from '@trunkline/bus';
+import { isLevelFixed, setReadCommitted } from '../read-committed.js';
 import { TRANSACTION_ID } from '../snapshot.js';
 import { type Sql, rowsOf } from '../sql.js';
 
@@ -27,10 +28,14 @@ export async function checkTables(sql: Sql, tables: readonly RequiredTable[]): P
   throw misuse(`the database lacks ${names}; run this SQL in a migration:\n${definitionOf(missing)}`);
 }
 
-/** At a higher level, a relay would see, and send again, the rows that another one has just sent. */
+/** Checks that the relay can lower its isolation level. Call it before any other statement of the transaction. */
 export async function checkIsolation(sql: Sql): Promise<void> {
-  const level = String(await valueOf(sql, `current_setting('transaction_isolation')`)).toUpperCase();
-  if (!level.startsWith('READ ')) throw misuse(`transaction(run) must use READ COMMITTED, but it uses ${level}`);
+  try {
+    await setReadCommitted(sql);
+  } catch (reason) {
+    if (!isLevelFixed(reason)) throw reason;
+    throw misuse('transaction(run) must use READ COMMITTED, or run no query before it calls run');
+  }
 }
 
 /** Libraries fall back to their pool outside a transaction, where every statement commits by itself. */

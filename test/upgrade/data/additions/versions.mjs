@@ -39,6 +39,7 @@ import * as outboxExternal from './scenarios/outbox-external.mjs';
 import * as outboxOption from './scenarios/outbox-option.mjs';
 import * as outboxPayload from './scenarios/outbox-payload.mjs';
 import * as outboxServer from './scenarios/outbox-server.mjs';
+import * as outboxStore from './scenarios/outbox-store.mjs';
 import * as paddedIndex from './scenarios/padded-index.mjs';
 import * as partitionedQueue from './scenarios/partitioned-queue.mjs';
 import * as pattern from './scenarios/pattern.mjs';
@@ -128,4 +129,5 @@ export const VERSIONS = {
   v17: { stores: { redis: { channelIndex }, postgres: { outboxOption } } },
   v18: { stores: { 'single-node': { kindReports }, redis: { kindReports } } },
   v19: { stores: { 'single-node': { logEnds } } },
+  v20: { stores: { postgres: { outboxStore } } },
 };

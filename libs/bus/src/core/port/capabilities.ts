@@ -19,6 +19,8 @@ export interface ServerCapabilities {
   readonly clusterId?: () => string | undefined;
   /** @internal Two engines that resolve with the same string at the same time store their messages in one place. */
   readonly storageId?: () => Promise<string | undefined>;
+  /** @internal Its servers run in this process. `dataDir` is an absolute path, and absent if they use only memory. */
+  readonly embedded?: { readonly dataDir?: string };
   /** Acknowledged messages survive a restart of this process. */
   readonly durable?: true;
   /** Several processes share one engine. */
