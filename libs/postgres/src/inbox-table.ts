@@ -50,10 +50,15 @@ export class InboxTable {
     return isNew;
   }
 
-  /** Whether the transaction sees the entry that {@link claim} wrote. */
+  /**
+   * Whether the transaction sees the entry that {@link claim} wrote. At SERIALIZABLE, a read of the table would make
+   * unrelated handlers fail, so it is enough there that the transaction which has written is still open.
+   */
   async has(sql: Sql, handler: string, message: Message): Promise<boolean> {
     const { id, bySource, byTimestamp } = entriesOf(message);
-    const text = `SELECT 1 FROM ${this.name} WHERE handler = $1 AND id = $2`;
+    const text = `SELECT 1 WHERE CASE
+  WHEN current_setting('transaction_isolation') = 'serializable' AND txid_current_if_assigned() IS NOT NULL THEN true
+  ELSE EXISTS (SELECT 1 FROM ${this.name} WHERE handler = $1 AND id = $2) END`;
     return (await rowsOf(sql, text, [handler, (byTimestamp ?? bySource)?.id ?? id])).length > 0;
   }
 

@@ -5,6 +5,7 @@ import { nodeClock } from '@trunkline/platform';
 import { driverError, isOutage, sqlState } from './database-errors.js';
 import { InboxCleanup } from './inbox-cleanup.js';
 import { InboxTable } from './inbox-table.js';
+import { readCommitted } from './read-committed.js';
 import { SWALLOWED_ERROR_ADVICE, type Sql, type Transaction, tableName } from './sql.js';
 
 /** Options for a {@link PostgresInbox}. */
@@ -57,7 +58,8 @@ export class PostgresInbox<S extends Sql = Sql> {
     const { transaction, clock = nodeClock, logger = silentLogger } = options;
     this.#transaction = transaction;
     this.#table = new InboxTable(tableName(table), retentionMs);
-    this.#cleanup = new InboxCleanup({ transaction, table, retentionMs, clock, logger });
+    // At a higher level, the cleanup and the handlers would cause each other's serialization failures.
+    this.#cleanup = new InboxCleanup({ transaction: readCommitted(transaction), table, retentionMs, clock, logger });
     this.#logger = logger;
   }
 

@@ -28,7 +28,7 @@ describeUnless(whyLeftOut('postgresql'), 'the inbox table', () => {
     pool = new pg.Pool({ connectionString: server.url });
   });
   afterEach(async () => {
-    await until('the cleanup has ended', () => pool.idleCount === pool.totalCount);
+    await until('the cleanup has ended', () => pool.waitingCount === 0 && pool.idleCount === pool.totalCount);
     await pool.query('DROP TABLE IF EXISTS trunkline_inbox');
   });
   afterAll(async () => {
