@@ -1,11 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { expect, it } from '@jest/globals';
+import { expect, it, jest } from '@jest/globals';
 import { combined } from '@trunkline/bus';
 import { embedded } from '@trunkline/engine-embedded';
 import { memory } from '@trunkline/engine-memory';
 import { PostgresOutbox } from '@trunkline/postgres';
 import { describeUnless, until, whyLeftOut } from '@trunkline/testing';
 import pg from 'pg';
+import { CommitWatcher } from '../../../libs/postgres/src/ambient/commit-watcher.js';
+import { PendingRows } from '../../../libs/postgres/src/ambient/pending-rows.js';
 import { Database, Echo, Events, WAIT_MS } from './outbox-option-fixture.js';
 
 describeUnless(whyLeftOut('postgresql'), 'after a send in a database transaction', () => {
@@ -125,6 +127,44 @@ describeUnless(whyLeftOut('postgresql'), 'after a send in a database transaction
     });
     await Promise.all([bus.publish(Events, 'direct', { key: '10005' }), release()]);
     expect((await db.events(bus)).indexOf('direct')).toBe(10_011);
+  });
+
+  it.each(['committed', 'open'])('direct sends do not each visit the %s rows of their key', async (state) => {
+    const count = 500;
+    const bus = await db.startBus();
+    const of = jest.spyOn(PendingRows.prototype, 'of');
+    const withTag = jest.spyOn(PendingRows.prototype, 'withTag');
+    const isOpen = jest.spyOn(CommitWatcher.prototype, 'isOpen');
+    const payloads = (prefix: string) => Array.from({ length: count }, (_, index) => `${prefix} ${index}`);
+    const send = (prefix: string) =>
+      Promise.all(payloads(prefix).map((each) => bus.publish(Events, each, { key: 'a' })));
+    await db.commit(async () => {
+      await send('row');
+      if (state === 'open') await db.outside(() => send('direct'));
+    });
+    if (state === 'committed') await send('direct');
+    const lists = [...of.mock.results, ...withTag.mock.results].map(({ value }) => (value as unknown[]).length);
+    const visits = lists.reduce((sum, length) => sum + length, isOpen.mock.calls.length);
+    jest.restoreAllMocks();
+    expect(visits).toBeLessThan((count * count) / 5);
+    const order = state === 'open' ? ['direct', 'row'] : ['row', 'direct'];
+    expect(await db.events(bus)).toEqual(order.flatMap(payloads));
+  });
+
+  it('a direct send does not wait for later rows of its key', async () => {
+    const bus = await db.startBus();
+    await db.holdRelayLock();
+    await db.commit(() => bus.publish(Events, 'earlier', { key: 'a' }));
+    let direct: Promise<void> | undefined;
+    await db.commit(async () => {
+      direct = db.outside(() => bus.publish(Events, 'direct', { key: 'a' }));
+      void bus.publish(Events, 'later', { key: 'a' });
+      await db.current()!.query('SELECT 1');
+    });
+    await Promise.race([direct, sleep(500)]); // By then, a check has seen both rows.
+    await db.pool.query('DELETE FROM trunkline_outbox WHERE position = 1');
+    await direct;
+    expect(await db.count()).toBe(1);
   });
 
   it('the end of a long transaction wakes the relay', async () => {

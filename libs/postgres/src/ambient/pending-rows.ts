@@ -8,6 +8,8 @@ const ENTRIES_MAX = 10_000;
 export interface PendingEntry extends RowRange {
   /** That of a shared entry is the highest of its rows. */
   readonly transactionId: number;
+  /** The number of rows that this process had recorded before it. */
+  readonly sequence: number;
   readonly tags: readonly string[];
   readonly isShared: boolean;
   readonly jobTag?: string | undefined;
@@ -17,19 +19,40 @@ export interface PendingEntry extends RowRange {
 /** The rows with a key or an id that this process has written, until they are known to be sent or rolled back. */
 export class PendingRows {
   readonly #entries = new Set<PendingEntry>();
-  /** The tag of a shared entry is the name of its contract. */
-  readonly #byTag = new Map<string, Set<PendingEntry>>();
+  /** By tag and transaction. The tag of a shared entry is the name of its contract. */
+  readonly #byTag = new Map<string, Map<number, Set<PendingEntry>>>();
   /** By job tag, the row of the latest send. It stays if it is rejected, or its id would refer to an earlier job. */
   readonly #jobs = new Map<string, PendingEntry>();
+  #nextSequence = 0;
+
+  /** The `sequence` of the next row. */
+  get nextSequence(): number {
+    return this.#nextSequence;
+  }
 
   add({ contract: { name }, tags, jobTag, onSettled }: OrderScope, { position, transactionId }: WrittenRow): void {
     if (tags.length === 0) return;
-    const row = { name, first: position, last: position, transactionId, tags, jobTag, onSettled, isShared: false };
+    const sequence = this.#nextSequence++;
+    const row = {
+      name,
+      first: position,
+      last: position,
+      transactionId,
+      sequence,
+      tags,
+      jobTag,
+      onSettled,
+      isShared: false,
+    };
     const entry = this.#entries.size < ENTRIES_MAX ? row : this.#share(row);
     this.#entries.add(entry);
     this.supersede(jobTag);
     if (entry.jobTag !== undefined) this.#jobs.set(entry.jobTag, entry);
-    for (const tag of entry.tags) this.#byTag.set(tag, (this.#byTag.get(tag) ?? new Set()).add(entry));
+    for (const tag of entry.tags) {
+      const byTransaction = this.#byTag.get(tag) ?? new Map<number, Set<PendingEntry>>();
+      byTransaction.set(entry.transactionId, (byTransaction.get(entry.transactionId) ?? new Set()).add(entry));
+      this.#byTag.set(tag, byTransaction);
+    }
   }
 
   ofJob(jobTag: string | undefined): PendingEntry | undefined {
@@ -45,7 +68,21 @@ export class PendingRows {
   }
 
   of({ contract, tags }: OrderScope): readonly PendingEntry[] {
-    return [...new Set([contract.name, ...tags].flatMap((tag) => [...(this.#byTag.get(tag) ?? [])]))];
+    return [...new Set([contract.name, ...tags].flatMap((tag) => this.withTag(tag)))];
+  }
+
+  withTag(tag: string): readonly PendingEntry[] {
+    return [...(this.#byTag.get(tag)?.values() ?? [])].flatMap((entries) => [...entries]);
+  }
+
+  sharedOf(contractName: string): PendingEntry | undefined {
+    return this.withTag(contractName)[0];
+  }
+
+  /** Whether every transaction that has a row with this tag passes the test. */
+  everyTransaction(tag: string, test: (transactionId: number) => boolean): boolean {
+    for (const transactionId of this.#byTag.get(tag)?.keys() ?? []) if (!test(transactionId)) return false;
+    return true;
   }
 
   /** Call it with the position of the oldest waiting row that a statement has seen. */
@@ -69,13 +106,14 @@ export class PendingRows {
   }
 
   #share(row: PendingEntry): PendingEntry {
-    const [earlier = row] = this.#byTag.get(row.name) ?? [];
+    const earlier = this.sharedOf(row.name) ?? row;
     this.#delete(earlier);
     return {
       name: row.name,
       first: Math.min(earlier.first, row.first),
       last: Math.max(earlier.last, row.last),
       transactionId: Math.max(earlier.transactionId, row.transactionId),
+      sequence: row.sequence,
       tags: [row.name],
       isShared: true,
     };
@@ -89,9 +127,11 @@ export class PendingRows {
   #untag(entry: PendingEntry, except?: string): void {
     for (const tag of entry.tags) {
       if (tag === except) continue;
-      const entries = this.#byTag.get(tag);
+      const byTransaction = this.#byTag.get(tag);
+      const entries = byTransaction?.get(entry.transactionId);
       entries?.delete(entry);
-      if (entries?.size === 0) this.#byTag.delete(tag);
+      if (entries?.size === 0) byTransaction?.delete(entry.transactionId);
+      if (byTransaction?.size === 0) this.#byTag.delete(tag);
     }
   }
 }

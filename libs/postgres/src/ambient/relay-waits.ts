@@ -4,7 +4,6 @@ import { type Clock, ExponentialBackoff, sleep } from '@trunkline/kernel';
 import { untraced, withIsolatedContext } from '@trunkline/platform';
 import { driverError } from '../database-errors.js';
 import type { OutboxCore } from '../outbox-core.js';
-import type { Transaction } from '../sql.js';
 import type { CommitWatcher } from './commit-watcher.js';
 import type { PendingEntry, PendingRows } from './pending-rows.js';
 
@@ -14,18 +13,22 @@ import type { PendingEntry, PendingRows } from './pending-rows.js';
  */
 const CHECK_WAIT_MS = 250;
 
+/** It names its rows by their tags, because thousands of waits may share the thousands of rows of one key. */
 interface Wait {
-  entries: readonly PendingEntry[];
+  readonly scope: OrderScope;
+  /** It does not wait for the rows from this `sequence` on, which were written after its call. */
+  readonly endSequence: number;
+  /** The shared entry of its contract, as it was at the call. */
+  readonly shared: PendingEntry | undefined;
   /** The entry whose rejection fails the wait. */
   readonly job: PendingEntry | undefined;
-  /** Whether the database has confirmed that the entries are committed. */
+  /** Whether the database has confirmed that its rows are committed. */
   isChecked: boolean;
   readonly finish: (error?: TrunklineError) => void;
 }
 
 interface WaitDependencies {
   readonly clock: Clock;
-  readonly transaction: Transaction;
   readonly core: OutboxCore;
   readonly pending: PendingRows;
   readonly commits: CommitWatcher;
@@ -48,10 +51,11 @@ export class RelayWaits {
 
   async relayed(scope: OrderScope, timeoutMs: number): Promise<void> {
     const { clock, pending, commits } = this.deps;
-    const entries = pending.of(scope);
-    if (entries.length === 0) return;
-    if (this.#isClosed) throw closed(entries);
-    const areOpen = entries.every(({ isShared, transactionId }) => !isShared && commits.isOpen(transactionId));
+    if (!pending.has(scope)) return;
+    if (this.#isClosed) throw closed(scope);
+    const shared = pending.sharedOf(scope.contract.name);
+    const isOpen = (transactionId: number): boolean => commits.isOpen(transactionId);
+    const areOpen = shared === undefined && scope.tags.every((tag) => pending.everyTransaction(tag, isOpen));
     await new Promise<void>((resolve, reject) => {
       const finish = (error?: TrunklineError): void => {
         this.#waits.delete(wait);
@@ -59,7 +63,8 @@ export class RelayWaits {
         if (error === undefined) resolve();
         else reject(error);
       };
-      const wait: Wait = { entries, job: pending.ofJob(scope.jobTag), isChecked: false, finish };
+      const job = pending.ofJob(scope.jobTag);
+      const wait: Wait = { scope, endSequence: pending.nextSequence, shared, job, isChecked: false, finish };
       const timers = [clock.after(timeoutMs, () => finish(this.#timedOut(scope, timeoutMs)))];
       if (areOpen) timers.push(clock.after(CHECK_WAIT_MS, () => wait.isChecked || finish()));
       this.#waits.add(wait);
@@ -80,7 +85,7 @@ export class RelayWaits {
 
   close(): void {
     this.#isClosed = true;
-    for (const { entries, finish } of this.#waits) finish(closed(entries));
+    for (const { scope, finish } of this.#waits) finish(closed(scope));
   }
 
   async #runChecks(): Promise<void> {
@@ -101,20 +106,26 @@ export class RelayWaits {
 
   /** A row that the query cannot see has been sent or rolled back, or is not committed yet. */
   async #check(waits: readonly Wait[]): Promise<void> {
-    const { clock, core, transaction, pending } = this.deps;
-    const entries = [...new Set(waits.flatMap((wait) => wait.entries))];
+    const { clock, core, pending } = this.deps;
+    const tagged = [...new Set(waits.flatMap(({ scope }) => scope.tags))].flatMap((tag) => pending.withTag(tag));
+    const named = waits.flatMap(({ shared, job }) => [shared, job]).filter((entry) => entry !== undefined);
+    const entries = [...new Set([...tagged, ...named])];
     this.#connectingSinceMs ??= clock.monotonicMs();
-    const { waiting, ...view } = await transaction((sql) => {
+    const { waiting, ...view } = await core.transaction((sql) => {
       this.#connectingSinceMs = undefined;
       return core.table.findWaiting(sql, entries);
     });
     for (const entry of entries) if (!waiting.has(entry)) pending.forgetAbsent(entry, view);
     if (waiting.size > 0) core.wake();
+    const firstWaiting = firstSequences(waiting);
     for (const wait of waits) {
+      const { scope, endSequence, shared } = wait;
+      const isBlocked =
+        (shared !== undefined && waiting.has(shared)) ||
+        scope.tags.some((tag) => (firstWaiting.get(tag) ?? Infinity) < endSequence);
       wait.isChecked = true;
-      wait.entries = wait.entries.filter((entry) => waiting.has(entry));
       if (wait.job !== undefined && view.rejected.has(wait.job.first)) wait.finish(rejected(wait.job, core.table.name));
-      else if (wait.entries.length === 0) wait.finish();
+      else if (!isBlocked) wait.finish();
     }
   }
 
@@ -129,12 +140,20 @@ export class RelayWaits {
   }
 }
 
+/** By tag, the lowest `sequence` among the entries. */
+function firstSequences(entries: Iterable<PendingEntry>): ReadonlyMap<string, number> {
+  const first = new Map<string, number>();
+  for (const { tags, sequence } of entries)
+    for (const tag of tags) first.set(tag, Math.min(sequence, first.get(tag) ?? Infinity));
+  return first;
+}
+
 function rejected({ name, first }: PendingEntry, table: string): TrunklineError {
   const detail = `the engine rejected this job; the reason is in the column "refused" of ${table}, at position ${first}`;
   return new TrunklineError('ENGINE_REFUSED', `${name}: ${detail}; fix the cause and call retryRefused()`);
 }
 
-function closed([entry]: readonly PendingEntry[]): TrunklineError {
+function closed({ contract }: OrderScope): TrunklineError {
   const detail = 'the bus closed before its outbox had relayed an earlier message with this key or id';
-  return new TrunklineError('CLOSED', `${entry?.name}: ${detail}; the call had no effect`);
+  return new TrunklineError('CLOSED', `${contract.name}: ${detail}; the call had no effect`);
 }
