@@ -111,20 +111,20 @@ function withBus(
     useFactory: (instance: Bus, options: TrunklineModuleOptions, hooks: TestHooks, host: HttpAdapterHost) =>
       new AsyncApiEndpoint(instance, options, hooks, host),
   };
-  const outbox = mayHaveOutbox ? outboxProviders(token) : [];
+  const outbox = mayHaveOutbox ? outboxProviders(token) : { imports: [], providers: [] };
   return {
     ...definition,
     global: isGlobal,
-    imports: [...(definition.imports ?? []), DiscoveryModule, TrunklineConsumersModule],
+    imports: [...(definition.imports ?? []), DiscoveryModule, TrunklineConsumersModule, ...outbox.imports],
     providers: [
       ...(definition.providers ?? []),
       { provide: TEST_HOOKS, useValue: NO_HOOKS },
       bus,
       binder,
       page,
-      ...outbox,
+      ...outbox.providers,
       TrunklineHealthIndicator,
     ],
-    exports: [...(definition.exports ?? []), token, TrunklineHealthIndicator, ...outbox],
+    exports: [...(definition.exports ?? []), token, TrunklineHealthIndicator, ...outbox.providers],
   };
 }

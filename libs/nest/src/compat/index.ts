@@ -1,0 +1,1 @@
+export { conditionalProviders } from './conditional-providers.js';
