@@ -12,6 +12,8 @@ export {
   postgresOutbox,
   type PostgresOutboxConfig,
   type PostgresOutboxOptions,
+  prismaOutbox,
   type Sql,
   type Transaction,
+  typeOrmOutbox,
 } from '@trunkline/postgres';

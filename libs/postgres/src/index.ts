@@ -1,3 +1,5 @@
+export { prismaOutbox } from './adapters/prisma.js';
+export { typeOrmOutbox } from './adapters/typeorm.js';
 export type { PostgresOutboxOptions } from './ambient/options.js';
 export { type PostgresOutboxConfig, postgresOutbox } from './ambient/postgres-outbox.js';
 export { type InboxOptions, PostgresInbox } from './inbox.js';

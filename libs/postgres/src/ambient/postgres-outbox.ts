@@ -1,4 +1,4 @@
-import type { Bus } from '@trunkline/bus';
+import { type Bus, TrunklineError } from '@trunkline/bus';
 import { type Names, OUTBOX_TOKENS, type OutboxOption, unknownOptionWarnings } from '@trunkline/bus/engine';
 import { InboxTable } from '../inbox-table.js';
 import { INBOX_TABLE, PostgresInbox } from '../inbox.js';
@@ -8,7 +8,7 @@ import { PostgresOutbox } from '../outbox.js';
 import { type Sql, tableName } from '../sql.js';
 import { AmbientOutbox } from './ambient-outbox.js';
 import type { PostgresOutboxOptions } from './options.js';
-import { definitionOf, misuse } from './start-check.js';
+import { type RequiredTable, definitionOf } from './start-check.js';
 
 OUTBOX_TOKENS.add(PostgresOutbox).add(PostgresInbox);
 
@@ -32,19 +32,28 @@ export interface PostgresOutboxConfig extends OutboxOption {
  * table, and their messages are sent if and only if it commits. The bus runs the relay, and its Nest module provides
  * `PostgresOutbox` and `PostgresInbox`.
  *
- * Start-up fails if a table is missing.
+ * Start-up fails if a table is missing. For Prisma and TypeORM, use `prismaOutbox` or `typeOrmOutbox` instead.
  *
  * @throws {TrunklineError} `MISUSE` for an invalid option.
  * @example
  * outbox: postgresOutbox({
- *   current: () => (db.manager.queryRunner?.isTransactionActive ? db.manager : undefined),
- *   transaction: (run) => runInTransaction(run, { propagation: Propagation.REQUIRES_NEW }),
+ *   current: () => (em.isInTransaction() ? ofMikroOrm(em.getContext()) : undefined),
+ *   transaction: (run) => em.fork({ disableContextResolution: true }).transactional(run),
  * });
  */
 export function postgresOutbox<S extends Sql>(options: PostgresOutboxOptions<S>): PostgresOutboxConfig {
+  return outboxConfig('postgresOutbox', options, (bus, tables) => new AmbientOutbox(bus, options, tables));
+}
+
+/** Validates the options that were passed to the function `caller`. */
+export function outboxConfig(
+  caller: string,
+  options: PostgresOutboxOptions,
+  create: (bus: Bus, tables: readonly RequiredTable[]) => AmbientOutbox,
+): PostgresOutboxConfig {
   for (const name of ['current', 'transaction'] as const) {
     const type = typeof Reflect.get(Object(options) as object, name);
-    if (type !== 'function') throw misuse(`${name} must be a function, got ${type}`);
+    if (type !== 'function') throw new TrunklineError('MISUSE', `${caller}: ${name} must be a function, got ${type}`);
   }
   const tables = [
     new OutboxTable(tableName(options.table ?? OUTBOX_TABLE)),
@@ -53,8 +62,8 @@ export function postgresOutbox<S extends Sql>(options: PostgresOutboxOptions<S>)
   return {
     definition: definitionOf(tables),
     attach: (bus: Bus) => {
-      for (const text of unknownOptionWarnings('postgresOutbox', options, { names: NAMES })) bus.logger.warn(text);
-      return new AmbientOutbox(bus, options, tables);
+      for (const text of unknownOptionWarnings(caller, options, { names: NAMES })) bus.logger.warn(text);
+      return create(bus, tables);
     },
   };
 }

@@ -1,0 +1,67 @@
+import { TrunklineError } from '@trunkline/bus';
+import type { OutboxTransaction } from '@trunkline/bus/engine';
+import { AmbientOutbox } from '../ambient/ambient-outbox.js';
+import type { PostgresOutboxOptions } from '../ambient/options.js';
+import { type PostgresOutboxConfig, outboxConfig } from '../ambient/postgres-outbox.js';
+import type { TransactionTracker } from './transaction-tracker.js';
+
+type Tracker = Pick<TransactionTracker<unknown>, 'trackWhile' | 'current' | 'hasFailed'>;
+
+/** The bus logs the rejection of a write, and marks it as handled. */
+const FAILED_TRANSACTION: OutboxTransaction = {
+  write({ contract }) {
+    const detail = 'the transaction or savepoint of this send has already failed, so the message will not be sent';
+    const advice = 'pass { outbox: false } to send it anyway';
+    return Promise.reject(new TrunklineError('MISUSE', `${contract.name}: ${detail}; ${advice}`));
+  },
+  hasWritten: () => Promise.resolve(false),
+};
+
+class TrackedOutbox extends AmbientOutbox {
+  readonly #tracker: Tracker;
+  #isClosed = false;
+
+  constructor(tracker: Tracker, ...args: ConstructorParameters<typeof AmbientOutbox>) {
+    super(...args);
+    this.#tracker = tracker;
+    const [bus] = args;
+    // A shutdown may close the outbox while its bus still accepts sends, which must not become direct.
+    tracker.trackWhile(() => !this.#isClosed || bus.health().state !== 'closed');
+  }
+
+  override current(): OutboxTransaction | undefined {
+    return this.#tracker.hasFailed() ? FAILED_TRANSACTION : super.current();
+  }
+
+  override close(): void {
+    super.close();
+    this.#isClosed = true;
+  }
+}
+
+/** The `outbox` option of the adapter `name`. The application's `current` adds the transactions that `tracker` lacks. */
+export function trackedOutbox(name: string, tracker: Tracker, options: PostgresOutboxOptions): PostgresOutboxConfig {
+  const tracked: PostgresOutboxOptions = {
+    ...options,
+    current: () => tracker.current() ?? options.current(),
+    transaction: async (run) => {
+      let isRunning = true;
+      tracker.trackWhile(() => isRunning); // A handler may still call `inbox.once` after its bus has closed.
+      try {
+        return await options.transaction(run);
+      } finally {
+        isRunning = false;
+      }
+    },
+  };
+  return outboxConfig(name, options, (bus, tables) => new TrackedOutbox(tracker, bus, tracked, tables));
+}
+
+/** Throws `MISUSE` unless the argument of the adapter `name` has these methods. */
+export function checkClient(name: string, expected: string, client: unknown, methods: readonly string[]): void {
+  const missing = methods.find((method) => typeof Reflect.get(Object(client) as object, method) !== 'function');
+  if (missing === undefined) return;
+  const got =
+    Object(client) === client ? `a value without the method ${missing}` : client === null ? 'null' : typeof client;
+  throw new TrunklineError('MISUSE', `${name}: the first argument must be ${expected}, got ${got}`);
+}
