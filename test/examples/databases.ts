@@ -1,4 +1,4 @@
-// The examples of docs/reference/sql-libraries.md.
+// The examples of docs/reference/sql-libraries.md, and that of Sequelize in docs/postgres.md.
 // test/integration/engines/databases.spec.ts runs them on PostgreSQL.
 import type { Bus, Message } from 'trunkline/bus';
 import { Subscribe, json, topic } from 'trunkline';
@@ -8,6 +8,7 @@ import { sql } from 'drizzle-orm';
 import type { NodePgDatabase } from 'drizzle-orm/node-postgres';
 import type { Knex } from 'knex';
 import type { Pool } from 'pg';
+import { QueryTypes, type Sequelize, type Transaction as SequelizeTransaction } from 'sequelize';
 import { DataSource, type EntityManager, EntitySchema } from 'typeorm';
 
 export class Order {
@@ -117,4 +118,24 @@ export function onDrizzle(db: NodePgDatabase & { $client: Pool }) {
   handleConnectionErrors(db.$client); // or a dropped connection crashes the process
   const transaction: Transaction<ReturnType<typeof ofDrizzle>> = (run) => db.transaction((tx) => run(ofDrizzle(tx)));
   return transaction;
+}
+
+export function onSequelize(sequelize: Sequelize, bus: Bus) {
+  const ofSequelize = (transaction: SequelizeTransaction) => ({
+    transaction,
+    query: (text: string, bind: unknown[]) => sequelize.query(text, { bind, transaction, type: QueryTypes.SELECT }),
+  });
+
+  const transaction: Transaction<ReturnType<typeof ofSequelize>> = (run) =>
+    sequelize.transaction((tx) => run(ofSequelize(tx)));
+  const outbox = new PostgresOutbox({ bus, transaction });
+
+  const Orders = sequelize.define('order', { customer: 'text', product: 'text' }, { timestamps: false });
+  const place = async (order: Order): Promise<void> => {
+    await sequelize.transaction(async (transaction) => {
+      await outbox.publish(ofSequelize(transaction), OrderPlaced, order);
+      await Orders.create({ ...order }, { transaction });
+    });
+  };
+  return { transaction, outbox, place };
 }

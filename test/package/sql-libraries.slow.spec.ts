@@ -10,6 +10,7 @@ import pg from 'pg';
 import { type Library, describeFailedTransactions } from '../integration/engines/postgres-failures.js';
 import { describeRecipe } from '../integration/engines/transaction-recipes/index.js';
 import { type Order, OrderPlaced } from '../examples/recipes/contracts.js';
+import { describePrismaOutbox } from './prisma-outbox.js';
 import { Project } from './project.js';
 import { compileRecipes, importRecipe, installRecipes } from './recipes.js';
 
@@ -38,7 +39,13 @@ describeUnless(whyLeftOut('postgresql'), 'Prisma and Kysely', () => {
   let project: Project;
   beforeAll(async () => {
     project = new Project('checkout');
-    await installRecipes(project, PACKAGES, ['prisma.ts', 'nestjs-cls-prisma.ts', 'schema.prisma', 'kysely.ts']);
+    await installRecipes(project, PACKAGES, [
+      'prisma.ts',
+      'prisma-outbox.ts',
+      'nestjs-cls-prisma.ts',
+      'schema.prisma',
+      'kysely.ts',
+    ]);
     // Only migrations use the schema engine. The CLI downloads it unless the variable names an existing file.
     const env = ['CHECKPOINT_DISABLE=1', 'PRISMA_SCHEMA_ENGINE_BINARY=/bin/false'];
     await project.run('env', ...env, 'prisma', 'generate', '--no-hints', '--schema=src/schema.prisma');
@@ -56,9 +63,12 @@ describeUnless(whyLeftOut('postgresql'), 'Prisma and Kysely', () => {
 
   describeFailedTransactions({ Prisma: opener('prisma'), Kysely: opener('kysely') });
 
-  describe('nestjs-cls-prisma', () => {
-    describeRecipe({ path: () => join(project.dir, 'dist/nestjs-cls-prisma.js'), tablePrefix: 'trunkline.' });
+  describe.each(['prismaOutbox', 'postgresOutbox'])('nestjs-cls-prisma with %s', (option) => {
+    const path = () => join(project.dir, 'dist/nestjs-cls-prisma.js');
+    describeRecipe({ path, usesFunctions: option === 'postgresOutbox', tablePrefix: 'trunkline.' });
   });
+
+  describePrismaOutbox(() => importRecipe(project, 'prisma-outbox'));
 
   describe.each(['prisma', 'kysely'])('the example %s.ts', (name) => {
     let server: PostgresServer;

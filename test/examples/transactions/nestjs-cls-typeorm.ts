@@ -3,7 +3,7 @@ import { ClsPluginTransactional, Propagation, TransactionHost, Transactional } f
 import { TransactionalAdapterTypeOrm } from '@nestjs-cls/transactional-adapter-typeorm';
 import { ClsModule } from 'nestjs-cls';
 import { TrunklineModule, type TrunklineModuleOptions } from 'trunkline';
-import { postgresOutbox } from 'trunkline/postgres';
+import { postgresOutbox, typeOrmOutbox } from 'trunkline/postgres';
 import { DataSource, EntitySchema } from 'typeorm';
 
 const Entry = new EntitySchema<{ id: number; text: string }>({
@@ -12,23 +12,30 @@ const Entry = new EntitySchema<{ id: number; text: string }>({
 });
 const transactionHost = () => TransactionHost.getInstance<TransactionalAdapterTypeOrm>();
 
-export async function open(url: string, engine: TrunklineModuleOptions['engine']) {
+export async function open(url: string, engine: TrunklineModuleOptions['engine'], usesFunctions = false) {
   const db = await new DataSource({ type: 'postgres', url, entities: [Entry] }).initialize();
   const providers = [{ provide: DataSource, useValue: db }];
   const plugin = new ClsPluginTransactional({
-    imports: [{ module: class DatabaseModule {}, providers, exports: providers }],
+    imports: [{ module: class DatabaseModule {}, global: true, providers, exports: providers }],
     adapter: new TransactionalAdapterTypeOrm({ dataSourceToken: DataSource }),
   });
+  const withAdapter = (dataSource: DataSource, host: TransactionHost<TransactionalAdapterTypeOrm>) => ({
+    outbox: typeOrmOutbox(dataSource, {
+      transaction: (run) => host.withTransaction(Propagation.RequiresNew, run),
+    }),
+  });
+  const withFunctions: typeof withAdapter = (_, host) => ({
+    outbox: postgresOutbox({
+      current: () => (host.tx.queryRunner?.isTransactionActive ? host.tx : undefined),
+      transaction: (run) => host.withTransaction(Propagation.RequiresNew, run),
+    }),
+  });
   const trunkline = TrunklineModule.forRootAsync({
-    inject: [TransactionHost],
-    useFactory: (host: TransactionHost<TransactionalAdapterTypeOrm>) => ({
+    inject: [DataSource, TransactionHost],
+    useFactory: (...injected: Parameters<typeof withAdapter>) => ({
       service: 'shop',
       engine,
-      globalEnhancers: false,
-      outbox: postgresOutbox({
-        current: () => (host.tx.queryRunner?.isTransactionActive ? host.tx : undefined),
-        transaction: (run) => host.withTransaction(Propagation.RequiresNew, run),
-      }),
+      ...(usesFunctions ? withFunctions : withAdapter)(...injected),
     }),
   });
   return {

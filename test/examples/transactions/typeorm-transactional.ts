@@ -1,6 +1,6 @@
 // A recipe of docs/postgres.md. test/integration/engines/transaction-recipes.slow.spec.ts runs it.
 import { TrunklineModule, type TrunklineModuleOptions } from 'trunkline';
-import { postgresOutbox } from 'trunkline/postgres';
+import { postgresOutbox, typeOrmOutbox } from 'trunkline/postgres';
 import { DataSource, EntitySchema } from 'typeorm';
 import {
   Propagation,
@@ -18,21 +18,24 @@ const Entry = new EntitySchema<{ id: number; text: string }>({
 
 initializeTransactionalContext();
 
-export async function open(url: string, engine: TrunklineModuleOptions['engine']) {
+export async function open(url: string, engine: TrunklineModuleOptions['engine'], usesFunctions = false) {
   const dataSource = addTransactionalDataSource(new DataSource({ type: 'postgres', url, entities: [Entry] }));
   const entries = (await dataSource.initialize()).getRepository(Entry);
   const providers = [{ provide: DataSource, useValue: dataSource }];
+  const withAdapter = (dataSource: DataSource) => ({
+    outbox: typeOrmOutbox(dataSource, {
+      transaction: (run) => runInTransaction(run, { propagation: Propagation.REQUIRES_NEW }),
+    }),
+  });
+  const withFunctions: typeof withAdapter = (db) => ({
+    outbox: postgresOutbox({
+      current: () => (db.manager.queryRunner?.isTransactionActive ? db.manager : undefined),
+      transaction: (run) => runInTransaction(run, { propagation: Propagation.REQUIRES_NEW }),
+    }),
+  });
   const trunkline = TrunklineModule.forRootAsync({
     inject: [DataSource],
-    useFactory: (db: DataSource) => ({
-      service: 'shop',
-      engine,
-      globalEnhancers: false,
-      outbox: postgresOutbox({
-        current: () => (db.manager.queryRunner?.isTransactionActive ? db.manager : undefined),
-        transaction: (run) => runInTransaction(run, { propagation: Propagation.REQUIRES_NEW }),
-      }),
-    }),
+    useFactory: (db: DataSource) => ({ service: 'shop', engine, ...(usesFunctions ? withFunctions : withAdapter)(db) }),
   });
   return {
     imports: [{ module: class DatabaseModule {}, global: true, providers, exports: providers }, trunkline],

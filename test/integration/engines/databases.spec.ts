@@ -1,5 +1,5 @@
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from '@jest/globals';
-import { Bus, queue, text } from '@trunkline/bus';
+import { Bus, bytes, queue, text } from '@trunkline/bus';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { PostgresInbox, PostgresOutbox, type Transaction } from '@trunkline/postgres';
@@ -7,6 +7,7 @@ import { type PostgresServer, describeUnless, startPostgres, until, whyLeftOut }
 import { drizzle } from 'drizzle-orm/node-postgres';
 import knexOf, { type Knex } from 'knex';
 import pg from 'pg';
+import { Sequelize } from 'sequelize';
 import type { DataSource } from 'typeorm';
 import {
   Order,
@@ -18,8 +19,10 @@ import {
   onDrizzle,
   onKnex,
   onPg,
+  onSequelize,
   onTypeOrm,
 } from '../../examples/databases.js';
+import * as mikroOrm from '../../examples/transactions/mikro-orm.js';
 
 const Greet = queue('greet', text());
 
@@ -27,12 +30,16 @@ describeUnless(whyLeftOut('postgresql'), 'the database libraries in docs/referen
   let server: PostgresServer;
   let pool: pg.Pool;
   let knex: Knex;
+  let sequelize: Sequelize;
+  let orm: Awaited<ReturnType<typeof mikroOrm.connect>>;
   let dataSource: DataSource;
   let bus: Bus;
   beforeAll(async () => {
     server = await startPostgres();
     pool = new pg.Pool({ connectionString: server.url });
     knex = knexOf({ client: 'pg', connection: server.url });
+    sequelize = new Sequelize(server.url, { logging: false });
+    orm = await mikroOrm.connect(server.url);
     dataSource = await connect(server.url);
     const transaction = onPg(pool);
     await pool.query(new PostgresOutbox({ bus: createBus(), transaction }).definition);
@@ -43,6 +50,8 @@ describeUnless(whyLeftOut('postgresql'), 'the database libraries in docs/referen
   afterAll(async () => {
     await dataSource?.destroy();
     await knex?.destroy();
+    await orm?.close();
+    await sequelize?.close();
     await pool?.end();
     await server?.close();
   });
@@ -52,6 +61,8 @@ describeUnless(whyLeftOut('postgresql'), 'the database libraries in docs/referen
     TypeORM: () => (run) => dataSource.transaction(run),
     Knex: () => onKnex(knex, bus).transaction,
     Drizzle: () => onDrizzle(drizzle({ client: pool })),
+    Sequelize: () => onSequelize(sequelize, bus).transaction,
+    MikroORM: () => (run) => orm.em.fork().transactional((em) => run(mikroOrm.ofMikroOrm(em))),
   };
   it.each(Object.keys(transactions))('%s: sends committed messages and handles each once', async (name) => {
     const transaction = transactions[name]!();
@@ -77,6 +88,38 @@ describeUnless(whyLeftOut('postgresql'), 'the database libraries in docs/referen
     expect(greeted).toEqual(['ada?', 'grace $1', 'last']);
     await outbox.close();
     expect((await pool.query('SELECT * FROM trunkline_outbox')).rows).toEqual([]);
+  });
+
+  it.each(['Sequelize', 'MikroORM'])(
+    '%s: preserves binary and empty values, keys, headers and delays',
+    async (name) => {
+      const transaction = transactions[name]!();
+      const outbox = new PostgresOutbox({ bus, transaction, pollMs: 10 });
+      const Files = queue('files', bytes());
+      const received: unknown[] = [];
+      bus.work(
+        Files,
+        (value, job) => void received.push({ value: [...value], key: job.key, note: job.header('note') }),
+      );
+      await bus.start();
+      const note = String.raw`ä ' " \ \? ?? $1 $$ :name`;
+      const options = { key: note, headers: { note } };
+      await transaction(async (sql) => {
+        await outbox.publish(sql, Files, Uint8Array.of(1), { ...options, delayMs: 3_600_000 });
+        await outbox.publish(sql, Files, Uint8Array.of(0, 255, 92, 39), options);
+        await outbox.publish(sql, Files, new Uint8Array(), options);
+      });
+      outbox.start();
+      await until('two jobs have run', () => received.length >= 2).finally(() => outbox.close());
+      expect(received).toEqual([[0, 255, 92, 39], []].map((value) => ({ value, key: note, note })));
+    },
+  );
+
+  it("MikroORM's schema update leaves the tables of its recipe alone", async () => {
+    await pool.query(mikroOrm.mikroOrmOutbox(orm.em).definition);
+    const update = await orm.schema.getUpdateSchemaSQL();
+    expect(update).toMatch(/drop table .*trunkline_outbox/);
+    expect(update).not.toContain('"trunkline"');
   });
 
   it('keeps a delay when the library converts column names to camel case', async () => {
@@ -142,6 +185,21 @@ describeUnless(whyLeftOut('postgresql'), 'the database libraries in docs/referen
     await outbox.close();
     expect(handled.toSorted()).toEqual(['8', '9']); // Messages without a key are unordered.
     expect(await anvilStock()).toBe(1);
+  });
+
+  it('the Sequelize example commits rows and messages atomically', async () => {
+    const { outbox, place } = onSequelize(sequelize, bus);
+    const handled: string[] = [];
+    bus.subscribe(OrderPlaced, ({ id }) => void handled.push(id));
+    await bus.start();
+    await place(orderOf('10'));
+    await expect(place(orderOf('10'))).rejects.toMatchObject({ name: 'SequelizeUniqueConstraintError' });
+    await place(orderOf('11'));
+    expect((await pool.query('TABLE trunkline_outbox')).rowCount).toBe(2);
+    outbox.start();
+    await until('both orders are handled', () => handled.length >= 2);
+    await outbox.close();
+    expect(handled.toSorted()).toEqual(['10', '11']);
   });
 });
 

@@ -2,13 +2,14 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from
 import { Bus, type Message } from '@trunkline/bus';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { PostgresInbox, type Sql } from '@trunkline/postgres';
+import { PostgresInbox, type Sql, type Transaction } from '@trunkline/postgres';
 import { type PostgresServer, describeUnless, startPostgres, whyLeftOut } from '@trunkline/testing';
 import { drizzle } from 'drizzle-orm/node-postgres';
 import knexOf from 'knex';
 import pg from 'pg';
 import { DataSource } from 'typeorm';
 import { onDrizzle, onKnex, onPg } from '../../examples/databases.js';
+import * as mikroOrm from '../../examples/transactions/mikro-orm.js';
 import { type Libraries, type Library, describeFailedTransactions } from './postgres-failures.js';
 
 const message = { id: 'm-1', attempt: 1, header: () => undefined } as unknown as Message;
@@ -29,6 +30,11 @@ const libraries: Libraries = {
   Drizzle: async (url) => {
     const pool = new pg.Pool({ connectionString: url });
     return { transaction: onDrizzle(drizzle({ client: pool })), close: () => pool.end() };
+  },
+  MikroORM: async (url) => {
+    const orm = await mikroOrm.connect(url);
+    const transaction: Transaction = (run) => orm.em.fork().transactional((em) => run(mikroOrm.ofMikroOrm(em)));
+    return { transaction, close: () => orm.close() };
   },
 };
 

@@ -3,6 +3,14 @@ import { resolve } from 'node:path';
 import { describe } from '@jest/globals';
 import { describeRecipe } from './transaction-recipes/index.js';
 
+const pathOf = (name: string) => () => resolve(`test/examples/transactions/${name}.ts`);
+
 describe.each(['nestjs-cls-typeorm', 'typeorm-transactional'])('%s', (name) => {
-  describeRecipe({ path: () => resolve(`test/examples/transactions/${name}.ts`), tablePrefix: 'trunkline_' });
+  describe.each(['typeOrmOutbox', 'postgresOutbox'])('with %s', (option) => {
+    describeRecipe({ path: pathOf(name), usesFunctions: option === 'postgresOutbox', tablePrefix: 'trunkline_' });
+  });
+});
+
+describe('mikro-orm', () => {
+  describeRecipe({ path: pathOf('mikro-orm'), tablePrefix: 'trunkline.' });
 });

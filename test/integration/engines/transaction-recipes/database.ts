@@ -7,6 +7,8 @@ import { startPgBouncer } from './pgbouncer.js';
 export interface Recipe {
   /** A module that exports `open(url, engine)`. Both Jest and plain Node load it. */
   path(): string;
+  /** Selects the recipe that passes its own functions to `postgresOutbox`, as `open`'s third argument. */
+  readonly usesFunctions?: boolean;
   /** What precedes `outbox` and `inbox` in the names of its tables. */
   readonly tablePrefix: string;
 }
@@ -14,7 +16,7 @@ export interface Recipe {
 export type Database = ReturnType<typeof useDatabase>;
 
 /** Runs a server for the enclosing `describe`, with new tables for each test. */
-export function useDatabase({ tablePrefix }: Recipe, { isPooled }: { isPooled: boolean }) {
+export function useDatabase({ tablePrefix }: Pick<Recipe, 'tablePrefix'>, { isPooled }: { isPooled: boolean }) {
   const outbox = `${tablePrefix}outbox`;
   const { definition } = postgresOutbox({
     current: () => undefined,

@@ -8,14 +8,15 @@ import { kafka } from 'trunkline/kafka';
 import { PostgresInbox } from 'trunkline/postgres';
 import { redis } from 'trunkline/redis';
 
-const { recipe, url, address, name } = JSON.parse(process.argv[2]);
+const { recipe, usesFunctions, url, address, name } = JSON.parse(process.argv[2]);
 const OrderPlaced = topic('orders.placed', json());
 const SendMail = queue('mail.send', json());
 const ROLLBACK = new Error('rolled back');
 process.on('disconnect', () => process.exit(1));
 
 const engine = address.startsWith('redis:') ? redis({ url: address }) : kafka({ brokers: [address] });
-const { imports, Transactional, write } = await (await import(pathToFileURL(recipe).href)).open(url, engine);
+const { open } = await import(pathToFileURL(recipe).href);
+const { imports, Transactional, write } = await open(url, engine, usesFunctions);
 
 class Shop {
   constructor(bus, inbox) {

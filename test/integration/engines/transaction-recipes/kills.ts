@@ -46,7 +46,8 @@ export function testKills(recipe: Recipe, database: Database, engine: 'broker' |
     const address = server instanceof EmbeddedBroker ? server.bootstrap : server.url;
     const instances: ReturnType<typeof startInstance>[] = [];
     const start = async (name: string) => {
-      instances.push(startInstance({ recipe: recipe.path(), url: database.url(), address, name }));
+      const { usesFunctions } = recipe;
+      instances.push(startInstance({ recipe: recipe.path(), usesFunctions, url: database.url(), address, name }));
       await written(`mail ${name}`, 10);
     };
     const killAll = () => Promise.all(instances.splice(0).map(({ kill }) => kill()));

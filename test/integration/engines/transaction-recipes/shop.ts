@@ -23,8 +23,14 @@ export const Take = queue('take', json<string>(), { retry: { attempts: 3, backof
 
 /** A Nest application with a recipe's modules, in this process. */
 export async function startShop(recipe: Recipe, url: string, testBus?: TestBus) {
-  const { open } = (await import(recipe.path())) as { open: (url: string, engine: unknown) => Promise<Library> };
-  const { imports, Transactional, savepoint, write, close } = await open(url, embedded({ memory: true }));
+  const { open } = (await import(recipe.path())) as {
+    open: (url: string, engine: unknown, usesFunctions?: boolean) => Promise<Library>;
+  };
+  const { imports, Transactional, savepoint, write, close } = await open(
+    url,
+    embedded({ memory: true }),
+    recipe.usesFunctions,
+  );
   const seen = { noted: [] as string[], taken: [] as string[], problems: [] as string[] };
 
   class Shop {

@@ -1,0 +1,291 @@
+import { afterEach, beforeEach, expect, it } from '@jest/globals';
+import { until } from '@trunkline/testing';
+import { Bus, type Message, json, nodeClock, nodeRandom, queue, topic } from 'trunkline/bus';
+import { memory } from 'trunkline/memory';
+import { PostgresInbox, type PostgresOutboxConfig, type PostgresOutboxOptions, type Sql } from 'trunkline/postgres';
+import type { Database } from './database.js';
+
+/** The plain transactions of one client of a library, and its adapter. */
+export interface Library<Tx> {
+  outbox(options?: Partial<PostgresOutboxOptions>): PostgresOutboxConfig;
+  transaction<T>(run: (tx: Tx) => Promise<T>): Promise<T>;
+  serializable<T>(run: (tx: Tx) => Promise<T>): Promise<T>;
+  savepoint<T>(tx: Tx, run: (tx: Tx) => Promise<T>): Promise<T>;
+  query(tx: Tx, text: string): Promise<unknown>;
+  /** The transaction in the argument of `inbox.once`'s callback. */
+  ofInbox(sql: Sql): Tx;
+  /** The method that the adapter wraps. */
+  method(): unknown;
+  close(): Promise<void>;
+}
+
+const Noted = topic('noted', json<string>());
+const Echo = queue('echo', json<string>(), { tracked: true, result: json<string>() });
+const KEY = { key: 'all' };
+const WAIT_MS = 30_000;
+const FAILURE = new Error('rolled back');
+const REJECTED = { code: 'MISUSE', message: expect.stringMatching(/noted: .*already failed.*{ outbox: false }/) };
+
+/** Returns a function that runs `run` in the present async context. Its promise is not handled. */
+function later<T>(run: () => Promise<T>): () => Promise<T> {
+  let start!: () => void;
+  const started = new Promise<void>((resolve) => (start = resolve)).then(() => [run()] as const);
+  return async () => {
+    start();
+    const [running] = await started;
+    await new Promise(setImmediate); // Node would report an unhandled rejection by now.
+    return await running;
+  };
+}
+
+/** Opens a client and a bus with its adapter for each test. */
+export function useAdapter<L extends Library<never>>(database: Database, open: (url: string) => Promise<L>) {
+  const buses: Bus[] = [];
+  const shop = {
+    library: undefined as unknown as L,
+    bus: undefined as unknown as Bus,
+    problems: [] as string[],
+    note: (text: string) => shop.bus.publish(Noted, text, KEY),
+    async startBus(outbox: PostgresOutboxConfig) {
+      const report = (...line: unknown[]) => void shop.problems.push(JSON.stringify(line));
+      const logger = { debug: () => {}, info: () => {}, warn: report, error: report };
+      const bus = new Bus({ service: 'shop', engine, clock: nodeClock, random: nodeRandom, logger, outbox });
+      buses.push(bus);
+      bus.subscribe(Noted, (text) => void noted.push(text));
+      bus.work(Echo, (text) => text);
+      await bus.start();
+      return (shop.bus = bus);
+    },
+    /** The events since the last call. A final event of the same key shows that no other is on its way. */
+    async delivered() {
+      await until('the outbox is empty', database.isRelayed, WAIT_MS);
+      await shop.bus.publish(Noted, 'end', { ...KEY, outbox: false });
+      await until('the final event arrives', () => noted.includes('end'), WAIT_MS);
+      return noted.splice(0).slice(0, -1);
+    },
+  };
+  const noted: string[] = [];
+  let engine: ReturnType<typeof memory>;
+  beforeEach(async () => {
+    shop.library = await open(database.url());
+    shop.problems.length = noted.length = 0;
+    engine = memory();
+    await shop.startBus(shop.library.outbox());
+  });
+  afterEach(async () => {
+    for (const bus of buses.splice(0)) await bus.close();
+    await shop.library.close();
+  });
+  return Object.assign(shop, { newEngine: () => void (engine = memory()) });
+}
+
+type Shop<Tx> = ReturnType<typeof useAdapter<Library<Tx> & Library<never>>>;
+
+/** The tests that both `prismaOutbox` and `typeOrmOutbox` must pass. */
+export function testAdapter<Tx>(shop: Shop<Tx>, database: Database): void {
+  testCommits(shop, database);
+  testFailures(shop, database);
+  testWrapping(shop);
+}
+
+const failing =
+  <Tx>(run: (tx: Tx) => unknown) =>
+  async (tx: Tx): Promise<never> => {
+    await run(tx);
+    throw FAILURE;
+  };
+
+function testCommits<Tx>(shop: Shop<Tx>, database: Database): void {
+  const { note, delivered, problems } = shop;
+  const place = async (tx: Tx, text: string) => {
+    await note(text);
+    await shop.library.query(tx, `INSERT INTO entries (text) VALUES ('${text}')`);
+  };
+
+  it('delivers nothing before the commit or after a rollback', async () => {
+    const { transaction } = shop.library;
+    await transaction(async (tx) => {
+      await place(tx, 'first');
+      expect(await delivered()).toEqual([]);
+    });
+    const ids = Array.from({ length: 20 }, (_, index) => String(index));
+    for (const id of ids)
+      await Promise.allSettled([transaction((tx) => place(tx, id)), transaction(failing((tx) => place(tx, 'undone')))]);
+    const expected = ['first', ...ids];
+    expect({ events: await delivered(), rows: await database.entries(), problems }).toEqual({
+      events: expected,
+      rows: expected,
+      problems: [],
+    });
+  });
+
+  it('keeps the isolation level and the result of a transaction', async () => {
+    const { serializable, query } = shop.library;
+    await expect(serializable(failing(() => note('undone')))).rejects.toBe(FAILURE);
+    const rows = await serializable(async (tx) => {
+      await note('kept');
+      return await query(tx, `SELECT current_setting('transaction_isolation') AS level`);
+    });
+    expect({ rows, events: await delivered() }).toEqual({ rows: [{ level: 'serializable' }], events: ['kept'] });
+  });
+
+  it('joins the outer transaction after a savepoint has failed or been released', async () => {
+    const { transaction, savepoint } = shop.library;
+    const placeAll = async (tx: Tx) => {
+      await savepoint(
+        tx,
+        failing((inner) => place(inner, 'undone')),
+      ).catch(() => place(tx, 'caught'));
+      const send = await savepoint(tx, (inner) => place(inner, 'released').then(() => later(() => note('late'))));
+      await send();
+    };
+    await expect(transaction(failing(placeAll))).rejects.toBe(FAILURE);
+    await transaction(placeAll);
+    expect({ events: await delivered(), problems }).toEqual({ events: ['caught', 'released', 'late'], problems: [] });
+  });
+
+  it('keeps a separate transaction apart from the one that starts it', async () => {
+    const { transaction } = shop.library;
+    const outer = failing(async () => {
+      await note('before');
+      const send = await transaction(() => note('separate').then(() => later(() => note('late'))));
+      await send();
+      await note('after');
+    });
+    await expect(transaction(outer)).rejects.toBe(FAILURE);
+    expect(await delivered()).toEqual(['separate', 'late']);
+  });
+
+  it('sends directly after the commit, and finds a committed job', async () => {
+    const { bus, library } = shop;
+    const [job, send] = await library.transaction(async () => {
+      await note('inside');
+      return [await bus.enqueue(Echo, 'a'), later(() => note('late'))] as const;
+    });
+    await send();
+    const result = await bus.job(Echo, job.id).result();
+    expect({ result, events: await delivered() }).toEqual({ result: 'a', events: ['inside', 'late'] });
+  });
+
+  it('passes its transaction to the callback of inbox.once, also after the bus has closed', async () => {
+    const inbox = shop.bus.outboxProviders.find((each) => each instanceof PostgresInbox)!;
+    const message = (id: string) => ({ id, attempt: 1, header: () => undefined }) as unknown as Message;
+    const take = (sql: Sql) => place(shop.library.ofInbox(sql), 'taken');
+    await expect(inbox.once('stock', message('a'), failing(take))).rejects.toBe(FAILURE);
+    const runs = [await inbox.once('stock', message('a'), take), await inbox.once('stock', message('a'), take)];
+    expect({ runs, events: await delivered(), rows: await database.entries() }).toEqual({
+      runs: [true, false],
+      events: ['taken'],
+      rows: ['taken'],
+    });
+    await shop.bus.close();
+    expect(await inbox.once('stock', message('b'), async () => {})).toBe(true);
+  });
+}
+
+function testFailures<Tx>(shop: Shop<Tx>, database: Database): void {
+  const { note, delivered, problems } = shop;
+  /** Prepares `run` in a scope that then fails. */
+  async function afterFailure<T>(scope: (run: () => Promise<never>) => Promise<unknown>, run: () => Promise<T>) {
+    let start!: () => Promise<T>;
+    await expect(scope(() => failing(() => (start = later(run)))(undefined))).rejects.toBe(FAILURE);
+    return await start();
+  }
+
+  it('rejects and logs a send that begins after its transaction has failed', async () => {
+    await expect(afterFailure(shop.library.transaction, () => note('late'))).rejects.toMatchObject(REJECTED);
+    expect({ events: await delivered(), problems }).toEqual({
+      events: [],
+      problems: [expect.stringContaining('{ outbox: false }')],
+    });
+  });
+
+  it('rejects a send that begins after its savepoint has failed, and commits the rest', async () => {
+    const { transaction, savepoint } = shop.library;
+    await transaction(async (tx) => {
+      const sending = afterFailure(
+        (run) => savepoint(tx, run),
+        () => note('late'),
+      );
+      await expect(sending).rejects.toMatchObject(REJECTED);
+      await note('outer');
+    });
+    expect(await delivered()).toEqual(['outer']);
+  });
+
+  it('rejects a send that begins after the COMMIT has failed', async () => {
+    const { transaction, query } = shop.library;
+    await database.query('ALTER TABLE entries ADD UNIQUE (text) DEFERRABLE INITIALLY DEFERRED');
+    let send!: () => Promise<void>;
+    const committing = transaction(async (tx) => {
+      await query(tx, `INSERT INTO entries (text) VALUES ('a'), ('a')`);
+      send = later(() => note('late'));
+    });
+    await expect(committing).rejects.toThrow(/unique/i);
+    await expect(send()).rejects.toMatchObject(REJECTED);
+  });
+
+  it('allows { outbox: false }, a lookup and a new transaction after a failure', async () => {
+    const { bus, library } = shop;
+    const { id } = await library.transaction(() => bus.enqueue(Echo, 'a'));
+    const result = await afterFailure(library.transaction, async () => {
+      await bus.publish(Noted, 'direct', { ...KEY, outbox: false });
+      await library.transaction(() => note('new'));
+      return await bus.job(Echo, id).result();
+    });
+    expect({ result, events: await delivered() }).toEqual({ result: 'a', events: ['direct', 'new'] });
+  });
+
+  it('delivers nothing of parallel branches, wherever the failure finds them', async () => {
+    const { transaction, query } = shop.library;
+    const branches: Promise<unknown>[] = [];
+    const branch = async (ticks: number) => {
+      for (let tick = 0; tick < ticks; tick++) await (tick < 20 ? undefined : new Promise(setImmediate));
+      await note('undone');
+    };
+    for (let round = 0; round < 5; round++) {
+      const failed = transaction(async (tx) => {
+        await query(tx, 'SELECT 1');
+        branches.push(Promise.allSettled(Array.from({ length: 60 }, (_, ticks) => branch(ticks))));
+        await Promise.all([branch(60), Promise.reject(FAILURE)]);
+      });
+      await expect(failed).rejects.toBe(FAILURE);
+    }
+    await Promise.all(branches);
+    expect(await delivered()).toEqual([]);
+  });
+}
+
+function testWrapping<Tx>(shop: Shop<Tx>): void {
+  it('wraps a client once, and tracks it until its last bus has closed', async () => {
+    const { library, bus: first } = shop;
+    const wrapper = library.method();
+    shop.newEngine();
+    const second = await shop.startBus(library.outbox());
+    expect(library.method()).toBe(wrapper);
+    await first.close();
+    await library.transaction(failing(() => shop.note('undone'))).catch(() => {});
+    expect(await shop.delivered()).toEqual([]);
+
+    await second.close();
+    shop.newEngine();
+    // A transaction that the wrapper passed through is unknown to a bus that is created later.
+    let send!: () => Promise<void>;
+    await library.transaction(failing(() => (send = later(() => shop.note('untracked'))))).catch(() => {});
+    await shop.startBus(library.outbox());
+    await send();
+    expect(await shop.delivered()).toEqual(['untracked']);
+  });
+
+  it('checks its options', async () => {
+    const { library, problems } = shop;
+    expect(() => library.outbox({ transaction: 1 as never })).toThrow(
+      /Outbox: transaction must be a function, got number/,
+    );
+    const { definition } = library.outbox({ table: 'a.out', inbox: { table: 'a.inbox' } });
+    expect(definition).toMatch(/SCHEMA IF NOT EXISTS a;.* a\.out .* a\.inbox /s);
+    shop.newEngine();
+    await shop.startBus(library.outbox({ pollMS: 1 } as object));
+    expect(problems).toEqual([expect.stringMatching(/(prisma|typeOrm)Outbox.*pollMS/)]);
+  });
+}
