@@ -1,21 +1,17 @@
-// A Nest application with nestjs-cls and TypeORM, which sends each job in a transaction and also runs it.
+// A Nest application with nestjs-cls and an ORM, which sends each job in a transaction and also runs it.
 import 'reflect-metadata';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ClsPluginTransactional, Propagation, TransactionHost } from '@nestjs-cls/transactional';
-import { TransactionalAdapterTypeOrm } from '@nestjs-cls/transactional-adapter-typeorm';
-import { NestFactory } from '@nestjs/core';
 import { Bus, json, queue } from '@trunkline/bus';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { PostgresOutbox, postgresOutbox } from '@trunkline/postgres';
+import { PostgresOutbox } from '@trunkline/postgres';
 import * as graphile from 'graphile-worker';
-import { ClsModule } from 'nestjs-cls';
 import pg from 'pg';
-import { DataSource } from 'typeorm';
 import { createEngine } from '../lib/create-bus.mjs';
 import { args, median, nowMs, sendToParent, timeOperations } from '../lib/measure.mjs';
+import { ORMS } from '../lib/orms.mjs';
 
-const { system, url, port } = args();
-const Ship = queue(`ship.${system}`, json());
+const { system, url, port, orm = 'TypeORM', prismaFolder } = args();
+const Ship = queue(`ship.${orm}.${system}`, json());
 const CONCURRENCY = 16;
 const WRITERS = 8;
 
@@ -27,15 +23,8 @@ class CountingClient extends pg.Client {
   }
 }
 
-const db = await new DataSource({ type: 'postgres', url, extra: { Client: CountingClient } }).initialize();
-await db.query('CREATE TABLE orders (id int PRIMARY KEY)');
-const providers = [{ provide: DataSource, useValue: db }];
-const plugin = new ClsPluginTransactional({
-  imports: [{ module: class DatabaseModule {}, providers, exports: providers }],
-  adapter: new TransactionalAdapterTypeOrm({ dataSourceToken: DataSource }),
-});
-const root = { module: class AppModule {}, imports: [ClsModule.forRoot({ plugins: [plugin] })] };
-const host = (await NestFactory.createApplicationContext(root, { logger: false })).get(TransactionHost);
+const { db, host, query, option, adapter } = await ORMS[orm]({ url, prismaFolder, Client: CountingClient });
+await query('CREATE TABLE orders (id int PRIMARY KEY)');
 
 const waiting = new Map();
 function handle({ id }) {
@@ -51,16 +40,15 @@ async function startBus(options) {
   return bus;
 }
 
+async function withOption(outbox) {
+  for (const statement of outbox.definition.split(';\n')) await query(statement);
+  const bus = await startBus({ outbox });
+  return { send: (job) => bus.enqueue(Ship, job) };
+}
+
 const SYSTEMS = {
-  async option() {
-    const outbox = postgresOutbox({
-      current: () => (host.tx.queryRunner?.isTransactionActive ? host.tx : undefined),
-      transaction: (run) => host.withTransaction(Propagation.RequiresNew, run),
-    });
-    await db.query(outbox.definition);
-    const bus = await startBus({ outbox });
-    return { send: (job) => bus.enqueue(Ship, job) };
-  },
+  option: () => withOption(option()),
+  adapter: () => withOption(adapter()),
   async explicit() {
     const outbox = new PostgresOutbox({ bus: await startBus(), transaction: (run) => db.transaction(run) });
     await db.query(outbox.definition);
@@ -82,7 +70,7 @@ async function placeOrder() {
   const handled = new Promise((resolve) => waiting.set(id, resolve));
   await host.withTransaction(async () => {
     await send({ id });
-    await host.tx.query('INSERT INTO orders VALUES ($1)', [id]);
+    await query('INSERT INTO orders VALUES ($1)', [id]);
   });
   const committedMs = nowMs();
   afterCommit?.();

@@ -22,7 +22,7 @@ import { librdkafkaFailoverSuite } from './librdkafka-failover.mjs';
 import { logThroughputSuite } from './log-throughput.mjs';
 import { meteredRedisSuite } from './metered-redis.mjs';
 import { networkSuite } from './network.mjs';
-import { outboxSuite } from './outbox.mjs';
+import { ormAdaptersSuite, outboxSuite } from './outbox.mjs';
 import { jobLatencySuite } from './job-latency.mjs';
 import { redisCommandsSuite } from './redis-commands.mjs';
 import { redisInstructionsSuite } from './redis-instructions.mjs';
@@ -124,6 +124,7 @@ export const suites = {
   'sample-email': emailSampleSuite,
   telemetry: telemetrySuite,
   outbox: outboxSuite,
+  'orm-adapters': ormAdaptersSuite,
   combined: combinedSuite,
   'event-kinds': eventKindsSuite,
   'replica-wait': replicaWaitSuite,

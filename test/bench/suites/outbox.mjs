@@ -1,9 +1,13 @@
-// Jobs sent in a PostgreSQL transaction: the `outbox` option, against an explicit outbox and graphile-worker.
+// Jobs sent in a PostgreSQL transaction: the `outbox` option, against an explicit outbox and graphile-worker, and
+// its adapters against the option of the last release without them.
 import pg from 'pg';
 // Imported by path, because the index of @trunkline/testing needs Jest.
 import { postgresFolder } from '../../../libs/testing/dist/postgres-folder.js';
 import { startPostgres } from '../../../libs/testing/dist/servers/postgres-server.js';
+import { SIXTH_RELEASE, whyUnavailable } from '../../upgrade/release.mjs';
+import { bundledPrograms } from '../lib/job-systems.mjs';
 import { Role, median, scaled } from '../lib/measure.mjs';
+import { installPrisma } from '../lib/prisma-client.mjs';
 import { isAvailable } from '../lib/report.mjs';
 import { startBroker } from '../lib/servers.mjs';
 
@@ -12,6 +16,12 @@ const LOADS = [
   { load: 'latency', name: 'commit to handler, p50', unit: 'ms', goal: { atMost: 3, aim: 1.5 } },
   { load: 'throughput', name: 'jobs with eight writers', unit: '/s', goal: { atLeast: 0.85, aim: 1 } },
 ];
+
+const ADAPTER_GOALS = { latency: { atMost: 1.05, aim: 1 }, throughput: { atLeast: 0.95, aim: 1 } };
+/** Short rounds let both versions see the same load of the machine. */
+const ADAPTER_ROUNDS = { durationMs: 700, warmUp: 8, perRun: 4 };
+
+const whyNoPostgres = () => (postgresFolder() === undefined ? 'PostgreSQL is not installed' : undefined);
 
 async function createDatabase(serverUrl, name) {
   const admin = new pg.Client({ connectionString: serverUrl });
@@ -33,7 +43,7 @@ async function measure(roles, runs, request) {
 }
 
 export async function outboxSuite(report, runs, options) {
-  if (!isAvailable('outbox', postgresFolder() === undefined ? 'PostgreSQL is not installed' : undefined)) return;
+  if (!isAvailable('outbox', whyNoPostgres())) return;
   const durationMs = scaled(2_500, options);
   const postgres = await startPostgres();
   const broker = await startBroker('os');
@@ -55,6 +65,39 @@ export async function outboxSuite(report, runs, options) {
     report.add({ name: 'statements of an idle relay', unit: '/s', ours, ...limit });
   } finally {
     await Promise.all(roles.map((role) => role.stop()));
+    await broker.stop();
+    await postgres.close();
+  }
+}
+
+export async function ormAdaptersSuite(report, runs, options) {
+  if (!isAvailable('orm-adapters', whyNoPostgres() ?? whyUnavailable(SIXTH_RELEASE))) return;
+  const durationMs = scaled(ADAPTER_ROUNDS.durationMs, options);
+  const programs = {
+    adapter: await bundledPrograms().role('outbox.mjs'),
+    option: await bundledPrograms(SIXTH_RELEASE).role('outbox.mjs'),
+  };
+  const prismaFolder = installPrisma();
+  const postgres = await startPostgres();
+  const broker = await startBroker('os');
+  const roles = [];
+  const stopRoles = () => Promise.all(roles.splice(0).map((role) => role.stop()));
+  try {
+    for (const orm of ['TypeORM', 'Prisma']) {
+      for (const [system, program] of Object.entries(programs)) {
+        const url = await createDatabase(postgres.url, `${orm.toLowerCase()}_${system}`);
+        roles.push(new Role(program, { system, orm, url, port: broker.port, prismaFolder }));
+      }
+      await Promise.all(roles.map((role) => role.next()));
+      await measure(roles, ADAPTER_ROUNDS.warmUp, { load: 'throughput', durationMs });
+      for (const { load, name, unit } of LOADS) {
+        const [ours, yardstick] = await measure(roles, runs * ADAPTER_ROUNDS.perRun, { load, durationMs });
+        report.add({ name, unit, mode: orm, ours, yardstickName: SIXTH_RELEASE, yardstick, goal: ADAPTER_GOALS[load] });
+      }
+      await stopRoles();
+    }
+  } finally {
+    await stopRoles();
     await broker.stop();
     await postgres.close();
   }
