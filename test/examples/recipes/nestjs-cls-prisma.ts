@@ -45,6 +45,7 @@ export function open(connectionString: string, engine: TrunklineModuleOptions['e
     useFactory: (...injected: Parameters<typeof withAdapter>) => ({
       service: 'shop',
       engine,
+      globalEnhancers: false,
       ...(usesFunctions ? withFunctions : withAdapter)(...injected),
     }),
   });

@@ -35,6 +35,7 @@ export async function open(url: string, engine: TrunklineModuleOptions['engine']
     useFactory: (...injected: Parameters<typeof withAdapter>) => ({
       service: 'shop',
       engine,
+      globalEnhancers: false,
       ...(usesFunctions ? withFunctions : withAdapter)(...injected),
     }),
   });

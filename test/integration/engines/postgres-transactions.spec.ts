@@ -7,8 +7,9 @@ import { type PostgresServer, describeUnless, startPostgres, whyLeftOut } from '
 import { drizzle } from 'drizzle-orm/node-postgres';
 import knexOf from 'knex';
 import pg from 'pg';
+import { Sequelize } from 'sequelize';
 import { DataSource } from 'typeorm';
-import { onDrizzle, onKnex, onPg } from '../../examples/databases.js';
+import { onDrizzle, onKnex, onPg, onSequelize } from '../../examples/databases.js';
 import * as mikroOrm from '../../examples/transactions/mikro-orm.js';
 import { type Libraries, type Library, describeFailedTransactions } from './postgres-failures.js';
 
@@ -30,6 +31,10 @@ const libraries: Libraries = {
   Drizzle: async (url) => {
     const pool = new pg.Pool({ connectionString: url });
     return { transaction: onDrizzle(drizzle({ client: pool })), close: () => pool.end() };
+  },
+  Sequelize: async (url, bus) => {
+    const sequelize = new Sequelize(url, { logging: false });
+    return { transaction: onSequelize(sequelize, bus).transaction, close: () => sequelize.close() };
   },
   MikroORM: async (url) => {
     const orm = await mikroOrm.connect(url);
