@@ -1,42 +1,48 @@
-import { TrunklineError } from '@trunkline/bus';
+import { type Bus, TrunklineError } from '@trunkline/bus';
 import type { OutboxTransaction } from '@trunkline/bus/engine';
 import { AmbientOutbox } from '../ambient/ambient-outbox.js';
 import type { PostgresOutboxOptions } from '../ambient/options.js';
 import { type PostgresOutboxConfig, outboxConfig } from '../ambient/postgres-outbox.js';
+import type { RequiredTable } from '../ambient/start-check.js';
 import type { TransactionTracker } from './transaction-tracker.js';
 
-type Tracker = Pick<TransactionTracker<unknown>, 'trackWhile' | 'current' | 'hasFailed'>;
-
-/** The bus logs the rejection of a write, and marks it as handled. */
-const FAILED_TRANSACTION: OutboxTransaction = {
-  write({ contract }) {
-    const detail = 'the transaction or savepoint of this send has already failed, so the message will not be sent';
-    const advice = 'pass { outbox: false } to send it anyway';
-    return Promise.reject(new TrunklineError('MISUSE', `${contract.name}: ${detail}; ${advice}`));
-  },
-  hasWritten: () => Promise.resolve(false),
-};
+type Tracker = Pick<TransactionTracker<unknown>, 'trackWhile' | 'current' | 'outcome'>;
 
 class TrackedOutbox extends AmbientOutbox {
   readonly #tracker: Tracker;
+  readonly #options: PostgresOutboxOptions;
   #isClosed = false;
 
-  constructor(tracker: Tracker, ...args: ConstructorParameters<typeof AmbientOutbox>) {
-    super(...args);
+  constructor(tracker: Tracker, bus: Bus, options: PostgresOutboxOptions, tables: readonly RequiredTable[]) {
+    super(bus, options, tables);
     this.#tracker = tracker;
-    const [bus] = args;
+    this.#options = options;
     // A shutdown may close the outbox while its bus still accepts sends, which must not become direct.
     tracker.trackWhile(() => !this.#isClosed || bus.health().state !== 'closed');
   }
 
+  /** A send that is too late for its transaction shares the outcome. The bus logs a rejected write, and handles it. */
   override current(): OutboxTransaction | undefined {
-    return this.#tracker.hasFailed() ? FAILED_TRANSACTION : super.current();
+    const outcome = this.#tracker.outcome();
+    if (outcome === undefined) return super.current();
+    return {
+      write: async (scope, build) => {
+        if (!(await outcome)) throw alreadyFailed(scope.contract.name);
+        await this.#options.transaction(() => super.current()!.write(scope, build));
+      },
+      hasWritten: () => Promise.resolve(false),
+    };
   }
 
   override close(): void {
     super.close();
     this.#isClosed = true;
   }
+}
+
+function alreadyFailed(channel: string): TrunklineError {
+  const detail = 'the transaction or savepoint of this send has already failed, so the message will not be sent';
+  return new TrunklineError('MISUSE', `${channel}: ${detail}; pass { outbox: false } to send it anyway`);
 }
 
 /** The `outbox` option of the adapter `name`. The application's `current` adds the transactions that `tracker` lacks. */

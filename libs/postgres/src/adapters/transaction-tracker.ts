@@ -9,7 +9,10 @@ interface Scope<Tx> {
   readonly sql: Sql;
   /** For a savepoint, the transaction that contains it. */
   readonly parent: Scope<Tx> | undefined;
-  state: 'open' | 'ended' | 'failed';
+  /** A transaction is `committing` from the end of its callback until the library reports the result. */
+  state: 'open' | 'committing' | 'ended' | 'failed';
+  /** Resolves with whether it has committed. */
+  readonly outcome: Promise<boolean>;
 }
 
 /** Keeps the callback transactions of one database client in the async context. `Tx` is what a callback receives. */
@@ -24,15 +27,16 @@ export class TransactionTracker<Tx> {
     this.#users.add(isNeeded);
   }
 
-  /** The open transaction of the caller. */
+  /** The transaction of the caller, until it has committed or failed. */
   current(): Sql | undefined {
     const scope = this.#scope();
-    return scope?.state === 'open' ? scope.sql : undefined;
+    return scope?.state === 'failed' ? undefined : scope?.sql;
   }
 
-  /** Whether the caller was started by a transaction or savepoint that has failed since. */
-  hasFailed(): boolean {
-    return this.#scope()?.state === 'failed';
+  /** If the caller's transaction is committing or has failed, and so takes no more statements: whether it commits. */
+  outcome(): Promise<boolean> | undefined {
+    const scope = this.#scope();
+    return scope?.state === 'open' ? undefined : scope?.outcome;
   }
 
   /** Replaces `owner[name]`, a method that runs its function argument in a transaction or savepoint. */
@@ -62,32 +66,45 @@ export class TransactionTracker<Tx> {
   ): Promise<unknown> {
     const outer = this.#scope();
     const parent = outer?.state === 'open' && outer.tx === receiver ? outer : undefined;
+    let settle!: (isCommitted: boolean) => void;
+    const outcome = new Promise<boolean>((resolve) => (settle = resolve));
     let scope: Scope<Tx> | undefined;
+    const end = (state: 'ended' | 'failed'): void => {
+      if (scope !== undefined) scope.state = state;
+      settle(state === 'ended');
+    };
+    // The state changes before the library commits or rolls back, because a later statement would commit by itself.
+    const tracked = async (tx: Tx): Promise<unknown> => {
+      scope = { tx, sql: this.sqlOf(tx), parent, state: 'open', outcome };
+      try {
+        // Prisma starts a returned query only when it is awaited, and its extensions may send.
+        const result = await this.#storage.run(scope, async () => await run(tx));
+        scope.state = parent === undefined ? 'committing' : 'ended';
+        return result;
+      } catch (reason) {
+        end('failed');
+        throw reason;
+      }
+    };
     try {
-      return await begin(async (tx) => {
-        const own: Scope<Tx> = { tx, sql: this.sqlOf(tx), parent, state: 'open' };
-        scope = own;
-        // The state changes before the library commits or rolls back, because a later statement would commit by itself.
-        try {
-          // Prisma starts a returned query only when it is awaited, and its extensions may send.
-          const result = await this.#storage.run(own, async () => await run(tx));
-          own.state = 'ended';
-          return result;
-        } catch (reason) {
-          own.state = 'failed';
-          throw reason;
-        }
-      });
+      const result = await begin(tracked);
+      end('ended');
+      return result;
     } catch (reason) {
-      if (scope !== undefined) scope.state = 'failed'; // The COMMIT may fail too.
+      end('failed');
       throw reason;
     }
   }
 
-  /** Work that outlives a released savepoint belongs to the transaction that contains it. */
   #scope(): Scope<Tx> | undefined {
-    let scope = this.#storage.getStore();
-    while (scope?.state === 'ended') scope = scope.parent;
-    return scope;
+    return deciding(this.#storage.getStore());
   }
+}
+
+/** A savepoint's work belongs to the transaction that contains it, once either has ended. */
+function deciding<Tx>(scope: Scope<Tx> | undefined): Scope<Tx> | undefined {
+  if (scope === undefined || scope.state === 'failed') return scope;
+  const outer = deciding(scope.parent);
+  const hasOutlived = scope.parent !== undefined && outer?.state !== 'open';
+  return scope.state === 'ended' || hasOutlived ? outer : scope;
 }

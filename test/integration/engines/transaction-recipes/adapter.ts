@@ -213,6 +213,25 @@ function testFailures<Tx>(shop: Shop<Tx>, database: Database): void {
     expect(await delivered()).toEqual(['outer']);
   });
 
+  it('rejects a send in an open savepoint of a transaction that has failed', async () => {
+    const { transaction, savepoint } = shop.library;
+    let [send, finish] = [undefined as (() => Promise<void>) | undefined, () => {}];
+    let inner: Promise<unknown> | undefined;
+    const outer = failing(async (tx: Tx) => {
+      const held = failing(() => {
+        send = later(() => note('late'));
+        return new Promise<void>((resolve) => (finish = resolve));
+      });
+      inner = savepoint(tx, held).catch(() => {});
+      await until('the savepoint is open', () => send !== undefined);
+    });
+    await expect(transaction(outer)).rejects.toBe(FAILURE);
+    const [sent] = await Promise.allSettled([send!()]);
+    finish();
+    await inner;
+    expect(sent).toMatchObject({ reason: REJECTED });
+  });
+
   it('rejects a send that begins after the COMMIT has failed', async () => {
     const { transaction, query } = shop.library;
     await database.query('ALTER TABLE entries ADD UNIQUE (text) DEFERRABLE INITIALLY DEFERRED');
@@ -223,6 +242,36 @@ function testFailures<Tx>(shop: Shop<Tx>, database: Database): void {
     });
     await expect(committing).rejects.toThrow(/unique/i);
     await expect(send()).rejects.toMatchObject(REJECTED);
+  });
+
+  it.each(['commits', 'fails'])('lets a send that begins during the COMMIT wait for it, which %s', async (result) => {
+    const { transaction, query } = shop.library;
+    await database.query(`CREATE FUNCTION hold() RETURNS trigger LANGUAGE plpgsql
+        AS 'BEGIN PERFORM pg_advisory_xact_lock(1); ASSERT NEW.text = ''commits''; RETURN NEW; END';
+      CREATE CONSTRAINT TRIGGER hold AFTER INSERT ON entries INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION hold();
+      SELECT pg_advisory_lock(1)`);
+    let send!: () => Promise<void>;
+    const committing = Promise.allSettled([
+      transaction(async (tx) => {
+        await query(tx, `INSERT INTO entries (text) VALUES ('${result}')`);
+        send = later(() => note('late'));
+      }),
+    ]);
+    await until(
+      'the COMMIT waits',
+      async () => (await database.query('SELECT FROM pg_locks WHERE NOT granted')).length > 0,
+    );
+    const sending = Promise.allSettled([send()]);
+    const before = await delivered();
+    await database.query('SELECT pg_advisory_unlock(1)');
+    const [[commit], [sent]] = await Promise.all([committing, sending]);
+    const status = result === 'commits' ? 'fulfilled' : 'rejected';
+    expect({ before, commit: commit.status, sent: sent.status, after: await delivered() }).toEqual({
+      before: [],
+      commit: status,
+      sent: status,
+      after: result === 'commits' ? ['late'] : [],
+    });
   });
 
   it('allows { outbox: false }, a lookup and a new transaction after a failure', async () => {
