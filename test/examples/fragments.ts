@@ -1,5 +1,5 @@
 // Fragments of larger applications that the docs show. They are kept here so that they are compiled.
-import { Controller, Get, Header, type INestApplication, Injectable } from '@nestjs/common';
+import { Controller, Get, Header, type INestApplication } from '@nestjs/common';
 import { ClientsModule } from '@nestjs/microservices';
 import { HealthCheck, HealthCheckService } from '@nestjs/terminus';
 import { claimCheck, folder } from 'trunkline/claims';
@@ -49,21 +49,6 @@ const outbox = {
   useFactory: (bus: Bus, db: DataSource) => new PostgresOutbox({ bus, transaction: (run) => db.transaction(run) }),
 };
 export const providers = [outbox];
-
-@Injectable()
-export class Orders {
-  constructor(
-    private readonly db: DataSource,
-    private readonly outbox: PostgresOutbox,
-  ) {}
-
-  async place(order: Order) {
-    await this.db.transaction(async (sql) => {
-      await sql.save(order);
-      await this.outbox.publish(sql, OrderPlaced, order); // sent if this commits
-    });
-  }
-}
 
 @Controller()
 export class HealthController {

@@ -39,10 +39,10 @@ export function describePrismaOutbox(importExample: () => Promise<any>): void {
 
     it('follows the base client and its other extensions, and keeps their members', async () => {
       const { base, earlier, prisma } = shop.library;
-      const later = prisma.$extends({ model: { entry: { name: () => 'later' } } });
+      const later = prisma.$extends({ model: { entry: { label: () => 'later' } } });
       for (const client of [base, earlier, later]) {
         await client.$transaction(() => note('undone').then(() => Promise.reject(new Error()))).catch(() => {});
-        await client.$transaction((tx: any) => note(tx.entry.name === later.entry.name ? 'later' : 'kept'));
+        await client.$transaction((tx: any) => note(tx.entry.label?.() ?? 'kept'));
       }
       expect(await delivered()).toEqual(['kept', 'kept', 'later']);
     });

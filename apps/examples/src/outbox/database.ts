@@ -1,4 +1,4 @@
-// Keeps the open transaction in the async context, as nestjs-cls and typeorm-transactional do for an ORM.
+// Keeps the open transaction of `pg` in the async context, as `prismaOutbox` and `typeOrmOutbox` do for their clients.
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { Pool, type PoolClient } from 'pg';
 import { pgTransactions } from 'trunkline/postgres';

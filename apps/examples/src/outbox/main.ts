@@ -7,6 +7,7 @@ import { postgresOutbox } from 'trunkline/postgres';
 import { current, pool, transaction } from './database.js';
 import { Orders, Stock } from './shop.js';
 
+// With an ORM, this is `prismaOutbox(prisma)` or `typeOrmOutbox(dataSource)`, and database.ts is not needed.
 const outbox = postgresOutbox({
   current,
   transaction,

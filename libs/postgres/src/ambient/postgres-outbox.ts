@@ -37,8 +37,8 @@ export interface PostgresOutboxConfig extends OutboxOption {
  * @throws {TrunklineError} `MISUSE` for an invalid option.
  * @example
  * outbox: postgresOutbox({
- *   current: () => (em.isInTransaction() ? ofMikroOrm(em.getContext()) : undefined),
- *   transaction: (run) => em.fork({ disableContextResolution: true }).transactional(run),
+ *   current: () => storage.getStore()?.client,
+ *   transaction: (run) => runInNewTransaction(run),
  * });
  */
 export function postgresOutbox<S extends Sql>(options: PostgresOutboxOptions<S>): PostgresOutboxConfig {

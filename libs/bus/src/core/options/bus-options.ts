@@ -36,8 +36,8 @@ export interface BusOptions {
    */
   readonly claims?: ClaimCheck;
   /**
-   * Makes `publish` and `enqueue` join the application's database transaction. Pass the result of `postgresOutbox` from
-   * `trunkline/postgres`. Default: none; every send is direct.
+   * Makes `publish` and `enqueue` join the application's database transaction. Pass the result of `prismaOutbox`,
+   * `typeOrmOutbox` or `postgresOutbox` from `trunkline/postgres`. Default: none; every send is direct.
    */
   readonly outbox?: OutboxOption;
   /**
