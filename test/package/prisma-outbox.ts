@@ -6,7 +6,8 @@ import { until } from '@trunkline/testing';
 import { Bus } from 'trunkline';
 import { memory } from 'trunkline/memory';
 import { type PostgresOutboxOptions, prismaOutbox } from 'trunkline/postgres';
-import { testAdapter, useAdapter } from '../integration/engines/transaction-recipes/adapter.js';
+import { useAdapter } from '../integration/engines/transaction-recipes/adapter-shop.js';
+import { testAdapter } from '../integration/engines/transaction-recipes/adapter.js';
 import { useDatabase } from '../integration/engines/transaction-recipes/database.js';
 
 type Run<T> = (tx: any) => Promise<T>;

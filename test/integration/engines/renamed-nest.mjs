@@ -15,8 +15,9 @@ registerHooks({
   load(url, context, next) {
     const loaded = next(url, context);
     if (!isNest(url) || loaded.format !== 'module' || pattern.source === 'instance-loader') return loaded;
-    const source = String(loaded.source).replace(pattern, '$&Renamed');
-    seen.isRenamed ||= source !== String(loaded.source);
+    const original = Buffer.from(loaded.source).toString();
+    const source = original.replace(pattern, '$&Renamed');
+    seen.isRenamed ||= source !== original;
     return { ...loaded, source };
   },
 });

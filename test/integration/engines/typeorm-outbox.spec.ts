@@ -8,7 +8,8 @@ import { type PostgresOutboxOptions, type Sql, typeOrmOutbox } from 'trunkline/p
 import type { EntityManager } from 'typeorm';
 import { Order, OrderPlaced, connect } from '../../examples/databases.js';
 import { Orders, modulesOf } from '../../examples/transactions/typeorm.js';
-import { testAdapter, useAdapter } from './transaction-recipes/adapter.js';
+import { useAdapter } from './transaction-recipes/adapter-shop.js';
+import { testAdapter } from './transaction-recipes/adapter.js';
 import { useDatabase } from './transaction-recipes/database.js';
 
 type Run<T> = (manager: EntityManager) => Promise<T>;

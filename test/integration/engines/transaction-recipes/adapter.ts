@@ -1,28 +1,10 @@
-import { afterEach, beforeEach, expect, it } from '@jest/globals';
+import { expect, it } from '@jest/globals';
 import { until } from '@trunkline/testing';
-import { Bus, type Message, json, nodeClock, nodeRandom, queue, topic } from 'trunkline/bus';
-import { memory } from 'trunkline/memory';
-import { PostgresInbox, type PostgresOutboxConfig, type PostgresOutboxOptions, type Sql } from 'trunkline/postgres';
+import type { Message } from 'trunkline/bus';
+import { PostgresInbox, type Sql } from 'trunkline/postgres';
+import { Echo, KEY, Noted, type Shop } from './adapter-shop.js';
 import type { Database } from './database.js';
 
-/** The plain transactions of one client of a library, and its adapter. */
-export interface Library<Tx> {
-  outbox(options?: Partial<PostgresOutboxOptions>): PostgresOutboxConfig;
-  transaction<T>(run: (tx: Tx) => Promise<T>): Promise<T>;
-  serializable<T>(run: (tx: Tx) => Promise<T>): Promise<T>;
-  savepoint<T>(tx: Tx, run: (tx: Tx) => Promise<T>): Promise<T>;
-  query(tx: Tx, text: string): Promise<unknown>;
-  /** The transaction in the argument of `inbox.once`'s callback. */
-  ofInbox(sql: Sql): Tx;
-  /** The method that the adapter wraps. */
-  method(): unknown;
-  close(): Promise<void>;
-}
-
-const Noted = topic('noted', json<string>());
-const Echo = queue('echo', json<string>(), { tracked: true, result: json<string>() });
-const KEY = { key: 'all' };
-const WAIT_MS = 30_000;
 const FAILURE = new Error('rolled back');
 const REJECTED = { code: 'MISUSE', message: expect.stringMatching(/noted: .*already failed.*{ outbox: false }/) };
 
@@ -37,49 +19,6 @@ function later<T>(run: () => Promise<T>): () => Promise<T> {
     return await running;
   };
 }
-
-/** Opens a client and a bus with its adapter for each test. */
-export function useAdapter<L extends Library<never>>(database: Database, open: (url: string) => Promise<L>) {
-  const buses: Bus[] = [];
-  const shop = {
-    library: undefined as unknown as L,
-    bus: undefined as unknown as Bus,
-    problems: [] as string[],
-    note: (text: string) => shop.bus.publish(Noted, text, KEY),
-    async startBus(outbox: PostgresOutboxConfig) {
-      const report = (...line: unknown[]) => void shop.problems.push(JSON.stringify(line));
-      const logger = { debug: () => {}, info: () => {}, warn: report, error: report };
-      const bus = new Bus({ service: 'shop', engine, clock: nodeClock, random: nodeRandom, logger, outbox });
-      buses.push(bus);
-      bus.subscribe(Noted, (text) => void noted.push(text));
-      bus.work(Echo, (text) => text);
-      await bus.start();
-      return (shop.bus = bus);
-    },
-    /** The events since the last call. A final event of the same key shows that no other is on its way. */
-    async delivered() {
-      await until('the outbox is empty', database.isRelayed, WAIT_MS);
-      await shop.bus.publish(Noted, 'end', { ...KEY, outbox: false });
-      await until('the final event arrives', () => noted.includes('end'), WAIT_MS);
-      return noted.splice(0).slice(0, -1);
-    },
-  };
-  const noted: string[] = [];
-  let engine: ReturnType<typeof memory>;
-  beforeEach(async () => {
-    shop.library = await open(database.url());
-    shop.problems.length = noted.length = 0;
-    engine = memory();
-    await shop.startBus(shop.library.outbox());
-  });
-  afterEach(async () => {
-    for (const bus of buses.splice(0)) await bus.close();
-    await shop.library.close();
-  });
-  return Object.assign(shop, { newEngine: () => void (engine = memory()) });
-}
-
-type Shop<Tx> = ReturnType<typeof useAdapter<Library<Tx> & Library<never>>>;
 
 /** The tests that both `prismaOutbox` and `typeOrmOutbox` must pass. */
 export function testAdapter<Tx>(shop: Shop<Tx>, database: Database): void {
