@@ -132,9 +132,10 @@ export function onSequelize(sequelize: Sequelize, bus: Bus) {
 
   const Orders = sequelize.define('order', { customer: 'text', product: 'text' }, { timestamps: false });
   const place = async (order: Order): Promise<void> => {
+    const { id, customer, product } = order;
     await sequelize.transaction(async (transaction) => {
       await outbox.publish(ofSequelize(transaction), OrderPlaced, order);
-      await Orders.create({ ...order }, { transaction });
+      await Orders.create({ id, customer, product }, { transaction });
     });
   };
   return { transaction, outbox, place };

@@ -1,21 +1,40 @@
 // For sql-libraries.slow.spec.ts, which generates the Prisma client. Its types are not in the checkout.
 import 'reflect-metadata';
 import { beforeAll, describe, expect, it } from '@jest/globals';
+import type { DynamicModule, Type } from '@nestjs/common';
 import { Test } from '@nestjs/testing';
 import { until } from '@trunkline/testing';
-import { Bus } from 'trunkline';
+import { Bus, type Topic } from 'trunkline';
 import { memory } from 'trunkline/memory';
-import { type PostgresOutboxOptions, prismaOutbox } from 'trunkline/postgres';
+import { type PostgresOutboxOptions, type Sql, prismaOutbox } from 'trunkline/postgres';
 import { useAdapter } from '../integration/engines/transaction-recipes/adapter-shop.js';
 import { testAdapter } from '../integration/engines/transaction-recipes/adapter.js';
 import { useDatabase } from '../integration/engines/transaction-recipes/database.js';
 
-type Run<T> = (tx: any) => Promise<T>;
+type Run<T> = (tx: Client) => Promise<T>;
+type Query = (args?: object) => Promise<unknown>;
 
-export function describePrismaOutbox(importExample: () => Promise<any>): void {
+interface Client {
+  readonly entry: { readonly create: Query; readonly count: Query; readonly label?: () => string };
+  $transaction<T>(run: Run<T>, options?: object): Promise<T>;
+  $transaction(queries: Promise<unknown>[]): Promise<unknown[]>;
+  $queryRawUnsafe(text: string): Promise<unknown>;
+  $extends(extension: object): Client;
+  $disconnect(): Promise<void>;
+}
+
+/** The exports of test/examples/recipes/prisma-outbox.ts. */
+interface Example {
+  readonly Orders: Type<{ place(order: object): Promise<void> }>;
+  readonly ReceiptRecorded: Topic<unknown>;
+  connect(url: string): Client;
+  modulesOf(client: Client, engine: unknown): DynamicModule[];
+}
+
+export function describePrismaOutbox(importExample: () => Promise<Example>): void {
   describe.each(['a client', 'an extended client'])('prismaOutbox with %s', (kind) => {
     const database = useDatabase({ tablePrefix: 'trunkline.' }, { isPooled: false });
-    let example: any;
+    let example: Example;
     beforeAll(async () => void (example = await importExample()));
     const shop = useAdapter(database, async (url) => {
       const base = example.connect(url);
@@ -28,30 +47,31 @@ export function describePrismaOutbox(importExample: () => Promise<any>): void {
         outbox: (options?: Partial<PostgresOutboxOptions>) => prismaOutbox(prisma, options),
         transaction: <T>(run: Run<T>): Promise<T> => prisma.$transaction(run, { maxWait: 60_000, timeout: 60_000 }),
         serializable: <T>(run: Run<T>): Promise<T> => prisma.$transaction(run, { isolationLevel: 'Serializable' }),
-        savepoint: <T>(tx: any, run: Run<T>): Promise<T> => tx.$transaction(run),
-        query: (tx: any, text: string) => tx.$queryRawUnsafe(text),
-        ofInbox: ({ tx }: any) => tx,
-        method: () => prisma.$transaction,
+        savepoint: <T>(tx: Client, run: Run<T>): Promise<T> => tx.$transaction(run),
+        query: (tx: Client, text: string) => tx.$queryRawUnsafe(text),
+        ofInbox: (sql: Sql) => (sql as Sql & { tx: Client }).tx,
+        method: () => Reflect.get(prisma, '$transaction'),
         close: () => base.$disconnect(),
       };
     });
     const { note, delivered } = shop;
-    testAdapter<any>(shop, database);
+    testAdapter<Client>(shop, database);
 
     it('follows the base client and its other extensions, and keeps their members', async () => {
       const { base, earlier, prisma } = shop.library;
       const later = prisma.$extends({ model: { entry: { label: () => 'later' } } });
       for (const client of [base, earlier, later]) {
         await client.$transaction(() => note('undone').then(() => Promise.reject(new Error()))).catch(() => {});
-        await client.$transaction((tx: any) => note(tx.entry.label?.() ?? 'kept'));
+        await client.$transaction((tx) => note(tx.entry.label?.() ?? 'kept'));
       }
       expect(await delivered()).toEqual(['kept', 'kept', 'later']);
     });
 
     it('joins a send of a query extension, also if the callback only returns the query', async () => {
-      const create = async ({ args, query }: any) => note(args.data.text).then(() => query(args));
+      const create = async ({ args, query }: { args: { data: { text: string } }; query: Query }) =>
+        note(args.data.text).then(() => query(args));
       const client = shop.library.prisma.$extends({ query: { entry: { create } } });
-      const insert = (text: string) => client.$transaction((tx: any) => tx.entry.create({ data: { id: 1, text } }));
+      const insert = (text: string) => client.$transaction((tx) => tx.entry.create({ data: { id: 1, text } }));
       await insert('kept');
       await expect(insert('undone')).rejects.toThrow(/unique/i);
       expect(await delivered()).toEqual(['kept']);
@@ -65,7 +85,7 @@ export function describePrismaOutbox(importExample: () => Promise<any>): void {
 
     it('rejects and logs a send after the timeout of its transaction', async () => {
       const expired = shop.library.prisma.$transaction(
-        async (tx: any) => {
+        async (tx) => {
           await until('it has expired', () =>
             tx.entry.count().then(
               () => false,
