@@ -22,7 +22,7 @@ import { librdkafkaFailoverSuite } from './librdkafka-failover.mjs';
 import { logThroughputSuite } from './log-throughput.mjs';
 import { meteredRedisSuite } from './metered-redis.mjs';
 import { networkSuite } from './network.mjs';
-import { outboxSuite } from './outbox.mjs';
+import { ormAdaptersSuite, outboxSuite } from './outbox.mjs';
 import { jobLatencySuite } from './job-latency.mjs';
 import { recoveryCostSuite } from './recovery-cost.mjs';
 import { redisCommandsSuite } from './redis-commands.mjs';
@@ -126,6 +126,7 @@ export const suites = {
   'sample-email': emailSampleSuite,
   telemetry: telemetrySuite,
   outbox: outboxSuite,
+  'orm-adapters': ormAdaptersSuite,
   combined: combinedSuite,
   'event-kinds': eventKindsSuite,
   'replica-wait': replicaWaitSuite,

@@ -1,0 +1,73 @@
+import { type Bus, TrunklineError } from '@trunkline/bus';
+import type { OutboxTransaction } from '@trunkline/bus/engine';
+import { AmbientOutbox } from '../ambient/ambient-outbox.js';
+import type { PostgresOutboxOptions } from '../ambient/options.js';
+import { type PostgresOutboxConfig, outboxConfig } from '../ambient/postgres-outbox.js';
+import type { RequiredTable } from '../ambient/start-check.js';
+import type { TransactionTracker } from './transaction-tracker.js';
+
+type Tracker = Pick<TransactionTracker<unknown>, 'trackWhile' | 'current' | 'outcome'>;
+
+class TrackedOutbox extends AmbientOutbox {
+  readonly #tracker: Tracker;
+  readonly #options: PostgresOutboxOptions;
+  #isClosed = false;
+
+  constructor(tracker: Tracker, bus: Bus, options: PostgresOutboxOptions, tables: readonly RequiredTable[]) {
+    super(bus, options, tables);
+    this.#tracker = tracker;
+    this.#options = options;
+    // A shutdown may close the outbox while its bus still accepts sends, which must not become direct.
+    tracker.trackWhile(() => !this.#isClosed || bus.health().state !== 'closed');
+  }
+
+  /** A send that is too late for its transaction shares the outcome. The bus logs a rejected write, and handles it. */
+  override current(): OutboxTransaction | undefined {
+    const outcome = this.#tracker.outcome();
+    if (outcome === undefined) return super.current();
+    return {
+      write: async (scope, build) => {
+        if (!(await outcome)) throw alreadyFailed(scope.contract.name);
+        await this.#options.transaction(() => super.current()!.write(scope, build));
+      },
+      hasWritten: () => Promise.resolve(false),
+    };
+  }
+
+  override close(): void {
+    super.close();
+    this.#isClosed = true;
+  }
+}
+
+function alreadyFailed(channel: string): TrunklineError {
+  const detail = 'the transaction or savepoint of this send has already failed, so the message will not be sent';
+  return new TrunklineError('MISUSE', `${channel}: ${detail}; pass { outbox: false } to send it anyway`);
+}
+
+/** The `outbox` option of the adapter `name`. The application's `current` adds the transactions that `tracker` lacks. */
+export function trackedOutbox(name: string, tracker: Tracker, options: PostgresOutboxOptions): PostgresOutboxConfig {
+  const tracked: PostgresOutboxOptions = {
+    ...options,
+    current: () => tracker.current() ?? options.current(),
+    transaction: async (run) => {
+      let isRunning = true;
+      tracker.trackWhile(() => isRunning); // A handler may still call `inbox.once` after its bus has closed.
+      try {
+        return await options.transaction(run);
+      } finally {
+        isRunning = false;
+      }
+    },
+  };
+  return outboxConfig(name, options, (bus, tables) => new TrackedOutbox(tracker, bus, tracked, tables));
+}
+
+/** Throws `MISUSE` unless the argument of the adapter `name` has these methods. */
+export function checkClient(name: string, expected: string, client: unknown, methods: readonly string[]): void {
+  const missing = methods.find((method) => typeof Reflect.get(Object(client) as object, method) !== 'function');
+  if (missing === undefined) return;
+  const got =
+    Object(client) === client ? `a value without the method ${missing}` : client === null ? 'null' : typeof client;
+  throw new TrunklineError('MISUSE', `${name}: the first argument must be ${expected}, got ${got}`);
+}
