@@ -29,6 +29,7 @@ import * as kindReports from './scenarios/kind-reports.mjs';
 import * as leases from './scenarios/leases.mjs';
 import * as limits from './scenarios/limits.mjs';
 import * as logEnds from './scenarios/log-ends.mjs';
+import * as logEpochs from './scenarios/log-epochs.mjs';
 import * as logLoss from './scenarios/log-loss.mjs';
 import * as migratedQueue from './scenarios/migrated-queue.mjs';
 import * as movedQueue from './scenarios/moved-queue.mjs';
@@ -130,4 +131,5 @@ export const VERSIONS = {
   v18: { stores: { 'single-node': { kindReports }, redis: { kindReports } } },
   v19: { stores: { 'single-node': { logEnds } } },
   v20: { stores: { postgres: { outboxStore } } },
+  v21: { stores: { 'single-node': { logEpochs } } },
 };

@@ -9,7 +9,7 @@ export async function write(store) {
   for (const reading of ['first', 'second']) await bus.publish(Readings, reading);
 }
 
-/** Returns the high watermark and the end offset in the topic's row. */
+/** Returns the columns of the topic's row, from its high watermark on. */
 export function inspectFiles() {
   const [, topicId] = /topic_id: (\S+)/.exec(readFileSync(`broker/${Readings.name}-0/partition.metadata`, 'utf8'));
   const rows = readFileSync('broker/watermark-checkpoint', 'utf8').split('\n');
