@@ -17,7 +17,7 @@ import { Test } from '@nestjs/testing';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { memory } from '@trunkline/engine-memory';
 import { Bus, CallFailed, Respond, TrunklineError, TrunklineExceptionFilter, TrunklineModule } from './index.js';
-import { type RemoteError, call, json } from './index.js';
+import { type RemoteError, call, callError, json } from './index.js';
 
 const SECRET = 'password=hunter2';
 const shape = { request: json<string>(), reply: json<string>() };
@@ -50,6 +50,12 @@ const CASES: Record<string, [Error, number, unknown]> = {
   rpcHttp: [new RpcException(new NotFoundException('no such user')), 404, NOT_FOUND],
   rpcError: [new RpcException(Object.assign(new Error(SECRET), { query: SECRET })), 500, INTERNAL],
   chosen: [new CallFailed('NO_FUNDS', SECRET, SECRET, { status: 402, body: { missing: 3 } }), 402, { missing: 3 }],
+  declared: [
+    callError<{ missing: number }>('NO_FUNDS', { status: 402 })({ missing: 3 }, 'not enough'),
+    402,
+    { statusCode: 402, code: 'NO_FUNDS', message: 'not enough', details: { missing: 3 } },
+  ],
+  declaredWithoutStatus: [callError<string>('NO_FUNDS')(SECRET, SECRET), 500, INTERNAL],
   failed: [new CallFailed('constructor', SECRET, SECRET), 500, INTERNAL],
   undeclared: [Object.assign(new Error(SECRET), { status: 400, statusCode: 400, body: SECRET }), 500, INTERNAL],
   overloaded: [new TrunklineError('OVERLOADED', SECRET), 503, { statusCode: 503, message: 'Service Unavailable' }],
@@ -144,6 +150,12 @@ describe.each([
     expect(logged).toContainEqual(expect.stringContaining(`responded with HANDLER_FAILED: ${SECRET}`));
   });
 
+  it('logs no warning for a 404, also in a responder that lets it pass', async () => {
+    logged.length = 0;
+    for (const kind of ['direct', 'chained', 'stream', 'upload']) await get(`${kind}/missing`);
+    expect(logged).toEqual([]);
+  });
+
   it('keeps the code, text and details beside the status and body', async () => {
     const remoteOf = (name: string) =>
       app
@@ -155,6 +167,10 @@ describe.each([
     expect(await remoteOf('rpcText')).toEqual({ code: 'HANDLER_FAILED', text: 'no funds', body: 'no funds' });
     expect(await remoteOf('rpcStatus')).toMatchObject({ code: 'OUT_OF_STOCK', text: 'Out Of Stock' });
   });
+});
+
+it.each([200, 600, 402.5, '402'])('rejects a callError with the status %j', (status) => {
+  expect(() => callError('NO_FUNDS', { status: status as number })).toThrow(/MISUSE.*NO_FUNDS.*400 to 599/);
 });
 
 it('rejects construction without the adapter host', () => {

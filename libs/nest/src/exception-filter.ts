@@ -1,12 +1,16 @@
 import { STATUS_CODES } from 'node:http';
 import { type ArgumentsHost, Catch, type ExceptionFilter, HttpException, HttpStatus, Logger } from '@nestjs/common';
 import { BaseExceptionFilter, HttpAdapterHost } from '@nestjs/core';
-import { ERROR_CODES, type ErrorCode, RemoteError, TrunklineError } from '@trunkline/bus';
+import { ERROR_CODES, type ErrorCode, type PayloadIssue, RemoteError, TrunklineError } from '@trunkline/bus';
+import { errorResponseOf } from '@trunkline/bus/engine';
 import { misuse } from './errors.js';
 
 /**
- * Turns the bus's errors in an HTTP route into responses. A responder's `HttpException` or `RpcException` keeps its status
- * and body, `TIMED_OUT` gives 504, and an error that a retry may fix gives 503. Any other error gives 500, without its text.
+ * Turns the bus's errors in an HTTP route or a GraphQL resolver into responses. A responder's `HttpException`, its
+ * `RpcException` and a `callError` with a status keep their status and body. An invalid request gives 400 with its issues,
+ * `TIMED_OUT` 504, and an error that a retry may fix 503. Any other error gives 500, without its text.
+ *
+ * Nest runs filters on a `@ResolveField` only if `GraphQLModule` has `fieldResolverEnhancers: ['filters']`.
  *
  * @example
  * providers: [{ provide: APP_FILTER, useClass: TrunklineExceptionFilter }]
@@ -21,18 +25,45 @@ export class TrunklineExceptionFilter implements ExceptionFilter<TrunklineError>
   }
 
   catch(error: TrunklineError, host: ArgumentsHost): void {
-    // A global filter also runs on handlers and resolvers, which keep their error if it returns nothing.
-    if (host.getType() !== 'http') return;
-    const exception = remoteException(error) ?? this.#outageException(error) ?? error;
-    new BaseExceptionFilter(this.adapterHost.httpAdapter).catch(exception, host);
+    const type = host.getType<string>();
+    // A global filter also runs on handlers, which keep their error if it returns nothing.
+    if (type !== 'http' && type !== 'graphql') return;
+    const exception = invalidRequestException(error) ?? remoteException(error) ?? this.#outageException(error);
+    if (type === 'graphql') throw exception ?? this.#internalException(error);
+    new BaseExceptionFilter(this.adapterHost.httpAdapter).catch(exception ?? error, host);
+  }
+
+  /** It has no `cause`, because a GraphQL server may send the whole error to its client. */
+  #internalException(error: TrunklineError): HttpException {
+    this.#logger.error(error.message, error.stack);
+    return httpException(HttpStatus.INTERNAL_SERVER_ERROR, 'Internal server error');
   }
 
   #outageException(error: TrunklineError): HttpException | undefined {
-    const status = outageStatus(error instanceof RemoteError ? error.remoteCode : error.code);
+    const status = outageStatus(codeOf(error));
     if (status === undefined) return undefined;
     this.#logger.warn(`Responding with status ${status}: ${error.message}`);
     return httpException(status);
   }
+}
+
+/** The body has the fields of a `ValidationPipe`'s response, and the issues. */
+function invalidRequestException(error: TrunklineError): HttpException | undefined {
+  const { status, body } = errorResponseOf(error) ?? {};
+  if (codeOf(error) !== 'INVALID_PAYLOAD' || status !== 400 || body !== undefined) return undefined;
+  const details: readonly unknown[] = Array.isArray(error.details) ? error.details : [];
+  const issues = details.filter(isIssue).map(({ path, message }) => ({ path, message }));
+  const message = issues.map((issue) => (issue.path === '' ? issue.message : `${issue.path}: ${issue.message}`));
+  return httpException(status, { statusCode: status, error: STATUS_CODES[status], message, issues });
+}
+
+function isIssue(value: unknown): value is PayloadIssue {
+  const { path, message }: { path?: unknown; message?: unknown } = Object(value);
+  return typeof path === 'string' && typeof message === 'string';
+}
+
+function codeOf(error: TrunklineError): string {
+  return error instanceof RemoteError ? error.remoteCode : error.code;
 }
 
 function remoteException(error: TrunklineError): HttpException | undefined {
@@ -50,6 +81,11 @@ function outageStatus(code: string): number | undefined {
 
 /** The response is always an object, because an adapter would send a string as HTML or text. */
 function httpException(statusCode: number, body?: unknown): HttpException {
-  const message = body ?? STATUS_CODES[statusCode] ?? 'Error';
-  return new HttpException(typeof message === 'object' ? message : { statusCode, message }, statusCode);
+  const standard = STATUS_CODES[statusCode] ?? 'Error';
+  const message = body ?? standard;
+  const response = typeof message === 'object' ? message : { statusCode, message };
+  const exception = new HttpException(response, statusCode);
+  // GraphQL shows this message, which would otherwise be "Http Exception".
+  if (typeof Reflect.get(response, 'message') !== 'string') exception.message = standard;
+  return exception;
 }

@@ -6,7 +6,7 @@ interface Order {
   readonly id: string;
 }
 export const GetPrice = call('prices.get', { request: json<string>(), reply: json<number>(), timeoutMs: 5_000 });
-export const NoFunds = callError<{ missing: number }>('NO_FUNDS');
+export const NoFunds = callError<{ missing: number }>('NO_FUNDS', { status: 402 });
 export const Charge = call('accounts.charge', { request: json<number>(), reply: json<void>(), errors: [NoFunds] });
 export const ListOrders = call.stream('orders.list', { request: json<string>(), item: json<Order>() });
 export const ImportOrders = call.upload('orders.import', {

@@ -1,6 +1,7 @@
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import type { Delivery, OutgoingMessage } from '../core/engine.js';
 import { type RemoteFailure, CallFailed, Reject, RemoteError, TrunklineError } from '../core/errors/error.js';
+import { errorResponseOf, isErrorStatus } from '../core/errors/error-response.js';
 import { type ReplyAddress, HEADER, boundedText, headerNumber } from '../core/messages/headers.js';
 import { headerText } from '../core/messages/message.js';
 import { errorMessage, propertyOf } from '../core/errors/thrown-value.js';
@@ -27,7 +28,7 @@ export function errorFrame(to: ReplyAddress, headers: Map<string, Uint8Array>, r
   headers.set(HEADER.frame, FRAME.error);
   headers.set(HEADER.errorCode, boundedText(codeOf(reason), CODE_LENGTH_MAX));
   headers.set(HEADER.errorText, boundedText(textOf(reason), TEXT_LENGTH_MAX));
-  const response = responseOf(reason);
+  const response = errorResponseOf(reason);
   if (isErrorStatus(response?.status)) headers.set(HEADER.errorStatus, utf8(String(response.status)));
   const body = boundedJson(response?.body, BODY_BYTES_MAX);
   if (body !== undefined) headers.set(HEADER.errorBody, body);
@@ -86,15 +87,6 @@ function textOf(reason: unknown): string {
 
 function detailsOf(reason: unknown): unknown {
   return reason instanceof TrunklineError || reason instanceof CallFailed ? reason.details : undefined;
-}
-
-function responseOf(reason: unknown): CallFailed['response'] {
-  if (reason instanceof RemoteError) return reason.remote;
-  return reason instanceof CallFailed ? reason.response : undefined;
-}
-
-function isErrorStatus(status: number | undefined): status is number {
-  return status !== undefined && Number.isInteger(status) && status >= 400 && status <= 599;
 }
 
 function boundedJson(value: unknown, bytesMax: number): Uint8Array | undefined {

@@ -11,6 +11,7 @@ import { decodePayload } from '../core/contracts/decoding.js';
 import { isMixed, skippingOthers } from '../core/contracts/mixed-channels.js';
 import type { Delivery, OutgoingMessage } from '../core/engine.js';
 import { CallFailed, Reject, TrunklineError } from '../core/errors/error.js';
+import { checkRequest } from '../core/errors/error-response.js';
 import { untilSlotIsFree } from '../core/messages/early-responses.js';
 import type { DeliveredMessage } from '../core/messages/message.js';
 import type { RespondHandler, RespondOptions } from '../core/options/handler-options.js';
@@ -203,7 +204,7 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
       return waited;
     };
     try {
-      const decoded = decodePayload(call.request, message.delivery, this.deps);
+      const decoded = checkRequest(() => decodePayload(call.request, message.delivery, this.deps));
       const payload = isPromise(decoded) ? await watched(decoded) : decoded;
       const running = this.#handle(payload, message);
       const result = isPromise(running) ? await watched(running) : running;

@@ -144,10 +144,10 @@ it('logs failures of responders with a stack, and deliberate errors without one'
   await expect(bus.requestStream(Many, 1).next()).rejects.toThrow('smtp is down');
   await expect(bus.upload(Sum, 1, [1])).rejects.toThrow('smtp is down');
   expect(logger.lines.map(({ level, message, fields }) => [level, message, 'stack' in fields])).toEqual([
-    ['warn', 'respond one: attempt 1 failed: CallFailed: no funds', false],
-    ['error', 'respond one: attempt 1 failed: Error: smtp is down', true],
-    ['error', 'respondStream many: attempt 1 failed: Error: smtp is down', true],
-    ['error', 'respondUpload sum: attempt 1 failed: Error: smtp is down', true],
+    ['warn', 'respond one: responded with an error: CallFailed: no funds', false],
+    ['error', 'respond one: responded with an error: Error: smtp is down', true],
+    ['error', 'respondStream many: responded with an error: Error: smtp is down', true],
+    ['error', 'respondUpload sum: responded with an error: Error: smtp is down', true],
   ]);
 });
 

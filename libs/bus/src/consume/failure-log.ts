@@ -1,6 +1,7 @@
 import { type LogFields, type Logger, printable } from '@trunkline/kernel';
 import { errorStack, errorSummary } from '../core/errors/error-text.js';
 import { CallFailed, Reject, RetryLater } from '../core/errors/error.js';
+import { errorResponseOf, isErrorStatus } from '../core/errors/error-response.js';
 import { HEADER } from '../core/messages/headers.js';
 import { kindInHeaders } from '../core/contracts/job-kinds.js';
 import type { DeliveredMessage } from '../core/messages/message.js';
@@ -80,12 +81,18 @@ export class FailureLog {
     this.logger.error(`${this.handler}: message dead-lettered ${when}: ${errorSummary(reason)}`, fields);
   }
 
-  /** The caller receives the error. `CallFailed` and `Reject` are deliberate responses, so they have no stack trace. */
+  /**
+   * The caller receives the error, and nothing is retried. `CallFailed` and `Reject` are deliberate responses, so they have
+   * no stack trace. A 4xx status is the caller's mistake, which a healthy responder does not warn about.
+   */
   requestFailed(message: DeliveredMessage, reason: unknown): void {
     if (isAbort(message, reason)) return;
     this.observer?.failed(message, reason);
-    const line = this.#attemptFailed(message, reason);
-    if (reason instanceof CallFailed || reason instanceof Reject) this.logger.warn(line, this.#fields(message));
+    const status = errorResponseOf(reason)?.status;
+    const response = isErrorStatus(status) ? `status ${status}` : 'an error';
+    const line = `${this.handler}: responded with ${response}: ${errorSummary(reason)}`;
+    if (isErrorStatus(status) && status < 500) this.logger.debug(line, this.#fields(message));
+    else if (reason instanceof CallFailed || reason instanceof Reject) this.logger.warn(line, this.#fields(message));
     else this.logger.error(line, { ...this.#fields(message), ...this.#stack(reason) });
   }
 

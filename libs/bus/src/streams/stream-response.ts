@@ -10,6 +10,7 @@ import type { StreamCall } from '../core/contracts/contract.js';
 import { decodePayload } from '../core/contracts/decoding.js';
 import type { Delivery, OutgoingMessage } from '../core/engine.js';
 import { TrunklineError } from '../core/errors/error.js';
+import { checkRequest } from '../core/errors/error-response.js';
 import { HEADER, headerNumber } from '../core/messages/headers.js';
 import { closeIterator, iteratorOf } from '../core/iterators.js';
 import { headerText } from '../core/messages/message.js';
@@ -91,7 +92,7 @@ export class StreamResponse<Req, Item, ReqIn, ItemIn> {
   async #sendItems(): Promise<void> {
     const { call, request } = this;
     const { message } = request;
-    const payload = await decodePayload(call.request, message.delivery, this.deps);
+    const payload = await checkRequest(() => decodePayload(call.request, message.delivery, this.deps));
     const result = await this.#orAbort((async () => await this.handle(payload, message))());
     const items = iteratorOf<ItemIn>(result);
     if (items === undefined) {

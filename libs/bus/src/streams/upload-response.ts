@@ -7,6 +7,7 @@ import type { UploadCall } from '../core/contracts/contract.js';
 import { decodePayload } from '../core/contracts/decoding.js';
 import type { Delivery, OutgoingMessage } from '../core/engine.js';
 import { TrunklineError } from '../core/errors/error.js';
+import { checkRequest } from '../core/errors/error-response.js';
 import { remainingWork } from '../core/messages/early-responses.js';
 import { HEADER, headerNumber } from '../core/messages/headers.js';
 import { headerText } from '../core/messages/message.js';
@@ -96,7 +97,7 @@ export class UploadResponse<Req, Part, Rep, ReqIn, PartIn, RepIn> {
     const headers = this.#headers();
     const startedMs = this.deps.clock.monotonicMs();
     try {
-      const payload = await decodePayload(call.request, message.delivery, this.deps);
+      const payload = await checkRequest(() => decodePayload(call.request, message.delivery, this.deps));
       const result = await this.handle(payload, message);
       const failure = this.#failure();
       if (failure !== undefined) throw failure;

@@ -3,6 +3,7 @@ import type { UploadCall } from '../core/contracts/contract.js';
 import { type DecoderSettings, decodePayload } from '../core/contracts/decoding.js';
 import type { Delivery } from '../core/engine.js';
 import { RemoteError, TrunklineError } from '../core/errors/error.js';
+import { checkRequest } from '../core/errors/error-response.js';
 import { CreditWindow } from './credit-window.js';
 import { frameSequence } from './stream-frames.js';
 
@@ -85,7 +86,7 @@ export class UploadedParts<Part> implements AsyncIterableIterator<Part> {
   async #decode(frame: Delivery): Promise<Part> {
     if (this.window.consume()) this.onCredit();
     try {
-      return await decodePayload(this.call.part, frame, this.deps);
+      return await checkRequest(() => decodePayload(this.call.part, frame, this.deps));
     } catch (reason) {
       this.fail(TrunklineError.from(reason, 'DECODE_FAILED'));
       throw reason;

@@ -1,4 +1,5 @@
-import { CallFailed, RemoteError } from './error.js';
+import { CallFailed, RemoteError, TrunklineError } from './error.js';
+import { isErrorStatus } from './error-response.js';
 
 /**
  * An error that is part of a contract. Responders throw it, callers recognize it, and `details` is typed on both sides.
@@ -11,9 +12,26 @@ export interface CallError<Details> {
   is(reason: unknown): reason is RemoteError & { readonly details: Details };
 }
 
-/** Declares an error of a call: `const NoFunds = callError<{ missing: number }>('NO_FUNDS')`. */
-export function callError<Details = undefined>(code: string): CallError<Details> {
-  const failed = (details: Details, text = code): CallFailed => new CallFailed(code, text, details);
+/**
+ * Declares an error of a call. With an HTTP `status` from 400 to 599, it is meant for a gateway's clients too:
+ * `TrunklineExceptionFilter` responds with that status and the body `{ statusCode, code, message, details }`.
+ *
+ * @example
+ * const NoFunds = callError<{ missing: number }>('NO_FUNDS', { status: 402 });
+ */
+export function callError<Details = undefined>(
+  code: string,
+  options?: { readonly status?: number },
+): CallError<Details> {
+  const status = options?.status;
+  if (status !== undefined && !isErrorStatus(status)) {
+    const detail = `callError ${code}: status must be an integer from 400 to 599, got ${JSON.stringify(status)}`;
+    throw new TrunklineError('MISUSE', detail);
+  }
+  const failed = (details: Details, text = code): CallFailed => {
+    const body = { statusCode: status, code, message: text, details };
+    return new CallFailed(code, text, details, status === undefined ? undefined : { status, body });
+  };
   const is = (reason: unknown): reason is RemoteError & { readonly details: Details } =>
     reason instanceof RemoteError && reason.remoteCode === code;
   return Object.assign(failed, { code, is });

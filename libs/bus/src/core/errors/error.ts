@@ -110,7 +110,7 @@ export interface RemoteFailure {
   readonly code: string;
   readonly text: string;
   readonly details?: unknown;
-  /** An HTTP status from 400 to 599, such as that of Nest's `HttpException`. */
+  /** An HTTP status from 400 to 599, such as that of Nest's `HttpException`, or 400 for an invalid request. */
   readonly status?: number;
   /**
    * What the other side means its clients to see, such as the response of an `HttpException` or the error of an
