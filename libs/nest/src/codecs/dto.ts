@@ -1,10 +1,12 @@
 import { createRequire } from 'node:module';
 import { type Codec, type PayloadIssue, TrunklineError, invalidPayload, json } from '@trunkline/bus';
 import { Logger, type Type } from '@nestjs/common';
-import { plainToInstance } from 'class-transformer';
 import type { ValidationError } from 'class-validator';
 import { schemaOfClass } from '../async-api/class-schema.js';
+import { withoutExcluded } from './excluded-fields.js';
 import { ExposedNames } from './exposed-names.js';
+import type { Fields } from './fields.js';
+import { toInstance } from './instances.js';
 import { isPlainClass } from './plain-classes.js';
 
 /** Validation errors that are nested deeper than this are not listed. */
@@ -22,6 +24,8 @@ interface DtoCodec<T> extends Codec<T> {
  * without a decorator are removed (`whitelist`), and values are not converted (`"1"` is not a number). A property with
  * `@Expose({ name })` is sent under that name. A class without any validation decorator keeps all properties, and its
  * first payload logs a warning.
+ *
+ * A field with `@Exclude()` is not sent if decoding would drop it. An object without a `@Type` arrives unchanged.
  *
  * An invalid payload is a decoding error that names each field, and its message is never retried. With
  * `validateOnSend`, the same check runs before a payload is sent, on plain objects as well as instances.
@@ -43,7 +47,7 @@ export function dto<T extends object>(type: Type<T>): Codec<T> {
   const codec: DtoCodec<T> = {
     [DECODED_CLASS]: type,
     contentType: plainJson.contentType,
-    encode: (value) => plainJson.encode(names.forEncoding(type, value)),
+    encode: (value) => plainJson.encode(names.forEncoding(type, withoutExcluded(type, value))),
     validates: true,
     jsonSchema: () => schemaOfClass(type),
     decode: async (bytes) => {
@@ -51,7 +55,7 @@ export function dto<T extends object>(type: Type<T>): Codec<T> {
       if (typeof plain !== 'object' || plain === null || Array.isArray(plain)) {
         throw invalidPayload([{ path: '', message: `expected an object for ${type.name}` }]);
       }
-      const value = plainToInstance(type, names.forDecoding(type, plain));
+      const value = toInstance(type, names.forDecoding(type, plain) as Fields);
       if (isPlainClass(type)) {
         warnOfPlainClass(type);
         return value;

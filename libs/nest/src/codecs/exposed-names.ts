@@ -1,10 +1,9 @@
 import type { TypeMetadata } from 'class-transformer';
+import type { Fields } from './fields.js';
 import { transformerMetadata } from './transformer-metadata.js';
 
 /** Objects that are nested deeper keep their property names. This also ends the traversal of a circular value. */
 const DEPTH_MAX = 32;
-
-type Fields = Readonly<Record<string, unknown>>;
 
 /**
  * Renames the properties of a DTO to the names given by `@Expose({ name })`, following `@Type` into nested objects.
@@ -53,12 +52,8 @@ export class ExposedNames {
 
   #nested(metadata: TypeMetadata, parent: Fields, field: unknown, isReceived: boolean, depth: number): unknown {
     if (metadata.reflectedType === Map) return field; // Its keys are data, not properties.
-    const { discriminator } = metadata.options ?? {};
-    const help = { newObject: parent, object: parent, property: metadata.propertyName };
-    const declared: object | undefined = metadata.typeFunction?.(help) ?? metadata.reflectedType;
     const rename = (item: unknown): unknown => {
-      const tag = discriminator && (item as Fields | null | undefined)?.[discriminator.property];
-      const type = discriminator?.subTypes.find(({ name }) => name === tag)?.value ?? declared;
+      const type = this.#storage.nestedClass(metadata, parent, item);
       return type === undefined ? item : this.#renamed(type, item, isReceived, depth + 1);
     };
     return Array.isArray(field) ? field.map(rename) : rename(field);

@@ -5,10 +5,12 @@ import {
   Expose,
   type ExposeMetadata,
   Transform,
+  type TransformMetadata,
   Type,
   type TypeMetadata,
 } from 'class-transformer';
 import { whileOverridden } from '../pipeline/nest-internals.js';
+import type { Fields } from './fields.js';
 
 /** Metadata by class, then by property name. The metadata of the class itself has no property name. */
 type Table<Metadata> = ReadonlyMap<unknown, ReadonlyMap<string | undefined, Metadata>>;
@@ -24,7 +26,7 @@ export class TransformerMetadata {
   readonly #exposed = tableOf<ExposeMetadata>(Expose());
   readonly #excluded = tableOf<ExcludeMetadata>(Exclude());
   readonly #types = tableOf<TypeMetadata>(Type(() => Object));
-  readonly #transforms = tableOf<unknown>(Transform(() => undefined));
+  readonly #transforms = tableOf<TransformMetadata[]>(Transform(() => undefined));
 
   /** Whether a class, or one that is nested in it, has a `@Transform` or a renamed property. Those must apply only once. */
   rewritesValues(target: object): boolean {
@@ -44,10 +46,46 @@ export class TransformerMetadata {
 
   /** The exposed properties of a class, those of its base classes first. */
   getExposedMetadatas(target: object): ExposeMetadata[] {
-    const [own, ...bases] = classChain(target);
-    return [...bases, own]
-      .flatMap((type) => [...(this.#exposed.get(type)?.values() ?? [])])
-      .filter(({ propertyName }) => propertyName !== undefined);
+    return ofProperties(this.#exposed, target);
+  }
+
+  getExcludedMetadatas(target: object): ExcludeMetadata[] {
+    return ofProperties(this.#excluded, target);
+  }
+
+  getTypeMetadatas(target: object): TypeMetadata[] {
+    return ofProperties(this.#types, target);
+  }
+
+  /** The transforms of a class in the order in which they run, those of its base classes first. */
+  getTransformMetadatas(target: object): TransformMetadata[] {
+    return classChain(target)
+      .flatMap((type) => [...(this.#transforms.get(type)?.values() ?? [])].flat())
+      .toReversed();
+  }
+
+  /** Whether a property has `@Exclude()` in either direction, or its class has and it is not exposed. */
+  isExcluded(target: object, property: string): boolean {
+    if (find(this.#excluded, target, property) !== undefined) return true;
+    return this.excludesAll(target) && find(this.#exposed, target, property) === undefined;
+  }
+
+  /** Whether the class itself has `@Exclude()`. That is not inherited. */
+  excludesAll(target: object): boolean {
+    return this.#excluded.get(target)?.has(undefined) === true && this.#exposed.get(target)?.has(undefined) !== true;
+  }
+
+  /** The class that `@Type` gives `item`, which is a field of `parent` or an element of one. */
+  nestedClass(metadata: TypeMetadata, parent: Fields, item: unknown): Function | undefined {
+    const { discriminator } = metadata.options ?? {};
+    const tag = discriminator && (item as Fields | null | undefined)?.[discriminator.property];
+    const help = { newObject: parent, object: parent, property: metadata.propertyName };
+    const subType = discriminator?.subTypes.find(({ name }) => name === tag)?.value;
+    return subType ?? metadata.typeFunction?.(help) ?? metadata.reflectedType;
+  }
+
+  findExposeMetadata(target: object, property: string): ExposeMetadata | undefined {
+    return find(this.#exposed, target, property);
   }
 
   findExcludeMetadata(target: object, property: string): ExcludeMetadata | undefined {
@@ -86,6 +124,15 @@ function tableOf<Metadata>(decorator: PropertyDecorator): Table<Metadata> {
   invariant(table !== undefined, 'class-transformer keeps its metadata in maps by class');
   table.delete(Probe);
   return table;
+}
+
+/** The metadata of a class's properties, those of its base classes first. */
+function ofProperties<Metadata>(table: Table<Metadata>, target: object): Metadata[] {
+  const [own, ...bases] = classChain(target);
+  return [...bases, own]
+    .flatMap((type) => [...(table.get(type) ?? [])])
+    .filter(([property]) => property !== undefined)
+    .map(([, metadata]) => metadata);
 }
 
 function find<Metadata>(table: Table<Metadata>, target: object, property: string): Metadata | undefined {
