@@ -1,5 +1,5 @@
 // Fragments of larger applications that the docs show. They are kept here so that they are compiled.
-import { Controller, Get, Header, type INestApplication, Injectable } from '@nestjs/common';
+import { ClassSerializerInterceptor, Controller, Get, Header, type INestApplication, Injectable } from '@nestjs/common';
 import { ClientsModule } from '@nestjs/microservices';
 import { HealthCheck, HealthCheckService } from '@nestjs/terminus';
 import { claimCheck, folder } from 'trunkline/claims';
@@ -22,8 +22,8 @@ export const withClaims = (engine: BusEngine) =>
 export const withPage = (engine: BusEngine) =>
   TrunklineModule.forRoot({ service: 'billing', engine, asyncApi: { path: '/asyncapi' } });
 
-export const withoutGlobalGuards = (engine: BusEngine) =>
-  TrunklineModule.forRoot({ service: 'billing', engine, globalEnhancers: { guards: false, interceptors: false } });
+export const withOnlySerializer = (engine: BusEngine) =>
+  TrunklineModule.forRoot({ service: 'billing', engine, globalEnhancers: [ClassSerializerInterceptor] });
 
 /** Stands in for the class of `@nestjs/config`. test/integration/engines/migrating.spec.ts runs the sample with that. */
 abstract class ConfigService {

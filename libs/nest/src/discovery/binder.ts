@@ -77,6 +77,7 @@ export class HandlerBinder {
   finish(): void {
     this.checkSettings();
     for (const step of this.#pending.splice(0)) step();
+    this.runner.warnIfSerializerIsSkipped();
   }
 
   /** Throws `MISUSE` for a name in the `handlers` option that no bound handler has. */

@@ -1,7 +1,7 @@
-import { ConfigurableModuleBuilder } from '@nestjs/common';
+import { ConfigurableModuleBuilder, type Type } from '@nestjs/common';
 import type { BusOptions } from '@trunkline/bus';
 import type { Clock, Random } from '@trunkline/kernel';
-import type { GlobalEnhancers } from '../pipeline/global-enhancers.js';
+import type { GlobalEnhancers } from '../pipeline/globals-option.js';
 import type { HandlerSettings } from '../discovery/handler-settings.js';
 import type { MetricsRegistry } from '../metrics/prometheus.js';
 
@@ -38,11 +38,11 @@ export interface TrunklineModuleOptions extends Omit<BusOptions, 'clock' | 'rand
   readonly handlers?: boolean | Readonly<Record<string, HandlerSettings>>;
   /**
    * Whether the application's global guards, interceptors, pipes and filters run on this bus's handlers. `false` turns off all
-   * of them, `{ guards: false }` one kind. Enhancers on a handler's class or method always run. `true`, also for one kind, turns
-   * off the warning that an enhancer has reversed a handler's outcome. Default: all run, and start-up warns about guards and
-   * interceptors.
+   * of them, `{ guards: false }` one kind, and a list such as `[ClassSerializerInterceptor]` all but the listed classes and their
+   * subclasses. Enhancers on a handler's class or method always run. A list or `true`, also for one kind, turns off the warning
+   * that an enhancer has reversed a handler's outcome. Default: all run, and start-up warns about guards and interceptors.
    */
-  readonly globalEnhancers?: boolean | GlobalEnhancers;
+  readonly globalEnhancers?: boolean | GlobalEnhancers | readonly Type<object>[];
   /**
    * Retries a job or event after a 4xx `HttpException`, like after any other error. `retry.never` can exclude classes.
    * Default: false, which dead-letters it immediately for most of those statuses.

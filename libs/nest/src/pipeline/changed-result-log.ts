@@ -16,7 +16,11 @@ export class ChangedResultLog {
   readonly #logged = new Set<string>();
   #copies = 0;
 
-  constructor(private readonly handlerLabel: string) {}
+  /** `remedy` says which option keeps an interceptor away from handlers. */
+  constructor(
+    private readonly handlerLabel: string,
+    private readonly remedy: () => string,
+  ) {}
 
   watch(name: string, interceptor: NestInterceptor): NestInterceptor {
     if (typeof interceptor?.intercept !== 'function') return interceptor;
@@ -52,8 +56,7 @@ export class ChangedResultLog {
     this.#logged.add(name);
     new Logger('Trunkline').warn(
       `The global interceptor ${name} changed the result of ${this.handlerLabel}, and callers receive the changed value. ` +
-        `If it was written for HTTP, skip it when context.getType() is 'trunkline', ` +
-        `or set globalEnhancers: { interceptors: false } in TrunklineModule`,
+        `If it was written for HTTP, skip it when context.getType() is 'trunkline', or ${this.remedy()}`,
     );
   }
 }

@@ -10,19 +10,24 @@ export const ENHANCER_KINDS = [
   { kind: 'filter', key: '__exceptionFilters__', method: 'catch' },
 ] as const;
 
+/** The enhancers of one kind on a handler's class and method, as classes or instances. */
+export function declaredEnhancers(
+  { prototype, functions }: DiscoveredHandler,
+  key: (typeof ENHANCER_KINDS)[number]['key'],
+): unknown[] {
+  return [prototype.constructor, ...functions].flatMap((target): unknown[] => Reflect.getMetadata(key, target) ?? []);
+}
+
 /**
  * Nest does not instantiate the enhancer classes of `useFactory` and `useValue` providers (nor of `useClass` providers in
  * early Nest 11), nor those of a method that a decorator has wrapped, and then skips them silently.
  * Throws `MISUSE` for such a guard, and logs a warning for the other kinds.
  */
-export function checkDeclaredEnhancers(
-  { wrapper, prototype, functions, label: where }: DiscoveredHandler,
-  host: HostModule,
-): void {
+export function checkDeclaredEnhancers(handler: DiscoveredHandler, host: HostModule): void {
+  const { wrapper, prototype, label: where } = handler;
   const type = prototype.constructor;
   for (const { kind, key, method } of ENHANCER_KINDS) {
-    const declared = [type, ...functions].flatMap((target): unknown[] => Reflect.getMetadata(key, target) ?? []);
-    for (const enhancer of new Set(declared)) {
+    for (const enhancer of new Set(declaredEnhancers(handler, key))) {
       // A class with a static method needs no instance.
       if (typeof enhancer !== 'function' || method in enhancer || host.injectables.has(enhancer)) continue;
       const cause =

@@ -6,25 +6,27 @@ import {
   type PipeTransform,
 } from '@nestjs/common';
 import type { ApplicationConfig } from '@nestjs/core';
-import { misuse } from '../errors.js';
 import type { InstanceWrapper } from '../discovery/explorer.js';
+import { SERIALIZER_RISK, isSerializer, listAdvice, serializingItems } from './class-serializer.js';
 import type { ChangedResultLog } from './changed-result-log.js';
 import { GlobalFailureLog } from './global-failure-log.js';
+import {
+  type GlobalsOption,
+  KINDS,
+  type Kind,
+  checkGlobalsOption,
+  classOf,
+  isExplicit,
+  isList,
+  isListed,
+  settingOf,
+} from './globals-option.js';
 import { CONTEXT_TYPE } from './context-type.js';
 import { whileOverridden, withOverrides } from './nest-internals.js';
 import { isPreserved } from './outcome-interceptors.js';
 import { keepingPlainPayloads } from './plain-payloads.js';
 import { ReversedOutcomeLog } from './reversed-outcome-log.js';
 
-/** Which kinds of global enhancers run on handlers. Default: true for each. */
-export interface GlobalEnhancers {
-  readonly guards?: boolean;
-  readonly interceptors?: boolean;
-  readonly pipes?: boolean;
-  readonly filters?: boolean;
-}
-
-type Kind = keyof GlobalEnhancers;
 type Getters = Record<string, () => readonly unknown[]>;
 
 /** A global enhancer that is request-scoped or transient. */
@@ -44,6 +46,8 @@ export interface WatchedHandler {
   readonly label: string;
   /** Undefined if its return value is unused. */
   readonly results: ChangedResultLog | undefined;
+  /** Whether it responds to a streaming call. */
+  readonly isStream: boolean;
 }
 
 /** The methods through which Nest reads the global enhancers of each kind. */
@@ -52,29 +56,23 @@ const GETTERS = {
   interceptors: ['getGlobalInterceptors', 'getGlobalRequestInterceptors'],
   pipes: ['getGlobalPipes', 'getGlobalRequestPipes'],
   filters: ['getGlobalFilters', 'getGlobalRequestFilters'],
-} as const satisfies Record<keyof GlobalEnhancers, readonly (keyof ApplicationConfig)[]>;
-
-const KINDS = Object.keys(GETTERS) as readonly Kind[];
+} as const satisfies Record<Kind, readonly (keyof ApplicationConfig)[]>;
 
 /** The global enhancers that run on the handlers of one bus. */
 export class SelectedGlobals {
   readonly #config: ApplicationConfig;
   readonly #enabled: readonly Kind[];
-  readonly #failures = new GlobalFailureLog();
+  readonly #failures = new GlobalFailureLog((kind) => this.remedy(kind));
   readonly #reversals = new ReversedOutcomeLog(CONTEXT_TYPE, isPreserved);
-  readonly #option: boolean | GlobalEnhancers | undefined;
+  readonly #option: GlobalsOption | undefined;
   #hasWarned = false;
 
   /** Throws `MISUSE` for an invalid `globalEnhancers` option. */
-  constructor(config: ApplicationConfig, option: boolean | GlobalEnhancers | undefined) {
-    if (option !== undefined && !isValid(option)) {
-      throw misuse(
-        `globalEnhancers must be true, false or an object of booleans for ${KINDS.join(', ')}, got ${JSON.stringify(option)}`,
-      );
-    }
+  constructor(config: ApplicationConfig, option: GlobalsOption | undefined) {
+    checkGlobalsOption(option);
     this.#config = config;
     this.#option = option;
-    this.#enabled = KINDS.filter((kind) => (typeof option === 'boolean' ? option : option?.[kind]) !== false);
+    this.#enabled = KINDS.filter((kind) => isList(option) || settingOf(option, kind) !== false);
   }
 
   /** Names the guards and interceptors that run on handlers only because the option is unset. It warns at most once. */
@@ -89,16 +87,51 @@ export class SelectedGlobals {
     });
     if (names.length === 0) return;
     this.#hasWarned = true;
+    const remedy =
+      this.#serializerName() === undefined
+        ? 'set globalEnhancers: { guards: false, interceptors: false } in TrunklineModule'
+        : this.remedy('interceptor');
     new Logger('Trunkline').warn(
       `These global enhancers also run on message handlers: ${names.join(', ')}. ` +
-        'If they were written for HTTP, set globalEnhancers: { guards: false, interceptors: false } in TrunklineModule. ' +
+        `If they were written for HTTP, ${remedy}. ` +
         'To keep them, set globalEnhancers: true. See docs/existing-app.md',
     );
   }
 
+  /** The end of a warning, which says how to keep a global enhancer away from handlers. */
+  remedy(kind: 'guard' | 'interceptor'): string {
+    const serializer = kind === 'interceptor' ? this.#serializerName() : undefined;
+    const risk = serializer === undefined ? '' : `. Without ${serializer}, ${SERIALIZER_RISK}`;
+    if (isList(this.#option)) return `remove it from globalEnhancers in TrunklineModule${risk}`;
+    if (serializer === undefined) return `set globalEnhancers: { ${kind}s: false } in TrunklineModule`;
+    return `${listAdvice(serializer)}${risk}`;
+  }
+
+  /** The name of a global `ClassSerializerInterceptor` that is turned off together with all other interceptors. */
+  skippedSerializer(): string | undefined {
+    return this.#enabled.includes('interceptors') ? undefined : this.#serializerName();
+  }
+
+  #serializerName(): string | undefined {
+    return this.#classesOf('interceptors').find(isSerializer)?.name;
+  }
+
+  /** The class of a scoped enhancer that comes from a factory is unknown until the factory runs. */
+  #classesOf(kind: Kind): Function[] {
+    const [singletons, scoped] = GETTERS[kind];
+    const classes = [...this.#config[singletons]().map(classOf), ...this.#config[scoped]().map(providedClass)];
+    return classes.filter((type) => type !== undefined);
+  }
+
   /** The enabled enhancers that must be instantiated for each message. */
   scoped(): ScopedGlobal[] {
-    return this.#enabled.flatMap((kind) => this.#config[GETTERS[kind][1]]().map((wrapper) => ({ kind, wrapper })));
+    const option = this.#option;
+    const all = this.#enabled.flatMap((kind) => this.#config[GETTERS[kind][1]]().map((wrapper) => ({ kind, wrapper })));
+    if (!isList(option)) return all;
+    // A factory may need an HTTP request, so it runs only if a listed class can have no other source.
+    const known = KINDS.flatMap((kind) => this.#classesOf(kind));
+    const needsFactories = option.some((listed) => !known.some((type) => isListed([listed], type)));
+    return all.filter(({ wrapper }) => (wrapper.isFactory ? needsFactories : isListed(option, providedClass(wrapper))));
   }
 
   /**
@@ -115,20 +148,26 @@ export class SelectedGlobals {
     return whileOverridden(this.#config, overrides, create);
   }
 
-  #wrapped(kind: Kind, instance: unknown, { label, results }: WatchedHandler): unknown {
+  /** Undefined for an enhancer that the option's list lacks. */
+  #wrapped(kind: Kind, instance: unknown, { label, results, isStream }: WatchedHandler): unknown {
+    const option = this.#option;
+    if (isList(option) && !isListed(option, classOf(instance))) return undefined;
     if (kind === 'guards') return this.#failures.guard(instance as CanActivate);
     if (kind === 'pipes') return keepingPlainPayloads(instance as PipeTransform);
     const name = nameOf(instance);
-    const mayReverse = isExplicit(this.#option, kind);
+    const mayReverse = isExplicit(option, kind, instance);
     if (kind === 'filters')
       return mayReverse ? instance : this.#reversals.filter(name, instance as ExceptionFilter, label);
+    const serializes = isSerializer(classOf(instance));
+    if (serializes && isStream && isList(option)) return serializingItems(instance as NestInterceptor);
     const logged = this.#failures.interceptor(instance as NestInterceptor);
     const watched = mayReverse ? logged : this.#reversals.interceptor(name, logged, label);
-    return results?.watch(name, watched) ?? watched;
+    // A serializer is meant to change results.
+    return serializes || results === undefined ? watched : results.watch(name, watched);
   }
 }
 
-/** Overrides for `config`, with which Nest sees each global enhancer of one kind through `wrap`. */
+/** Overrides for `config`, with which Nest sees each global enhancer of one kind through `wrap`. Undefined hides it. */
 export function wrappedGlobals(
   config: ApplicationConfig,
   kind: Kind,
@@ -142,25 +181,21 @@ export function wrappedGlobals(
   const wrapProvider = (provider: InstanceWrapper): InstanceWrapper => {
     const getInstanceByContextId: InstanceWrapper['getInstanceByContextId'] = (...args) => {
       const host = provider.getInstanceByContextId(...args);
-      return host && { ...host, instance: wrap(host.instance) };
+      const instance = host && wrap(host.instance);
+      return instance === undefined ? (undefined as never) : { ...host, instance }; // Nest skips a missing host.
     };
     return withOverrides(provider, { getInstanceByContextId });
   };
-  return { [singletons]: () => all.map(wrap), [scoped]: () => providers.map(wrapProvider) };
+  return {
+    [singletons]: () => all.map(wrap).filter((each) => each !== undefined),
+    [scoped]: () => providers.map(wrapProvider),
+  };
 }
 
-/** Whether the option enables a kind, rather than leaving it at its default. */
-export function isExplicit(option: boolean | GlobalEnhancers | undefined, kind: Kind): boolean {
-  return (typeof option === 'boolean' ? option : option?.[kind]) === true;
+function providedClass({ isFactory, metatype }: InstanceWrapper): Function | undefined {
+  return isFactory ? undefined : (metatype ?? undefined);
 }
 
 export function nameOf(instance: unknown): string {
   return instance?.constructor?.name ?? 'Object';
-}
-
-function isValid(option: unknown): boolean {
-  if (typeof option !== 'object' || option === null) return typeof option === 'boolean';
-  return Object.entries(option).every(
-    ([kind, value]) => Object.hasOwn(GETTERS, kind) && (value === undefined || typeof value === 'boolean'),
-  );
 }

@@ -10,6 +10,9 @@ export class GlobalFailureLog {
   /** Class names, because a request-scoped enhancer has a new instance for each message. */
   readonly #logged = new Set<string>();
 
+  /** `remedy` says which option keeps an enhancer away from handlers. */
+  constructor(private readonly remedy: (kind: 'guard' | 'interceptor') => string) {}
+
   guard(guard: CanActivate): CanActivate {
     if (typeof guard?.canActivate !== 'function') return guard;
     return {
@@ -43,8 +46,7 @@ export class GlobalFailureLog {
     if (this.#logged.has(subject)) return;
     this.#logged.add(subject);
     new Logger('Trunkline').warn(
-      `${subject} ${what}. If it was written for HTTP, skip it when context.getType() is 'trunkline', ` +
-        `or set globalEnhancers: { ${kind}s: false } in TrunklineModule`,
+      `${subject} ${what}. If it was written for HTTP, skip it when context.getType() is 'trunkline', or ${this.remedy(kind)}`,
     );
   }
 }

@@ -2,6 +2,7 @@ import { ContextIdFactory, type ExternalContextCreator, ModuleRef, type ModulesC
 import type { Bus, Message } from '@trunkline/bus';
 import { InnerSignal, handledContracts } from '@trunkline/bus/engine';
 import { ChangedResultLog } from './changed-result-log.js';
+import { hasOwnSerializer, warnOfSkippedSerializer } from './class-serializer.js';
 import { checkDeclaredEnhancers } from './declared-enhancers.js';
 import { misuse, toBusError } from '../errors.js';
 import { type DiscoveredHandler, type HostModule, type InstanceWrapper, isSingleton } from '../discovery/explorer.js';
@@ -24,6 +25,8 @@ export class HandlerRunner {
   readonly #modules: ModulesContainer;
   readonly #globals: SelectedGlobals;
   readonly #retriesHttp: boolean;
+  /** The labels of the new handlers whose results only a global interceptor could serialize. */
+  readonly #unserialized = new Set<string>();
 
   constructor(
     contexts: ExternalContextCreator,
@@ -49,7 +52,10 @@ export class HandlerRunner {
     checkDeclaredEnhancers(handler, host);
     this.#globals.warnIfUnset();
     const scopedGlobals = unresolvedGlobals(handler, this.#globals);
-    const watched: WatchedHandler = { label: handler.label, results: resultLogOf(handler) };
+    const watched = this.#watched(handler);
+    // A stream's own serializer does not see the items.
+    if (watched.results !== undefined && (watched.isStream || !hasOwnSerializer(handler)))
+      this.#unserialized.add(handler.label);
     return withoutSecondTransform(handler, bus, (piped) => {
       const pipeline = handlerPipeline(this.#contexts, piped, moduleKey);
       if (isSingleton(wrapper) && scopedGlobals.length === 0)
@@ -59,19 +65,32 @@ export class HandlerRunner {
     });
   }
 
+  /** Logs one warning for the handlers that were created since the last call, if a global serializer skips them. */
+  warnIfSerializerIsSkipped(): void {
+    const name = this.#globals.skippedSerializer();
+    if (name !== undefined && this.#unserialized.size > 0) warnOfSkippedSerializer(name, [...this.#unserialized]);
+    this.#unserialized.clear();
+  }
+
+  #watched(handler: DiscoveredHandler): WatchedHandler {
+    const { metadata, label } = handler;
+    const remedy = (): string => this.#globals.remedy('interceptor');
+    const results = isResultUsed(handler) ? new ChangedResultLog(label, remedy) : undefined;
+    return { label, results, isStream: metadata.kind === 'respond' && metadata.contract.kind === 'stream' };
+  }
+
   #hostOf({ wrapper, label: where }: DiscoveredHandler): readonly [string, HostModule] {
     for (const entry of this.#modules.entries()) if (entry[1] === wrapper.host) return entry;
     throw new Error(`${where} does not belong to a module`);
   }
 }
 
-/** Undefined for a handler whose return value is unused. */
-function resultLogOf({ metadata, label }: DiscoveredHandler): ChangedResultLog | undefined {
+function isResultUsed({ metadata }: DiscoveredHandler): boolean {
   const isStored =
     metadata.kind === 'work' &&
     typeof metadata.contract !== 'string' &&
     handledContracts(metadata.contract).some((each) => 'result' in each);
-  return isStored || metadata.kind === 'respond' ? new ChangedResultLog(label) : undefined;
+  return isStored || metadata.kind === 'respond';
 }
 
 /** Nest instantiates scoped global enhancers together with a controller, but not with a provider. */

@@ -275,7 +275,7 @@ describe('a global enhancer that fails on messages', () => {
   });
 });
 
-it.each(['false', null, { guard: false }, { guards: 'false' }])(
+it.each(['false', null, { guard: false }, { guards: 'false' }, [undefined], [{}], [() => true]].map((each) => [each]))(
   'rejects globalEnhancers: %j',
   async (globalEnhancers) => {
     await expect(start([], { globalEnhancers })).rejects.toThrow('globalEnhancers must be');

@@ -2,7 +2,8 @@ import type { ExceptionFilter, NestInterceptor } from '@nestjs/common';
 import type { ApplicationConfig } from '@nestjs/core';
 import { continueAfterResponse } from '@trunkline/bus/engine';
 import { Observable, isObservable } from 'rxjs';
-import { type GlobalEnhancers, isExplicit, nameOf, wrappedGlobals } from '../pipeline/global-enhancers.js';
+import { nameOf, wrappedGlobals } from '../pipeline/global-enhancers.js';
+import { type GlobalsOption, isExplicit } from '../pipeline/globals-option.js';
 import { InterceptedRun } from '../pipeline/intercepted-run.js';
 import { type NestInternals, whileOverridden } from '../pipeline/nest-internals.js';
 import { ReversedOutcomeLog } from '../pipeline/reversed-outcome-log.js';
@@ -17,7 +18,7 @@ export interface RpcContexts {
 }
 
 /** Makes a server's runs last until their methods have ended, and logs global enhancers that reverse an event's outcome. */
-export function watchRpcEnhancers(contexts: RpcContexts, option: boolean | GlobalEnhancers | undefined): void {
+export function watchRpcEnhancers(contexts: RpcContexts, option: GlobalsOption | undefined): void {
   const { interceptorsConsumer: consumer, interceptorsContextCreator: creator } = contexts;
   if (consumer !== undefined) followMethods(consumer);
   if (creator?.config !== undefined) logReversals(contexts, creator.config, option);
@@ -75,18 +76,16 @@ function outlasted(results: Observable<unknown>, run: InterceptedRun, context: H
 }
 
 /** Requests are left out, because their callers get the same responses as on Nest's own transports. */
-function logReversals(
-  contexts: RpcContexts,
-  config: ApplicationConfig,
-  option: boolean | GlobalEnhancers | undefined,
-): void {
+function logReversals(contexts: RpcContexts, config: ApplicationConfig, option: GlobalsOption | undefined): void {
   const log = new ReversedOutcomeLog('rpc', () => false);
   const create = contexts.create.bind(contexts);
   contexts.create = (instance, method, moduleKey, methodName, ...rest) => {
     const label = `${nameOf(instance)}.${methodName}`;
-    const filter = (own: unknown): unknown => log.filter(nameOf(own), own as ExceptionFilter, label);
+    const filter = (own: unknown): unknown =>
+      isExplicit(option, 'filters', own) ? own : log.filter(nameOf(own), own as ExceptionFilter, label);
     const interceptor = (given: unknown): NestInterceptor => {
       const own = given as NestInterceptor;
+      if (isExplicit(option, 'interceptors', own)) return own;
       const logged = log.interceptor(nameOf(own), own, label);
       if (logged === own) return own;
       return {
@@ -95,8 +94,8 @@ function logReversals(
       };
     };
     const overrides = {
-      ...(!isExplicit(option, 'interceptors') && wrappedGlobals(config, 'interceptors', interceptor)),
-      ...(!isExplicit(option, 'filters') && wrappedGlobals(config, 'filters', filter)),
+      ...wrappedGlobals(config, 'interceptors', interceptor),
+      ...wrappedGlobals(config, 'filters', filter),
     };
     return whileOverridden(config, overrides, () => create(instance, method, moduleKey, methodName, ...rest));
   };

@@ -1,5 +1,6 @@
 // Everything that docs/existing-app.md adds to the application.
 import { MikroORM, RequestContext } from '@mikro-orm/core';
+import { ClassSerializerInterceptor } from '@nestjs/common';
 import * as Sentry from '@sentry/nestjs';
 import { PinoLogger } from 'nestjs-pino';
 import { type BusObserver, type ObservedMessage, TrunklineModule } from 'trunkline';
@@ -38,7 +39,7 @@ export const messaging = TrunklineModule.forRootAsync({
   useFactory: (logger: PinoLogger, orm: MikroORM) => ({
     service: 'shop',
     engine,
-    globalEnhancers: false,
+    globalEnhancers: [ClassSerializerInterceptor],
     propagateHeaders: ['x-user'],
     observer: createObserver(logger, orm),
   }),
