@@ -111,6 +111,7 @@ export const NIGHTLY = [
   { name: 'console', project: 'console', command: 'npm run test:console', programs: ['chromium', 'redis-server'] },
   { name: 'site', command: 'npm run test:site', programs: ['chromium'] },
   { name: 'publish', ...installed, specs: ['test/package/publish/**'], programs: ['curl'] },
+  { name: 'gateway-guide', ...installed, specs: ['test/package/gateway.*'], programs: ['curl'] },
   { name: 'package', ...installed, specs: REST, programs: [...installed.programs, 'pgbouncer'] },
   { name: 'fleet', command: 'npm run test:fleet -- --systems broker,redis', programs: ['redis-server'] },
   { name: 'fleet-cluster', command: 'npm run test:fleet -- --systems cluster' },

@@ -27,10 +27,15 @@ const examples = [
   ...readdirSync('apps/examples/src').map((name) => readSources(`apps/examples/src/${name}`).join('\n')),
 ];
 
+/** test/package/gateway.spec.ts writes every TypeScript block of this page to a project, and compiles and runs it there. */
+const COMPILED_PAGE = 'docs/gateway.md';
+
 describe.each(findPages())('%s', (page) => {
-  it('shows only TypeScript that an example contains', () => {
-    expect(uncompiledCode(read(page), examples)).toEqual([]);
-  });
+  if (page !== COMPILED_PAGE) {
+    it('shows only TypeScript that an example contains', () => {
+      expect(uncompiledCode(read(page), examples)).toEqual([]);
+    });
+  }
 
   it('links only to files and headings that exist', () => {
     expect(brokenLinks(page, read(page))).toEqual([]);

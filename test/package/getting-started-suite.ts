@@ -4,7 +4,7 @@ import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { freePort } from '@trunkline/testing';
-import { commands, expectEndToEndTestsToPass, writeFiles } from './getting-started.js';
+import { GETTING_STARTED, expectEndToEndTestsToPass } from './getting-started.js';
 import { type NodeChoice, Project } from './project.js';
 
 export interface NestCli {
@@ -37,7 +37,7 @@ export function gettingStartedTests(
     cpSync(join(project.dir, 'shop'), project.dir, { recursive: true });
     project.delete('shop');
     await install(project);
-    await writeFiles(project);
+    await GETTING_STARTED.writeFiles(project);
   });
   afterAll(async () => {
     await project?.close();
@@ -45,11 +45,11 @@ export function gettingStartedTests(
   });
 
   it('starts, sends a receipt, returns a price and serves the console', async () => {
-    const app = project.start('sh', ['-c', commands('npm start')[0]!]);
+    const app = project.start('sh', ['-c', GETTING_STARTED.commands('npm start')[0]!]);
     await app.printed(/successfully started/);
     const curl = (command: string) =>
       project.run('sh', '-c', `${command.replace('3000', String(port))} --silent --retry 5 --retry-connrefused`);
-    const [order, price] = commands('curl');
+    const [order, price] = GETTING_STARTED.commands('curl');
     await curl(order!);
     await app.printed(/Receipt sent to ada@example\.com/);
     expect(await curl(price!)).toBe('25');

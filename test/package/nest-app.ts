@@ -2,7 +2,7 @@ import { cpSync, readFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { itUnless, startRedis, until } from '@trunkline/testing';
-import { expectEndToEndTestsToPass, writeFiles } from './getting-started.js';
+import { GETTING_STARTED, expectEndToEndTestsToPass } from './getting-started.js';
 import { type NodeChoice, Project, tarball } from './project.js';
 
 export interface NestApp {
@@ -70,7 +70,7 @@ export function describeNestApp(title: string, app: NestApp): void {
     itUnless(whyNot, 'passes the end-to-end tests of docs/getting-started.md', async () => {
       project.delete('src');
       cpSync(join(project.dir, GENERATED), project.dir, { recursive: true });
-      await writeFiles(project);
+      await GETTING_STARTED.writeFiles(project);
       await expectEndToEndTestsToPass(project);
     });
   });

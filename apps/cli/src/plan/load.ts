@@ -51,7 +51,12 @@ export async function loadApplication(
 async function rejectEntryPoint(path: string): Promise<void> {
   const source = await readFile(path, 'utf8').catch(() => ''); // `loadModule` reports it.
   if (!/NestFactory\s*\.\s*create\w*\s*[(<]/.test(source)) return;
-  throw new UsageError(`${path} would start the application; pass the file of its root module, such as app.module.js`);
+  const app = /(?:^|[\\/])apps[\\/]([\w.-]+)[\\/]/.exec(path)?.[1] ?? '<app>';
+  throw new UsageError(
+    `${path} would start the application; pass the file of its root module, such as app.module.js. ` +
+      `If the build has only main.js, as in a Nest monorepo, run "npx nest build ${app} --tsc --builder tsc", ` +
+      `which writes that file to dist/apps/${app}/apps/${app}/src. See docs/gateway.md`,
+  );
 }
 
 function chooseExport(path: string, namespace: unknown, name: string | undefined): unknown {
