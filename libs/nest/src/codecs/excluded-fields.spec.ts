@@ -25,7 +25,7 @@ async function stored(type: new () => object, payload: object = new type()): Pro
 it('omits the excluded fields of an instance, a plain object and a subclass', async () => {
   class Admin extends Account {}
   expect(await stored(Account)).toEqual({ id: '7' });
-  expect(await stored(Account, { ...new Account(), other: 1 })).toEqual({ id: '7', other: 1 });
+  expect(await stored(Account, Object.assign({ other: 1 }, new Account()))).toEqual({ id: '7', other: 1 });
   expect(await stored(Admin)).toEqual({ id: '7' });
 });
 
@@ -82,7 +82,7 @@ it('sends an excluded field that is delivered, or that another field is derived 
       this.codeLength = code.length;
     }
   }
-  const payload = { ...new SignUp(), code: 'd' };
+  const payload = Object.assign({ code: 'd' }, new SignUp());
   expect(await stored(SignUp, payload)).toEqual({ password: 'a', the_pin: 'b', phone: 'c', code: 'd' });
 });
 

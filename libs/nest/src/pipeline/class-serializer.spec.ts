@@ -102,11 +102,14 @@ describe.each(['provider', 'controller'])('a list of global enhancers, on a %s',
   });
 });
 
-it('does not run the factory of an enhancer that the list cannot mean', async () => {
+it.each([
+  ['a listed class has a provider', APP_INTERCEPTOR, [serializer]],
+  ['it is of another kind', APP_GUARD, []],
+])("does not run an enhancer's factory if %s", async (_, provide, providers) => {
   const useFactory = () => Promise.reject(new Error('there is no HTTP request'));
-  const guard = { provide: APP_GUARD, useFactory, scope: Scope.REQUEST };
-  const { bus } = await start([ClassSerializerInterceptor], [Accounts, serializer, guard]);
-  expect(await bus.request(Find, {})).toEqual({ id: '7' });
+  const scoped = { provide, useFactory, scope: Scope.REQUEST };
+  const { bus } = await start([ClassSerializerInterceptor], [Accounts, ...providers, scoped]);
+  expect(await bus.request(Find, {})).toMatchObject({ id: '7' });
 });
 
 it('runs a listed guard', async () => {

@@ -9,6 +9,7 @@ import type { ApplicationConfig } from '@nestjs/core';
 import type { InstanceWrapper } from '../discovery/explorer.js';
 import { SERIALIZER_RISK, isSerializer, listAdvice, serializingItems } from './class-serializer.js';
 import type { ChangedResultLog } from './changed-result-log.js';
+import { ENHANCER_KINDS } from './declared-enhancers.js';
 import { GlobalFailureLog } from './global-failure-log.js';
 import {
   type GlobalsOption,
@@ -130,8 +131,11 @@ export class SelectedGlobals {
     if (!isList(option)) return all;
     // A factory may need an HTTP request, so it runs only if a listed class can have no other source.
     const known = KINDS.flatMap((kind) => this.#classesOf(kind));
-    const needsFactories = option.some((listed) => !known.some((type) => isListed([listed], type)));
-    return all.filter(({ wrapper }) => (wrapper.isFactory ? needsFactories : isListed(option, providedClass(wrapper))));
+    const unknown = option.filter((listed) => !known.some((type) => isListed([listed], type)));
+    const factoryKinds = unknown.flatMap(possibleKindsOf);
+    return all.filter(({ kind, wrapper }) =>
+      wrapper.isFactory ? factoryKinds.includes(kind) : isListed(option, providedClass(wrapper)),
+    );
   }
 
   /**
@@ -190,6 +194,12 @@ export function wrappedGlobals(
     [singletons]: () => all.map(wrap).filter((each) => each !== undefined),
     [scoped]: () => providers.map(wrapProvider),
   };
+}
+
+/** A class whose method is a property of its instances can be of any kind. */
+function possibleKindsOf(type: Function): readonly Kind[] {
+  const kinds = ENHANCER_KINDS.filter(({ method }) => method in type.prototype).map(({ kind }) => `${kind}s` as const);
+  return kinds.length > 0 ? kinds : KINDS;
 }
 
 function providedClass({ isFactory, metatype }: InstanceWrapper): Function | undefined {
