@@ -1,16 +1,16 @@
 import { utf8 } from '@trunkline/kernel';
 import type { BusContext } from '../core/context.js';
 import { type Contract, isBroadcastCall } from '../core/contracts/contract.js';
-import type { MessageHeaders } from '../core/engine.js';
+import type { MessageHeaders, OutgoingMessage } from '../core/engine.js';
 import { TrunklineError, USE_COMBINED } from '../core/errors/error.js';
-import { HEADER } from '../core/messages/headers.js';
+import { HEADER, headerProblem } from '../core/messages/headers.js';
 import { equalsAscii } from '../core/messages/message.js';
 import type { CallRecord } from '../core/options/call-record.js';
 
 export type AnyCall = Exclude<Contract, { readonly kind: 'topic' | 'queue' }>;
 
 /** The values of `tl-record`. */
-export const RECORD_HEADER = { headers: utf8('headers'), false: utf8('false') } as const;
+export const RECORD_HEADER = { headers: utf8('headers'), false: utf8('false'), omitted: utf8('omitted') } as const;
 
 /** Decides what is stored of each call, and rejects an explicit `record` option that cannot hold. */
 export class RecordPolicy {
@@ -50,4 +50,16 @@ export function recordOfReply(own: CallRecord, request: MessageHeaders): CallRec
   const requested = request.get(HEADER.record);
   if (requested === undefined || own === false) return own;
   return equalsAscii(requested, 'headers') ? 'headers' : false;
+}
+
+/** Asks the responder not to record the reply to a request that is not recorded. Earlier releases read it as `false`. */
+export function markedAsOmitted(request: OutgoingMessage, limits: BusContext['limits']): OutgoingMessage {
+  const headers = new Map(request.headers).set(HEADER.record, RECORD_HEADER.omitted);
+  return headerProblem(headers, limits) === undefined ? { ...request, headers } : request;
+}
+
+/** Returns whether a request has that mark, and removes it, so that a handler's headers do not depend on the load. */
+export function takeOmittedMark(headers: Map<string, Uint8Array>): boolean {
+  const value = headers.get(HEADER.record);
+  return value !== undefined && equalsAscii(value, 'omitted') && headers.delete(HEADER.record);
 }

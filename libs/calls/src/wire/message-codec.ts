@@ -42,12 +42,18 @@ export class MessageEncoder {
   #slab = new ArrayBuffer(0);
   #used = 0;
 
-  encode({ key, value, headers }: EncodableMessage): Uint8Array {
+  /** The length of the body that `encode` returns. */
+  sizeOf({ key, value, headers }: EncodableMessage): number {
     let size = 7 + (key?.byteLength ?? 0) + (value?.byteLength ?? 0);
     headers.forEach((header, name) => {
       size += 5 + header.byteLength + (CODES.has(name) ? 0 : 2 + nameBytes(name).byteLength);
     });
-    const body = this.#allocate(size);
+    return size;
+  }
+
+  encode(message: EncodableMessage): Uint8Array {
+    const { key, value, headers } = message;
+    const body = this.#allocate(this.sizeOf(message));
     body[0] = 1;
     let at = key === undefined ? 5 : writeBytes(body, writeUint(body, 1, key.byteLength + 1, 4), key);
     at = writeUint(body, at, headers.size, 2);

@@ -63,13 +63,31 @@ export class CallRecorder {
 
   constructor(private readonly deps: Pick<BusContext, 'engine' | 'clock' | 'logger'>) {
     const { durable, multiProcess } = deps.engine.capabilities;
-    this.#budget = new CopyBudget(deps.clock);
-    this.#headersBudget = new CopyBudget(deps.clock, 1_000);
+    this.#budget = new CopyBudget(deps.clock, () => this.#bytesPerSecond);
+    this.#headersBudget = new CopyBudget(deps.clock, () => HEADER_COPIES_PER_SECOND * MESSAGE_OVERHEAD_BYTES, 1_000);
     this.#isImmediate = durable !== true && multiProcess !== true;
   }
 
-  add(channel: string, body: Uint8Array, record: CallRecord): PendingCopy | undefined {
-    if (record === false) return undefined;
+  /** Takes the budget for one copy of a call's message. Without it, the message must not be passed to `add`. */
+  reserve(call: string, bytes: number, record: CallRecord): boolean {
+    if (record === false) return false;
+    if (this.#isImmediate) return true;
+    const isReserved =
+      record === 'payloads'
+        ? this.#budget.take(call, bytes)
+        : this.#headersBudget.take(call, MESSAGE_OVERHEAD_BYTES) && this.#budget.take(call, MESSAGE_OVERHEAD_BYTES);
+    if (!isReserved) this.#reportBudget();
+    return isReserved;
+  }
+
+  /** Returns the budget of a copy that was never added, or was withdrawn. */
+  release(bytes: number, record: CallRecord): void {
+    if (record === 'payloads') return this.#budget.refund(bytes);
+    this.#headersBudget.refund(MESSAGE_OVERHEAD_BYTES);
+    this.#budget.refund(MESSAGE_OVERHEAD_BYTES);
+  }
+
+  add(channel: string, body: Uint8Array, record: CallRecord): PendingCopy {
     const { clock } = this.deps;
     const copy = { channel, body, hasPayload: record === 'payloads', sentAtMs: clock.nowMs(), isDue: true };
     this.#waitingBytes += MESSAGE_OVERHEAD_BYTES + body.byteLength;
@@ -89,7 +107,7 @@ export class CallRecorder {
     this.#timer = undefined;
     const [waiting, bytes] = [this.#waiting, this.#waitingBytes];
     [this.#waiting, this.#waitingBytes] = [[], 0];
-    const copies = recordsOf(this.#isImmediate ? waiting : this.#withinBudget(waiting));
+    const copies = recordsOf(waiting);
     if (copies.length === 0) return;
     if (this.#unacknowledgedBytes >= UNACKNOWLEDGED_BYTES_MAX) return this.#warn('the engine is not keeping up');
     void this.#write(copies, bytes);
@@ -99,25 +117,17 @@ export class CallRecorder {
     if (this.#waiting.length >= BATCH_MESSAGES_MAX || this.#waitingBytes >= BATCH_BYTES_MAX) this.flush();
   };
 
-  #withinBudget(waiting: readonly PendingCopy[]): PendingCopy[] {
-    const { engine, logger } = this.deps;
-    const bytesPerSecond = engine.capabilities.calls?.copyBytesPerSecond ?? DEFAULT_BYTES_PER_SECOND;
-    this.#budget.refill(bytesPerSecond);
-    this.#headersBudget.refill(HEADER_COPIES_PER_SECOND * MESSAGE_OVERHEAD_BYTES);
-    const due = waiting.filter(({ isDue }) => isDue);
-    const kept = due.filter(({ hasPayload, body }) =>
-      hasPayload
-        ? this.#budget.take(body.byteLength)
-        : this.#headersBudget.take(MESSAGE_OVERHEAD_BYTES) && this.#budget.take(MESSAGE_OVERHEAD_BYTES),
-    );
-    if (kept.length < due.length && !this.#hasReportedBudget) {
-      this.#hasReportedBudget = true;
-      logger.info('history omits the requests and replies that exceed its budget; the calls are not affected', {
-        bytesPerSecond,
-        headerCopiesPerSecond: HEADER_COPIES_PER_SECOND,
-      });
-    }
-    return kept;
+  get #bytesPerSecond(): number {
+    return this.deps.engine.capabilities.calls?.copyBytesPerSecond ?? DEFAULT_BYTES_PER_SECOND;
+  }
+
+  #reportBudget(): void {
+    if (this.#hasReportedBudget) return;
+    this.#hasReportedBudget = true;
+    this.deps.logger.info('history omits the requests and replies that exceed its budget; the calls are not affected', {
+      bytesPerSecond: this.#bytesPerSecond,
+      headerCopiesPerSecond: HEADER_COPIES_PER_SECOND,
+    });
   }
 
   async #write(copies: readonly OutgoingMessage[], bytes: number): Promise<void> {

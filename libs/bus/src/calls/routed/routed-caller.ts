@@ -11,6 +11,7 @@ import type { BusContext } from '../../core/context.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import { HEADER, headerProblem } from '../../core/messages/headers.js';
 import { waitAtMost } from '../../core/waiting.js';
+import { markedAsOmitted } from '../record-policy.js';
 import { noResponder, remoteOverload } from '../refusals.js';
 import type { CallConnection } from './call-connection.js';
 import type { CallRecorder } from './call-recorder.js';
@@ -60,14 +61,20 @@ export class RoutedCaller implements ExchangeOwner {
   /** Returns undefined if the request must be published in the call's channel instead. */
   send(request: OutgoingRequest): RoutedExchange | undefined {
     if (this.connection.state === 'unrouted' || (this.#isRouterEmpty && this.unrouted.wereJustSeen)) return undefined;
-    const exchange = new RoutedExchange(request, this.deps.requestEncoder.encode(request.message), this);
+    const { recorder, requestEncoder, limits } = this.deps;
+    const { message, record } = request;
+    const isRecorded = recorder.reserve(this.#call, requestEncoder.sizeOf(message), record);
+    const body = requestEncoder.encode(isRecorded || record === false ? message : markedAsOmitted(message, limits));
+    const exchange = new RoutedExchange(request, body, isRecorded, this);
     this.#exchanges.set(request.id, exchange);
     this.#send(exchange);
     return exchange;
   }
 
   end(exchange: RoutedExchange, isCancelled: boolean): void {
-    const { id } = exchange.request;
+    const { id, record } = exchange.request;
+    const hasUnusedBudget = exchange.isRecorded && exchange.copy === undefined && exchange.state !== 'ended';
+    if (hasUnusedBudget) this.deps.recorder.release(exchange.body.byteLength, record);
     if (isCancelled && exchange.state === 'sent') this.connection.send({ kind: 'cancel', call: this.#call, id });
     if (isCancelled && exchange.state === 'unknown' && this.#remainingMs(exchange) > 0) this.#unsentCancels.push(id);
     exchange.state = 'ended';
@@ -162,7 +169,7 @@ export class RoutedCaller implements ExchangeOwner {
     const { body, wasSent: isResent } = exchange;
     exchange.state = 'sent';
     exchange.wasSent = true;
-    exchange.copy ??= this.deps.recorder.add(this.#call, body, exchange.request.record);
+    if (exchange.isRecorded) exchange.copy ??= this.deps.recorder.add(this.#call, body, exchange.request.record);
     const key = message.key ?? null;
     this.connection.send({ kind: 'request', call: this.#call, id, key, remainingMs, parent, isResent, body });
   }

@@ -43,6 +43,8 @@ export class RoutedRequest extends RoutedMessage {
   reply: OutgoingMessage | undefined;
   /** What is stored of `reply`. */
   record: CallRecord = 'payloads';
+  /** Its caller had no budget to record it, so its reply is not recorded either. */
+  isOmitted = false;
   /** Whether the router counts its slot. Undefined if it holds none. */
   slot: 'counted' | 'uncounted' | undefined;
   isAnswered = false;

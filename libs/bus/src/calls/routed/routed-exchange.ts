@@ -60,6 +60,8 @@ export class RoutedExchange implements RequestRoute {
   constructor(
     readonly request: OutgoingRequest,
     public body: Uint8Array,
+    /** Whether it has reserved the budget for its copy. */
+    readonly isRecorded: boolean,
     private readonly owner: ExchangeOwner,
   ) {}
 
