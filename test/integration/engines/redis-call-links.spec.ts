@@ -4,12 +4,11 @@ import type { RedisOptions } from '@trunkline/engine-redis';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { type RedisServer, describeUnless, startRedisCluster, until, whyLeftOut } from '@trunkline/testing';
 import { Redis } from 'ioredis';
-import { writeFrame } from '../../../libs/engine-redis/src/calls/frame-codec.js';
+import { batchesOf } from '../../../libs/engine-redis/src/calls/batch.js';
 import { RouterClient } from '../../../libs/engine-redis/src/calls/router-client.js';
 import { Connection } from '../../../libs/engine-redis/src/connection/connection.js';
 import { Keys } from '../../../libs/engine-redis/src/keys.js';
 import { redisSettings } from '../../../libs/engine-redis/src/options.js';
-import type { Packable } from '../../../libs/engine-redis/src/message-pack.js';
 import { RedisFixture, numbered } from './redis-fixture.js';
 
 const call = 'price';
@@ -60,10 +59,8 @@ describeUnless(whyLeftOut('redis-server'), 'a link to the routers on Redis', () 
     fixture.defer(() => (subscriber.disconnect(), commands.close()));
     await Promise.all([subscriber.subscribe(`${KEYS.channel}frozen`), commands.open()]);
     const client = new RouterClient({ commands, isSharded: false }, KEYS, 'frozen', 'frozen');
-    const values: Packable[] = [];
-    writeFrame(values, attach(1), 'frozen');
     await client.open({ isResumed: false, isDamaged: false });
-    await client.route(1_000, values);
+    await client.route(1_000, true, batchesOf([attach(1)], 'frozen')[0]!);
   }
 
   const queuedOn = (server: RedisServer) => Number(server.cli('zlexcount', KEYS.index, '[d', '(e'));
@@ -158,6 +155,51 @@ describeUnless(whyLeftOut('redis-server'), 'a link to the routers on Redis', () 
       events: [['up'], ['up']],
     });
   }, 120_000);
+
+  it('sends a full batch before the tick ends, but only the start of a long burst', async () => {
+    const server = await fixture.server();
+    const caller = await connect('c', { url: server.url });
+    await frozenResponder(server);
+    for (const id of numbered('request', 1_000)) caller.request(id);
+    const routedInThisTick = () => queuedOn(server) + 1;
+    for (let tries = 0; tries < 200 && routedInThisTick() < 128; tries++);
+    expect(routedInThisTick()).toBe(128);
+    await until('all are routed', () => queuedOn(server) === 999);
+  });
+
+  it('publishes large batches only while their receiver can have few unread frames', async () => {
+    const server = await fixture.server();
+    const [responder, caller] = [await connect('r', { url: server.url }, 900), await connect('c', { url: server.url })];
+    const watcher = new Redis(server.url);
+    fixture.defer(() => watcher.disconnect());
+    let publishedBytes = 0;
+    await watcher
+      .on('pmessageBuffer', (_, __, message) => (publishedBytes += message.length))
+      .psubscribe(`${KEYS.channel}*`);
+    const body = new Uint8Array(10_000);
+    const bodiesPublishedIn = async (step: () => Promise<void>) => {
+      publishedBytes = 0;
+      await step();
+      await watcher.ping();
+      return Math.floor(publishedBytes / body.length);
+    };
+    const exchange = async (name: string, count: number) => {
+      const [ids, total] = [numbered(name, count), responder.delivered().length + count];
+      const requests = await bodiesPublishedIn(async () => {
+        for (const id of ids) caller.request(id, { body });
+        await until('all requests arrive', () => responder.delivered().length === total);
+      });
+      const replies = await bodiesPublishedIn(async () => {
+        for (const id of ids) responder.reply(id, body);
+        await until('all replies arrive', () => caller.ofKind('reply').length === total);
+      });
+      return { requests, replies };
+    };
+    expect(await exchange('few', 100)).toEqual({ requests: 100, replies: 100 });
+    const many = await exchange('many', 800);
+    expect(many.requests).toBeLessThanOrEqual(128);
+    expect(many.replies).toBeLessThanOrEqual(128);
+  });
 
   it('uses free slots but queues nothing while Redis is full', async () => {
     const server = await fixture.server();

@@ -12,16 +12,17 @@ import { SeededRandom } from '@trunkline/platform';
 import { type RedisServer, describeUnless, startRedis, whyLeftOut } from '@trunkline/testing';
 import { Redis } from 'ioredis';
 import { RequestQueue } from '../../../libs/calls/src/request-queue.js';
-import { readFrames, writeFrame } from '../../../libs/engine-redis/src/calls/frame-codec.js';
+import { OWN_MESSAGE_BYTES, batchesOf } from '../../../libs/engine-redis/src/calls/batch.js';
+import { INLINE_BYTES_MAX, readFrames } from '../../../libs/engine-redis/src/calls/frame-codec.js';
 import { ROUTED, RouterClient } from '../../../libs/engine-redis/src/calls/router-client.js';
 import { Connection } from '../../../libs/engine-redis/src/connection/connection.js';
 import { Keys } from '../../../libs/engine-redis/src/keys.js';
 import { redisSettings } from '../../../libs/engine-redis/src/options.js';
-import type { Packable } from '../../../libs/engine-redis/src/message-pack.js';
 
 const SEEDS = Number(process.env['SEEDS'] ?? 12);
 const STEPS = 600;
 const NEVER_SILENT_MS = 2 ** 40;
+const NO_FRAMES = batchesOf([], '')[0]!;
 
 interface Process {
   readonly id: string;
@@ -39,7 +40,7 @@ class Routers {
   readonly #model: CallRouter;
   readonly #keys;
   #expected: (readonly [string, RouterFrame])[] = [];
-  #received: (readonly [string, RouterFrame])[] = [];
+  #published: (readonly [string, Buffer])[] = [];
   #sessions = 0;
   #tickAtMs = 0;
 
@@ -52,8 +53,7 @@ class Routers {
     this.#keys = new Keys('tl').router(call);
     this.#model = new CallRouter(call, { absentSinceMs: this.nowMs, budget: new QueueBudget() });
     subscriber.removeAllListeners('messageBuffer').on('messageBuffer', (channel: Buffer, message: Buffer) => {
-      const session = channel.toString().slice(this.#keys.channel.length);
-      for (const frame of readFrames(call, message)) this.#received.push([session, frame]);
+      this.#published.push([channel.toString().slice(this.#keys.channel.length), message]);
     });
   }
 
@@ -76,7 +76,8 @@ class Routers {
     await this.subscriber.subscribe(this.#keys.channel + session);
     expect(await client.open({ isResumed: earlier !== undefined, isDamaged: false })).toBe(true);
     await this.#compare(`${id} connects`);
-    if (earlier !== undefined) expect(await earlier.client.route(NEVER_SILENT_MS, [])).toBe(ROUTED.sessionEnded);
+    if (earlier !== undefined)
+      expect(await earlier.client.route(NEVER_SILENT_MS, true, NO_FRAMES)).toBe(ROUTED.sessionEnded);
   }
 
   /** Only a script notices it, so the caller then sends `frames`. */
@@ -88,41 +89,50 @@ class Routers {
     await this.send(this.processes.get('caller')!, frames);
   }
 
-  async send({ id, peer, client }: Process, frames: readonly PeerFrame[]): Promise<void> {
+  async send({ id, peer, client }: Process, frames: readonly PeerFrame[], hasCapacity = true): Promise<void> {
     if (this.nowMs >= this.#tickAtMs) {
       this.#tickAtMs = this.nowMs + CALL_LIMITS.tickMs;
       this.#model.tick(this.nowMs);
     }
-    const values: Packable[] = [];
-    for (const frame of frames) {
-      this.#model.receive(peer, frame, this.nowMs);
-      writeFrame(values, frame, id);
-    }
-    const result = await client.route(NEVER_SILENT_MS, values);
+    for (const frame of frames) this.#model.receive(peer, frame, this.nowMs);
+    const result = await client.route(NEVER_SILENT_MS, hasCapacity, batchesOf(frames, id)[0]!);
     await this.#compare(`${id} sends ${frames.map(describe).join(', ')}`);
     expect(result).toBe(this.#model.needsTicks ? ROUTED.needsTicks : ROUTED.applied);
   }
 
+  async #receive(): Promise<(readonly [string, RouterFrame])[]> {
+    await this.subscriber.ping();
+    const received: (readonly [string, RouterFrame])[] = [];
+    for (const [session, published] of this.#published.splice(0)) {
+      const { client } = [...this.processes.values()].find((each) => each.session === session)!;
+      const isStored = published[0] === 0;
+      const message = isStored ? (await client.fetch(published.toString('latin1', 1)))! : published;
+      if (isStored) this.seen.add('stored');
+      for (const frame of readFrames(this.call, message)) received.push([session, frame]);
+    }
+    return received;
+  }
+
   /** Only the order of refusals and of probes among the others may differ. */
   async #compare(step: string): Promise<void> {
-    await this.subscriber.ping();
+    const received = await this.#receive();
     const summary = (frames: readonly (readonly [string, RouterFrame])[]) => {
       const lines = frames.toSorted(([a], [b]) => a.localeCompare(b)).map(([to, frame]) => `${to} ${describe(frame)}`);
       return { step, all: lines.toSorted(), ordered: lines.filter((line) => !/ (refused|probe) /.test(line)) };
     };
-    expect(summary(this.#received)).toEqual(summary(this.#expected));
+    expect(summary(received)).toEqual(summary(this.#expected));
     for (const [, frame] of this.#expected) {
       this.seen.add(frame.kind === 'refused' ? frame.reason : frame.kind);
       if (frame.kind === 'deliver' && frame.isBorrowing) this.seen.add('borrowing');
     }
-    [this.#expected, this.#received] = [[], []];
+    this.#expected = [];
   }
 }
 
 function describe({ kind, ...fields }: PeerFrame | RouterFrame): string {
   const texts = Object.entries(fields).map(([name, value]) => [
     name,
-    value instanceof Uint8Array ? fromUtf8(value) : value,
+    value instanceof Uint8Array ? fromUtf8(value).replace(/\.+/, (dots) => `(${dots.length} dots)`) : value,
   ]);
   return `${kind} ${JSON.stringify(texts.toSorted(([a], [b]) => String(a).localeCompare(String(b))))}`;
 }
@@ -133,22 +143,38 @@ async function run(routers: Routers, seed: number): Promise<void> {
   const pick = <T>(values: readonly T[]): T => values[below(values.length)]!;
   const { call } = routers;
   const ids = ['a', 'b', 'c', 'd'].slice(0, 1 + (seed % 4));
-  // With many slots and single frames, most requests take the script's shortcut.
+  // With many slots and batches of one kind, most requests take the script's shortcut.
   const isCalm = seed % 3 === 0;
+  const sizes = [0, 0, 0, 0, 0, 0, OWN_MESSAGE_BYTES - 32, OWN_MESSAGE_BYTES, 20_000];
+  const bodyOf = (text: string) => utf8(`${text}${'.'.repeat(below(80) === 0 ? INLINE_BYTES_MAX : pick(sizes))}é`);
   let requests = 0;
   const recentId = () => `é${requests - below(12)}`;
   const takeHeld = ({ held }: Process) => held.splice(below(Math.min(3, held.length)), 1)[0] ?? recentId();
 
-  const frameOf = (from: Process): PeerFrame => {
-    const draw = below(100);
+  const frameOf = (from: Process, draw = below(100)): PeerFrame => {
     const remainingMs = pick([40, 300, 1_000, 5_000, 30_000]);
     if (draw < (isCalm ? 30 : 42)) {
       const id = below(12) === 0 ? recentId() : `é${++requests}`;
       const key = below(3) === 0 ? utf8(`key ${below(6)}`) : null;
       const parent = below(4) === 0 ? (from.held[0] ?? '') : '';
-      return { kind: 'request', call, id, key, remainingMs, parent, isResent: below(8) === 0, body: utf8(`to ${id}`) };
+      return {
+        kind: 'request',
+        call,
+        id,
+        key,
+        remainingMs,
+        parent,
+        isResent: below(8) === 0,
+        body: bodyOf(`to ${id}`),
+      };
     }
-    if (draw < 72) return { kind: 'reply', call, id: takeHeld(from), body: pick([null, utf8(''), utf8('result')]) };
+    if (draw < 72)
+      return {
+        kind: 'reply',
+        call,
+        id: takeHeld(from),
+        body: pick([null, utf8(''), bodyOf('result'), bodyOf('other')]),
+      };
     if (draw < 83) {
       const state = pick(['active', 'active', 'active', 'active', 'paused', 'leaving'] as const);
       return {
@@ -167,6 +193,13 @@ async function run(routers: Routers, seed: number): Promise<void> {
     return { kind: draw < 99 ? 'check' : 'detach', call };
   };
 
+  const batchOf = (from: Process): PeerFrame[] => {
+    if (!isCalm) return Array.from({ length: below(4) }, () => frameOf(from));
+    const draw = below(100);
+    const lengthMax = draw < 30 ? 5 : draw < 72 ? Math.min(8, from.held.length) : 0;
+    return Array.from({ length: 1 + below(Math.max(1, lengthMax)) }, () => frameOf(from, draw));
+  };
+
   // It never loses its session, so the router is never replaced.
   await routers.connect('caller');
   const caller = routers.processes.get('caller')!;
@@ -176,11 +209,7 @@ async function run(routers: Routers, seed: number): Promise<void> {
     const from = routers.processes.get(id);
     if (from === undefined || (from !== caller && below(30) === 0)) await routers.connect(id);
     else if (from !== caller && below(isCalm ? 20 : 60) === 0) await routers.kill(id, [frameOf(caller)]);
-    else
-      await routers.send(
-        from,
-        Array.from({ length: isCalm ? 1 : below(4) }, () => frameOf(from)),
-      );
+    else await routers.send(from, batchOf(from), below(4) > 0);
   }
   for (const id of ids) if (routers.processes.has(id)) await routers.kill(id);
   await routers.send(caller, [{ kind: 'detach', call }]);
@@ -225,7 +254,7 @@ describeUnless(whyLeftOut('redis-server'), 'the router of a call on Redis', () =
           members: ['pcaller', 'plast'],
         });
       }
-      const kinds = ['abort', 'attached', 'borrowing', 'deliver', 'presence', 'probe', 'reply'];
+      const kinds = ['abort', 'attached', 'borrowing', 'deliver', 'presence', 'probe', 'reply', 'stored'];
       expect(seen).toEqual(new Set([...kinds, 'absent', 'lost', 'overloaded', 'returned']));
     },
     SEEDS * 20_000,

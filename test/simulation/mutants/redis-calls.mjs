@@ -14,10 +14,12 @@ const mutants = (foundBy, source, rows) =>
 export const REDIS_CALLS = [
   ...mutants(MODEL, 'the scripts follow CallRouter', [
     ['puts a resent request last', 'lib/queue', 'is_resent and number or ', ''],
-    ['hashes keys differently', 'lib/responders', '0xc2b2, 0xae35', '0xc2b2, 0xae37'],
+    ['hashes keys differently', 'lib/key_owner', '0xc2b2, 0xae35', '0xc2b2, 0xae37'],
     ['admits every request', 'lib/run_times', 'margin(timeout) <= timeout', 'margin(timeout) >= 0'],
-    ['does not rotate in its shortcut', 'lib/shortcut', '= best_at, router.sequence', '= 0, router.sequence'],
-    ['leaks a slot in its shortcut', 'lib/shortcut', 'sender.held = sender.held - 1', ''],
+    ['does not rotate in its shortcut', 'lib/shortcut_requests', '= rotation, sequence', '= 0, sequence'],
+    ['leaks a slot in its shortcut', 'lib/shortcut_replies', 'sender.held - count', 'sender.held - 1'],
+    ['starts a repeated id twice in its shortcut', 'lib/shortcut', ' or is_seen[id]', ''],
+    ["publishes another receiver's frames", 'lib/shortcut', 'if has_one_receiver then', 'if true then'],
     ['overlooks a crash in its shortcut', 'lib/shortcut', 'counts[at] == 0', 'false'],
   ]),
   ...mutants(LINKS, 'a request runs once, on a live responder', [
@@ -25,6 +27,8 @@ export const REDIS_CALLS = [
     ['does not announce itself', 'scripts/open', 'outbox.ping()', ''],
     ['waits for a frozen responder', 'lib/liveness', 'now - responder.pinged_at < silence_max', 'true'],
     ['publishes large messages', 'lib/outbox', '#message > limits.INLINE_BYTES_MAX', 'false'],
+    ['floods a responder', 'lib/shortcut_requests', 'best.held > held_max', 'false'],
+    ['floods a caller', 'lib/shortcut_replies', 'not request.has_capacity', 'false'],
     ['queues on a full Redis', 'lib/queue', ' or storage.is_full()', ''],
   ]),
 ];

@@ -1,23 +1,37 @@
-import { type PeerFrame, type Refusal, type RouterFrame, keyHash } from '@trunkline/calls';
+import {
+  type PeerFrame,
+  type Refusal,
+  type ReplyFrame,
+  type RequestFrame,
+  type RouterFrame,
+  keyHash,
+} from '@trunkline/calls';
 import { stringHash } from '@trunkline/kernel';
 import { type Packable, packValues } from '../message-pack.js';
 
 /** The first byte of each frame that the router publishes. */
 export const FRAME_KINDS = { DELIVER: 1, REPLY: 2, REFUSED: 3, PRESENCE: 4, ATTACHED: 5, PROBE: 6, ABORT: 7 } as const;
 
+/** The size of a published frame, without its id and body. */
+export const FRAME_HEAD_BYTES = 18;
+/** Larger messages are fetched. A blocked process can fall a thousand messages behind before Redis disconnects it. */
+export const INLINE_BYTES_MAX = 32 * 1024;
+/** While a process can have at most this many unread requests or replies, that limit applies to each of them instead. */
+export const UNREAD_FRAMES_MAX = 128;
+
 /** Redis cannot keep one user from the keys that another may use, so the router does not tell logins apart. */
 const OWNER = '';
 
 /** Appends the seven values of a frame, which lua/scripts/route.lua describes. */
-export function writeFrame(values: Packable[], frame: PeerFrame, process: string): void {
+export function writeFrame(values: Packable[], frame: PeerFrame, process: string, publishedBytes: number): void {
   switch (frame.kind) {
     case 'request': {
       const hash = frame.key === null ? '' : keyHash(frame.key);
-      values.push(frame.kind, frame.id, frame.remainingMs, Number(frame.isResent), frame.parent, hash, frame.body);
+      values.push(frame.kind, frame.id, frame.remainingMs, Number(frame.isResent), frame.parent, hash, publishedBytes);
       return;
     }
     case 'reply':
-      values.push(frame.kind, frame.id, 0, Number(frame.body !== null), '', '', frame.body ?? '');
+      values.push(frame.kind, frame.id, 0, Number(frame.body !== null), '', '', publishedBytes);
       return;
     case 'attach': {
       const hash = stringHash(process) >>> 0;
@@ -38,6 +52,28 @@ export function writeFrame(values: Packable[], frame: PeerFrame, process: string
     case 'detach':
       values.push(frame.kind, '', 0, 0, '', '', '');
   }
+}
+
+export function hasMessage(frame: PeerFrame): frame is RequestFrame | ReplyFrame {
+  return frame.kind === 'request' || frame.kind === 'reply';
+}
+
+export function publishedBytesOf({ id, body }: RequestFrame | ReplyFrame): number {
+  return FRAME_HEAD_BYTES + Buffer.byteLength(id) + (body?.byteLength ?? 0);
+}
+
+/** Writes what the router publishes when it passes a frame on immediately. Returns the end. */
+export function writePublished(out: Buffer, at: number, frame: RequestFrame | ReplyFrame): number {
+  const { body } = frame;
+  out[at] = frame.kind === 'request' ? FRAME_KINDS.DELIVER : FRAME_KINDS.REPLY;
+  out[at + 1] = Number(frame.kind === 'reply' && body !== null);
+  out.writeDoubleBE(frame.kind === 'request' ? frame.remainingMs : 0, at + 2);
+  const idBytes = out.write(frame.id, at + 14);
+  out.writeUInt32BE(idBytes, at + 10);
+  const bodyAt = out.writeUInt32BE(body?.byteLength ?? 0, at + 14 + idBytes);
+  if (body === null) return bodyAt;
+  out.set(body, bodyAt);
+  return bodyAt + body.byteLength;
 }
 
 /**

@@ -1,5 +1,6 @@
 import type { RouterKeys } from '../keys.js';
 import { type Packable, packValues } from '../message-pack.js';
+import type { Batch } from './batch.js';
 import type { RouterServer } from './router-server.js';
 import { ROUTER, type RouterScript } from './scripts.js';
 
@@ -29,8 +30,8 @@ export class RouterClient {
   }
 
   /** It rejects if Redis has forgotten the script. Loading it here would let a later batch overtake this one. */
-  route(silenceMsMax: number, frames: readonly Packable[]): Promise<unknown> {
-    const args = this.#argumentsOf('route', [silenceMsMax, ...frames]);
+  route(silenceMsMax: number, hasCapacity: boolean, { values, messages }: Batch): Promise<unknown> {
+    const args = this.#argumentsOf('route', [silenceMsMax, Number(hasCapacity), ...values], messages);
     return this.server.commands.command('evalsha', [ROUTER.sha, this.#keys.length, ...this.#keys, ...args]);
   }
 
@@ -39,8 +40,13 @@ export class RouterClient {
     return (await this.server.commands.run(ROUTER, this.#keys, args, true)) as Buffer | null;
   }
 
-  #argumentsOf(script: RouterScript, values: readonly Packable[]): (string | number | Buffer)[] {
+  #argumentsOf(
+    script: RouterScript,
+    values: readonly Packable[],
+    messages: readonly Buffer[] = [],
+  ): (string | number | Buffer)[] {
     const packed = packValues(this.#sender.concat(values));
-    return this.timeMs === undefined ? [script, packed] : [script, packed, this.timeMs()];
+    if (this.timeMs === undefined && messages.length === 0) return [script, packed];
+    return [script, packed, this.timeMs?.() ?? '', ...messages];
   }
 }

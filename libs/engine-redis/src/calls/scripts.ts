@@ -1,7 +1,7 @@
 import { CALL_LIMITS } from '@trunkline/calls';
 import { LuaBundle, luaConstants } from '../jobs/lua-bundle.js';
 import { script } from '../script.js';
-import { FRAME_KINDS } from './frame-codec.js';
+import { FRAME_HEAD_BYTES, FRAME_KINDS, INLINE_BYTES_MAX, UNREAD_FRAMES_MAX } from './frame-codec.js';
 import { LIB, SCRIPTS } from './lua.generated.js';
 
 /** The name of a file in lua/scripts, which documents its arguments and result. */
@@ -24,8 +24,10 @@ const MODULES = {
     PING_MS: 1_000,
     // The keys of an unused call expire after this long.
     IDLE_MS: 86_400_000,
-    // Larger messages are fetched. A blocked process can fall a thousand messages behind before Redis disconnects it.
-    INLINE_BYTES_MAX: 32 * 1024,
+    FRAME_VALUES: 7,
+    FRAME_HEAD_BYTES,
+    INLINE_BYTES_MAX,
+    UNREAD_FRAMES_MAX,
   }),
   ...Object.fromEntries(Object.entries(LIB).map(([name, lua]) => [`lib.${name}`, lua])),
 };

@@ -4,16 +4,21 @@ import { asError } from '@trunkline/kernel';
 import { withIsolatedContext } from '@trunkline/platform';
 import type { RedisContext } from '../context.js';
 import { asTrunklineError } from '../errors.js';
-import type { Packable } from '../message-pack.js';
-import { readFrames, writeFrame } from './frame-codec.js';
+import { type Batch, batchesOf, bodyBytesOf } from './batch.js';
+import { UNREAD_FRAMES_MAX, readFrames } from './frame-codec.js';
 import { FrameReader } from './frame-reader.js';
 import { ROUTED, RouterClient } from './router-client.js';
 import type { RouterServer } from './router-server.js';
 import { Ticker } from './ticker.js';
 
-/** Redis serves no other client during a script, so a larger batch is split. */
-const BATCH_FRAMES_MAX = 500;
-const BATCH_BYTES_MAX = 1024 * 1024;
+/**
+ * This much leaves without waiting for the end of the event-loop tick. Otherwise all calls in flight would pass through
+ * the caller, Redis and the responder as one batch, and only one of the three would work at a time.
+ */
+const EARLY_FRAMES = 32;
+const EARLY_BYTES = 128 * 1024;
+/** A process reads nothing until its tick ends, so the replies to a long burst must not start to arrive before then. */
+const EARLY_SCRIPTS_MAX = 4;
 
 /** The errors with which Redis rejects a script before its first write. */
 const NOT_APPLIED =
@@ -40,6 +45,8 @@ export class Session {
   readonly #ticker: Ticker;
   readonly #cleanups: (() => void)[] = [];
   #outgoing: PeerFrame[] = [];
+  #outgoingBytes = 0;
+  #isScriptDue = false;
   #isFlushScheduled = false;
   #scriptsInFlight = 0;
   #lastScript: Promise<unknown> = Promise.resolve();
@@ -87,8 +94,11 @@ export class Session {
 
   send(frame: PeerFrame): void {
     this.#outgoing.push(frame);
+    this.#outgoingBytes += bodyBytesOf(frame);
     this.#ticker.sent(frame);
-    this.#scheduleFlush();
+    const isFull = this.#outgoing.length >= EARLY_FRAMES || this.#outgoingBytes >= EARLY_BYTES;
+    if (isFull && this.#scriptsInFlight < EARLY_SCRIPTS_MAX) this.#flush();
+    else this.#scheduleFlush();
   }
 
   /** Resolves when Redis has answered for all frames that were sent. It never rejects. */
@@ -115,35 +125,33 @@ export class Session {
   }
 
   #scheduleFlush(): void {
+    this.#isScriptDue = true;
     if (this.#isFlushScheduled) return;
     this.#isFlushScheduled = true;
     // A lone frame leaves immediately. Under load, a script takes the frames of a whole turn of the event loop.
-    if (this.#scriptsInFlight === 0) process.nextTick(this.#flush);
-    else setImmediate(this.#flush);
+    if (this.#scriptsInFlight === 0) process.nextTick(this.#flushIfDue);
+    else setImmediate(this.#flushIfDue);
   }
 
-  readonly #flush = (): void => {
+  readonly #flushIfDue = (): void => {
     this.#isFlushScheduled = false;
+    if (this.#isScriptDue) this.#flush();
+  };
+
+  #flush(): void {
+    this.#isScriptDue = false;
     if (this.#error !== undefined) return;
     const frames = this.#outgoing;
     this.#outgoing = [];
-    let from = 0;
-    do {
-      const values: Packable[] = [];
-      let to = from;
-      for (let bytes = 0; to < frames.length && to - from < BATCH_FRAMES_MAX && bytes < BATCH_BYTES_MAX; to++) {
-        const frame = frames[to]!;
-        writeFrame(values, frame, this.options.process);
-        if ('body' in frame) bytes += frame.body?.byteLength ?? 0;
-      }
-      this.#route(frames.slice(from, to), values);
-      from = to;
-    } while (from < frames.length);
-  };
+    this.#outgoingBytes = 0;
+    for (const batch of batchesOf(frames, this.options.process)) this.#route(batch);
+  }
 
-  #route(frames: readonly PeerFrame[], values: readonly Packable[]): void {
+  #route(batch: Batch): void {
+    const { frames } = batch;
+    const hasCapacity = this.#ticker.unanswered <= UNREAD_FRAMES_MAX;
     this.#scriptsInFlight += 1;
-    this.#lastScript = this.#router.route(this.context.settings.leaseMs, values).then(
+    this.#lastScript = this.#router.route(this.context.settings.leaseMs, hasCapacity, batch).then(
       (result) => {
         this.#scriptsInFlight -= 1;
         if (result !== ROUTED.sessionEnded) return this.#ticker.setPace(result === ROUTED.needsTicks);

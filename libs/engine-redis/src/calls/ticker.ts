@@ -16,6 +16,10 @@ export class Ticker {
     private readonly tick: () => void,
   ) {}
 
+  get unanswered(): number {
+    return this.#unanswered.size;
+  }
+
   sent(frame: PeerFrame): void {
     if (frame.kind === 'cancel') this.#unanswered.delete(frame.id);
     if (frame.kind !== 'request' && frame.kind !== 'find') return;

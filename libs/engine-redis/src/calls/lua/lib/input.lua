@@ -1,7 +1,8 @@
 -- The arguments of every script.
 --
 -- KEYS: state, index, and in a cluster a key that never exists.
--- ARGV: the name of the script; a MessagePack array; optionally the time in ms, instead of Redis's clock.
+-- ARGV: the name of the script; a MessagePack array; optionally the time in ms, or '' for Redis's clock; the prebuilt
+-- messages of route.lua.
 -- The array starts with the values below. Those from `first` on are the script's own.
 local values = cmsgpack.unpack(ARGV[2])
 
@@ -14,4 +15,5 @@ return {
   session = values[4],
   values = values,
   first = 5,
+  first_message = 4,
 }

@@ -2,7 +2,7 @@
 --
 -- A request has: `id`; `state`, which is queued, running or orphaned; `caller`, a session; `timeout` and `deadline`;
 -- `holder`, the serial of the responder that runs it or may claim it; `lost_at`, for an orphan; `key_hash`, if it
--- has a key; and the fields that queue.lua describes.
+-- has a key; optionally `has_capacity`, from route.lua's arguments; and the fields that queue.lua describes.
 local kinds = require('kinds')
 local limits = require('limits')
 local outbox = require('lib.outbox')

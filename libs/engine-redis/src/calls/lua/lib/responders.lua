@@ -42,26 +42,7 @@ function responders.least_busy()
   return best
 end
 
--- A product of two 32-bit integers would exceed the precision of a double.
-local function multiply(value, high, low) return bit.tobit(bit.lshift(bit.tobit(value * high), 16) + value * low) end
-
-local function mix(value)
-  local bits = multiply(bit.bxor(value, bit.rshift(value, 16)), 0x85eb, 0xca6b)
-  bits = multiply(bit.bxor(bits, bit.rshift(bits, 13)), 0xc2b2, 0xae35)
-  return bit.bxor(bits, bit.rshift(bits, 16)) % 2 ^ 32
-end
-
--- Rendezvous hashing: every router picks the same one, and a change of one responder moves only its own keys.
-function responders.owner_of(key_hash)
-  local best, best_score = nil, -1
-  for _, each in ipairs(state.router.responders) do
-    local score = mix(bit.bxor(key_hash, each.hash))
-    if each.state ~= 'leaving' and not each.is_silent and score > best_score then
-      best, best_score = each, score
-    end
-  end
-  return best
-end
+function responders.owner_of(key_hash) return require('lib.key_owner').among(state.router.responders, key_hash) end
 
 function responders.slot_field(responder, id) return struct.pack('>c0dc0', 'h', responder.serial, id) end
 

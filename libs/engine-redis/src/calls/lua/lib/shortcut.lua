@@ -1,11 +1,12 @@
--- Routes a single request or reply while nothing waits, with the same effects as the other modules. Redis would load
--- those again for each script, which costs more than the routing itself. It writes nothing until it is sure to succeed.
+-- Routes a batch of only requests or only replies while nothing waits, with the same effects as the other modules.
+-- Redis would load those again for each script, and they use a command for each field, which costs more than the routing
+-- itself. The shortcut writes nothing until it is sure to succeed, so that the other modules can always take over.
+local input = require('lib.input')
 local limits = require('limits')
 
-local state_key = KEYS[1]
--- See input.lua and route.lua. `more` is the start of a second frame.
-local channel, sharded, process, session, _, kind, id, remaining, flag, _, key_hash, body, more =
-  unpack(require('lib.input').values, 1, 13)
+local values, channel, session = input.values, input.channel, input.session
+-- See route.lua.
+local first_frame = input.first + 2
 
 -- Whether every responder is connected, and liveness.lua and timers.lua have nothing to do.
 local function is_calm(router, now)
@@ -19,69 +20,89 @@ local function is_calm(router, now)
     if each.gone_at or each.pinged_at or is_ping_due or at > 1000 then return false end
     if each.session ~= session then channels[#channels + 1] = channel .. each.session end
   end
-  local counts = redis.call('PUBSUB', sharded == 1 and 'SHARDNUMSUB' or 'NUMSUB', unpack(channels))
+  local counts = redis.call('PUBSUB', input.is_sharded and 'SHARDNUMSUB' or 'NUMSUB', unpack(channels))
   for at = 2, #counts, 2 do
     if counts[at] == 0 then return false end
   end
   return true
 end
 
--- Each of the next two returns the session and the frame to publish, or nothing if it does not apply.
-local function request(router, now)
-  local all, best, best_at = router.responders, nil, nil
-  for step = 1, #all do
-    local at = (router.rotation + step) % #all
-    local each = all[at + 1]
-    if each.state == 'active' and each.held - each.borrowing < each.slots and (not best or each.held < best.held) then
-      best, best_at = each, at
+-- The fields of the batch's requests, and its size. Nil if it has two kinds, repeats an id, or has a frame to store.
+local function read_batch(kind)
+  local fields, count, bytes, is_seen = { nil, nil, nil }, 0, 0, {}
+  for at = first_frame, #values, limits.FRAME_VALUES do
+    local id, size = values[at + 1], values[at + 6]
+    if values[at] ~= kind or is_seen[id] or size > limits.INLINE_BYTES_MAX then return nil end
+    count, bytes = count + 1, bytes + size
+    fields[count], is_seen[id] = 'q' .. id, true
+  end
+  return fields, count, bytes
+end
+
+local function size_of(index) return values[first_frame + index * limits.FRAME_VALUES - 1] end
+
+-- Publishes a message whose frames, from `first` to `last`, have several receivers.
+local function publish_parts(command, message, receivers, first, last)
+  local parts_for, offset = {}, 0
+  for index = first, last do
+    local receiver, size = receivers[index], size_of(index)
+    local parts = parts_for[receiver] or {}
+    parts[#parts + 1] = string.sub(message, offset + 1, offset + size)
+    parts_for[receiver], offset = parts, offset + size
+  end
+  for receiver, parts in pairs(parts_for) do
+    redis.call(command, channel .. receiver, table.concat(parts))
+  end
+end
+
+-- Publishes the prebuilt messages. `receivers` has the session for each frame.
+local function publish(command, receivers)
+  local last = 0
+  for argument = input.first_message, #ARGV do
+    local message, first, bytes, has_one_receiver = ARGV[argument], last + 1, 0, true
+    while bytes < #message do
+      last = last + 1
+      bytes = bytes + size_of(last)
+      has_one_receiver = has_one_receiver and receivers[last] == receivers[first]
+    end
+    if has_one_receiver then
+      redis.call(command, channel .. receivers[first], message)
+    else
+      publish_parts(command, message, receivers, first, last)
     end
   end
-  local slot_field = best and struct.pack('>c0dc0', 'h', best.serial, id)
-  if not best or redis.call('HGET', state_key, slot_field) then return end
-  local deadline = now + remaining
-  router.rotation, router.sequence = best_at, router.sequence + 1
-  best.held, best.busy_until = best.held + 1, math.max(best.busy_until, deadline)
-  local record = { id = id, caller = session, timeout = remaining, deadline = deadline, state = 'running', holder = best.serial }
-  local records = { 'q' .. id, cmsgpack.pack(record), slot_field, cmsgpack.pack(router.sequence, now) }
-  -- A full Redis rejects this write, and the other modules take over.
-  if type(redis.pcall('HSET', state_key, 'r', cmsgpack.pack(router), unpack(records))) == 'table' then return end
-  return best.session, struct.pack('>BBdI4c0I4c0', require('kinds').DELIVER, 0, remaining, #id, id, #body, body)
 end
 
-local function reply(router, now, sender, record)
-  if record.holder ~= sender.serial then return end
-  local slot_field = struct.pack('>c0dc0', 'h', sender.serial, id)
-  local _, started_at, lender = cmsgpack.unpack(redis.call('HGET', state_key, slot_field))
-  if lender or not started_at then return end
-  sender.held = sender.held - 1
-  router.samples = string.sub(router.samples .. struct.pack('>d', now - started_at), -limits.SAMPLE_BYTES)
-  router.runs, router.ran_at = (router.runs or 0) + 1, now
-  redis.call('HDEL', state_key, 'q' .. id, slot_field)
-  redis.call('HSET', state_key, 'r', cmsgpack.pack(router))
-  return record.caller, struct.pack('>BBdI4c0I4c0', require('kinds').REPLY, flag, 0, #id, id, #body, body)
-end
-
--- Returns whether it has routed the frame.
+-- Returns whether it has routed the batch.
 local function route()
-  if more or (kind ~= 'request' and kind ~= 'reply') or key_hash ~= '' or #body > limits.INLINE_BYTES_MAX then return false end
-  local packed, current, record = unpack(redis.call('HMGET', state_key, 'r', 'p' .. process, 'q' .. id))
-  local publish = sharded == 1 and 'SPUBLISH' or 'PUBLISH'
-  if not packed or current ~= session or not redis.acl_check_cmd(publish, channel .. session, '') then return false end
+  local kind = values[first_frame]
+  if kind ~= 'request' and kind ~= 'reply' then return false end
+  local fields, count, bytes = read_batch(kind)
+  if not fields then return false end
+  fields[count + 1], fields[count + 2] = 'r', 'p' .. input.process
+  local stored = redis.call('HMGET', KEYS[1], unpack(fields))
+  local packed, current = stored[count + 1], stored[count + 2]
+  local command = input.is_sharded and 'SPUBLISH' or 'PUBLISH'
+  if not packed or current ~= session or not redis.acl_check_cmd(command, channel .. session, '') then return false end
   local router, time = cmsgpack.unpack(packed), redis.call('TIME')
   local now = (tonumber(ARGV[3]) or time[1] * 1000 + time[2] / 1000) + router.clock_offset
   if not is_calm(router, now) then return false end
   router.now = now
   if now >= router.tick_at then router.tick_at = now + limits.TICK_MS end
-  local sender, receiver, frame
+  local sender
   for _, each in ipairs(router.responders) do
     if each.session == session then
       sender, each.heard_at = each, now
     end
   end
-  if kind == 'request' and not record then receiver, frame = request(router, now) end
-  if kind == 'reply' and record and sender then receiver, frame = reply(router, now, sender, cmsgpack.unpack(record)) end
-  if receiver then redis.call(publish, channel .. receiver, frame) end
-  return receiver ~= nil
+  -- outbox.lua would store a large batch. It is published only to receivers that can have few unread frames.
+  local batch = { count = count, fields = fields, stored = stored, is_large = bytes > limits.INLINE_BYTES_MAX }
+  local receivers
+  if kind == 'request' then receivers = require('lib.shortcut_requests').start(router, batch) end
+  if kind == 'reply' and sender then receivers = require('lib.shortcut_replies').finish(router, batch, sender) end
+  if not receivers then return false end
+  publish(command, receivers)
+  return true
 end
 
 return { route = route }

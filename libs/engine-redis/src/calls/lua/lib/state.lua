@@ -6,7 +6,8 @@ local storage = require('lib.storage')
 local state = {}
 
 local function read_clock()
-  if ARGV[3] then return tonumber(ARGV[3]) end
+  local fixed = tonumber(ARGV[3])
+  if fixed then return fixed end
   local time = redis.call('TIME')
   return time[1] * 1000 + time[2] / 1000
 end

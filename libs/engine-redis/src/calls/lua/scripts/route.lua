@@ -1,14 +1,17 @@
 -- Applies what time has caused, and then a batch of frames, which may be empty.
 --
--- Arguments: the ms after which a responder that ignores a ping is silent; then seven values for each frame:
+-- Arguments: the ms after which a responder that ignores a ping is silent; 1 if the sender has capacity, which means at
+-- most `UNREAD_FRAMES_MAX` unanswered requests; then seven values for each frame:
 --
---   kind     id  number     flag         text    hash               body
---   request  id  remaining  is resent    parent  of the key, or ''  body
---   reply    id             has a body                              body
+--   kind     id  number     flag         text    hash               content
+--   request  id  remaining  is resent    parent  of the key, or ''  its size
+--   reply    id             has a body                              its size
 --   attach       slots      is resumed   state   of the process     the running ids, as a MessagePack array
 --   find     id  remaining
 --   decline  id             has started
 --   cancel, claim: an id. check, detach: nothing.
+--
+-- The prebuilt messages hold the requests and replies, in the same order and in the format of outbox.lua.
 --
 -- Returns 0 if the session has ended and nothing was applied, 2 if the router needs ticks, and otherwise 1.
 if require('lib.shortcut').route() then return 1 end
@@ -24,10 +27,8 @@ local responders = require('lib.responders')
 local state = require('lib.state')
 local storage = require('lib.storage')
 
-local FRAME_VALUES = 7
-
 local values, process, session = input.values, input.process, input.session
-local silence_max, first_frame = values[input.first], input.first + 1
+local silence_max, first_frame = values[input.first], input.first + 2
 
 local function needs_ticks()
   local router = state.router
@@ -38,7 +39,19 @@ local function needs_ticks()
   return false
 end
 
-local function receive(kind, id, number, flag, text, hash, body)
+local message_at, bytes_read = input.first_message, 0
+
+local function read_body(id, size)
+  if bytes_read == #ARGV[message_at] then
+    message_at, bytes_read = message_at + 1, 0
+  end
+  local body = string.sub(ARGV[message_at], bytes_read + limits.FRAME_HEAD_BYTES + #id + 1, bytes_read + size)
+  bytes_read = bytes_read + size
+  return body
+end
+
+local function receive(kind, id, number, flag, text, hash, content)
+  local body = (kind == 'request' or kind == 'reply') and read_body(id, content) or content
   if kind == 'request' then
     local request = requests.create(id, session, number)
     request.key_hash = hash ~= '' and hash or nil
@@ -65,7 +78,7 @@ local function receive(kind, id, number, flag, text, hash, body)
 end
 
 local fields = { 'r', 'p' .. process }
-for at = first_frame, #values, FRAME_VALUES do
+for at = first_frame, #values, limits.FRAME_VALUES do
   fields[#fields + 1] = 'q' .. values[at + 1]
 end
 storage.prefetch(fields)
@@ -80,8 +93,8 @@ if state.now >= state.router.tick_at then
   liveness.check_silences(silence_max)
   if needs_ticks() then require('lib.timers').tick() end
 end
-for at = first_frame, #values, FRAME_VALUES do
-  receive(unpack(values, at, at + FRAME_VALUES - 1))
+for at = first_frame, #values, limits.FRAME_VALUES do
+  receive(unpack(values, at, at + limits.FRAME_VALUES - 1))
 end
 outbox.commit()
 return needs_ticks() and 2 or 1
