@@ -8,7 +8,8 @@ import { Arrivals, args, nowMs, timeOnRequest, timeOperations, sendToParent } fr
 import { Echo, Event, Job, payload } from '../lib/contracts.mjs';
 import { createEngine } from '../lib/create-bus.mjs';
 
-const { system, port, workload, count, warm, inFlight } = args();
+const { system, port, workload, count, warm, inFlight, bytes } = args();
+const request = bytes === undefined ? payload : { ...payload, p: 'x'.repeat(bytes) };
 const arrivals = new Arrivals();
 
 class Subscriber {
@@ -29,7 +30,7 @@ const bus = app.get(Bus);
 
 let ids = 0;
 const operation = {
-  call: () => bus.request(Echo, payload),
+  call: () => bus.request(Echo, request),
   deliver: () => {
     const id = ids++;
     const delivered = arrivals.waitFor(id);

@@ -7,7 +7,7 @@ import { args, nowMs, sendToParent } from '../lib/measure.mjs';
 import { Echo, Event, Job } from '../lib/contracts.mjs';
 import { createEngine } from '../lib/create-bus.mjs';
 
-const { system, port, jobs, warm, concurrency } = args();
+const { system, port, jobs, warm, concurrency, respond = { concurrency: 256 } } = args();
 let done = 0;
 let startedMs = 0;
 
@@ -24,7 +24,7 @@ class Handlers {
 const method = (decorator, name) =>
   decorator(Handlers.prototype, name, Object.getOwnPropertyDescriptor(Handlers.prototype, name));
 Injectable()(Handlers);
-method(Respond(Echo, { concurrency: 256 }), 'echo');
+method(Respond(Echo, respond), 'echo');
 method(Work(Job, { concurrency, order: 'none' }), 'work');
 method(Subscribe(Event), 'onEvent');
 

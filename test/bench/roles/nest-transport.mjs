@@ -7,7 +7,7 @@ import { ClientProxyFactory, MessagePattern, Payload, Transport } from '@nestjs/
 import { firstValueFrom, retry, timeout } from 'rxjs';
 import { args, timeOnRequest, timeOperations, sendToParent } from '../lib/measure.mjs';
 
-const { transport, role, port, count, warm, inFlight } = args();
+const { transport, role, port, count, warm, inFlight, bytes = 80 } = args();
 const host = '127.0.0.1';
 const builtIn = {
   tcp: { transport: Transport.TCP, options: { host, port } },
@@ -45,7 +45,7 @@ if (role === 'server') {
   const client = ClientProxyFactory.create(options);
   if (transport === 'kafka') client.subscribeToResponseOf('echo');
   await client.connect();
-  const payload = { id: 1, p: 'x'.repeat(80) };
+  const payload = { id: 1, p: 'x'.repeat(bytes) };
   // A Kafka consumer misses what is sent before it has found the end of its partition, and a NATS server knows
   // of no responder until its routes are up.
   await firstValueFrom(client.send('echo', payload).pipe(timeout(1_000), retry({ count: 60, delay: 200 })));

@@ -1,4 +1,5 @@
 import { callOverloadSuite } from './call-overload.mjs';
+import { callThroughputSuite } from './call-throughput.mjs';
 import { callsSuite, transportSuite } from './calls.mjs';
 import { clusterBackupSuite } from './cluster-backup.mjs';
 import { clusterBootSuite } from './cluster-boot.mjs';
@@ -89,6 +90,7 @@ export const DOCUMENTED = {
 export const suites = {
   calls: callsSuite,
   transport: transportSuite,
+  'call-throughput': callThroughputSuite,
   'call-overload': callOverloadSuite,
   'idle-fleet': idleFleetSuite,
   'idle-workers': redisCommandsSuite,
