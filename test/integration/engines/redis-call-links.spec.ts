@@ -4,7 +4,7 @@ import type { RedisOptions } from '@trunkline/engine-redis';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { type RedisServer, describeUnless, startRedisCluster, until, whyLeftOut } from '@trunkline/testing';
 import { Redis } from 'ioredis';
-import { batchesOf } from '../../../libs/engine-redis/src/calls/batch.js';
+import { batchOf } from '../../../libs/engine-redis/src/calls/batch.js';
 import { RouterClient } from '../../../libs/engine-redis/src/calls/router-client.js';
 import { Connection } from '../../../libs/engine-redis/src/connection/connection.js';
 import { Keys } from '../../../libs/engine-redis/src/keys.js';
@@ -60,7 +60,7 @@ describeUnless(whyLeftOut('redis-server'), 'a link to the routers on Redis', () 
     await Promise.all([subscriber.subscribe(`${KEYS.channel}frozen`), commands.open()]);
     const client = new RouterClient({ commands, isSharded: false }, KEYS, 'frozen', 'frozen');
     await client.open({ isResumed: false, isDamaged: false });
-    await client.route(1_000, true, batchesOf([attach(1)], 'frozen')[0]!);
+    await client.route(1_000, true, batchOf([attach(1)], 'frozen'));
   }
 
   const queuedOn = (server: RedisServer) => Number(server.cli('zlexcount', KEYS.index, '[d', '(e'));

@@ -20,6 +20,9 @@ export const REDIS_CALLS = [
     ['leaks a slot in its shortcut', 'lib/shortcut_replies', 'sender.held - count', 'sender.held - 1'],
     ['starts a repeated id twice in its shortcut', 'lib/shortcut', ' or is_seen[id]', ''],
     ["publishes another receiver's frames", 'lib/shortcut', 'if has_one_receiver then', 'if true then'],
+    ['forgets a reply to an earlier session', 'lib/recovery', 'request.caller ~= caller', 'false'],
+    ['forgets it in its shortcut', 'lib/shortcut_replies', 'values[at + 4] ~= request.caller', 'false'],
+    ['names a caller without capacity', 'lib/shortcut', ' and values[input.first + 1] == 1', ''],
     ['overlooks a crash in its shortcut', 'lib/shortcut', 'counts[at] == 0', 'false'],
   ]),
   ...mutants(LINKS, 'a request runs once, on a live responder', [

@@ -1,6 +1,6 @@
 import type { PeerFrame } from '@trunkline/calls';
 import type { Packable } from '../message-pack.js';
-import { hasMessage, publishedBytesOf, writeFrame, writePublished } from './frame-codec.js';
+import { type SessionFrame, hasMessage, publishedBytesOf, writeFrame, writePublished } from './frame-codec.js';
 
 /** Redis serves no other client during a script, so a larger batch is split. */
 const FRAMES_MAX = 500;
@@ -10,7 +10,6 @@ export const OWN_MESSAGE_BYTES = 2_048;
 
 /** The frames of one run of lua/scripts/route.lua, which describes the format. */
 export interface Batch {
-  readonly frames: readonly PeerFrame[];
   readonly values: readonly Packable[];
   /** The requests and replies. Lua hashes every byte of each string that it creates, but can publish these as they are. */
   readonly messages: readonly Buffer[];
@@ -20,22 +19,22 @@ export function bodyBytesOf(frame: PeerFrame): number {
   return hasMessage(frame) ? (frame.body?.byteLength ?? 0) : 0;
 }
 
-/** Returns at least one batch, which may be empty. */
-export function batchesOf(frames: readonly PeerFrame[], process: string): Batch[] {
-  const batches: Batch[] = [];
+/** Returns the frames of at least one batch, which may be empty. */
+export function splitFrames(frames: readonly PeerFrame[]): PeerFrame[][] {
+  const batches: PeerFrame[][] = [];
   let from = 0;
   do {
     let to = from;
     for (let bytes = 0; to < frames.length && to - from < FRAMES_MAX && bytes < BYTES_MAX; to++) {
       bytes += bodyBytesOf(frames[to]!);
     }
-    batches.push(batchOf(frames.slice(from, to), process));
+    batches.push(frames.slice(from, to));
     from = to;
   } while (from < frames.length);
   return batches;
 }
 
-function batchOf(frames: readonly PeerFrame[], process: string): Batch {
+export function batchOf(frames: readonly SessionFrame[], process: string): Batch {
   let size = 0;
   for (const frame of frames) if (hasMessage(frame)) size += publishedBytesOf(frame);
   const out = Buffer.allocUnsafe(size);
@@ -56,5 +55,5 @@ function batchOf(frames: readonly PeerFrame[], process: string): Batch {
     endMessage(at);
   }
   endMessage(at);
-  return { frames, values, messages };
+  return { values, messages };
 }

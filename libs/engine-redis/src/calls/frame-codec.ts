@@ -10,7 +10,16 @@ import { stringHash } from '@trunkline/kernel';
 import { type Packable, packValues } from '../message-pack.js';
 
 /** The first byte of each frame that the router publishes. */
-export const FRAME_KINDS = { DELIVER: 1, REPLY: 2, REFUSED: 3, PRESENCE: 4, ATTACHED: 5, PROBE: 6, ABORT: 7 } as const;
+export const FRAME_KINDS = {
+  DELIVER: 1,
+  REPLY: 2,
+  REFUSED: 3,
+  PRESENCE: 4,
+  ATTACHED: 5,
+  PROBE: 6,
+  ABORT: 7,
+  CALLER: 8,
+} as const;
 
 /** The size of a published frame, without its id and body. */
 export const FRAME_HEAD_BYTES = 18;
@@ -19,11 +28,31 @@ export const INLINE_BYTES_MAX = 32 * 1024;
 /** While a process can have at most this many unread requests or replies, that limit applies to each of them instead. */
 export const UNREAD_FRAMES_MAX = 128;
 
+/** A responder publishes a batch of replies itself if they have this size on average. */
+export const DIRECT_FROM_BYTES = 4_096;
+
+/** The router names the session that has sent the next `count` requests. Earlier releases never get it. */
+export interface CallerNotice {
+  readonly kind: 'caller';
+  readonly session: string;
+  readonly count: number;
+}
+
+/** A responder has published its reply to a caller's session. */
+export interface PublishedNotice {
+  readonly kind: 'published';
+  readonly id: string;
+  readonly caller: string;
+}
+
+/** What a session sends to the scripts. */
+export type SessionFrame = PeerFrame | PublishedNotice;
+
 /** Redis cannot keep one user from the keys that another may use, so the router does not tell logins apart. */
 const OWNER = '';
 
 /** Appends the seven values of a frame, which lua/scripts/route.lua describes. */
-export function writeFrame(values: Packable[], frame: PeerFrame, process: string, publishedBytes: number): void {
+export function writeFrame(values: Packable[], frame: SessionFrame, process: string, publishedBytes: number): void {
   switch (frame.kind) {
     case 'request': {
       const hash = frame.key === null ? '' : keyHash(frame.key);
@@ -32,6 +61,9 @@ export function writeFrame(values: Packable[], frame: PeerFrame, process: string
     }
     case 'reply':
       values.push(frame.kind, frame.id, 0, Number(frame.body !== null), '', '', publishedBytes);
+      return;
+    case 'published':
+      values.push(frame.kind, frame.id, 0, 0, frame.caller, '', 0);
       return;
     case 'attach': {
       const hash = stringHash(process) >>> 0;
@@ -54,7 +86,7 @@ export function writeFrame(values: Packable[], frame: PeerFrame, process: string
   }
 }
 
-export function hasMessage(frame: PeerFrame): frame is RequestFrame | ReplyFrame {
+export function hasMessage(frame: SessionFrame): frame is RequestFrame | ReplyFrame {
   return frame.kind === 'request' || frame.kind === 'reply';
 }
 
@@ -81,8 +113,8 @@ export function writePublished(out: Buffer, at: number, frame: RequestFrame | Re
  *
  * @throws {RangeError} if it has another format.
  */
-export function readFrames(call: string, message: Buffer): RouterFrame[] {
-  const frames: RouterFrame[] = [];
+export function readFrames(call: string, message: Buffer): (RouterFrame | CallerNotice)[] {
+  const frames: (RouterFrame | CallerNotice)[] = [];
   for (let at = 0; at < message.length;) {
     const idEnd = at + 14 + message.readUInt32BE(at + 10);
     const end = idEnd + 4 + message.readUInt32BE(idEnd);
@@ -95,7 +127,14 @@ export function readFrames(call: string, message: Buffer): RouterFrame[] {
   return frames;
 }
 
-function frameOf(kind: number, call: string, id: string, flag: boolean, number: number, body: Buffer): RouterFrame {
+function frameOf(
+  kind: number,
+  call: string,
+  id: string,
+  flag: boolean,
+  number: number,
+  body: Buffer,
+): RouterFrame | CallerNotice {
   switch (kind) {
     case FRAME_KINDS.DELIVER:
       return { kind: 'deliver', call, id, owner: OWNER, remainingMs: number, isBorrowing: flag, body };
@@ -111,6 +150,8 @@ function frameOf(kind: number, call: string, id: string, flag: boolean, number: 
       return { kind: 'probe', call, id, owner: OWNER };
     case FRAME_KINDS.ABORT:
       return { kind: 'abort', call, id, owner: OWNER };
+    case FRAME_KINDS.CALLER:
+      return { kind: 'caller', session: id, count: number };
     default:
       throw new RangeError(`unknown frame kind ${kind}`);
   }

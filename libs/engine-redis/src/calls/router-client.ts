@@ -10,6 +10,7 @@ export const ROUTED = { sessionEnded: 0, applied: 1, needsTicks: 2 } as const;
 /** Runs the scripts of one call's router in the name of one session. lua/scripts documents them. */
 export class RouterClient {
   readonly #keys: readonly string[];
+  readonly #channel: string;
   readonly #sender: readonly Packable[];
 
   constructor(
@@ -21,6 +22,7 @@ export class RouterClient {
     private readonly timeMs?: () => number,
   ) {
     this.#keys = server.isSharded ? [keys.state, keys.index, keys.slotGuard] : [keys.state, keys.index];
+    this.#channel = keys.channel;
     this.#sender = [keys.channel, Number(server.isSharded), process, session];
   }
 
@@ -33,6 +35,12 @@ export class RouterClient {
   route(silenceMsMax: number, hasCapacity: boolean, { values, messages }: Batch): Promise<unknown> {
     const args = this.#argumentsOf('route', [silenceMsMax, Number(hasCapacity), ...values], messages);
     return this.server.commands.command('evalsha', [ROUTER.sha, this.#keys.length, ...this.#keys, ...args]);
+  }
+
+  /** Sends a message to another session without a script. Redis runs it in order with the scripts. */
+  publish(session: string, message: Buffer): Promise<unknown> {
+    const command = this.server.isSharded ? 'spublish' : 'publish';
+    return this.server.commands.command(command, [this.#channel + session, message]);
   }
 
   async fetch(name: string): Promise<Buffer | null> {

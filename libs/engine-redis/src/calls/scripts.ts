@@ -1,7 +1,13 @@
 import { CALL_LIMITS } from '@trunkline/calls';
 import { LuaBundle, luaConstants } from '../jobs/lua-bundle.js';
 import { script } from '../script.js';
-import { FRAME_HEAD_BYTES, FRAME_KINDS, INLINE_BYTES_MAX, UNREAD_FRAMES_MAX } from './frame-codec.js';
+import {
+  DIRECT_FROM_BYTES,
+  FRAME_HEAD_BYTES,
+  FRAME_KINDS,
+  INLINE_BYTES_MAX,
+  UNREAD_FRAMES_MAX,
+} from './frame-codec.js';
 import { LIB, SCRIPTS } from './lua.generated.js';
 
 /** The name of a file in lua/scripts, which documents its arguments and result. */
@@ -26,6 +32,7 @@ const MODULES = {
     IDLE_MS: 86_400_000,
     FRAME_VALUES: 7,
     FRAME_HEAD_BYTES,
+    DIRECT_FROM_BYTES,
     INLINE_BYTES_MAX,
     UNREAD_FRAMES_MAX,
   }),

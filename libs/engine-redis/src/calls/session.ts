@@ -4,8 +4,9 @@ import { asError } from '@trunkline/kernel';
 import { withIsolatedContext } from '@trunkline/platform';
 import type { RedisContext } from '../context.js';
 import { asTrunklineError } from '../errors.js';
-import { type Batch, batchesOf, bodyBytesOf } from './batch.js';
-import { UNREAD_FRAMES_MAX, readFrames } from './frame-codec.js';
+import { batchOf, bodyBytesOf, splitFrames } from './batch.js';
+import { DirectReplies } from './direct-replies.js';
+import { type CallerNotice, UNREAD_FRAMES_MAX, readFrames } from './frame-codec.js';
 import { FrameReader } from './frame-reader.js';
 import { ROUTED, RouterClient } from './router-client.js';
 import type { RouterServer } from './router-server.js';
@@ -43,6 +44,7 @@ export interface SessionListener {
 export class Session {
   readonly #router: RouterClient;
   readonly #ticker: Ticker;
+  readonly #direct = new DirectReplies();
   readonly #cleanups: (() => void)[] = [];
   #outgoing: PeerFrame[] = [];
   #outgoingBytes = 0;
@@ -144,16 +146,24 @@ export class Session {
     const frames = this.#outgoing;
     this.#outgoing = [];
     this.#outgoingBytes = 0;
-    for (const batch of batchesOf(frames, this.options.process)) this.#route(batch);
+    for (const batch of splitFrames(frames)) this.#route(batch);
   }
 
-  #route(batch: Batch): void {
-    const { frames } = batch;
+  #route(frames: readonly PeerFrame[]): void {
+    const direct = this.#direct.take(frames);
+    let publishFailure: Error | undefined;
+    for (const [caller, message] of direct?.messages ?? []) {
+      this.#router.publish(caller, message).catch((reason: unknown) => (publishFailure = asError(reason)));
+    }
+    const batch = batchOf(direct?.notices ?? frames, this.options.process);
     const hasCapacity = this.#ticker.unanswered <= UNREAD_FRAMES_MAX;
     this.#scriptsInFlight += 1;
     this.#lastScript = this.#router.route(this.context.settings.leaseMs, hasCapacity, batch).then(
       (result) => {
         this.#scriptsInFlight -= 1;
+        // The router has forgotten requests whose replies were lost. A new one makes their callers find them again.
+        if (publishFailure !== undefined)
+          return this.#end(new TrunklineError('ENGINE_UNAVAILABLE', publishFailure.message), true);
         if (result !== ROUTED.sessionEnded) return this.#ticker.setPace(result === ROUTED.needsTicks);
         this.#end(this.#endedError(), false);
         this.listener.unsent(frames);
@@ -167,13 +177,15 @@ export class Session {
 
   #receive(message: Buffer): void {
     if (!this.#isOpen) return;
-    let frames: readonly RouterFrame[];
+    let frames: readonly (RouterFrame | CallerNotice)[];
     try {
       frames = readFrames(this.options.call, message);
     } catch (reason) {
       return this.#fail(new Error(`invalid message for ${this.options.call}: ${asError(reason).message}`));
     }
     for (const frame of frames) {
+      this.#direct.received(frame);
+      if (frame.kind === 'caller') continue;
       this.#ticker.received(frame);
       this.listener.receive(frame);
     }

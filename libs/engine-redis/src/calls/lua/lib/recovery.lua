@@ -23,6 +23,15 @@ function recovery.find(session, id, remaining)
   end
 end
 
+-- The responder has published its reply to the session `caller`. If the caller has reconnected since, it may have missed
+-- the reply, and a probe makes the responder send it again.
+function recovery.published(responder, id, caller)
+  local request = requests.held_by(responder, id)
+  if request then requests.finish(request) end
+  dispatch.reply(responder, id)
+  if request and request.caller ~= caller then recovery.find(request.caller, id, limits.FIND_MS) end
+end
+
 function recovery.claim(responder, id)
   local request = requests.get(id)
   if not request or request.state ~= 'orphaned' or (request.holder or responder.serial) ~= responder.serial then return end

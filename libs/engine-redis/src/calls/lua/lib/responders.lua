@@ -1,7 +1,8 @@
 -- The responders of a call, the requests in their slots, and the choice among them.
 --
 -- A responder has: `serial`, unique in this router; `process`; `session`; `hash`; `slots`; `state`; `held` and
--- `borrowing`, which count requests; `gone_at`, while it is disconnected; and the fields that liveness.lua describes.
+-- `borrowing`, which count requests; `gone_at`, while it is disconnected; `wants_callers`, once it has sent large
+-- replies; and the fields that liveness.lua describes.
 local state = require('lib.state')
 local storage = require('lib.storage')
 

@@ -1,6 +1,6 @@
--- Routes a batch of only requests or only replies while nothing waits, with the same effects as the other modules.
--- Redis would load those again for each script, and they use a command for each field, which costs more than the routing
--- itself. The shortcut writes nothing until it is sure to succeed, so that the other modules can always take over.
+-- Routes a batch of one kind, `request`, `reply` or `published`, while nothing waits. It has the same effects as the other
+-- modules. Redis would load those again for each script, and they use a command for each field, which costs more than the
+-- routing itself. The shortcut writes nothing until it is sure to succeed, so that they can always take over.
 local input = require('lib.input')
 local limits = require('limits')
 
@@ -73,10 +73,24 @@ local function publish(command, receivers)
   end
 end
 
+-- Lets the responders with large replies publish them to this session themselves. See direct-replies.ts.
+local function announce_caller(command, router, receivers)
+  for _, responder in ipairs(router.responders) do
+    local count = 0
+    for index = 1, responder.wants_callers and #receivers or 0 do
+      if receivers[index] == responder.session then count = count + 1 end
+    end
+    if count > 0 then
+      local frame = struct.pack('>BBdI4c0I4', require('kinds').CALLER, 0, count, #session, session, 0)
+      redis.call(command, channel .. responder.session, frame)
+    end
+  end
+end
+
 -- Returns whether it has routed the batch.
 local function route()
   local kind = values[first_frame]
-  if kind ~= 'request' and kind ~= 'reply' then return false end
+  if kind ~= 'request' and kind ~= 'reply' and kind ~= 'published' then return false end
   local fields, count, bytes = read_batch(kind)
   if not fields then return false end
   fields[count + 1], fields[count + 2] = 'r', 'p' .. input.process
@@ -96,11 +110,12 @@ local function route()
     end
   end
   -- outbox.lua would store a large batch. It is published only to receivers that can have few unread frames.
-  local batch = { count = count, fields = fields, stored = stored, is_large = bytes > limits.INLINE_BYTES_MAX }
+  local batch = { count = count, bytes = bytes, fields = fields, stored = stored, is_large = bytes > limits.INLINE_BYTES_MAX }
   local receivers
   if kind == 'request' then receivers = require('lib.shortcut_requests').start(router, batch) end
-  if kind == 'reply' and sender then receivers = require('lib.shortcut_replies').finish(router, batch, sender) end
+  if kind ~= 'request' and sender then receivers = require('lib.shortcut_replies').finish(router, batch, sender) end
   if not receivers then return false end
+  if kind == 'request' and values[input.first + 1] == 1 then announce_caller(command, router, receivers) end
   publish(command, receivers)
   return true
 end

@@ -1,4 +1,4 @@
--- The part of shortcut.lua that passes on replies. It follows `dispatch.reply`.
+-- The part of shortcut.lua that finishes requests. It follows `dispatch.reply` and `recovery.published`.
 local input = require('lib.input')
 local limits = require('limits')
 
@@ -19,11 +19,14 @@ local function finish(router, batch, sender)
     local _, started_at, lender = cmsgpack.unpack(slots[index])
     if lender or not started_at then return nil end
     if batch.is_large and not request.has_capacity then return nil end
+    local at = first_frame + (index - 1) * limits.FRAME_VALUES
+    if values[at] == 'published' and values[at + 4] ~= request.caller then return nil end
     receivers[index] = request.caller
     samples[index + 1] = struct.pack('>d', now - started_at)
     removed[count + index] = fields[index]
   end
   sender.held = sender.held - count
+  if batch.bytes >= count * limits.DIRECT_FROM_BYTES then sender.wants_callers = true end
   router.samples = string.sub(table.concat(samples), -limits.SAMPLE_BYTES)
   router.runs, router.ran_at = (router.runs or 0) + count, now
   -- After a deletion, even a full Redis accepts the script's writes.

@@ -3,12 +3,13 @@
 -- Arguments: the ms after which a responder that ignores a ping is silent; 1 if the sender has capacity, which means at
 -- most `UNREAD_FRAMES_MAX` unanswered requests; then seven values for each frame:
 --
---   kind     id  number     flag         text    hash               content
---   request  id  remaining  is resent    parent  of the key, or ''  its size
---   reply    id             has a body                              its size
---   attach       slots      is resumed   state   of the process     the running ids, as a MessagePack array
---   find     id  remaining
---   decline  id             has started
+--   kind       id  number     flag         text    hash               content
+--   request    id  remaining  is resent    parent  of the key, or ''  its size
+--   reply      id             has a body                              its size
+--   published  id                          caller                     0
+--   attach         slots      is resumed   state   of the process     the running ids, as a MessagePack array
+--   find       id  remaining
+--   decline    id             has started
 --   cancel, claim: an id. check, detach: nothing.
 --
 -- The prebuilt messages hold the requests and replies, in the same order and in the format of outbox.lua.
@@ -72,6 +73,7 @@ local function receive(kind, id, number, flag, text, hash, content)
   local responder = responders.of(session)
   if not responder then return end
   if kind == 'reply' then return dispatch.reply(responder, id, flag, body) end
+  if kind == 'published' then return require('lib.recovery').published(responder, id, text) end
   if kind == 'claim' then return require('lib.recovery').claim(responder, id) end
   if kind == 'decline' then return require('lib.recovery').decline(responder, id, flag == 1) end
   require('lib.attachment').remove(responder)
