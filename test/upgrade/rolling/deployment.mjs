@@ -65,7 +65,7 @@ export class Deployment {
       child.kill('SIGKILL');
       return exited;
     };
-    return { version, run, stop, kill };
+    return { version, pid: child.pid, run, stop, kill, signal: (name) => child.kill(name) };
   }
 
   formatNode(version, nodeId) {
