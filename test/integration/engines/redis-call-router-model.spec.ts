@@ -237,7 +237,8 @@ async function run(routers: Routers, seed: number): Promise<void> {
     if (!isCalm) return Array.from({ length: below(4) }, () => frameOf(from));
     const draw = below(100);
     const lengthMax = draw < 30 ? 5 : draw < 72 ? Math.min(4, from.held.length) : 0;
-    return Array.from({ length: 1 + below(Math.max(1, lengthMax)) }, () => frameOf(from, draw));
+    const frames = Array.from({ length: 1 + below(Math.max(1, lengthMax)) }, () => frameOf(from, draw));
+    return below(10) === 0 ? [...frames, frames[0]!] : frames;
   };
 
   // It never loses its session, so the router is never replaced.
