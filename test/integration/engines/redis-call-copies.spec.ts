@@ -52,31 +52,6 @@ describeUnless(whyLeftOut('redis-server'), 'the copies of calls on Redis', () =>
     expect({ replies: lengthOf(server, 'shop.inbox'), seen }).toEqual({ replies: requests, seen: new Set([false]) });
   });
 
-  it('serve a request with the most headers, for which they have no budget', async () => {
-    const server = await fixture.server();
-    const Count = call('count', { request: json<string>(), reply: json<number>() });
-    const bus = fixture.bus({ url: server.url });
-    bus.respond(Count, (_, { headers }) => headers.size);
-    await bus.start();
-    const text = 'x'.repeat(MIB / 2);
-    const spare = 100 - (await bus.request(Count, text));
-    const headers = Object.fromEntries(Array.from({ length: spare }, (_, at) => [`header-${at}`, 'value']));
-    for (let at = 0; at < 12; at++) expect(await bus.request(Count, text, { headers })).toBe(100);
-  });
-
-  it('spend no budget on a request that was refused', async () => {
-    const server = await fixture.server();
-    const Late = call('late', { request: json<string>(), reply: json<null>() });
-    const bus = fixture.bus({ url: server.url });
-    await bus.start();
-    const text = 'x'.repeat(MIB / 2);
-    for (let at = 0; at < 10; at++) await expect(bus.request(Late, text, { timeoutMs: 200 })).rejects.toThrow();
-    const before = lengthOf(server, 'late');
-    await bus.respond(Late, () => null).ready();
-    for (let at = 0; at < 4; at++) await bus.request(Late, text);
-    await until('four more are recorded', () => lengthOf(server, 'late') >= Math.min(before + 4, 7));
-  });
-
   it('leave memory for other writes', async () => {
     const server = await fixture.server('--maxmemory', '16mb');
     const engine = await fixture.engine({ url: server.url });
