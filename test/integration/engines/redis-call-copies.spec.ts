@@ -37,6 +37,21 @@ describeUnless(whyLeftOut('redis-server'), 'the copies of calls on Redis', () =>
     expect(lengthOf(server, 'shop.inbox')).toBeLessThan(25);
   });
 
+  it('omit the reply with its request, which handlers do not notice', async () => {
+    const server = await fixture.server();
+    const Store = call('store', { request: json<string>(), reply: json<boolean>() });
+    const [responder, caller] = [fixture.bus({ url: server.url }), fixture.bus({ url: server.url })];
+    responder.respond(Store, (_, { headers }) => headers.has('tl-record'));
+    await Promise.all([responder.start(), caller.start()]);
+    const seen = new Set<boolean>();
+    for (let at = 0; at < 30; at++) seen.add(await caller.request(Store, 'x'.repeat(MIB / 2)));
+    await until('a request is recorded', () => lengthOf(server, 'store') > 0);
+    await Promise.all([responder.close(), caller.close()]);
+    const requests = lengthOf(server, 'store');
+    expect(requests).toBeLessThan(25);
+    expect({ replies: lengthOf(server, 'shop.inbox'), seen }).toEqual({ replies: requests, seen: new Set([false]) });
+  });
+
   it('leave memory for other writes', async () => {
     const server = await fixture.server('--maxmemory', '16mb');
     const engine = await fixture.engine({ url: server.url });

@@ -1,23 +1,69 @@
-import { type PeerFrame, type Refusal, type RouterFrame, keyHash } from '@trunkline/calls';
+import {
+  type PeerFrame,
+  type Refusal,
+  type ReplyFrame,
+  type RequestFrame,
+  type RouterFrame,
+  keyHash,
+} from '@trunkline/calls';
 import { stringHash } from '@trunkline/kernel';
 import { type Packable, packValues } from '../message-pack.js';
 
 /** The first byte of each frame that the router publishes. */
-export const FRAME_KINDS = { DELIVER: 1, REPLY: 2, REFUSED: 3, PRESENCE: 4, ATTACHED: 5, PROBE: 6, ABORT: 7 } as const;
+export const FRAME_KINDS = {
+  DELIVER: 1,
+  REPLY: 2,
+  REFUSED: 3,
+  PRESENCE: 4,
+  ATTACHED: 5,
+  PROBE: 6,
+  ABORT: 7,
+  CALLER: 8,
+} as const;
+
+/** The size of a published frame, without its id and body. */
+export const FRAME_HEAD_BYTES = 18;
+/** Larger messages are fetched. A blocked process can fall a thousand messages behind before Redis disconnects it. */
+export const INLINE_BYTES_MAX = 32 * 1024;
+/** While a process can have at most this many unread requests or replies, that limit applies to each of them instead. */
+export const UNREAD_FRAMES_MAX = 128;
+
+/** A responder publishes a batch of replies itself if they have this size on average. */
+export const DIRECT_FROM_BYTES = 4_096;
+
+/** The router names the session that has sent the next `count` requests. Earlier releases never get it. */
+export interface CallerNotice {
+  readonly kind: 'caller';
+  readonly session: string;
+  readonly count: number;
+}
+
+/** A responder has published its reply to a caller's session. */
+export interface PublishedNotice {
+  readonly kind: 'published';
+  readonly id: string;
+  readonly caller: string;
+}
+
+/** What a session sends to the scripts. */
+export type SessionFrame = PeerFrame | PublishedNotice;
 
 /** Redis cannot keep one user from the keys that another may use, so the router does not tell logins apart. */
 const OWNER = '';
 
 /** Appends the seven values of a frame, which lua/scripts/route.lua describes. */
-export function writeFrame(values: Packable[], frame: PeerFrame, process: string): void {
+export function writeFrame(values: Packable[], frame: SessionFrame, process: string, publishedBytes: number): void {
   switch (frame.kind) {
     case 'request': {
       const hash = frame.key === null ? '' : keyHash(frame.key);
-      values.push(frame.kind, frame.id, frame.remainingMs, Number(frame.isResent), frame.parent, hash, frame.body);
+      values.push(frame.kind, frame.id, frame.remainingMs, Number(frame.isResent), frame.parent, hash, publishedBytes);
       return;
     }
     case 'reply':
-      values.push(frame.kind, frame.id, 0, Number(frame.body !== null), '', '', frame.body ?? '');
+      values.push(frame.kind, frame.id, 0, Number(frame.body !== null), '', '', publishedBytes);
+      return;
+    case 'published':
+      values.push(frame.kind, frame.id, 0, 0, frame.caller, '', 0);
       return;
     case 'attach': {
       const hash = stringHash(process) >>> 0;
@@ -40,13 +86,35 @@ export function writeFrame(values: Packable[], frame: PeerFrame, process: string
   }
 }
 
+export function hasMessage(frame: SessionFrame): frame is RequestFrame | ReplyFrame {
+  return frame.kind === 'request' || frame.kind === 'reply';
+}
+
+export function publishedBytesOf({ id, body }: RequestFrame | ReplyFrame): number {
+  return FRAME_HEAD_BYTES + Buffer.byteLength(id) + (body?.byteLength ?? 0);
+}
+
+/** Writes what the router publishes when it passes a frame on immediately. Returns the end. */
+export function writePublished(out: Buffer, at: number, frame: RequestFrame | ReplyFrame): number {
+  const { body } = frame;
+  out[at] = frame.kind === 'request' ? FRAME_KINDS.DELIVER : FRAME_KINDS.REPLY;
+  out[at + 1] = Number(frame.kind === 'reply' && body !== null);
+  out.writeDoubleBE(frame.kind === 'request' ? frame.remainingMs : 0, at + 2);
+  const idBytes = out.write(frame.id, at + 14);
+  out.writeUInt32BE(idBytes, at + 10);
+  const bodyAt = out.writeUInt32BE(body?.byteLength ?? 0, at + 14 + idBytes);
+  if (body === null) return bodyAt;
+  out.set(body, bodyAt);
+  return bodyAt + body.byteLength;
+}
+
 /**
  * Decodes a message in the format of lua/lib/outbox.lua. The bodies are views of it.
  *
  * @throws {RangeError} if it has another format.
  */
-export function readFrames(call: string, message: Buffer): RouterFrame[] {
-  const frames: RouterFrame[] = [];
+export function readFrames(call: string, message: Buffer): (RouterFrame | CallerNotice)[] {
+  const frames: (RouterFrame | CallerNotice)[] = [];
   for (let at = 0; at < message.length;) {
     const idEnd = at + 14 + message.readUInt32BE(at + 10);
     const end = idEnd + 4 + message.readUInt32BE(idEnd);
@@ -59,7 +127,14 @@ export function readFrames(call: string, message: Buffer): RouterFrame[] {
   return frames;
 }
 
-function frameOf(kind: number, call: string, id: string, flag: boolean, number: number, body: Buffer): RouterFrame {
+function frameOf(
+  kind: number,
+  call: string,
+  id: string,
+  flag: boolean,
+  number: number,
+  body: Buffer,
+): RouterFrame | CallerNotice {
   switch (kind) {
     case FRAME_KINDS.DELIVER:
       return { kind: 'deliver', call, id, owner: OWNER, remainingMs: number, isBorrowing: flag, body };
@@ -75,6 +150,8 @@ function frameOf(kind: number, call: string, id: string, flag: boolean, number: 
       return { kind: 'probe', call, id, owner: OWNER };
     case FRAME_KINDS.ABORT:
       return { kind: 'abort', call, id, owner: OWNER };
+    case FRAME_KINDS.CALLER:
+      return { kind: 'caller', session: id, count: number };
     default:
       throw new RangeError(`unknown frame kind ${kind}`);
   }

@@ -1,5 +1,6 @@
 import type { RouterKeys } from '../keys.js';
 import { type Packable, packValues } from '../message-pack.js';
+import type { Batch } from './batch.js';
 import type { RouterServer } from './router-server.js';
 import { ROUTER, type RouterScript } from './scripts.js';
 
@@ -9,6 +10,7 @@ export const ROUTED = { sessionEnded: 0, applied: 1, needsTicks: 2 } as const;
 /** Runs the scripts of one call's router in the name of one session. lua/scripts documents them. */
 export class RouterClient {
   readonly #keys: readonly string[];
+  readonly #channel: string;
   readonly #sender: readonly Packable[];
 
   constructor(
@@ -20,6 +22,7 @@ export class RouterClient {
     private readonly timeMs?: () => number,
   ) {
     this.#keys = server.isSharded ? [keys.state, keys.index, keys.slotGuard] : [keys.state, keys.index];
+    this.#channel = keys.channel;
     this.#sender = [keys.channel, Number(server.isSharded), process, session];
   }
 
@@ -29,9 +32,15 @@ export class RouterClient {
   }
 
   /** It rejects if Redis has forgotten the script. Loading it here would let a later batch overtake this one. */
-  route(silenceMsMax: number, frames: readonly Packable[]): Promise<unknown> {
-    const args = this.#argumentsOf('route', [silenceMsMax, ...frames]);
+  route(silenceMsMax: number, hasCapacity: boolean, { values, messages }: Batch): Promise<unknown> {
+    const args = this.#argumentsOf('route', [silenceMsMax, Number(hasCapacity), ...values], messages);
     return this.server.commands.command('evalsha', [ROUTER.sha, this.#keys.length, ...this.#keys, ...args]);
+  }
+
+  /** Sends a message to another session without a script. Redis runs it in order with the scripts. */
+  publish(session: string, message: Buffer): Promise<unknown> {
+    const command = this.server.isSharded ? 'spublish' : 'publish';
+    return this.server.commands.command(command, [this.#channel + session, message]);
   }
 
   async fetch(name: string): Promise<Buffer | null> {
@@ -39,8 +48,13 @@ export class RouterClient {
     return (await this.server.commands.run(ROUTER, this.#keys, args, true)) as Buffer | null;
   }
 
-  #argumentsOf(script: RouterScript, values: readonly Packable[]): (string | number | Buffer)[] {
+  #argumentsOf(
+    script: RouterScript,
+    values: readonly Packable[],
+    messages: readonly Buffer[] = [],
+  ): (string | number | Buffer)[] {
     const packed = packValues(this.#sender.concat(values));
-    return this.timeMs === undefined ? [script, packed] : [script, packed, this.timeMs()];
+    if (this.timeMs === undefined && messages.length === 0) return [script, packed];
+    return [script, packed, this.timeMs?.() ?? '', ...messages];
   }
 }

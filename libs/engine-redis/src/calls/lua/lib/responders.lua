@@ -1,7 +1,8 @@
 -- The responders of a call, the requests in their slots, and the choice among them.
 --
 -- A responder has: `serial`, unique in this router; `process`; `session`; `hash`; `slots`; `state`; `held` and
--- `borrowing`, which count requests; `gone_at`, while it is disconnected; and the fields that liveness.lua describes.
+-- `borrowing`, which count requests; `gone_at`, while it is disconnected; `wants_callers`, once it has sent large
+-- replies; and the fields that liveness.lua describes.
 local state = require('lib.state')
 local storage = require('lib.storage')
 
@@ -42,26 +43,7 @@ function responders.least_busy()
   return best
 end
 
--- A product of two 32-bit integers would exceed the precision of a double.
-local function multiply(value, high, low) return bit.tobit(bit.lshift(bit.tobit(value * high), 16) + value * low) end
-
-local function mix(value)
-  local bits = multiply(bit.bxor(value, bit.rshift(value, 16)), 0x85eb, 0xca6b)
-  bits = multiply(bit.bxor(bits, bit.rshift(bits, 13)), 0xc2b2, 0xae35)
-  return bit.bxor(bits, bit.rshift(bits, 16)) % 2 ^ 32
-end
-
--- Rendezvous hashing: every router picks the same one, and a change of one responder moves only its own keys.
-function responders.owner_of(key_hash)
-  local best, best_score = nil, -1
-  for _, each in ipairs(state.router.responders) do
-    local score = mix(bit.bxor(key_hash, each.hash))
-    if each.state ~= 'leaving' and not each.is_silent and score > best_score then
-      best, best_score = each, score
-    end
-  end
-  return best
-end
+function responders.owner_of(key_hash) return require('lib.key_owner').among(state.router.responders, key_hash) end
 
 function responders.slot_field(responder, id) return struct.pack('>c0dc0', 'h', responder.serial, id) end
 
