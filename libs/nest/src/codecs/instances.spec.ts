@@ -2,7 +2,7 @@ import 'reflect-metadata';
 import { inspect } from 'node:util';
 import { describe, expect, it, jest } from '@jest/globals';
 import { Exclude, Expose, Transform, Type, plainToInstance } from 'class-transformer';
-import { IsObject, IsString } from 'class-validator';
+import { IsObject, IsString, ValidateNested } from 'class-validator';
 import fc from 'fast-check';
 import { dto } from './dto.js';
 import { toInstance } from './instances.js';
@@ -47,6 +47,40 @@ describe('a free-form object', () => {
     indexOf.mockRestore();
     expect(Object.keys(event.data)).toHaveLength(2_000);
     expect(searches).toBeLessThan(100);
+  });
+});
+
+describe('a @Transform', () => {
+  class Address {
+    @IsString() city!: string;
+  }
+  const assigned = Transform(({ value }) => Object.assign(new Address(), value));
+  class Order {
+    @assigned @ValidateNested() address?: Address;
+    @assigned @IsObject() data?: object;
+  }
+  const decode = (address: string, data = '{}') =>
+    dto(Order).decode(Buffer.from(`{"address":${address},"data":${data}}`));
+
+  it.each(['{"__proto__":{"city":1}}', '{"constructor":{}}', '{"constructor":null}'])(
+    'that builds an instance cannot be made to skip its validation by %s',
+    (address) => expect(decode(address)).rejects.toThrow('city must be a string'),
+  );
+
+  it('receives every key of a free-form object but __proto__', async () => {
+    const { data } = await decode('{"city":"Oslo"}', '{"__proto__":{"isAdmin":true},"constructor":"Ferrari"}');
+    expect(Object.getPrototypeOf(data)).toBe(Address.prototype);
+    expect(JSON.stringify(data)).toBe('{"constructor":"Ferrari"}');
+  });
+
+  it('can modify its value without affecting another one, and gets the options of plainToInstance', () => {
+    class Race {
+      @Transform(({ value }) => value.times.sort()) laps?: number[];
+      @Expose() @Transform(({ obj }) => obj.laps.times[0]) first?: number;
+      @Expose() @Transform(({ options }) => options) options?: object;
+    }
+    const json = () => ({ laps: { times: [3, 1] } });
+    expect(toInstance(Race, json())).toEqual(plainToInstance(Race, json()));
   });
 });
 

@@ -1,10 +1,30 @@
-import { type ClassConstructor, TransformationType, type TypeMetadata, plainToInstance } from 'class-transformer';
+import {
+  type ClassConstructor,
+  type ClassTransformOptions,
+  TransformationType,
+  type TypeMetadata,
+  plainToInstance,
+} from 'class-transformer';
 import { DecodingRules } from './decoding-rules.js';
 import { type Fields, isObject } from './fields.js';
+import { validationsOf } from './plain-classes.js';
 import { transformerMetadata } from './transformer-metadata.js';
 
 /** `@Type` converts a value to these, instead of copying its fields. */
 const SCALARS: ReadonlySet<unknown> = new Set([String, Number, Boolean, Date, Buffer]);
+
+/** The options that `plainToInstance` passes to a `@Transform`. */
+const OPTIONS: ClassTransformOptions = {
+  enableCircularCheck: false,
+  enableImplicitConversion: false,
+  excludeExtraneousValues: false,
+  exposeDefaultValues: false,
+  exposeUnsetFields: true,
+  ignoreDecorators: false,
+};
+
+/** Converts a value that has no class. */
+type Untyped = (value: unknown) => unknown;
 
 /**
  * Creates an instance from parsed JSON, and applies class-transformer's decorators as `plainToInstance` does. An object
@@ -14,12 +34,12 @@ const SCALARS: ReadonlySet<unknown> = new Set([String, Number, Boolean, Date, Bu
  * on keys such as `constructor` and `valueOf`, also in an object that has no class.
  */
 export function toInstance<T>(type: ClassConstructor<T>, json: Fields): T {
-  return converted(type, json) as T;
+  return instanceOf(type, json) as T;
 }
 
-function converted(type: Function | undefined, value: unknown): unknown {
-  if (!type || type === Object) return value;
-  if (Array.isArray(value)) return value.map((item: unknown) => converted(type, item));
+function converted(type: Function | undefined, value: unknown, untyped: Untyped): unknown {
+  if (!type || type === Object) return untyped(value);
+  if (Array.isArray(value)) return value.map((item: unknown) => converted(type, item, untyped));
   if (SCALARS.has(type)) return plainToInstance(type as ClassConstructor<unknown>, value);
   return isObject(value) ? instanceOf(type, value) : value;
 }
@@ -32,13 +52,37 @@ function instanceOf(type: Function, fields: Fields): object {
     const property = rules.propertyOf(key);
     if (!rules.reads(key) || !isAssignable(instance, property)) continue;
     const nested = metadata.findTypeMetadata(type, property);
-    let value = nested === undefined ? fields[key] : nestedValue(nested, instance, fields, key);
+    const untyped: Untyped = (field) => (isObject(field) ? untypedValue(type, property, field) : field);
+    let value = nested === undefined ? untyped(fields[key]) : nestedValue(nested, instance, fields, key, untyped);
     for (const { transformFn } of rules.transformsOf(property))
-      value = transformFn({ value, key: property, obj: fields, type: TransformationType.PLAIN_TO_CLASS, options: {} });
+      value = transformFn({
+        value,
+        key: property,
+        obj: fields,
+        type: TransformationType.PLAIN_TO_CLASS,
+        options: OPTIONS,
+      });
     if (instance instanceof Map) instance.set(property, value);
     else instance[property] = value;
   }
   return instance;
+}
+
+/**
+ * A `@Transform` may modify its value, or copy it into an instance with `Object.assign`. There, `__proto__` would replace
+ * the prototype, and `constructor` the class by which `@ValidateNested` finds its rules.
+ */
+function untypedValue(type: Function, property: string, value: Fields): unknown {
+  const validations = validationsOf(type).get(property) ?? [];
+  if (validations.some((each) => each.type === 'nestedValidation')) return copied(value, ['__proto__', 'constructor']);
+  return DecodingRules.of(type).transformsOf(property).length > 0 ? copied(value, ['__proto__']) : value;
+}
+
+function copied(value: unknown, omittedKeys: readonly string[]): unknown {
+  if (Array.isArray(value)) return value.map((item: unknown) => copied(item, omittedKeys));
+  if (!isObject(value)) return value;
+  const entries = Object.entries(value).filter(([key]) => !omittedKeys.includes(key));
+  return Object.fromEntries(entries.map(([key, field]) => [key, copied(field, omittedKeys)]));
 }
 
 /** A payload must not replace the prototype, the constructor or a method: validation depends on them. */
@@ -49,7 +93,7 @@ function isAssignable(instance: Record<string, unknown>, property: string): bool
 }
 
 /** The value of a property that has a `@Type`. */
-function nestedValue(metadata: TypeMetadata, instance: object, fields: Fields, key: string): unknown {
+function nestedValue(metadata: TypeMetadata, instance: object, fields: Fields, key: string, untyped: Untyped): unknown {
   const { typeFunction, reflectedType, propertyName } = metadata;
   const value = fields[key];
   const declared: Function | undefined = typeFunction
@@ -57,16 +101,16 @@ function nestedValue(metadata: TypeMetadata, instance: object, fields: Fields, k
     : reflectedType;
   if (!Array.isArray(value)) {
     const type = takeSubType(metadata, value) ?? declared;
-    if (reflectedType !== Map) return converted(type, value);
+    if (reflectedType !== Map) return converted(type, value, untyped);
     if (!isObject(value)) return value;
-    return new Map(Object.entries(value).map(([name, entry]) => [name, converted(type, entry)]));
+    return new Map(Object.entries(value).map(([name, entry]) => [name, converted(type, entry, untyped)]));
   }
   const items = collectionOf(reflectedType);
   for (const item of value) {
     const base = metadata.options?.discriminator
       ? typeFunction({ newObject: items, object: item, property: undefined as never })
       : declared;
-    const element = converted(takeSubType(metadata, item) ?? base, item);
+    const element = converted(takeSubType(metadata, item) ?? base, item, untyped);
     if (items instanceof Set) items.add(element);
     else items.push(element);
   }
