@@ -7,11 +7,10 @@ const known = new WeakMap<object, DecodingRules>();
 export class DecodingRules {
   /** The keys that are read even if they are absent. */
   readonly exposedKeys: readonly string[];
-  /**
-   * The discriminators, and the words in the code of `@Transform` and `@Type` functions that use the surrounding object.
-   * A key among them may affect another property, as in `({ obj }) => obj.password !== undefined`.
-   */
-  readonly mentionedKeys: ReadonlySet<string>;
+  /** The keys that select the class of a nested object. */
+  readonly discriminators: readonly string[];
+  /** Whether a `@Transform` or `@Type` function may read any field of the JSON, as in `({ obj }) => fullName(obj)`. */
+  readonly mayReadAnyField: boolean;
   readonly #type: object;
   readonly #skippedKeys: ReadonlySet<string | undefined>;
   readonly #readsOnlyExposed: boolean;
@@ -49,11 +48,8 @@ export class DecodingRules {
 
     const types = metadata.getTypeMetadatas(type);
     const functions = [...transforms.map((each) => each.transformFn), ...types.map((each) => each.typeFunction)];
-    const sources = functions.map(String).filter((source) => /\bobj(ect)?\b/.test(source));
-    this.mentionedKeys = new Set([
-      ...sources.flatMap((source) => source.split(/[^\w$]+/)),
-      ...types.flatMap(({ options }) => options?.discriminator?.property ?? []),
-    ]);
+    this.mayReadAnyField = functions.some((each) => each !== undefined && mayTakeObject(each));
+    this.discriminators = types.flatMap(({ options }) => options?.discriminator?.property ?? []);
   }
 
   /** Whether a key is assigned to the instance. */
@@ -77,6 +73,15 @@ export class DecodingRules {
 
 function appliesToDecoding({ options }: ExcludeMetadata | ExposeMetadata | TransformMetadata): boolean {
   return options?.toPlainOnly !== true || options.toClassOnly === true;
+}
+
+/**
+ * False only for parameters such as `()` and `({ value })`, which cannot reach the surrounding object. Minifiers keep the
+ * names in such a pattern. Any other form counts as true, which at worst sends a field that the receiver drops.
+ */
+function mayTakeObject(callback: Function): boolean {
+  const parameters = /^(\(\)\s*=>|[\w$\s]*\(\s*\{[\w$\s,:]*\}\s*\))/.exec(String(callback))?.[0];
+  return parameters === undefined || /\b(obj|object|newObject)\b/.test(parameters);
 }
 
 /** Decoding selects no group. */

@@ -1,6 +1,6 @@
 import 'reflect-metadata';
 import { expect, it } from '@jest/globals';
-import { Exclude, Expose, Transform, Type } from 'class-transformer';
+import { Exclude, Expose, Transform, type TransformFnParams, Type } from 'class-transformer';
 import { Allow, IsOptional, IsString, ValidateIf, ValidateNested } from 'class-validator';
 import { dto } from './dto.js';
 
@@ -69,12 +69,10 @@ it('omits from a nested object only what is dropped there', async () => {
   });
 });
 
-it('sends an excluded field that is delivered, or that another field is derived from', async () => {
+it('sends an excluded field that is delivered', async () => {
   class SignUp {
     @Exclude({ toPlainOnly: true }) @IsString() password = 'a';
     @Exclude() @Expose({ name: 'the_pin' }) @IsString() pin = 'b';
-    @Exclude() phone = 'c';
-    @Expose() @Transform(({ obj }) => obj.phone !== undefined) @Allow() hasPhone?: boolean;
     @Exclude() token = SECRET;
     @Allow() codeLength?: number;
     @Exclude({ toPlainOnly: true })
@@ -83,7 +81,45 @@ it('sends an excluded field that is delivered, or that another field is derived 
     }
   }
   const payload = Object.assign({ code: 'd' }, new SignUp());
-  expect(await stored(SignUp, payload)).toEqual({ password: 'a', the_pin: 'b', phone: 'c', code: 'd' });
+  expect(await stored(SignUp, payload)).toEqual({ password: 'a', the_pin: 'b', code: 'd' });
+});
+
+const hasPhone = (user: { phone?: string }) => user.phone !== undefined;
+const fromParams = (params: TransformFnParams) => hasPhone(params.obj);
+
+it.each<[string, (params: TransformFnParams) => unknown]>([
+  ['by name', ({ obj }) => obj.phone !== undefined],
+  ['in a helper', ({ obj }) => hasPhone(obj)],
+  ['through its parameter', (params) => fromParams(params)],
+  ['through a rest element', ({ value, ...rest }) => fromParams({ value, ...rest })],
+  ['in a bound function', fromParams.bind(undefined)],
+])('sends an excluded field that a @Transform reads %s', async (_, transform) => {
+  class User {
+    @Exclude() phone = 'c';
+    @Expose() @Transform(transform) @Allow() hasPhone?: boolean;
+  }
+  expect(await stored(User)).toEqual({ phone: 'c' });
+});
+
+it('sends an excluded field from which a @Type function chooses the class', async () => {
+  class Cat {}
+  const classOf = (owner?: Record<string, unknown>) => (owner?.['kind'] === 'cat' ? Cat : Object);
+  class Owner {
+    @Exclude() kind = 'cat';
+    @Type((help) => classOf(help?.object)) @Allow() pet = {};
+  }
+  expect(await stored(Owner)).toEqual({ kind: 'cat', pet: {} });
+});
+
+it('omits an excluded field beside a @Transform that takes only its value', async () => {
+  function trim({ value: text }: TransformFnParams) {
+    return text.trim();
+  }
+  class User extends Account {
+    @Transform(({ value }) => value.toLowerCase()) @Transform(trim) @IsString() email = 'A';
+    @Type(() => Date) @Allow() since?: Date;
+  }
+  expect(await stored(User)).toEqual({ id: '7', email: 'A' });
 });
 
 it('sends a field that a class without validation keeps', async () => {

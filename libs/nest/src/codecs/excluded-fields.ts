@@ -50,7 +50,9 @@ function isDropped({ type, isValidated, readers }: Decoding, key: string): boole
   if (type === undefined) return true;
   const rules = DecodingRules.of(type);
   const receivedKey = rules.keyOf(key);
-  if (readers.some(({ mentionedKeys }) => mentionedKeys.has(key) || mentionedKeys.has(receivedKey))) return false;
+  const isRead = ({ mayReadAnyField, discriminators }: DecodingRules): boolean =>
+    mayReadAnyField || discriminators.includes(key) || discriminators.includes(receivedKey);
+  if (readers.some(isRead)) return false;
   if (!rules.reads(key) && !rules.reads(receivedKey)) return true;
   const property = rules.propertyOf(key);
   // A setter on the prototype may store the value elsewhere.
