@@ -91,7 +91,7 @@ export type {
   SubscriptionStatus,
 } from './core/engine.js';
 export { type ErrorCode, TrunklineError } from './core/errors/error.js';
-export { errorResponseOf } from './core/errors/error-response.js';
+export { isInvalidRequest } from './core/errors/error-response.js';
 export { decodeLimitRecord, withLimit } from './core/options/group-limits.js';
 export { HEADER, isUserHeader } from './core/messages/headers.js';
 export { type BusLimits, resolveLimits } from './core/options/limits.js';

@@ -2,7 +2,7 @@ import { STATUS_CODES } from 'node:http';
 import { type ArgumentsHost, Catch, type ExceptionFilter, HttpException, HttpStatus, Logger } from '@nestjs/common';
 import { BaseExceptionFilter, HttpAdapterHost } from '@nestjs/core';
 import { ERROR_CODES, type ErrorCode, type PayloadIssue, RemoteError, TrunklineError } from '@trunkline/bus';
-import { errorResponseOf } from '@trunkline/bus/engine';
+import { isInvalidRequest } from '@trunkline/bus/engine';
 import { misuse } from './errors.js';
 
 /**
@@ -40,7 +40,7 @@ export class TrunklineExceptionFilter implements ExceptionFilter<TrunklineError>
   }
 
   #outageException(error: TrunklineError): HttpException | undefined {
-    const status = outageStatus(codeOf(error));
+    const status = outageStatus(error instanceof RemoteError ? error.remoteCode : error.code);
     if (status === undefined) return undefined;
     this.#logger.warn(`Responding with status ${status}: ${error.message}`);
     return httpException(status);
@@ -49,8 +49,8 @@ export class TrunklineExceptionFilter implements ExceptionFilter<TrunklineError>
 
 /** The body has the fields of a `ValidationPipe`'s response, and the issues. */
 function invalidRequestException(error: TrunklineError): HttpException | undefined {
-  const { status, body } = errorResponseOf(error) ?? {};
-  if (codeOf(error) !== 'INVALID_PAYLOAD' || status !== 400 || body !== undefined) return undefined;
+  if (!isInvalidRequest(error)) return undefined;
+  const status = HttpStatus.BAD_REQUEST;
   const details: readonly unknown[] = Array.isArray(error.details) ? error.details : [];
   const issues = details.filter(isIssue).map(({ path, message }) => ({ path, message }));
   const message = issues.map((issue) => (issue.path === '' ? issue.message : `${issue.path}: ${issue.message}`));
@@ -60,10 +60,6 @@ function invalidRequestException(error: TrunklineError): HttpException | undefin
 function isIssue(value: unknown): value is PayloadIssue {
   const { path, message }: { path?: unknown; message?: unknown } = Object(value);
   return typeof path === 'string' && typeof message === 'string';
-}
-
-function codeOf(error: TrunklineError): string {
-  return error instanceof RemoteError ? error.remoteCode : error.code;
 }
 
 function remoteException(error: TrunklineError): HttpException | undefined {

@@ -107,7 +107,7 @@ describe.each([false, true])('with validateOnSend: %s', (validateOnSend) => {
     return { status: response.status, body: await response.json() };
   }
 
-  it.each(['register', 'forward', 'schema', 'stream', 'upload', 'parts'])(
+  it.each(['register', 'schema', 'stream', 'upload', 'parts'])(
     'an invalid request of "%s" gives 400 with its issues, and no warning',
     async (name) => {
       logged.length = 0;
@@ -118,11 +118,13 @@ describe.each([false, true])('with validateOnSend: %s', (validateOnSend) => {
     },
   );
 
-  it.each(['reply', 'forward-reply', 'items', ...(validateOnSend ? ['publish'] : [])])(
+  it.each(['reply', 'forward', 'forward-reply', 'items', ...(validateOnSend ? ['publish'] : [])])(
     'an invalid payload from the responder of "%s" gives 500',
     async (name) => {
+      logged.length = 0;
       const body = { statusCode: 500, message: 'Internal server error' };
       expect(await post(name, 'ada')).toEqual({ status: 500, body });
+      if (name === 'forward') expect(logged).toContainEqual(expect.stringMatching(/forward.*responded with an error/));
     },
   );
 });

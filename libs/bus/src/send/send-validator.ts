@@ -3,7 +3,7 @@ import { type Codec, isPromise } from '../core/contracts/codec.js';
 import type { Contract } from '../core/contracts/contract.js';
 import { EncodedPayload, UNDEFINED_PAYLOAD, encodePayload } from './payload-encoder.js';
 import { TrunklineError } from '../core/errors/error.js';
-import { checkRequest } from '../core/errors/error-response.js';
+import { checkSentRequest } from '../core/errors/error-response.js';
 import type { SendExchange, SendNext } from '../core/interceptor.js';
 import type { BusLimits } from '../core/options/limits.js';
 import { errorMessage } from '../core/errors/thrown-value.js';
@@ -41,7 +41,7 @@ export class SendValidator {
 
   #checkSent(contract: Contract, payload: unknown): EncodedPayload | Promise<EncodedPayload> {
     if ('codec' in contract) return this.check(contract.codec, contract.name, payload);
-    return checkRequest(() => this.check(contract.request, contract.name, payload));
+    return checkSentRequest(() => this.check(contract.request, contract.name, payload));
   }
 
   /** The payload, encoded and valid. Throws or rejects with `INVALID_PAYLOAD`, `ENCODE_FAILED` or `TIMED_OUT`. */

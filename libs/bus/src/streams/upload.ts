@@ -6,7 +6,7 @@ import type { UploadCall } from '../core/contracts/contract.js';
 import { decodePayload } from '../core/contracts/decoding.js';
 import type { Delivery, OutgoingMessage } from '../core/engine.js';
 import { TrunklineError, abortedError } from '../core/errors/error.js';
-import { checkRequest } from '../core/errors/error-response.js';
+import { checkSentRequest } from '../core/errors/error-response.js';
 import { type ReplyAddress, HEADER, headerNumber, parseReplyTo } from '../core/messages/headers.js';
 import { type Items, closeIterator, iteratorOf } from '../core/iterators.js';
 import type { Identified } from '../core/messages/message-ids.js';
@@ -158,7 +158,7 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
         this.#send(FRAME.end, EMPTY_BYTES, this.#headers());
         return false;
       }
-      const checking = checkRequest(() => this.deps.validator?.check(call.part, call.name, next.value));
+      const checking = checkSentRequest(() => this.deps.validator?.check(call.part, call.name, next.value));
       const checked = isPromise(checking) ? await this.#unlessFinished(checking) : checking;
       if (checking !== undefined && checked === undefined) return false;
       const headers = this.#headers();

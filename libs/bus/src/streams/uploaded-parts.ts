@@ -3,7 +3,7 @@ import type { UploadCall } from '../core/contracts/contract.js';
 import { type DecoderSettings, decodePayload } from '../core/contracts/decoding.js';
 import type { Delivery } from '../core/engine.js';
 import { RemoteError, TrunklineError } from '../core/errors/error.js';
-import { checkRequest } from '../core/errors/error-response.js';
+import { checkRequest, markInvalidPart } from '../core/errors/error-response.js';
 import { CreditWindow } from './credit-window.js';
 import { frameSequence } from './stream-frames.js';
 
@@ -66,7 +66,9 @@ export class UploadedParts<Part> implements AsyncIterableIterator<Part> {
     if (frame.kind !== 'item') {
       const from = `the caller of ${this.call.name}`;
       return this.#end(
-        frame.kind === 'end' ? undefined : new RemoteError(from, remoteFailure(delivery), 'failed with'),
+        frame.kind === 'end'
+          ? undefined
+          : markInvalidPart(new RemoteError(from, remoteFailure(delivery), 'failed with')),
       );
     }
     this.#frames.push(delivery);

@@ -4,30 +4,51 @@ import { CallFailed, RemoteError, TrunklineError } from './error.js';
 /** A registered symbol, because the error may come from another copy of the library. */
 const INVALID_REQUEST = Symbol.for('trunkline.invalidRequest');
 
-/**
- * Runs `check`, which decodes or validates a request or a part of an upload. Its `INVALID_PAYLOAD` gets the status 400,
- * unlike that of a reply, or of an event that the responder publishes.
- */
+/** Runs `check`, which decodes a received request or a part of an upload. Its `INVALID_PAYLOAD` gets the status 400. */
 export function checkRequest<T>(check: () => T | Promise<T>): T | Promise<T> {
+  return marking('received', check);
+}
+
+/** Runs `check`, which validates a request or a part of an upload before it is sent. */
+export function checkSentRequest<T>(check: () => T | Promise<T>): T | Promise<T> {
+  return marking('sent', check);
+}
+
+/** Gives the status 400 to the error of an upload's caller, if it reports an invalid part. */
+export function markInvalidPart(error: RemoteError): RemoteError {
+  if (error.remoteCode === 'INVALID_PAYLOAD') Reflect.defineProperty(error, INVALID_REQUEST, { value: 'received' });
+  return error;
+}
+
+function marking<T>(direction: 'received' | 'sent', check: () => T | Promise<T>): T | Promise<T> {
+  const fail = (reason: unknown): never => {
+    if (reason instanceof TrunklineError && reason.code === 'INVALID_PAYLOAD')
+      Reflect.defineProperty(reason, INVALID_REQUEST, { value: direction });
+    throw reason;
+  };
   try {
     const result = check();
-    return isPromise(result) ? result.catch(failRequest) : result;
+    return isPromise(result) ? result.catch(fail) : result;
   } catch (reason) {
-    return failRequest(reason);
+    return fail(reason);
   }
 }
 
-function failRequest(reason: unknown): never {
-  if (reason instanceof TrunklineError && reason.code === 'INVALID_PAYLOAD')
-    Reflect.defineProperty(reason, INVALID_REQUEST, { value: true });
-  throw reason;
+/** Whether a call failed because this process sent an invalid request, rather than on an invalid reply. */
+export function isInvalidRequest(error: TrunklineError): boolean {
+  if (!(error instanceof RemoteError)) return Reflect.get(error, INVALID_REQUEST) === 'sent';
+  const { code, status, body } = error.remote;
+  return code === 'INVALID_PAYLOAD' && status === 400 && body === undefined;
 }
 
-/** The HTTP status and body that an error of a call has, if any. */
+/**
+ * The HTTP status and body with which a responder reports an error, if any. An invalid request that the responder itself
+ * has sent has none, because that is not its caller's mistake.
+ */
 export function errorResponseOf(reason: unknown): CallFailed['response'] {
-  if (reason instanceof RemoteError) return reason.remote;
-  if (reason instanceof CallFailed) return reason.response;
-  return reason instanceof TrunklineError && INVALID_REQUEST in reason ? { status: 400 } : undefined;
+  if (reason instanceof TrunklineError && Reflect.get(reason, INVALID_REQUEST) === 'received') return { status: 400 };
+  if (reason instanceof RemoteError) return isInvalidRequest(reason) ? undefined : reason.remote;
+  return reason instanceof CallFailed ? reason.response : undefined;
 }
 
 export function isErrorStatus(status: number | undefined): status is number {
