@@ -51,6 +51,8 @@ export class OutboxRelay {
   #isAborted = false;
   #abortBatch: ((error: Error) => void) | undefined;
   #databaseError: string | undefined;
+  /** The oldest row of a batch that has not committed. Its error lasts while that row waits, whoever has the lock. */
+  #uncommittedFrom: number | undefined;
 
   constructor(
     private readonly deps: RelayDependencies,
@@ -111,7 +113,7 @@ export class OutboxRelay {
         const hasMore = this.#canSend() && (await this.#relayBatch());
         this.#oldest.batchSucceeded();
         this.#backoff.reset();
-        this.#databaseError = undefined;
+        if (this.#uncommittedFrom === undefined) this.#databaseError = undefined;
         this.#reportHealth();
         const pollMs = this.#held.names.length === 0 ? this.deps.pollMs : Math.min(this.deps.pollMs, HELD_POLL_MAX_MS);
         // The rows of other instances must not keep a relay busy while its process shuts down.
@@ -180,12 +182,17 @@ export class OutboxRelay {
       }
       await this.#onPoll(sql, poll, foreign);
       ({ isLocked } = poll);
+      if (poll.oldest !== this.#uncommittedFrom) this.#uncommittedFrom = undefined;
       if (!isLocked) return false;
+      this.#uncommittedFrom = poll.oldest;
       if (this.#sent.isEmpty) return await this.#sendBatch(sql, poll, foreign);
       await this.#sent.removeAgain(sql);
       return true;
     });
-    if (isLocked) this.#sent.clear();
+    if (isLocked) {
+      this.#sent.clear();
+      this.#uncommittedFrom = undefined;
+    }
     return hasMore;
   }
 

@@ -19,18 +19,22 @@ describeUnless(whyLeftOut('postgresql'), 'a relay that cannot delete its rows', 
     await db.pool.query(`DROP ROLE IF EXISTS relay; CREATE ROLE relay LOGIN; GRANT USAGE ON SCHEMA public TO relay;
       GRANT SELECT, UPDATE, DELETE ON trunkline_outbox TO relay`);
     const pool = new pg.Pool({ connectionString: db.server.url.replace('postgres@', 'relay@') });
-    let failures = 0;
+    let [commits, failures] = [0, 0];
     const transaction: Transaction = (run) =>
-      pgTransactions(pool)(run).catch((reason: unknown) => {
-        failures++;
-        throw reason;
-      });
+      pgTransactions(pool)(run).then(
+        (result) => (commits++, result),
+        (reason: unknown) => {
+          failures++;
+          throw reason;
+        },
+      );
     const bus = await db.startBus({ outbox: undefined as never });
     await bus.publish(Events, 'first');
     const outbox = new PostgresOutbox({ bus, transaction, pollMs: 10 });
     db.open.push({ close: () => pool.end() }, outbox);
     const failed = (count: number) => until(`${count} failures`, () => failures >= count, WAIT_MS);
-    return { bus, outbox, failed };
+    const committed = (count: number) => until(`${count} commits`, () => commits >= count, WAIT_MS);
+    return { bus, outbox, failed, committed };
   }
 
   async function sent(bus: Bus) {
@@ -75,6 +79,19 @@ describeUnless(whyLeftOut('postgresql'), 'a relay that cannot delete its rows', 
     await db.pool.query(end);
     await db.relayed();
     expect(await sent(bus)).toEqual(['a', 'b', 'c']);
+    await until('health is up', () => bus.health().status === 'up');
+  });
+
+  it('stays down while another instance has the lock, until that one has deleted them', async () => {
+    const { bus, outbox, failed, committed } = await setUp();
+    await db.pool.query('REVOKE DELETE ON trunkline_outbox FROM relay');
+    for (const payload of ['a', 'b']) await outbox.publish(db.pool, Events, payload);
+    outbox.start();
+    await failed(1);
+    await db.holdRelayLock();
+    await committed(2);
+    expect(bus.health()).toMatchObject({ status: 'down', reason: expect.stringContaining('permission denied') });
+    await db.pool.query('DELETE FROM trunkline_outbox WHERE position = 1');
     await until('health is up', () => bus.health().status === 'up');
   });
 
