@@ -247,7 +247,7 @@ export class OutboxRelay {
     if (isEmpty) {
       this.#stranded.clear();
       for (const channel of this.#held.names) this.#held.release(channel);
-    } else await this.#stranded.check(sql, foreign);
+    } else await this.#stranded.check(sql, foreign, this.#oldest.ageMs);
   }
 
   async #withoutPlaceholders(sql: Sql, rows: readonly OutboxRow[]): Promise<readonly OutboxRow[]> {

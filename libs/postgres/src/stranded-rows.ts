@@ -4,6 +4,8 @@ import type { Sql } from './sql.js';
 
 /** A row of another bus is reported once it is this old, because that bus may have no relay. */
 const STRANDED_MS = 60_000;
+/** A row's time is the start of its transaction, so that of a long one is already old when its relay can first see it. */
+const SEEN_MS = 2_000;
 const CHECK_MS = 5_000;
 
 /** Reports the rows of other servers that no relay sends. */
@@ -21,8 +23,10 @@ export class StrandedRows {
     this.#error = undefined;
   }
 
-  async check(sql: Sql, foreign: readonly string[]): Promise<void> {
+  /** `seenMs` is how long the relay has seen the same row as the oldest. */
+  async check(sql: Sql, foreign: readonly string[], seenMs: number): Promise<void> {
     const { clock, table, logger } = this.deps;
+    if (seenMs < SEEN_MS) return this.clear();
     if (foreign.length === 0 || clock.monotonicMs() - this.#checkedAtMs < CHECK_MS) return;
     const channel = await table.strandedChannel(sql, foreign, STRANDED_MS);
     this.#checkedAtMs = clock.monotonicMs();

@@ -92,6 +92,15 @@ describeUnless(whyLeftOut('postgresql'), 'an outbox table that engines in severa
     expect((await relay(embedded({ dataDir }))).seen).toEqual(['b', 'own']);
   });
 
+  it('does not report a row that a long transaction has just committed', async () => {
+    await leaveRow(embedded({ dataDir: newDirectory() }), 'a', { starts: false });
+    await db.pool.query(`UPDATE trunkline_outbox SET written_at = now() - interval '2 minutes'`);
+    const bus = await db.startBus();
+    await db.commit(() => bus.publish(Events, 'own'));
+    await until('its own row is sent', async () => (await db.count()) === 1, WAIT_MS);
+    expect({ status: bus.health().status, logged: db.logged }).toEqual({ status: 'up', logged: [] });
+  });
+
   it('reports the rows of a deleted directory, with a statement that adopts them', async () => {
     const dataDir = newDirectory();
     await leaveRow(embedded({ dataDir }), 'a');
