@@ -11,6 +11,8 @@ type Tracker = Pick<TransactionTracker<unknown>, 'trackWhile' | 'current' | 'out
 class TrackedOutbox extends AmbientOutbox {
   readonly #tracker: Tracker;
   readonly #options: PostgresOutboxOptions;
+  /** By the outcome of their transaction, the last of the late writes. They run one at a time, to keep their order. */
+  readonly #lateWrites = new WeakMap<Promise<boolean>, Promise<void>>();
   #isClosed = false;
 
   constructor(tracker: Tracker, bus: Bus, options: PostgresOutboxOptions, tables: readonly RequiredTable[]) {
@@ -26,9 +28,13 @@ class TrackedOutbox extends AmbientOutbox {
     const outcome = this.#tracker.outcome();
     if (outcome === undefined) return super.current();
     return {
-      write: async (scope, build) => {
-        if (!(await outcome)) throw alreadyFailed(scope.contract.name);
-        await this.#options.transaction(() => super.current()!.write(scope, build));
+      write: (scope, build) => {
+        const writing = Promise.allSettled([this.#lateWrites.get(outcome)]).then(async () => {
+          if (!(await outcome)) throw alreadyFailed(scope.contract.name);
+          await this.#options.transaction(() => super.current()!.write(scope, build));
+        });
+        this.#lateWrites.set(outcome, writing);
+        return writing;
       },
       hasWritten: () => Promise.resolve(false),
     };

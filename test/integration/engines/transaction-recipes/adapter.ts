@@ -213,6 +213,21 @@ function testFailures<Tx>(shop: Shop<Tx>, database: Database): void {
     });
   });
 
+  it('keeps the order of the sends that begin during the COMMIT', async () => {
+    const { transaction, query } = shop.library;
+    await database.query(`CREATE FUNCTION delay() RETURNS trigger LANGUAGE plpgsql
+        AS 'BEGIN PERFORM pg_sleep(0.2); RETURN NEW; END';
+      CREATE CONSTRAINT TRIGGER delay AFTER INSERT ON entries INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION delay()`);
+    const texts = Array.from({ length: 30 }, (_, index) => String(index));
+    let sending: Promise<unknown> | undefined;
+    await transaction(async (tx) => {
+      await query(tx, `INSERT INTO entries (text) VALUES ('a')`);
+      sending = new Promise(setImmediate).then(() => Promise.all(texts.map(note)));
+    });
+    await sending;
+    expect(await delivered()).toEqual(texts);
+  });
+
   it('allows { outbox: false }, a lookup and a new transaction after a failure', async () => {
     const { bus, library } = shop;
     const { id } = await library.transaction(() => bus.enqueue(Echo, 'a'));
