@@ -1,4 +1,5 @@
 import { callOverloadSuite } from './call-overload.mjs';
+import { callThroughputSuite } from './call-throughput.mjs';
 import { callsSuite, transportSuite } from './calls.mjs';
 import { clusterBackupSuite } from './cluster-backup.mjs';
 import { clusterBootSuite } from './cluster-boot.mjs';
@@ -24,6 +25,7 @@ import { meteredRedisSuite } from './metered-redis.mjs';
 import { networkSuite } from './network.mjs';
 import { ormAdaptersSuite, outboxSuite } from './outbox.mjs';
 import { jobLatencySuite } from './job-latency.mjs';
+import { recoveryCostSuite } from './recovery-cost.mjs';
 import { redisCommandsSuite } from './redis-commands.mjs';
 import { redisInstructionsSuite } from './redis-instructions.mjs';
 import { releaseSuite } from './release.mjs';
@@ -89,6 +91,7 @@ export const DOCUMENTED = {
 export const suites = {
   calls: callsSuite,
   transport: transportSuite,
+  'call-throughput': callThroughputSuite,
   'call-overload': callOverloadSuite,
   'idle-fleet': idleFleetSuite,
   'idle-workers': redisCommandsSuite,
@@ -102,6 +105,7 @@ export const suites = {
   release: releaseSuite,
   'cloud-disk': cloudDiskSuite,
   'local-disk': localDiskSuite,
+  'recovery-cost': recoveryCostSuite,
   'job-latency': jobLatencySuite,
   'timed-jobs': timedJobsSuite,
   'empty-jobs': emptyJobsSuite,

@@ -18,7 +18,15 @@ export interface Survival {
 
 /** Debian installs fusepy into its own Python, which may not be the first one on the PATH. */
 const PYTHON = '/usr/bin/python3';
-const SIZE_BYTES = 512 * 1024 * 1024;
+/** Only the parts that are written take memory. */
+const SIZE_BYTES = 2 * 1024 ** 3;
+export const SURVIVALS: readonly Survival[] = [
+  { pieceBytes: 512, percent: 50 },
+  { pieceBytes: 512, percent: 90 },
+  { pieceBytes: 4_096, percent: 50 },
+  { pieceBytes: 4_096, percent: 0 },
+  { pieceBytes: 4_096, percent: 100 },
+];
 const FORMAT_OPTIONS = {
   ext4: ['-q', '-F', '-b', '4096', '-E', 'nodiscard,assume_storage_prezeroed=1'],
   xfs: ['-q', '-f', '-K'],
@@ -35,6 +43,7 @@ export class MockVolume {
   readonly #disk: ChildProcessByStdio<Writable, Readable, null>;
   readonly #exited: Promise<unknown>;
   #isMounted = false;
+  #minPieceBytes = 0;
 
   /** Call `format` next, and `remove` in any case. */
   constructor(seed: number) {
@@ -46,6 +55,8 @@ export class MockVolume {
   }
 
   async format(type: FileSystem): Promise<void> {
+    // XFS can fail to replay its own journal onto a block that is torn, and then does not mount.
+    if (type === 'xfs') this.#minPieceBytes = 4_096;
     await until('the mock disk is mounted', () => existsSync(this.#image));
     await run(`mkfs.${type}`, [...FORMAT_OPTIONS[type], this.#image]);
     await this.#mount();
@@ -61,7 +72,7 @@ export class MockVolume {
     await this.#command('release');
     await exits;
     await this.#unmount();
-    await this.#command(`restore ${pieceBytes} ${percent}`);
+    await this.#command(`restore ${Math.max(pieceBytes, this.#minPieceBytes)} ${percent}`);
     await this.#mount();
   }
 

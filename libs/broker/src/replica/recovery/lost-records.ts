@@ -1,5 +1,5 @@
-import type { Clock, Logger, Offset, Timer, Uuid } from '@trunkline/kernel';
-import type { LogConfig, LogIdentity } from '@trunkline/log';
+import { type Clock, type Epoch, type Logger, type Offset, offset, type Timer, type Uuid } from '@trunkline/kernel';
+import type { Log, LogConfig, LogIdentity } from '@trunkline/log';
 import { abridged, counted } from '../../core/partition-names.js';
 import type { MissingDirectory } from '../../directories/partition-check.js';
 
@@ -12,8 +12,12 @@ export interface LostRecordsOptions {
   readonly knownWatermark: (identity: LogIdentity) => Offset | undefined;
   /** The end of the log when the previous run shut down cleanly. */
   readonly knownEnd: (identity: LogIdentity) => Offset | undefined;
+  /** The leader epoch of the record before `knownEnd`. */
+  readonly knownLastEpoch: (identity: LogIdentity) => number | undefined;
   /** Whether a topic that syncs now may have skipped syncs in the previous run. */
   readonly wasUnsynced: (topicId: Uuid) => boolean;
+  /** Requests a new leader epoch. Only a single node needs it, because it keeps its epochs through a clean stop. */
+  readonly requestEpoch?: ((identity: LogIdentity) => void) | undefined;
 }
 
 interface Gap {
@@ -33,14 +37,22 @@ export class LostRecords {
   readonly #checked = new Set<string>();
   readonly #withoutDirectory = new Set<string>();
   #gaps: Gap[] = [];
+  readonly #diverged: LogIdentity[] = [];
   #isStarting = true;
+  /** Whether the start has found neither a crash nor a loss. */
+  #wasStartClean = false;
   #timer: Timer | undefined;
 
   constructor(private readonly options: LostRecordsOptions) {}
 
-  /** Checks a log that the previous run left, before anything is appended to it. */
-  check(identity: LogIdentity, endOffset: Offset, { flush }: LogConfig): void {
-    const { knownWatermark, knownEnd, wasShutDownCleanly, wasUnsynced, clock } = this.options;
+  /**
+   * Checks a log that the previous run left, before anything is appended to it. Throws if the log must not be served
+   * until its next leader epoch, without which consumers could not locate the loss.
+   */
+  check(identity: LogIdentity, log: Log, { flush }: LogConfig): void {
+    const { endOffset } = log;
+    if (this.#isStarting && this.#hasDiverged(identity, log)) this.#diverged.push(identity);
+    const { knownWatermark, knownEnd, wasShutDownCleanly, wasUnsynced, requestEpoch, clock } = this.options;
     const committedEnd = knownWatermark(identity) ?? 0;
     const expectedEnd = Math.max(committedEnd, knownEnd(identity) ?? 0);
     const key = `${identity.topicId} ${identity.partition}`;
@@ -49,6 +61,9 @@ export class LostRecords {
     const isAllowed = !wasShutDownCleanly && (flush !== 'group-commit' || wasUnsynced(identity.topicId));
     this.#gaps.push({ identity, endOffset, expectedEnd, committedEnd, isAllowed });
     if (!this.#isStarting) this.#timer ??= clock.after(LATE_REPORT_MS, () => this.#logGaps());
+    if (!this.#wasStartClean || requestEpoch === undefined) return;
+    requestEpoch(identity);
+    throw new Error('it has lost records, and is served again in its next leader epoch');
   }
 
   /** Logs what the start has found, and returns the replicas that may have lost records which they had synced. */
@@ -71,11 +86,26 @@ export class LostRecords {
           'an empty log is created for each, and any records that only this node had are missing',
       );
     }
-    return [...lost, ...this.#logGaps().flatMap(({ identity, isAllowed }) => (isAllowed ? [] : [identity]))];
+    for (const identity of this.#diverged)
+      logger.warn(`the last records of ${nameOf(identity)} are missing from its log, which has other ones instead`);
+    const all = [
+      ...lost,
+      ...this.#diverged,
+      ...this.#logGaps().flatMap(({ identity, isAllowed }) => (isAllowed ? [] : [identity])),
+    ];
+    this.#wasStartClean = wasShutDownCleanly && all.length === 0;
+    return all;
   }
 
   close(): void {
     this.#logGaps();
+  }
+
+  /** An old copy can be long enough, if it has a tail that its replica had since truncated. */
+  #hasDiverged(identity: LogIdentity, log: Log): boolean {
+    const [end, expected] = [this.options.knownEnd(identity), this.options.knownLastEpoch(identity)];
+    if (end === undefined || expected === undefined || log.endOffset < end) return false;
+    return (epochBefore(log, end) ?? expected) !== expected;
   }
 
   #logGaps(): readonly Gap[] {
@@ -101,6 +131,11 @@ export class LostRecords {
     }
     return gaps;
   }
+}
+
+/** The leader epoch of the record before `end`, unless that has been deleted. */
+export function epochBefore(log: Log, end: Offset): Epoch | undefined {
+  return end > log.startOffset ? log.epochForOffset(offset(end - 1)) : undefined;
 }
 
 function nameOf({ topic, partition }: LogIdentity): string {

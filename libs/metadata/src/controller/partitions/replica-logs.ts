@@ -37,9 +37,10 @@ export type ReplicaLogs = (topicId: Uuid, index: number) => readonly ReplicaLog[
 
 type Extent = Pick<ReplicaLog, 'startOffset' | 'endOffset' | 'epochs'>;
 
+const lastEpoch = ({ epochs }: Extent): number => epochs[0]?.epoch ?? -1;
+
 /** Orders logs by their latest epoch and then their length, best first (KIP-966). */
 export function bestFirst(logs: readonly ReplicaLog[]): readonly ReplicaLog[] {
-  const lastEpoch = ({ epochs }: ReplicaLog): number => epochs[0]?.epoch ?? -1;
   return logs.toSorted((a, b) => lastEpoch(b) - lastEpoch(a) || b.endOffset - a.endOffset);
 }
 
@@ -47,12 +48,11 @@ export function bestFirst(logs: readonly ReplicaLog[]): readonly ReplicaLog[] {
  * Returns the log that is most likely to have every committed record, and of equal logs the first.
  *
  * The latest epoch alone can mislead, because a leader commits the records of earlier epochs without writing one of
- * its own. So a log must first continue that of the last leader, and have what any replica knows to be committed.
- * Where replicas contradict each other about that, the one that comes first in `logs` is believed.
+ * its own. So a log must first contain the `expected` ranges. Where they contradict each other, the first one counts.
  */
-export function bestLog(logs: readonly ReplicaLog[], lastLeader: ReplicaLog | undefined): ReplicaLog | undefined {
+export function bestLog(logs: readonly ReplicaLog[], expected: readonly Extent[]): ReplicaLog | undefined {
   let candidates = bestFirst(logs);
-  for (const required of [...(lastLeader === undefined ? [] : [lastLeader]), ...logs.map(committedPart)]) {
+  for (const required of expected) {
     const remaining = candidates.filter((log) => mayContain(log, required));
     if (remaining.length > 0) candidates = remaining;
   }
@@ -78,10 +78,21 @@ export function contains(log: Extent, other: Extent): boolean {
 /** Like {@link contains}, but also true if `other` ends before the epochs that `log` describes. */
 function mayContain(log: Extent, other: Extent): boolean {
   const oldest = log.epochs[DESCRIBED_EPOCHS_MAX - 1];
-  return contains(log, other) || (oldest !== undefined && (other.epochs[0]?.epoch ?? -1) < oldest.epoch);
+  return contains(log, other) || (oldest !== undefined && lastEpoch(other) < oldest.epoch);
 }
 
-function committedPart({ startOffset, highWatermark = 0, epochs }: ReplicaLog): Extent {
+/**
+ * Whether a log may have been restored with a tail that its replica had since truncated: another log has diverged from it
+ * in a later epoch. If a second replica has the same tail, the diverged log must also know of later commits.
+ */
+export function mayBeOldCopy(log: ReplicaLog, all: readonly ReplicaLog[]): boolean {
+  const isConfirmed = all.some((other) => other !== log && mayContain(other, log));
+  const diverged = all.filter((other) => lastEpoch(other) > lastEpoch(log) && !mayContain(other, log));
+  return diverged.some(({ highWatermark = 0 }) => !isConfirmed || highWatermark > (log.highWatermark ?? 0));
+}
+
+/** The part of a log that its replica knows to be committed. */
+export function committedPart({ startOffset, highWatermark = 0, epochs }: ReplicaLog): Extent {
   // Only committed records are deleted, and their offsets must not be used again.
   if (highWatermark <= startOffset) return { startOffset, endOffset: startOffset, epochs: [] };
   const last = epochs.findLast(({ endOffset }) => endOffset >= highWatermark);
