@@ -56,10 +56,11 @@ export class OutboxServers {
     return this.bus.prepared.capabilities.combination && ROLES;
   }
 
-  /** The label of a new row. Undefined if the engine has no address; any relay sends such a row. */
+  /** The label of a new row. Undefined if an engine that is not in memory has no address; any relay sends such a row. */
   rowLabel(role: EngineRole): string | undefined {
-    const label = this.#labelOf(role);
-    return label && `${label}/${this.#storesOf(serverOf(this.bus, role))[0]}`;
+    const [store] = this.#storesOf(serverOf(this.bus, role));
+    const label = this.#labelOf(role) ?? (store === IN_MEMORY ? `other:${this.#hash(IN_MEMORY)}` : undefined);
+    return label && `${label}/${store}`;
   }
 
   /** Regular expressions for the start of the labels whose rows this bus must not send. */

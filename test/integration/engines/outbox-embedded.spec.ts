@@ -47,8 +47,8 @@ describeUnless(whyLeftOut('postgresql'), 'an outbox table that engines in severa
 
   it.each([
     ['a data directory', () => embedded({ dataDir: newDirectory() }), []],
-    ['a broker in memory', () => embedded({ memory: true }), ['broker in memory']],
-    ['the memory engine', () => memory(), ['broker in memory']],
+    ['a broker in memory', () => embedded({ memory: true }), ['memory engine', 'broker in memory']],
+    ['the memory engine', () => memory(), ['memory engine', 'broker in memory']],
   ])('%s leaves the rows of other servers', async (_, engine, expected) => {
     await leaveRow(kafka({ brokers: ['127.0.0.1:2'] }), 'earlier release', { starts: false });
     await db.pool.query(`UPDATE trunkline_outbox SET headers = regexp_replace(headers, '(to:kafka:\\w+)/\\w+', '\\1')`);
@@ -58,7 +58,7 @@ describeUnless(whyLeftOut('postgresql'), 'an outbox table that engines in severa
     await leaveRow(embedded({ dataDir: newDirectory() }), 'directory');
     await leaveRow(embedded({ dataDir: newDirectory() }), 'directory before its start', { starts: false });
     await leaveRow(embedded({ memory: true }), 'broker in memory');
-    expect((await relay(engine())).seen).toEqual(['earlier release', 'memory engine', ...expected, 'own']);
+    expect((await relay(engine())).seen).toEqual(['earlier release', ...expected, 'own']);
   });
 
   it.each([

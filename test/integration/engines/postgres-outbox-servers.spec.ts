@@ -266,7 +266,9 @@ describeUnless(whyLeftOut('postgresql') ?? whyLeftOut('redis-server'), 'an outbo
     it('keeps the order of rows from before the move, also of those that do not say that they are jobs', async () => {
       const { topics, engine, shop } = await setUp();
       await leaveRows(memory(), [0, 1]);
+      // The first releases wrote neither that header nor a label.
       await pool.query(`UPDATE trunkline_outbox SET headers = replace(headers, 'tl-queue', 'other')`);
+      await pool.query(`UPDATE trunkline_outbox SET headers = regexp_replace(headers, ',"to:[^"]*"', '')`);
       await leaveRows(topics(), [2, 3]);
       await shop.write([4, 5]);
       (await start(engine(), 'relay')).outbox.start();
