@@ -201,6 +201,35 @@ describeUnless(whyLeftOut('redis-server'), 'a link to the routers on Redis', () 
     expect(many.replies).toBeLessThanOrEqual(128);
   });
 
+  it.each(['requests', 'replies'])(
+    'does not let Redis disconnect a blocked process that gets large %s of many calls',
+    async (large) => {
+      const server = await fixture.server('--client-output-buffer-limit', 'pubsub 5mb 0 0');
+      const [responder, caller] = [await connect('r', { url: server.url }, 1), await connect('c', { url: server.url })];
+      const calls = numbered('call', 12);
+      for (const name of calls) for (const { link } of [responder, caller]) link.open(name);
+      await until('all calls are up', () => responder.events.length + caller.events.length === 2 * (calls.length + 1));
+      for (const name of calls) responder.link.send({ ...attach(64), call: name });
+      const attachedCalls = () => new Set(responder.ofKind('attached').map((frame) => frame.call));
+      await until('it has attached', () => attachedCalls().size > calls.length);
+      // It gets what both processes get, and reads none of it.
+      const blocked = new Redis(server.url, { retryStrategy: () => null });
+      fixture.defer(() => blocked.disconnect());
+      await blocked.psubscribe(`${new Keys('tl').router('*').channel}*`);
+      blocked.stream.pause();
+      const bodyOf = (kind: string) => new Uint8Array(kind === large ? 30_000 : 0);
+      const request = { kind: 'request', key: null, remainingMs: 60_000, parent: '', isResent: false } as const;
+      for (const name of calls)
+        for (const id of numbered(name, 64)) caller.link.send({ ...request, call: name, id, body: bodyOf('requests') });
+      await until('all requests arrive', () => responder.delivered().length === 64 * calls.length, 30_000);
+      for (const { call: name, id } of responder.ofKind('deliver'))
+        responder.link.send({ kind: 'reply', call: name, id, body: bodyOf('replies') });
+      await until('all replies arrive', () => caller.ofKind('reply').length === 64 * calls.length, 30_000);
+      expect(Number(server.cli('pubsub', 'numpat'))).toBe(1);
+    },
+    90_000,
+  );
+
   it('uses free slots but queues nothing while Redis is full', async () => {
     const server = await fixture.server();
     const [responder, caller] = [await connect('r', { url: server.url }, 1), await connect('c', { url: server.url })];

@@ -31,6 +31,7 @@ export const REDIS_CALLS = [
     ['waits for a frozen responder', 'lib/liveness', 'now - responder.pinged_at < silence_max', 'true'],
     ['publishes large messages', 'lib/outbox', '#message > limits.INLINE_BYTES_MAX', 'false'],
     ['floods a responder', 'lib/shortcut_requests', 'best.held > held_max', 'false'],
+    ['floods a responder of many calls', 'lib/shortcut_requests', 'and not has_capacity', 'and false'],
     ['floods a caller', 'lib/shortcut_replies', 'not request.has_capacity', 'false'],
     ['queues on a full Redis', 'lib/queue', ' or storage.is_full()', ''],
   ]),

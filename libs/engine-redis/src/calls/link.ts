@@ -76,7 +76,8 @@ export class RedisCallLink implements CallLink {
       const server = await servers.find(route.call);
       if (this.#isClosed) return;
       if (server === undefined) return this.#unrouted(route);
-      const options = { call: route.call, process: this.id, name: randomBytes(12).toString('base64url') };
+      const name = randomBytes(12).toString('base64url');
+      const options = { call: route.call, process: this.id, name, countUnanswered: this.#countUnanswered };
       const session: Session = new Session(servers.context, server, options, {
         receive: (frame) => {
           if (!this.#isClosed) this.listener.receive(frame);
@@ -95,6 +96,12 @@ export class RedisCallLink implements CallLink {
       this.#down(route, asTrunklineError(reason, this.settings.where));
     }
   }
+
+  readonly #countUnanswered = (): number => {
+    let count = 0;
+    for (const { session } of this.#routes.values()) count += session?.unanswered ?? 0;
+    return count;
+  };
 
   #up(route: Route): void {
     if (this.#isClosed) return;

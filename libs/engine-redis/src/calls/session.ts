@@ -30,6 +30,8 @@ export interface SessionOptions {
   readonly process: string;
   /** Unique among all sessions, past and present. */
   readonly name: string;
+  /** Counts the unanswered requests of all calls, whose replies share the process's connection. */
+  readonly countUnanswered: () => number;
 }
 
 export interface SessionListener {
@@ -66,6 +68,10 @@ export class Session {
     this.#ticker = new Ticker(context.settings.clock, () => {
       if (this.#scriptsInFlight === 0) this.#scheduleFlush();
     });
+  }
+
+  get unanswered(): number {
+    return this.#isOpen ? this.#ticker.unanswered : 0;
   }
 
   /** Calls `opened` before the listener gets anything. Rejects with a `TrunklineError`. */
@@ -156,7 +162,7 @@ export class Session {
       this.#router.publish(caller, message).catch((reason: unknown) => (publishFailure = asError(reason)));
     }
     const batch = batchOf(direct?.notices ?? frames, this.options.process);
-    const hasCapacity = this.#ticker.unanswered <= UNREAD_FRAMES_MAX;
+    const hasCapacity = this.options.countUnanswered() <= UNREAD_FRAMES_MAX;
     this.#scriptsInFlight += 1;
     this.#lastScript = this.#router.route(this.context.settings.leaseMs, hasCapacity, batch).then(
       (result) => {

@@ -5,10 +5,13 @@ local limits = require('limits')
 -- Returns the session that gets each request. Returns nil, and writes nothing, unless each is new and finds a free slot.
 local function start(router, batch)
   local count, fields, stored = batch.count, batch.fields, batch.stored
+  local has_capacity = input.values[input.first + 1] == 1
+  -- A responder's limit holds for one call. The sender's holds for all of its calls together.
+  if batch.is_large and not has_capacity then return nil end
   local held_max = batch.is_large and limits.UNREAD_FRAMES_MAX or math.huge
   local values, pack, now, all = input.values, cmsgpack.pack, router.now, router.responders
   local rotation, sequence = router.rotation, router.sequence
-  local request = { caller = input.session, state = 'running', has_capacity = values[input.first + 1] == 1 or nil }
+  local request = { caller = input.session, state = 'running', has_capacity = has_capacity or nil }
   local receivers, writes, slot_fields, slot_prefixes, were_idle = {}, {}, {}, {}, true
   for index = 1, count do
     if stored[index] then return nil end

@@ -1,7 +1,7 @@
 -- Applies what time has caused, and then a batch of frames, which may be empty.
 --
 -- Arguments: the ms after which a responder that ignores a ping is silent; 1 if the sender has capacity, which means at
--- most `UNREAD_FRAMES_MAX` unanswered requests; then seven values for each frame:
+-- most `UNREAD_FRAMES_MAX` unanswered requests in all calls; then seven values for each frame:
 --
 --   kind       id  number     flag         text    hash               content
 --   request    id  remaining  is resent    parent  of the key, or ''  its size
