@@ -30,6 +30,8 @@ interface UnroutedMessage {
   readonly index: number;
   /** Messages without a key that share it should share a partition. */
   readonly group: object | undefined;
+  /** Set for the copies of calls. No worker needs them spread, so a write puts those without a key in one partition. */
+  readonly copyTurn: number | undefined;
 }
 
 /** Routes messages to partitions: to the requested one, by key, or round-robin. */
@@ -41,6 +43,7 @@ export class Publisher {
   readonly #rotations = new Map<string, KeylessRotation>();
   /** A blocked event loop must not use up the delivery timeout. */
   readonly #stalls: StallDetector;
+  #copyTurn = randomInt(2 ** 16);
   #bytes = 0;
   #count = 0;
   #isClosed = false;
@@ -64,7 +67,8 @@ export class Publisher {
     // Workers start on a burst while it is being written, so its first senders must not wait for the last message.
     const call = new PublishCall(messages.length, messages.length > MAX_BATCH_MESSAGES ? onStored : undefined);
     const group = messages.length <= MAX_UNSPLIT_MESSAGES ? call : undefined;
-    for (const [index, message] of messages.entries()) this.#route({ message, call, index, group });
+    const copyTurn = messages.every(isCallCopy) ? this.#copyTurn++ : undefined;
+    for (const [index, message] of messages.entries()) this.#route({ message, call, index, group, copyTurn });
     return call.settled;
   }
 
@@ -103,12 +107,13 @@ export class Publisher {
     this.#maybeIdle();
   }
 
-  #send({ message: given, call, index, group }: UnroutedMessage, config: ChannelConfig): void {
+  #send(unrouted: UnroutedMessage, config: ChannelConfig): void {
+    const { message: given, call, index } = unrouted;
     const message = config.isStored ? withDueHeader(given) : given;
     const { deliveryTimeoutMs, requestTimeoutMs } = this.context.settings;
     const fields = fieldsOf(message);
     const bytes = sizeOf(fields);
-    const writer = this.#writerFor(message, config, group);
+    const writer = this.#writerFor(unrouted, config);
     const error = writer === undefined ? this.#noPartition(message, config) : this.#validate(message, bytes);
     if (writer === undefined || error !== undefined) return call.done(index, error);
     this.#bytes += bytes;
@@ -119,18 +124,15 @@ export class Publisher {
       dedupe: message.dedupe,
       onAdmission: message.onAdmission,
       bytes,
-      isCallCopy: message.isBestEffort === true && message.headers.has(HEADER.recorded),
+      isCallCopy: isCallCopy(message),
       lastTryMs: this.#stalls.activeMs() + deliveryTimeoutMs - requestTimeoutMs,
       call,
       index,
     });
   }
 
-  #writerFor(
-    { channel, key, partition, dedupe }: OutgoingMessage,
-    config: ChannelConfig,
-    group: object | undefined,
-  ): PartitionWriter | undefined {
+  #writerFor({ message, group, copyTurn }: UnroutedMessage, config: ChannelConfig): PartitionWriter | undefined {
+    const { channel, key, partition, dedupe } = message;
     let writers = this.#writers.get(channel);
     if (writers === undefined || writers.length < config.partitions) {
       // Existing instances are kept: they hold the batch numbers by which Redis recognises a resent batch.
@@ -156,11 +158,8 @@ export class Publisher {
     const routingKey = key ?? (dedupe === undefined ? undefined : Buffer.from(dedupe.id));
     if (partition !== undefined) return writers[partition];
     const { length } = writers;
-    return writers[
-      routingKey === undefined
-        ? this.#rotationOf(channel, length).next(length, group)
-        : partitionOfKey(routingKey, length)
-    ];
+    if (routingKey !== undefined) return writers[partitionOfKey(routingKey, length)];
+    return writers[copyTurn === undefined ? this.#rotationOf(channel, length).next(length, group) : copyTurn % length];
   }
 
   /** Telemetry displaces nothing. It frees its own space, which the program that has filled Redis may need. */
@@ -211,6 +210,10 @@ export class Publisher {
   #maybeIdle(): void {
     if (this.#count === 0 && this.#unrouted.size === 0) this.#idle?.();
   }
+}
+
+function isCallCopy({ isBestEffort, headers }: OutgoingMessage): boolean {
+  return isBestEffort === true && headers.has(HEADER.recorded);
 }
 
 /** The job store delays a job by its header. */

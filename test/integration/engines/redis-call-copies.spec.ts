@@ -52,6 +52,18 @@ describeUnless(whyLeftOut('redis-server'), 'the copies of calls on Redis', () =>
     expect({ replies: lengthOf(server, 'shop.inbox'), seen }).toEqual({ replies: requests, seen: new Set([false]) });
   });
 
+  it('share one partition for each write, which then costs one script', async () => {
+    const server = await fixture.server();
+    const engine = await fixture.engine({ url: server.url });
+    await engine.ensure([{ ...INBOX, partitions: 4 }]);
+    const copies = Array.from({ length: 8 }, () => ({ ...COPY, value: utf8('small') }));
+    const lengths = () => [0, 1, 2, 3].map((index) => Number(server.cli('xlen', `tl:{web.inbox/${index}}:log`)));
+    await engine.publish(copies);
+    expect(lengths().toSorted()).toEqual([0, 0, 0, 8]);
+    for (let write = 0; write < 3; write++) await engine.publish(copies);
+    expect(lengths()).toEqual([8, 8, 8, 8]);
+  });
+
   it('leave memory for other writes', async () => {
     const server = await fixture.server('--maxmemory', '16mb');
     const engine = await fixture.engine({ url: server.url });
