@@ -18,6 +18,7 @@ export const REDIS_CALLS = [
     ['admits every request', 'lib/run_times', 'margin(timeout) <= timeout', 'margin(timeout) >= 0'],
     ['does not rotate in its shortcut', 'lib/shortcut_requests', '= rotation, sequence', '= 0, sequence'],
     ['leaks a slot in its shortcut', 'lib/shortcut_replies', 'sender.held - count', 'sender.held - 1'],
+    ["replies to the batch's first caller", 'lib/running_records', '#head + 1) == head', '#head + 1) ~= nil'],
     ['starts a repeated id twice in its shortcut', 'lib/shortcut', ' or is_seen[id]', ''],
     ["publishes another receiver's frames", 'lib/shortcut', 'if has_one_receiver then', 'if true then'],
     ['forgets a reply to an earlier session', 'lib/recovery', 'request.caller ~= caller', 'false'],

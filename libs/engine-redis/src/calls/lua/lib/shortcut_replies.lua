@@ -1,6 +1,7 @@
 -- The part of shortcut.lua that finishes requests. It follows `dispatch.reply` and `recovery.published`.
 local input = require('lib.input')
 local limits = require('limits')
+local records = require('lib.running_records')
 
 -- Returns the session that gets each reply. Returns nil, and writes nothing, unless each has a caller and was started in
 -- one of the sender's own slots.
@@ -13,8 +14,13 @@ local function finish(router, batch, sender)
     removed[index] = slot_prefix .. values[first_frame + (index - 1) * limits.FRAME_VALUES + 1]
   end
   local slots = redis.call('HMGET', KEYS[1], unpack(removed))
+  -- Only the fields of its head are used, so `request` also stands for the following ones with the same head.
+  local request, head
   for index = 1, count do
-    local request = cmsgpack.unpack(stored[index])
+    if not head or not records.has_head(stored[index], head) then
+      request = cmsgpack.unpack(stored[index])
+      head = index < count and records.head_of(request.caller, request.holder, request.has_capacity == true)
+    end
     if request.holder ~= sender.serial or not slots[index] then return nil end
     local _, started_at, lender = cmsgpack.unpack(slots[index])
     if lender or not started_at then return nil end
