@@ -59,7 +59,7 @@ describeUnless(whyLeftOut('redis-server'), 'the copies of calls on Redis', () =>
     const copies = Array.from({ length: 8 }, () => ({ ...COPY, value: utf8('small') }));
     const lengths = () => [0, 1, 2, 3].map((index) => Number(server.cli('xlen', `tl:{web.inbox/${index}}:log`)));
     await engine.publish(copies);
-    expect(lengths().toSorted()).toEqual([0, 0, 0, 8]);
+    expect(lengths().toSorted((a, b) => a - b)).toEqual([0, 0, 0, 8]);
     for (let write = 0; write < 3; write++) await engine.publish(copies);
     expect(lengths()).toEqual([8, 8, 8, 8]);
   });
