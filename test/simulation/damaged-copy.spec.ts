@@ -222,6 +222,7 @@ describe.each(['short', 'missing'] as const)('if one of the two copies of a rece
 it.each([
   ['a crash', 0, 1],
   ['a crash', 6_000, 1],
+  ['a clean stop', 100, 1],
   ['a clean stop', 100, 60],
 ] as const)(
   'a last leader that is restored with a diverged tail does not lead (%s %i ms after the last commit)',
@@ -261,6 +262,7 @@ it.each([
     await untilInSync();
     expect(cluster.nodes.map((node) => batchesAt(node).length)).toEqual(Array(3).fill(committed.length));
     expect(cluster.nodes.map(batchesAt)).toEqual([committed, committed, committed]);
+    expect(warnings()).not.toContain('truncating the committed');
   },
   TEST_MS,
 );

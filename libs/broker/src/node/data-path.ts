@@ -132,7 +132,7 @@ export class DataPath {
       isHeld,
       lazyOpenThreshold,
       lostRecords: this.#lostRecords,
-      keepCommitted: (partition, to) => keepCommitted(directories, logger, partition, to),
+      keepCommitted: (partition, to) => keepCommitted(directories, this.#lostRecords, logger, partition, to),
       maySkipSync: (topicId) => this.unsyncedTopics?.maySkipSync(topicId) ?? true,
     });
     const dirs = (): readonly string[] => directories.online.map(({ path }) => path);

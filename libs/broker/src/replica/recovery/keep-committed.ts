@@ -1,13 +1,16 @@
 import { asError, type Logger, type Offset, offset } from '@trunkline/kernel';
 import type { Partition } from '../partition.js';
+import type { LostRecords } from './lost-records.js';
 import type { RecoveryDirectories } from './replica-recovery.js';
 
 /**
  * Copies a follower's records from `to` on before they are truncated, if it knows some of them to be committed and its
- * topic syncs. Only a leader that has lost records causes that. Never rejects, because replication has to continue.
+ * topic syncs. Only a leader that has lost records causes that, or an old copy of this log with an uncommitted tail.
+ * Never rejects, because replication has to continue.
  */
 export async function keepCommitted(
   directories: Pick<RecoveryDirectories, 'logsOf'>,
+  lostRecords: Pick<LostRecords, 'wasDamaged'>,
   logger: Logger,
   { topic, topicId, index, name, log, config, highWatermark, leader }: Partition,
   to: Offset,
@@ -20,8 +23,8 @@ export async function keepCommitted(
     ({ dir, endOffset }) => `offsets ${from} to ${endOffset - 1} are kept in ${dir}`,
     (reason: unknown) => `they could not be kept: ${asError(reason).message}`,
   );
-  logger.error(
-    `truncating the committed offsets ${from} to ${highWatermark - 1} of ${name}, which its leader, node ${leader}, ` +
-      `does not have; ${outcome}`,
-  );
+  const range = `offsets ${from} to ${highWatermark - 1} of ${name}, which its leader, node ${leader}, does not have`;
+  if (lostRecords.wasDamaged(identity))
+    logger.warn(`truncating ${range}; this copy was damaged, so they may never have been committed; ${outcome}`);
+  else logger.error(`truncating the committed ${range}; ${outcome}`);
 }

@@ -34,7 +34,7 @@ const LATE_REPORT_MS = 1_000;
 
 /** Compares the logs with the high watermarks of the previous run, and reports the records that they have lost. */
 export class LostRecords {
-  readonly #checked = new Set<string>();
+  readonly #short = new Set<string>();
   readonly #withoutDirectory = new Set<string>();
   #gaps: Gap[] = [];
   readonly #diverged: LogIdentity[] = [];
@@ -55,9 +55,8 @@ export class LostRecords {
     const { knownWatermark, knownEnd, wasShutDownCleanly, wasUnsynced, requestEpoch, clock } = this.options;
     const committedEnd = knownWatermark(identity) ?? 0;
     const expectedEnd = Math.max(committedEnd, knownEnd(identity) ?? 0);
-    const key = `${identity.topicId} ${identity.partition}`;
-    if (endOffset >= expectedEnd || this.#checked.has(key)) return;
-    this.#checked.add(key);
+    if (endOffset >= expectedEnd || this.#short.has(keyOf(identity))) return;
+    this.#short.add(keyOf(identity));
     const isAllowed = !wasShutDownCleanly && (flush !== 'group-commit' || wasUnsynced(identity.topicId));
     this.#gaps.push({ identity, endOffset, expectedEnd, committedEnd, isAllowed });
     if (!this.#isStarting) this.#timer ??= clock.after(LATE_REPORT_MS, () => this.#logGaps());
@@ -95,6 +94,11 @@ export class LostRecords {
     ];
     this.#wasStartClean = wasShutDownCleanly && all.length === 0;
     return all;
+  }
+
+  /** Whether a log did not match the checkpoint, whose high watermark may then refer to other records. */
+  wasDamaged(identity: LogIdentity): boolean {
+    return this.#short.has(keyOf(identity)) || this.#diverged.some((each) => keyOf(each) === keyOf(identity));
   }
 
   close(): void {
@@ -136,6 +140,10 @@ export class LostRecords {
 /** The leader epoch of the record before `end`, unless that has been deleted. */
 export function epochBefore(log: Log, end: Offset): Epoch | undefined {
   return end > log.startOffset ? log.epochForOffset(offset(end - 1)) : undefined;
+}
+
+function keyOf({ topicId, partition }: LogIdentity): string {
+  return `${topicId} ${partition}`;
 }
 
 function nameOf({ topic, partition }: LogIdentity): string {
