@@ -61,7 +61,10 @@ export const HEADER = {
   frame: 'tl-frame',
   /** Marks the copy of a routed request or reply, which a reader must not act on. For a request, it holds the reply address. */
   recorded: 'tl-recorded',
-  /** On a request: its caller's `record`, if that is `headers` or `false`. On a recorded copy: its payload is omitted. */
+  /**
+   * On a request: its caller's `record`, if that is `headers` or `false`, or `omitted` if a routed request exceeds the
+   * budget for copies. On a recorded copy: its payload is omitted.
+   */
   record: 'tl-record',
   /** On a recorded copy: when the original was sent. */
   sentAt: 'tl-sent-at',
