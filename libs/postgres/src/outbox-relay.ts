@@ -51,7 +51,7 @@ export class OutboxRelay {
   #isAborted = false;
   #abortBatch: ((error: Error) => void) | undefined;
   #databaseError: string | undefined;
-  /** The oldest row of a batch that has not committed. Its error lasts while that row waits, whoever has the lock. */
+  /** The oldest row of a batch that has not committed. Its error stays until that row is gone, on every poll. */
   #uncommittedFrom: number | undefined;
 
   constructor(
