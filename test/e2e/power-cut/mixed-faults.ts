@@ -7,7 +7,7 @@ import { newClient } from '../cluster/recorder.js';
 import type { NodeProcesses } from '../node-processes.js';
 import { damageCopies } from './damage.js';
 import type { Journal } from './journal.js';
-import { type MockVolume, SURVIVALS } from './mock-volume.js';
+import { type MockVolume, SURVIVALS, cutPower } from './mock-volume.js';
 
 /** Node ids start at 1. */
 export interface Servers extends NodeProcesses {
@@ -113,11 +113,8 @@ export class MixedFaults {
 
   async #cut(nodes: readonly number[]): Promise<void> {
     const volumes = nodes.map((node) => this.volumes[node - 1]!);
-    await Promise.all(volumes.map((volume) => volume.cut()));
-    // A server that acknowledges a write before its flush has returned does so now.
-    await sleep(100);
-    const exits = Promise.all(nodes.map((node) => this.servers.kill(node)));
-    await Promise.all(volumes.map((volume) => volume.restore(exits, SURVIVALS[this.random(SURVIVALS.length)]!)));
+    const kill = () => Promise.all(nodes.map((node) => this.servers.kill(node)));
+    await cutPower(volumes, kill, () => SURVIVALS[this.random(SURVIVALS.length)]!);
     for (const node of nodes) this.#noteLog(node);
   }
 

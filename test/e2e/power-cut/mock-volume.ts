@@ -4,6 +4,7 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { until } from '@trunkline/testing';
 import { volumesUnavailableReason } from '../cluster/volume.js';
@@ -104,6 +105,19 @@ export class MockVolume {
     const isDone = await Promise.race([once(this.#disk.stdout, 'data'), this.#exited.then(() => false)]);
     if (isDone === false) throw new Error('the mock disk has exited');
   }
+}
+
+/** Cuts the power of the volumes together, and restores them. `kill` ends their processes, and resolves after the exits. */
+export async function cutPower(
+  volumes: readonly MockVolume[],
+  kill: () => Promise<unknown>,
+  survival: () => Survival,
+): Promise<void> {
+  await Promise.all(volumes.map((volume) => volume.cut()));
+  // A server that acknowledges a write before its flush has returned does so now.
+  await sleep(100);
+  const exits = kill();
+  await Promise.all(volumes.map((volume) => volume.restore(exits, survival())));
 }
 
 /** The reason why this machine cannot create mock volumes, or undefined if it can. */

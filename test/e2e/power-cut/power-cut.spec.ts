@@ -7,7 +7,14 @@ import { type TestProcess, describeUnless, itUnless, startProcess, until, whyLef
 import { seededRandom } from '../cluster/random.js';
 import { useCleanups } from './cleanups.js';
 import { Journal, findAnomalies } from './journal.js';
-import { type FileSystem, MockVolume, SURVIVALS, type Survival, mockVolumesUnavailableReason } from './mock-volume.js';
+import {
+  type FileSystem,
+  MockVolume,
+  SURVIVALS,
+  type Survival,
+  cutPower,
+  mockVolumesUnavailableReason,
+} from './mock-volume.js';
 import { type CreateSystem, brokers, embeddedBroker, redis } from './systems.js';
 
 const CUTS = Number(process.env['CUTS'] ?? 10);
@@ -36,12 +43,12 @@ describeUnless(mockVolumesUnavailableReason(), `${CUTS} power cuts under load, w
     cleanups.push(() => app.kill());
     const cutTimes: number[] = [];
     const cut = async (nodes: readonly number[], survival: Survival) => {
-      await Promise.all(nodes.map((node) => volumes[node]!.cut()));
-      // A server that acknowledges a write before its flush has returned does so now.
-      await sleep(100);
-      const exits = Promise.all(system.isEmbedded ? [app.kill()] : nodes.map((node) => system.kill(node)));
-      cutTimes.push(Date.now());
-      await Promise.all(nodes.map((node) => volumes[node]!.restore(exits, survival)));
+      const kill = () => {
+        cutTimes.push(Date.now());
+        return Promise.all(system.isEmbedded ? [app.kill()] : nodes.map((node) => system.kill(node)));
+      };
+      const affected = nodes.map((node) => volumes[node]!);
+      await cutPower(affected, kill, () => survival);
       await Promise.all(nodes.map((node) => system.start(node)));
       if (system.isEmbedded) app = await startApp();
     };
