@@ -320,7 +320,7 @@ describe('if the only intact copy is absent, and the damaged one cannot know of 
     await damage(damaged, 0, 'old');
     await cluster.sim.settle('the removal', damaged.disk.remove(`${DATA_DIR}/watermark-checkpoint`), 1_000);
     await cluster.startNodes([damaged, stale]);
-    await cluster.sim.run(2_500);
+    await cluster.sim.run(4_200);
     const [end] = endsAt(damaged);
     return { complete, lost: storedBatches(complete.disk, 't-0').filter(({ baseOffset }) => baseOffset >= end!) };
   }

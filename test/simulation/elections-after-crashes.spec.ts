@@ -5,6 +5,9 @@ import { ElectLeaders, IncrementalAlterConfigs } from '@trunkline/protocol';
 import type { ClusterNode } from './cluster/node.js';
 import { ProbedCluster } from './cluster/probed-cluster.js';
 
+/** A new controller waits one session for an absent node, and compares the logs each second. */
+const ELECTION_MS = 4_200;
+
 let cluster: ProbedCluster;
 afterEach(() => cluster.close());
 
@@ -14,7 +17,7 @@ const leaders = () => cluster.partitions().map(({ leader }) => leader);
 async function crashAllAndRestart(returning: readonly ClusterNode[]): Promise<void> {
   for (const node of cluster.nodes) node.crash();
   await cluster.startNodes(returning);
-  await cluster.sim.run(2_500);
+  await cluster.sim.run(ELECTION_MS);
 }
 
 async function setFlush(value: string): Promise<void> {
@@ -30,7 +33,7 @@ async function crashAllAndRestartSyncing(returning: readonly ClusterNode[]): Pro
   for (const node of cluster.nodes) node.crash();
   await cluster.startNodes(returning);
   await setFlush('group-commit');
-  await cluster.sim.run(2_500);
+  await cluster.sim.run(ELECTION_MS);
 }
 
 /** Node 1 misses records. Then the others crash, and node 3 does not return. */
@@ -42,7 +45,7 @@ async function leaveOneStaleAndOneComplete(settings: Record<string, string>): Pr
   complete.kill();
   lost.crash();
   await cluster.startNodes([stale, complete]);
-  await cluster.sim.run(2_500);
+  await cluster.sim.run(ELECTION_MS);
 }
 
 it('two of three replicas that sync serve again after a power failure of all, with every record', async () => {
@@ -98,7 +101,7 @@ it('replicas that did not sync keep waiting through a second crash, and count ag
   await crashAllAndRestartSyncing(survivors);
   for (const node of survivors) node.crash();
   await cluster.startNodes(survivors);
-  await cluster.sim.run(2_500);
+  await cluster.sim.run(ELECTION_MS);
   expect(leaders()).toEqual([-1, -1, -1]);
 
   await cluster.startNodes(cluster.nodes.slice(2));
@@ -117,7 +120,7 @@ it('replicas that cannot record that they stop syncing keep syncing, and lose no
   const committed = cluster.nodes.map((node, at) => replicasOf(node)[at]!.highWatermark);
   for (const node of cluster.nodes) node.crash();
   await cluster.startNodes(cluster.nodes.slice(0, 2));
-  await cluster.sim.run(2_500);
+  await cluster.sim.run(ELECTION_MS);
   await setFlush('group-commit');
   // Their disks now look like those of replicas that have always synced.
   await crashAllAndRestart(cluster.nodes.slice(0, 2));

@@ -261,6 +261,8 @@ export class DataPath {
       flow: flows.follower,
     });
     this.#checkpoints = this.#replication.checkpoints;
+    // The previous run may have crashed between a follower's append and the checkpoint that must precede its next fetch.
+    await this.#checkpoints.request();
     await replicas.release();
     this.unsyncedTopics?.onRegistered();
   }

@@ -22,6 +22,10 @@ export interface FollowingPartition {
   updateLeaderWatermark(highWatermark: Offset): void;
   /** Resolves when the log may be truncated to `to` in order to agree with the leader's. */
   beforeTruncation?(to: Offset): Promise<void> | undefined;
+  /** Runs a truncation once the node's checkpoint expects no record from `to` on. */
+  guardTruncation?(to: Offset, truncate: () => Promise<void>): Promise<void>;
+  /** Stores the durable end of the log and its last epoch in the node's checkpoint. */
+  checkpoint?(): Promise<void>;
   /** Records that the log was truncated to `end`. */
   truncated(end: Offset): void;
 }
@@ -153,7 +157,23 @@ export class FollowerRole {
     this.#isStalled = true;
     this.#append(chunks, crc32c);
     this.#isStalled = false;
-    if (response.logStartOffset > log.startOffset) return this.#moveStart(response);
+    // A leader between the epoch of these records and the current one may have given this replica other records. An
+    // old copy with those would win an election, so the checkpoint must expose it before a fetch helps to commit these.
+    const mayReplaceLaterEpoch = first !== undefined && first.leaderEpoch < this.leaderEpoch - 1;
+    if (!mayReplaceLaterEpoch || log.endOffset < response.highWatermark) return this.#takeOffsets(response);
+    return this.#checkpoint().then(() => this.#takeOffsets(response));
+  }
+
+  #checkpoint(): Promise<void> {
+    return this.#do(async ({ log }) => {
+      if (log.durableEnd < log.endOffset) await log.flush();
+      await this.partition.checkpoint?.();
+    });
+  }
+
+  #takeOffsets(response: LeaderOffsets): void | Promise<void> {
+    if (this.#ended) return undefined;
+    if (response.logStartOffset > this.partition.log.startOffset) return this.#moveStart(response);
     this.partition.updateLeaderWatermark(response.highWatermark);
     return undefined;
   }
@@ -170,15 +190,18 @@ export class FollowerRole {
   truncate(to: Offset): Promise<void> {
     return this.#do(async () => {
       await this.partition.beforeTruncation?.(to);
-      // A later leader may have the records.
-      if (!this.#ended) await this.#truncateTo(to);
+      await this.#truncateTo(to);
     });
   }
 
-  async #truncateTo(to: Offset): Promise<void> {
+  #truncateTo(to: Offset): Promise<void> {
     const { log } = this.partition;
-    await log.truncateTo(to);
-    this.partition.truncated(log.endOffset);
+    const truncate = async (): Promise<void> => {
+      if (this.#ended) return; // A later leader may have the records.
+      await log.truncateTo(to);
+      this.partition.truncated(log.endOffset);
+    };
+    return this.partition.guardTruncation?.(to, truncate) ?? truncate();
   }
 
   /** Restarts the log at the leader's log start, because the leader has deleted the next offset. */

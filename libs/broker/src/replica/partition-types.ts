@@ -28,6 +28,8 @@ export interface ReplicationContext extends ReplicationRules {
   hasProposal(partition: IsrProposer): void;
   /** A write or a sync of a partition's log has failed. */
   logFailed?(): void;
+  /** Writes the node's checkpoint of watermarks and log ends. It must not reject. */
+  checkpoint?(): Promise<void> | undefined;
 }
 
 /** The options of {@link Partition.open}. */

@@ -75,6 +75,7 @@ export class Partition implements IsrProposer {
       moved: () => this.#notify(),
       isRead: () => this.#watchers.size > 0,
       losesCommitted: (to) => options.keepCommitted?.(to),
+      checkpoint: () => (this.#checkpointsEnd ? this.#context.checkpoint?.() : undefined),
     });
     log.onDurable = (end) => this.#reached(end);
     log.replicatedEnd = () => this.highWatermark;
@@ -370,6 +371,16 @@ export class Partition implements IsrProposer {
     await wasFollower?.end();
     await this.#begin();
     this.#notify();
+  }
+
+  /** Returns the log end to store in the node's checkpoint, if any. */
+  takeCheckpointEnd(isShutdown: boolean): Offset | undefined {
+    return isShutdown || this.#checkpointsEnd ? this.#commits.takeCheckpointEnd() : undefined;
+  }
+
+  /** Only elections need the end after a crash, and only a log that syncs is sure to reach it. */
+  get #checkpointsEnd(): boolean {
+    return this.isReplicated && this.#config.flush === 'group-commit';
   }
 
   /** Applies a new config from the next request on. */

@@ -30,6 +30,8 @@ export interface ReplicaListener {
   hasProposal(partition: IsrProposer): void;
   /** Called when a partition is opened, or when its role on this node may have changed. */
   placed(partition: Partition): void;
+  /** A follower needs a checkpoint before it continues. It must not reject. */
+  checkpoint?(): Promise<void>;
 }
 
 export interface ReplicaManagerOptions {
@@ -94,6 +96,7 @@ export class ReplicaManager extends HostedReplicas {
       eligibleEpoch: (id) => this.#eligibleEpoch(id),
       hasProposal: (partition) => this.#listener?.hasProposal(partition),
       logFailed: onFault,
+      checkpoint: () => this.#listener?.checkpoint?.(),
     };
     const onPlaced = (partition: Partition): void => {
       this.#listener?.placed(partition);
@@ -198,10 +201,14 @@ export class ReplicaManager extends HostedReplicas {
       for (const [partition, found] of partitions.entries()) {
         if (found === undefined) continue;
         const identity = { topic, topicId, partition };
-        const highWatermark = found instanceof Partition ? found.highWatermark : logs.knownWatermark(identity);
-        const log = isShutdown && found instanceof Partition ? found.log : undefined;
-        const end = log && { endOffset: log.durableEnd, lastEpoch: epochBefore(log, log.durableEnd) };
-        if (highWatermark !== undefined) known.push({ identity, highWatermark, ...end });
+        if (found instanceof Partition) {
+          const endOffset = found.takeCheckpointEnd(isShutdown);
+          const lastEpoch = endOffset === undefined ? undefined : epochBefore(found.log, endOffset);
+          known.push({ identity, highWatermark: found.highWatermark, endOffset, lastEpoch });
+        } else {
+          const highWatermark = logs.knownWatermark(identity);
+          if (highWatermark !== undefined) known.push({ identity, highWatermark });
+        }
       }
     }
     await logs.writeWatermarks(known);

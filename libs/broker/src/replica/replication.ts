@@ -48,6 +48,7 @@ export class Replication {
     options.replicas.listen({
       hasProposal: (partition) => this.#proposals.add(partition),
       placed: (partition) => this.#fetchers.placed(partition),
+      checkpoint: () => this.checkpoints.request(),
     });
     this.#tick();
     this.checkpoints = new WatermarkCheckpoints(options, options.settings.checkpointMs);

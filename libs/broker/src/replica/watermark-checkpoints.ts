@@ -8,13 +8,15 @@ export interface WatermarkCheckpointsOptions {
 }
 
 /**
- * Checkpoints the high watermarks periodically. With them, the next run notices lost records, and serves reads even if
+ * Checkpoints the high watermarks and log ends. With them, the next run notices lost records, and serves reads even if
  * too few replicas are in sync.
  */
 export class WatermarkCheckpoints {
   #timer: Timer | undefined;
   #isFailing = false;
   #closed = false;
+  #lastRequest: Promise<void> = Promise.resolve();
+  #isRequestWaiting = false;
 
   constructor(
     private readonly options: WatermarkCheckpointsOptions,
@@ -35,7 +37,18 @@ export class WatermarkCheckpoints {
     }
   }
 
-  /** Stops the periodic checkpoints. */
+  /** Resolves after a write that starts later than this call. Many partitions can request one, so they share it. */
+  request(): Promise<void> {
+    if (this.#isRequestWaiting) return this.#lastRequest;
+    this.#isRequestWaiting = true;
+    this.#lastRequest = this.#lastRequest.then(async () => {
+      this.#isRequestWaiting = false;
+      if (!this.#closed) await this.write();
+    });
+    return this.#lastRequest;
+  }
+
+  /** Stops the periodic and the requested checkpoints. */
   close(): void {
     this.#closed = true;
     this.#timer?.cancel();

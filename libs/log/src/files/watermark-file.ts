@@ -8,7 +8,7 @@ const WATERMARK_FILE = 'watermark-checkpoint';
 /** The offsets that a checkpoint stores for a partition. */
 export interface SavedOffsets {
   readonly highWatermark: Offset;
-  /** The durable end of the log. Only a shutdown stores it, because a running follower may truncate. */
+  /** The durable end of the log. A follower must lower it before it truncates. */
   readonly endOffset?: Offset | undefined;
   /** The leader epoch of the record before `endOffset`. */
   readonly lastEpoch?: Epoch | undefined;

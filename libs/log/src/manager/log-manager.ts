@@ -148,14 +148,14 @@ export class LogManager {
     return this.watermarks?.get(watermarkKey(identity))?.highWatermark;
   }
 
-  /** The end of a partition's log at the last shutdown. Undefined unless that was clean, and has stored it. */
+  /** The log end that the previous process checkpointed for a partition, if any. It may be too low. */
   knownEnd(identity: Pick<LogIdentity, 'topicId' | 'partition'>): Offset | undefined {
-    return this.lastStop && this.watermarks?.get(watermarkKey(identity))?.endOffset;
+    return this.watermarks?.get(watermarkKey(identity))?.endOffset;
   }
 
-  /** The leader epoch of the record before {@link knownEnd}, if the shutdown has stored it. */
+  /** The leader epoch of the record before {@link knownEnd}, if the checkpoint has it. */
   knownLastEpoch(identity: Pick<LogIdentity, 'topicId' | 'partition'>): number | undefined {
-    return this.lastStop && this.watermarks?.get(watermarkKey(identity))?.lastEpoch;
+    return this.watermarks?.get(watermarkKey(identity))?.lastEpoch;
   }
 
   /** Checkpoints the high watermarks of all partitions for the next start. */

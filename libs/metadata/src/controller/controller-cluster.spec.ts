@@ -201,13 +201,13 @@ describe('a controller of several brokers', () => {
        broker-registration-change 1 unfenced
        response isCaughtUp
      > unclean-round
-       partition-change orders-0 isr 1 last leader none leader 1 recovering
+       partition-change orders-0 isr 1 leader 1 recovering
      > show orders-0
-       orders-0 leader 1 e2.5 replicas 1,2 isr 1 recovering
+       orders-0 leader 1 e2.5 replicas 1,2 isr 1 last leader 1,2 recovering
      > isr orders-0 1,2 recovering
        response INVALID_REQUEST: The ISR cannot grow while the leader is recovering from an unclean election
      > isr orders-0 1,2
-       partition-change orders-0 isr 1,2 recovered
+       partition-change orders-0 isr 1,2 last leader none recovered
        response leader 1 e2.6 replicas 1,2 isr 1,2
      > show orders-0
        orders-0 leader 1 e2.6 replicas 1,2 isr 1,2"

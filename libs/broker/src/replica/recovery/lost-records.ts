@@ -10,7 +10,7 @@ export interface LostRecordsOptions {
   readonly wasShutDownCleanly: boolean;
   /** The high watermark that the previous run checkpointed. */
   readonly knownWatermark: (identity: LogIdentity) => Offset | undefined;
-  /** The end of the log when the previous run shut down cleanly. */
+  /** The end of the log that the previous run checkpointed. */
   readonly knownEnd: (identity: LogIdentity) => Offset | undefined;
   /** The leader epoch of the record before `knownEnd`. */
   readonly knownLastEpoch: (identity: LogIdentity) => number | undefined;

@@ -109,12 +109,13 @@ export class BrokerLiveness {
 
   /**
    * What is known of a broker that is not active. It is `starting` for one session timeout after its first
-   * registration since it was last unfenced, and `down` once it has been silent for that long.
+   * registration since it was last unfenced, and `down` once it has been silent for that long. A new controller
+   * presumes that it is starting, because nodes that start together do not register at the same moment.
    */
   presence(id: NodeId, nowMs: number): 'starting' | 'fenced' | 'down' {
     const sinceMs = nowMs - this.#options.sessionTimeoutMs;
-    if ((this.#registeredMs.get(id) ?? -Infinity) > sinceMs) return 'starting';
-    return this.hasSession(id, nowMs) || this.#activeSinceMs > sinceMs ? 'fenced' : 'down';
+    if ((this.#registeredMs.get(id) ?? this.#activeSinceMs) > sinceMs) return 'starting';
+    return this.hasSession(id, nowMs) ? 'fenced' : 'down';
   }
 
   /** Removes the session of a broker that was fenced or has exited. */

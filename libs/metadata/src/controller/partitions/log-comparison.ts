@@ -5,8 +5,8 @@ import {
   bestLog,
   committedPart,
   contains,
-  mayBeOldCopy,
   type ReplicaLog,
+  supersedes,
   witnessesNeeded,
 } from './replica-logs.js';
 
@@ -16,8 +16,8 @@ export interface ComparedReplica {
   /** `lost`: the replica has reported that its log is short or unreadable. `replaced`: its disk is gone. */
   readonly copy: 'intact' | 'lost' | 'replaced';
   /**
-   * `starting`: its broker has just registered, and will soon describe its logs. `fenced`: its broker is fenced, but is
-   * running or may be.
+   * `starting`: its broker or the controller has just started, so it may soon describe its logs. `fenced`: its broker
+   * is fenced, but running.
    */
   readonly broker: 'active' | 'starting' | 'fenced' | 'down';
   /** Undefined unless its broker is active and has described it. */
@@ -93,10 +93,14 @@ function chooseLog(
   // A damaged log may have lost its first records, which the followers would then delete too.
   const mayLead = ({ log }: DescribedReplica): boolean =>
     !hasEveryCommit(comparison, intact) || intact.every((other) => log.startOffset <= other.log.startOffset);
+  // Of two replicas that were in sync last, the later epoch wins: an old copy with the later epoch knows of its loss.
+  const inSync = intactLogs.filter(({ brokerId }) => lastKnownElr.includes(brokerId));
+  // The watermarks of the others may date from before an unclean election.
+  const recent = intactLogs.filter((log) => inSync.includes(log) || inSync.every((other) => supersedes(log, other)));
   return bestLog(logsOf([...intact, ...lost.filter(mayLead)]), [
-    ...intactLogs.filter((log) => log.brokerId === lastKnownElr[0] && !mayBeOldCopy(log, intactLogs)),
+    ...recent.map(committedPart),
+    ...inSync,
     ...intactLogs.map(committedPart),
-    ...intactLogs.filter(({ brokerId }) => lastKnownElr.includes(brokerId)),
     // An older copy may have other records than those that its watermark refers to.
     ...logsOf(lost).map(committedPart),
   ]);
@@ -111,7 +115,7 @@ function hasEveryCommit({ partition, replicas, minIsr }: Comparison, some: reado
 
 /** Whether the last leader has to wait, because the replicas that are running can show that it has lost records. */
 function awaitsLogs(
-  { partition, replicas, minIsr }: Comparison,
+  { partition, replicas, minIsr, syncs }: Comparison,
   described: readonly DescribedReplica[],
   last: ComparedReplica,
 ): boolean {
@@ -119,7 +123,12 @@ function awaitsLogs(
   if (replicas.some(({ log }) => log?.leaderEpoch === -1)) return false;
   const needed = witnessesNeeded(replicas.length, minIsr);
   const isDescribed = ({ id }: ComparedReplica): boolean => described.some((one) => one.id === id);
-  if (!isDescribed(last)) return true;
+  const lastLog = described.find(({ id }) => id === last.id)?.log;
+  if (lastLog === undefined) return true;
+  // Its log may be an old copy, and only the other replica that was in sync can show which tail was committed.
+  const isDisputed = syncs && described.some(({ copy, log }) => copy === 'intact' && supersedes(log, lastLog));
+  const inSync = replicas.filter(({ id, copy }) => copy === 'intact' && partition.lastKnownElr.includes(id));
+  if (isDisputed && !inSync.every(isDescribed)) return true;
   const running = replicas.filter(({ copy, broker }) => copy === 'intact' && broker !== 'down');
   return running.length >= needed && running.filter(isDescribed).length < needed;
 }

@@ -90,7 +90,8 @@ export function changePartition(
   const target = withLeader(requested, leader, isUnclean, rules);
   const leadership = update.bumpsLeaderEpoch === true ? leader : leadershipChange(partition, target, leader);
   const recovery = isUnclean ? LEADER_RECOVERY_STATES.recovering : update.leaderRecoveryState;
-  const lastKnownElr = isUnclean ? [] : lastKnownElrOf(partition, target, leader, rules);
+  // A comparison commits nothing, so after another crash the same replicas decide again.
+  const lastKnownElr = isUnclean && update.chosen === undefined ? [] : lastKnownElrOf(partition, target, leader, rules);
   const change: PartitionChangeRecord = {
     kind: 'partition-change',
     topicId,

@@ -128,13 +128,25 @@ describe('when no eligible replica is left and replica 1 led last', () => {
       { lastKnownElr: [1, 3] },
     ],
     [
-      'an old copy with a later epoch loses if a third replica has the log of the last leader',
+      'it loses even if a stale replica has the same tail',
       [log(1, { 0: 6 }), log(2, { 0: 5, 1: 6 }), log(3, { 0: 6 })],
+      '2 presumed',
+      { lastKnownElr: [1, 2] },
+    ],
+    [
+      'beside a later epoch, it waits for the other replica that was in sync',
+      [log(1, { 0: 6 }), log(2, { 0: 5, 1: 6 })],
+      undefined,
+      { lastKnownElr: [1, 3] },
+    ],
+    [
+      'a watermark from before an unclean election does not count',
+      [log(1, { 0: 5, 2: 6 }), log(2, { 0: 5, 2: 6 }), log(3, { 0: 9 }, { highWatermark: 9 })],
       '1 proven',
       { lastKnownElr: [1, 2] },
     ],
     [
-      'it also loses to the watermark of the last leader',
+      'an old copy with a later epoch loses to the watermark of the last leader',
       [log(1, { 0: 6 }, { highWatermark: 6 }), log(2, { 0: 5, 1: 6 }, { highWatermark: 5 }), log(3, { 0: 5 })],
       '1 proven',
       { lastKnownElr: [1, 2] },

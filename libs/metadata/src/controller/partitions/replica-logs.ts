@@ -81,14 +81,9 @@ function mayContain(log: Extent, other: Extent): boolean {
   return contains(log, other) || (oldest !== undefined && lastEpoch(other) < oldest.epoch);
 }
 
-/**
- * Whether a log may have been restored with a tail that its replica had since truncated: another log has diverged from it
- * in a later epoch. If a second replica has the same tail, the diverged log must also know of later commits.
- */
-export function mayBeOldCopy(log: ReplicaLog, all: readonly ReplicaLog[]): boolean {
-  const isConfirmed = all.some((other) => other !== log && mayContain(other, log));
-  const diverged = all.filter((other) => lastEpoch(other) > lastEpoch(log) && !mayContain(other, log));
-  return diverged.some(({ highWatermark = 0 }) => !isConfirmed || highWatermark > (log.highWatermark ?? 0));
+/** Whether `log` has other records in place of the last ones of `other`, and ends in a later epoch. */
+export function supersedes(log: Extent, other: Extent): boolean {
+  return lastEpoch(log) > lastEpoch(other) && !mayContain(log, other);
 }
 
 /** The part of a log that its replica knows to be committed. */
