@@ -109,3 +109,18 @@ it('a crash just after a truncation is not taken for a loss', async () => {
   await until(() => isr().length === 3);
   expect(warnings()).not.toMatch(/missing|lost/);
 });
+
+it('a follower acknowledges records of an old epoch only once its checkpoint is written', async () => {
+  const [first, second, third] = await startWithBlockedLinks();
+  await appendAndDie(first);
+  await until(() => replica(second).isLeader);
+  second.kill();
+  cluster.heal();
+  second.disk.fail('open', /watermark-checkpoint/, 'ENOSPC', Infinity);
+  await cluster.startNodes([second]);
+  await cluster.sim.run(8_000);
+  expect({ isr: isr(), batches: batchesAt(second) }).toEqual({ isr: [third.id], batches: batchesAt(third) });
+  expect(warnings()).toContain('t-0 cannot be replicated');
+  second.disk.heal();
+  await until(() => isr().length === 2);
+});

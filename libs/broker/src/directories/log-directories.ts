@@ -173,10 +173,11 @@ export class LogDirectories implements LogStore {
 
   async writeWatermarks(known: readonly KnownWatermark[]): Promise<void> {
     if (this.#single !== undefined) return this.#single.logs.writeWatermarks(known);
-    for (const directory of this.online) {
-      const own = known.filter(({ identity }) => this.placed(identity)?.at === directory);
-      await directory.logs.writeWatermarks(own);
-    }
+    const writes = this.online.map((directory) =>
+      directory.logs.writeWatermarks(known.filter(({ identity }) => this.placed(identity)?.at === directory)),
+    );
+    await Promise.allSettled(writes); // A failure must not let a shutdown overtake the other directories.
+    await Promise.all(writes);
   }
 
   /**

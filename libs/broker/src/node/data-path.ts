@@ -262,7 +262,7 @@ export class DataPath {
     });
     this.#checkpoints = this.#replication.checkpoints;
     // The previous run may have crashed between a follower's append and the checkpoint that must precede its next fetch.
-    await this.#checkpoints.request();
+    await this.#checkpoints.write();
     await replicas.release();
     this.unsyncedTopics?.onRegistered();
   }

@@ -15,8 +15,6 @@ export interface CommitListener {
   isRead(): boolean;
   /** Called before a follower truncates below its high watermark. The truncation waits for the result. */
   losesCommitted?(to: Offset): Promise<void> | undefined;
-  /** Writes the node's checkpoint, if that stores the end of this log. */
-  checkpoint?(): Promise<void> | undefined;
 }
 
 const NONE: readonly [] = [];
@@ -37,9 +35,6 @@ export class CommitTracker implements FollowingPartition {
   #highWatermark: Offset;
   /** The leader's high watermark, as last seen by this follower. */
   #leaderWatermark: Offset;
-  /** The highest log end that the node's checkpoint may have. */
-  #checkpointedEnd: Offset;
-  #isTruncating = false;
 
   constructor(
     readonly name: string,
@@ -49,7 +44,6 @@ export class CommitTracker implements FollowingPartition {
   ) {
     this.#highWatermark = offset(Math.max(log.startOffset, Math.min(known, log.durableEnd)));
     this.#leaderWatermark = this.#highWatermark;
-    this.#checkpointedEnd = log.durableEnd;
   }
 
   get highWatermark(): Offset {
@@ -143,30 +137,6 @@ export class CommitTracker implements FollowingPartition {
 
   beforeTruncation(to: Offset): Promise<void> | undefined {
     return to < this.#highWatermark ? this.listener.losesCommitted?.(to) : undefined;
-  }
-
-  /** Returns the end to store in the node's checkpoint. The next start reports a loss if the log does not reach it. */
-  takeCheckpointEnd(): Offset {
-    if (!this.#isTruncating) this.#checkpointedEnd = this.log.durableEnd;
-    return this.#checkpointedEnd;
-  }
-
-  async checkpoint(): Promise<void> {
-    await this.listener.checkpoint?.();
-  }
-
-  /** Lowers the checkpointed end first, so that a crash cannot make the truncation look like a loss. */
-  async guardTruncation(to: Offset, truncate: () => Promise<void>): Promise<void> {
-    this.#isTruncating = true;
-    try {
-      if (to < this.#checkpointedEnd) {
-        this.#checkpointedEnd = to;
-        await this.checkpoint();
-      }
-      await truncate();
-    } finally {
-      this.#isTruncating = false;
-    }
   }
 
   /** Records that a follower's log was truncated to `end`. */

@@ -1,6 +1,7 @@
 import { ApiError, type Crc32c, type Epoch, type NodeId, type Offset, offset } from '@trunkline/kernel';
 import type { Log } from '@trunkline/log';
 import { batchesIn, type RecordBatch, trimPlaceholder } from '@trunkline/records';
+import type { SavedEnd } from './saved-end.js';
 
 /** What a follower role needs of its partition. */
 export interface FollowingPartition {
@@ -22,10 +23,6 @@ export interface FollowingPartition {
   updateLeaderWatermark(highWatermark: Offset): void;
   /** Resolves when the log may be truncated to `to` in order to agree with the leader's. */
   beforeTruncation?(to: Offset): Promise<void> | undefined;
-  /** Runs a truncation once the node's checkpoint expects no record from `to` on. */
-  guardTruncation?(to: Offset, truncate: () => Promise<void>): Promise<void>;
-  /** Stores the durable end of the log and its last epoch in the node's checkpoint. */
-  checkpoint?(): Promise<void>;
   /** Records that the log was truncated to `end`. */
   truncated(end: Offset): void;
 }
@@ -70,6 +67,7 @@ export class FollowerRole {
     readonly leaderId: NodeId,
     readonly leaderEpoch: Epoch,
     private readonly isCompacted: () => boolean = () => false,
+    private readonly savedEnd?: SavedEnd,
   ) {}
 
   get ended(): boolean {
@@ -103,6 +101,11 @@ export class FollowerRole {
   whenDurable(): Promise<void> | undefined {
     const { log } = this.partition;
     return this.#ended || log.durableEnd >= log.endOffset ? undefined : this.partition.whenFlushed();
+  }
+
+  /** Starts the work that must succeed before the next fetch, if there is any. */
+  prepareFetch(): Promise<void> | undefined {
+    return this.savedEnd?.saveIfRequired();
   }
 
   /** Ends the role. Resolves when it has no operation in progress. */
@@ -155,25 +158,16 @@ export class FollowerRole {
       return this.#take([trimmed.bytes, chunks[0]!.subarray(first.sizeBytes), ...chunks.slice(1)], response, crc32c);
     }
     this.#isStalled = true;
-    this.#append(chunks, crc32c);
+    try {
+      this.#append(chunks, crc32c);
+    } finally {
+      // A leader between the epoch of these records and the current one may have given this replica other records. An
+      // old copy with those would win an election, so a checkpoint must expose it before these can be committed.
+      if (first !== undefined && first.leaderEpoch < this.leaderEpoch - 1 && log.endOffset >= response.highWatermark)
+        this.savedEnd?.require();
+    }
     this.#isStalled = false;
-    // A leader between the epoch of these records and the current one may have given this replica other records. An
-    // old copy with those would win an election, so the checkpoint must expose it before a fetch helps to commit these.
-    const mayReplaceLaterEpoch = first !== undefined && first.leaderEpoch < this.leaderEpoch - 1;
-    if (!mayReplaceLaterEpoch || log.endOffset < response.highWatermark) return this.#takeOffsets(response);
-    return this.#checkpoint().then(() => this.#takeOffsets(response));
-  }
-
-  #checkpoint(): Promise<void> {
-    return this.#do(async ({ log }) => {
-      if (log.durableEnd < log.endOffset) await log.flush();
-      await this.partition.checkpoint?.();
-    });
-  }
-
-  #takeOffsets(response: LeaderOffsets): void | Promise<void> {
-    if (this.#ended) return undefined;
-    if (response.logStartOffset > this.partition.log.startOffset) return this.#moveStart(response);
+    if (response.logStartOffset > log.startOffset) return this.#moveStart(response);
     this.partition.updateLeaderWatermark(response.highWatermark);
     return undefined;
   }
@@ -201,7 +195,7 @@ export class FollowerRole {
       await log.truncateTo(to);
       this.partition.truncated(log.endOffset);
     };
-    return this.partition.guardTruncation?.(to, truncate) ?? truncate();
+    return this.savedEnd?.guardTruncation(to, truncate) ?? truncate();
   }
 
   /** Restarts the log at the leader's log start, because the leader has deleted the next offset. */

@@ -28,7 +28,7 @@ export interface ReplicationContext extends ReplicationRules {
   hasProposal(partition: IsrProposer): void;
   /** A write or a sync of a partition's log has failed. */
   logFailed?(): void;
-  /** Writes the node's checkpoint of watermarks and log ends. It must not reject. */
+  /** Writes the node's checkpoint of watermarks and log ends. Rejects if that fails. */
   checkpoint?(): Promise<void> | undefined;
 }
 

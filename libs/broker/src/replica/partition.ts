@@ -15,6 +15,7 @@ import type {
   ReplicationContext,
 } from './partition-types.js';
 import { produceRules } from './produce-rules.js';
+import { SavedEnd } from './saved-end.js';
 import type { QueueHooks } from './queue-hooks.js';
 import { TransactionGate } from './transactions/transaction-gate.js';
 import type { CommitWaiter } from './uncommitted.js';
@@ -43,6 +44,7 @@ export class Partition implements IsrProposer {
   queue: QueueHooks | undefined;
   readonly #context: ReplicationContext;
   readonly #commits: CommitTracker;
+  readonly #savedEnd: SavedEnd;
   readonly #watchers = new Set<PartitionWatcher>();
   /** Followers' fetches, which read up to the log end. */
   readonly #followerWatchers = new Set<PartitionWatcher>();
@@ -75,8 +77,8 @@ export class Partition implements IsrProposer {
       moved: () => this.#notify(),
       isRead: () => this.#watchers.size > 0,
       losesCommitted: (to) => options.keepCommitted?.(to),
-      checkpoint: () => (this.#checkpointsEnd ? this.#context.checkpoint?.() : undefined),
     });
+    this.#savedEnd = new SavedEnd(log, () => this.#context.checkpoint?.());
     log.onDurable = (end) => this.#reached(end);
     log.replicatedEnd = () => this.highWatermark;
     log.isFullyReplicated = () => this.#state.isr.length >= this.#state.replicas.length;
@@ -375,12 +377,9 @@ export class Partition implements IsrProposer {
 
   /** Returns the log end to store in the node's checkpoint, if any. */
   takeCheckpointEnd(isShutdown: boolean): Offset | undefined {
-    return isShutdown || this.#checkpointsEnd ? this.#commits.takeCheckpointEnd() : undefined;
-  }
-
-  /** Only elections need the end after a crash, and only a log that syncs is sure to reach it. */
-  get #checkpointsEnd(): boolean {
-    return this.isReplicated && this.#config.flush === 'group-commit';
+    // Only elections need the end after a crash, and only a log that syncs is sure to reach it.
+    const isNeeded = isShutdown || (this.isReplicated && this.#config.flush === 'group-commit');
+    return isNeeded ? this.#savedEnd.take() : undefined;
   }
 
   /** Applies a new config from the next request on. */
@@ -413,12 +412,20 @@ export class Partition implements IsrProposer {
     const { leaderEpoch, leader } = this.#state;
     if (this.isLeader) {
       this.#epochStart = this.log.endOffset;
+      // Nothing would retry a failed start as the leader. The periodic checkpoint retries the write, and logs its failure.
+      await this.#savedEnd.saveIfRequired()?.catch(() => {});
       await this.log.beginEpoch(leaderEpoch, this.#epochStart);
       if (this.log.copyEpoch !== undefined) await this.log.setCopyEpoch?.(undefined); // After an unclean election.
       this.#lead();
     } else if (leader >= 0) {
       this.#commits.resetLeaderWatermark();
-      this.#follower = new FollowerRole(this.#commits, leader, leaderEpoch, () => this.#config.compacts);
+      this.#follower = new FollowerRole(
+        this.#commits,
+        leader,
+        leaderEpoch,
+        () => this.#config.compacts,
+        this.#savedEnd,
+      );
     }
     this.#serves = true;
   }

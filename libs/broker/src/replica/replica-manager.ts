@@ -30,7 +30,7 @@ export interface ReplicaListener {
   hasProposal(partition: IsrProposer): void;
   /** Called when a partition is opened, or when its role on this node may have changed. */
   placed(partition: Partition): void;
-  /** A follower needs a checkpoint before it continues. It must not reject. */
+  /** A replica needs a checkpoint before it continues. */
   checkpoint?(): Promise<void>;
 }
 

@@ -37,14 +37,15 @@ export class WatermarkCheckpoints {
     }
   }
 
-  /** Resolves after a write that starts later than this call. Many partitions can request one, so they share it. */
+  /** Has the outcome of a write that starts after this call. Many partitions can request one, so they share it. */
   request(): Promise<void> {
     if (this.#isRequestWaiting) return this.#lastRequest;
     this.#isRequestWaiting = true;
-    this.#lastRequest = this.#lastRequest.then(async () => {
+    const write = async (): Promise<void> => {
       this.#isRequestWaiting = false;
-      if (!this.#closed) await this.write();
-    });
+      if (!this.#closed) await this.options.replicas.writeWatermarks();
+    };
+    this.#lastRequest = this.#lastRequest.then(write, write);
     return this.#lastRequest;
   }
 

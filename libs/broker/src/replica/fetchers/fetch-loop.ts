@@ -140,7 +140,9 @@ export class FetchLoop {
         this.#followed.delete(key); // Everything that this loop fetched for it is on disk by now.
         this.selection.handOver(followed);
       } else if (!followed.isBusy && followed.retryAtMs <= nowMs && !this.#isThrottled(followed, nowMs)) {
-        requests.set(key, followed.nextRequest(this.context.settings.fetchBytesMax));
+        const work = followed.role.prepareFetch();
+        if (work !== undefined) this.#await(followed, work);
+        else requests.set(key, followed.nextRequest(this.context.settings.fetchBytesMax));
       }
     }
     return requests;

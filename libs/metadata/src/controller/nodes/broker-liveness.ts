@@ -1,5 +1,8 @@
 import type { NodeId } from '@trunkline/kernel';
 
+/** How long elections wait for a running broker to open its logs. Its disk may hang. */
+const STARTING_MS_MAX = 60_000;
+
 export interface BrokerLivenessOptions {
   /** broker.session.timeout.ms: the time without a heartbeat after which a broker is considered dead. */
   readonly sessionTimeoutMs: number;
@@ -108,14 +111,15 @@ export class BrokerLiveness {
   }
 
   /**
-   * What is known of a broker that is not active. It is `starting` for one session timeout after its first
-   * registration since it was last unfenced, and `down` once it has been silent for that long. A new controller
-   * presumes that it is starting, because nodes that start together do not register at the same moment.
+   * What is known of a broker that is not active. It is `starting` after its first registration since it was last
+   * unfenced: for one session timeout, and up to {@link STARTING_MS_MAX} while it sends heartbeats. A new controller
+   * counts from its own start, because nodes that start together do not register at the same moment.
    */
   presence(id: NodeId, nowMs: number): 'starting' | 'fenced' | 'down' {
-    const sinceMs = nowMs - this.#options.sessionTimeoutMs;
-    if ((this.#registeredMs.get(id) ?? this.#activeSinceMs) > sinceMs) return 'starting';
-    return this.hasSession(id, nowMs) ? 'fenced' : 'down';
+    const elapsedMs = nowMs - (this.#registeredMs.get(id) ?? this.#activeSinceMs);
+    if (elapsedMs < this.#options.sessionTimeoutMs) return 'starting';
+    if (!this.hasSession(id, nowMs)) return 'down';
+    return elapsedMs < STARTING_MS_MAX ? 'starting' : 'fenced';
   }
 
   /** Removes the session of a broker that was fenced or has exited. */

@@ -98,6 +98,7 @@ export function electByLogs(
       replicas,
       minIsr: changeSet.minIsrOf(topic),
       syncs: changeSet.syncs(topic),
+      allowsUnclean: changeSet.allowsUnclean(topic),
     });
     if (result !== undefined) return applyComparison(state, changeSet, topic, partition, result);
     const ranking = rankingOf(replicas.flatMap(({ copy, log }) => (copy === 'replaced' ? [] : (log ?? []))));

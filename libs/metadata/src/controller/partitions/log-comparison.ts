@@ -31,6 +31,8 @@ export interface Comparison {
   readonly minIsr: number;
   /** Whether the topic's flush mode is `group-commit`. */
   readonly syncs: boolean;
+  /** Whether the topic allows unclean elections, and so does not wait for a broker that is starting. Default: false. */
+  readonly allowsUnclean?: boolean;
 }
 
 export interface ComparisonResult {
@@ -51,8 +53,8 @@ type DescribedReplica = ComparedReplica & { readonly log: ReplicaLog };
  * that is down, if the damaged replica does not know of its loss.
  */
 export function compareLogs(comparison: Comparison): ComparisonResult | undefined {
-  const { partition, replicas, syncs } = comparison;
-  if (replicas.some(({ broker }) => broker === 'starting')) return undefined;
+  const { partition, replicas, syncs, allowsUnclean = false } = comparison;
+  if (!allowsUnclean && replicas.some(({ broker }) => broker === 'starting')) return undefined;
   // A replica in an older epoch may still be fetching from a former leader.
   const described = replicas.filter((one): one is DescribedReplica => one.log?.leaderEpoch === partition.leaderEpoch);
   const intact = described.filter(({ copy }) => copy === 'intact');
@@ -126,7 +128,8 @@ function awaitsLogs(
   const lastLog = described.find(({ id }) => id === last.id)?.log;
   if (lastLog === undefined) return true;
   // Its log may be an old copy, and only the other replica that was in sync can show which tail was committed.
-  const isDisputed = syncs && described.some(({ copy, log }) => copy === 'intact' && supersedes(log, lastLog));
+  const rivals = described.filter(({ copy, log }) => copy === 'intact' && supersedes(log, lastLog));
+  const isDisputed = syncs && rivals.some(({ log }) => !supersedes(log, committedPart(lastLog)));
   const inSync = replicas.filter(({ id, copy }) => copy === 'intact' && partition.lastKnownElr.includes(id));
   if (isDisputed && !inSync.every(isDescribed)) return true;
   const running = replicas.filter(({ copy, broker }) => copy === 'intact' && broker !== 'down');

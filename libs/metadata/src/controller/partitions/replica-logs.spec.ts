@@ -140,6 +140,12 @@ describe('when no eligible replica is left and replica 1 led last', () => {
       { lastKnownElr: [1, 3] },
     ],
     [
+      'it does not wait if its watermark covers its tail',
+      [log(1, { 0: 6 }, { highWatermark: 6 }), log(2, { 0: 5, 1: 6 })],
+      '1 presumed',
+      { lastKnownElr: [1, 3] },
+    ],
+    [
       'a watermark from before an unclean election does not count',
       [log(1, { 0: 5, 2: 6 }), log(2, { 0: 5, 2: 6 }), log(3, { 0: 9 }, { highWatermark: 9 })],
       '1 proven',
@@ -322,6 +328,14 @@ it('a broker that fails at every start is awaited only once, until a start succe
   fixture.commit(controller.brokerHeartbeat(heartbeat, liveness, 15_000));
   register(20_000);
   expect(liveness.presence(nodeId(1), 20_500)).toBe('starting');
+});
+
+it('a broker that sends heartbeats while it opens its logs is awaited for a minute', () => {
+  const liveness = new BrokerLiveness({ sessionTimeoutMs: 3_000, lostGraceMs: 300, takeoverMs: 1_500 });
+  liveness.registered(nodeId(1), 10_000);
+  liveness.heard(nodeId(1), 68_000);
+  const presences = [69_000, 70_500, 72_000].map((nowMs) => liveness.presence(nodeId(1), nowMs));
+  expect(presences).toEqual(['starting', 'fenced', 'down']);
 });
 
 describe('raising min.insync.replicas', () => {
