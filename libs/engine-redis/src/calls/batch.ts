@@ -34,10 +34,19 @@ export function splitFrames(frames: readonly PeerFrame[]): PeerFrame[][] {
   return batches;
 }
 
-export function batchOf(frames: readonly SessionFrame[], process: string): Batch {
+/** The size of the requests and replies as they are published. */
+export function messageBytesOf(frames: readonly SessionFrame[]): number {
   let size = 0;
   for (const frame of frames) if (hasMessage(frame)) size += publishedBytesOf(frame);
-  const out = Buffer.allocUnsafe(size);
+  return size;
+}
+
+/** The messages are views of `out`, which must have space for {@link messageBytesOf} the frames. */
+export function batchOf(
+  frames: readonly SessionFrame[],
+  process: string,
+  out: Buffer = Buffer.allocUnsafe(messageBytesOf(frames)),
+): Batch {
   const values: Packable[] = [];
   const messages: Buffer[] = [];
   let messageAt = 0;

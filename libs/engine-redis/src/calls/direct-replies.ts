@@ -37,9 +37,9 @@ export class DirectReplies {
     }
   }
 
-  /** Call it for every batch, in order. Returns undefined if the batch must pass through the router. */
-  take(frames: readonly PeerFrame[]): DirectBatch | undefined {
-    const batch = this.#mayBypass(frames) ? this.#batchOf(frames) : undefined;
+  /** Call it for every batch, in order. Writes the batch to `out`, or returns undefined if it must pass through the router. */
+  take(frames: readonly PeerFrame[], out: Buffer): DirectBatch | undefined {
+    const batch = this.#mayBypass(frames) ? this.#batchOf(frames, out) : undefined;
     for (const frame of frames) {
       const isEnd = frame.kind === 'reply' || frame.kind === 'decline';
       if (isEnd && this.#callers.size > 0) this.#callers.delete(frame.id);
@@ -62,7 +62,7 @@ export class DirectReplies {
     return totalBytes >= frames.length * DIRECT_FROM_BYTES;
   }
 
-  #batchOf(replies: readonly ReplyFrame[]): DirectBatch {
+  #batchOf(replies: readonly ReplyFrame[], out: Buffer): DirectBatch {
     const byCaller = new Map<string, ReplyFrame[]>();
     const notices: PublishedNotice[] = [];
     for (const reply of replies) {
@@ -73,14 +73,12 @@ export class DirectReplies {
       notices.push({ kind: 'published', id: reply.id, caller });
     }
     const messages = new Map<string, Buffer>();
-    for (const [caller, own] of byCaller) messages.set(caller, messageOf(own));
+    let at = 0;
+    for (const [caller, own] of byCaller) {
+      const start = at;
+      for (const reply of own) at = writePublished(out, at, reply);
+      messages.set(caller, out.subarray(start, at));
+    }
     return { messages, notices };
   }
-}
-
-function messageOf(replies: readonly ReplyFrame[]): Buffer {
-  const message = Buffer.allocUnsafe(replies.reduce((bytes, reply) => bytes + publishedBytesOf(reply), 0));
-  let at = 0;
-  for (const reply of replies) at = writePublished(message, at, reply);
-  return message;
 }

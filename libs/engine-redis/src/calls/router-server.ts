@@ -2,11 +2,13 @@ import { TrunklineError } from '@trunkline/bus/engine';
 import { Connection } from '../connection/connection.js';
 import type { RedisContext } from '../context.js';
 import type { RedisSettings } from '../options.js';
+import { BatchBuffers } from './batch-buffers.js';
 
 type LossListener = (error: TrunklineError) => void;
 
 /** The connections to a server that runs routers. */
 export abstract class RouterServer {
+  readonly buffers = new BatchBuffers();
   readonly #lossListeners = new Set<LossListener>();
 
   protected constructor(

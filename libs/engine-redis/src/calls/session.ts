@@ -4,7 +4,7 @@ import { asError } from '@trunkline/kernel';
 import { withIsolatedContext } from '@trunkline/platform';
 import type { RedisContext } from '../context.js';
 import { asTrunklineError } from '../errors.js';
-import { batchOf, bodyBytesOf, splitFrames } from './batch.js';
+import { batchOf, bodyBytesOf, messageBytesOf, splitFrames } from './batch.js';
 import { DirectReplies } from './direct-replies.js';
 import { type CallerNotice, UNREAD_FRAMES_MAX, readFrames } from './frame-codec.js';
 import { FrameReader } from './frame-reader.js';
@@ -156,16 +156,18 @@ export class Session {
   }
 
   #route(frames: readonly PeerFrame[]): void {
-    const direct = this.#direct.take(frames);
+    const buffer = this.server.buffers.take(messageBytesOf(frames));
+    const direct = this.#direct.take(frames, buffer.bytes);
     let publishFailure: Error | undefined;
     for (const [caller, message] of direct?.messages ?? []) {
       this.#router.publish(caller, message).catch((reason: unknown) => (publishFailure = asError(reason)));
     }
-    const batch = batchOf(direct?.notices ?? frames, this.options.process);
+    const batch = batchOf(direct?.notices ?? frames, this.options.process, buffer.bytes);
     const hasCapacity = this.options.countUnanswered() <= UNREAD_FRAMES_MAX;
     this.#scriptsInFlight += 1;
     this.#lastScript = this.#router.route(this.context.settings.leaseMs, hasCapacity, batch).then(
       (result) => {
+        buffer.release(true);
         this.#scriptsInFlight -= 1;
         // The router has forgotten requests whose replies were lost. A new one makes their callers find them again.
         if (publishFailure !== undefined)
@@ -175,6 +177,7 @@ export class Session {
         this.listener.unsent(frames);
       },
       (reason: unknown) => {
+        buffer.release(false);
         this.#fail(reason);
         if (NOT_APPLIED.test(asError(reason).message)) this.listener.unsent(frames);
       },
