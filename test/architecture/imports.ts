@@ -63,7 +63,7 @@ function packageViolation(location: PackageLocation, imported: string, isAvailab
 function libViolation({ kind, name, isShipped }: PackageLocation, lib: string): string | undefined {
   if (lib === TEST_KIT && kind === 'apps' && !isShipped) return undefined;
   if (kind === 'libs' && name === 'entries' && ENTRY_SUBPATHS.includes(lib)) return undefined;
-  if (lib === 'bus/engine') return libViolation({ kind, name, isShipped }, 'bus');
+  if (lib === 'bus/engine' || lib === 'bus/internal') return libViolation({ kind, name, isShipped }, 'bus');
   if (lib.includes('/')) return `imports the internal path ${lib}; import @trunkline/${lib.split('/')[0]}`;
   if (LAYERS[lib] === undefined && lib !== TESTING)
     return `may not import ${lib}: it is an app, or there is no such lib`;

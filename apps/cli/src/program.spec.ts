@@ -4,7 +4,7 @@ import type { Command } from 'commander';
 import { deadLetterGroup } from './dead/group-name.js';
 import { startCommand } from './in-process.js';
 import { createProgram } from './program.js';
-import { busTopics } from '@trunkline/bus/engine';
+import { busTopics } from '@trunkline/bus/internal';
 
 it('--version prints the version of the package', async () => {
   const { version } = JSON.parse(readFileSync(new URL('../../../package.json', import.meta.url), 'utf8'));

@@ -1,5 +1,5 @@
 // What applications use. The `trunkline` package re-exports exactly this list.
-export { DeadLetterBox } from './admin/dead-letter-box.js';
+export { DeadLetterBox } from './operations/admin/dead-letter-box.js';
 export type {
   DeadLetter,
   DeadLetterRange,
@@ -7,12 +7,12 @@ export type {
   RedriveOptions,
   RedriveReport,
   RedriveResult,
-} from './admin/dead-letter.js';
-export type { HistoryOptions, PastMessage } from './admin/decoded-history.js';
-export type { MoveOptions, MoveTarget } from './admin/group-mover.js';
-export { type DrainOptions, HandlerGroup } from './admin/handler-group.js';
-export type { ClassOf } from './admin/native.js';
-export { breakingChanges } from './async-api/changes.js';
+} from './operations/admin/dead-letter.js';
+export type { HistoryOptions, PastMessage } from './operations/admin/decoded-history.js';
+export type { MoveOptions, MoveTarget } from './operations/admin/group-mover.js';
+export { type DrainOptions, HandlerGroup } from './operations/admin/handler-group.js';
+export type { ClassOf } from './operations/admin/native.js';
+export { breakingChanges } from './operations/async-api/changes.js';
 export {
   type AsyncApiChannel,
   type AsyncApiDocument,
@@ -20,12 +20,12 @@ export {
   type AsyncApiOperation,
   type AsyncApiOptions,
   asyncApi,
-} from './async-api/document.js';
+} from './operations/async-api/document.js';
 export type { BusApi } from './bus-api.js';
 export { Bus } from './bus.js';
-export { BatchFailed } from './consume/batches.js';
-export { idempotent } from './consume/idempotent.js';
-export { MemoryDedupeStore } from './consume/memory-dedupe-store.js';
+export { BatchFailed } from './pipeline/consume/delivery/batches.js';
+export { idempotent } from './pipeline/consume/delivery/idempotent.js';
+export { MemoryDedupeStore } from './pipeline/consume/delivery/memory-dedupe-store.js';
 export type { AnnouncementOptions, BusOptions, JournalOptions } from './core/options/bus-options.js';
 export { type CallError, callError } from './core/errors/call-error.js';
 export type { ClaimCheck, ClaimTicket, PayloadOwner, QueuePayloads } from './core/messages/claims.js';
@@ -226,8 +226,8 @@ export type {
 export { type Recurrence, type RecurrenceDefinition, every } from './queues/schedules/recurrence.js';
 export type { JobChangeEvent, JobEvent, JobWatchOptions, QueueEvent, WatchOptions } from './queues/watch-types.js';
 export type { TenantLimitOptions, TenantRate } from './core/options/tenant-limits.js';
-export type { PreparedMessage } from './send/message-builder.js';
-export type { PreparedMessages } from './send/prepared.js';
+export type { PreparedMessage } from './pipeline/send/message-builder.js';
+export type { PreparedMessages } from './pipeline/send/prepared.js';
 export { type TableOptions, Table } from './topics/table.js';
 export {
   type PayloadOf,
@@ -236,4 +236,4 @@ export {
   type TopicPatternOptions,
   topicPattern,
 } from './topics/topic-pattern.js';
-export { type CombinedOptions, combined } from './combined/combined.js';
+export { type CombinedOptions, combined } from './engine-kit/combined/combined.js';

@@ -1,7 +1,7 @@
-import type { DeadLetterBox } from './admin/dead-letter-box.js';
-import type { HistoryOptions, PastMessage } from './admin/decoded-history.js';
-import type { HandlerGroup } from './admin/handler-group.js';
-import type { ClassOf } from './admin/native.js';
+import type { DeadLetterBox } from './operations/admin/dead-letter-box.js';
+import type { HistoryOptions, PastMessage } from './operations/admin/decoded-history.js';
+import type { HandlerGroup } from './operations/admin/handler-group.js';
+import type { ClassOf } from './operations/admin/native.js';
 import type { Call, Contract, Queue, StreamCall, Topic, UploadCall } from './core/contracts/contract.js';
 import type {
   BatchHandler,

@@ -1,12 +1,12 @@
 import type { Logger } from '@trunkline/kernel';
-import { DeadLetterBox } from './admin/dead-letter-box.js';
-import { type HistoryOptions, type PastMessage, decodedHistory } from './admin/decoded-history.js';
-import { HandlerGroup } from './admin/handler-group.js';
-import { type ClassOf, nativeOf } from './admin/native.js';
-import { type Assembly, assemble } from './assembly.js';
+import { DeadLetterBox } from './operations/admin/dead-letter-box.js';
+import { type HistoryOptions, type PastMessage, decodedHistory } from './operations/admin/decoded-history.js';
+import { HandlerGroup } from './operations/admin/handler-group.js';
+import { type ClassOf, nativeOf } from './operations/admin/native.js';
+import { type Assembly, assemble } from './runtime/assembly.js';
 import type { BusApi } from './bus-api.js';
-import { type Components, createComponents } from './components.js';
-import type { Handler } from './consume/intercepted-handler.js';
+import { type Components, createComponents } from './runtime/components.js';
+import type { Handler } from './pipeline/consume/delivery/intercepted-handler.js';
 import { ChannelNames } from './core/channel-names.js';
 import type { BusOptions } from './core/options/bus-options.js';
 import {
@@ -61,14 +61,14 @@ import type {
 import type { IfResultIsOptional, IgnorableResult } from './compat/aliases/optional-result.js';
 import type { JobKind, TrackedJobKind } from './core/contracts/job-kinds.js';
 import type { OptionalBatch, SubscriberOf, WorkerOf } from './handler-overloads.js';
-import type { BackgroundTasks } from './lifecycle/background-tasks.js';
-import type { HandlerControl } from './lifecycle/lifecycle.js';
+import type { BackgroundTasks } from './runtime/lifecycle/background-tasks.js';
+import type { HandlerControl } from './runtime/lifecycle/lifecycle.js';
 import type { Recurrence } from './queues/schedules/recurrence.js';
-import type { PreparedMessages } from './send/prepared.js';
+import type { PreparedMessages } from './pipeline/send/prepared.js';
 import type { TopicSource } from './topics/subscriptions.js';
 import type { TableOptions, Table } from './topics/table.js';
 import type { PayloadOf, TopicList, TopicPattern } from './topics/topic-pattern.js';
-import { checkTransactionServer } from './send/transaction-check.js';
+import { checkTransactionServer } from './pipeline/send/transaction-check.js';
 
 /** By its options, the bus whose components a view shares. */
 const VIEWED = new WeakMap<BusOptions, Bus>();

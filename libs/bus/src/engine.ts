@@ -1,40 +1,13 @@
 // `@trunkline/bus/engine`: the engine port, and the building blocks that engines share.
-export { groupOfRedriveChannel, redriveRecordKey } from './redrives/records.js';
-export { busTopics } from './admin/bus-topics.js';
 export { topicOfGroup } from './core/topic-of-group.js';
-export { DEFAULT_MAX_REDRIVES, failedJobsOf } from './admin/dead-letter-box.js';
 export { deadLetterChannels, markedOffset } from './core/dead-letter-channels.js';
-export { type MayStream, StreamedReply } from './calls/streamed-reply.js';
-export { isInternalName } from './topics/topic-pattern.js';
 export type { Mixed } from './core/contracts/mixed-channels.js';
 export { controlChannel, highChannel } from './core/channels.js';
 export { HIGH_DEDUPE_PREFIX } from './core/port/queue-moves.js';
-export { JobInspector, type InspectedJob } from './queues/log-store/jobs/job-inspector.js';
-export { JobOperator } from './queues/log-store/jobs/job-operator.js';
-export { schedulesChannel } from './queues/store-selector.js';
-export { manualTickRecord, tickRecord } from './queues/job-store/schedules/declared-ticks.js';
-export {
-  type QueueSummary,
-  type ScheduleSummary,
-  serviceOfSchedules,
-  summarizeQueue,
-  summarizeSchedules,
-} from './queues/job-store/queue-summary.js';
-export { subscribeToJobs } from './queues/job-store/worker/job-subscription.js';
 export { needsOnePartition } from './core/contracts/contract.js';
-export { decodeResult } from './queues/job-store/stored-result.js';
-export { SCHEDULE_PREFIX, carriedJob } from './queues/job-store/internal-record.js';
-export { type ScheduleRecords, scheduleRecords } from './queues/job-store/schedules/schedule-records.js';
-export { storedRecurrence } from './queues/job-store/schedules/stored-recurrence.js';
-export { statusOf as storedJobStatus } from './queues/job-store/stored-job.js';
-export { manualTick } from './queues/log-store/schedules/manual-tick.js';
 export { continueAfterResponse, untilSlotIsFree } from './core/messages/early-responses.js';
 export { InnerSignal } from './core/messages/inner-signal.js';
-export { SharedSlots } from './consume/shared-slots.js';
-export { reportDuplicateCheck } from './consume/skipped-duplicates.js';
 export { type RequestWatch, watchRequest } from './core/messages/request-watch.js';
-export { type DelayedMessage, delayedMessage, isDelayLog } from './admin/delayed-message.js';
-export { DeadLetterMarkers, toDeadLetter } from './admin/dead-letter-records.js';
 export type { InspectedChannel, InspectedGroup } from './core/port/inspection.js';
 export { isPromise } from './core/contracts/codec.js';
 export { type RedeliverOptions, PublishFailed, RedeliverAfter } from './core/errors/engine-errors.js';
@@ -96,9 +69,8 @@ export { decodeLimitRecord, withLimit } from './core/options/group-limits.js';
 export { HEADER, isUserHeader } from './core/messages/headers.js';
 export { type BusLimits, resolveLimits } from './core/options/limits.js';
 export type { PlannedAcl, PlannedGroup, PlannedResources, PlannedTopic } from './core/port/resources.js';
-export { ShutdownDeadline } from './core/shutdown-deadline.js';
-export { extendWhileResponding, probeServers, watchForOutage } from './lifecycle/outage-watch.js';
-export { SetUpWaits } from './core/set-up-waits.js';
+export { ShutdownDeadline } from './core/lifetime/shutdown-deadline.js';
+export { SetUpWaits } from './core/lifetime/set-up-waits.js';
 export { IdleWaiter, unlessAborted, waitAtMost } from './core/waiting.js';
 export {
   type AssignedPartition,
@@ -149,8 +121,6 @@ export { OutageLog } from './engine-kit/outage-log.js';
 export { PublishCall } from './engine-kit/publish-call.js';
 export { readHistory } from './engine-kit/read-history.js';
 export { SlidingWindowRates } from './engine-kit/sliding-window-rates.js';
-export { type SendCallback, SendBatcher } from './send/send-batcher.js';
-export { checkKey, checkMessage } from './send/send-checks.js';
 export type {
   AnnouncedCodec,
   AnnouncedContract,
@@ -163,12 +133,8 @@ export type {
 export type { JournalEntry } from './core/monitoring/journal-entry.js';
 export { BEST_EFFORT_CLOSE_MS, type SharedChannels, sharedChannels } from './core/shared-channels.js';
 export { ChannelNames } from './core/channel-names.js';
-export { propagatedHeaders } from './send/propagated-headers.js';
-export { FlowIds } from './telemetry/flow-ids.js';
 export type * from './core/port/job-store.js';
 export { MissingJobAdmin, adminOf } from './core/jobs/job-admin.js';
-export { retryWithValue } from './queues/job-store/corrected-job.js';
-export { listJobsFrom } from './queues/job-store/job-list.js';
 export type * from './core/port/queue-moves.js';
 export {
   INTERNAL_ID_PREFIX,
@@ -209,9 +175,6 @@ export {
 } from './core/contracts/job-kinds.js';
 export { definedKinds, messageKind } from './core/contracts/kinds.js';
 export { eventKindIn } from './core/messages/event-kind.js';
-export { writeReplayMark } from './consume/replay-marks.js';
-export { replayWarnings } from './admin/replay-warnings.js';
-export { subscriberGroup } from './admin/subscriber-group.js';
 export type { ChannelPattern } from './core/engine.js';
 export { ENGINE_ROLES, describeRole, engineFor, engineOf } from './core/engine-roles.js';
 export { type Names, unknownOptionWarnings } from './core/options/unknown-option-log.js';

@@ -171,19 +171,51 @@ export {
   /** @deprecated Internal to Trunkline. */
   type Announcement,
   /** @deprecated Internal to Trunkline. */
+  checkKindName,
+  /** @deprecated Internal to Trunkline. */
+  deadLetterChannels,
+  /** @deprecated Internal to Trunkline. */
+  decodeLimitRecord,
+  /** @deprecated Internal to Trunkline. */
+  HIGH_DEDUPE_PREFIX,
+  /** @deprecated Internal to Trunkline. */
+  highChannel,
+  /** @deprecated Internal to Trunkline. */
+  isJobKind,
+  /** @deprecated Internal to Trunkline. */
+  isPromise,
+  /** @deprecated Internal to Trunkline. */
+  type JournalEntry,
+  /** @deprecated Internal to Trunkline. */
+  kindInHeaders,
+  /** @deprecated Internal to Trunkline. */
+  kindNameOf,
+  /** @deprecated Internal to Trunkline. */
+  kindsOf,
+  /** @deprecated Internal to Trunkline. */
+  needsOnePartition,
+  /** @deprecated Internal to Trunkline. */
+  resolveLimits,
+  /** @deprecated Internal to Trunkline. */
+  type SharedChannels,
+  /** @deprecated Internal to Trunkline. */
+  sharedChannels,
+  /** @deprecated Internal to Trunkline. */
+  topicOfGroup,
+  /** @deprecated Internal to Trunkline. */
+  withLimit,
+  /** @deprecated Internal to Trunkline. */
+  withoutKind,
+} from '@trunkline/bus/engine';
+export {
+  /** @deprecated Internal to Trunkline. */
   busTopics,
   /** @deprecated Internal to Trunkline. */
   carriedJob,
   /** @deprecated Internal to Trunkline. */
-  checkKindName,
-  /** @deprecated Internal to Trunkline. */
   checkMessage,
   /** @deprecated Internal to Trunkline. */
-  deadLetterChannels,
-  /** @deprecated Internal to Trunkline. */
   DeadLetterMarkers,
-  /** @deprecated Internal to Trunkline. */
-  decodeLimitRecord,
   /** @deprecated Internal to Trunkline. */
   decodeResult,
   /** @deprecated Internal to Trunkline. */
@@ -195,39 +227,19 @@ export {
   /** @deprecated Internal to Trunkline. */
   FlowIds,
   /** @deprecated Internal to Trunkline. */
-  HIGH_DEDUPE_PREFIX,
-  /** @deprecated Internal to Trunkline. */
-  highChannel,
-  /** @deprecated Internal to Trunkline. */
   type InspectedJob,
   /** @deprecated Internal to Trunkline. */
   isDelayLog,
-  /** @deprecated Internal to Trunkline. */
-  isJobKind,
-  /** @deprecated Internal to Trunkline. */
-  isPromise,
   /** @deprecated Internal to Trunkline. */
   JobInspector,
   /** @deprecated Internal to Trunkline. */
   JobOperator,
   /** @deprecated Internal to Trunkline. */
-  type JournalEntry,
-  /** @deprecated Internal to Trunkline. */
-  kindInHeaders,
-  /** @deprecated Internal to Trunkline. */
-  kindNameOf,
-  /** @deprecated Internal to Trunkline. */
-  kindsOf,
-  /** @deprecated Internal to Trunkline. */
   manualTick,
   /** @deprecated Internal to Trunkline. */
   manualTickRecord,
   /** @deprecated Internal to Trunkline. */
-  needsOnePartition,
-  /** @deprecated Internal to Trunkline. */
   type QueueSummary,
-  /** @deprecated Internal to Trunkline. */
-  resolveLimits,
   /** @deprecated Internal to Trunkline. */
   SCHEDULE_PREFIX,
   /** @deprecated Internal to Trunkline. */
@@ -240,10 +252,6 @@ export {
   type SendCallback,
   /** @deprecated Internal to Trunkline. */
   serviceOfSchedules,
-  /** @deprecated Internal to Trunkline. */
-  type SharedChannels,
-  /** @deprecated Internal to Trunkline. */
-  sharedChannels,
   /** @deprecated Internal to Trunkline. */
   storedJobStatus,
   /** @deprecated Internal to Trunkline. */
@@ -258,10 +266,4 @@ export {
   tickRecord,
   /** @deprecated Internal to Trunkline. */
   toDeadLetter,
-  /** @deprecated Internal to Trunkline. */
-  topicOfGroup,
-  /** @deprecated Internal to Trunkline. */
-  withLimit,
-  /** @deprecated Internal to Trunkline. */
-  withoutKind,
-} from '@trunkline/bus/engine';
+} from '@trunkline/bus/internal';

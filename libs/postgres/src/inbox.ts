@@ -1,5 +1,5 @@
 import { type Message, Reject, RetryLater, TrunklineError } from '@trunkline/bus';
-import { reportDuplicateCheck } from '@trunkline/bus/engine';
+import { reportDuplicateCheck } from '@trunkline/bus/internal';
 import { type BackoffPolicy, type Clock, type Logger, backoffDelayMs, silentLogger } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { driverError, isOutage, sqlState } from './database-errors.js';

@@ -96,7 +96,7 @@ export const CLIENTS = [
     foundBy: 'system',
     changes: [
       {
-        file: 'libs/bus/src/send/send-batcher.ts',
+        file: 'libs/bus/src/pipeline/send/send-batcher.ts',
         find: 'await this.#engine.publish(',
         replace: 'void ((...call) => this.#engine.publish(...call).catch(() => {}))(',
       },

@@ -1,5 +1,6 @@
 import type { HandlerGroup } from '@trunkline/bus';
-import { replayWarnings, sharedChannels, subscriberGroup, writeReplayMark } from '@trunkline/bus/engine';
+import { sharedChannels } from '@trunkline/bus/engine';
+import { replayWarnings, subscriberGroup, writeReplayMark } from '@trunkline/bus/internal';
 import { silentLogger } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { CliError } from '../core/errors.js';

@@ -1,5 +1,5 @@
 import { type Recurrence, type RecurrenceDefinition, type ScheduleStatus, cron, every } from '@trunkline/bus';
-import { type ScheduleRecords, scheduleRecords } from '@trunkline/bus/engine';
+import { type ScheduleRecords, scheduleRecords } from '@trunkline/bus/internal';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { CliError, UsageError } from '../core/errors.js';
 import { payloadText } from '../core/payload.js';

@@ -1,4 +1,5 @@
-import { HEADER, JobInspector, type OutgoingMessage, jobOptionsOf } from '@trunkline/bus/engine';
+import { HEADER, type OutgoingMessage, jobOptionsOf } from '@trunkline/bus/engine';
+import { JobInspector } from '@trunkline/bus/internal';
 import { nodeClock } from '@trunkline/platform';
 import { type ContractsOption, messageConverter } from '../contracts/payloads.js';
 import { payloadText } from '../core/payload.js';

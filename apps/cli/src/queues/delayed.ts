@@ -1,4 +1,4 @@
-import { delayedMessage, isDelayLog } from '@trunkline/bus/engine';
+import { delayedMessage, isDelayLog } from '@trunkline/bus/internal';
 import type { FetchedRecord } from '@trunkline/client';
 import { forwardersGroup } from '@trunkline/kernel';
 import { listOffsets, sum } from '../core/lag.js';

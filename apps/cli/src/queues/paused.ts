@@ -1,7 +1,7 @@
 import { type Bus, type HandlerGroup, bytes, queue } from '@trunkline/bus';
 import { sleep } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
-import { serviceOfSchedules } from '@trunkline/bus/engine';
+import { serviceOfSchedules } from '@trunkline/bus/internal';
 import { CliError, UsageError } from '../core/errors.js';
 import { listOffsets } from '../core/lag.js';
 import { textOf } from '../core/payload.js';

@@ -1,10 +1,5 @@
-import {
-  type QueueStats,
-  type ScheduleSummary,
-  type EngineQueue,
-  serviceOfSchedules,
-  summarizeSchedules,
-} from '@trunkline/bus/engine';
+import { type QueueStats, type EngineQueue } from '@trunkline/bus/engine';
+import { type ScheduleSummary, serviceOfSchedules, summarizeSchedules } from '@trunkline/bus/internal';
 import { hasJobStore, jobStoreTopics } from '@trunkline/client';
 import { CliError } from '../core/errors.js';
 import type { Session } from '../core/session.js';

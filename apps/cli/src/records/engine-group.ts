@@ -1,4 +1,5 @@
-import { type BusEngine, type EngineQueue, subscribeToJobs } from '@trunkline/bus/engine';
+import { type BusEngine, type EngineQueue } from '@trunkline/bus/engine';
+import { subscribeToJobs } from '@trunkline/bus/internal';
 import { silentLogger, sleep } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { CliError } from '../core/errors.js';

@@ -2,7 +2,7 @@ import type { Admin, ConfigEntry } from '@trunkline/client';
 import { UsageError } from '../core/errors.js';
 import { listOffsets, sum } from '../core/lag.js';
 import type { Session } from '../core/session.js';
-import { busTopics } from '@trunkline/bus/engine';
+import { busTopics } from '@trunkline/bus/internal';
 import { storedQueues } from '../queues/stored.js';
 import {
   type DescribedTopic,

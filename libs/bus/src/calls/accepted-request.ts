@@ -1,5 +1,5 @@
 import { fromUtf8 } from '@trunkline/kernel';
-import type { HandlerConsumer } from '../consume/handler-consumer.js';
+import type { HandlerConsumer } from '../pipeline/consume/handler-consumer.js';
 import type { BusContext } from '../core/context.js';
 import type { Delivery } from '../core/engine.js';
 import { TrunklineError } from '../core/errors/error.js';

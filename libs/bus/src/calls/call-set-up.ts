@@ -1,6 +1,6 @@
 import type { Channels } from '../core/channels.js';
 import type { Contract } from '../core/contracts/contract.js';
-import type { SetUpWaits } from '../core/set-up-waits.js';
+import type { SetUpWaits } from '../core/lifetime/set-up-waits.js';
 import type { CallDeadline } from './call-deadline.js';
 import type { Inbox } from './inbox.js';
 

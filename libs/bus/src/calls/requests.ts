@@ -11,12 +11,12 @@ import type { Identified } from '../core/messages/message-ids.js';
 import { headerText } from '../core/messages/message.js';
 import type { RequestOptions } from '../core/options/send-options.js';
 import { IdleWaiter } from '../core/waiting.js';
-import { type PayloadEncoder, keyBytes } from '../send/payload-encoder.js';
-import type { SendBatcher } from '../send/send-batcher.js';
-import { checkMessage } from '../send/send-checks.js';
-import type { SendOrder } from '../send/send-order.js';
-import type { SendPipeline } from '../send/send-pipeline.js';
-import type { FlowIds } from '../telemetry/flow-ids.js';
+import { type PayloadEncoder, keyBytes } from '../pipeline/send/payload-encoder.js';
+import type { SendBatcher } from '../pipeline/send/send-batcher.js';
+import { checkMessage } from '../pipeline/send/send-checks.js';
+import type { SendOrder } from '../pipeline/send/send-order.js';
+import type { SendPipeline } from '../pipeline/send/send-pipeline.js';
+import type { FlowIds } from '../pipeline/telemetry/flow-ids.js';
 import type { CallDeadline } from './call-deadline.js';
 import { cancelFrame } from './frames.js';
 import type { Inbox } from './inbox.js';
@@ -28,7 +28,7 @@ import { ResponderMonitor } from './responder-monitor.js';
 import type { CallRoutes } from './routed/call-routes.js';
 import type { ParentRequest } from './routed/routed-exchange.js';
 import { type StreamedReply, mayStream } from './streamed-reply.js';
-import type { SetUpWaits } from '../core/set-up-waits.js';
+import type { SetUpWaits } from '../core/lifetime/set-up-waits.js';
 import { setUpCall } from './call-set-up.js';
 
 export interface CallerDependencies extends Pick<

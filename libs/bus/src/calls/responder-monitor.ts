@@ -2,7 +2,7 @@ import { type Timer, respondersGroup } from '@trunkline/kernel';
 import { controlChannel } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
 import { TrunklineError } from '../core/errors/error.js';
-import type { SendBatcher } from '../send/send-batcher.js';
+import type { SendBatcher } from '../pipeline/send/send-batcher.js';
 import { cancelFrame } from './frames.js';
 import { noResponder } from './refusals.js';
 

@@ -1,8 +1,8 @@
 import { respondersGroup } from '@trunkline/kernel';
-import { type ConsumerDependencies, HandlerConsumer } from '../consume/handler-consumer.js';
-import { HandlerObserver } from '../consume/handler-observer.js';
-import { HandlerTimeout } from '../consume/handler-timeout.js';
-import { type Handle, withInterceptors } from '../consume/intercepted-handler.js';
+import { type ConsumerDependencies, HandlerConsumer } from '../pipeline/consume/handler-consumer.js';
+import { HandlerObserver } from '../pipeline/consume/delivery/handler-observer.js';
+import { HandlerTimeout } from '../pipeline/consume/delivery/handler-timeout.js';
+import { type Handle, withInterceptors } from '../pipeline/consume/delivery/intercepted-handler.js';
 import { channelsOf } from '../core/channels.js';
 import { isPromise } from '../core/contracts/codec.js';
 import type { BusContext } from '../core/context.js';
@@ -17,9 +17,9 @@ import type { DeliveredMessage } from '../core/messages/message.js';
 import type { RespondHandler, RespondOptions } from '../core/options/handler-options.js';
 import { isHandlerTimeout } from '../core/options/timeouts.js';
 import { caught } from '../core/errors/thrown-value.js';
-import type { PayloadEncoder } from '../send/payload-encoder.js';
-import type { SendBatcher } from '../send/send-batcher.js';
-import type { SendValidator } from '../send/send-validator.js';
+import type { PayloadEncoder } from '../pipeline/send/payload-encoder.js';
+import type { SendBatcher } from '../pipeline/send/send-batcher.js';
+import type { SendValidator } from '../pipeline/send/send-validator.js';
 import {
   type AcceptedRequest,
   type CancellationWatch,

@@ -1,4 +1,4 @@
-import { FinishingCount } from '../consume/finishing-count.js';
+import { FinishingCount } from '../pipeline/consume/finishing-count.js';
 import type { OutgoingMessage } from '../core/engine.js';
 
 /** A larger reply keeps its slot, so that replies cannot fill the send buffers. */

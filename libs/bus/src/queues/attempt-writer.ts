@@ -1,7 +1,7 @@
 import { JOB_LIMITS, type OutputAdmission } from '@trunkline/jobs';
 import { type Clock, sleep, utf8 } from '@trunkline/kernel';
 import { isTracked } from '../core/contracts/contract.js';
-import { UNDEFINED_PAYLOAD, encodePayload } from '../send/payload-encoder.js';
+import { UNDEFINED_PAYLOAD, encodePayload } from '../pipeline/send/payload-encoder.js';
 import { TrunklineError } from '../core/errors/error.js';
 import { labelOf } from '../core/contracts/job-kinds.js';
 import type { DeliveredMessage } from '../core/messages/message.js';

@@ -1,5 +1,5 @@
 import type { Clock } from '@trunkline/kernel';
-import type { HandlerConsumer } from '../consume/handler-consumer.js';
+import type { HandlerConsumer } from '../pipeline/consume/handler-consumer.js';
 import type { Channels } from '../core/channels.js';
 import type { Contract } from '../core/contracts/contract.js';
 import type { Backlog, QueueMetrics } from '../core/monitoring/metrics.js';

@@ -13,7 +13,7 @@ import { checkCleanOptions, checkFilter, checkListOptions, checkPurgeOptions, sc
 import { TrackedJob } from './job-handle.js';
 import type { AnyTrackedQueue, JobCleanOptions, JobHandle, QueueJobs } from './job-types.js';
 import type { AnyQueue, JobsOperations, QueueBackend } from './queue-backend.js';
-import type { PendingOperations } from '../core/pending-operations.js';
+import type { PendingOperations } from '../core/lifetime/pending-operations.js';
 import type { StoreSelector } from './store-selector.js';
 import { checkContract } from '../core/options/input-types.js';
 

@@ -1,7 +1,7 @@
 import { type DecoderSettings, decodePayload } from '../core/contracts/decoding.js';
 import type { OutgoingMessage } from '../core/engine.js';
 import { HEADER } from '../core/messages/headers.js';
-import type { Sender } from '../send/sender.js';
+import type { Sender } from '../pipeline/send/sender.js';
 import type { AnyQueue } from './queue-backend.js';
 
 /** They describe the value of their message. */

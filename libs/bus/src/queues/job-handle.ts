@@ -4,7 +4,7 @@ import { booleanOption } from '../core/context.js';
 import { checkedTimeout } from '../core/contracts/contract.js';
 import { TrunklineError } from '../core/errors/error.js';
 import { checkOptionNames, typeName, wrongType } from '../core/options/input-types.js';
-import { checkRequestOptions } from '../send/send-checks.js';
+import { checkRequestOptions } from '../pipeline/send/send-checks.js';
 import { jobName } from './job-errors.js';
 import type { JobHandle, JobResultOptions, JobRetryOptions, JobStatus, JobStatusOptions } from './job-types.js';
 import type { JobOperations } from './queue-backend.js';

@@ -1,6 +1,6 @@
 import type { Logger } from '@trunkline/kernel';
-import { BatchFailed } from '../consume/batches.js';
-import type { Handler } from '../consume/intercepted-handler.js';
+import { BatchFailed } from '../pipeline/consume/delivery/batches.js';
+import type { Handler } from '../pipeline/consume/delivery/intercepted-handler.js';
 import { isPromise } from '../core/contracts/codec.js';
 import { Reject } from '../core/errors/error.js';
 import type { DeliveredMessage } from '../core/messages/message.js';

@@ -1,6 +1,6 @@
 import type { JobChange } from '@trunkline/jobs';
-import type { DeliverySource } from '../consume/delivery-source.js';
-import type { HandlerConsumer } from '../consume/handler-consumer.js';
+import type { DeliverySource } from '../pipeline/consume/delivery-source.js';
+import type { HandlerConsumer } from '../pipeline/consume/handler-consumer.js';
 import type { Queue } from '../core/contracts/contract.js';
 import type { ChannelSpec, OutgoingMessage } from '../core/engine.js';
 import type { ScheduleHandler, ScheduledRun } from '../core/options/handler-options.js';
@@ -9,7 +9,7 @@ import type { Message } from '../core/messages/message.js';
 import type { Backlog } from '../core/monitoring/metrics.js';
 import type { QueueMoves } from '../core/port/queue-moves.js';
 import type { EnqueueOptions, TrackedEnqueueOptions } from '../core/options/send-options.js';
-import type { PreparedMessage } from '../send/message-builder.js';
+import type { PreparedMessage } from '../pipeline/send/message-builder.js';
 import type { CallOrder } from './call-order.js';
 import type { AnyTrackedQueue, EnqueuedJob, JobStatus, JobStatusOptions, QueueJobs } from './job-types.js';
 import type { UnreadJobs } from './unread-jobs.js';

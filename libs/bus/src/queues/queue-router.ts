@@ -3,9 +3,9 @@ import type { BusContext } from '../core/context.js';
 import type { EngineCombination, OutgoingMessage } from '../core/engine.js';
 import { HEADER } from '../core/messages/headers.js';
 import { headerText } from '../core/messages/message.js';
-import { jobStoreFeature } from '../send/job-options.js';
-import type { StoredJobRoute, StoredJobRouter } from '../send/prepared.js';
-import { type QueueSettings, queueSettingsOf } from '../send/queue-settings.js';
+import { jobStoreFeature } from '../pipeline/send/job-options.js';
+import type { StoredJobRoute, StoredJobRouter } from '../pipeline/send/prepared.js';
+import { type QueueSettings, queueSettingsOf } from '../pipeline/send/queue-settings.js';
 import type { JobStoreBackend } from './queue-backend.js';
 import type { StoreSelector } from './store-selector.js';
 

@@ -4,8 +4,8 @@ import type { ChannelSpec } from '../core/engine.js';
 import { TrunklineError } from '../core/errors/error.js';
 import type { JobStore, EngineQueue } from '../core/port/job-store.js';
 import type { AnyQueue, MovingBackend, MovingStores, QueueBackend, JobStoreBackend } from './queue-backend.js';
-import type { PendingOperations } from '../core/pending-operations.js';
-import type { SetUpWaits } from '../core/set-up-waits.js';
+import type { PendingOperations } from '../core/lifetime/pending-operations.js';
+import type { SetUpWaits } from '../core/lifetime/set-up-waits.js';
 
 export interface SelectorDependencies extends Pick<BusContext, 'engine' | 'groupService' | 'clock' | 'logger'> {
   readonly setUps: SetUpWaits;

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { BusWorld } from '@trunkline/testing';
-import { breakingChanges } from '../async-api/changes.js';
-import { asyncApi } from '../async-api/document.js';
-import { MemoryDedupeStore } from '../consume/memory-dedupe-store.js';
+import { breakingChanges } from '../operations/async-api/changes.js';
+import { asyncApi } from '../operations/async-api/document.js';
+import { MemoryDedupeStore } from '../pipeline/consume/delivery/memory-dedupe-store.js';
 import { json, text } from '../core/contracts/codec.js';
 import { type Contract, topic } from '../core/contracts/contract.js';
 

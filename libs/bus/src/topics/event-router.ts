@@ -1,6 +1,6 @@
 import { printable } from '@trunkline/kernel';
-import type { DeliveryPipeline } from '../consume/delivery-pipeline.js';
-import type { HandlerConsumer } from '../consume/handler-consumer.js';
+import type { DeliveryPipeline } from '../pipeline/consume/delivery/delivery-pipeline.js';
+import type { HandlerConsumer } from '../pipeline/consume/handler-consumer.js';
 import type { Delivery } from '../core/engine.js';
 import { RedeliverAfter } from '../core/errors/engine-errors.js';
 import { type KindSource, eventKindIn } from '../core/messages/event-kind.js';

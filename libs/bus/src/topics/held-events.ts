@@ -1,5 +1,5 @@
 import { type Timer, printable } from '@trunkline/kernel';
-import type { ReplayMarks } from '../consume/replay-marks.js';
+import type { ReplayMarks } from '../pipeline/consume/replay-marks.js';
 import type { BusContext } from '../core/context.js';
 import type { Delivery } from '../core/engine.js';
 import { RedeliverAfter } from '../core/errors/engine-errors.js';

@@ -4,7 +4,7 @@ import type { BusContext } from '../core/context.js';
 import { TrunklineError } from '../core/errors/error.js';
 import { fnv1a } from '../engine-kit/partition-queue.js';
 import { readHistory } from '../engine-kit/read-history.js';
-import type { SendBatcher } from '../send/send-batcher.js';
+import type { SendBatcher } from '../pipeline/send/send-batcher.js';
 import { type TopicPattern, literalPrefix } from './topic-pattern.js';
 
 export interface InitialTopicStoreDependencies extends Pick<BusContext, 'engine' | 'clock' | 'shared'> {

@@ -1,9 +1,9 @@
 import { type Logger, asError } from '@trunkline/kernel';
-import type { HandlerConsumer } from '../consume/handler-consumer.js';
+import type { HandlerConsumer } from '../pipeline/consume/handler-consumer.js';
 import type { Topic } from '../core/contracts/contract.js';
 import { hasCallers, isMixed } from '../core/contracts/mixed-channels.js';
 import type { HandlerHealth } from '../core/monitoring/health.js';
-import type { PendingOperations } from '../core/pending-operations.js';
+import type { PendingOperations } from '../core/lifetime/pending-operations.js';
 import type { InitialTopics } from './initial-topics.js';
 import { SubscriberSet } from './subscriber-set.js';
 import { type TopicPattern, matchedTopic, matches } from './topic-pattern.js';

@@ -2,7 +2,7 @@ import type { Timer } from '@trunkline/kernel';
 import type { BusContext } from '../core/context.js';
 import type { Delivery } from '../core/engine.js';
 import { waitAtMost } from '../core/waiting.js';
-import { type TelemetrySettings, idleIntervalMs } from '../telemetry/telemetry-options.js';
+import { type TelemetrySettings, idleIntervalMs } from '../pipeline/telemetry/telemetry-options.js';
 import { AnnouncementFeed, type FeedDependencies } from './announcement-feed.js';
 import { kindsChannel } from './kind-reporter.js';
 

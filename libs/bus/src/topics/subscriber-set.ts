@@ -1,4 +1,4 @@
-import type { HandlerConsumer } from '../consume/handler-consumer.js';
+import type { HandlerConsumer } from '../pipeline/consume/handler-consumer.js';
 import type { RegisteredHandler } from '../core/options/handler-options.js';
 import type { HandlerHealth } from '../core/monitoring/health.js';
 

@@ -1,13 +1,13 @@
-import type { DeliveryPipeline } from '../consume/delivery-pipeline.js';
-import type { HandlerConsumer } from '../consume/handler-consumer.js';
-import type { SharedLimits } from '../consume/handler-limits.js';
-import type { Handler } from '../consume/intercepted-handler.js';
-import { ReleasableHandler } from '../consume/releasable-handler.js';
+import type { DeliveryPipeline } from '../pipeline/consume/delivery/delivery-pipeline.js';
+import type { HandlerConsumer } from '../pipeline/consume/handler-consumer.js';
+import type { SharedLimits } from '../pipeline/consume/limits/handler-limits.js';
+import type { Handler } from '../pipeline/consume/delivery/intercepted-handler.js';
+import { ReleasableHandler } from '../pipeline/consume/releasable-handler.js';
 import {
   type HandlerDefinition,
   type RetryingConsumerDependencies,
   createRetryingConsumer,
-} from '../consume/retrying-consumer.js';
+} from '../pipeline/consume/retrying-consumer.js';
 import type { BusContext } from '../core/context.js';
 import { bytes } from '../core/contracts/codec.js';
 import { type Topic, groupName } from '../core/contracts/contract.js';
@@ -19,8 +19,8 @@ import type { Batched, IdempotentOptions, SubscribeOptions } from '../core/optio
 import { handlerRetryPolicy } from '../core/options/retry.js';
 import { checkSharedOptions } from '../core/options/shared-options.js';
 import { waitAtMost } from '../core/waiting.js';
-import { GroupRedrives } from '../redrives/group-redrives.js';
-import type { OwnGroups } from '../send/own-groups.js';
+import { GroupRedrives } from '../pipeline/redrives/group-redrives.js';
+import type { OwnGroups } from '../pipeline/send/own-groups.js';
 import { EventRouter } from './event-router.js';
 import { GroupKinds } from './group-kinds.js';
 import { HeldEvents, type HeldEventsDependencies } from './held-events.js';

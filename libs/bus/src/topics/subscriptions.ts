@@ -1,7 +1,7 @@
 import { utf8 } from '@trunkline/kernel';
-import type { HandlerConsumer } from '../consume/handler-consumer.js';
-import type { SharedLimits } from '../consume/handler-limits.js';
-import type { Handler } from '../consume/intercepted-handler.js';
+import type { HandlerConsumer } from '../pipeline/consume/handler-consumer.js';
+import type { SharedLimits } from '../pipeline/consume/limits/handler-limits.js';
+import type { Handler } from '../pipeline/consume/delivery/intercepted-handler.js';
 import type { Topic } from '../core/contracts/contract.js';
 import { lacksFeature } from '../compat/aliases/missing-features.js';
 import { TrunklineError } from '../core/errors/error.js';
@@ -9,7 +9,7 @@ import type { Batched, RegisteredHandler, SubscribeOptions } from '../core/optio
 import { groupServiceOf } from '../core/group-service.js';
 import { fnv1a } from '../engine-kit/partition-queue.js';
 import { SlidingWindowRates } from '../engine-kit/sliding-window-rates.js';
-import type { HandlerRegistry } from '../consume/handler-registry.js';
+import type { HandlerRegistry } from '../pipeline/consume/handler-registry.js';
 import { InitialTopicStore, type InitialTopicStoreDependencies } from './initial-topic-store.js';
 import { InitialTopics } from './initial-topics.js';
 import { PatternSubscriber, type SubscribeTo } from './pattern-subscriber.js';
@@ -24,7 +24,7 @@ import {
 import { SubscriberSet } from './subscriber-set.js';
 import { TopicDiscovery } from './topic-discovery.js';
 import { type TopicList, type TopicPattern, isRegExp, matchedTopic, matches } from './topic-pattern.js';
-import { handleOf } from '../consume/kind-handle.js';
+import { handleOf } from '../pipeline/consume/kind-handle.js';
 import { isEventKind } from '../core/contracts/event-kinds.js';
 import { kindNameOf, labelOf } from '../core/contracts/job-kinds.js';
 

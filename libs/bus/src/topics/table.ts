@@ -1,5 +1,5 @@
 import { fromUtf8 } from '@trunkline/kernel';
-import { type ConsumerDependencies, HandlerConsumer } from '../consume/handler-consumer.js';
+import { type ConsumerDependencies, HandlerConsumer } from '../pipeline/consume/handler-consumer.js';
 import { channelsOf } from '../core/channels.js';
 import type { Topic } from '../core/contracts/contract.js';
 import { type DecoderSettings, decodePayload } from '../core/contracts/decoding.js';
@@ -12,7 +12,7 @@ import { type LogPosition, isNewer, positionOf } from '../core/messages/log-posi
 import { errorMessage } from '../core/errors/thrown-value.js';
 import { readHistory } from '../engine-kit/read-history.js';
 import { isEventKind } from '../core/contracts/event-kinds.js';
-import { Start } from '../core/start.js';
+import { Start } from '../core/lifetime/start.js';
 
 export interface TableOptions {
   /** With more keys the table fails, instead of silently dropping some. Default: 1,000,000. */

@@ -1,5 +1,6 @@
 import { type HandlerGroup, TrunklineError } from '@trunkline/bus';
-import { replayWarnings, sharedChannels, subscriberGroup, writeReplayMark } from '@trunkline/bus/engine';
+import { sharedChannels } from '@trunkline/bus/engine';
+import { replayWarnings, subscriberGroup, writeReplayMark } from '@trunkline/bus/internal';
 import { type Admin, KafkaError, type OffsetTarget, offsetsAt } from '@trunkline/client';
 import { queueOfWorkers } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';

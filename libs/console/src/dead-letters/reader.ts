@@ -1,5 +1,5 @@
 import { type DeadLetter, HEADER, headerText } from '@trunkline/bus';
-import { DeadLetterMarkers, toDeadLetter } from '@trunkline/bus/engine';
+import { DeadLetterMarkers, toDeadLetter } from '@trunkline/bus/internal';
 import { type Clock, queueOfWorkers } from '@trunkline/kernel';
 import { HttpError } from '../core/route.js';
 import { LETTERS_SUFFIX, MARKERS_SUFFIX } from '../inventory/dead-letter-counter.js';

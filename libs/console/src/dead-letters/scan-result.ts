@@ -1,5 +1,6 @@
 import type { DeadLetter } from '@trunkline/bus';
-import { DEFAULT_MAX_REDRIVES, jobOptionsOf } from '@trunkline/bus/engine';
+import { jobOptionsOf } from '@trunkline/bus/engine';
+import { DEFAULT_MAX_REDRIVES } from '@trunkline/bus/internal';
 import type { MessageSummary } from '../payloads/api-types.js';
 import type { DeadLetterRow, DeadLetterScan, ErrorGroup } from './api-types.js';
 import { ErrorPattern, errorGroupId } from './error-pattern.js';

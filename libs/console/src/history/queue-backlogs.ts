@@ -1,4 +1,5 @@
-import { type EngineQueue, engineFor, serviceOfSchedules } from '@trunkline/bus/engine';
+import { type EngineQueue, engineFor } from '@trunkline/bus/engine';
+import { serviceOfSchedules } from '@trunkline/bus/internal';
 import { workersGroup } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
 import type { Inventory } from '../inventory/inventory.js';

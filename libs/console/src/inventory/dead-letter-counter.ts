@@ -1,4 +1,5 @@
-import { DeadLetterMarkers, markedOffset } from '@trunkline/bus/engine';
+import { markedOffset } from '@trunkline/bus/engine';
+import { DeadLetterMarkers } from '@trunkline/bus/internal';
 import type { DeadLetterCount } from '../dead-letters/api-types.js';
 import { type ClusterState, type LogRange, type Source, sizeOf, storedRanges } from './source.js';
 

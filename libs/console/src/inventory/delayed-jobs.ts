@@ -1,4 +1,4 @@
-import { type DelayedMessage, delayedMessage, isDelayLog } from '@trunkline/bus/engine';
+import { type DelayedMessage, delayedMessage, isDelayLog } from '@trunkline/bus/internal';
 import { forwardersGroup } from '@trunkline/kernel';
 import { messageBytes } from '../payloads/bytes-view.js';
 import { type ClusterState, type DelayedJobs, type LogRange, type Source, sizeOf, unfinishedRanges } from './source.js';

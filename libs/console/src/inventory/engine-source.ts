@@ -1,4 +1,5 @@
-import { type BusEngine, type Delivery, type InspectedChannel, busTopics, readHistory } from '@trunkline/bus/engine';
+import { type BusEngine, type Delivery, type InspectedChannel, readHistory } from '@trunkline/bus/engine';
+import { busTopics } from '@trunkline/bus/internal';
 import type { Clock } from '@trunkline/kernel';
 import type { GroupView, TopicView } from '../cluster/api-types.js';
 import { HttpError } from '../core/route.js';

@@ -1,4 +1,5 @@
-import { type Delivery, busTopics } from '@trunkline/bus/engine';
+import { type Delivery } from '@trunkline/bus/engine';
+import { busTopics } from '@trunkline/bus/internal';
 import {
   type Admin,
   type BrokerDescription,

@@ -1,4 +1,5 @@
-import { isDelayLog, serviceOfSchedules, sharedChannels } from '@trunkline/bus/engine';
+import { sharedChannels } from '@trunkline/bus/engine';
+import { isDelayLog, serviceOfSchedules } from '@trunkline/bus/internal';
 import { asError, workersGroup } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
 import type { DeadLetterCount } from '../dead-letters/api-types.js';

@@ -1,12 +1,11 @@
+import { type JobStore, type EngineQueue } from '@trunkline/bus/engine';
 import {
-  type JobStore,
   type QueueSummary,
   type ScheduleSummary,
-  type EngineQueue,
   serviceOfSchedules,
   summarizeQueue,
   summarizeSchedules,
-} from '@trunkline/bus/engine';
+} from '@trunkline/bus/internal';
 import { asError } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
 import type { OldestWaiting } from '../queues/api-types.js';

@@ -1,4 +1,4 @@
-import { failedJobsOf } from '@trunkline/bus/engine';
+import { failedJobsOf } from '@trunkline/bus/internal';
 import { workersGroup } from '@trunkline/kernel';
 import { HttpError } from '../core/route.js';
 import type { DeadLetterActions } from '../dead-letters/actions.js';

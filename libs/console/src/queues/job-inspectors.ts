@@ -1,4 +1,5 @@
-import { JobInspector, TrunklineError } from '@trunkline/bus/engine';
+import { TrunklineError } from '@trunkline/bus/engine';
+import { JobInspector } from '@trunkline/bus/internal';
 import type { Timer } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
 import { HttpError } from '../core/route.js';

@@ -1,4 +1,5 @@
-import { JobOperator, type OutgoingMessage } from '@trunkline/bus/engine';
+import { type OutgoingMessage } from '@trunkline/bus/engine';
+import { JobOperator } from '@trunkline/bus/internal';
 import { nodeRandom } from '@trunkline/platform';
 import type { ConsoleContext } from '../core/context.js';
 import { HttpError } from '../core/route.js';

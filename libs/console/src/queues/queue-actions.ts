@@ -1,5 +1,6 @@
 import { type GroupLimitChanges, bytes, queue } from '@trunkline/bus';
-import { manualTick, sharedChannels } from '@trunkline/bus/engine';
+import { sharedChannels } from '@trunkline/bus/engine';
+import { manualTick } from '@trunkline/bus/internal';
 import { nodeRandom } from '@trunkline/platform';
 import type { ConsoleContext } from '../core/context.js';
 import { HttpError } from '../core/route.js';

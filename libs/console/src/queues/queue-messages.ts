@@ -1,5 +1,6 @@
 import { HEADER, headerText } from '@trunkline/bus';
-import type { Delivery, JobInspector } from '@trunkline/bus/engine';
+import type { Delivery } from '@trunkline/bus/engine';
+import type { JobInspector } from '@trunkline/bus/internal';
 import type { Inventory } from '../inventory/inventory.js';
 import { backlogOf, channelsOf } from '../inventory/queue-statistics.js';
 import { type LogRange, sizeOf } from '../inventory/source.js';

@@ -1,16 +1,6 @@
 import { TrunklineError } from '@trunkline/bus';
-import {
-  type AdaptedEngine,
-  JOB_LIMITS,
-  type JobRecord,
-  type OutgoingMessage,
-  adminOf,
-  decodeResult,
-  listJobsFrom,
-  manualTickRecord,
-  retryWithValue,
-  storedJobStatus,
-} from '@trunkline/bus/engine';
+import { type AdaptedEngine, JOB_LIMITS, type JobRecord, type OutgoingMessage, adminOf } from '@trunkline/bus/engine';
+import { decodeResult, listJobsFrom, manualTickRecord, retryWithValue, storedJobStatus } from '@trunkline/bus/internal';
 import { HttpError } from '../core/route.js';
 import type { StoredEntry } from '../inventory/stored-queues.js';
 import type { MessageSummary } from '../payloads/api-types.js';

@@ -1,11 +1,5 @@
-import {
-  SCHEDULE_PREFIX,
-  type EngineQueue,
-  carriedJob,
-  jobOptionsOf,
-  scheduleRecords,
-  storedRecurrence,
-} from '@trunkline/bus/engine';
+import { type EngineQueue, jobOptionsOf } from '@trunkline/bus/engine';
+import { SCHEDULE_PREFIX, carriedJob, scheduleRecords, storedRecurrence } from '@trunkline/bus/internal';
 import { nodeRandom } from '@trunkline/platform';
 import type { ConsoleContext } from '../core/context.js';
 import { HttpError } from '../core/route.js';

@@ -1,5 +1,5 @@
 import type { OutgoingMessage } from '@trunkline/bus';
-import { groupOfRedriveChannel, redriveRecordKey } from '@trunkline/bus/engine';
+import { groupOfRedriveChannel, redriveRecordKey } from '@trunkline/bus/internal';
 
 /** The redriven events that the buses of a test have written and not finished. */
 export class RedrivenEvents {

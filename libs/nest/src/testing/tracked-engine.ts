@@ -14,8 +14,8 @@ import {
   type Subscription,
   type SubscriptionOptions,
   type TrunklineError,
-  groupOfRedriveChannel,
 } from '@trunkline/bus/engine';
+import { groupOfRedriveChannel } from '@trunkline/bus/internal';
 import type { ConsumerTracker } from './consumer-tracker.js';
 import type { Chaos } from './chaos.js';
 import type { ActivityTracker } from './activity-tracker.js';

@@ -1,6 +1,7 @@
 import { Transport } from '@nestjs/microservices';
 import { TrunklineError } from '@trunkline/bus';
-import { type AnyEngine, adaptEngine, probeServers } from '@trunkline/bus/engine';
+import { type AnyEngine, adaptEngine } from '@trunkline/bus/engine';
+import { probeServers } from '@trunkline/bus/internal';
 import type { Clock, Timer } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { misuse } from '../errors.js';

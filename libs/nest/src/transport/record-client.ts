@@ -12,15 +12,12 @@ import {
   type AdaptedEngine,
   ChannelNames,
   type EngineCombination,
-  FlowIds,
   InboxPartition,
-  SendBatcher,
   type ShutdownDeadline,
-  checkMessage,
-  propagatedHeaders,
   resolveLimits,
   SetUpWaits,
 } from '@trunkline/bus/engine';
+import { FlowIds, SendBatcher, checkMessage, propagatedHeaders } from '@trunkline/bus/internal';
 import { type Clock, fromUtf8, utf8 } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { misuse } from '../errors.js';

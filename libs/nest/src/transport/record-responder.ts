@@ -1,6 +1,7 @@
 import { KafkaHeaders, KafkaRetriableException } from '@nestjs/microservices';
 import { HEADER, type Message } from '@trunkline/bus';
-import { FlowIds, SendBatcher, adaptEngine, resolveLimits, watchRequest } from '@trunkline/bus/engine';
+import { adaptEngine, resolveLimits, watchRequest } from '@trunkline/bus/engine';
+import { FlowIds, SendBatcher } from '@trunkline/bus/internal';
 import { utf8 } from '@trunkline/kernel';
 import type { Observable } from 'rxjs';
 import { hasJsonValue, jsonError, jsonPacket, markAsJson, usesJsonValues } from './json-values.js';

@@ -7,7 +7,7 @@ import {
   topic,
   topicPattern,
 } from '@trunkline/bus';
-import { SharedSlots } from '@trunkline/bus/engine';
+import { SharedSlots } from '@trunkline/bus/internal';
 import { nodeClock } from '@trunkline/platform';
 import { misuse } from '../errors.js';
 import { patternCall } from './replaces/pattern-contracts.js';

@@ -2,16 +2,8 @@ import { ClientProxy, type ReadPacket, type WritePacket } from '@nestjs/microser
 import { KafkaResponseDeserializer } from '@nestjs/microservices/deserializers/kafka-response.deserializer.js';
 import { KafkaRequestSerializer } from '@nestjs/microservices/serializers/kafka-request.serializer.js';
 import { type BusHealth, type PublishOptions, TrunklineError } from '@trunkline/bus';
-import {
-  type AdaptedEngine,
-  IdleWaiter,
-  ShutdownDeadline,
-  checkKey,
-  extendWhileResponding,
-  probeServers,
-  waitAtMost,
-  watchForOutage,
-} from '@trunkline/bus/engine';
+import { type AdaptedEngine, IdleWaiter, ShutdownDeadline, waitAtMost } from '@trunkline/bus/engine';
+import { checkKey, extendWhileResponding, probeServers, watchForOutage } from '@trunkline/bus/internal';
 import { nodeClock } from '@trunkline/platform';
 import { Observable, type Subscription, from } from 'rxjs';
 import { closingApplication, shutdownElapsedMs } from '../lifecycle/shutdown-start.js';

@@ -3,6 +3,7 @@ import { type Clock, ExponentialBackoff, sleep } from '@trunkline/kernel';
 import type * as api from '../../api.js';
 import { DEFAULT_BUS_LIMITS, RENAMED_LIMITS } from '../../core/options/limits.js';
 import * as engine from '../../engine.js';
+import { SendBatcher } from '../../internal.js';
 
 /** @deprecated Use `BusApi`. */
 export type BusVerbs = api.BusApi;
@@ -36,8 +37,6 @@ export {
   HistoryWatch,
   /** @deprecated Import `historyOffset` from `@trunkline/bus/engine`. */
   historyOffset,
-  /** @deprecated Import `SendCallback` from `@trunkline/bus/engine`. */
-  type SendCallback as Sent,
   /** @deprecated Import `fnv1a` from `@trunkline/bus/engine`. */
   fnv1a as hashOf,
   /** @deprecated Import `OffsetRange` from `@trunkline/bus/engine`. */
@@ -89,6 +88,10 @@ export {
   /** @deprecated Import `EngineStartOptions` from `@trunkline/bus/engine`. */
   type EngineStartOptions,
 } from '../../engine.js';
+export {
+  /** @deprecated Import `SendCallback` from `@trunkline/bus/engine`. */
+  type SendCallback as Sent,
+} from '../../internal.js';
 
 type RenamedLimit = keyof typeof RENAMED_LIMITS;
 type AddedLimit = 'connectWaitMs' | 'validationTimeoutMs' | 'claimBlockingMs';
@@ -113,7 +116,7 @@ function withEarlierNames(limits: api.BusLimits): Limits {
 }
 
 /** @deprecated Import `SendBatcher` from `@trunkline/bus/engine`. */
-export class Outbox extends engine.SendBatcher {
+export class Outbox extends SendBatcher {
   constructor(
     readonly engine: Pick<api.BusEngine, 'publish'>,
     readonly limits: Limits,

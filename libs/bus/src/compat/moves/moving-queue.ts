@@ -1,5 +1,5 @@
 import { sleep, workersGroup } from '@trunkline/kernel';
-import type { DeliverySource } from '../../consume/delivery-source.js';
+import type { DeliverySource } from '../../pipeline/consume/delivery-source.js';
 import { deadLetterSpec } from '../../core/dead-letter-channels.js';
 import { isTracked } from '../../core/contracts/contract.js';
 import { kindInHeaders } from '../../core/contracts/job-kinds.js';

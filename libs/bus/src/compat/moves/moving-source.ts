@@ -1,4 +1,4 @@
-import type { DeliverySource } from '../../consume/delivery-source.js';
+import type { DeliverySource } from '../../pipeline/consume/delivery-source.js';
 import { channelsOf } from '../../core/channels.js';
 import { isTracked } from '../../core/contracts/contract.js';
 import type { Deliver, Subscription, SubscriptionOptions } from '../../core/engine.js';

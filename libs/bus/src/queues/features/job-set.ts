@@ -6,12 +6,12 @@ import { typeName, wrongType } from '../../core/options/input-types.js';
 import type { PublishOptions } from '../../core/options/send-options.js';
 import type { FinalJob, JobSet, JobSetStatus } from '../feature-types.js';
 import type { AnyQueue } from '../queue-backend.js';
-import type { PreparedMessage } from '../../send/message-builder.js';
-import type { SendBatcher } from '../../send/send-batcher.js';
-import { transactionOf } from '../../send/sender.js';
+import type { PreparedMessage } from '../../pipeline/send/message-builder.js';
+import type { SendBatcher } from '../../pipeline/send/send-batcher.js';
+import { transactionOf } from '../../pipeline/send/sender.js';
 import type { UseQueue } from './feature-access.js';
 import { internalRecord, sendInternal } from '../job-store/internal-record.js';
-import { checkTransactionServer } from '../../send/transaction-check.js';
+import { checkTransactionServer } from '../../pipeline/send/transaction-check.js';
 
 export interface JobSetDependencies extends Pick<BusContext, 'logger'> {
   readonly queue: string;

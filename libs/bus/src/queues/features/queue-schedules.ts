@@ -13,15 +13,15 @@ import type {
 } from '../feature-types.js';
 import { jobError } from '../job-errors.js';
 import type { AnyQueue, FeatureContext } from '../queue-backend.js';
-import type { PreparedMessages } from '../../send/prepared.js';
-import type { SendBatcher } from '../../send/send-batcher.js';
+import type { PreparedMessages } from '../../pipeline/send/prepared.js';
+import type { SendBatcher } from '../../pipeline/send/send-batcher.js';
 import { SCHEDULE_PREFIX, carriedJob } from '../job-store/internal-record.js';
 import { ScheduleRecords, internalScheduleId, scheduleName } from '../job-store/schedules/schedule-records.js';
 import { payloadOf } from '../job-payload.js';
 import { storedRecurrence } from '../job-store/schedules/stored-recurrence.js';
 import { type UseQueue, nameQuery } from './feature-access.js';
 import { checkedSchedule, storedOptions } from './schedule-options.js';
-import { sendUntraced } from '../../telemetry/untraced.js';
+import { sendUntraced } from '../../pipeline/telemetry/untraced.js';
 
 const CONCURRENT_READS = 20;
 

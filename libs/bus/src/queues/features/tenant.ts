@@ -4,7 +4,7 @@ import { limitProblem } from '../../core/options/group-limits.js';
 import { typeName, wrongType } from '../../core/options/input-types.js';
 import { checkInteger } from '../../core/options/tracking-options.js';
 import type { TenantHandle, TenantLimitChanges, TenantStatus } from '../feature-types.js';
-import { DELAY_MS_MAX } from '../../send/job-options.js';
+import { DELAY_MS_MAX } from '../../pipeline/send/job-options.js';
 import type { UseQueue } from './feature-access.js';
 
 /** See {@link TenantHandle}. */

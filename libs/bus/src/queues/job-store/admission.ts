@@ -2,7 +2,7 @@ import { type JobAdmission, JOB_HEADER } from '@trunkline/jobs';
 import { utf8 } from '@trunkline/kernel';
 import type { OutgoingMessage } from '../../core/engine.js';
 import { TrunklineError } from '../../core/errors/error.js';
-import type { SendBatcher } from '../../send/send-batcher.js';
+import type { SendBatcher } from '../../pipeline/send/send-batcher.js';
 
 /**
  * Sends a record, and resolves with whether it became a job. If that is unknown, it resolves with undefined, because the

@@ -8,7 +8,7 @@ import type { JobRecord, EngineQueue } from '../../core/port/job-store.js';
 import { locateJob } from '../../engine-kit/job-positions.js';
 import { type Correction, valueCorrection } from '../job-correction.js';
 import { jobName } from '../job-errors.js';
-import type { SendBatcher } from '../../send/send-batcher.js';
+import type { SendBatcher } from '../../pipeline/send/send-batcher.js';
 import { sendAndCheck } from './admission.js';
 
 /** They applied only to the first admission and start of the job. */

@@ -8,7 +8,7 @@ import { nameInHeaders } from '../../core/jobs/job-names.js';
 import type { ClaimedJob, EngineQueue } from '../../core/port/job-store.js';
 import { headerText } from '../../core/messages/message.js';
 import type { AnyQueue } from '../queue-backend.js';
-import type { PreparedMessage } from '../../send/message-builder.js';
+import type { PreparedMessage } from '../../pipeline/send/message-builder.js';
 import { SCHEDULE_PREFIX, carriedJob } from './internal-record.js';
 import type { StoreClock } from './store-clock.js';
 import { storedRecurrence } from './schedules/stored-recurrence.js';

@@ -5,8 +5,8 @@ import { TrunklineError } from '../../core/errors/error.js';
 import { HEADER } from '../../core/messages/headers.js';
 import type { JobRecord } from '../../core/port/job-store.js';
 import type { RecurrenceDefinition } from '../schedules/recurrence.js';
-import { withoutRelayHeaders } from '../../send/queue-settings.js';
-import type { SendBatcher } from '../../send/send-batcher.js';
+import { withoutRelayHeaders } from '../../pipeline/send/queue-settings.js';
+import type { SendBatcher } from '../../pipeline/send/send-batcher.js';
 import { sendAndCheck } from './admission.js';
 
 /*

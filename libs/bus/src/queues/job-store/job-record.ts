@@ -10,7 +10,7 @@ import { HIGH_DEDUPE_PREFIX } from '../../core/port/queue-moves.js';
 import type { TrackedEnqueueOptions } from '../../core/options/send-options.js';
 import { dropsFinishedJobs, dropsJobsSoon } from '../job-retention.js';
 import type { AnyQueue } from '../queue-backend.js';
-import type { PreparedMessage } from '../../send/message-builder.js';
+import type { PreparedMessage } from '../../pipeline/send/message-builder.js';
 
 const HIGHEST_PRIORITY = utf8('1');
 const AWAITED = utf8('1');

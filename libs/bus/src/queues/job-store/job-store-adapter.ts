@@ -1,5 +1,5 @@
 import { JOB_LIMITS } from '@trunkline/jobs';
-import type { DeliverySource } from '../../consume/delivery-source.js';
+import type { DeliverySource } from '../../pipeline/consume/delivery-source.js';
 import type { BusContext } from '../../core/context.js';
 import { isTracked } from '../../core/contracts/contract.js';
 import type { ChannelSpec, OutgoingMessage } from '../../core/engine.js';
@@ -24,10 +24,10 @@ import type {
   ScheduleRunner,
   JobStoreBackend,
 } from '../queue-backend.js';
-import type { PreparedMessage } from '../../send/message-builder.js';
-import type { PayloadEncoder } from '../../send/payload-encoder.js';
-import type { SendBatcher } from '../../send/send-batcher.js';
-import { type Sender, checkTransactional, transactionOf } from '../../send/sender.js';
+import type { PreparedMessage } from '../../pipeline/send/message-builder.js';
+import type { PayloadEncoder } from '../../pipeline/send/payload-encoder.js';
+import type { SendBatcher } from '../../pipeline/send/send-batcher.js';
+import { type Sender, checkTransactional, transactionOf } from '../../pipeline/send/sender.js';
 import { sendAndCheck } from './admission.js';
 import { runInternalJob } from './internal-actions.js';
 import { countStoredJobs, listStoredJobs } from './job-list.js';

@@ -20,7 +20,7 @@ import { payloadOf } from '../job-payload.js';
 import { dropsFinishedJobs } from '../job-retention.js';
 import type { AnyTrackedQueue, JobProgress, JobStatus, JobStatusOptions } from '../job-types.js';
 import type { AnyQueue, JobOperations } from '../queue-backend.js';
-import type { SendBatcher } from '../../send/send-batcher.js';
+import type { SendBatcher } from '../../pipeline/send/send-batcher.js';
 import { correctJob } from './corrected-job.js';
 import type { SentSuccessors } from './sent-successors.js';
 import { decodeResult } from './stored-result.js';

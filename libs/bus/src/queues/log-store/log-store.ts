@@ -1,5 +1,5 @@
-import type { Blockers } from '../../consume/blockers.js';
-import type { DeliverySource } from '../../consume/delivery-source.js';
+import type { Blockers } from '../../pipeline/consume/health/blockers.js';
+import type { DeliverySource } from '../../pipeline/consume/delivery-source.js';
 import { channelsOf } from '../../core/channels.js';
 import { isTracked } from '../../core/contracts/contract.js';
 import { RedeliverAfter } from '../../core/errors/engine-errors.js';
@@ -19,7 +19,7 @@ import type {
   ScheduleDefinition,
   ScheduleRunner,
 } from '../queue-backend.js';
-import { middlePriority } from '../../send/job-options.js';
+import { middlePriority } from '../../pipeline/send/job-options.js';
 import { readBacklog } from './backlog.js';
 import type { Delays } from './delays/delays.js';
 import { delayIfEarly } from './delays/early-jobs.js';

@@ -1,5 +1,5 @@
 import { type BackoffPolicy, ExponentialBackoff, asError, sleep } from '@trunkline/kernel';
-import type { HandlerConsumer } from '../../consume/handler-consumer.js';
+import type { HandlerConsumer } from '../../pipeline/consume/handler-consumer.js';
 import type { BusContext } from '../../core/context.js';
 import { type PayloadScanDependencies, payloadKeysInUse } from './payload-scan.js';
 import type { AnyQueue } from '../queue-backend.js';

@@ -3,7 +3,7 @@ import { workersGroup } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import type { EngineQueue } from '../../core/port/job-store.js';
 import { readHistory } from '../../engine-kit/read-history.js';
-import { DELAY_MS_MAX } from '../../send/job-options.js';
+import { DELAY_MS_MAX } from '../../pipeline/send/job-options.js';
 import { timeOfTick } from './tick-time.js';
 import { type StoreSelector, schedulesChannel } from '../store-selector.js';
 import type { Recurrence } from './recurrence.js';

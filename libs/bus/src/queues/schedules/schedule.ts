@@ -1,6 +1,6 @@
 import { invariant } from '@trunkline/kernel';
-import type { HandlerConsumer } from '../../consume/handler-consumer.js';
-import { SkippedRuns } from '../../consume/skipped-runs.js';
+import type { HandlerConsumer } from '../../pipeline/consume/handler-consumer.js';
+import { SkippedRuns } from '../../pipeline/consume/health/skipped-runs.js';
 import { json } from '../../core/contracts/codec.js';
 import { type Queue, channelName, queue } from '../../core/contracts/contract.js';
 import type { Delivery } from '../../core/engine.js';

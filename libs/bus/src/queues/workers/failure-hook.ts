@@ -1,10 +1,10 @@
 import { utf8, workersGroup } from '@trunkline/kernel';
-import type { PipelineDependencies } from '../../consume/delivery-pipeline.js';
-import { expirySpec } from '../../consume/expiry-notices.js';
-import { type ConsumerDependencies, HandlerConsumer } from '../../consume/handler-consumer.js';
-import { HandlerObserver } from '../../consume/handler-observer.js';
-import { type Handle, type Handler, interruptible } from '../../consume/intercepted-handler.js';
-import { checkOrderAndFrom } from '../../consume/retrying-consumer.js';
+import type { PipelineDependencies } from '../../pipeline/consume/delivery/delivery-pipeline.js';
+import { expirySpec } from '../../pipeline/consume/delivery/expiry-notices.js';
+import { type ConsumerDependencies, HandlerConsumer } from '../../pipeline/consume/handler-consumer.js';
+import { HandlerObserver } from '../../pipeline/consume/delivery/handler-observer.js';
+import { type Handle, type Handler, interruptible } from '../../pipeline/consume/delivery/intercepted-handler.js';
+import { checkOrderAndFrom } from '../../pipeline/consume/retrying-consumer.js';
 import { groupName, isTracked } from '../../core/contracts/contract.js';
 import { deadLetterSpec } from '../../core/dead-letter-channels.js';
 import { decodePayload } from '../../core/contracts/decoding.js';

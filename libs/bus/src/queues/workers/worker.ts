@@ -1,13 +1,13 @@
 import { type Logger, workersGroup } from '@trunkline/kernel';
-import type { DeliverySource, SourceChoice } from '../../consume/delivery-source.js';
-import type { HandlerConsumer } from '../../consume/handler-consumer.js';
-import type { Handler } from '../../consume/intercepted-handler.js';
+import type { DeliverySource, SourceChoice } from '../../pipeline/consume/delivery-source.js';
+import type { HandlerConsumer } from '../../pipeline/consume/handler-consumer.js';
+import type { Handler } from '../../pipeline/consume/delivery/intercepted-handler.js';
 import {
   type ConsumerDefinition,
   type HandlerDefinition,
   type RetryingConsumerDependencies,
   createRetryingConsumer,
-} from '../../consume/retrying-consumer.js';
+} from '../../pipeline/consume/retrying-consumer.js';
 import { isTracked } from '../../core/contracts/contract.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import type { Batched, WorkOptions } from '../../core/options/handler-options.js';

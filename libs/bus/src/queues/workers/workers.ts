@@ -1,6 +1,6 @@
 import { JOB_LIMITS } from '@trunkline/jobs';
-import type { HandlerConsumer } from '../../consume/handler-consumer.js';
-import type { Handle, Handler } from '../../consume/intercepted-handler.js';
+import type { HandlerConsumer } from '../../pipeline/consume/handler-consumer.js';
+import type { Handle, Handler } from '../../pipeline/consume/delivery/intercepted-handler.js';
 import { handlerCodecs } from '../../core/contracts/contract-codecs.js';
 import { type Contract, isTracked } from '../../core/contracts/contract.js';
 import { TrunklineError } from '../../core/errors/error.js';
@@ -9,10 +9,10 @@ import { checkOptionNames, typeName, wrongType } from '../../core/options/input-
 import { handledContracts, isJobKind, kindNameOf, labelOf, queueOfAllKinds } from '../../core/contracts/job-kinds.js';
 import type { Message } from '../../core/messages/message.js';
 import { checkSharedOptions } from '../../core/options/shared-options.js';
-import { handleOf } from '../../consume/kind-handle.js';
-import { ReleasableHandler } from '../../consume/releasable-handler.js';
+import { handleOf } from '../../pipeline/consume/kind-handle.js';
+import { ReleasableHandler } from '../../pipeline/consume/releasable-handler.js';
 import { waitAtMost } from '../../core/waiting.js';
-import type { CodecPreparer } from '../../send/codec-preparer.js';
+import type { CodecPreparer } from '../../pipeline/send/codec-preparer.js';
 import { FailureHook, type HookDependencies, hookName } from './failure-hook.js';
 import type { JobFailureOptions } from '../job-failure.js';
 import { KindRouter } from './kind-router.js';

@@ -1,6 +1,7 @@
 import type { ReadPacket, WritePacket } from '@nestjs/microservices';
 import { type Bus, type Call, HEADER, type PublishOptions, type SendInterceptor, type Topic } from '@trunkline/bus';
-import { StreamedReply, controlChannel, isInternalName, waitAtMost } from '@trunkline/bus/engine';
+import { controlChannel, waitAtMost } from '@trunkline/bus/engine';
+import { StreamedReply, isInternalName } from '@trunkline/bus/internal';
 import { type Clock, utf8 } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { createBus } from '../../module/create-bus.js';

@@ -1,5 +1,6 @@
 import { HEADER, type Message, TrunklineError } from '@trunkline/bus';
-import { type RequestWatch, StreamedReply, watchRequest } from '@trunkline/bus/engine';
+import { type RequestWatch, watchRequest } from '@trunkline/bus/engine';
+import { StreamedReply } from '@trunkline/bus/internal';
 import { clearImmediate, setImmediate } from 'node:timers';
 import { Observable, Subscription, isObservable, of } from 'rxjs';
 import { MAX_QUEUED_RESPONSES, asError } from '../response-sender.js';

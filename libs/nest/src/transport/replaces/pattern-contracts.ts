@@ -1,5 +1,6 @@
 import { type Call, type Topic, call, json, topic } from '@trunkline/bus';
-import type { MayStream, Mixed } from '@trunkline/bus/engine';
+import type { Mixed } from '@trunkline/bus/engine';
+import type { MayStream } from '@trunkline/bus/internal';
 import type { PacketOptions } from '../server-options.js';
 
 /** The call of a pattern. Its copies omit payloads, because the replaced transports keep no requests. */

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { type JobListOptions, type QueueJobs, Reject, json, queue, text } from '@trunkline/bus';
-import { summarizeQueue } from '@trunkline/bus/engine';
+import { summarizeQueue } from '@trunkline/bus/internal';
 import type { Kit } from '../kit.js';
 import { TestQueue } from '../port/test-queue.js';
 import { logBasedBus } from './job-kinds.js';

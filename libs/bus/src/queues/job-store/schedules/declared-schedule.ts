@@ -1,12 +1,12 @@
 import type { Clock, Timer } from '@trunkline/kernel';
-import type { DeliverySource } from '../../../consume/delivery-source.js';
+import type { DeliverySource } from '../../../pipeline/consume/delivery-source.js';
 import type { ScheduledRun } from '../../../core/options/handler-options.js';
 import { HEADER } from '../../../core/messages/headers.js';
 import { type Message, DeliveredMessage, abortReason, isAborted } from '../../../core/messages/message.js';
 import { errorMessage, propertyOf } from '../../../core/errors/thrown-value.js';
 import type { ScheduleDefinition, ScheduleRunner } from '../../queue-backend.js';
 import { ScheduleWatchdog } from '../../schedules/schedule-watchdog.js';
-import type { PayloadEncoder } from '../../../send/payload-encoder.js';
+import type { PayloadEncoder } from '../../../pipeline/send/payload-encoder.js';
 import { type JobSubscriptionDependencies, subscribeToJobs } from '../worker/job-subscription.js';
 import { LeaseTracker } from '../worker/lease-tracker.js';
 import type { StoreClock } from '../store-clock.js';

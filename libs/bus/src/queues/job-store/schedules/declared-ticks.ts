@@ -8,12 +8,12 @@ import type { EngineQueue, StoredJob } from '../../../core/port/job-store.js';
 import { headerText } from '../../../core/messages/message.js';
 import { propertyOf } from '../../../core/errors/thrown-value.js';
 import type { ScheduleDefinition } from '../../queue-backend.js';
-import { DELAY_MS_MAX } from '../../../send/job-options.js';
-import type { SendBatcher } from '../../../send/send-batcher.js';
-import type { Sender } from '../../../send/sender.js';
+import { DELAY_MS_MAX } from '../../../pipeline/send/job-options.js';
+import type { SendBatcher } from '../../../pipeline/send/send-batcher.js';
+import type { Sender } from '../../../pipeline/send/sender.js';
 import { LeasedJob } from '../worker/leased-job.js';
 import { runId, runMessage, timeOfRun } from './runs.js';
-import { sendUntraced } from '../../../telemetry/untraced.js';
+import { sendUntraced } from '../../../pipeline/telemetry/untraced.js';
 
 /** On the retry of a run: its attempt, the number of its failures, and the time of the first one. */
 const RETRY_HEADER = 'tl-run-retry';

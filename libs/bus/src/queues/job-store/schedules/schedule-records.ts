@@ -10,8 +10,8 @@ import type { JobRecord, StoredJob, EngineQueue } from '../../../core/port/job-s
 import type { ManualRun } from '../../feature-types.js';
 import type { FeatureContext } from '../../queue-backend.js';
 import type { Recurrence } from '../../schedules/recurrence.js';
-import { withoutRelayHeaders } from '../../../send/queue-settings.js';
-import type { SendBatcher } from '../../../send/send-batcher.js';
+import { withoutRelayHeaders } from '../../../pipeline/send/queue-settings.js';
+import type { SendBatcher } from '../../../pipeline/send/send-batcher.js';
 import { type CarriedJob, SCHEDULE_PREFIX, carriedJob, internalRecord, sendInternal } from '../internal-record.js';
 import { jobRecord } from '../job-record.js';
 import { StoreClock } from '../store-clock.js';

@@ -1,5 +1,5 @@
 import type { Clock } from '@trunkline/kernel';
-import type { DeliveryTracker } from '../../../consume/delivery-tracker.js';
+import type { DeliveryTracker } from '../../../pipeline/consume/delivery-tracker.js';
 import { isPromise } from '../../../core/contracts/codec.js';
 import type { BusContext } from '../../../core/context.js';
 import { isTracked } from '../../../core/contracts/contract.js';
@@ -16,8 +16,8 @@ import { JOB_ID_LENGTH_MAX } from '../../../core/options/tracking-options.js';
 import { EXPIRED, jobError, stateOutage } from '../../job-errors.js';
 import type { AnyTrackedQueue } from '../../job-types.js';
 import type { AnyQueue, HandledKinds } from '../../queue-backend.js';
-import { DELAY_MS_MAX } from '../../../send/job-options.js';
-import type { PayloadEncoder } from '../../../send/payload-encoder.js';
+import { DELAY_MS_MAX } from '../../../pipeline/send/job-options.js';
+import type { PayloadEncoder } from '../../../pipeline/send/payload-encoder.js';
 import type { StoreClock } from '../store-clock.js';
 import { encodeResult } from '../stored-result.js';
 import { InvalidValues } from '../../invalid-values.js';

@@ -5,7 +5,7 @@ import { TrunklineError } from '../../../core/errors/error.js';
 import { HEADER, headerNumber } from '../../../core/messages/headers.js';
 import { asOrdinaryJob } from '../../../core/jobs/job-names.js';
 import { headerText } from '../../../core/messages/message.js';
-import type { SendBatcher } from '../../../send/send-batcher.js';
+import type { SendBatcher } from '../../../pipeline/send/send-batcher.js';
 import { copyDedupe } from './copy-dedupe.js';
 import { delayLogOf, inNextTier, waitingIn } from './delay-log.js';
 import { TIERS } from './delay-tiers.js';

@@ -2,7 +2,7 @@ import type { Timer } from '@trunkline/kernel';
 import type { Channels } from '../../../core/channels.js';
 import type { Subscription, SubscriptionOptions } from '../../../core/engine.js';
 import { TrunklineError } from '../../../core/errors/error.js';
-import type { ShutdownDeadline } from '../../../core/shutdown-deadline.js';
+import type { ShutdownDeadline } from '../../../core/lifetime/shutdown-deadline.js';
 import { type ForwarderDependencies, DelayForwarder } from './delay-forwarder.js';
 import { delayLogSpec, forwarderSubscription } from './delay-log.js';
 import { subscribeTo } from '../../../core/waiting.js';

@@ -1,4 +1,4 @@
-import type { Blockers } from '../../../consume/blockers.js';
+import type { Blockers } from '../../../pipeline/consume/health/blockers.js';
 import type { BusContext } from '../../../core/context.js';
 import type { Delivery } from '../../../core/engine.js';
 import { HEADER, headerNumber } from '../../../core/messages/headers.js';

@@ -12,7 +12,7 @@ import { JobSender } from './job-sender.js';
 import { type JobEntry, isFinished } from './job-table.js';
 import { sendAgain } from './send-again.js';
 import { StateWriter } from './state-writer.js';
-import { SendBatcher } from '../../../send/send-batcher.js';
+import { SendBatcher } from '../../../pipeline/send/send-batcher.js';
 import type { JobInspector } from './job-inspector.js';
 
 interface OperatorDependencies {

@@ -1,7 +1,7 @@
 import { JOB_HEADER } from '@trunkline/jobs';
 import type { Clock } from '@trunkline/kernel';
-import type { DeliveryTracker } from '../../../consume/delivery-tracker.js';
-import { FinishingCount } from '../../../consume/finishing-count.js';
+import type { DeliveryTracker } from '../../../pipeline/consume/delivery-tracker.js';
+import { FinishingCount } from '../../../pipeline/consume/finishing-count.js';
 import { isTracked } from '../../../core/contracts/contract.js';
 import { kindInHeaders } from '../../../core/contracts/job-kinds.js';
 import type { Delivery } from '../../../core/engine.js';
@@ -11,7 +11,7 @@ import { positionOf } from '../../../core/messages/log-position.js';
 import { type DeliveredMessage, headerText } from '../../../core/messages/message.js';
 import { EXPIRED, OUTAGE_RETRY_MS, jobError, stateOutage } from '../../job-errors.js';
 import type { InvalidValues } from '../../invalid-values.js';
-import type { PayloadEncoder } from '../../../send/payload-encoder.js';
+import type { PayloadEncoder } from '../../../pipeline/send/payload-encoder.js';
 import { AttemptWriter } from '../../attempt-writer.js';
 import type { HandledKinds } from '../../queue-backend.js';
 import { storeMessage, storeStack } from './attachments.js';

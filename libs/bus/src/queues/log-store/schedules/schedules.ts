@@ -1,5 +1,5 @@
-import type { DeliverySource } from '../../../consume/delivery-source.js';
-import type { HandlerConsumer } from '../../../consume/handler-consumer.js';
+import type { DeliverySource } from '../../../pipeline/consume/delivery-source.js';
+import type { HandlerConsumer } from '../../../pipeline/consume/handler-consumer.js';
 import type { BusContext } from '../../../core/context.js';
 import { RetryLater } from '../../../core/errors/error.js';
 import type { ScheduledRun } from '../../../core/options/handler-options.js';
@@ -8,10 +8,10 @@ import { type Message, DeliveredMessage } from '../../../core/messages/message.j
 import { errorMessage } from '../../../core/errors/thrown-value.js';
 import type { ScheduleDefinition, ScheduleRunner } from '../../queue-backend.js';
 import { type WatchedSchedule, ScheduleWatchdog } from '../../schedules/schedule-watchdog.js';
-import { DELAY_MS_MAX } from '../../../send/job-options.js';
-import type { Sender } from '../../../send/sender.js';
+import { DELAY_MS_MAX } from '../../../pipeline/send/job-options.js';
+import type { Sender } from '../../../pipeline/send/sender.js';
 import { EarlierTicks } from './earlier-ticks.js';
-import { sendUntraced } from '../../../telemetry/untraced.js';
+import { sendUntraced } from '../../../pipeline/telemetry/untraced.js';
 
 /** A postponed tick waits this much longer each time, so that its 1,000 deliveries last for days. */
 const RETRY_STEP_MS = 500;

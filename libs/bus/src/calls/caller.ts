@@ -1,0 +1,88 @@
+import {
+  type Call,
+  type Contract,
+  type StreamCall,
+  type UploadCall,
+  checkedTimeout,
+} from '../core/contracts/contract.js';
+import type { Items } from '../core/iterators.js';
+import type { GatherOptions, Gathered, RequestOptions, StreamOptions } from '../core/options/send-options.js';
+import { checkContract } from '../core/options/input-types.js';
+import { checkRequestOptions } from '../pipeline/send/send-checks.js';
+import { deferStreamErrors } from './streams/sources.js';
+import type { StreamCallerDependencies } from './streams/stream-reader.js';
+import { Streams } from './streams/streams.js';
+import { CallDeadline } from './call-deadline.js';
+import { gather } from './gather.js';
+import { Requests } from './requests.js';
+
+/** Starts every kind of call: sets its deadline, waits until the bus can send, and passes it on. */
+export class Caller {
+  readonly requests: Requests;
+  readonly streams: Streams;
+
+  constructor(
+    private readonly deps: StreamCallerDependencies,
+    private readonly beforeSend: (call: Contract, deadline: CallDeadline) => Promise<void> | undefined,
+  ) {
+    this.requests = new Requests(deps, (call, frame, options) => this.streams.adopt(call, frame, options));
+    this.streams = new Streams(deps);
+  }
+
+  async request<Req, Rep, ReqIn, RepIn>(
+    call: Call<Req, Rep, ReqIn, RepIn>,
+    value: ReqIn,
+    options: RequestOptions,
+  ): Promise<Rep> {
+    const deadline = this.#deadline('request', call, options);
+    const connecting = this.beforeSend(call, deadline);
+    if (connecting !== undefined) await connecting;
+    return await this.requests.request(call, value, options, deadline);
+  }
+
+  async gather<Req, Rep, ReqIn, RepIn>(
+    call: Call<Req, Rep, ReqIn, RepIn>,
+    value: ReqIn,
+    options: GatherOptions,
+  ): Promise<Gathered<Rep>> {
+    const deadline = this.#deadline('gather', call, options);
+    await this.beforeSend(call, deadline);
+    return await gather(this.deps, this.requests, call, value, options, deadline);
+  }
+
+  requestStream<Req, Item, ReqIn, ItemIn>(
+    call: StreamCall<Req, Item, ReqIn, ItemIn>,
+    value: ReqIn,
+    options: StreamOptions,
+  ): AsyncIterableIterator<Item> {
+    const deadline = this.#deadline('requestStream', call, options);
+    this.deps.routes.records.check(call);
+    const connecting = this.beforeSend(call, deadline);
+    connecting?.catch(() => {}); // The first `next` reports it, and may come late or never.
+    return this.streams.read(call, value, options, deadline.timeoutMs, connecting);
+  }
+
+  async upload<Req, Part, Rep, ReqIn, PartIn, RepIn>(
+    call: UploadCall<Req, Part, Rep, ReqIn, PartIn, RepIn>,
+    value: ReqIn,
+    parts: Items<PartIn>,
+    options: RequestOptions,
+  ): Promise<Rep> {
+    deferStreamErrors(parts);
+    const deadline = this.#deadline('upload', call, options);
+    this.deps.routes.records.check(call);
+    await this.beforeSend(call, deadline);
+    return await this.streams.upload(call, value, parts, options, deadline);
+  }
+
+  #deadline(
+    method: string,
+    call: Pick<Call<never, never>, 'name' | 'timeoutMs'>,
+    options: RequestOptions,
+  ): CallDeadline {
+    checkContract(call);
+    checkRequestOptions(call.name, options);
+    const timeoutMs = checkedTimeout(`${method} ${call.name}`, options.timeoutMs ?? call.timeoutMs);
+    return new CallDeadline(this.deps.clock, call.name, timeoutMs, options.signal);
+  }
+}

@@ -1,0 +1,53 @@
+import type { EngineAdmin, EngineCombination, ResourceUse } from '../../core/engine.js';
+import { deadLetterSpec } from '../../core/dead-letter-channels.js';
+
+/** The operations of tools, each on the engine that holds its subject. */
+export function combinedAdmin(combination: EngineCombination): EngineAdmin {
+  const { engines, locate } = combination;
+  const [topics = {}, rest = {}] = [engines.topics.capabilities.admin, engines.rest.capabilities.admin];
+  const both = (name: keyof EngineAdmin): boolean => topics[name] !== undefined && rest[name] !== undefined;
+  const of = async (channel: string): Promise<EngineAdmin> => ((await locate(channel)) === 'rest' ? rest : topics);
+  const isOnTopics = (use: ResourceUse): boolean => usesTopics(combination, use);
+  return {
+    ...(topics.plan && { plan: (uses, options) => topics.plan!(uses.filter(isOnTopics), options) }),
+    ...(topics.deniedSubscribers && { deniedSubscribers: topics.deniedSubscribers }),
+    ...(rest.migrateToLeases && { migrateToLeases: rest.migrateToLeases }),
+    ...(rest.migrateToPartitions && { migrateToPartitions: rest.migrateToPartitions }),
+    ...(both('inspect') && { inspect: async () => (await Promise.all([topics.inspect!(), rest.inspect!()])).flat() }),
+    ...(both('offsetRanges') && {
+      offsetRanges: async (channel, times) => await (await of(channel)).offsetRanges!(channel, times),
+    }),
+    ...(both('moveGroup') && {
+      moveGroup: async (move) =>
+        await (
+          await of(move.targets[0]?.channel ?? deadLetterSpec(move.group).channel)
+        ).moveGroup!(move),
+    }),
+  };
+}
+
+function usesTopics({ roleOf }: EngineCombination, use: ResourceUse): boolean {
+  const isOnTopics = (channel: string): boolean => roleOf(channel) !== 'rest';
+  const isTopicGroup = (group: string): boolean =>
+    !group.endsWith('.responders') && isOnTopics(deadLetterSpec(group).channel);
+  switch (use.kind) {
+    case 'read':
+    case 'write':
+      // The members of every group report to a draining peer there.
+      if (isInbox(use.spec.channel)) return use.by.startsWith('manage ');
+      return use.spec.isRequests !== true && isOnTopics(use.spec.channel);
+    case 'reply':
+      return isInbox(use.channel);
+    case 'join':
+      return use.subscription.channels.every(isOnTopics) && isTopicGroup(use.subscription.mode.group);
+    case 'count':
+    case 'purge':
+      return isTopicGroup(use.group);
+    case 'permits':
+      return false;
+  }
+}
+
+function isInbox(channel: string): boolean {
+  return channel.endsWith('.inbox');
+}

@@ -1,0 +1,38 @@
+// `@trunkline/bus/internal`: what the Nest module, the outbox, the console and the CLI need beyond the API.
+export { groupOfRedriveChannel, redriveRecordKey } from './pipeline/redrives/records.js';
+export { busTopics } from './operations/admin/bus-topics.js';
+export { DEFAULT_MAX_REDRIVES, failedJobsOf } from './operations/admin/dead-letter-box.js';
+export { type MayStream, StreamedReply } from './calls/streamed-reply.js';
+export { isInternalName } from './topics/topic-pattern.js';
+export { JobInspector, type InspectedJob } from './queues/log-store/jobs/job-inspector.js';
+export { JobOperator } from './queues/log-store/jobs/job-operator.js';
+export { schedulesChannel } from './queues/store-selector.js';
+export { manualTickRecord, tickRecord } from './queues/job-store/schedules/declared-ticks.js';
+export {
+  type QueueSummary,
+  type ScheduleSummary,
+  serviceOfSchedules,
+  summarizeQueue,
+  summarizeSchedules,
+} from './queues/job-store/queue-summary.js';
+export { subscribeToJobs } from './queues/job-store/worker/job-subscription.js';
+export { decodeResult } from './queues/job-store/stored-result.js';
+export { SCHEDULE_PREFIX, carriedJob } from './queues/job-store/internal-record.js';
+export { type ScheduleRecords, scheduleRecords } from './queues/job-store/schedules/schedule-records.js';
+export { storedRecurrence } from './queues/job-store/schedules/stored-recurrence.js';
+export { statusOf as storedJobStatus } from './queues/job-store/stored-job.js';
+export { manualTick } from './queues/log-store/schedules/manual-tick.js';
+export { SharedSlots } from './pipeline/consume/limits/shared-slots.js';
+export { reportDuplicateCheck } from './pipeline/consume/health/skipped-duplicates.js';
+export { type DelayedMessage, delayedMessage, isDelayLog } from './operations/admin/delayed-message.js';
+export { DeadLetterMarkers, toDeadLetter } from './operations/admin/dead-letter-records.js';
+export { extendWhileResponding, probeServers, watchForOutage } from './runtime/lifecycle/outage-watch.js';
+export { type SendCallback, SendBatcher } from './pipeline/send/send-batcher.js';
+export { checkKey, checkMessage } from './pipeline/send/send-checks.js';
+export { propagatedHeaders } from './pipeline/send/propagated-headers.js';
+export { FlowIds } from './pipeline/telemetry/flow-ids.js';
+export { retryWithValue } from './queues/job-store/corrected-job.js';
+export { listJobsFrom } from './queues/job-store/job-list.js';
+export { writeReplayMark } from './pipeline/consume/replay-marks.js';
+export { replayWarnings } from './operations/admin/replay-warnings.js';
+export { subscriberGroup } from './operations/admin/subscriber-group.js';

@@ -1,0 +1,161 @@
+import type { JobScope } from '@trunkline/jobs';
+import { TrunklineError } from '../../../core/errors/error.js';
+import type { FailedJobActions } from '../../../queues/failure-records.js';
+import type { GroupFailures } from './group-failures.js';
+import { type JobSource, type KnownJob, isPermanent, lettersOf } from './job-source.js';
+import { KeySequence } from './key-sequence.js';
+import type { IndexedLetter, LetterIndex } from './letter-index.js';
+import type { LetterScope, LockedMessage } from './letter-ledger.js';
+import { pollWhile } from './polling.js';
+import { restoreJob } from './restore-job.js';
+
+/** A crash can leave the dead letters of one batch open although their jobs have run. */
+export const BATCH_SIZE = 100;
+
+interface Action extends LetterScope {
+  readonly change: 'retry' | 'remove' | 'clean';
+  /** Changes a failed job in its store. If it resolves with true, the job's dead letters are closed. */
+  readonly apply: (job: KnownJob) => Promise<boolean>;
+}
+
+/** `busy` means that nothing was done, and that the job must be looked up again. */
+type Result = boolean | 'busy';
+
+interface Target {
+  readonly id: string;
+  readonly job: KnownJob;
+  /** That of its latest failure. A job that expired or was imported has none. */
+  readonly letter?: IndexedLetter | undefined;
+}
+
+/** See {@link FailedJobActions}. */
+export class FailedJobs implements FailedJobActions {
+  constructor(private readonly failures: GroupFailures) {}
+
+  async change(id: string, change: 'retry' | 'remove', apply: () => Promise<boolean>): Promise<boolean> {
+    const jobs = await this.failures.jobs({ awaitsMove: false });
+    if (jobs === undefined) return await apply();
+    if (change === 'remove') {
+      const state = (await jobs.find(id))?.state;
+      if (state === 'completed' || state === 'cancelled') return await apply();
+    }
+    return (await this.#run(jobs, [id], { change, apply, includesDiscarded: change === 'retry' })).get(id) === true;
+  }
+
+  async retry(...[id, apply, correctionFor]: Parameters<FailedJobActions['retry']>): Promise<boolean> {
+    if (await this.change(id, 'retry', apply)) return true;
+    const jobs = await this.failures.jobs({ awaitsMove: false });
+    return jobs !== undefined && (await restoreJob(this.failures, jobs, id, correctionFor));
+  }
+
+  async retryEach(ids: readonly string[]): Promise<boolean[]> {
+    const jobs = await this.failures.jobs();
+    const results =
+      jobs && (await this.#run(jobs, [...new Set(ids)], { change: 'retry', apply: (job) => job.retry() }));
+    return ids.map((id) => results?.get(id) === true);
+  }
+
+  async retryAll(filter: JobScope): Promise<number> {
+    const ids = (await (await this.failures.jobs())?.failedIds(filter)) ?? [];
+    return (await this.retryEach(ids)).filter(Boolean).length;
+  }
+
+  async clean(...[cleaning, remove]: Parameters<FailedJobActions['clean']>): Promise<number> {
+    const { clock } = this.failures.deps;
+    const { olderThanMs = 0 } = cleaning;
+    // This matches no job. A missing right or an earlier broker must show before any dead letter is discarded.
+    await remove(Number.MAX_SAFE_INTEGER);
+    const jobs = await this.failures.jobs();
+    if (jobs === undefined) return await remove(olderThanMs);
+    const ids = await jobs.failedIds(cleaning);
+    const untilMs = olderThanMs > 0 ? ((await jobs.time?.()) ?? clock.nowMs()) - olderThanMs : Infinity;
+    const listedMs = clock.monotonicMs();
+    const apply: Action['apply'] = ({ finishedAtMs }) => Promise.resolve(finishedAtMs <= untilMs);
+    await this.#run(jobs, ids, { change: 'clean', apply });
+    // A job that has failed or reached the age since the listing stays, because its dead letter is open.
+    const elapsedMs = Math.floor(clock.monotonicMs() - listedMs);
+    return await remove(Math.min(olderThanMs + elapsedMs, Number.MAX_SAFE_INTEGER));
+  }
+
+  async #run(jobs: JobSource, ids: readonly string[], action: Action): Promise<ReadonlyMap<string, Result>> {
+    const results = new Map<string, Result>();
+    for (let at = 0; at < ids.length; at += BATCH_SIZE) {
+      let pending = ids.slice(at, at + BATCH_SIZE);
+      const attempt = async (): Promise<void> => {
+        const found = await Promise.all(pending.map(async (id) => ({ id, job: await jobs.find(id) })));
+        for (const id of pending) results.set(id, false);
+        const failed = found.filter((each): each is Target => each.job?.state === 'failed');
+        if (failed.length > 0) await this.#attempt(failed, action, results);
+        pending = pending.filter((id) => results.get(id) === 'busy');
+      };
+      await pollWhile(this.failures.deps.clock, () => pending.length > 0, attempt);
+      if (pending.length > 0) throw this.failures.busy(`job "${pending[0]}"`);
+    }
+    return results;
+  }
+
+  async #attempt(failed: readonly Target[], action: Action, results: Map<string, Result>): Promise<void> {
+    const { ledger } = this.failures;
+    let targets = failed;
+    let hasStarted = false;
+    try {
+      await ledger.createChannels();
+      const [index, resolutions] = await Promise.all([ledger.letters.read(), ledger.resolutions.read()]);
+      const skipsDiscarded = action.change === 'retry' && action.includesDiscarded !== true;
+      targets = (await withLetters(index, failed)).filter(
+        ({ letter }) => !skipsDiscarded || (letter && resolutions.outcomeOf(letter)) !== 'discarded',
+      );
+      const open = targets.flatMap(({ letter }) => (letter && resolutions.isOpen(letter, action) ? letter : []));
+      const applyLocked = (messages: readonly LockedMessage[]): Promise<void> => {
+        hasStarted = true;
+        return applyAll(targets, action, results, (letter) => messages[open.indexOf(letter)]);
+      };
+      await ledger.locking(index, open, applyLocked, action);
+    } catch (reason) {
+      if (hasStarted) throw reason;
+      this.#continueWithoutLetters(action, reason);
+      await applyAll(targets, action, results, () => undefined);
+    }
+  }
+
+  /** Earlier releases needed no right on the dead letters for `retry` and `clean`, so those keep working. */
+  #continueWithoutLetters({ change }: Action, cause: unknown): void {
+    const { group, ledger } = this.failures;
+    const { letters, markers } = ledger.specs;
+    const advice = `allow Read on ${letters.channel}, and Read and Write on ${markers.channel}`;
+    if (change === 'remove' && isPermanent(cause)) {
+      const detail = `the job was not removed, because its dead letter cannot be discarded: ${cause.message}`;
+      throw new TrunklineError(cause.code, `${group}: ${detail}; ${advice}`, { cause });
+    }
+    this.failures.tolerate(
+      cause,
+      `${change} cannot close dead letters, so a redrive may run their jobs again; ${advice}`,
+    );
+  }
+}
+
+function withLetters(index: LetterIndex, targets: readonly Target[]): Promise<Target[]> {
+  return Promise.all(
+    targets.map(async ({ id, job }) => ({ id, job, letter: (await lettersOf(job, index.withJobId(id))).at(-1) })),
+  );
+}
+
+/** Every change ends before this does, so that each one that succeeds gets its marker. */
+async function applyAll(
+  targets: readonly Target[],
+  { change, apply }: Action,
+  results: Map<string, Result>,
+  lockOf: (letter: IndexedLetter) => LockedMessage | undefined,
+): Promise<void> {
+  const sequence = new KeySequence();
+  const inOrder = targets.toSorted((left, right) => (left.letter?.offset ?? 0) - (right.letter?.offset ?? 0));
+  const changes = inOrder.map(async ({ id, job, letter }) => {
+    const message = letter && lockOf(letter);
+    if (message !== undefined && message.status !== 'locked') return void results.set(id, 'busy');
+    const isChanged = await sequence.run(letter?.key, () => apply(job));
+    if (isChanged) message?.close(change === 'retry' ? 'redriven' : 'discarded');
+    results.set(id, isChanged);
+  });
+  await Promise.allSettled(changes);
+  await Promise.all(changes);
+}

@@ -1,0 +1,102 @@
+import { FINISHED_STATES } from '@trunkline/jobs';
+import { queueOfWorkers } from '@trunkline/kernel';
+import type { BusContext } from '../../../core/context.js';
+import { isTracked } from '../../../core/contracts/contract.js';
+import { TrunklineError } from '../../../core/errors/error.js';
+import { stateChannel } from '../../../queues/log-store/jobs/state-writer.js';
+import type { StoreSelector } from '../../../queues/store-selector.js';
+import { type JobSource, type KnownJob, isPermanent, lettersOf } from './job-source.js';
+import type { IndexedLetter } from './letter-index.js';
+import { type LedgerDependencies, LetterLedger } from './letter-ledger.js';
+import { LOCK_MS } from './letter-locks.js';
+import { LoggedJobSource } from './logged-job-source.js';
+import { pollWhile } from './polling.js';
+import { StoredJobSource } from './stored-job-source.js';
+
+export const BUSY = `another redrive, retry or discard is in progress; if its process crashed, wait ${LOCK_MS / 1_000} s`;
+
+export interface FailureDependencies extends LedgerDependencies, Pick<BusContext, 'random' | 'logger'> {
+  readonly stores: StoreSelector;
+  /** Aborted when the bus closes. */
+  readonly signal: AbortSignal;
+}
+
+/** The job that now has a dead letter's id. */
+export interface IdHolder {
+  readonly job: KnownJob;
+  /** False if the id was used again. */
+  readonly isOwn: boolean;
+  readonly isFinished: boolean;
+}
+
+/** Both records of one group's failures: its dead letters and, for a queue's workers, the jobs. */
+export class GroupFailures {
+  readonly ledger: LetterLedger;
+  /** Undefined if the group's name is not that of a queue's workers. */
+  readonly queue: string | undefined;
+  readonly #warned = new Set<string>();
+  #logged: LoggedJobSource | undefined;
+
+  constructor(
+    readonly deps: FailureDependencies,
+    readonly group: string,
+  ) {
+    this.ledger = new LetterLedger(deps, group);
+    this.queue = queueOfWorkers(group);
+  }
+
+  /**
+   * Undefined if nothing keeps the state of its messages. It creates no channel.
+   * A move of the queue waits for the calls of its job handles, so those must not wait for the move.
+   */
+  async jobs({ awaitsMove = true }: { readonly awaitsMove?: boolean } = {}): Promise<JobSource | undefined> {
+    const { deps, queue } = this;
+    if (queue === undefined) return undefined;
+    const contract = deps.channels.contractOf(queue);
+    if (contract !== undefined && contract.kind !== 'queue') return undefined;
+    const moving = awaitsMove ? undefined : deps.stores.movingStoreOf(queue);
+    const store = moving === undefined ? await deps.stores.find(queue) : moving.moved;
+    if (store !== undefined) return new StoredJobSource(store, queue, contract);
+    if (this.#logged !== undefined) return this.#logged;
+    const isDeclaredTracked = contract !== undefined && isTracked(contract);
+    const hasStateLog = await deps.engine.capabilities.hasChannel?.(stateChannel(queue)).catch((reason: unknown) => {
+      // No user has rights on the state log of an untracked queue.
+      if (isDeclaredTracked || !isPermanent(reason)) throw reason;
+      return false;
+    });
+    if (!(hasStateLog ?? isDeclaredTracked)) return undefined;
+    const logged = (this.#logged ??= new LoggedJobSource(deps, queue));
+    await logged.load().catch((reason: unknown) => {
+      this.#logged = undefined;
+      throw reason;
+    });
+    return logged;
+  }
+
+  /** A worker writes the dead letter before it settles the job, so this waits briefly for a job that is running. */
+  settledHolder(jobs: JobSource, letter: IndexedLetter): Promise<IdHolder | undefined> {
+    return pollWhile(
+      this.deps.clock,
+      (holder) => holder?.isOwn === true && !holder.isFinished,
+      () => holderOf(jobs, letter),
+    );
+  }
+
+  /** For rights that an existing installation may lack. It logs what to grant, and throws any other error. */
+  tolerate(reason: unknown, consequence: string): undefined {
+    if (!isPermanent(reason)) throw reason;
+    if (!this.#warned.has(consequence))
+      this.deps.logger.warn(`${this.group}: ${consequence}`, { error: reason.message });
+    this.#warned.add(consequence);
+  }
+
+  busy(subject: string): TrunklineError {
+    return new TrunklineError('OVERLOADED', `${this.group}: ${subject} was not changed, because ${BUSY}`);
+  }
+}
+
+export async function holderOf(jobs: JobSource, letter: IndexedLetter): Promise<IdHolder | undefined> {
+  const job = await jobs.find(letter.jobId);
+  if (job === undefined) return undefined;
+  return { job, isOwn: (await lettersOf(job, [letter])).length > 0, isFinished: FINISHED_STATES.includes(job.state) };
+}

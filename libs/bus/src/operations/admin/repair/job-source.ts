@@ -1,0 +1,49 @@
+import type { JobScope, JobState } from '@trunkline/jobs';
+import type { OutgoingMessage } from '../../../core/engine.js';
+import { TrunklineError } from '../../../core/errors/error.js';
+import type { IndexedLetter } from './letter-index.js';
+
+/** The job that had an id at the time of a lookup. */
+export interface KnownJob {
+  readonly state: JobState;
+  readonly finishedAtMs: number;
+  /** Whether the dead letter names this job's current message. */
+  isAt(letter: IndexedLetter): boolean;
+  /** Reads the id of its message, if that is still stored. */
+  messageId(): Promise<string | undefined>;
+  /** Applies only if the job is still failed. `letter` is the message to use if the store has lost its own. */
+  retry(letter?: OutgoingMessage): Promise<boolean>;
+  remove(): Promise<boolean>;
+}
+
+/** The jobs of one queue on either store, without the queue's contract. */
+export interface JobSource {
+  find(id: string): Promise<KnownJob | undefined>;
+  /** The time by which the store judges a job's age. Default: that of this process. */
+  time?(): Promise<number | undefined>;
+  /** The ids of the failed jobs, oldest first. */
+  failedIds(filter: JobScope): Promise<readonly string[]>;
+  /** Adds a job, and resolves with the reason if it was not admitted. */
+  add(id: string, message: OutgoingMessage): Promise<string | undefined>;
+}
+
+/** Selects the dead letters of this very job from those with its id. A queue's move gives a job another position. */
+export async function lettersOf(job: KnownJob, letters: readonly IndexedLetter[]): Promise<IndexedLetter[]> {
+  const found = letters.findLast((letter) => job.isAt(letter));
+  if (found !== undefined) return letters.filter(({ identity }) => identity === found.identity);
+  const messageId = letters.length === 0 ? undefined : await job.messageId().catch(ignorePermanent);
+  return messageId === undefined ? [] : letters.filter((letter) => letter.messageId === messageId);
+}
+
+export function idTaken(id: string): string {
+  return `an unfinished job has the id "${id}"`;
+}
+
+/** Whether a right, a channel or a feature is missing, as opposed to an outage. */
+export function isPermanent(reason: unknown): reason is TrunklineError {
+  return reason instanceof TrunklineError && ['ENGINE_REFUSED', 'UNSUPPORTED', 'MISUSE'].includes(reason.code);
+}
+
+export function ignorePermanent(reason: unknown): undefined {
+  if (!isPermanent(reason)) throw reason;
+}

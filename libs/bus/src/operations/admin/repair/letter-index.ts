@@ -1,0 +1,63 @@
+import { fromUtf8 } from '@trunkline/kernel';
+import type { Delivery } from '../../../core/engine.js';
+import { HEADER } from '../../../core/messages/headers.js';
+import { headerText } from '../../../core/messages/message.js';
+import { identityOf, jobIdOf, originOf } from '../dead-letter-records.js';
+import type { DeadLetter } from '../dead-letter.js';
+
+/** A dead letter without its content. */
+export interface IndexedLetter {
+  readonly offset: number;
+  readonly timestampMs: number;
+  readonly identity: string;
+  readonly jobId: string;
+  /** Binary keys may collide. */
+  readonly key: string | undefined;
+  readonly messageId: string | undefined;
+  /** Only on the log-based store. */
+  readonly enqueueId: string | undefined;
+  /** The position of its message. */
+  readonly origin: string;
+  readonly isTruncated: boolean;
+}
+
+export function indexed(record: Pick<Delivery, 'offset' | 'timestampMs' | 'key' | 'headers'>): IndexedLetter {
+  const { offset, timestampMs, key, headers } = record;
+  return {
+    offset,
+    timestampMs,
+    identity: identityOf(record),
+    jobId: jobIdOf(headers),
+    key: key === null ? undefined : fromUtf8(key),
+    messageId: headerText(headers, HEADER.ceId) || undefined,
+    enqueueId: headerText(headers, HEADER.jobRun),
+    origin: originOf(headers),
+    isTruncated: headers.has(HEADER.truncatedFrom),
+  };
+}
+
+export function indexedLetter(letter: DeadLetter): IndexedLetter {
+  return indexed({ ...letter, timestampMs: letter.diedAtMs });
+}
+
+/** Finds the dead letters of a job id or of a message. Each result is a copy, oldest first. */
+export class LetterIndex {
+  readonly #byJobId = new Map<string, IndexedLetter[]>();
+
+  add(record: Delivery): void {
+    const letter = indexed(record);
+    const known = this.#byJobId.get(letter.jobId);
+    if (known === undefined) this.#byJobId.set(letter.jobId, [letter]);
+    else known.push(letter);
+  }
+
+  withJobId(id: string): IndexedLetter[] {
+    return [...(this.#byJobId.get(id) ?? [])];
+  }
+
+  /** Includes `letter` itself. */
+  ofSameMessage(letter: IndexedLetter): IndexedLetter[] {
+    const found = this.#byJobId.get(letter.jobId)?.filter(({ identity }) => identity === letter.identity) ?? [];
+    return found.some(({ offset }) => offset === letter.offset) ? found : [letter, ...found];
+  }
+}

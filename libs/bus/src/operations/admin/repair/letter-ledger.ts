@@ -1,0 +1,155 @@
+import { utf8 } from '@trunkline/kernel';
+import type { Channels } from '../../../core/channels.js';
+import type { BusContext } from '../../../core/context.js';
+import { lacksFeature } from '../../../compat/aliases/missing-features.js';
+import type { ChannelSpec, Delivery, OutgoingMessage } from '../../../core/engine.js';
+import { TrunklineError } from '../../../core/errors/error.js';
+import { HEADER } from '../../../core/messages/headers.js';
+import { headerText } from '../../../core/messages/message.js';
+import { deadLetterChannels, markedOffset } from '../../../core/dead-letter-channels.js';
+import { DeadLetterMarkers, type LetterOutcome } from '../dead-letter-records.js';
+import { type IndexedLetter, LetterIndex } from './letter-index.js';
+import { LetterLocks, lockValue, unlockValue } from './letter-locks.js';
+import { LogReplay } from './log-replay.js';
+import type { RunningRepairs } from './running-repairs.js';
+
+export interface LedgerDependencies extends Pick<BusContext, 'engine' | 'clock' | 'uniqueId'> {
+  readonly channels: Channels;
+  readonly repairs: RunningRepairs;
+}
+
+/** `restorable` is a discard that has removed a failed job, which `job.retry()` can enqueue again. */
+type Closure = LetterOutcome | 'restorable';
+
+/** The open dead letters of one message, after an attempt to lock them. */
+export interface LockedMessage {
+  /** `closed` if another action has resolved the dead letter, and `busy` if one is in progress. */
+  readonly status: 'locked' | 'closed' | 'busy';
+  /** The markers are written when the lock ends. `redrives` is the message's new count. */
+  close(outcome: Closure, redrives?: number): void;
+}
+
+export interface LetterScope {
+  /** Treats a discarded dead letter as open, for the retry of one job. Default: false. */
+  readonly includesDiscarded?: boolean;
+}
+
+type LockedAction<T> = (messages: readonly LockedMessage[]) => Promise<T>;
+
+/** The contents of `<group>.redriven`. */
+export class Resolutions extends DeadLetterMarkers {
+  readonly locks = new LetterLocks();
+  readonly #restorable = new Set<number>();
+
+  override add(record: Delivery): void {
+    this.locks.add(record);
+    super.add(record);
+    const offset = markedOffset(record);
+    if (offset === undefined) return;
+    if (headerText(record.headers, HEADER.discarded) === 'restorable') this.#restorable.add(offset);
+    else this.#restorable.delete(offset);
+  }
+
+  isRestorable(letter: IndexedLetter): boolean {
+    return this.#restorable.has(letter.offset) && this.outcomeOf(letter) === 'discarded';
+  }
+
+  /** Whether an action may still close the dead letter. */
+  isOpen(letter: IndexedLetter, { includesDiscarded = false }: LetterScope): boolean {
+    const outcome = this.outcomeOf(letter);
+    return outcome === undefined || (includesDiscarded && outcome === 'discarded');
+  }
+}
+
+/** Reads, locks and closes the dead letters of one group. Every action on a failure goes through {@link locking}. */
+export class LetterLedger {
+  readonly letters: LogReplay<LetterIndex>;
+  readonly resolutions: LogReplay<Resolutions>;
+  readonly specs: { readonly letters: ChannelSpec; readonly markers: ChannelSpec };
+
+  constructor(
+    private readonly deps: LedgerDependencies,
+    group: string,
+  ) {
+    this.specs = deadLetterChannels(group);
+    this.letters = new LogReplay(deps, this.specs.letters.channel, () => new LetterIndex());
+    this.resolutions = new LogReplay(deps, this.specs.markers.channel, () => new Resolutions());
+  }
+
+  async createChannels(): Promise<void> {
+    const { engine, channels } = this.deps;
+    const { letters, markers } = this.specs;
+    if (lacksFeature(engine, 'replay')) {
+      const detail = `reading dead letters needs the replay feature, which the ${engine.name} engine lacks`;
+      throw new TrunklineError('UNSUPPORTED', `${letters.channel}: ${detail}`);
+    }
+    await channels.create([letters, markers]);
+  }
+
+  /**
+   * Runs `action` while no other process can act on the messages of these dead letters. Writing the lock also proves that
+   * this process may write the markers, before anything has run. A crash leaves the dead letters open.
+   */
+  async locking<T>(
+    index: LetterIndex,
+    letters: readonly IndexedLetter[],
+    action: LockedAction<T>,
+    scope: LetterScope = {},
+  ): Promise<T> {
+    if (letters.length === 0) return await action([]);
+    return await this.deps.repairs.run(this.specs.letters.channel, () => this.#withLock(index, letters, action, scope));
+  }
+
+  async #withLock<T>(
+    index: LetterIndex,
+    letters: readonly IndexedLetter[],
+    action: LockedAction<T>,
+    scope: LetterScope,
+  ): Promise<T> {
+    const token = this.deps.uniqueId();
+    const related = letters.map((letter) => index.ofSameMessage(letter));
+    const offsets = new Set(related.flat().map(({ offset }) => offset));
+    const markers = new Map<number, OutgoingMessage>();
+    try {
+      // Not through the send buffer, which other sends may have filled.
+      await this.deps.engine.publish([this.#record(lockValue(token, [...offsets]))]);
+      const resolutions = await this.resolutions.read();
+      const messages = letters.map((letter, at): LockedMessage => {
+        const open = related[at]!.filter((each) => resolutions.isOpen(each, scope));
+        const isHeld = open.every(({ offset }) => resolutions.locks.holds(token, offset));
+        return {
+          status: !resolutions.isOpen(letter, scope) ? 'closed' : isHeld ? 'locked' : 'busy',
+          close: (outcome, redrives) => {
+            for (const each of open) markers.set(each.offset, this.#marker(each, outcome, redrives));
+          },
+        };
+      });
+      return await action(messages);
+    } finally {
+      await this.#unlock(token, markers);
+    }
+  }
+
+  async #unlock(token: string, markers: ReadonlyMap<number, OutgoingMessage>): Promise<void> {
+    try {
+      await this.deps.engine.publish([...markers.values(), this.#record(unlockValue(token))]);
+    } catch (cause) {
+      if (markers.size === 0) return; // The lock expires.
+      const { code, message } = TrunklineError.from(cause, 'ENGINE_UNAVAILABLE');
+      const detail = `the dead letters ${[...markers.keys()].join(', ')} were handled, but could not be closed; discard them`;
+      throw new TrunklineError(code, `${this.specs.letters.channel}: ${detail}: ${message}`, { cause });
+    }
+  }
+
+  #marker({ offset, timestampMs, identity }: IndexedLetter, outcome: Closure, redrives?: number): OutgoingMessage {
+    const headers = new Map<string, Uint8Array>([[HEADER.originTimestamp, utf8(String(timestampMs))]]);
+    if (outcome !== 'redriven') headers.set(HEADER.discarded, utf8(outcome === 'discarded' ? '1' : outcome));
+    if (redrives !== undefined)
+      headers.set(HEADER.originMessage, utf8(identity)).set(HEADER.redrives, utf8(String(redrives)));
+    return this.#record(utf8(String(offset)), headers);
+  }
+
+  #record(value: Uint8Array, headers = new Map<string, Uint8Array>()): OutgoingMessage {
+    return { channel: this.specs.markers.channel, partition: 0, value, headers };
+  }
+}

@@ -1,0 +1,66 @@
+import { JOB_HEADER, JOB_LIMITS, type JobAdmission, type JobScope } from '@trunkline/jobs';
+import type { OutgoingMessage } from '../../../core/engine.js';
+import { HEADER } from '../../../core/messages/headers.js';
+import { MissingJobAdmin, adminOf } from '../../../core/jobs/job-admin.js';
+import { headerText } from '../../../core/messages/message.js';
+import { locateJob } from '../../../engine-kit/job-positions.js';
+import type { AnyQueue, JobStoreBackend } from '../../../queues/queue-backend.js';
+import { type JobSource, type KnownJob, idTaken } from './job-source.js';
+
+/** The jobs of a queue of the job store. */
+export class StoredJobSource implements JobSource {
+  constructor(
+    private readonly store: JobStoreBackend,
+    private readonly queue: string,
+    private readonly contract: AnyQueue | undefined,
+  ) {}
+
+  async find(id: string): Promise<KnownJob | undefined> {
+    const { stored } = this.store.open;
+    const job = await stored.lookup(id);
+    if (job === undefined) return undefined;
+    const ifFailedAt = locateJob(job.offset);
+    const position = `${this.queue}/${ifFailedAt.partition}/${ifFailedAt.offset}`;
+    const apply = async (change: 'retry' | 'remove'): Promise<boolean> =>
+      await adminOf(stored, this.queue, change).change(id, change, { ifFailedAt });
+    return {
+      state: job.state,
+      finishedAtMs: job.finishedAtMs,
+      isAt: ({ origin }) => origin === position,
+      messageId: () =>
+        stored.record(job.offset).then((record) => record && (headerText(record.headers, HEADER.ceId) || undefined)),
+      retry: () =>
+        apply('retry').catch((reason: unknown) =>
+          reason instanceof MissingJobAdmin ? stored.change(id, 'retry') : Promise.reject(reason),
+        ),
+      remove: () => apply('remove'),
+    };
+  }
+
+  async time(): Promise<number | undefined> {
+    return await this.store.open.stored.time?.();
+  }
+
+  async failedIds({ kind, tenant, set }: JobScope): Promise<readonly string[]> {
+    const query = { order: 'oldest', state: 'failed', kind, tenant, set, limit: JOB_LIMITS.pageSizeMax } as const;
+    const ids: string[] = [];
+    for (let after: number | undefined; ;) {
+      const { jobs, hasMore } = await this.store.open.stored.list({ ...query, after });
+      ids.push(...jobs.flatMap(({ id }) => id ?? []));
+      after = jobs.at(-1)?.offset;
+      if (!hasMore || after === undefined) return ids;
+    }
+  }
+
+  async add(id: string, message: OutgoingMessage): Promise<string | undefined> {
+    const set = headerText(message.headers, JOB_HEADER.set);
+    if (set && (await this.store.open.stored.sets.get(set))?.isCancelled === true)
+      return `its set "${set}" was cancelled`;
+    const outcome: { admission?: JobAdmission } = {};
+    const onAdmission = (admission: JobAdmission): void => void (outcome.admission = admission);
+    const checked = message.headers.has(HEADER.jobId) ? { ...message, onAdmission } : message;
+    await this.store.send({ message: checked }, this.contract);
+    // The id was free just before, so an unknown admission counts as a success.
+    return outcome.admission === 'taken' ? idTaken(id) : undefined;
+  }
+}

@@ -1,0 +1,86 @@
+import type { AnnouncedCodec, AnnouncedContract, AnnouncedSettings } from '../../core/monitoring/announcement.js';
+import type { Codec } from '../../core/contracts/codec.js';
+import { handlerCodecs, senderCodecs } from '../../core/contracts/contract-codecs.js';
+import { type Contract, isBroadcastCall, isTracked } from '../../core/contracts/contract.js';
+import { eventKindsOf } from '../../core/contracts/event-kinds.js';
+
+type AnyCodec = Codec<unknown, never>;
+
+/** Building a schema can take milliseconds, and its result never changes. */
+const described = new WeakMap<AnyCodec, AnnouncedCodec>();
+
+/** Describes a contract, with or without the schemas of its payloads. */
+export function announcedContract(contract: Contract, withSchemas: boolean): AnnouncedContract {
+  const describe = withSchemas ? describeCodec : ({ contentType }: AnyCodec): AnnouncedCodec => ({ contentType });
+  const [reply] = handlerCodecs(contract);
+  const eventKinds = [...eventKindsOf(contract)].map(([name, { codec }]) => ({ name, payload: describe(codec) }));
+  return {
+    name: contract.name,
+    kind: contract.kind,
+    payload: describe(senderCodecs(contract)[0]!),
+    ...(reply !== undefined && { reply: describe(reply) }),
+    ...(eventKinds.length > 0 && { eventKinds }),
+    settings: settingsOf(contract),
+  };
+}
+
+/** Leaves out the options that are not set, and the numbers that JSON cannot hold. */
+export function definedSettings(
+  settings: Readonly<Record<string, string | number | boolean | undefined>>,
+): AnnouncedSettings {
+  const isDefined = (value: unknown): boolean =>
+    typeof value === 'number' ? Number.isFinite(value) : value !== undefined;
+  return Object.fromEntries(Object.entries(settings).filter(([, value]) => isDefined(value))) as AnnouncedSettings;
+}
+
+function settingsOf(contract: Contract): AnnouncedSettings {
+  const channel = { partitions: contract.partitions, retentionMs: contract.retentionMs };
+  if (contract.kind === 'topic') {
+    const { compact, tombstones, external, kindHeader } = contract;
+    return definedSettings({ ...channel, compact, tombstones, external, kindHeader });
+  }
+  const { timeoutMs } = contract;
+  if (contract.kind !== 'queue') {
+    const { redeliver, record = contract.defaultRecord } = contract;
+    return definedSettings({ ...channel, timeoutMs, broadcast: isBroadcastCall(contract), redeliver, record });
+  }
+  const { priorities, priorityLevels, sharing, retry, maxWaiting } = contract;
+  const kept = isTracked(contract) && {
+    keepFinishedMs: contract.keepFinishedMs,
+    keepFinishedCount: contract.keepFinishedCount,
+    keepFailedMs: contract.keepFailedMs,
+    keepFailedCount: contract.keepFailedCount,
+    keepPayloads: contract.keepPayloads,
+  };
+  const jobs = {
+    tracked: isTracked(contract),
+    priorities,
+    priorityLevels,
+    sharing,
+    maxWaiting,
+    attempts: retry.attempts,
+  };
+  return definedSettings({ ...channel, timeoutMs, ...jobs, ...kept });
+}
+
+function describeCodec(codec: AnyCodec): AnnouncedCodec {
+  let description = described.get(codec);
+  if (description === undefined) {
+    const jsonSchema = serializable(() => codec.jsonSchema?.());
+    const protobuf = serializable(() => codec.protobuf?.());
+    description = { contentType: codec.contentType, ...(jsonSchema && { jsonSchema }), ...(protobuf && { protobuf }) };
+    described.set(codec, description);
+  }
+  return description;
+}
+
+/** A schema library may be unable to express a type in JSON. The contract is then announced without that schema. */
+function serializable<T>(build: () => T): T | undefined {
+  try {
+    const value = build();
+    JSON.stringify(value);
+    return value;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,78 @@
+import type { HandlerConsumer } from '../../pipeline/consume/handler-consumer.js';
+import type { AnnouncedHandler, AnnouncedOutcomes } from '../../core/monitoring/announcement.js';
+import type { HandlerHealth } from '../../core/monitoring/health.js';
+import type { HandlerKind } from '../../core/interceptor.js';
+import { DETAILED_BOUNDS_MS, type Outcomes } from '../../core/monitoring/metrics.js';
+import { reportedText } from '../../pipeline/telemetry/reported-text.js';
+import { definedSettings } from './announced-contracts.js';
+
+/** Describes the handlers of a service. The description of an idle handler is built only once. */
+export class HandlerDescriptions {
+  readonly #latest = new WeakMap<HandlerConsumer, { readonly inputs: string; readonly handler: AnnouncedHandler }>();
+
+  constructor(private readonly service: string) {}
+
+  of(consumer: HandlerConsumer, health: HandlerHealth, nowMs: number): AnnouncedHandler {
+    const { recurrence, concurrency, outcomes } = consumer;
+    const nextAtMs = recurrence?.next(nowMs);
+    const kinds = consumer.spec.source?.kinds?.names;
+    // Everything in a description that can change.
+    const inputs = JSON.stringify([health, concurrency, kinds, nextAtMs, outcomes.succeeded, [...outcomes.failed]]);
+    const latest = this.#latest.get(consumer);
+    if (latest?.inputs === inputs) return latest.handler;
+    const handler = announcedHandler(consumer, health, this.service, nextAtMs);
+    this.#latest.set(consumer, { inputs, handler });
+    return handler;
+  }
+}
+
+function announcedHandler(
+  consumer: HandlerConsumer,
+  { assigned: _assigned, ...health }: HandlerHealth,
+  service: string,
+  nextAtMs: number | undefined,
+): AnnouncedHandler {
+  const { spec, recurrence, concurrency } = consumer;
+  const { order, transactional, isTable } = spec;
+  const [verb] = spec.name.split(' '); // The name of a spec starts with its kind.
+  const schedule = recurrence && {
+    name: spec.channel.slice(`${service}.`.length, -'.schedule'.length),
+    when: recurrence.text,
+    ...(nextAtMs !== undefined && { nextAtMs }),
+  };
+  const kindAttempts = [...consumer.kindOutcomes].map(([kind, outcomes]) => ({ kind, ...countsOf(outcomes) }));
+  return {
+    ...health,
+    ...(health.reason !== undefined && { reason: reportedText(health.reason) }),
+    kind: isTable === true || verb === 'onJobFailed' ? 'subscribe' : (verb as HandlerKind),
+    contracts: [spec.channel],
+    ...(spec.source?.kinds !== undefined && { jobKinds: spec.source.kinds.names }),
+    settings: definedSettings({ concurrency, order, transactional, table: isTable, ...spec.settings }),
+    ...(schedule !== undefined && { schedule }),
+    attempts: announcedOutcomes(consumer.outcomes),
+    ...(kindAttempts.length > 0 && { kindAttempts }),
+  };
+}
+
+/** Merges the histograms of all outcomes. */
+export function announcedOutcomes(outcomes: Outcomes): AnnouncedOutcomes {
+  const all = [outcomes.succeeded, ...outcomes.failed.values()];
+  const histograms = all.map((durations) => durations.detailedCounts());
+  return {
+    ...countsOf(outcomes),
+    boundsMs: DETAILED_BOUNDS_MS,
+    counts: histograms[0]!.map((_, bucket) => sum(histograms.map((counts) => counts[bucket]!))),
+    sumMs: Math.round(sum(all.map(({ sumMs }) => sumMs)) * 1_000) / 1_000,
+  };
+}
+
+function countsOf({ succeeded, failed }: Outcomes): Pick<AnnouncedOutcomes, 'succeeded' | 'failed'> {
+  return {
+    succeeded: sum(succeeded.counts),
+    failed: Object.fromEntries([...failed].map(([type, { counts }]) => [type, sum(counts)])),
+  };
+}
+
+function sum(values: readonly number[]): number {
+  return values.reduce((total, value) => total + value, 0);
+}

@@ -1,0 +1,145 @@
+import { EMPTY_BYTES, utf8, queueOfWorkers } from '@trunkline/kernel';
+import type { Channels } from '../../../core/channels.js';
+import { addTicket, storePayload } from '../../../core/messages/claims.js';
+import type { BusContext } from '../../../core/context.js';
+import { deadLetterSpec } from '../../../core/dead-letter-channels.js';
+import type { Delivery, MessageHeaders } from '../../../core/engine.js';
+import { errorStack } from '../../../core/errors/error-text.js';
+import { Reject, TrunklineError } from '../../../core/errors/error.js';
+import { HEADER, boundedText, headerProblem } from '../../../core/messages/headers.js';
+import type { BusLimits } from '../../../core/options/limits.js';
+import { errorMessage, errorName } from '../../../core/errors/thrown-value.js';
+import type { SendBatcher } from '../../send/send-batcher.js';
+
+/** Why a message is dead-lettered. */
+export interface FinalFailure {
+  readonly reason: unknown;
+  /** How often its handler ran; 0 when it could not be decoded. */
+  readonly attempts: number;
+  readonly firstFailedMs: number;
+  readonly lastFailedMs: number;
+}
+
+/** The parts of the failed message that a dead letter stores. */
+interface Content {
+  readonly key: Uint8Array | null;
+  readonly value: Uint8Array | null;
+  readonly headers: Map<string, Uint8Array>;
+}
+
+const TEXT_LENGTH_MAX = 2_000;
+const NAME_LENGTH_MAX = 100;
+/** Bytes that a truncated dead letter keeps of each of key, value and headers. */
+const TRUNCATED_BYTES = 4_096;
+
+export interface DeadLetterDependencies extends Pick<BusContext, 'claims' | 'limits' | 'logger'> {
+  readonly batcher: SendBatcher;
+  readonly channels: Channels;
+}
+
+/** Writes messages to a group's dead-letter channel, with their original bytes and the failure in the headers. */
+export class DeadLetterWriter {
+  /** By default `<name>.<group>.dead`. */
+  readonly channel: string;
+
+  constructor(
+    private readonly deps: DeadLetterDependencies,
+    readonly group: string,
+    private readonly spec = deadLetterSpec(group),
+    /** The queue whose workers remove the payloads that it stores. */
+    private readonly queue?: string,
+  ) {
+    this.channel = spec.channel;
+  }
+
+  /**
+   * Resolves once the engine has stored the dead letter. If the server rejects it as too large, the value goes to the
+   * claim store. As a last resort it is truncated: otherwise the message would block its key indefinitely.
+   */
+  async write(delivery: Delivery, failure: FinalFailure): Promise<void> {
+    const { channels, claims, limits, logger } = this.deps;
+    if (!channels.isReady(this.channel)) await channels.create([this.spec]);
+    const { key, value, channel, partition, offset } = delivery;
+    const headers = headersWithin(delivery.headers, limits);
+    const fits = (content: Content): Promise<boolean> =>
+      this.#send(delivery, failure, content).then(() => true, ifTooLarge);
+    if (await fits({ key, value, headers })) return;
+    if (claims !== undefined && value !== null && value.byteLength > 0) {
+      const withTicket = new Map(headers);
+      addTicket(withTicket, await storePayload(claims, value, { queue: this.queue }));
+      if (await fits({ key, value: EMPTY_BYTES, headers: withTicket })) return;
+    }
+    await this.#send(delivery, failure, truncated(delivery, limits));
+    const fields = { place: `${channel}/${partition}/${offset}`, bytes: value?.byteLength ?? 0 };
+    const advice = 'copy the original before it expires, and raise max.message.bytes of this topic';
+    logger.error(`${this.channel}: a dead letter was too large and is stored truncated; ${advice}`, fields);
+  }
+
+  async #send(delivery: Delivery, failure: FinalFailure, { key, value, headers: original }: Content): Promise<void> {
+    const headers = new Map(original);
+    this.#addFailure(headers, delivery, failure);
+    const letter = { channel: this.channel, ...(key !== null && { key }), value, headers, isCopy: true };
+    const { transaction } = delivery;
+    if (transaction === undefined) return await this.deps.batcher.send(letter);
+    await transaction.restart(); // Discards what the handler sent before it failed.
+    // A listener makes it commit before the next message. `DeadLetterWatch` relies on one transaction for each letter.
+    transaction.onOutcome?.(() => Promise.resolve());
+    await transaction.publish([letter]);
+  }
+
+  #addFailure(headers: Map<string, Uint8Array>, delivery: Delivery, failure: FinalFailure): void {
+    headers.set(HEADER.originChannel, utf8(delivery.channel));
+    headers.set(HEADER.originPartition, utf8(String(delivery.partition)));
+    headers.set(HEADER.originOffset, utf8(String(delivery.offset)));
+    headers.set(HEADER.originTimestamp, utf8(String(delivery.timestampMs)));
+    headers.set(HEADER.originGroup, utf8(this.group));
+    if (queueOfWorkers(this.group) !== undefined && this.deps.channels.contractOf(delivery.channel)?.kind === 'topic')
+      headers.set(HEADER.originTopic, utf8('1'));
+    else headers.delete(HEADER.originTopic);
+    headers.set(HEADER.errorAttempts, utf8(String(failure.attempts)));
+    headers.set(HEADER.errorFirst, utf8(String(failure.firstFailedMs)));
+    headers.set(HEADER.errorLast, utf8(String(failure.lastFailedMs)));
+    const { reason } = failure;
+    headers.set(HEADER.errorCode, boundedText(codeOf(reason), NAME_LENGTH_MAX));
+    headers.set(HEADER.errorClass, boundedText(errorName(reason), NAME_LENGTH_MAX));
+    headers.set(HEADER.errorText, boundedText(errorMessage(reason), TEXT_LENGTH_MAX));
+    const stack = errorStack(reason);
+    if (stack === undefined) headers.delete(HEADER.errorStack);
+    else headers.set(HEADER.errorStack, utf8(stack));
+  }
+}
+
+function ifTooLarge(reason: unknown): false {
+  if (reason instanceof TrunklineError && reason.code === 'MESSAGE_TOO_LARGE') return false;
+  throw reason;
+}
+
+function truncated({ key, value, headers }: Delivery, limits: BusLimits): Content {
+  const kept = headersWithin(headers, { ...limits, maxHeaderBytes: TRUNCATED_BYTES });
+  kept.set(HEADER.truncatedFrom, utf8(String(value?.byteLength ?? 0)));
+  return {
+    key: key?.slice(0, TRUNCATED_BYTES) ?? null,
+    value: value?.slice(0, TRUNCATED_BYTES) ?? null,
+    headers: kept,
+  };
+}
+
+/** The headers that fit the limits: a message may be dead-lettered because it has too many. */
+function headersWithin(headers: MessageHeaders, limits: BusLimits): Map<string, Uint8Array> {
+  if (headerProblem(headers, limits) === undefined) return new Map(headers);
+  const kept = new Map<string, Uint8Array>();
+  let bytes = 0;
+  for (const [name, value] of headers) {
+    if (kept.size === limits.maxHeaders) break;
+    const size = name.length + value.byteLength;
+    if (bytes + size > limits.maxHeaderBytes) continue;
+    bytes += size;
+    kept.set(name, value);
+  }
+  return kept;
+}
+
+function codeOf(reason: unknown): string {
+  if (reason instanceof TrunklineError) return errorMessage(reason.code);
+  return reason instanceof Reject ? 'REJECTED' : 'HANDLER_FAILED';
+}

@@ -1,0 +1,58 @@
+import type { BusContext } from '../../../core/context.js';
+import type { ChannelSpec, Delivery } from '../../../core/engine.js';
+import { TrunklineError } from '../../../core/errors/error.js';
+import { type DeadLetterDependencies, DeadLetterWriter } from './dead-letter-writer.js';
+
+/** How long a missing channel is not looked up again, so that a backlog of expired jobs costs few requests. */
+const RECHECK_MS = 1_000;
+
+export function expirySpec(group: string): ChannelSpec {
+  return { channel: `${group}.expired`, partitions: 1 };
+}
+
+/**
+ * An expired job has no dead letter, so failure hooks receive it in `<group>.expired`. Only a hook creates that channel,
+ * and a queue without one writes nothing.
+ */
+export class ExpiryNotices {
+  readonly #writer: DeadLetterWriter;
+  #exists: Promise<boolean> | undefined;
+  #recheckAtMs = Infinity;
+
+  constructor(
+    private readonly deps: DeadLetterDependencies & Pick<BusContext, 'engine' | 'clock'>,
+    group: string,
+  ) {
+    this.#writer = new DeadLetterWriter(deps, group, expirySpec(group));
+  }
+
+  async write(delivery: Delivery): Promise<void> {
+    const { channels, clock } = this.deps;
+    if (!channels.isReady(this.#writer.channel)) {
+      if (this.#exists === undefined || clock.monotonicMs() >= this.#recheckAtMs) this.#exists = this.#lookUp();
+      if (!(await this.#exists)) return;
+    }
+    const nowMs = clock.nowMs();
+    const { count = 0, firstMs = nowMs } = delivery.failures ?? {};
+    await this.#writer.write(delivery, {
+      reason: 'expired',
+      attempts: count,
+      firstFailedMs: firstMs,
+      lastFailedMs: nowMs,
+    });
+  }
+
+  async #lookUp(): Promise<boolean> {
+    const { engine, clock } = this.deps;
+    this.#recheckAtMs = Infinity;
+    try {
+      return (await engine.capabilities.hasChannel?.(this.#writer.channel)) ?? false;
+    } catch (reason) {
+      // A worker without hooks has no rights on the channel.
+      if (reason instanceof TrunklineError && reason.code === 'ENGINE_REFUSED') return false;
+      throw reason;
+    } finally {
+      this.#recheckAtMs = clock.monotonicMs() + RECHECK_MS;
+    }
+  }
+}

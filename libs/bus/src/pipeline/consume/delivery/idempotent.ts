@@ -1,0 +1,134 @@
+import type { Claim, Claimant, DedupeStore } from '../../../core/dedupe-store.js';
+import { RetryLater, TrunklineError } from '../../../core/errors/error.js';
+import type { IdempotentOptions } from '../../../core/options/handler-options.js';
+import type { Exchange, Interceptor } from '../../../core/interceptor.js';
+import { positionOf } from '../../../core/messages/log-position.js';
+import { isBusId } from '../../../core/messages/message-ids.js';
+import { DeliveredMessage } from '../../../core/messages/message.js';
+import { errorMessage } from '../../../core/errors/thrown-value.js';
+import { reportDuplicateCheck } from '../health/skipped-duplicates.js';
+
+/**
+ * Runs the handler for only one of several messages with the same key, and acknowledges the others. If the handler
+ * fails, the key is released so that retries run. A message whose duplicate is currently running is postponed.
+ *
+ * This is not exactly-once processing: a crash between the handler's work and `done` repeats the message.
+ */
+export function idempotent(options: IdempotentOptions & { readonly store: DedupeStore }): Interceptor {
+  return idempotentWithin({}, options);
+}
+
+/** Like {@link idempotent}, for a handler whose `leaseMs` is known. */
+export function idempotentWithin(
+  lease: Pick<Claimant, 'leaseMs'>,
+  options: IdempotentOptions & { readonly store: DedupeStore },
+): Interceptor {
+  const { store, ttlMs } = options;
+  /** Outcomes that the store has not recorded. Until it has, their keys look as if a handler were still running. */
+  const unwritten = new Map<string, 'done' | 'release'>();
+  const write = async (key: string, outcome = unwritten.get(key)): Promise<void> => {
+    try {
+      await (outcome === 'done' ? store.done(key, ttlMs) : store.release(key));
+      unwritten.delete(key);
+    } catch (reason) {
+      if (outcome !== undefined && unwritten.size < UNWRITTEN_MAX) unwritten.set(key, outcome);
+      throw storeOutage(reason);
+    }
+  };
+  return (next) => async (exchange) => {
+    const keys = keysOf(exchange, options.key);
+    if (keys === undefined) return await next(exchange);
+    const { key } = keys;
+    if (unwritten.has(key)) await write(key);
+    const claimant = { position: positionOf(exchange.message), leaseMs: lease.leaseMs };
+    const claim = await claimKey(store, keys, ttlMs, claimant);
+    reportDuplicateCheck(exchange.message, claim === 'done', options.key !== undefined);
+    if (claim === 'done') return undefined;
+    if (claim === 'running')
+      throw new RetryLater(DUPLICATE_RUNNING_DELAY_MS, 'a message with the same key is being handled');
+    let result: unknown;
+    try {
+      result = await next(exchange);
+    } catch (reason) {
+      // The handler's error takes precedence. If the store stays unavailable, the retry reports that.
+      await write(key, 'release').catch(() => {});
+      throw reason;
+    }
+    const { message } = exchange;
+    const transaction = message instanceof DeliveredMessage ? message.delivery.transaction : undefined;
+    if (transaction?.onOutcome !== undefined) {
+      // If the key were marked before a commit that fails, the redelivery would be skipped and its sends lost.
+      transaction.onOutcome((isCommitted) => write(key, isCommitted ? 'done' : 'release').catch(() => {}));
+      return result;
+    }
+    await write(key, 'done').catch((reason: unknown) => {
+      // Rejecting rolls a transaction back, so its handler has to run again.
+      if (transaction !== undefined) unwritten.set(key, 'release');
+      throw reason;
+    });
+    return result;
+  };
+}
+
+const DUPLICATE_RUNNING_DELAY_MS = 500;
+/** Past this many unrecorded outcomes, a key stays claimed until its `ttlMs` has passed. */
+const UNWRITTEN_MAX = 100_000;
+/** The retry delay while the store is unavailable. An outage does not use up a message's attempts. */
+const STORE_RETRY_MS = 2_000;
+
+/** How long a lookup holds a key if the process dies before it releases it. */
+const LOOKUP_TTL_MS = 5_000;
+
+interface Keys {
+  readonly key: string;
+  /** The key under which earlier releases stored the same event. */
+  readonly legacyKey?: string;
+}
+
+async function claimKey(
+  store: DedupeStore,
+  { key, legacyKey }: Keys,
+  ttlMs: number,
+  claimant: Claimant,
+): Promise<Claim> {
+  try {
+    if (legacyKey !== undefined) {
+      // A store has no read operation, so the lookup is a claim that is released immediately.
+      const legacy = await store.claim(legacyKey, Math.min(ttlMs, LOOKUP_TTL_MS));
+      if (legacy !== 'new') return legacy;
+      await store.release(legacyKey);
+    }
+    return await store.claim(key, ttlMs, claimant);
+  } catch (reason) {
+    throw storeOutage(reason);
+  }
+}
+
+function storeOutage(reason: unknown): RetryLater {
+  const detail = `the deduplication store is unavailable: ${errorMessage(reason)}`;
+  return new RetryLater(STORE_RETRY_MS, detail, {
+    cause: new TrunklineError('STORE_UNAVAILABLE', detail, { cause: reason }),
+  });
+}
+
+function keysOf(
+  { kind, group, channel, message, payload }: Exchange,
+  ownKey: IdempotentOptions['key'],
+): Keys | undefined {
+  const scope = group ?? channel;
+  const given = ownKey === undefined ? message.header('tl-dedupe-id') : ownKey(message, payload);
+  if (given !== undefined) return { key: `${scope}/${given}` };
+  if (ownKey !== undefined) return undefined;
+  const id = message.header('ce_id');
+  if (!id) {
+    // A routed request has no position. The timestamp distinguishes the events of a topic that was created again.
+    const hasPosition = (kind === 'subscribe' || kind === 'work') && message.offset >= 0;
+    return hasPosition ? { key: `${scope} ${positionOf(message)}@${message.timestampMs}` } : undefined;
+  }
+  // The CloudEvents ids of other producers are unique only within their source.
+  const source = isBusId(id) ? undefined : message.header('ce_source');
+  const byId = `${scope}/${id}`;
+  if (source === undefined) return { key: byId };
+  const bySource = `${scope} ${JSON.stringify([source, id])}`;
+  return source === '' ? { key: byId, legacyKey: bySource } : { key: bySource, legacyKey: byId };
+}

@@ -1,0 +1,78 @@
+import { isPromise } from '../../../core/contracts/codec.js';
+import { type Exchange, type HandlerKind, type Interceptor, type Next, compose } from '../../../core/interceptor.js';
+import { type Message, DeliveredMessage, isAborted, isCutShort } from '../../../core/messages/message.js';
+import type { HandledBy } from '../../../core/monitoring/observer.js';
+
+/** Any handler, of single messages or batches. Its parameter types are checked where it is registered. */
+export type Handler = (payload: never, message: never) => unknown;
+
+/** A handler wrapped in its interceptors. */
+export type Handle = (payload: unknown, message: Message) => unknown;
+
+/** Wraps a handler in interceptors, the first one outermost. */
+export function withInterceptors(by: HandledBy, interceptors: readonly Interceptor[], handler: Handler): Handle {
+  const run = handler as Handle;
+  if (interceptors.length === 0) return run;
+  const first = compose<Next>(interceptors, async (exchange) => await run(exchange.payload, messageOf(exchange)));
+  return (payload, message) => first(new FirstExchange(by, payload, message));
+}
+
+/**
+ * Like {@link withInterceptors}, but a run whose signal is aborted does not start. One that may have noticed
+ * an abort does not succeed, because it may have returned with its work half done. The interceptors see that as a failure
+ * too, so they neither commit nor record the run.
+ */
+export function interruptible(by: HandledBy, interceptors: readonly Interceptor[], handler: Handler): Handle {
+  const run = failingIfAborted(handler as Handle);
+  return interceptors.length === 0 ? run : failingIfAborted(withInterceptors(by, interceptors, run));
+}
+
+function failingIfAborted(handle: Handle): Handle {
+  return (payload, message) => {
+    // This read counts, so the run fails even if an interceptor swallows the error.
+    if (isAborted(message)) throw message.signal.reason;
+    const returned = handle(payload, message);
+    if (!isPromise(returned)) return returned;
+    return returned.then((result) => {
+      if (isCutShort(message)) throw message.signal.reason;
+      return result;
+    });
+  };
+}
+
+/** The message for the handler, with the signal that the interceptors have chosen. */
+function messageOf(exchange: Exchange): Message {
+  const { message } = exchange;
+  if (exchange instanceof FirstExchange || !(message instanceof DeliveredMessage)) return message;
+  return exchange.signal === message.unreadSignal ? message : message.withSignal(exchange.signal);
+}
+
+/** An own property, so that it survives a spread. */
+const LAZY_SIGNAL: PropertyDescriptor = {
+  enumerable: true,
+  get(this: Exchange): AbortSignal {
+    const { message } = this;
+    if (!(message instanceof DeliveredMessage)) return message.signal;
+    message.signals.wasObtained = true;
+    return message.unreadSignal;
+  },
+};
+
+/** The argument of the outermost interceptor. */
+class FirstExchange implements Exchange {
+  readonly kind: HandlerKind;
+  readonly channel: string;
+  readonly group: string | undefined;
+  declare readonly signal: AbortSignal;
+
+  constructor(
+    by: HandledBy,
+    readonly payload: unknown,
+    readonly message: Message,
+  ) {
+    this.kind = by.kind;
+    this.channel = by.channel;
+    this.group = by.group;
+    Object.defineProperty(this, 'signal', LAZY_SIGNAL);
+  }
+}

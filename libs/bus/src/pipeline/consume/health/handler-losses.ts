@@ -1,0 +1,96 @@
+import type { BusContext } from '../../../core/context.js';
+import type { LogGap } from '../../../core/engine.js';
+import type { HandlerHealth } from '../../../core/monitoring/health.js';
+
+/** How long health describes a loss. Its count stays. */
+const NOTICE_MS = 86_400_000;
+/** A subscriber that is slower than retention finds a gap at every read. */
+const LOG_INTERVAL_MS = 10_000;
+
+/**
+ * Logs and counts the messages that a handler has missed, and its dead letters that expired unresolved. Neither makes the
+ * handler unhealthy, because a restart cannot bring them back.
+ */
+export class HandlerLosses {
+  #missed = 0;
+  #expiredLetters = 0;
+  #missedAtMs = -Infinity;
+  #expiredAtMs = -Infinity;
+  /** The partitions whose gap was logged recently, each with the number of messages missed since. */
+  readonly #unlogged = new Map<string, number>();
+
+  constructor(
+    private readonly deps: Pick<BusContext, 'clock' | 'logger'>,
+    private readonly handler: { readonly name: string },
+  ) {}
+
+  /** See `SubscriptionOptions.missed`. */
+  readonly deleted = ({ channel, partition, from, until, finished = [] }: LogGap): void => {
+    const overlaps = finished.map((range) => Math.max(0, Math.min(until, range.until) - Math.max(from, range.from)));
+    const count = overlaps.reduce((rest, overlap) => rest - overlap, until - from);
+    if (count <= 0) return;
+    this.#addMissed(count);
+    const name = `${channel}/${partition}`;
+    const unlogged = this.#unlogged.get(name);
+    if (unlogged === undefined) this.#logDeleted(name, count, { fromOffset: from, untilOffset: until });
+    else this.#unlogged.set(name, unlogged + count);
+  };
+
+  /** `from` is the last known position. The group may have got further before it crashed. */
+  lostPosition({ channel, partition, from, until }: LogGap): void {
+    this.#addMissed(until - from);
+    this.deps.logger.error(
+      `${this.handler.name}: missed up to ${counted(until - from, 'message')} of ${channel}/${partition}, because ` +
+        `its group's position expired or was deleted or invalid; reset the group to offset ${from} to handle those that remain`,
+      { fromOffset: from, untilOffset: until },
+    );
+  }
+
+  expiredLetters(channel: string, count: number): void {
+    this.#expiredLetters += count;
+    this.#expiredAtMs = this.deps.clock.monotonicMs();
+    this.deps.logger.error(
+      `${this.handler.name}: ${counted(count, 'dead letter')} expired unresolved; ` +
+        `redrive or discard dead letters sooner, or raise the retention of ${channel}`,
+    );
+  }
+
+  /** Adds the losses to the rest of the handler's health. */
+  addTo(health: HandlerHealth): HandlerHealth {
+    const [missed, expiredDeadLetters] = [this.#missed, this.#expiredLetters];
+    if (missed === 0 && expiredDeadLetters === 0) return health;
+    const sinceMs = this.deps.clock.monotonicMs() - NOTICE_MS;
+    const notices = health.notice === undefined ? [] : [health.notice];
+    if (this.#missedAtMs > sinceMs) notices.push(`missed ${counted(missed, 'message')}`);
+    if (this.#expiredAtMs > sinceMs) notices.push(`${counted(expiredDeadLetters, 'dead letter')} expired unresolved`);
+    return {
+      ...health,
+      ...(missed > 0 && { missed }),
+      ...(expiredDeadLetters > 0 && { expiredDeadLetters }),
+      ...(notices.length > 0 && { notice: notices.join('; ') }),
+    };
+  }
+
+  #addMissed(count: number): void {
+    this.#missed += count;
+    this.#missedAtMs = this.deps.clock.monotonicMs();
+  }
+
+  #logDeleted(partition: string, count: number, offsets?: Readonly<Record<string, number>>): void {
+    this.deps.logger.error(
+      `${this.handler.name}: missed ${counted(count, 'message')} of ${partition}, deleted before this handler could ` +
+        'read that far; raise the retention or size limit of the topic',
+      offsets,
+    );
+    this.#unlogged.set(partition, 0);
+    this.deps.clock.after(LOG_INTERVAL_MS, () => {
+      const further = this.#unlogged.get(partition) ?? 0;
+      if (further > 0) this.#logDeleted(partition, further);
+      else this.#unlogged.delete(partition);
+    });
+  }
+}
+
+function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? '' : 's'}`;
+}

@@ -1,0 +1,83 @@
+import { workersGroup } from '@trunkline/kernel';
+import type { BusContext } from '../../../core/context.js';
+import { engineOf } from '../../../core/engine-roles.js';
+import { topicOfGroup } from '../../../core/topic-of-group.js';
+import type { ConsumerSpec } from '../consumer-spec.js';
+
+type Dependencies = Pick<BusContext, 'engine' | 'clock' | 'logger'>;
+
+const SET_FROM = "set from: 'latest' before a group's first start to skip them, or from: 'earliest' if they are wanted";
+const KEEP_GROUP = 'If the service was renamed or the handler was moved, set groupService to the old service name';
+
+/**
+ * Warns once if a group without an explicit `from` starts with messages that are older than its handler. The engine
+ * learns that a group is new while it joins, and the messages are counted in the background, so a start never waits.
+ */
+export class NewGroupWarning {
+  readonly #registeredMs: number;
+  readonly #partitions = new Set<number>();
+  #isStarted = false;
+  #pending: { readonly partition: number; readonly text: string } | undefined;
+
+  constructor(
+    private readonly deps: Dependencies,
+    private readonly spec: ConsumerSpec,
+    private readonly group: string,
+  ) {
+    this.#registeredMs = spec.registeredMs ?? deps.clock.nowMs();
+  }
+
+  /** See `SubscriptionOptions.noPosition`. */
+  readonly noPosition = (channel: string, partition: number): void => {
+    if (channel !== this.spec.channel) return;
+    this.#partitions.add(partition);
+    if (this.#isStarted) return this.#warnIfResponsible();
+    this.#isStarted = true;
+    this.#count().catch(() => {}); // The warning is advisory, and the subscription reports an outage.
+  };
+
+  async #count(): Promise<void> {
+    const { channel, isWork } = this.spec;
+    const { admin } = engineOf(this.deps.engine, channel).capabilities;
+    const ranges = (await admin?.offsetRanges?.(channel, { untilMs: this.#registeredMs })) ?? [];
+    const filled = ranges.filter(({ start, end }) => start < end);
+    if (filled.length === 0 || (isWork === true && !(await this.#wasTopic()))) return;
+    this.#pending = {
+      partition: Math.min(...filled.map(({ partition }) => partition)),
+      text: this.#text(filled.reduce((sum, { start, end }) => sum + end - start, 0)),
+    };
+    this.#warnIfResponsible();
+  }
+
+  /** Instances that start together share the partitions. The one that has the first with messages warns for all. */
+  #warnIfResponsible(): void {
+    if (this.#pending === undefined || !this.#partitions.has(this.#pending.partition)) return;
+    this.deps.logger.warn(this.#pending.text);
+    this.#pending = undefined;
+  }
+
+  /**
+   * Jobs may wait for their first worker, and look like events. But a job store would have taken a channel that was
+   * created as a queue, and only a topic has the dead-letter channels of subscribers.
+   */
+  async #wasTopic(): Promise<boolean> {
+    const { channel, mode } = this.spec;
+    const { jobs, listChannels } = engineOf(this.deps.engine, channel).capabilities;
+    if (jobs?.moves?.takesQueues === true && 'leases' in mode) return true;
+    const names = new Set((await listChannels?.())?.map((each) => each.channel));
+    const groups = [...names].filter((name) => name.endsWith('.dead')).map((name) => name.slice(0, -'.dead'.length));
+    return groups.some((group) => !group.endsWith(workersGroup('')) && topicOfGroup(group, names) === channel);
+  }
+
+  /** The count is of offsets, which include transaction markers and compacted events. */
+  #text(count: number): string {
+    const { name, isWork, failuresOf } = this.spec;
+    if (isWork === true) {
+      const problem = `the queue seems to have been a topic, and runs up to ${count} earlier event(s) as jobs`;
+      return `${name}: ${problem}. If so, give the queue a new name, or ${SET_FROM}`;
+    }
+    const messages = `up to ${count} earlier ${failuresOf === undefined ? 'event(s)' : 'failure(s)'}`;
+    const problem = `the group ${this.group} is new or its position has expired, so it handles ${messages}`;
+    return `${name}: ${problem}. ${KEEP_GROUP}. Otherwise, ${SET_FROM}`;
+  }
+}

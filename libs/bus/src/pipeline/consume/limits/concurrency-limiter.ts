@@ -1,0 +1,243 @@
+import { type Clock, type Logger, PERMIT_RENEW_MS, type Timer, afterPendingIo } from '@trunkline/kernel';
+import { RedeliverAfter } from '../../../core/errors/engine-errors.js';
+import type { Delivery, GlobalConcurrency } from '../../../core/engine.js';
+import { TrunklineError } from '../../../core/errors/error.js';
+import { type DeliveredMessage, historyOf } from '../../../core/messages/message.js';
+import type { SharedLease } from './shared-lease.js';
+
+/** The messages that a handler is working on. */
+export type RunningMessages = Iterable<DeliveredMessage> & { readonly size: number };
+
+export interface ConcurrencyLimiterSize {
+  /** The limit for all processes. */
+  readonly limit: number;
+  /** The limit for this process. */
+  readonly concurrency: number;
+}
+
+export interface ConcurrencyLimiterOptions {
+  readonly handlerName: string;
+  readonly holderId: string;
+  /** Their signals are aborted if the lease ends. */
+  readonly running: () => RunningMessages;
+  readonly lease: SharedLease;
+  /** How long its permits outlast a disconnection. Undefined if its subscription aborts the runs in time. */
+  readonly graceMs: () => number | undefined;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Resolves with the number of further permits. */
+  readonly update: (update: Omit<GlobalConcurrency, 'group'>) => Promise<number>;
+}
+
+/** The bounds of the time after which permits that are not renewed return. The broker accepts at most an hour. */
+const LEASE_MS = { min: 15_000, max: 3_600_000 };
+/** While messages wait, the interval between requests doubles from the first value to the second. */
+const POLL_MS = { first: 5, max: 100 };
+const RETRY_MS = 500;
+/** Runs are aborted this long before the grace period of their permits can end. */
+const ABORT_MARGIN_MS = 500;
+
+/**
+ * Runs each delivery under a permit that is leased from the engine. A permit serves one delivery and is then given
+ * back, so that a busy process cannot starve the others. A waiting message uses neither an attempt nor a slot.
+ */
+export class ConcurrencyLimiter {
+  /** Functions that redeliver a waiting message, in arrival order. */
+  readonly #waiting = new Set<() => void>();
+  #inUse = 0;
+  /** Granted permits that no delivery has taken yet. The next update gives them back. */
+  #spare = 0;
+  #sequence = 0;
+  #pollMs = POLL_MS.first;
+  #isUpdating = false;
+  #isOutdated = false;
+  #isClosed = false;
+  #isRetired = false;
+  #timer: Timer | undefined;
+  #leaseTimer: Timer | undefined;
+  /** Runs while an update is outstanding, because the server may have taken the process for a dead one. */
+  #graceTimer: Timer | undefined;
+  /** When the last successful update was sent. */
+  #renewedMs = -Infinity;
+  #failure: string | undefined;
+
+  constructor(
+    readonly group: string,
+    public size: ConcurrencyLimiterSize,
+    private readonly options: ConcurrencyLimiterOptions,
+  ) {}
+
+  /** For health: why permits cannot be acquired or renewed. */
+  readonly problem = (): string | undefined => this.#failure;
+
+  /** Calls `deliver` if a permit is available. Otherwise rejects, so that the message is redelivered when one is. */
+  async run(delivery: Delivery, deliver: () => Promise<void>): Promise<void> {
+    if (this.#spare === 0) {
+      throw new RedeliverAfter(POLL_MS.max, {
+        localState: historyOf(delivery).localState,
+        until: (redeliver) => this.#wait(redeliver),
+      });
+    }
+    this.#spare -= 1;
+    this.#inUse += 1;
+    try {
+      await deliver();
+    } finally {
+      this.#inUse -= 1;
+      this.#pollMs = POLL_MS.first;
+      void this.#update();
+    }
+  }
+
+  /** Acquires no more permits. Those in use are renewed until their deliveries end. */
+  close(): void {
+    this.#isClosed = true;
+  }
+
+  /** Reports its state now, because the limit has changed. */
+  refresh(): void {
+    if (this.#held() + this.#waiting.size > 0) void this.#update();
+  }
+
+  /** The limit was removed, so all waiting messages are redelivered. */
+  retire(): void {
+    this.#isRetired = this.#isClosed = true;
+    const waiting = [...this.#waiting];
+    this.#waiting.clear();
+    for (const redeliver of waiting) redeliver();
+  }
+
+  /** Deliveries that started before the limit was set count against it too. */
+  #held(): number {
+    return this.#isRetired ? this.#inUse : Math.max(this.#inUse, this.options.running().size);
+  }
+
+  /** Permits outlast a block of `leaseMs` that starts just before a renewal, unless their runs have been given up. */
+  #leaseMs(): number {
+    if (this.#hasGivenUp()) return LEASE_MS.min;
+    return Math.max(LEASE_MS.min, Math.min(LEASE_MS.max, this.options.lease.effectiveMs + 2 * PERMIT_RENEW_MS));
+  }
+
+  /** Such runs may continue after the bus has disconnected. */
+  #hasGivenUp(): boolean {
+    return this.#isClosed && [...this.options.running()].every(({ isAbandoned }) => isAbandoned);
+  }
+
+  #wanted(): number {
+    if (this.#isClosed) return 0;
+    return Math.max(0, Math.min(this.#waiting.size, this.size.concurrency - this.#held()));
+  }
+
+  #wait(redeliver: () => void): Timer {
+    if (this.#isRetired) return this.options.clock.after(0, redeliver);
+    this.#waiting.add(redeliver);
+    // The messages that are rejected in this tick share one request.
+    if (this.#waiting.size === 1) this.#updateIn(0);
+    return { cancel: () => void this.#waiting.delete(redeliver) };
+  }
+
+  #updateIn(delayMs: number): void {
+    this.#timer?.cancel();
+    this.#timer = this.options.clock.after(delayMs, () => void this.#update());
+  }
+
+  /** Sends the current state, one request at a time. Never rejects. */
+  async #update(): Promise<void> {
+    this.#isOutdated = this.#isUpdating;
+    if (this.#isUpdating) return;
+    const [{ holderId, clock, update }, { limit }] = [this.options, this.size];
+    this.#timer?.cancel();
+    this.#isUpdating = true;
+    this.#spare = 0;
+    const leaseMs = this.#leaseMs();
+    const sentMs = clock.monotonicMs();
+    const state = {
+      sequence: this.#sequence++,
+      inUse: this.#held(),
+      wanted: this.#wanted(),
+      endsWithProcess: !this.#hasGivenUp(),
+    };
+    if (state.inUse > 0) this.#watchGracePeriod(sentMs);
+    try {
+      this.#onGranted(await update({ holderId, limit, leaseMs, ...state }), sentMs + leaseMs);
+      this.#renewedMs = sentMs;
+    } catch (reason) {
+      this.#onFailed(reason);
+    }
+    this.#isUpdating = false;
+    this.#scheduleUpdate();
+  }
+
+  #watchGracePeriod(nowMs: number): void {
+    if (this.#graceTimer !== undefined || this.#leaseTimer === undefined) return;
+    const graceMs = this.options.graceMs();
+    if (graceMs === undefined) return;
+    // A process that was blocked has kept its connection, so its overdue update gets time to succeed.
+    const delayMs = Math.max(PERMIT_RENEW_MS, this.#renewedMs + graceMs - nowMs) - ABORT_MARGIN_MS;
+    this.#graceTimer = afterPendingIo(this.options.clock, delayMs, () => this.#abortRuns(graceMs - ABORT_MARGIN_MS));
+  }
+
+  #cancelTimers(): void {
+    this.#leaseTimer?.cancel();
+    this.#graceTimer?.cancel();
+    this.#leaseTimer = this.#graceTimer = undefined;
+  }
+
+  #onGranted(granted: number, leaseEndMs: number): void {
+    const { clock } = this.options;
+    const remainingMs = leaseEndMs - clock.monotonicMs();
+    this.#failure = undefined;
+    this.#cancelTimers();
+    this.#leaseTimer = clock.after(Math.max(0, remainingMs), () => this.#onLeaseEnded(leaseEndMs));
+    this.#pollMs = granted > 0 ? POLL_MS.first : Math.min(POLL_MS.max, this.#pollMs * 2);
+    this.#spare = remainingMs > 0 ? granted : 0;
+    let count = this.#spare;
+    for (const redeliver of this.#waiting) {
+      if (count-- === 0) break;
+      this.#waiting.delete(redeliver);
+      redeliver();
+    }
+  }
+
+  #onFailed(reason: unknown): void {
+    const { handlerName, logger } = this.options;
+    const failure = `cannot acquire or renew globalConcurrency permits: ${TrunklineError.from(reason, 'ENGINE_UNAVAILABLE').message}`;
+    if (this.#failure === undefined && !this.#isClosed) logger.warn(`${handlerName}: ${failure}`);
+    this.#failure = failure;
+  }
+
+  #scheduleUpdate(): void {
+    // Other processes would wait for the rest of the lease, if a run has ended during an outage.
+    const mustGiveBack = this.#failure !== undefined && this.#leaseTimer !== undefined && !this.#isClosed;
+    const isIdle = !mustGiveBack && this.#held() + this.#spare + this.#wanted() === 0;
+    if (isIdle) this.#cancelTimers();
+    if (this.#failure !== undefined) {
+      if (isIdle)
+        this.#failure = undefined; // The engine takes the permits back when their lease ends.
+      else if (!this.#isClosed || this.#leaseTimer !== undefined) this.#updateIn(RETRY_MS);
+    } else if (this.#spare > 0) this.#updateIn(POLL_MS.first);
+    else if (this.#isOutdated) void this.#update();
+    else if (!isIdle) this.#updateIn(this.#wanted() > 0 ? this.#pollMs : PERMIT_RENEW_MS);
+  }
+
+  #onLeaseEnded(dueMs: number): void {
+    const { clock } = this.options;
+    this.#leaseTimer = undefined;
+    this.#spare = 0;
+    if (this.#isRetired) return;
+    const nowMs = clock.monotonicMs();
+    if (nowMs - dueMs > PERMIT_RENEW_MS && this.#failure === undefined) {
+      // The process was blocked. Its overdue renewal registers the permits again.
+      this.#leaseTimer = clock.after(PERMIT_RENEW_MS, () => this.#onLeaseEnded(nowMs + PERMIT_RENEW_MS));
+      return;
+    }
+    this.#abortRuns(this.#leaseMs());
+  }
+
+  #abortRuns(afterMs: number): void {
+    if (this.#isRetired) return;
+    const { handlerName, running } = this.options;
+    const detail = `${handlerName}: its globalConcurrency permit could not be renewed for ${afterMs} ms`;
+    for (const message of running()) message.interrupt(new TrunklineError('ABORTED', detail));
+  }
+}

@@ -1,0 +1,275 @@
+import type { BusContext } from '../../../core/context.js';
+import type { RatePermit, SubscriptionCapacity, SubscriptionOptions } from '../../../core/engine.js';
+import { engineFor, engineOf } from '../../../core/engine-roles.js';
+import { TrunklineError, unsupportedFeature } from '../../../core/errors/error.js';
+import {
+  CONCURRENCY_MAX,
+  GLOBAL_CONCURRENCY_MAX,
+  type GroupLimits,
+  LIMIT_NAMES,
+  limitProblem,
+} from '../../../core/options/group-limits.js';
+import type { Batched, RateLimit, WorkOptions } from '../../../core/options/handler-options.js';
+import { TENANT_LIMIT_NAMES, type TenantLimitOptions } from '../../../core/options/tenant-limits.js';
+import { SlidingWindowRates } from '../../../engine-kit/sliding-window-rates.js';
+import type { EngineQueue } from '../../../core/port/job-store.js';
+import { ConcurrencyLimiter, type RunningMessages } from './concurrency-limiter.js';
+import { RateLimiter } from './rate-limiter.js';
+import type { SharedLease } from './shared-lease.js';
+
+const WEIGHTS_REFRESH_MS = 5_000;
+/** With `WEIGHTS_REFRESH_MS`, it also bounds the requests. */
+const TENANTS_MAX = 500;
+
+export type LimitDependencies = Pick<BusContext, 'engine' | 'clock' | 'random' | 'logger' | 'limits'>;
+
+/** Consumers with the same value count against the same limits. */
+export interface SharedLimits {
+  /** The name under which the engine keeps global limits. */
+  readonly group: string;
+  /** The permits of a rate limit within this process. */
+  readonly windows: SlidingWindowRates;
+}
+
+export interface LimitedHandler {
+  readonly name: string;
+  readonly contract: { readonly name: string };
+  readonly mode: SubscriptionOptions['mode'];
+  readonly group: string;
+  readonly options: WorkOptions & Partial<Batched>;
+  /** Applies to the limits in `options`. A stored limit belongs to `group` alone. Default: limits of its own. */
+  readonly shared: SharedLimits | undefined;
+  readonly running: () => RunningMessages;
+  readonly lease: SharedLease;
+}
+
+/** The rate and concurrency limits of one handler: its options, and over them the limits that its group has stored. */
+export class HandlerLimits {
+  rate: RateLimiter | undefined;
+  permits: ConcurrencyLimiter | undefined;
+  /** The stored limits that are in effect. */
+  stored: GroupLimits = {};
+  /** For health: why other stored limits are not. */
+  notice: string | undefined;
+  readonly #shared: SharedLimits;
+  #isClosed = false;
+
+  /** Throws `MISUSE` for an invalid limit, and `UNSUPPORTED` if the engine is already known to lack a feature. */
+  constructor(
+    private readonly deps: LimitDependencies,
+    private readonly handler: LimitedHandler,
+  ) {
+    this.#shared = handler.shared ?? { group: handler.group, windows: new SlidingWindowRates() };
+    if (deps.engine.capabilities.negotiates !== true) this.checkFeatures();
+    checkGlobalConcurrency(handler);
+    checkTenantLimits(handler);
+    this.#updateRate();
+    this.#updatePermits();
+  }
+
+  /** The group of the global limits in its options, if it has any. */
+  get permitGroup(): string | undefined {
+    const { globalConcurrency, rate } = this.handler.options;
+    return globalConcurrency !== undefined || rate?.global === true ? this.#shared.group : undefined;
+  }
+
+  /** A batch handler holds one delivery for each message in the batch. */
+  get capacity(): SubscriptionCapacity {
+    const { batch, concurrency: own } = this.handler.options;
+    const given = this.stored.concurrency ?? own;
+    const concurrency = batch === undefined ? (given ?? this.deps.limits.concurrency) : (given ?? 1) * batch.size;
+    const waitingMax = waitingLimit(this.rate?.limit, this.#globalConcurrency, concurrency);
+    const tenants = tenantDefaults({ ...this.handler.options, ...this.stored });
+    return { concurrency, ...(waitingMax !== undefined && { waitingMax }), ...(tenants && { tenants }) };
+  }
+
+  /** For health: why the waiting messages cannot get permits. */
+  readonly problem = (): string | undefined => this.rate?.problem() ?? this.permits?.problem();
+
+  /** Throws `UNSUPPORTED` if the engine lacks a feature that the options need. Call it once the engine has started. */
+  readonly checkFeatures = (): void => {
+    const [{ engine }, { name, options }] = [this.deps, this.handler];
+    if (options.rate?.global === true && engine.capabilities.rates === undefined)
+      throw unsupportedFeature(engine, name, 'rate: { global: true }', 'globalRates');
+    if (options.globalConcurrency !== undefined && engine.capabilities.permits === undefined)
+      throw unsupportedFeature(engine, name, 'the option globalConcurrency', 'globalConcurrency');
+  };
+
+  /** Replaces the stored limits. One that this handler cannot follow is left out, and reported. */
+  apply(limits: GroupLimits): void {
+    if (this.#isClosed) return;
+    const obstacles = this.#obstacles(limits);
+    const given = LIMIT_NAMES.filter((name) => limits[name] !== undefined);
+    const notices = given.flatMap((name) =>
+      obstacles[name] === false ? [] : `the group's ${name} is ignored, because ${obstacles[name]}`,
+    );
+    const notice = notices.length === 0 ? undefined : notices.join('; ');
+    if (notice !== undefined && notice !== this.notice) this.deps.logger.warn(`${this.handler.name}: ${notice}`);
+    this.notice = notice;
+    const previous = this.stored;
+    this.stored = Object.fromEntries(
+      given.flatMap((name) => (obstacles[name] === false ? [[name, limits[name]]] : [])),
+    );
+    if (JSON.stringify(previous.rate) !== JSON.stringify(this.stored.rate)) this.#updateRate();
+    this.#updatePermits();
+    this.permits?.refresh();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.permits?.close();
+  }
+
+  get #globalConcurrency(): number | undefined {
+    return this.stored.globalConcurrency ?? this.handler.options.globalConcurrency;
+  }
+
+  /** Whether its subscription aborts its runs when the process is cut off from the server of the permits. */
+  get #isAbortedWhenCutOff(): boolean {
+    const [{ engine }, { contract, mode }] = [this.deps, this.handler];
+    return mode.kind === 'group' && engineOf(engine, contract.name) === engineFor(engine, 'rest');
+  }
+
+  #obstacles({ concurrency = 1, rate }: GroupLimits): Readonly<Record<keyof GroupLimits, string | false>> {
+    const { batch } = this.handler.options;
+    const { rates, permits } = this.deps.engine.capabilities;
+    const unsupported = `the ${this.deps.engine.name} engine has no limits across processes`;
+    return {
+      concurrency:
+        concurrency * (batch?.size ?? 1) > CONCURRENCY_MAX && `its batches would exceed ${CONCURRENCY_MAX} messages`,
+      globalConcurrency: batch === undefined ? permits === undefined && unsupported : 'the handler takes batches',
+      rate: rate?.global === true && rates === undefined && unsupported,
+      tenantConcurrency: false,
+      tenantRate: false,
+    };
+  }
+
+  #updateRate(): void {
+    const [own, stored, previous] = [this.handler.options.rate, this.stored.rate, this.rate];
+    this.rate =
+      stored === undefined
+        ? own && this.#createRateLimiter(own, this.#shared.group)
+        : this.#createRateLimiter({ ...own, ...stored }, this.handler.group);
+    previous?.retire();
+  }
+
+  #createRateLimiter(limit: RateLimit, group: string): RateLimiter {
+    const { engine, clock, logger } = this.deps;
+    const { count, perMs } = limit;
+    const acquire = (name: string): RatePermit | Promise<RatePermit> =>
+      limit.global === true
+        ? engine.capabilities.rates!.acquire({ group, name, count, perMs })
+        : this.#shared.windows.acquire({ group, name, count, perMs }, clock.monotonicMs());
+    return new RateLimiter(limit, {
+      handlerName: this.handler.name,
+      clock,
+      logger,
+      acquire,
+      weightOf: new TenantWeights(this.deps).of,
+      hasTenantRate: () => (this.stored.tenantRate ?? this.handler.options.tenantRate) !== undefined,
+    });
+  }
+
+  #updatePermits(): void {
+    const { engine, clock, random, logger } = this.deps;
+    const [limit, previous] = [this.#globalConcurrency, this.permits];
+    const group = this.stored.globalConcurrency === undefined ? this.#shared.group : this.handler.group;
+    if (limit === undefined || previous?.group !== group) {
+      this.permits = undefined;
+      previous?.retire();
+    }
+    if (limit === undefined) return;
+    const size = { limit, concurrency: this.capacity.concurrency };
+    this.permits ??= new ConcurrencyLimiter(group, size, {
+      handlerName: this.handler.name,
+      holderId: random.uuid(),
+      running: this.handler.running,
+      lease: this.handler.lease,
+      graceMs: () => (this.#isAbortedWhenCutOff ? undefined : engine.capabilities.permits?.graceMs),
+      clock,
+      logger,
+      update: (update) => engine.capabilities.permits!.update({ group, ...update }),
+    });
+    this.permits.size = size;
+  }
+}
+
+/**
+ * A worker leases only the jobs that it can start soon, and leaves the rest to other workers: those that its rate
+ * allows within a second, or one for each permit. A rate with `by` sets no such limit, because later jobs may have
+ * permits.
+ */
+function waitingLimit(
+  rate: RateLimit | undefined,
+  globalConcurrency: number | undefined,
+  concurrency: number,
+): number | undefined {
+  const isUniform = rate !== undefined && rate.by === undefined;
+  const byRate = isUniform ? Math.min(1_000, Math.ceil((rate.count * 1_000) / rate.perMs)) : undefined;
+  return globalConcurrency === undefined ? byRate : Math.min(byRate ?? Infinity, globalConcurrency, concurrency);
+}
+
+function tenantDefaults({
+  tenantConcurrency: concurrency,
+  tenantRate: rate,
+}: TenantLimitOptions): SubscriptionCapacity['tenants'] {
+  return concurrency === undefined && rate === undefined ? undefined : { concurrency, rate };
+}
+
+function checkTenantLimits({ name, options }: LimitedHandler): void {
+  for (const limit of TENANT_LIMIT_NAMES) {
+    const problem = options[limit] === undefined ? undefined : limitProblem(limit, options[limit]);
+    if (problem !== undefined) throw new TrunklineError('MISUSE', `${name}: ${limit}${problem}`);
+  }
+}
+
+function checkGlobalConcurrency({ name, options: { globalConcurrency: limit, batch } }: LimitedHandler): void {
+  if (limit === undefined) return;
+  if (!(Number.isInteger(limit) && limit >= 1 && limit <= GLOBAL_CONCURRENCY_MAX)) {
+    const detail = `globalConcurrency must be an integer from 1 to ${GLOBAL_CONCURRENCY_MAX}, got ${limit}`;
+    throw new TrunklineError('MISUSE', `${name}: ${detail}`);
+  }
+  if (batch !== undefined)
+    throw new TrunklineError('MISUSE', `${name}: globalConcurrency cannot be combined with batch; omit one of them`);
+}
+
+interface KnownWeight {
+  weight: number;
+  refreshAtMs: number;
+}
+
+/** A cache of the stored weights of one queue's tenants. */
+class TenantWeights {
+  readonly #known = new Map<string, KnownWeight>();
+  #queue: EngineQueue | undefined;
+
+  constructor(private readonly deps: Pick<BusContext, 'engine' | 'clock'>) {}
+
+  /** Returns the last known weight, or 1, and refreshes it in the background. */
+  readonly of = (channel: string, tenant: string): number => {
+    if (tenant === '' || !(this.#known.has(tenant) || this.#makeSpace())) return 1;
+    const known = this.#known.get(tenant) ?? { weight: 1, refreshAtMs: -Infinity };
+    if (known.refreshAtMs <= this.deps.clock.monotonicMs()) void this.#refresh(channel, tenant, known);
+    return known.weight;
+  };
+
+  /** Drops the tenant that was read longest ago if necessary, unless that was recently. */
+  #makeSpace(): boolean {
+    if (this.#known.size < TENANTS_MAX) return true;
+    const [tenant, { refreshAtMs }] = this.#known.entries().next().value!;
+    return refreshAtMs <= this.deps.clock.monotonicMs() && this.#known.delete(tenant);
+  }
+
+  async #refresh(channel: string, tenant: string, known: KnownWeight): Promise<void> {
+    known.refreshAtMs = Infinity;
+    this.#known.delete(tenant);
+    this.#known.set(tenant, known);
+    try {
+      this.#queue ??= await this.deps.engine.capabilities.jobs?.find(channel);
+      known.weight = (await this.#queue?.tenants.get(tenant))?.settings.weight ?? 1;
+    } catch {
+      // The worker's claims report an outage.
+    }
+    known.refreshAtMs = this.deps.clock.monotonicMs() + WEIGHTS_REFRESH_MS;
+  }
+}

@@ -1,0 +1,264 @@
+import { JOB_LIMITS } from '@trunkline/jobs';
+import type { Clock, Logger, Timer } from '@trunkline/kernel';
+import { isPromise } from '../../../core/contracts/codec.js';
+import { RedeliverAfter } from '../../../core/errors/engine-errors.js';
+import type { RatePermit } from '../../../core/engine.js';
+import { TrunklineError } from '../../../core/errors/error.js';
+import { RATE_MAX } from '../../../core/options/group-limits.js';
+import type { RateLimit } from '../../../core/options/handler-options.js';
+import type { Message } from '../../../core/messages/message.js';
+import { PermitQueue } from './permit-queue.js';
+import { type BacklogJob, PostponedBacklog } from './postponed-backlog.js';
+
+export interface RateLimiterDependencies {
+  /** The handler's name, for messages. */
+  readonly handlerName: string;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Acquires a permit for a name, if one is available. */
+  readonly acquire: (name: string) => RatePermit | Promise<RatePermit>;
+  /** Default: 1. */
+  readonly weightOf?: (channel: string, tenant: string) => number;
+  /** Whether tenants have a rate. The store leases no further job of such a tenant while one waits here. Default: false. */
+  readonly hasTenantRate?: () => boolean;
+}
+
+/** A message that needs a permit. */
+interface PermitRequest {
+  readonly name: string;
+  /** It has been in the wait queue before. */
+  readonly hasWaited: boolean;
+  readonly localState: unknown;
+  readonly message: Message;
+  readonly priority: number;
+}
+
+/**
+ * A woken message may have been revoked or may be waiting for something else. After this long, the next one is woken.
+ */
+const WATCH_MS = 1_000;
+/** The result while the engine is unreachable. */
+const UNAVAILABLE: RatePermit = { isAcquired: false, nextMs: 1_000 };
+
+const LOWEST_PRIORITY = JOB_LIMITS.priorityLevels;
+/**
+ * How full the engine's look-ahead may be for a message to wait in this process. The reserves let a priority reach the
+ * queue when the backlog of another fills the first half.
+ */
+const LOOK_AHEAD_SHARE = { backlog: 0.5, prioritized: 0.75, firstOfPriority: 0.9 };
+
+/** With `by`, a job keeps its lease if it may start within this time. Otherwise it waits in the store. */
+const SOON_MS = { usual: 2_000, withTenantRate: 250 };
+
+/** The longest head start that a process gives the others for a global permit. */
+const YIELD = { maxMs: 20, windowShare: 0.01 };
+
+interface WaitQueue {
+  readonly waiters: PermitQueue;
+  timer: Timer | undefined;
+  /** No permit is available before this monotonic time. */
+  permitAtMs: number;
+  /** When it last got a permit, or began to wait. */
+  servedAtMs: number;
+}
+
+/**
+ * Admits messages as permits become available. A permit is acquired when a message starts and is never reserved in
+ * advance, so a paused or crashed process holds none. Messages without a permit wait in a queue, and only its head
+ * retries.
+ */
+export class RateLimiter {
+  readonly #queues = new Map<string, WaitQueue>();
+  readonly #postponed: PostponedBacklog;
+  #failure: string | undefined;
+  #isRetired = false;
+  #arrivals = 0;
+
+  constructor(
+    readonly limit: RateLimit,
+    readonly dependencies: RateLimiterDependencies,
+  ) {
+    const { count, perMs } = limit;
+    this.#postponed = new PostponedBacklog(dependencies.clock, perMs / count);
+    if (Number.isInteger(count) && count >= 1 && count <= RATE_MAX.count && perMs >= 1 && perMs <= RATE_MAX.perMs)
+      return;
+    const given = `got count ${count} and perMs ${perMs}`;
+    throw new TrunklineError(
+      'MISUSE',
+      `${dependencies.handlerName}: rate.count must be an integer from 1 to 100000 and rate.perMs from 1 to 86400000, ${given}`,
+    );
+  }
+
+  /** For health: why the waiting messages cannot get permits. */
+  readonly problem = (): string | undefined => (this.#queues.size > 0 ? this.#failure : undefined);
+
+  /**
+   * Returns undefined if the message may run now. Otherwise returns the error to reject its delivery with, which
+   * carries `localState`. `hasWaited` is true if the message was rejected this way before.
+   */
+  admit(
+    message: Message,
+    hasWaited: boolean,
+    localState: unknown,
+    priority: number = LOWEST_PRIORITY,
+  ): RedeliverAfter | undefined | Promise<RedeliverAfter | undefined> {
+    const request = { name: this.limit.by?.(message) ?? '', hasWaited, localState, message, priority };
+    if (!hasWaited && this.#queues.has(request.name)) return this.#postpone(request, undefined);
+    const permit = this.dependencies.acquire(request.name);
+    if (!isPromise(permit)) return this.#onPermit(request, permit);
+    return permit.then(
+      (found) => {
+        this.#failure = undefined;
+        return this.#onPermit(request, found);
+      },
+      (reason: unknown) => this.#onPermit(request, this.#onUnavailable(reason)),
+    );
+  }
+
+  /** A message that was woken has been dropped without a permit, so the next one takes its place. */
+  skip(message: Message): void {
+    let name: string;
+    try {
+      name = this.limit.by?.(message) ?? '';
+    } catch {
+      return; // The queue's timer wakes the next one.
+    }
+    const queue = this.#queues.get(name);
+    if (queue !== undefined) this.#wake(name, queue, 1);
+  }
+
+  /** The limit was replaced or removed, so all waiting messages are redelivered. */
+  retire(): void {
+    this.#isRetired = true;
+    for (const [name, queue] of this.#queues) this.#wake(name, queue, Infinity);
+  }
+
+  #onUnavailable(reason: unknown): RatePermit {
+    const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE').message;
+    this.#failure = `cannot acquire a global rate-limit permit: ${error}`;
+    this.dependencies.logger.warn(
+      `${this.dependencies.handlerName}: cannot acquire a global rate-limit permit; messages are waiting`,
+      { error },
+    );
+    return UNAVAILABLE;
+  }
+
+  #onPermit(request: PermitRequest, { isAcquired, nextMs }: RatePermit): RedeliverAfter | undefined {
+    if (!isAcquired) return this.#postpone(request, nextMs);
+    const { name } = request;
+    if (!this.#postponed.isEmpty) this.#postponed.take(backlogJobOf(request));
+    const queue = this.#queues.get(name);
+    if (queue === undefined) return undefined;
+    queue.waiters.acquired(request.priority);
+    queue.servedAtMs = this.dependencies.clock.monotonicMs();
+    if (nextMs > 0) this.#expectPermit(name, queue, nextMs);
+    else this.#wake(name, queue, 2); // Each wakes two more, so concurrency ramps up quickly.
+    return undefined;
+  }
+
+  /** `nextMs` is the time until the next permit, if it is known. */
+  #postpone(request: PermitRequest, nextMs: number | undefined): RedeliverAfter {
+    const { localState, hasWaited } = request;
+    // Only a job store calls `postpone`. Its jobs return in any order, whereas other messages arrive in theirs.
+    let job: BacklogJob | undefined;
+    const postpone = (usedShare: number): number | undefined => {
+      job = backlogJobOf(request);
+      return this.#delayInStore(request, job, nextMs, usedShare);
+    };
+    const until = (redeliver: () => void): Timer => this.#join(request, job, redeliver, nextMs);
+    const selective = this.limit.by !== undefined && { isSelective: true, ...(!hasWaited && { postpone }) };
+    return new RedeliverAfter(nextMs ?? this.limit.perMs, { localState, until, ...selective });
+  }
+
+  /** Returns undefined if the job should wait in this process. */
+  #delayInStore(
+    { name, priority, message }: PermitRequest,
+    job: BacklogJob,
+    knownMs: number | undefined,
+    usedShare: number,
+  ): number | undefined {
+    const [{ count, perMs }, { clock, hasTenantRate, weightOf }] = [this.limit, this.dependencies];
+    const queue = this.#queues.get(name);
+    const nextMs = knownMs ?? Math.max(0, (queue?.permitAtMs ?? 0) - clock.monotonicMs());
+    const postponed = this.#postponed.take(job);
+    const waitingHere = queue?.waiters.sizeOf(priority) ?? 0;
+    if (usedShare >= lookAheadShare(priority, waitingHere, queue !== undefined)) {
+      const ahead = waitingHere + Math.max(postponed.ahead, postponed.tenants - 1);
+      return this.#postponed.add(job, nextMs + (ahead * perMs) / count);
+    }
+    const ahead = postponed.ahead + (queue?.waiters.aheadOf(priority, job, postponed.own) ?? 0);
+    // A tenant with a weight advances faster, but at most as if it were alone.
+    const weight = postponed.tenants > 1 && ahead >= count ? (weightOf?.(message.channel, job.tenant) ?? 1) : 1;
+    const speed = Math.max(1, Math.min(weight, postponed.tenants));
+    // All permits of a window may become available together, so only whole windows are certain to pass.
+    const waitMs = nextMs + Math.floor(ahead / speed / count) * perMs;
+    const blocksTenant = job.tenant !== '' && hasTenantRate?.() === true;
+    const soonMs = blocksTenant ? SOON_MS.withTenantRate : SOON_MS.usual;
+    if (waitMs <= soonMs || (ahead === 0 && !blocksTenant)) return undefined;
+    return this.#postponed.add(job, waitMs - soonMs / 2);
+  }
+
+  #join(request: PermitRequest, job: BacklogJob | undefined, wake: () => void, nextMs: number | undefined): Timer {
+    if (this.#isRetired) return this.dependencies.clock.after(0, wake);
+    const { name, hasWaited, priority, message } = request;
+    const queue = this.#queues.get(name) ?? this.#createQueue(message.channel, hasWaited);
+    this.#queues.set(name, queue);
+    const { tenant = '', timestampMs = 0, offset = this.#arrivals++ } = job ?? {};
+    const waiter = { tenant, timestampMs, offset, wake };
+    queue.waiters.add(priority, hasWaited, waiter);
+    if (nextMs !== undefined || queue.timer === undefined) this.#expectPermit(name, queue, nextMs ?? 0);
+    return {
+      cancel: () => {
+        queue.waiters.delete(priority, waiter);
+        this.#removeIfEmpty(name, queue);
+      },
+    };
+  }
+
+  #createQueue(channel: string, hasWaited: boolean): WaitQueue {
+    const waiters = new PermitQueue((tenant) => this.dependencies.weightOf?.(channel, tenant) ?? 1);
+    const servedAtMs = hasWaited ? -Infinity : this.dependencies.clock.monotonicMs();
+    return { waiters, timer: undefined, permitAtMs: 0, servedAtMs };
+  }
+
+  #expectPermit(name: string, queue: WaitQueue, nextMs: number): void {
+    queue.permitAtMs = this.dependencies.clock.monotonicMs() + nextMs;
+    const { global: isGlobal = false, perMs } = this.limit;
+    // All processes wake for the same permit. The one that has waited longest goes first, or the fastest would always win.
+    const waitedWindows = (queue.permitAtMs - queue.servedAtMs) / perMs;
+    const yieldMs = isGlobal ? Math.min(YIELD.maxMs, perMs * YIELD.windowShare) / (1 + waitedWindows) : 0;
+    this.#wakeIn(name, queue, nextMs + yieldMs);
+  }
+
+  #wakeIn(name: string, queue: WaitQueue, delayMs: number): void {
+    queue.timer?.cancel();
+    queue.timer = this.dependencies.clock.after(delayMs, () => {
+      this.#wakeIn(name, queue, WATCH_MS);
+      this.#wake(name, queue, 1);
+    });
+  }
+
+  #wake(name: string, queue: WaitQueue, count: number): void {
+    const woken: (() => void)[] = [];
+    while (woken.length < count && !queue.waiters.isEmpty) woken.push(queue.waiters.take()!.wake);
+    this.#removeIfEmpty(name, queue);
+    for (const redeliver of woken) redeliver();
+  }
+
+  /** Without a queue, the next message requests a permit immediately. */
+  #removeIfEmpty(name: string, queue: WaitQueue): void {
+    if (!queue.waiters.isEmpty || this.#queues.get(name) !== queue) return;
+    queue.timer?.cancel();
+    this.#queues.delete(name);
+  }
+}
+
+function backlogJobOf({ name, priority, message: { tenant = '', timestampMs, offset } }: PermitRequest): BacklogJob {
+  return { level: `${priority}/${name}`, tenant, timestampMs, offset };
+}
+
+function lookAheadShare(priority: number, waitingHere: number, hasQueue: boolean): number {
+  const isPrioritized = priority < LOWEST_PRIORITY;
+  if (waitingHere === 0 && (hasQueue || isPrioritized)) return LOOK_AHEAD_SHARE.firstOfPriority;
+  return isPrioritized ? LOOK_AHEAD_SHARE.prioritized : LOOK_AHEAD_SHARE.backlog;
+}

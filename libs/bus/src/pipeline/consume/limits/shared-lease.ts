@@ -1,0 +1,34 @@
+import { DEFAULT_LEASE_MS } from '@trunkline/jobs';
+import { TrunklineError } from '../../../core/errors/error.js';
+
+/** The `leaseMs` of a subscription: the longest of its handlers', because a handler that blocks stops all of them. */
+export class SharedLease {
+  #isFixed = false;
+
+  /** An undefined `leaseMs` leaves the choice to the engine, whose default is `defaultMs`. */
+  constructor(
+    public leaseMs: number | undefined,
+    private readonly defaultMs = DEFAULT_LEASE_MS,
+  ) {}
+
+  get effectiveMs(): number {
+    return this.leaseMs ?? this.defaultMs;
+  }
+
+  /** Adds a handler. Throws `MISUSE` if it needs a longer lease than the engine was given. */
+  include(handlerName: string, leaseMs: number | undefined): void {
+    if (leaseMs === this.leaseMs) return;
+    const [currentMs, wantedMs] = [this.effectiveMs, leaseMs ?? this.defaultMs];
+    if (!this.#isFixed) this.leaseMs = Math.max(currentMs, wantedMs);
+    else if (wantedMs > currentMs) {
+      const detail = `leaseMs (${wantedMs}) exceeds that of the running subscription (${currentMs}); set it on the queue, or on the first handler`;
+      throw new TrunklineError('MISUSE', `${handlerName}: ${detail}`);
+    }
+  }
+
+  /** Returns the value to subscribe with, which cannot change afterwards. */
+  fix(): number | undefined {
+    this.#isFixed = true;
+    return this.leaseMs;
+  }
+}

@@ -1,0 +1,328 @@
+import { channelsOf, highChannel } from '../../core/channels.js';
+import { keepsJobPayloads } from '../../core/messages/claims.js';
+import type { Codec } from '../../core/contracts/codec.js';
+import { type Contract, isTracked } from '../../core/contracts/contract.js';
+import { isEventKind } from '../../core/contracts/event-kinds.js';
+import { hasCallers, skippingOthers } from '../../core/contracts/mixed-channels.js';
+import { deadLetterSpec } from '../../core/dead-letter-channels.js';
+import { lacksFeature } from '../../compat/aliases/missing-features.js';
+import type { ChannelSpec, Deliver, DeliveryOrder, SubscriptionMode } from '../../core/engine.js';
+import { TrunklineError, unsupportedFeature } from '../../core/errors/error.js';
+import type { BatchHandler, Batched, WorkOptions } from '../../core/options/handler-options.js';
+import type { HandlerKind, Interceptor } from '../../core/interceptor.js';
+import { kindNameOf, labelOf } from '../../core/contracts/job-kinds.js';
+import type { HandledBy } from '../../core/monitoring/observer.js';
+import type { HandlerRetryPolicy } from '../../core/options/retry.js';
+import { type RunTimes, checkedRunTimes } from '../../core/options/run-times.js';
+import type { GroupRedrives } from '../redrives/group-redrives.js';
+import { RedrivenEvent } from '../redrives/redriven-event.js';
+import { BatchCollector } from './delivery/batches.js';
+import { breakerPolicy } from './limits/breaker-policy.js';
+import type { CircuitBreaker } from './limits/circuit-breaker.js';
+import type { RunningMessages } from './limits/concurrency-limiter.js';
+import { type DeadLetterDependencies, DeadLetterWriter } from './delivery/dead-letter-writer.js';
+import { type PipelineDependencies, type PipelineOptions, DeliveryPipeline } from './delivery/delivery-pipeline.js';
+import type { SourceChoice } from './delivery-source.js';
+import type { CommitListener } from './delivery-tracker.js';
+import { ExpiryNotices } from './delivery/expiry-notices.js';
+import { type ConsumerDependencies, HandlerConsumer } from './handler-consumer.js';
+import { HandlerLimits, type SharedLimits } from './limits/handler-limits.js';
+import { HandlerTimeout } from './delivery/handler-timeout.js';
+import { idempotentWithin } from './delivery/idempotent.js';
+import type { Handler } from './delivery/intercepted-handler.js';
+import { MemoryDedupeStore } from './delivery/memory-dedupe-store.js';
+import { KindBreakers } from './limits/kind-breakers.js';
+import { SharedLease } from './limits/shared-lease.js';
+import { SharedSlots } from './limits/shared-slots.js';
+import { engineOf } from '../../core/engine-roles.js';
+import { HandlerObserver } from './delivery/handler-observer.js';
+
+/** One handler of a consumer. There is one for each kind of job or event. */
+export interface HandlerDefinition {
+  readonly contract: Contract;
+  readonly codec: Codec<unknown, never>;
+  readonly retry: HandlerRetryPolicy;
+  readonly handler: Handler;
+  readonly options: WorkOptions & Partial<Batched>;
+}
+
+/** Describes a subscriber or a worker, with its first handler. */
+export interface ConsumerDefinition extends HandlerDefinition {
+  readonly kind: HandlerKind;
+  readonly mode: SubscriptionMode;
+  /** `<name>.<group>`. The dead-letter channel is this name plus `.dead`. */
+  readonly group: string;
+  /** Divides the deliveries among the first handler and those that `add` prepares later. They share the limits. */
+  readonly route?:
+    ((first: DeliveryPipeline, add: (definition: HandlerDefinition) => DeliveryPipeline) => DeliveryRouter) | undefined;
+  /** For a worker. Default: the engine's `subscribe`. */
+  readonly source?: SourceChoice;
+  /** For a subscriber. */
+  readonly redrives?: GroupRedrives;
+  readonly registeredMs?: number | undefined;
+  /** Default: limits of its own. */
+  readonly limits?: SharedLimits | undefined;
+}
+
+interface DeliveryRouter extends Pick<DeliveryPipeline, 'deliver'> {
+  /** Stops the claims of exactly these kinds. */
+  pauseKinds?(kinds: ReadonlySet<string>): void;
+}
+
+export type RetryingConsumerDependencies = ConsumerDependencies & PipelineDependencies & DeadLetterDependencies;
+
+function defaultLeaseOf(engine: ConsumerDependencies['engine'], channel: string): number | undefined {
+  return engineOf(engine, channel).capabilities.defaultLeaseMs;
+}
+
+/** Creates a consumer whose failed messages are retried and then dead-lettered. */
+export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec: ConsumerDefinition): HandlerConsumer {
+  const { kind, contract, mode, group, retry, options, source, redrives } = spec;
+  const name = `${kind} ${contract.name}`;
+  const order = checkedOrder(deps, name, spec);
+  const by = { kind, channel: contract.name, group: mode.kind === 'group' ? group : undefined };
+  const lease = new SharedLease(runTimesOf(kind, spec).leaseMs, defaultLeaseOf(deps.engine, contract.name));
+  const first = prepareHandler(deps, name, by, spec, lease);
+  const running = (): RunningMessages => consumer.running;
+  const limits = new HandlerLimits(deps, { name, contract, mode, group, options, shared: spec.limits, running, lease });
+  const breaker = createBreaker(deps, name, options, () => [consumer, pipeline]);
+  const payloadQueue = kind === 'work' && keepsJobPayloads(deps) ? contract.name : undefined;
+  const deadLetters = new DeadLetterWriter(deps, group, deadLetterSpec(group), payloadQueue);
+  const shared = { by, limits, deadLetters, expiries: kind === 'work' ? new ExpiryNotices(deps, group) : undefined };
+  const pipelineOf = (prepared: PreparedHandler): DeliveryPipeline =>
+    createPipeline(deps, shared, prepared, breaker?.ofKind(handledKind(prepared.contract)), source);
+  const addHandler = (definition: HandlerDefinition): DeliveryPipeline => {
+    const further = prepareHandler(deps, name, by, definition, lease);
+    lease.include(`${kind} ${labelOf(definition.contract)}`, runTimesOf(kind, definition).leaseMs);
+    consumer.blockers.watch(further.timeout?.problem);
+    return pipelineOf(further);
+  };
+  const pipeline: DeliveryRouter = spec.route?.(pipelineOf(first), addHandler) ?? pipelineOf(first);
+  const commits = (): CommitListener | undefined =>
+    options.transactional === true ? source?.current?.tracker?.commits : undefined;
+  const deliver: Deliver = (delivery) =>
+    source?.current?.divert?.(delivery, consumer) ??
+    limits.permits?.run(delivery, () => pipeline.deliver(delivery, consumer)) ??
+    pipeline.deliver(delivery, consumer);
+  const consumer: HandlerConsumer = new HandlerConsumer(
+    deps,
+    {
+      name,
+      channel: contract.name,
+      observer: new HandlerObserver(deps, by),
+      mode,
+      order,
+      concurrency: limits.capacity.concurrency,
+      limits,
+      slots: SharedSlots.of(options),
+      lease,
+      preferred: contract.kind === 'queue' && contract.priorities ? [highChannel(contract.name)] : undefined,
+      from: options.from || 'earliest',
+      isFromDefault: !options.from,
+      registeredMs: spec.registeredMs,
+      transactional: options.transactional ?? false,
+      resumed: options.transactional && isTracked(contract) ? (...at) => commits()?.committedUpTo(...at) : undefined,
+      isRedelivered: true,
+      settings: { attempts: retry.attempts, timeoutMs: first.timeoutMs, ...announcedLimits(options) },
+      isWork: contract.kind === 'queue',
+      hasCallers: hasCallers(contract),
+      // A finishing delivery still holds its permit, which its successor would have to wait for.
+      get finishing() {
+        return limits.permits === undefined ? source?.current?.tracker?.finishing : undefined;
+      },
+      get channels() {
+        return requiredChannels(deps, spec);
+      },
+      source,
+      redrives,
+      deadLetters: deadLetterSpec(group),
+      permitGroup: limits.permitGroup,
+      prepare: limits.checkFeatures,
+    },
+    skippingOthers(contract, SharedSlots.of(options)?.limitEvents(withRedrives(deliver)) ?? withRedrives(deliver)),
+  );
+  for (const each of [first.timeout, limits, redrives]) consumer.blockers.watch(each?.problem);
+  consumer.blockers.watch(() => commits()?.problem());
+  consumer.onClose(() => [limits, breaker, redrives, commits()].forEach((each) => each?.close()));
+  consumer.breaker = breaker;
+  return consumer;
+}
+
+function withRedrives(deliver: Deliver): Deliver {
+  return (delivery) =>
+    delivery.insertion instanceof RedrivenEvent ? delivery.insertion.deliver(delivery, deliver) : deliver(delivery);
+}
+
+/** The console explains with these why a job waits. */
+function announcedLimits(options: HandlerDefinition['options']): Record<string, number | undefined> {
+  const { batch, globalConcurrency, rate, tenantConcurrency, tenantRate } = options;
+  return {
+    batchSize: batch?.size,
+    globalConcurrency,
+    rateCount: rate?.count,
+    ratePerMs: rate?.perMs,
+    tenantConcurrency,
+    tenantRateCount: tenantRate?.count,
+    tenantRatePerMs: tenantRate?.perMs,
+  };
+}
+
+function requiredChannels(
+  { engine }: ConsumerDependencies,
+  { contract, group, source }: ConsumerDefinition,
+): readonly ChannelSpec[] {
+  const own = source?.current?.channels ?? channelsOf(contract);
+  const isDeferred = source?.current?.defersDeadLetters === true && engine.capabilities.createsChannels;
+  return isDeferred === true ? own : [...own, deadLetterSpec(group)];
+}
+
+function createPipeline(
+  deps: PipelineDependencies,
+  shared: Pick<PipelineOptions, 'by' | 'limits' | 'deadLetters' | 'expiries'>,
+  { contract, codec, retry, interceptors, handler, drainMs }: PreparedHandler,
+  breaker: CircuitBreaker | undefined,
+  source: SourceChoice | undefined,
+): DeliveryPipeline {
+  return new DeliveryPipeline(deps, {
+    ...shared,
+    kindName: isEventKind(contract) ? contract.kindName : handledKind(contract),
+    topic: contract.kind === 'topic' ? contract : undefined,
+    codec,
+    retry,
+    interceptors,
+    drainMs,
+    handler: breaker?.wrap(handler) ?? handler,
+    get tracker() {
+      return source?.current?.tracker;
+    },
+  });
+}
+
+function handledKind(contract: HandlerDefinition['contract']): string {
+  return contract.kind === 'queue' ? kindNameOf(contract) : '';
+}
+
+function createBreaker(
+  { clock, random, logger }: PipelineDependencies,
+  handlerName: string,
+  options: WorkOptions,
+  targets: () => readonly [HandlerConsumer, DeliveryRouter],
+): KindBreakers | undefined {
+  const policy = breakerPolicy(handlerName, options.breaker);
+  const setPaused = (kinds: ReadonlySet<string>, areAll: boolean): void => {
+    const [consumer, router] = targets();
+    router.pauseKinds?.(kinds);
+    consumer.setBreakerPaused(areAll);
+  };
+  return policy && new KindBreakers(policy, { clock, random, logger, handlerName, setPaused });
+}
+
+interface PreparedHandler extends Pick<HandlerDefinition, 'contract' | 'codec' | 'retry' | 'handler'> {
+  readonly interceptors: readonly Interceptor[];
+  readonly timeoutMs: number | undefined;
+  readonly drainMs: number | undefined;
+  readonly timeout: HandlerTimeout | undefined;
+}
+
+function runTimesOf(kind: HandlerKind, { contract, options }: HandlerDefinition): RunTimes {
+  const subject = `${kind} ${labelOf(contract)}`;
+  return { ...(contract.kind === 'queue' && checkedRunTimes(subject, contract)), ...checkedRunTimes(subject, options) };
+}
+
+/** Applies the options that belong to one handler. */
+function prepareHandler(
+  deps: RetryingConsumerDependencies,
+  name: string,
+  by: HandledBy,
+  definition: HandlerDefinition,
+  lease: SharedLease,
+): PreparedHandler {
+  const { contract, codec, retry, options } = definition;
+  const interceptors = [...(options.interceptors ?? []), ...dedupeInterceptors(deps, name, options, lease)];
+  const timeoutMs = options.timeoutMs ?? (contract.kind === 'queue' ? contract.timeoutMs : undefined);
+  const observer = new HandlerObserver(deps, by);
+  const timeout = HandlerTimeout.of(name, timeoutMs, deps.clock, observer);
+  const handler = singleMessageHandler(deps, name, observer, definition, timeout);
+  return {
+    contract,
+    codec,
+    retry,
+    interceptors,
+    timeoutMs,
+    timeout,
+    handler,
+    drainMs: runTimesOf(by.kind, definition).drainMs,
+  };
+}
+
+/** The handler's order. Throws if its options contradict each other or the engine. */
+function checkedOrder(deps: RetryingConsumerDependencies, name: string, spec: ConsumerDefinition): DeliveryOrder {
+  const { options } = spec;
+  const defaultOrder = !lacksFeature(deps.engine, 'orderedByKey') ? 'key' : 'none';
+  const order = options.order ?? (options.transactional === true ? 'partition' : defaultOrder);
+  checkOrderAndFrom(name, order, options.from ?? 'earliest');
+  if (options.transactional === true) checkTransactional(name, order, spec);
+  if (order === 'key' && lacksFeature(deps.engine, 'orderedByKey'))
+    throw unsupportedFeature(deps.engine, name, `order: 'key'`, 'orderedByKey');
+  if (options.from === 'earliest' && lacksFeature(deps.engine, 'replay'))
+    throw unsupportedFeature(deps.engine, name, `from: 'earliest'`, 'replay');
+  return order;
+}
+
+function checkTransactional(name: string, order: DeliveryOrder, { mode, options }: ConsumerDefinition): void {
+  const problem =
+    mode.kind !== 'group'
+      ? 'cannot be combined with broadcast, which commits no offsets'
+      : order !== 'partition'
+        ? `needs order 'partition', because offsets are committed in sequence; omit order: '${order}'`
+        : options.batch !== undefined
+          ? 'cannot be combined with batch, because each message is committed with its own sends'
+          : undefined;
+  if (problem !== undefined) throw new TrunklineError('MISUSE', `${name}: transactional: true ${problem}`);
+}
+
+/** The handler of one message. For a batch handler, it adds the message to a batch. */
+function singleMessageHandler(
+  deps: RetryingConsumerDependencies,
+  name: string,
+  observer: HandlerObserver,
+  { handler, options }: HandlerDefinition,
+  timeout: HandlerTimeout | undefined,
+): Handler {
+  const { batch } = options;
+  if (batch === undefined) return timeout?.wrap(handler) ?? handler;
+  const batchHandler: BatchHandler<never> = (payloads, messages) =>
+    deps.flowIds.inBatch(messages, () => (handler as BatchHandler<never>)(payloads, messages));
+  const timed = timeout?.wrapBatch(batchHandler) ?? batchHandler;
+  const batches = new BatchCollector(
+    name,
+    batch,
+    (payloads, messages) => observer.runBatch(messages, async () => await timed(payloads, messages)),
+    deps.clock,
+  );
+  return (payload, message) => batches.add(payload, message);
+}
+
+function dedupeInterceptors(
+  deps: RetryingConsumerDependencies,
+  name: string,
+  { idempotent: options }: WorkOptions,
+  lease: SharedLease,
+): Interceptor[] {
+  if (options === undefined) return [];
+  if (!(options.ttlMs >= 1))
+    throw new TrunklineError('MISUSE', `${name}: idempotent.ttlMs must be at least 1, got ${options.ttlMs}`);
+  const store = options.store ?? new MemoryDedupeStore(deps.clock);
+  return [
+    idempotentWithin(lease, { ttlMs: options.ttlMs, store, ...(options.key !== undefined && { key: options.key }) }),
+  ];
+}
+
+export function checkOrderAndFrom(name: string, order: string, from: string): void {
+  if (order !== 'key' && order !== 'partition' && order !== 'none') {
+    throw new TrunklineError('MISUSE', `${name}: order must be 'key', 'partition' or 'none', got ${order}`);
+  }
+  if (from !== 'earliest' && from !== 'latest') {
+    throw new TrunklineError('MISUSE', `${name}: from must be 'earliest' or 'latest', got ${from}`);
+  }
+}

@@ -1,0 +1,70 @@
+import { crashOptions } from '../../compat/aliases/renamed-fields.js';
+import type { SubscriptionCapacity, SubscriptionOptions } from '../../core/engine.js';
+import type { ConsumerSpec } from './consumer-spec.js';
+
+/** Like `T`, but its optional properties may be undefined. */
+type OrUndefined<T> = { [Key in keyof T]: object extends Pick<T, Key> ? T[Key] | undefined : T[Key] };
+
+type StateKey =
+  | 'signal'
+  | 'paused'
+  | 'finishing'
+  | 'lost'
+  | 'leaseLost'
+  | 'missed'
+  | 'hasTimedOut'
+  | 'positions'
+  | 'noPosition'
+  | 'lookAhead'
+  | 'awaitAcks';
+
+/** The options with which a consumer subscribes. Write each key directly, because a misspelt key compiles in a spread. */
+export function subscriptionOptions(
+  spec: ConsumerSpec,
+  capacity: SubscriptionCapacity,
+  state: { readonly [Key in StateKey]: SubscriptionOptions[Key] },
+): SubscriptionOptions {
+  const { mode, preferred = [], isRedelivered = false, isWork = false } = spec;
+  const { concurrency, waitingMax, tenants } = capacity;
+  return omitUndefined<SubscriptionOptions>({
+    channels: [spec.channel, ...preferred],
+    preferred,
+    mode,
+    order: spec.order,
+    concurrency,
+    from: spec.from,
+    paused: state.paused,
+    signal: state.signal,
+    ...(isRedelivered && crashOptions(mode.kind === 'group')),
+    isWork: isRedelivered ? isWork : undefined,
+    lost: isRedelivered ? state.lost : undefined,
+    missed: isRedelivered ? state.missed : undefined,
+    hasTimedOut: isRedelivered ? state.hasTimedOut : undefined,
+    lookAhead: state.lookAhead,
+    positions: state.positions,
+    noPosition: state.noPosition,
+    awaitAcks: isRedelivered ? state.awaitAcks : undefined,
+    leaseLost: isWork ? state.leaseLost : undefined,
+    waitingMax: 'leases' in mode ? waitingMax : undefined,
+    leaseMs: spec.lease?.fix(),
+    tenants,
+    finishing: state.finishing,
+    isRequests: spec.route && spec.isExclusive !== true,
+    hasCallers: spec.hasCallers === true || undefined,
+    recreated: spec.recreated,
+    isEvents: spec.redrives !== undefined || undefined,
+    assigned: spec.redrives?.assigned,
+    resumed: spec.resumed,
+    transactional: spec.transactional === true || undefined,
+  });
+}
+
+/** For a topic that was created after its subscriber, to which every stored event is therefore new. */
+export function fromStart(spec: ConsumerSpec): ConsumerSpec {
+  const { mode } = spec;
+  return mode.kind === 'broadcast' ? { ...spec, mode: { ...mode, fromStart: true } } : { ...spec, from: 'earliest' };
+}
+
+function omitUndefined<T extends object>(given: OrUndefined<T>): T {
+  return Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined)) as T;
+}

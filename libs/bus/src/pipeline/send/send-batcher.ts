@@ -1,0 +1,182 @@
+import { soon, type Clock } from '@trunkline/kernel';
+import { PublishFailed } from '../../core/errors/engine-errors.js';
+import type { BusEngine, EngineCombination, EngineRole, OutgoingMessage } from '../../core/engine.js';
+import { TrunklineError, dropStackFrames, tooLarge } from '../../core/errors/error.js';
+import type { BusLimits } from '../../core/options/limits.js';
+import { IdleWaiter } from '../../core/waiting.js';
+import { serverFullError } from '../../core/errors/server-full.js';
+
+/** A process that is not ready receives no traffic, so it may never send again. Its rejections must therefore expire. */
+const REJECTION_EXPIRY_MS = 30_000;
+
+/** Called once for each message, without an error if the engine has stored it. */
+export type SendCallback = (error?: TrunklineError) => void;
+
+type SendListener = (channel: string, error: TrunklineError | undefined) => void;
+
+type BatcherLimits = Pick<BusLimits, 'maxMessageBytes' | 'maxPendingSends' | 'maxPendingSendBytes'>;
+
+/** The sends that one server has not yet acknowledged. */
+interface Pending {
+  count: number;
+  bytes: number;
+}
+
+interface QueuedSend {
+  readonly pending: Pending;
+  readonly message: OutgoingMessage;
+  readonly callback: SendCallback;
+  isSettled: boolean;
+}
+
+/**
+ * Collects the sends of one event-loop tick into one `engine.publish`, because a batch is far cheaper per message than
+ * single sends. Each caller's promise settles individually.
+ */
+export class SendBatcher {
+  #waiting: QueuedSend[] = [];
+  readonly #inFlight = new Set<readonly QueuedSend[]>();
+  /** The limits apply to each server of a combined engine, so that an outage of one leaves capacity for the other. */
+  readonly #pending: Record<EngineRole, Pending> = { topics: { count: 0, bytes: 0 }, rest: { count: 0, bytes: 0 } };
+  readonly #empty = new IdleWaiter(() => this.pending === 0);
+
+  readonly #engine: Pick<BusEngine, 'publish'>;
+  readonly #combination: EngineCombination | undefined;
+  readonly #limits: BatcherLimits;
+  readonly #onSettled: SendListener | undefined;
+
+  constructor(
+    engine: Pick<BusEngine, 'publish'> & Partial<Pick<BusEngine, 'capabilities'>>,
+    limits: BatcherLimits,
+    onSettled?: SendListener,
+  ) {
+    this.#engine = engine;
+    this.#combination = engine.capabilities?.combination;
+    this.#limits = limits;
+    this.#onSettled = onSettled;
+  }
+
+  /** The number of messages that the engine has not yet acknowledged. */
+  get pending(): number {
+    return this.#pending.topics.count + this.#pending.rest.count;
+  }
+
+  /**
+   * Resolves once the engine has stored the message. Rejects immediately if it is too large or too many sends are
+   * pending.
+   */
+  send(message: OutgoingMessage): Promise<void> {
+    return new Promise<void>((resolve, reject) => {
+      this.post(message, (error) => (error === undefined ? resolve() : reject(error)));
+    });
+  }
+
+  /** Like `send`, without a promise. If the message is rejected immediately, `callback` is called synchronously. */
+  post(message: OutgoingMessage, callback: SendCallback): void {
+    const bytes = message.value?.byteLength ?? 0;
+    const pending = this.#combination?.roleOf(message.channel) === 'rest' ? this.#pending.rest : this.#pending.topics;
+    const rejection = this.#rejection(message, bytes, pending);
+    if (rejection !== undefined) {
+      dropStackFrames(rejection);
+      return callback(rejection);
+    }
+    pending.count += 1;
+    pending.bytes += bytes;
+    this.#waiting.push({ pending, message, callback, isSettled: false });
+    if (this.#waiting.length === 1) soon(() => void this.#flush());
+  }
+
+  /** Resolves when nothing is pending. Never rejects. */
+  idle(): Promise<void> {
+    return this.#empty.wait();
+  }
+
+  /** @internal Identifies the batch that has been in flight for the longest time. */
+  get oldestBatch(): object | undefined {
+    return this.#inFlight.values().next().value;
+  }
+
+  /** @internal Rejects the sends in flight, which the engine may still store. Returns their channels. */
+  failAll(error: TrunklineError): readonly string[] {
+    const sends = [...this.#inFlight].flat().filter(({ isSettled }) => !isSettled);
+    this.#inFlight.clear();
+    this.#settle(sends, () => error);
+    return [...new Set(sends.map(({ message }) => message.channel))];
+  }
+
+  #rejection(message: OutgoingMessage, bytes: number, pending: Pending): TrunklineError | undefined {
+    const { maxMessageBytes, maxPendingSends, maxPendingSendBytes } = this.#limits;
+    if (bytes > maxMessageBytes && message.isCopy !== true) return tooLarge(message.channel, bytes, maxMessageBytes);
+    // A copy may be larger than the whole buffer, so it only needs the buffer not to be full.
+    const neededBytes = message.isCopy === true ? 1 : bytes;
+    const full =
+      pending.count >= maxPendingSends
+        ? `${maxPendingSends} sends are already pending (limits.maxPendingSends)`
+        : pending.bytes + neededBytes > maxPendingSendBytes
+          ? `${maxPendingSendBytes} bytes of sends are already pending (limits.maxPendingSendBytes)`
+          : undefined;
+    if (full === undefined) return undefined;
+    return new TrunklineError('OVERLOADED', `${message.channel}: ${full}; await earlier sends first`);
+  }
+
+  async #flush(): Promise<void> {
+    const batch = this.#waiting;
+    this.#waiting = [];
+    const stored: QueuedSend[] = [];
+    const onStored = (index: number): void => {
+      // A callback must not run inside the engine.
+      if (stored.push(batch[index]!) === 1) soon(() => this.#settle(stored.splice(0)));
+    };
+    this.#inFlight.add(batch);
+    try {
+      await this.#engine.publish(
+        batch.map(({ message }) => message),
+        onStored,
+      );
+    } catch (reason) {
+      const batchError = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
+      return this.#settle(batch, (index) => (reason instanceof PublishFailed ? reason.failed.get(index) : batchError));
+    } finally {
+      this.#inFlight.delete(batch);
+    }
+    this.#settle(batch);
+  }
+
+  #settle(sends: readonly QueuedSend[], errorOf?: (index: number) => TrunklineError | undefined): void {
+    for (let index = 0; index < sends.length; index++) {
+      const send = sends[index]!;
+      if (send.isSettled) continue;
+      send.isSettled = true;
+      send.pending.bytes -= send.message.value?.byteLength ?? 0;
+      send.pending.count -= 1;
+      const error = errorOf?.(index);
+      this.#onSettled?.(send.message.channel, error);
+      send.callback(error);
+    }
+    this.#empty.changed();
+  }
+}
+
+/** Remembers the channels whose latest send was rejected by a full server. */
+export class FullChannels {
+  readonly #rejections = new Map<string, { readonly detail: string; readonly atMs: number }>();
+
+  constructor(private readonly clock: Pick<Clock, 'monotonicMs'>) {}
+
+  /** For health. */
+  get problem(): string | undefined {
+    for (const [channel, { detail, atMs }] of this.#rejections) {
+      if (this.clock.monotonicMs() - atMs < REJECTION_EXPIRY_MS) return `cannot send to ${channel}: ${detail}`;
+      this.#rejections.delete(channel);
+    }
+    return undefined;
+  }
+
+  record(channel: string, error: TrunklineError | undefined): void {
+    if (error === undefined) {
+      if (this.#rejections.size > 0) this.#rejections.delete(channel);
+    } else if (serverFullError(error) !== undefined) {
+      this.#rejections.set(channel, { detail: error.detail, atMs: this.clock.monotonicMs() });
+    }
+  }
+}

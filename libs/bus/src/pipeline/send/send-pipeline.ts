@@ -1,0 +1,126 @@
+import type { BusContext } from '../../core/context.js';
+import type { Contract } from '../../core/contracts/contract.js';
+import { dropStackFrames } from '../../core/errors/error.js';
+import { addUserHeaders, copyTraceContext } from '../../core/messages/headers.js';
+import { type SendKind, type SendNext, compose } from '../../core/interceptor.js';
+import { type SendMetrics, Outcomes } from '../../core/monitoring/metrics.js';
+import type {
+  SendOptions,
+  EnqueueOptions,
+  GatherOptions,
+  PublishOptions,
+  RequestOptions,
+  StreamOptions,
+  TrackedEnqueueOptions,
+} from '../../core/options/send-options.js';
+import { UnknownOptionLog, type KnownOptions, type Names } from '../../core/options/unknown-option-log.js';
+import type { FlowIds } from '../telemetry/flow-ids.js';
+import type { CodecPreparer } from './codec-preparer.js';
+import { checkKey } from './send-checks.js';
+import type { SendValidator } from './send-validator.js';
+
+const SEND: Names<SendOptions> = { key: true, headers: true, cause: true, newFlow: true };
+const PUBLISH: Names<PublishOptions> = { ...SEND, outbox: true };
+const REQUEST: Names<RequestOptions> = { ...SEND, timeoutMs: true, signal: true };
+const GATHER: Names<GatherOptions> = { ...REQUEST, replies: true };
+const STREAM: Names<StreamOptions> = { ...REQUEST, creditItems: true };
+const ENQUEUE: Names<EnqueueOptions & TrackedEnqueueOptions> = {
+  ...PUBLISH,
+  id: true,
+  ifExists: true,
+  set: true,
+  tenant: true,
+  delayMs: true,
+  at: true,
+  expiresAt: true,
+  priority: true,
+  retry: true,
+  dedupeId: true,
+  dedupeMs: true,
+};
+
+/** What to use for the job options of BullMQ and Bull. */
+const JOB_ADVICE: ReadonlyMap<string, string> = new Map([
+  ['delay', 'delayMs'],
+  ['jobId', 'id on a tracked queue, or dedupeId'],
+  ['attempts', 'retry.attempts'],
+  ['backoff', 'retry.backoff'],
+  ['deduplication', 'dedupeId with dedupeMs, or id on a tracked queue'],
+  ['debounce', "id with ifExists: 'replace' and delayMs"],
+  ['repeat', 'a schedule'],
+  ['parent', 'set, and seal the job set'],
+  ['removeOnComplete', "keepFinishedCount in the queue's options, and keepFailedCount to keep the failed jobs"],
+  ['removeOnFail', "keepFailedCount or keepFailedMs in the queue's options"],
+  ['timeout', 'the worker option timeoutMs'],
+]);
+
+const SEND_OPTIONS: Readonly<Record<SendKind, KnownOptions>> = {
+  publish: { names: PUBLISH },
+  enqueue: { names: ENQUEUE, advice: JOB_ADVICE },
+  request: { names: GATHER }, // `gather` is sent as a request.
+  requestStream: { names: STREAM },
+  upload: { names: REQUEST },
+};
+
+interface SendPipelineDependencies extends Pick<BusContext, 'clock' | 'logger' | 'sendInterceptors'> {
+  readonly flowIds: FlowIds;
+  readonly codecs: CodecPreparer;
+  readonly validator: SendValidator | undefined;
+}
+
+/** The steps that every kind of send shares: the caller's headers, interceptors, validation and metrics. */
+export class SendPipeline {
+  readonly #metrics = new Map<string, SendMetrics>();
+  readonly #unknownOptions: UnknownOptionLog<SendKind>;
+
+  constructor(private readonly deps: SendPipelineDependencies) {
+    this.#unknownOptions = new UnknownOptionLog(deps.logger, SEND_OPTIONS);
+  }
+
+  /** One entry for each contract that was sent to. */
+  get metrics(): readonly SendMetrics[] {
+    return [...this.#metrics.values()];
+  }
+
+  /** Runs the send interceptors, then the validator, then `innermost`. Throws or rejects. */
+  run(
+    kind: SendKind,
+    contract: Contract,
+    payload: unknown,
+    options: SendOptions,
+    innermost: SendNext,
+  ): Promise<unknown> {
+    checkKey(contract.name, options.key);
+    this.#unknownOptions.check(kind, contract.name, options);
+    const headers = new Map<string, Uint8Array>();
+    if (options.cause !== undefined) copyTraceContext(options.cause.headers, headers);
+    this.deps.flowIds.propagate(options, headers);
+    if (options.headers !== undefined) addUserHeaders(headers, options.headers);
+    const { sendInterceptors, clock, validator, codecs } = this.deps;
+    const inner = validator?.before(contract, innermost) ?? innermost;
+    const send = sendInterceptors.length === 0 ? inner : compose(sendInterceptors, inner);
+    const { outcomes } = this.#metrics.get(contract.name) ?? this.#addMetrics(kind, contract.name);
+    const startedMs = clock.monotonicMs();
+    const failed = (reason: unknown): void => {
+      dropStackFrames(reason);
+      outcomes.add(startedMs, reason);
+    };
+    let sending: Promise<unknown>;
+    try {
+      const exchange = { kind, channel: contract.name, payload, headers, options };
+      sending = codecs.mustWait(contract) ? codecs.after(contract, () => send(exchange)) : send(exchange);
+    } catch (reason) {
+      failed(reason);
+      throw reason;
+    }
+    // The caller gets the original promise, so that timing does not delay it.
+    sending.then(() => outcomes.add(startedMs), failed);
+    return sending;
+  }
+
+  #addMetrics(kind: SendKind, channel: string): SendMetrics {
+    const metrics = { kind, channel, outcomes: new Outcomes(this.deps.clock) };
+    this.#metrics.set(channel, metrics);
+    return metrics;
+  }
+}

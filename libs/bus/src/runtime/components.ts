@@ -1,0 +1,169 @@
+import { FailureRegistry } from '../operations/admin/repair/failure-registry.js';
+import { CancellationListener } from '../calls/cancellation-listener.js';
+import { Inbox } from '../calls/inbox.js';
+import { CallRoutes } from '../calls/routed/call-routes.js';
+import { ReplayMarks } from '../pipeline/consume/replay-marks.js';
+import type { BusOptions } from '../core/options/bus-options.js';
+import { retryWarnings } from '../core/options/unknown-option-log.js';
+import { Channels } from '../core/channels.js';
+import { keepsJobPayloads } from '../core/messages/claims.js';
+import { type BusContext, booleanOption, createContext } from '../core/context.js';
+import { ShutdownDeadline } from '../core/lifetime/shutdown-deadline.js';
+import { PendingOperations } from '../core/lifetime/pending-operations.js';
+import { cleanUpPayloads } from '../queues/payloads/payload-cleanup.js';
+import { LogStore } from '../queues/log-store/log-store.js';
+import { QueueRouter } from '../queues/queue-router.js';
+import { StoreSelector } from '../queues/store-selector.js';
+import type { WorkerDependencies } from '../queues/workers/worker.js';
+import { CodecPreparer } from '../pipeline/send/codec-preparer.js';
+import { Delays } from '../queues/log-store/delays/delays.js';
+import { MessageBuilder } from '../pipeline/send/message-builder.js';
+import { OwnGroups } from '../pipeline/send/own-groups.js';
+import { PayloadEncoder } from '../pipeline/send/payload-encoder.js';
+import { PreparedMessages, sendOrThrow } from '../pipeline/send/prepared.js';
+import { propagatedHeaders } from '../pipeline/send/propagated-headers.js';
+import { FullChannels, SendBatcher } from '../pipeline/send/send-batcher.js';
+import { type SendOrder, createClaimOrder } from '../pipeline/send/send-order.js';
+import { SendPipeline } from '../pipeline/send/send-pipeline.js';
+import { SendValidator } from '../pipeline/send/send-validator.js';
+import { Sender } from '../pipeline/send/sender.js';
+import { JobStoreAdapter } from '../queues/job-store/job-store-adapter.js';
+import { Semaphore } from '../calls/streams/semaphore.js';
+import { FlowIds } from '../pipeline/telemetry/flow-ids.js';
+import { Journal } from '../pipeline/telemetry/journal.js';
+import { type TelemetrySettings, telemetrySettings } from '../pipeline/telemetry/telemetry-options.js';
+import { KindReporter } from '../topics/kind-reporter.js';
+import { PeerKinds } from '../topics/peer-kinds.js';
+import { type Compat, createCompat } from '../compat/index.js';
+import { engineFor } from '../core/engine-roles.js';
+import { StartPolicy } from '../core/lifetime/start.js';
+import { SetUpWaits } from '../core/lifetime/set-up-waits.js';
+
+/** The long-lived components of one bus, together with its context. */
+export interface Components extends BusContext, Compat {
+  readonly startPolicy: StartPolicy;
+  readonly setUps: SetUpWaits;
+  readonly channels: Channels;
+  readonly shutdownDeadline: ShutdownDeadline;
+  /** What the application waits for, apart from sends and calls. */
+  readonly operations: PendingOperations;
+  /** The waits of sends for the connection, a codec, the claim store or a queue's store. */
+  readonly sendSteps: PendingOperations;
+  readonly batcher: SendBatcher;
+  readonly fullChannels: FullChannels;
+  readonly codecs: CodecPreparer;
+  readonly encoder: PayloadEncoder;
+  readonly claimOrder: SendOrder;
+  /** Undefined unless `validateOnSend` is set. */
+  readonly validator: SendValidator | undefined;
+  readonly sendPipeline: SendPipeline;
+  readonly delays: Delays;
+  readonly sender: Sender;
+  readonly ownGroups: OwnGroups;
+  readonly peerKinds: PeerKinds;
+  readonly kindReporter: KindReporter;
+  readonly replayMarks: ReplayMarks;
+  readonly logStore: LogStore;
+  readonly stores: StoreSelector;
+  readonly cleanUpPayloads: WorkerDependencies['cleanUpPayloads'];
+  readonly failures: FailureRegistry;
+  readonly router: QueueRouter;
+  readonly prepared: PreparedMessages;
+  readonly inbox: Inbox;
+  /** Receives the reports of draining groups. It is beside the pauses, where every member can write. */
+  readonly drainInbox: Inbox;
+  readonly routes: CallRoutes;
+  readonly cancellations: CancellationListener;
+  /** Limits the streams and uploads that this process responds to. */
+  readonly streamSlots: Semaphore;
+  readonly telemetry: TelemetrySettings;
+  readonly flowIds: FlowIds;
+  /** Undefined unless `journal` is set. */
+  readonly journal: Journal | undefined;
+}
+
+function withStartUp(
+  context: BusContext,
+  options: BusOptions,
+): BusContext & Pick<Components, 'startPolicy' | 'setUps'> {
+  const isWanted = booleanOption('connectInBackground', options.connectInBackground);
+  const startPolicy = new StartPolicy(context, isWanted && context.engine.capabilities.retriableStart === true);
+  return { ...context, startPolicy, setUps: new SetUpWaits(context) };
+}
+
+function shutdownComponents(context: BusContext): Pick<Components, 'shutdownDeadline' | 'operations' | 'sendSteps'> {
+  const shutdownDeadline = new ShutdownDeadline(context);
+  return { shutdownDeadline, operations: new PendingOperations(), sendSteps: new PendingOperations() };
+}
+
+/** Wires a bus together. Only `Bus` sees the whole result; every other class declares the members that it uses. */
+export function createComponents(options: BusOptions): Components {
+  const base = withStartUp(createContext(options), options);
+  const context = { ...base, ...shutdownComponents(base) };
+  const { engine, clock, limits, setUps, sendSteps } = context;
+  for (const text of retryWarnings('bus options', options.retry)) context.logger.warn(text);
+  const channels = new Channels(engine, context.logger);
+  const fullChannels = new FullChannels(clock);
+  const batcher = new SendBatcher(engine, limits, fullChannels.record.bind(fullChannels));
+  const encoder = new PayloadEncoder(context);
+  const claimOrder = createClaimOrder(context);
+  const validator = booleanOption('validateOnSend', options.validateOnSend)
+    ? new SendValidator(clock, limits)
+    : undefined;
+  const codecs = new CodecPreparer(limits, sendSteps);
+  const hasFlowIds = booleanOption('flowIds', options.flowIds ?? true);
+  const flowIds = new FlowIds(engine.capabilities, limits, hasFlowIds, propagatedHeaders(options.propagateHeaders));
+  const sendPipeline = new SendPipeline({ ...context, flowIds, validator, codecs });
+  const ownGroups = new OwnGroups();
+  const builder = new MessageBuilder({ ...context, encoder, ownGroups });
+  const delays: Delays = new Delays({ ...context, channels, batcher, toJobStore: (...job) => leftovers.copy(...job) });
+  const telemetry = telemetrySettings(options);
+  const sender = new Sender({ setUps, channels, sendPipeline, builder, claimOrder, batcher, delays, flowIds });
+  const failures: FailureRegistry = new FailureRegistry(() => ({ ...context, channels, stores }));
+  const sending = { ...context, failures, channels, batcher, encoder, sender };
+  const logStore = new LogStore({ ...sending, delays });
+  const compat: Compat = createCompat({ ...context, channels, logStore, delays, stores: () => stores });
+  const { movingStores, leftovers } = compat;
+  const onWorker = leftovers.watch.bind(leftovers);
+  const stores: StoreSelector = new StoreSelector({
+    ...context,
+    logStore,
+    movingStores,
+    serverStore: (channel, stored) =>
+      new JobStoreAdapter({ ...sending, onWorker, sendFinal: (job) => sendOrThrow(prepared, job) }, channel, stored),
+  });
+  const router = new QueueRouter(context, channels, stores);
+  const trackedRoutesOf = logStore.tracked.routesOf.bind(logStore.tracked);
+  const prepared = new PreparedMessages({ ...sending, delays, router, trackedRoutesOf });
+  const inbox = new Inbox({ ...context, channels });
+  const home = engineFor(engine, 'topics');
+  return {
+    ...sending,
+    ...compat,
+    fullChannels,
+    codecs,
+    claimOrder,
+    validator,
+    sendPipeline,
+    delays,
+    ownGroups,
+    replayMarks: new ReplayMarks(),
+    peerKinds: new PeerKinds({ ...context, telemetry }),
+    kindReporter: new KindReporter({ ...context, telemetry }),
+    logStore,
+    stores,
+    cleanUpPayloads: keepsJobPayloads(context)
+      ? cleanUpPayloads.bind(undefined, { ...context, stores, logStore, delays })
+      : undefined,
+    router,
+    prepared,
+    inbox,
+    drainInbox: home === engine ? inbox : new Inbox({ ...context, engine: home, channels: new Channels(home) }),
+    routes: new CallRoutes({ ...context, onLateReply: (frame) => inbox.countLate(frame) }),
+    cancellations: new CancellationListener(context),
+    streamSlots: new Semaphore(limits.maxOpenStreams),
+    telemetry,
+    flowIds,
+    journal: telemetry.journal && new Journal(context, telemetry.journal),
+  };
+}
