@@ -2,7 +2,7 @@ import type { DeliveryPipeline } from '../pipeline/consume/delivery/delivery-pip
 import type { HandlerConsumer } from '../pipeline/consume/handler-consumer.js';
 import type { SharedLimits } from '../pipeline/consume/limits/handler-limits.js';
 import type { Handler } from '../pipeline/consume/delivery/intercepted-handler.js';
-import { ReleasableHandler } from '../pipeline/consume/releasable-handler.js';
+import { ReleasableHandler } from '../pipeline/consume/delivery/releasable-handler.js';
 import {
   type HandlerDefinition,
   type RetryingConsumerDependencies,

@@ -10,7 +10,7 @@ import { handledContracts, isJobKind, kindNameOf, labelOf, queueOfAllKinds } fro
 import type { Message } from '../../core/messages/message.js';
 import { checkSharedOptions } from '../../core/options/shared-options.js';
 import { handleOf } from '../../pipeline/consume/kind-handle.js';
-import { ReleasableHandler } from '../../pipeline/consume/releasable-handler.js';
+import { ReleasableHandler } from '../../pipeline/consume/delivery/releasable-handler.js';
 import { waitAtMost } from '../../core/waiting.js';
 import type { CodecPreparer } from '../../pipeline/send/codec-preparer.js';
 import { FailureHook, type HookDependencies, hookName } from './failure-hook.js';

@@ -1,14 +1,14 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { VirtualClock, nodeClock, nodeRandom } from '@trunkline/platform';
-import { Bus } from '../../bus.js';
-import { text } from '../../core/contracts/codec.js';
-import { queue, topic } from '../../core/contracts/contract.js';
-import { TrunklineError } from '../../core/errors/error.js';
-import { DeliveredMessage, type Message } from '../../core/messages/message.js';
-import { every } from '../../queues/schedules/recurrence.js';
-import { BatchCollector, BatchFailed } from './delivery/batches.js';
-import { MemoryDedupeStore } from './delivery/memory-dedupe-store.js';
+import { Bus } from '../../../bus.js';
+import { text } from '../../../core/contracts/codec.js';
+import { queue, topic } from '../../../core/contracts/contract.js';
+import { TrunklineError } from '../../../core/errors/error.js';
+import { DeliveredMessage, type Message } from '../../../core/messages/message.js';
+import { every } from '../../../queues/schedules/recurrence.js';
+import { BatchCollector, BatchFailed } from './batches.js';
+import { MemoryDedupeStore } from './memory-dedupe-store.js';
 
 const Export = queue('export', text());
 const OwnedExport = queue('owned-export', text(), { sharing: 'partitions' });

@@ -1,10 +1,10 @@
 import { describe, expect, it } from '@jest/globals';
 import { MemoryEngine, MemoryStore } from '@trunkline/engine-memory';
 import { VirtualClock, nodeRandom } from '@trunkline/platform';
-import { Bus } from '../../bus.js';
-import { text } from '../../core/contracts/codec.js';
-import { queue } from '../../core/contracts/contract.js';
-import type { BusEngine } from '../../core/engine.js';
+import { Bus } from '../../../bus.js';
+import { text } from '../../../core/contracts/codec.js';
+import { queue } from '../../../core/contracts/contract.js';
+import type { BusEngine } from '../../../core/engine.js';
 
 const Jobs = queue('jobs', text());
 /** More than the retry policy's attempts, and more than the crash limit. */

@@ -1,5 +1,5 @@
 import { invariant } from '@trunkline/kernel';
-import type { Handler } from './delivery/intercepted-handler.js';
+import type { Handler } from './intercepted-handler.js';
 
 /**
  * The handler that a consumer is built around. The consumer outlives it if the handlers of other kinds stay open, and

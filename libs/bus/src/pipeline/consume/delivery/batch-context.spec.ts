@@ -3,10 +3,10 @@ import { expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { until } from '@trunkline/testing';
-import { Bus } from '../../bus.js';
-import { text } from '../../core/contracts/codec.js';
-import { queue } from '../../core/contracts/contract.js';
-import type { Interceptor } from '../../core/interceptor.js';
+import { Bus } from '../../../bus.js';
+import { text } from '../../../core/contracts/codec.js';
+import { queue } from '../../../core/contracts/contract.js';
+import type { Interceptor } from '../../../core/interceptor.js';
 
 it('a batch sees neither the async context of one of its messages nor that of an earlier batch', async () => {
   const storage = new AsyncLocalStorage<unknown>();

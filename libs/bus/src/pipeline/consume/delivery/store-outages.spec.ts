@@ -1,14 +1,14 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { VirtualClock, nodeRandom } from '@trunkline/platform';
-import { Bus } from '../../bus.js';
-import type { ClaimCheck } from '../../core/messages/claims.js';
-import { text } from '../../core/contracts/codec.js';
-import { queue, topic } from '../../core/contracts/contract.js';
-import type { DedupeStore } from '../../core/dedupe-store.js';
-import { TrunklineError } from '../../core/errors/error.js';
-import { fixed } from '../../core/options/retry.js';
-import { MemoryDedupeStore } from './delivery/memory-dedupe-store.js';
+import { Bus } from '../../../bus.js';
+import type { ClaimCheck } from '../../../core/messages/claims.js';
+import { text } from '../../../core/contracts/codec.js';
+import { queue, topic } from '../../../core/contracts/contract.js';
+import type { DedupeStore } from '../../../core/dedupe-store.js';
+import { TrunklineError } from '../../../core/errors/error.js';
+import { fixed } from '../../../core/options/retry.js';
+import { MemoryDedupeStore } from './memory-dedupe-store.js';
 
 const Job = queue('job', text(), { retry: { attempts: 2, backoff: fixed(10) } });
 const Prices = topic('prices', text(), { compact: true, tombstones: true, partitions: 1 });

@@ -2,10 +2,10 @@ import { afterEach, describe, expect, it } from '@jest/globals';
 import { MemoryEngine, MemoryStore } from '@trunkline/engine-memory';
 import { sleep, utf8 } from '@trunkline/kernel';
 import { VirtualClock, nodeRandom } from '@trunkline/platform';
-import { Bus } from '../../bus.js';
-import { json } from '../../core/contracts/codec.js';
-import { call, queue, topic } from '../../core/contracts/contract.js';
-import type { GroupLimitChanges } from '../../core/options/group-limits.js';
+import { Bus } from '../../../bus.js';
+import { json } from '../../../core/contracts/codec.js';
+import { call, queue, topic } from '../../../core/contracts/contract.js';
+import type { GroupLimitChanges } from '../../../core/options/group-limits.js';
 
 const Sync = queue('sync', json<number>());
 const times = (count: number, send: (index: number) => Promise<unknown>) =>

@@ -1,8 +1,8 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { BusWorld } from '@trunkline/testing';
-import { json } from '../../core/contracts/codec.js';
-import { type QueueOptions, queue } from '../../core/contracts/contract.js';
-import type { Message } from '../../core/messages/message.js';
+import { json } from '../../../core/contracts/codec.js';
+import { type QueueOptions, queue } from '../../../core/contracts/contract.js';
+import type { Message } from '../../../core/messages/message.js';
 
 let harness: BusWorld;
 afterEach(() => harness.close());

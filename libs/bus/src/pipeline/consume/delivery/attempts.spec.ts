@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { BusWorld } from '@trunkline/testing';
-import { text } from '../../core/contracts/codec.js';
-import { queue, topic } from '../../core/contracts/contract.js';
-import { RetryLater } from '../../core/errors/error.js';
-import type { Message } from '../../core/messages/message.js';
+import { text } from '../../../core/contracts/codec.js';
+import { queue, topic } from '../../../core/contracts/contract.js';
+import { RetryLater } from '../../../core/errors/error.js';
+import type { Message } from '../../../core/messages/message.js';
 
 describe.each([true, false])("a message's attempt limit, with jobStore %s,", (jobStore) => {
   let harness: BusWorld;

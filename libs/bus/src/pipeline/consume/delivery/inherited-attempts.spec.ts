@@ -2,11 +2,11 @@ import { expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { until } from '@trunkline/testing';
-import type { DeadLetter } from '../../operations/admin/dead-letter.js';
-import { Bus } from '../../bus.js';
-import { text } from '../../core/contracts/codec.js';
-import { queue } from '../../core/contracts/contract.js';
-import { fixed } from '../../core/options/retry.js';
+import type { DeadLetter } from '../../../operations/admin/dead-letter.js';
+import { Bus } from '../../../bus.js';
+import { text } from '../../../core/contracts/codec.js';
+import { queue } from '../../../core/contracts/contract.js';
+import { fixed } from '../../../core/options/retry.js';
 
 const FIRST_MS = 1_700_000_000_000;
 const Jobs = queue('jobs', text(), { partitions: 1, retry: { attempts: 3, backoff: fixed(1) } });
