@@ -6,6 +6,7 @@ import type { JobStore, EngineQueue } from '../core/port/job-store.js';
 import type { AnyQueue, MovingBackend, MovingStores, QueueBackend, JobStoreBackend } from './queue-backend.js';
 import type { PendingOperations } from '../core/lifetime/pending-operations.js';
 import type { SetUpWaits } from '../core/lifetime/set-up-waits.js';
+import { type Lookup, ON_LOG, QueueState, UNDECIDED } from './queue-state.js';
 
 export interface SelectorDependencies extends Pick<BusContext, 'engine' | 'groupService' | 'clock' | 'logger'> {
   readonly setUps: SetUpWaits;
@@ -17,9 +18,6 @@ export interface SelectorDependencies extends Pick<BusContext, 'engine' | 'group
 
 /** How often a process that uses a queue of the job store checks that it has not been migrated to partitions. */
 const RECHECK_MS = 5_000;
-
-/** Undefined stands for the log-based store. */
-type Choice = JobStoreBackend | undefined;
 
 export interface FoundSchedule {
   readonly name: string;
@@ -38,21 +36,14 @@ export function schedulesChannel(service: string): string {
  * that store owns the queue's channel. Any other queue may move there later, unless its workers own partitions.
  */
 export class StoreSelector {
-  readonly #chosen = new Map<string, Choice>();
-  readonly #opening = new Map<string, Promise<Choice>>();
-  /** The queues whose opening an operation has waited for. A shutdown does not wait for those that only a start needs. */
-  readonly #awaited = new Set<string>();
-  readonly #moving = new Map<string, MovingBackend>();
-  /** The queues whose workers in this process own partitions. */
-  readonly #needingLog = new Set<string>();
-  readonly #checkedMs = new Map<string, number>();
-  readonly #storedSchedules = new Set<string>();
+  readonly #queues = new Map<string, QueueState>();
 
   constructor(private readonly deps: SelectorDependencies) {}
 
   /** Whether this queue, or the schedule with these ticks, is known to be on the server-side store. */
   isStored(name: string): boolean {
-    return (this.#chosen.get(name) ?? this.#moving.get(name)?.moved) !== undefined || this.#storedSchedules.has(name);
+    const state = this.#queues.get(name);
+    return state !== undefined && (state.currentBackend !== undefined || state.isStoredSchedule);
   }
 
   /**
@@ -60,7 +51,8 @@ export class StoreSelector {
    * in call order, and before any later one.
    */
   use<T>(queue: AnyQueue, operation: (store: QueueBackend) => Promise<T>): Promise<T> {
-    if (!this.#chosen.has(queue.name)) this.#awaited.add(queue.name);
+    const state = this.#stateOf(queue.name);
+    if (!state.isDecided) state.isAwaited = true;
     return this.#use(queue, operation, 0);
   }
 
@@ -71,18 +63,19 @@ export class StoreSelector {
 
   #use<T>(queue: AnyQueue, operation: (store: QueueBackend) => Promise<T>, timeoutMs: number | undefined): Promise<T> {
     const { name } = queue;
-    this.#recheck(name);
-    const run = (): Promise<T> => operation(this.#chosen.get(name) ?? this.#onLog(queue));
-    return this.deps.setUps.wait(`queue ${name}`, () => this.#choose(queue), timeoutMs)?.then(run) ?? run();
+    const state = this.#stateOf(name);
+    this.#recheck(name, state);
+    const run = (): Promise<T> => operation(state.chosenBackend ?? this.#onLog(queue, state));
+    return this.deps.setUps.wait(`queue ${name}`, () => this.#choose(queue, state), timeoutMs)?.then(run) ?? run();
   }
 
   /** Returns undefined if the queue's store is known. */
-  #choose(queue: AnyQueue): Promise<Choice> | undefined {
+  #choose(queue: AnyQueue, state: QueueState): Promise<unknown> | undefined {
     const { name } = queue;
-    const jobs = this.#chosen.has(name) ? undefined : this.#jobs; // Reading the engine's capabilities is not free.
+    const jobs = state.isDecided ? undefined : this.#jobs; // Reading the engine's capabilities is not free.
     if (jobs === undefined) return undefined;
-    const needsLog = queue.sharing === 'partitions' || this.#needingLog.has(name);
-    return this.#open(name, () => (needsLog ? jobs.find(name) : this.#openWhole(jobs, queue)));
+    const needsLog = queue.sharing === 'partitions' || state.needsLog;
+    return this.#lookUp(name, 'choose', () => (needsLog ? jobs.find(name) : this.#openWhole(jobs, queue)));
   }
 
   storeOf(queue: AnyQueue): Promise<QueueBackend> {
@@ -90,12 +83,13 @@ export class StoreSelector {
   }
 
   /** The server-side store of a channel, if it has one. Without the queue's contract, nothing is created. */
-  async find(channel: string, queue?: AnyQueue): Promise<Choice> {
+  async find(channel: string, queue?: AnyQueue): Promise<JobStoreBackend | undefined> {
     const jobs = this.#jobs;
     if (jobs === undefined) return undefined;
     if (queue !== undefined) await this.storeOf(queue);
-    else if (!this.#chosen.has(channel)) return await this.#open(channel, () => jobs.find(channel), 'find');
-    return this.#chosen.get(channel) ?? (await this.#moving.get(channel)?.settled());
+    else if (!this.#isDecided(channel)) return await this.#lookUp(channel, 'find', () => jobs.find(channel));
+    const { chosenBackend, moving } = this.#stateOf(channel);
+    return chosenBackend ?? (await moving?.settled());
   }
 
   /** The schedule whose ticks have the name `<service>.<name>.schedule`, if it is on the server-side store. */
@@ -114,7 +108,7 @@ export class StoreSelector {
 
   /** Undefined unless this process has used the queue on the log-based store. A schedule's ticks are not a queue. */
   movingStoreOf(name: string): MovingBackend | undefined {
-    return this.#chosen.has(name) ? this.#moving.get(name) : undefined;
+    return this.#isDecided(name) ? this.#stateOf(name).moving : undefined;
   }
 
   /** Whether a plain channel without a known contract has become a queue of the server-side store. */
@@ -124,22 +118,23 @@ export class StoreSelector {
   }
 
   /** Like `find`, but creates a queue without a contract if it does not exist. */
-  async open(channel: string, spec: Omit<ChannelSpec, 'channel'> = {}): Promise<Choice> {
+  async open(channel: string, spec: Omit<ChannelSpec, 'channel'> = {}): Promise<JobStoreBackend | undefined> {
     const jobs = this.#jobs;
-    if (jobs === undefined || this.#chosen.has(channel)) return await this.find(channel);
-    return await this.#open(channel, () => this.#create(jobs, { ...spec, channel, isWork: true }), 'open');
+    if (jobs === undefined || this.#isDecided(channel)) return await this.find(channel);
+    return await this.#lookUp(channel, 'open', () => this.#create(jobs, { ...spec, channel, isWork: true }));
   }
 
   /** Makes the next use open the queue again. Returns false if it was not opened on the server-side store. */
   forget(name: string, store: QueueBackend): boolean {
-    if (store === this.deps.logStore || store === this.#moving.get(name)) return false;
-    if (this.#chosen.get(name) === store) this.#chosen.delete(name);
+    const state = this.#queues.get(name);
+    if (store === this.deps.logStore || store === state?.moving) return false;
+    if (state?.chosenBackend === store) state.choice = UNDECIDED;
     return true;
   }
 
   /** A worker of this process will call {@link moveToLog}. */
   expectLog(name: string): void {
-    this.#needingLog.add(name);
+    this.#stateOf(name).needsLog = true;
   }
 
   /** Takes the queue from the server-side store if a sender has created it there. Resolves with false if it is too late. */
@@ -149,8 +144,9 @@ export class StoreSelector {
     if (jobs === undefined) return true;
     await this.storeOf(queue);
     const isMoved = (await jobs.find(name)) === undefined || (await jobs.disown(name));
-    if (isMoved) this.#chosen.set(name, undefined);
-    else if (this.#chosen.get(name) === undefined) this.#chosen.delete(name);
+    const state = this.#stateOf(name);
+    if (isMoved) state.choice = ON_LOG;
+    else if (state.choice.store === 'log') state.choice = UNDECIDED;
     return isMoved;
   }
 
@@ -159,7 +155,7 @@ export class StoreSelector {
     const { name } = queue;
     const { logger } = this.deps;
     await this.storeOf(queue);
-    if (this.#chosen.get(name) === undefined) return;
+    if (this.#stateOf(name).choice.store !== 'job-store') return;
     const count = await this.#jobs?.skipBacklog?.(name);
     if (count === undefined) {
       if (await this.moveToLog(queue))
@@ -182,35 +178,63 @@ export class StoreSelector {
     });
     if ((await store?.hasKind(name)) !== true && (await this.#exists(ticks.name))) return onLog();
     store ??= await this.open(channel);
-    if (store !== undefined) this.#storedSchedules.add(ticks.name);
+    if (store !== undefined) this.#stateOf(ticks.name).isStoredSchedule = true;
     return store ?? onLog();
   }
 
   /** Resolves when no send to the server-side store is pending. */
   async idle(): Promise<void> {
-    await Promise.allSettled([...this.#awaited].flatMap((name) => this.#opening.get(name) ?? []));
-    for (const store of this.#moving.values()) await store.idle().then(() => store.moved?.idle());
-    for (const store of this.#chosen.values()) await store?.idle();
+    const awaited = [...this.#queues.values()].filter(({ isAwaited }) => isAwaited);
+    await Promise.allSettled(awaited.flatMap(({ lookups }) => lookups.get('choose') ?? []));
+    for (const store of this.#backends(({ moving }) => moving)) await store.idle().then(() => store.moved?.idle());
+    for (const store of this.#backends(({ chosenBackend }) => chosenBackend)) await store.idle();
+  }
+
+  /** Yields each backend once, including those that a queue gets while the caller waits for another. */
+  *#backends<Backend>(backendOf: (state: QueueState) => Backend | undefined): Generator<Backend> {
+    const seen = new Set<Backend>();
+    let countBefore: number;
+    do {
+      countBefore = seen.size;
+      for (const state of this.#queues.values()) {
+        const backend = backendOf(state);
+        if (backend === undefined || seen.has(backend)) continue;
+        seen.add(backend);
+        yield backend;
+      }
+    } while (seen.size > countBefore);
+  }
+
+  #stateOf(name: string): QueueState {
+    let state = this.#queues.get(name);
+    if (state === undefined) {
+      state = new QueueState();
+      this.#queues.set(name, state);
+    }
+    return state;
+  }
+
+  #isDecided(name: string): boolean {
+    return this.#queues.get(name)?.isDecided === true;
   }
 
   /** A send succeeds on either store, so nothing else shows a process that only sends that its queue has left. */
-  #recheck(name: string): void {
+  #recheck(name: string, state: QueueState): void {
     const nowMs = this.deps.clock.monotonicMs();
-    const checkedMs = this.#checkedMs.get(name);
-    if (checkedMs !== undefined && nowMs - checkedMs < RECHECK_MS) return;
-    this.#checkedMs.set(name, nowMs);
-    if (checkedMs !== undefined) this.#forgetIfPlain(name).catch(() => {}); // A later use checks again.
+    if (state.recheckAtMs === Infinity) state.recheckAtMs = nowMs + RECHECK_MS;
+    if (nowMs < state.recheckAtMs) return;
+    state.recheckAtMs = nowMs + RECHECK_MS;
+    this.#forgetIfPlain(name, state).catch(() => {}); // A later use checks again.
   }
 
-  async #forgetIfPlain(name: string): Promise<void> {
-    const current = (): Choice => this.#chosen.get(name) ?? this.#moving.get(name)?.moved;
-    const store = current();
+  async #forgetIfPlain(name: string, state: QueueState): Promise<void> {
+    const store = state.currentBackend;
     if (store === undefined || this.#jobs?.disownDrained === undefined) return;
     if ((await this.#jobs.find(name)) !== undefined || !(await this.#exists(name))) return;
     await store.idle(); // Later calls must not overtake its pending ones.
-    if (current() !== store) return;
-    this.#chosen.delete(name);
-    this.#moving.delete(name);
+    if (state.currentBackend !== store) return;
+    state.choice = UNDECIDED;
+    state.moving = undefined;
   }
 
   /** A queue whose move is unfinished counts as moving, so that this process waits for its jobs or imports them. */
@@ -233,11 +257,11 @@ export class StoreSelector {
     return stored;
   }
 
-  #onLog(queue: AnyQueue): QueueBackend {
+  #onLog(queue: AnyQueue, state: QueueState): QueueBackend {
     const { name } = queue;
-    if (queue.sharing === 'partitions' || this.#needingLog.has(name)) return this.deps.logStore;
+    if (queue.sharing === 'partitions' || state.needsLog) return this.deps.logStore;
     return (
-      this.#moving.get(name) ??
+      state.moving ??
       this.#movingStore(queue, async () => {
         const stored = await this.#jobs?.find(name);
         return stored && this.deps.serverStore(name, stored);
@@ -245,11 +269,11 @@ export class StoreSelector {
     );
   }
 
-  #movingStore(queue: AnyQueue, open: () => Promise<Choice>): QueueBackend {
+  #movingStore(queue: AnyQueue, open: () => Promise<JobStoreBackend | undefined>): QueueBackend {
     const moves = this.#jobs?.moves;
     if (moves === undefined) return this.deps.logStore;
     const store = this.deps.movingStores.create(moves, queue, open);
-    this.#moving.set(queue.name, store);
+    this.#stateOf(queue.name).moving = store;
     return store;
   }
 
@@ -257,26 +281,31 @@ export class StoreSelector {
     return this.deps.engine.capabilities.jobs;
   }
 
-  /** For an `attempt`, the channel may not exist yet, so only a store that was found is remembered. */
-  #open(name: string, open: () => Promise<EngineQueue | undefined>, attempt?: 'find' | 'open'): Promise<Choice> {
-    const isFinal = attempt === undefined;
-    const key = isFinal ? name : `${attempt} ${name}`;
-    let opening = this.#opening.get(key);
-    if (opening !== undefined) return opening;
-    opening = open().then(
-      (stored) => this.#chosen.get(name) ?? (stored && this.#serverStore(name, stored)),
+  /** For `find` and `open`, the channel may not exist yet, so only a store that was found is remembered. */
+  #lookUp(
+    name: string,
+    lookup: Lookup,
+    request: () => Promise<EngineQueue | undefined>,
+  ): Promise<JobStoreBackend | undefined> {
+    const state = this.#stateOf(name);
+    const inFlight = state.lookups.get(lookup);
+    if (inFlight !== undefined) return inFlight;
+    const result = request().then(
+      (stored) => state.chosenBackend ?? (stored && this.#serverStore(name, stored)),
       (reason: unknown) => Promise.reject(TrunklineError.from(reason, 'ENGINE_UNAVAILABLE')),
     );
-    this.#opening.set(key, opening);
+    state.lookups.set(lookup, result);
+    const end = (): void => {
+      state.lookups.delete(lookup);
+      if (state.isEmpty) this.#queues.delete(name); // Messages can name any number of channels that are not queues.
+    };
     // This is the promise's first reaction, so the operations that wait find the choice.
-    opening.then(
-      (store) => {
-        this.#opening.delete(key);
-        if (isFinal || (store !== undefined && !this.#opening.has(name))) this.#chosen.set(name, store);
-      },
-      () => this.#opening.delete(key),
-    );
-    return opening;
+    result.then((backend) => {
+      const decides = lookup === 'choose' || (backend !== undefined && !state.lookups.has('choose'));
+      if (decides) state.choice = backend === undefined ? ON_LOG : { store: 'job-store', backend };
+      end();
+    }, end);
+    return result;
   }
 
   #serverStore(name: string, stored: EngineQueue): JobStoreBackend {
