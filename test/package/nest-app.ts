@@ -123,6 +123,7 @@ async function exercise(project: Project, env: NodeJS.ProcessEnv, hasPage: boole
   expect(app.output()).toContain('TrunklineModule dependencies initialized');
   expect(app.output()).toContain('Shop.confirm');
   expect(app.output()).not.toContain('Warning');
+  expect(app.output()).not.toContain('Retries may not work');
 }
 
 /** An app that bundles its dependencies has the console's API, but needs `pageDirectory` for its page. */

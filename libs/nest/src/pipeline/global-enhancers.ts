@@ -152,6 +152,11 @@ export class SelectedGlobals {
     return whileOverridden(this.#config, overrides, create);
   }
 
+  /** Like `apply`, but Nest sees no global enhancer. */
+  hide<T>(create: () => T): T {
+    return withoutGlobals(this.#config, create);
+  }
+
   /** Undefined for an enhancer that the option's list lacks. */
   #wrapped(kind: Kind, instance: unknown, { label, results, isStream }: WatchedHandler): unknown {
     const option = this.#option;
@@ -194,6 +199,12 @@ export function wrappedGlobals(
     [singletons]: () => all.map(wrap).filter((each) => each !== undefined),
     [scoped]: () => providers.map(wrapProvider),
   };
+}
+
+/** Runs `create`, which must create a pipeline synchronously, while Nest sees no global enhancer or pre-request hook. */
+export function withoutGlobals<T>(config: ApplicationConfig, create: () => T): T {
+  const getters = [...Object.values(GETTERS).flat(), 'getGlobalPreRequestHooks'];
+  return whileOverridden(config, Object.fromEntries(getters.map((name) => [name, () => []])), create);
 }
 
 /** A class whose method is a property of its instances can be of any kind. */

@@ -1,3 +1,4 @@
+import { Logger } from '@nestjs/common';
 import { ContextIdFactory, type ExternalContextCreator, ModuleRef, type ModulesContainer } from '@nestjs/core';
 import type { Bus, Message } from '@trunkline/bus';
 import { InnerSignal, handledContracts } from '@trunkline/bus/engine';
@@ -8,6 +9,8 @@ import { misuse, toBusError } from '../errors.js';
 import { type DiscoveredHandler, type HostModule, type InstanceWrapper, isSingleton } from '../discovery/explorer.js';
 import type { ScopedGlobal, SelectedGlobals, WatchedHandler } from './global-enhancers.js';
 import { type HandlerPipeline, handlerPipeline } from './handler-pipeline.js';
+import { internalsOf } from './nest-internals.js';
+import { type RunProbe, outcomeProblem, outcomeWarning } from './outcome-check.js';
 import type { RunHandler } from '../module/test-hooks.js';
 import { withoutSecondTransform } from './transformed-payload.js';
 
@@ -27,6 +30,7 @@ export class HandlerRunner {
   readonly #retriesHttp: boolean;
   /** The labels of the new handlers whose results only a global interceptor could serialize. */
   readonly #unserialized = new Set<string>();
+  #hasCheckedOutcomes = false;
 
   constructor(
     contexts: ExternalContextCreator,
@@ -51,6 +55,7 @@ export class HandlerRunner {
     const [moduleKey, host] = this.#hostOf(handler);
     checkDeclaredEnhancers(handler, host);
     this.#globals.warnIfUnset();
+    if (!this.#hasCheckedOutcomes) void this.#checkOutcomes(handler, moduleKey);
     const scopedGlobals = unresolvedGlobals(handler, this.#globals);
     const watched = this.#watched(handler);
     // A stream's own serializer does not see the items.
@@ -70,6 +75,24 @@ export class HandlerRunner {
     const name = this.#globals.skippedSerializer();
     if (name !== undefined && this.#unserialized.size > 0) warnOfSkippedSerializer(name, [...this.#unserialized]);
     this.#unserialized.clear();
+  }
+
+  /** Warns if this version of Nest alters retries. The probes borrow the provider and the module of `handler`. */
+  async #checkOutcomes(handler: DiscoveredHandler, moduleKey: string): Promise<void> {
+    this.#hasCheckedOutcomes = true;
+    const rethrow = (reason: unknown): never => {
+      throw reason;
+    };
+    const run: RunProbe = ({ instance, method, methodName }) => {
+      const probe = { ...handler, label: methodName, methodName, functions: [method] };
+      const pipeline = handlerPipeline(this.#contexts, probe, moduleKey);
+      return this.#globals.hide(() => pipeline.singleton(instance, rethrow))(undefined, {} as Message);
+    };
+    const problem =
+      internalsOf(this.#contexts) === undefined
+        ? 'an interceptor can replace RetryLater and Reject, or let a retry overlap the previous run'
+        : await outcomeProblem(run);
+    if (problem !== undefined) new Logger('Trunkline').warn(outcomeWarning('@nestjs/core', problem));
   }
 
   #watched(handler: DiscoveredHandler): WatchedHandler {

@@ -12,7 +12,7 @@ import { KafkaRequestDeserializer } from '@nestjs/microservices/deserializers/ka
 import { KafkaRequestSerializer } from '@nestjs/microservices/serializers/kafka-request.serializer.js';
 import { type Bus, type BusHealth, HEADER, type Message, type RegisteredHandler } from '@trunkline/bus';
 import { ChannelNames, untilSlotIsFree } from '@trunkline/bus/engine';
-import { type SharedSlots } from '@trunkline/bus/internal';
+import type { SharedSlots } from '@trunkline/bus/internal';
 import type { Timer } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { types } from 'node:util';
@@ -36,7 +36,8 @@ import { warnOfSharedPatterns } from './replaces/shared-patterns.js';
 import { type ReplyTo, replyToOf } from './reply-to.js';
 import { bindRoute, prefetchSlots } from './route-binding.js';
 import { type Route, createRoute, matchingHandlers } from './routes.js';
-import { watchRpcEnhancers } from './rpc-enhancers.js';
+import { type RpcContexts, watchRpcEnhancers } from './rpc-enhancers.js';
+import { checkRpcOutcomes } from './rpc-outcome-check.js';
 import { preserveRpcOutcomes } from './rpc-outcomes.js';
 import type { TrunklineServerOptions } from './server-options.js';
 import { StartupGate } from './startup-gate.js';
@@ -84,13 +85,19 @@ export class TrunklineServer
   /** Nest's own hook only calls its callback. */
   readonly #defaultStartHook: unknown = this.onProcessingStartHook;
   #sharedPatternCheck: Timer | undefined;
+  #contexts: RpcContexts | undefined;
+  /** Handlers that the application adds itself do not run through Nest's enhancers. */
+  #hasNestHandlers = false;
 
   /** @throws {TrunklineError} `MISUSE` for an invalid option. */
   constructor(options: TrunklineServerOptions) {
     super();
     checkNeedsReplaces(options);
     preserveRpcOutcomes();
-    watchHandlerBinding(this, (contexts) => watchRpcEnhancers(contexts, options.globalEnhancers));
+    watchHandlerBinding(this, (contexts) => {
+      this.#contexts = contexts;
+      watchRpcEnhancers(contexts, options.globalEnhancers);
+    });
     const { parser, replaces, transportId = replaces ?? Transport.KAFKA } = options;
     this.#options = options;
     this.#slots = prefetchSlots(options);
@@ -127,6 +134,7 @@ export class TrunklineServer
     try {
       if (replaces !== undefined) checkContextUse(this);
       for (const text of unboundHandlerWarnings(this)) this.bus.logger.warn(text);
+      if (this.#hasNestHandlers) void checkRpcOutcomes(this.#contexts, (text) => this.bus.logger.warn(text));
       await this.startupGate.start(new Map([...this.messageHandlers].map(([name, first]) => this.#bind(name, first))));
     } catch (reason) {
       return callback(reason);
@@ -167,6 +175,7 @@ export class TrunklineServer
   }
 
   override addHandler(pattern: MsPattern | RegExp, callback: MessageHandler, isEvent = false, extras = {}): void {
+    this.#hasNestHandlers ||= arguments.length > 3; // Nest always passes `extras`.
     if (!types.isRegExp(pattern)) return super.addHandler(pattern, callback, isEvent, extras);
     // The prefix keeps the route apart from a string pattern that looks like a regular expression.
     const route = `RegExp ${String(pattern)}`;
