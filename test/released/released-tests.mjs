@@ -25,6 +25,11 @@ const TESTING_MODULE = `
 export * from '@trunkline/testing';
 export { describeEngine, describeEngineWithJobStore, describeLogBasedQueues } from './libs/testing/src/conformance/suite.js';
 `;
+/** Up to 0.5.0, `@trunkline/bus/engine` also had the names of `@trunkline/bus/internal`. Users can import neither. */
+const BUS_ENGINE_MODULE = `
+export * from '@trunkline/bus/engine';
+export * from '@trunkline/bus/internal';
+`;
 
 /** The tests of a release, in a temporary directory in which every package resolves to the working tree. */
 export class ReleasedTests {
@@ -47,6 +52,9 @@ export class ReleasedTests {
     const testing = JSON.stringify(this.#write('testing.ts', TESTING_MODULE));
     for (const file of globSync(join(root, 'test/conformance/**/*.spec.ts')))
       writeFileSync(file, readFileSync(file, 'utf8').replaceAll("'@trunkline/testing'", testing));
+    const busEngine = JSON.stringify(this.#write('bus-engine.ts', BUS_ENGINE_MODULE));
+    for (const file of globSync(join(root, '{libs/testing,test/conformance}/**/*.ts')))
+      writeFileSync(file, readFileSync(file, 'utf8').replaceAll("'@trunkline/bus/engine'", busEngine));
   }
 
   /**
