@@ -1,6 +1,6 @@
 import { posix } from 'node:path';
 import ts from 'typescript';
-import { LAYERS, TESTING } from './layer-table.js';
+import { BUS_INTERNAL_USERS, LAYERS, TESTING } from './layer-table.js';
 import { isTypeScript, packageOf, type PackageLocation, type SourceTree } from './source-tree.js';
 
 const SCOPE = '@trunkline/';
@@ -63,6 +63,8 @@ function packageViolation(location: PackageLocation, imported: string, isAvailab
 function libViolation({ kind, name, isShipped }: PackageLocation, lib: string): string | undefined {
   if (lib === TEST_KIT && kind === 'apps' && !isShipped) return undefined;
   if (kind === 'libs' && name === 'entries' && ENTRY_SUBPATHS.includes(lib)) return undefined;
+  if (lib === 'bus/internal' && isShipped && !BUS_INTERNAL_USERS.includes(`${kind}/${name}`))
+    return `may not import ${lib}`;
   if (lib === 'bus/engine' || lib === 'bus/internal') return libViolation({ kind, name, isShipped }, 'bus');
   if (lib.includes('/')) return `imports the internal path ${lib}; import @trunkline/${lib.split('/')[0]}`;
   if (LAYERS[lib] === undefined && lib !== TESTING)

@@ -52,6 +52,12 @@ describe('the checks detect a violation', () => {
       "import type { Api } from '@trunkline/protocol';",
       'may not import protocol',
     ],
+    [
+      "an engine imports the bus's internal entry",
+      'libs/engine-redis/src/a.ts',
+      "import '@trunkline/bus/engine'; import '@trunkline/bus/internal';",
+      'may not import bus/internal',
+    ],
     ['a re-export', 'libs/bus/src/a.ts', "export * from '@trunkline/protocol';", 'may not import protocol'],
     ['a dynamic import', 'libs/bus/src/a.ts', "await import('@trunkline/log');", 'may not import log'],
     [

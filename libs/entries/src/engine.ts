@@ -154,7 +154,7 @@ export {
 } from '@trunkline/bus/engine';
 export type { Clock, LogFields, Logger, Random, Timer } from '@trunkline/kernel';
 
-// Released by accident. Trunkline's own packages import these from `@trunkline/bus/engine`.
+// Released by accident. Trunkline's own packages import these from `@trunkline/bus/engine` and `/internal`.
 export {
   /** @deprecated Internal to Trunkline. */
   type AnnouncedCodec,

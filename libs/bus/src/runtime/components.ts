@@ -32,7 +32,7 @@ import { Semaphore } from '../calls/streams/semaphore.js';
 import { FlowIds } from '../pipeline/telemetry/flow-ids.js';
 import { Journal } from '../pipeline/telemetry/journal.js';
 import { type TelemetrySettings, telemetrySettings } from '../pipeline/telemetry/telemetry-options.js';
-import { KindReporter } from '../topics/kind-reporter.js';
+import { KindReporter } from '../pipeline/telemetry/kind-reporter.js';
 import { PeerKinds } from '../topics/peer-kinds.js';
 import { type Compat, createCompat } from '../compat/index.js';
 import { engineFor } from '../core/engine-roles.js';

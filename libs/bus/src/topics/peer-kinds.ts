@@ -4,7 +4,7 @@ import type { Delivery } from '../core/engine.js';
 import { waitAtMost } from '../core/waiting.js';
 import { type TelemetrySettings, idleIntervalMs } from '../pipeline/telemetry/telemetry-options.js';
 import { AnnouncementFeed, type FeedDependencies } from './announcement-feed.js';
-import { kindsChannel } from './kind-reporter.js';
+import { kindsChannel } from '../pipeline/telemetry/kind-reporter.js';
 
 /** An event without a handler relies on a count of its group's members for this long. */
 const COUNT_VALID_MS = 1_000;

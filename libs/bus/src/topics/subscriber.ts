@@ -24,7 +24,7 @@ import type { OwnGroups } from '../pipeline/send/own-groups.js';
 import { EventRouter } from './event-router.js';
 import { GroupKinds } from './group-kinds.js';
 import { HeldEvents, type HeldEventsDependencies } from './held-events.js';
-import type { KindReporter } from './kind-reporter.js';
+import type { KindReporter } from '../pipeline/telemetry/kind-reporter.js';
 
 export type SubscriberDependencies = RetryingConsumerDependencies &
   HeldEventsDependencies &

@@ -89,7 +89,7 @@ export {
   type EngineStartOptions,
 } from '../../engine.js';
 export {
-  /** @deprecated Import `SendCallback` from `@trunkline/bus/engine`. */
+  /** @deprecated Import `SendCallback` from `@trunkline/bus/internal`. */
   type SendCallback as Sent,
 } from '../../internal.js';
 
@@ -115,7 +115,7 @@ function withEarlierNames(limits: api.BusLimits): Limits {
   return Object.freeze(Object.fromEntries(entries) as Limits);
 }
 
-/** @deprecated Import `SendBatcher` from `@trunkline/bus/engine`. */
+/** @deprecated Import `SendBatcher` from `@trunkline/bus/internal`. */
 export class Outbox extends SendBatcher {
   constructor(
     readonly engine: Pick<api.BusEngine, 'publish'>,

@@ -10,7 +10,7 @@ import type { Journal } from '../../pipeline/telemetry/journal.js';
 import { reportedText } from '../../pipeline/telemetry/reported-text.js';
 import type { TelemetrySettings } from '../../pipeline/telemetry/telemetry-options.js';
 import { TelemetryWriter } from '../../pipeline/telemetry/telemetry-writer.js';
-import type { KindReporter } from '../../topics/kind-reporter.js';
+import type { KindReporter } from '../../pipeline/telemetry/kind-reporter.js';
 import { definedSettings } from './announced-contracts.js';
 import { HandlerDescriptions, announcedOutcomes } from './announced-handlers.js';
 import { encodeAnnouncement } from './announcement-encoder.js';

@@ -15,7 +15,7 @@ import type { Delays } from '../../queues/log-store/delays/delays.js';
 import { checkpointedGroupOf, deadLetterGroupOf } from '../checks/loss-monitor.js';
 import type { AnyQueue } from '../../queues/queue-backend.js';
 import { type StoreSelector, schedulesChannel } from '../../queues/store-selector.js';
-import { kindsChannel } from '../../topics/kind-reporter.js';
+import { kindsChannel } from '../../pipeline/telemetry/kind-reporter.js';
 import { redriveSpec } from '../../pipeline/redrives/records.js';
 import type { TelemetrySettings } from '../../pipeline/telemetry/telemetry-options.js';
 import type { Declarations } from './declarations.js';

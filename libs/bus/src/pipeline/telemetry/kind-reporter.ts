@@ -1,9 +1,9 @@
 import { type Timer, utf8 } from '@trunkline/kernel';
-import type { BusContext } from '../core/context.js';
-import type { ChannelSpec } from '../core/engine.js';
-import { sharedChannels } from '../core/shared-channels.js';
-import type { TelemetrySettings } from '../pipeline/telemetry/telemetry-options.js';
-import { TelemetryWriter, type WriterDependencies } from '../pipeline/telemetry/telemetry-writer.js';
+import type { BusContext } from '../../core/context.js';
+import type { ChannelSpec } from '../../core/engine.js';
+import { sharedChannels } from '../../core/shared-channels.js';
+import type { TelemetrySettings } from './telemetry-options.js';
+import { TelemetryWriter, type WriterDependencies } from './telemetry-writer.js';
 
 interface ReporterDependencies extends WriterDependencies, Pick<BusContext, 'groupService'> {
   readonly telemetry: TelemetrySettings;
