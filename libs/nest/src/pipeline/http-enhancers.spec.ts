@@ -107,6 +107,7 @@ describe.each([false, true])('a catch-all filter (public API of Nest only: %s)',
   it('is logged once when it crashes', async () => {
     await outcomesWith(filter(respond), usesPublicApi);
     expect(warnings).toEqual([
+      ...(usesPublicApi ? [expect.stringContaining('Retries may not work as documented')] : []),
       expect.stringMatching(/exception filter of Worker\.work failed.*status is not a function/),
     ]);
   });
