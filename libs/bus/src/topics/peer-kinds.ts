@@ -2,9 +2,9 @@ import type { Timer } from '@trunkline/kernel';
 import type { BusContext } from '../core/context.js';
 import type { Delivery } from '../core/engine.js';
 import { waitAtMost } from '../core/waiting.js';
-import { type TelemetrySettings, idleIntervalMs } from '../telemetry/telemetry-options.js';
+import { type TelemetrySettings, idleIntervalMs } from '../pipeline/telemetry/telemetry-options.js';
 import { AnnouncementFeed, type FeedDependencies } from './announcement-feed.js';
-import { kindsChannel } from './kind-reporter.js';
+import { kindsChannel } from '../pipeline/telemetry/kind-reporter.js';
 
 /** An event without a handler relies on a count of its group's members for this long. */
 const COUNT_VALID_MS = 1_000;
