@@ -1,8 +1,7 @@
 // Jest sets workers, reporters, the sequencer and the timeout for a whole run, not for each project. So the npm commands
 // name their project in TEST_PROJECT, and the run takes that project's values. Without it, as in an editor, `jest PATH`
 // runs each file in the project that contains it, one file at a time.
-import { otherCommandsFor } from './test/jest/other-projects.mjs';
-import { PROJECTS, hasPath } from './test/jest/projects.mjs';
+import { PROJECTS } from './test/jest/projects.mjs';
 
 const RUN_OPTIONS = new Set(['maxWorkers', 'reporters', 'testSequencer', 'testTimeout', 'workerGracefulExitTimeout']);
 
@@ -12,8 +11,8 @@ function oneProject(name) {
 }
 
 function allProjects() {
-  // `mutant` repeats the files of `unit`, with a planted bug, and `windows` repeats some under Wine.
-  const projects = Object.entries(PROJECTS).filter(([name]) => name !== 'mutant' && name !== 'windows');
+  // These three repeat the files of other projects.
+  const projects = Object.entries(PROJECTS).filter(([name]) => !['node', 'mutant', 'windows'].includes(name));
   return {
     maxWorkers: 1,
     testTimeout: Math.max(...projects.map(([, { testTimeout = 0 }]) => testTimeout)),
@@ -22,11 +21,6 @@ function allProjects() {
       ...Object.fromEntries(Object.entries(project).filter(([option]) => !RUN_OPTIONS.has(option))),
     })),
   };
-}
-
-if (hasPath) {
-  for (const command of otherCommandsFor(process.argv[2]))
-    process.stderr.write(`This path has specs that npm test does not run. Run them with: ${command}\n`);
 }
 
 export default process.env.TEST_PROJECT ? oneProject(process.env.TEST_PROJECT) : allProjects();

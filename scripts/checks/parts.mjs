@@ -13,7 +13,6 @@
 
 /** The full set is an optional input. The repository has a selection. */
 const VECTORS = process.env.TRUNKLINE_KAFKA_MESSAGES ? '"$TRUNKLINE_KAFKA_MESSAGES/vectors"' : 'test/wire/golden';
-const REST = ['**'];
 const STORES = ['redis-server', 'postgresql'];
 const KAFKA = ['java', 'mvn'];
 const CLIENTS = ['kcat', 'python3-confluent-kafka', 'javac'];
@@ -35,18 +34,18 @@ const withKafka = (command) => `npm run kafka:jars && ${command}`;
 // Three files at a time leave a machine with two cores enough for their real timeouts.
 const engines = {
   project: 'engines',
-  command: withKafka('npm run build && npm run test:engines -- --maxWorkers=3'),
+  command: withKafka('npm run test:engines -- --maxWorkers=3'),
   programs: ENGINE_PROGRAMS,
 };
 const conformance = { ...engines, programs: ['redis-server', ...KAFKA] };
-const lifecycle = { ...engines, command: 'npm run build && npm run test:engines --', programs: ['redis-server'] };
+const lifecycle = { ...engines, command: 'npm run test:engines --', programs: ['redis-server'] };
 const clusters = {
   project: 'clusters',
   command: withKafka('npm run test:clusters --'),
   programs: [...KAFKA, ...CLIENTS],
 };
 const installed = { project: 'package', command: 'npm run test:package --', programs: [...STORES, 'curl'] };
-const upgrade = { project: 'upgrade', command: 'npm run build && npm run test:upgrade --', programs: STORES };
+const upgrade = { project: 'upgrade', command: 'npm run test:upgrade --', programs: STORES };
 
 /** What `.ci/run` runs for every change. @type {Part[]} */
 export const GATE = [
@@ -74,7 +73,7 @@ export const GATE = [
     name: 'health',
     project: 'engines',
     command: `${lifecycle.command} --maxConcurrency=10`,
-    specs: ['test/integration/engines/health-{table,servers}.*'],
+    specs: ['test/integration/engines/health/**'],
     programs: STORES,
   },
   { name: 'stored-formats', ...upgrade, specs: ['test/upgrade/{api,data}/**'] },
@@ -102,17 +101,18 @@ export const NIGHTLY = [
   { name: 'conformance-rest', ...engines, specs: ['test/conformance/engines/**'] },
   { name: 'client', ...engines, specs: ['test/*/client/**'] },
   { name: 'other-clients', ...engines, specs: ['test/wire/**'] },
-  { name: 'engines-slow', ...engines, specs: ['**/*.slow.spec.*'] },
-  { name: 'engines-redis', ...engines, specs: ['**/redis-*'] },
-  { name: 'engines', ...engines, specs: REST },
-  { name: 'upgrade', ...upgrade, specs: REST },
+  { name: 'engines-slow', ...engines, specs: ['test/integration/engines/*/**/*.slow.spec.*'] },
+  { name: 'engines-redis', ...engines, specs: ['test/integration/engines/redis/**'] },
+  { name: 'engines-postgres', ...engines, specs: ['test/integration/engines/postgres/**'] },
+  { name: 'engines', ...engines, specs: ['test/integration/engines/*/**'] },
+  { name: 'upgrade', ...upgrade, specs: ['test/upgrade/**'] },
   { name: 'released', command: 'npm run test:released', programs: ['redis-server'] },
   { name: 'e2e', project: 'e2e', command: 'npm run test:e2e', programs: [...STORES, 'curl', 'weed'] },
   { name: 'console', project: 'console', command: 'npm run test:console', programs: ['chromium', 'redis-server'] },
   { name: 'site', command: 'npm run test:site', programs: ['chromium'] },
   { name: 'publish', ...installed, specs: ['test/package/publish/**'], programs: ['curl'] },
   { name: 'gateway-guide', ...installed, specs: ['test/package/gateway.*'], programs: ['curl'] },
-  { name: 'package', ...installed, specs: REST, programs: [...installed.programs, 'pgbouncer'] },
+  { name: 'package', ...installed, specs: ['test/package/**'], programs: [...installed.programs, 'pgbouncer'] },
   { name: 'fleet', command: 'npm run test:fleet -- --systems broker,redis', programs: ['redis-server'] },
   { name: 'fleet-cluster', command: 'npm run test:fleet -- --systems cluster' },
   {
@@ -137,8 +137,8 @@ export const NIGHTLY = [
     programs: ['redis-server', 'python3-fusepy', 'mkfs.xfs', 'ip', 'nft'],
   },
   { name: 'cluster-faults', ...clusters, specs: ['test/e2e/cluster/**'] },
-  { name: 'cluster-clients', ...clusters, specs: ['test/{conformance,integration}/**'] },
-  { name: 'cluster-operations', ...clusters, specs: REST },
+  { name: 'cluster-clients', ...clusters, specs: ['test/{conformance,integration}/clusters/**'] },
+  { name: 'cluster-operations', ...clusters, specs: ['test/e2e/operations/**', 'test/upgrade/clusters/**'] },
   { name: 'kafka-3.9', command: withKafka('npm run test:engines:3.9'), programs: [...KAFKA, ...CLIENTS] },
   {
     name: 'share-clients',

@@ -1,11 +1,9 @@
 // Fails if a spec file belongs to no part, so that nothing would run it.
 import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
+import { GENERATED_APP } from '../../test/jest/spec-paths.mjs';
 import { PARTS } from './parts.mjs';
 import { specFilesOf } from './spec-files.mjs';
-
-/** The part `package` copies this folder into the apps that it generates, and runs their tests. */
-const GENERATED_APP = 'test/package/app';
 
 const pathspecs = ['*.spec.*[jt]s', '*.spec.[jt]sx', `:!${GENERATED_APP}`];
 const listed = execFileSync('git', ['ls-files', '-z', '--cached', '--others', '--exclude-standard', ...pathspecs]);
@@ -15,6 +13,7 @@ const ownFilesOf = (part) => specFilesOf(part).filter((file) => part.name !== 'w
 const assigned = new Set(PARTS.flatMap(ownFilesOf));
 const unassigned = files.filter((file) => !assigned.has(file));
 
-for (const file of unassigned) console.log(`failed: ${file} belongs to no part; add it to test/jest/projects.mjs`);
+for (const file of unassigned)
+  console.log(`failed: ${file} belongs to no part; see "Where a test belongs" in test/README.md`);
 console.log(`${files.length - unassigned.length} of ${files.length} spec files belong to a part`);
 process.exitCode = unassigned.length === 0 ? 0 : 1;

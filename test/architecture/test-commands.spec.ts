@@ -1,15 +1,51 @@
-import { resolve } from 'node:path';
+import { execFileSync } from 'node:child_process';
+import { posix, relative, resolve, sep } from 'node:path';
 import { expect, it } from '@jest/globals';
-import { otherCommandsFor } from '../jest/other-projects.mjs';
+import { LONG } from '../jest/longest-first.mjs';
+import { listSpecs, projectOf, specsMatching } from '../jest/spec-paths.mjs';
+import { windows } from '../windows/project.mjs';
 
 it.each([
-  ['test/package/tarball.spec.ts', ['package']],
-  ['test/integration/engines/redis-lease', ['engines']],
-  ['test/e2e/backup', ['clusters', 'e2e']],
-  ['test/e2e/backup/under-load.spec.ts', ['clusters']],
-  ['libs/platform', []],
-])('npm test names the other commands for %s', (path, projects) => {
-  const commands = projects.map((project) => `npm run test:${project} -- ${path}`);
-  expect(otherCommandsFor(path)).toEqual(commands);
-  expect(otherCommandsFor(resolve(path))).toEqual(commands);
+  ['libs/log/src/new.spec.ts', 'unit'],
+  ['libs/log/src/new.slow.spec.ts', 'slow'],
+  ['test/integration/engines/redis/new.slow.spec.ts', 'engines'],
+  ['test/e2e/new/new.slow.spec.ts', 'e2e'],
+  ['test/e2e/cluster/new.spec.ts', 'clusters'],
+  ['test/upgrade/engines/new.spec.mjs', 'upgrade'],
+])('%s belongs to the project %s', (file, project) => {
+  expect(projectOf(file)).toBe(project);
 });
+
+it.each([
+  [resolve('test/package/tarball.spec.ts'), ['package']],
+  ['./test/upgrade', ['clusters', 'upgrade']],
+  ['test/e2e/cluster/', ['clusters']],
+  ['redis-job-store.*model', ['engines']],
+  ['test/package/app/', []],
+])('the pattern %s selects the projects %j', (pattern, projects) => {
+  expect(new Set(specsMatching([pattern]).map(projectOf))).toEqual(new Set(projects));
+});
+
+it.each([
+  [[], ['unit']],
+  [
+    ['-t', 'name', 'libs/claims'],
+    ['unit', 'slow'],
+  ],
+])('npm test with the arguments %j runs specs of %j', (args, expected) => {
+  const listed = execFileSync(process.execPath, ['scripts/test.mjs', '--listTests', '--json', ...args]);
+  const files: string[] = JSON.parse(String(listed));
+  const projects = files.map((file) => projectOf(relative('.', file).replaceAll(sep, '/')));
+  expect(new Set(projects)).toEqual(new Set(expected));
+});
+
+it('the sequencer and the selection for Windows name existing specs', () => {
+  const specs: string[] = listSpecs();
+  const globs = [...LONG, ...windows.testMatch].flatMap(expandBraces);
+  expect(globs.filter((glob) => !specs.some((file) => posix.matchesGlob(file, glob)))).toEqual([]);
+});
+
+function expandBraces(glob: string): string[] {
+  const braces = /\{(.*?)\}/.exec(glob);
+  return braces?.[1]!.split(',').flatMap((choice) => expandBraces(glob.replace(braces[0], choice))) ?? [glob];
+}

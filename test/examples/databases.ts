@@ -1,5 +1,5 @@
 // The examples of docs/reference/sql-libraries.md, and that of Sequelize in docs/postgres.md.
-// test/integration/engines/databases.spec.ts runs them on PostgreSQL.
+// test/integration/engines/postgres/databases.spec.ts runs them on PostgreSQL.
 import type { Bus, Message } from 'trunkline/bus';
 import { Subscribe, json, topic } from 'trunkline';
 import { PostgresInbox, PostgresOutbox, type Transaction, pgTransactions } from 'trunkline/postgres';

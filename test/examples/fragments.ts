@@ -25,7 +25,7 @@ export const withPage = (engine: BusEngine) =>
 export const withOnlySerializer = (engine: BusEngine) =>
   TrunklineModule.forRoot({ service: 'billing', engine, globalEnhancers: [ClassSerializerInterceptor] });
 
-/** Stands in for the class of `@nestjs/config`. test/integration/engines/migrating.spec.ts runs the sample with that. */
+/** Stands in for the class of `@nestjs/config`. test/integration/engines/migrations/migrating.spec.ts runs the sample with that. */
 abstract class ConfigService {
   abstract get<T = string>(name: string): T | undefined;
   abstract getOrThrow<T = string>(name: string): T;

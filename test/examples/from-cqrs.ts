@@ -1,4 +1,4 @@
-// The samples of docs/migrating/cqrs.md. test/integration/engines/in-memory-events.spec.ts runs them.
+// The samples of docs/migrating/cqrs.md. test/integration/engines/migrations/in-memory-events.spec.ts runs them.
 import { Injectable } from '@nestjs/common';
 import { type AggregateRoot, CommandBus, CommandHandler, EventBus } from '@nestjs/cqrs';
 import { Bus, Subscribe, json, topic } from 'trunkline';

@@ -1,4 +1,4 @@
-// The samples of docs/migrating/event-emitter.md. test/integration/engines/in-memory-events.spec.ts runs them.
+// The samples of docs/migrating/event-emitter.md. test/integration/engines/migrations/in-memory-events.spec.ts runs them.
 import { Injectable } from '@nestjs/common';
 import { EventEmitter2 } from '@nestjs/event-emitter';
 import { Type } from 'class-transformer';

@@ -1,7 +1,7 @@
-// test/integration/engines/bullmq-oracle.slow.spec.ts runs these scenarios.
+// test/integration/engines/migrations/bullmq-oracle.slow.spec.ts runs these scenarios.
 import { readFileSync } from 'node:fs';
 import { expect, it } from '@jest/globals';
-import { SCENARIOS } from './engines/bullmq-oracle/index.js';
+import { SCENARIOS } from './engines/migrations/bullmq-oracle/index.js';
 
 const page = readFileSync('docs/migrating/bullmq.md', 'utf8');
 const tables = page.slice(page.indexOf('## Adding jobs'));

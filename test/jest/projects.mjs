@@ -1,26 +1,9 @@
 import { availableParallelism } from 'node:os';
 import { windows } from '../windows/project.mjs';
 import { base } from './base.mjs';
-import { SLOW_SPECS } from './slow-specs.mjs';
+import { testMatchOf } from './spec-paths.mjs';
 
-const UNIT = [
-  '<rootDir>/libs/*/src/**/*.spec.ts',
-  '<rootDir>/apps/*/src/**/*.spec.ts',
-  '<rootDir>/test/architecture/**/*.spec.ts',
-  '<rootDir>/test/wire/*.spec.ts',
-  '<rootDir>/test/{conformance,integration}/*.spec.ts',
-  '<rootDir>/test/simulation/*.spec.ts',
-  '<rootDir>/test/examples/*.spec.ts',
-  '<rootDir>/test/{fleet,released}/*.spec.mjs',
-  '<rootDir>/test/soak/**/*.spec.ts',
-  '<rootDir>/test/e2e/cluster/{checker,job-history,journal,proxy}.spec.ts',
-  '<rootDir>/test/e2e/power-cut/journal.spec.ts',
-];
-
-/** `npm test -- PATH` also finds the slow specs. */
-export const hasPath = process.env.TEST_PROJECT === 'unit' && /^[^-]/.test(process.argv[2] ?? '');
-
-// The tests that need only Node. `npm run test:slow` runs the slow ones, and `npm test` the others.
+// The quick tests that need only Node.
 const unit = {
   ...base,
   reporters: [...base.reporters, '<rootDir>/test/conformance/proof-reporter.mjs'],
@@ -29,7 +12,7 @@ const unit = {
   maxWorkers: Math.max(4, Math.floor(availableParallelism() / 2)),
   testSequencer: '<rootDir>/test/jest/longest-first.mjs',
   testTimeout: 30_000, // Long enough for a busy machine, while a hang is still detected.
-  testMatch: hasPath ? UNIT : [...UNIT, ...SLOW_SPECS.map((pattern) => `!${pattern}`)],
+  testMatch: testMatchOf('unit'),
 };
 
 // `npm run test:engines`: real servers and real clients. Five files run at a time, because they mostly wait for their
@@ -41,13 +24,7 @@ const engines = {
   modulePaths: ['<rootDir>/test/node_modules'], // Nest's RabbitMQ transport loads its client packages by name.
   testSequencer: '<rootDir>/test/jest/longest-first.mjs',
   testTimeout: 120_000,
-  testPathIgnorePatterns: ['/three-nodes', '/cluster-nemesis'],
-  testMatch: [
-    '<rootDir>/test/{conformance,integration}/engines/*.spec.ts',
-    '<rootDir>/test/{conformance,integration}/client/*.spec.ts',
-    '<rootDir>/test/wire/clients/*.spec.ts',
-    '<rootDir>/test/wire/differential/*.spec.ts',
-  ],
+  testMatch: testMatchOf('engines'),
 };
 
 // `npm run test:clusters`: three-node clusters of Apache Kafka and Trunkline, with kills, restarts and reassignments.
@@ -56,18 +33,7 @@ const clusters = {
   ...engines,
   reporters: base.reporters,
   maxWorkers: 1,
-  testMatch: [
-    '<rootDir>/test/upgrade/growth/*.spec.mjs',
-    '<rootDir>/test/upgrade/rolling/default-minimum.spec.mjs',
-    '<rootDir>/test/e2e/operations/*.spec.ts',
-    '<rootDir>/test/{conformance,integration}/client/three-nodes*.spec.ts',
-    '<rootDir>/test/conformance/engines/cluster-nemesis*.spec.ts',
-    '<rootDir>/test/e2e/backup/under-load.spec.ts',
-    '<rootDir>/test/e2e/cluster/{cluster,clients,disk-full,recovery,services}.spec.ts',
-    '<rootDir>/test/e2e/cluster/network/*.spec.ts',
-    '<rootDir>/test/e2e/power-cut/{power-cut,mixed-faults}.spec.ts',
-  ],
-  testPathIgnorePatterns: [],
+  testMatch: testMatchOf('clusters'),
 };
 
 // `npm run test:e2e`: runs the built apps as processes, and kills and restarts them.
@@ -75,14 +41,7 @@ const e2e = {
   ...base,
   maxWorkers: 1,
   testTimeout: 120_000,
-  testMatch: ['<rootDir>/test/e2e/**/*.spec.ts'],
-  testPathIgnorePatterns: [
-    // `npm run test:clusters` and `npm test` run these four.
-    '/test/e2e/backup/under-load',
-    '/test/e2e/operations/',
-    '/test/e2e/cluster/',
-    '/test/e2e/power-cut/',
-  ],
+  testMatch: testMatchOf('e2e'),
 };
 
 // `npm run test:console`: drives the console in Chromium. All specs share one demo and one browser.
@@ -93,7 +52,7 @@ const browser = {
   globalSetup: '<rootDir>/test/console/setup.mjs',
   globalTeardown: '<rootDir>/test/console/teardown.mjs',
   testEnvironment: '<rootDir>/test/console/environment.mjs',
-  testMatch: ['<rootDir>/test/console/*.spec.ts'],
+  testMatch: testMatchOf('console'),
 };
 
 // `npm run test:package`: the packed tarball and the git URL, installed into projects outside the checkout.
@@ -104,7 +63,7 @@ const installedPackage = {
   testSequencer: '<rootDir>/test/jest/longest-first.mjs',
   testTimeout: 900_000,
   globalSetup: '<rootDir>/test/package/pack.mjs',
-  testMatch: ['<rootDir>/test/package/*.spec.ts', '<rootDir>/test/package/publish/*.spec.ts'],
+  testMatch: testMatchOf('package'),
 };
 
 // `npm run test:upgrade`: the released API, the released data formats, and released processes beside current ones.
@@ -113,19 +72,18 @@ const upgrade = {
   ...base,
   maxWorkers: 2,
   testTimeout: 180_000,
-  testMatch: ['<rootDir>/test/upgrade/**/*.spec.mjs'],
-  testPathIgnorePatterns: ['/test/upgrade/growth/', '/rolling/default-minimum'], // `npm run test:clusters` runs these.
+  testMatch: testMatchOf('upgrade'),
 };
 
 // `npm run test:types`: compiles test/examples and test/types, which takes too long for `npm test`.
-const types = { ...base, testMatch: ['<rootDir>/test/types/*.spec.ts'] };
+const types = { ...base, testMatch: testMatchOf('types') };
 
 // `npm run test:streams`: stream processors as real processes. One file runs at a time, because each starts several JVMs.
 const streams = {
   ...base,
   maxWorkers: 1,
   testTimeout: 600_000,
-  testMatch: ['<rootDir>/test/streams/*.spec.ts'],
+  testMatch: testMatchOf('streams'),
 };
 
 // For `npm run test:mutants`: runs specs against sources with one injected bug.
@@ -134,18 +92,14 @@ const mutant = {
   ...base,
   reporters: [],
   testTimeout: 30_000,
-  testMatch: [
-    '<rootDir>/libs/*/src/**/*.spec.ts',
-    '<rootDir>/test/{conformance,integration,simulation}/*.spec.ts',
-    '<rootDir>/test/integration/engines/*.spec.ts',
-    '<rootDir>/test/wire/calls*.spec.ts',
-  ],
+  testMatch: testMatchOf('unit', 'slow', 'engines'),
   transform: { [files]: ['<rootDir>/test/simulation/runner/transform.mjs', options] },
 };
 
 export const PROJECTS = {
   unit,
-  slow: { ...unit, testMatch: SLOW_SPECS },
+  slow: { ...unit, testMatch: testMatchOf('slow') },
+  node: { ...unit, testMatch: testMatchOf('unit', 'slow') },
   engines,
   clusters,
   e2e,

@@ -7,9 +7,9 @@ import { until } from '@trunkline/testing';
 import { Bus, type Topic } from 'trunkline';
 import { memory } from 'trunkline/memory';
 import { type PostgresOutboxOptions, type Sql, prismaOutbox } from 'trunkline/postgres';
-import { useAdapter } from '../integration/engines/transaction-recipes/adapter-shop.js';
-import { testAdapter } from '../integration/engines/transaction-recipes/adapter.js';
-import { useDatabase } from '../integration/engines/transaction-recipes/database.js';
+import { useAdapter } from '../integration/engines/postgres/transaction-recipes/adapter-shop.js';
+import { testAdapter } from '../integration/engines/postgres/transaction-recipes/adapter.js';
+import { useDatabase } from '../integration/engines/postgres/transaction-recipes/database.js';
 
 type Run<T> = (tx: Client) => Promise<T>;
 type Query = (args?: object) => Promise<unknown>;

@@ -10,15 +10,15 @@ export const windows = {
   testMatch: [
     'test/{windows,architecture}/*',
     'test/examples/reference',
-    'test/wire/broker-app',
+    'test/wire/broker-app.slow',
     'libs/platform/src/{disk,process,text-file}/*',
     'libs/platform/src/network/node-network',
     'libs/log/src/*/{foreign-files,log-manager,idle-restart,partition-log,recovery}',
-    'libs/broker/src/{broker,directories/failed-directory,health/health,node/cluster-data}',
+    'libs/broker/src/{broker,directories/failed-directory,health/health,node/cluster-data.slow}',
     'libs/claims/src/{claims,claimed-messages,retention,queue-cleanup}',
     'libs/console/src/nest/development-token',
     'libs/engine-embedded/src/{embedded,restart,directory-wait,memory-disk}',
     'apps/broker/src/{properties,settings,environment/kafka-variables}',
-    'apps/cli/src/{asyncapi/asyncapi,command-config/target,console/console,contexts/contexts,records/produce}',
+    'apps/cli/src/{asyncapi/asyncapi,command-config/target,console/console,contexts/contexts,records/produce.slow}',
   ].map((name) => `**/${name}.spec.ts`),
 };

@@ -1,4 +1,4 @@
-// A recipe of docs/postgres.md. test/integration/engines/transaction-recipes.slow.spec.ts runs it.
+// A recipe of docs/postgres.md. test/integration/engines/postgres/transaction-recipes.slow.spec.ts runs it.
 import { type EntityManager, EntitySchema, MikroORM, TransactionPropagation } from '@mikro-orm/postgresql';
 import { TrunklineModule, type TrunklineModuleOptions } from 'trunkline';
 import { postgresOutbox } from 'trunkline/postgres';

@@ -1,4 +1,4 @@
-// A recipe of docs/postgres.md. test/integration/engines/transaction-recipes.slow.spec.ts runs it.
+// A recipe of docs/postgres.md. test/integration/engines/postgres/transaction-recipes.slow.spec.ts runs it.
 import { ClsPluginTransactional, Propagation, TransactionHost, Transactional } from '@nestjs-cls/transactional';
 import { TransactionalAdapterTypeOrm } from '@nestjs-cls/transactional-adapter-typeorm';
 import { ClsModule } from 'nestjs-cls';

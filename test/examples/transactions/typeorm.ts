@@ -1,4 +1,4 @@
-// The TypeORM examples of docs/postgres.md. test/integration/engines/typeorm-outbox.spec.ts runs them.
+// The TypeORM examples of docs/postgres.md. test/integration/engines/postgres/typeorm-outbox.spec.ts runs them.
 import { Injectable } from '@nestjs/common';
 import { Bus, TrunklineModule, type TrunklineModuleOptions } from 'trunkline';
 import { PostgresOutbox, typeOrmOutbox } from 'trunkline/postgres';

@@ -10,7 +10,7 @@ import { schemaRegistry } from '@trunkline/schema-registry';
 import { type PostgresServer, startPostgres } from '@trunkline/testing';
 import pg from 'pg';
 import { MockRegistry } from '../../../libs/schema-registry/test/mock-registry.js';
-import { startTcpRelay } from '../engines/tcp-relay.js';
+import { startTcpRelay } from '../engines/outages/tcp-relay.js';
 import { HANDLING, SENDING, type Scene, type Situation, handler } from './scene.js';
 import { operatorOf, startServer } from './servers.js';
 

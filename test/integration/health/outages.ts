@@ -1,6 +1,6 @@
 import { type Message, combined, queue, text, topic, topicPattern } from '@trunkline/bus';
 import { Subscribe, Work } from '@trunkline/nest';
-import { startTcpRelay } from '../engines/tcp-relay.js';
+import { startTcpRelay } from '../engines/outages/tcp-relay.js';
 import { ALL_ROLES, HANDLING, SENDING, type Situation, WAIT_MS, handler, waitFor } from './scene.js';
 import { startServer } from './servers.js';
 

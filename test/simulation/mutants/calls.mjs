@@ -56,19 +56,19 @@ export const CALLS = [
   {
     name: 'a broker drops a call router without returning its queue',
     source: 'a router that stops returns its queued requests',
-    foundBy: 'test/wire/calls.spec.ts',
+    foundBy: 'test/wire/calls.slow.spec.ts',
     changes: [{ file: ROUTERS, find: 'route.router.close();', replace: '' }],
   },
   {
     name: 'a call responder stays attached after it has lost its rights',
     source: 'responders are authorized again when the ACLs change',
-    foundBy: 'test/wire/calls-security.spec.ts',
+    foundBy: 'test/wire/calls-security.slow.spec.ts',
     changes: [{ file: ROUTERS, find: 'peer.reauthorize(route);', replace: ';' }],
   },
   {
     name: 'a call link stays with a router that is cut off',
     source: 'a link notices through metadata that the leader has moved',
-    foundBy: 'test/wire/calls-cluster.spec.ts',
+    foundBy: 'test/wire/calls-cluster.slow.spec.ts',
     changes: [{ file: ROUTE, find: "if (this.state === 'up') this.#timer ??=", replace: 'if (false) this.#timer ??=' }],
   },
 ];

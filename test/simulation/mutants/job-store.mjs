@@ -85,7 +85,7 @@ export const JOB_STORE = [
       'libs/jobs/src/late-leases.ts',
       ...change,
     ]),
-    foundBy: 'libs/jobs/src/job-machine-model.spec.ts',
+    foundBy: 'libs/jobs/src/job-machine-model.slow.spec.ts',
   })),
   mutant('the job store repeats output', 'a worker repeats a call whose response was lost', [
     'libs/jobs/src/lease-writes.ts',
@@ -98,6 +98,6 @@ export const JOB_STORE = [
       'this.components.clock, graceMs,',
       'this.components.clock, 0,',
     ]),
-    foundBy: 'test/integration/disconnected-worker.spec.ts',
+    foundBy: 'test/integration/disconnected-worker.slow.spec.ts',
   },
 ];

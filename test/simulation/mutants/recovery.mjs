@@ -38,7 +38,7 @@ export const RECOVERY = [
   {
     name: 'a slow member gets no longer lease after it has lost a partition',
     source: 'a message that always blocks still finishes',
-    foundBy: 'test/integration/blocked-members.spec.ts',
+    foundBy: 'test/integration/blocked-members.slow.spec.ts',
     changes: [
       { file: 'libs/engine-kafka/src/group-session.ts', find: '2 * stallMs + this.#stalls.timeoutMs', replace: '0' },
     ],
@@ -46,13 +46,13 @@ export const RECOVERY = [
   {
     name: 'a slow member discards its late results',
     source: 'a late success counts if nobody else has had the partition',
-    foundBy: 'test/integration/blocked-members.spec.ts',
+    foundBy: 'test/integration/blocked-members.slow.spec.ts',
     changes: [{ file: 'libs/engine-kafka/src/membership.ts', find: 'canRetain && wasGranted', replace: 'false' }],
   },
   {
     name: 'a slow member resumes a partition that another has had',
     source: 'a late success counts only if nobody else has had the partition',
-    foundBy: 'test/integration/late-completion.spec.ts',
+    foundBy: 'test/integration/late-completion.slow.spec.ts',
     changes: [
       {
         file: 'libs/bus/src/engine-kit/crashes/crash-tracker.ts',
@@ -82,7 +82,7 @@ export const RECOVERY = [
   {
     name: 'a slow member has a limit in the process of its broker',
     source: 'a breakpoint is safe with an embedded broker',
-    foundBy: 'test/integration/blocked-members.spec.ts',
+    foundBy: 'test/integration/blocked-members.slow.spec.ts',
     changes: [
       {
         file: 'libs/broker/src/handlers/groups/30070-group-heartbeat.ts',

@@ -1,7 +1,7 @@
 // Bugs in the Lua router of calls on Redis. They need redis-server. See ./index.d.mts for the format.
 
-const MODEL = 'test/integration/engines/redis-call-router-model.spec.ts';
-const LINKS = 'test/integration/engines/redis-call-links.spec.ts';
+const MODEL = 'test/integration/engines/redis/calls/redis-call-router-model.spec.ts';
+const LINKS = 'test/integration/engines/redis/calls/redis-call-links.spec.ts';
 
 const mutants = (foundBy, source, rows) =>
   rows.map(([name, module, find, replace]) => ({

@@ -1,8 +1,8 @@
 // Bugs in the Lua of the job store on Redis. They need redis-server. See ./index.d.mts for the format.
 
-const MODEL = 'test/integration/engines/redis-job-store-model.spec.ts';
-const DENSE_MODEL = 'test/integration/engines/redis-job-store-dense-model.spec.ts';
-const PRESENCE = 'test/integration/engines/redis-job-store-presence.spec.ts';
+const MODEL = 'test/integration/engines/redis/job-store/redis-job-store-model.spec.ts';
+const DENSE_MODEL = 'test/integration/engines/redis/job-store/redis-job-store-dense-model.spec.ts';
+const PRESENCE = 'test/integration/engines/redis/job-store/redis-job-store-presence.spec.ts';
 
 const mutants = (foundBy, source, rows) =>
   rows.map(([name, module, find, replace]) => ({

@@ -32,7 +32,7 @@ export const STORAGE = [
   {
     name: 'acknowledges metadata of a quorum before fdatasync',
     source: 'only synced data counts towards a commit',
-    foundBy: 'libs/metadata/src/quorum/disk-raft-storage.model.spec.ts',
+    foundBy: 'libs/metadata/src/quorum/disk-raft-storage.model.slow.spec.ts',
     changes: [
       {
         file: 'libs/metadata/src/quorum/disk-raft-storage.ts',

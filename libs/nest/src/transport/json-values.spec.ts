@@ -1,4 +1,4 @@
-// test/integration/engines/nest-transports.spec.ts compares the values with those of Nest's own transports.
+// test/integration/engines/migrations/nest-transports.spec.ts compares the values with those of Nest's own transports.
 import 'reflect-metadata';
 import { afterEach, expect, it } from '@jest/globals';
 import type { MessageHandler } from '@nestjs/microservices';

@@ -1,0 +1,116 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterAll, afterEach, beforeAll, expect, it, jest } from '@jest/globals';
+import { Bus, call, json, queue, topic } from '@trunkline/bus';
+import { Admin, KafkaClient } from '@trunkline/client';
+import { type KafkaOptions, kafka } from '@trunkline/engine-kafka';
+import { TrunklineServer } from '@trunkline/nest/transport';
+import { nodeClock, nodeRandom } from '@trunkline/platform';
+import { JoinGroup } from '@trunkline/protocol';
+import {
+  type ApacheKafka,
+  apacheKafkaVersion,
+  describeUnless,
+  startApacheKafka,
+  until,
+  whyLeftOut,
+} from '@trunkline/testing';
+import { freePortPair } from '../../../conformance/client/brokers.js';
+
+const joinsIn = (requests: readonly (readonly unknown[])[]) =>
+  requests
+    .filter(([, api]) => api === JoinGroup)
+    .map(([, , body]) => body as { groupId: string; sessionTimeoutMs: number });
+
+describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'Apache Kafka alone', () => {
+  let server: ApacheKafka;
+  const buses: Bus[] = [];
+  beforeAll(async () => {
+    const properties = { 'group.max.session.timeout.ms': '40000', 'log.initial.task.delay.ms': '3600000' };
+    server = await startApacheKafka({ port: await freePortPair(), properties });
+  }, 180_000);
+  afterEach(() => Promise.all(buses.splice(0).map((bus) => bus.close())));
+  afterAll(() => server.close());
+
+  async function start(options: Partial<KafkaOptions> = {}) {
+    const engine = kafka({ brokers: [server.bootstrap], ...options });
+    const bus = new Bus({ service: 'shop', engine, clock: nodeClock, random: nodeRandom });
+    buses.push(bus);
+    await bus.start();
+    return bus;
+  }
+
+  it.each([
+    [{}, { orders: [45_000, 33_750], mail: [45_000, 33_750], brief: [15_000], quote: [10_000] }],
+    [{ graceMs: 8_000 }, { orders: [8_000], mail: [8_000], brief: [8_000], quote: [8_000] }],
+  ])('joins with the longest session that the handler and the broker allow: %j', async (options, expected) => {
+    const bus = await start(options);
+    const request = jest.spyOn(bus.native(KafkaClient).cluster, 'request');
+    const handlers = [
+      bus.subscribe(topic('orders', json()), () => {}),
+      bus.work(queue('mail', json()), () => {}),
+      bus.work(queue('brief', json(), { leaseMs: 15_000 }), () => {}),
+      bus.respond(call('quote', { request: json(), reply: json() }), () => 1),
+    ];
+    await Promise.all(handlers.map((handler) => handler.ready()));
+    const joins = joinsIn(request.mock.calls);
+    const sessionsOf = (name: string) =>
+      joins.filter(({ groupId }) => new RegExp(`^${name}\\.\\w+$`).test(groupId)).map((join) => join.sessionTimeoutMs);
+    const sessions = Object.keys(expected).map((name) => [name, [...new Set(sessionsOf(name))]]);
+    expect(Object.fromEntries(sessions)).toEqual(expected);
+  });
+
+  it("keeps a responder's session for the request patterns of the transport", async () => {
+    const transport = new TrunklineServer({ service: 'shop', engine: kafka({ brokers: [server.bootstrap] }) });
+    buses.push(transport.bus);
+    await transport.bus.start();
+    const request = jest.spyOn(transport.bus.native(KafkaClient).cluster, 'request');
+    transport.addHandler('price', async () => 1);
+    transport.addHandler('sold', async () => {}, true);
+    await transport.listen((error) => expect(error).toBeUndefined());
+    const joinOf = (group: string) =>
+      until(`${group} joins`, () => joinsIn(request.mock.calls).find(({ groupId }) => groupId === group));
+    expect(await joinOf('sold.shop')).toMatchObject({ sessionTimeoutMs: 45_000 });
+    expect(await joinOf('price.shop')).toMatchObject({ sessionTimeoutMs: 10_000 });
+    await transport.close();
+  });
+
+  it('reports what it cannot honour, and does not retry a missing feature', async () => {
+    const bus = await start();
+    const Payouts = queue('payouts', json(), { tracked: true, priorities: 3 });
+    let effects = 0;
+    await bus.work(Payouts, (_, message) => message.saveCheckpoint(++effects)).ready();
+    const { id } = await bus.enqueue(Payouts, 1);
+    await expect(bus.job(Payouts, id).result()).rejects.toThrow(/saveCheckpoint.*combined/);
+    const notices = [/priorities between.*combined/, /same key.*combined/].map((text) => expect.stringMatching(text));
+    expect({ effects, notices: bus.health().notices }).toEqual({ effects: 1, notices });
+  });
+
+  it("warns of a job that has used half of its topic's own retention", async () => {
+    const [Old, Recent] = [queue('old', json()), queue('recent', json())];
+    const sender = await start();
+    await Promise.all([sender.enqueue(Old, 1), sender.enqueue(Recent, 1)]);
+    const bus = await start();
+    await Promise.all([bus.enqueue(Old, 2), bus.enqueue(Recent, 2)]);
+    const admin = new Admin(bus.native(KafkaClient).cluster);
+    (await admin.configs.alter([{ type: 'topic', name: 'old', set: { 'retention.ms': '8000' } }])).check();
+    const notices = await until('health has a notice', () => bus.health().notices, 30_000);
+    expect(notices).toEqual([expect.stringMatching(/^queue old: a waiting job has used \d+% of the retention/)]);
+  });
+
+  // It comes last, because it leaves the server down.
+  it('gives each send its whole deliveryTimeoutMs in an outage, also on a topic that is new to the process', async () => {
+    const bus = await start({ deliveryTimeoutMs: 5_000, requestTimeoutMs: 3_000 });
+    const [Used, New] = [topic('used', json()), topic('new', json())];
+    await bus.publish(Used, 0, { key: 'k' });
+    await server.kill();
+    const sends = [Used, New].flatMap((contract) =>
+      [0, 1_000, 2_000, 3_000].map(async (afterMs) => {
+        await sleep(afterMs);
+        const sinceMs = performance.now();
+        await expect(bus.publish(contract, 1, { key: 'k' })).rejects.toMatchObject({ code: 'ENGINE_UNAVAILABLE' });
+        return { name: contract.name, afterMs, waitedMs: performance.now() - sinceMs };
+      }),
+    );
+    expect((await Promise.all(sends)).filter(({ waitedMs }) => waitedMs < 4_990)).toEqual([]);
+  });
+});

@@ -1,0 +1,7 @@
+import { apacheKafkaVersion, describeUnless, startApacheKafka, whyLeftOut } from '@trunkline/testing';
+import { freePortPair } from '../../../conformance/client/brokers.js';
+import { testKafkaLosses } from '../outages/kafka-losses.js';
+
+describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'losses on Apache Kafka', () =>
+  testKafkaLosses(async () => await startApacheKafka({ port: await freePortPair() })),
+);

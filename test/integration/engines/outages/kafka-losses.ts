@@ -1,0 +1,84 @@
+import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import type { Admin } from '@trunkline/client';
+import { KafkaClient, type KafkaEngine, kafka } from '@trunkline/engine-kafka';
+import { until } from '@trunkline/testing';
+import type { RunningBroker } from '../../../conformance/client/brokers.js';
+import { LossFixture, WAIT_MS, testExpiredLetters, testMissedEvents } from '../losses.js';
+
+/** The tests that Trunkline's broker and Apache Kafka must both pass. */
+export function testKafkaLosses(start: () => Promise<RunningBroker>): void {
+  let broker: RunningBroker;
+  beforeAll(async () => void (broker = await start()));
+  afterAll(() => broker.close());
+  const fixture = kafkaLossFixture(() => kafka({ brokers: [broker.bootstrap] }));
+  testMissedEvents(fixture);
+  testExpiredLetters(fixture);
+
+  it.each([
+    ['latest', 3, [4]],
+    ['earliest', 2, [3, 4]],
+  ] as const)('reports what a group skips from %s after losing its position', async (from, count, seen) => {
+    await fixture.handle([0], { from });
+    await fixture.publish(1, 2, 3);
+    await fixture.server.deleteBefore(fixture.orders.name, 3);
+    (await adminOf(fixture).groups.delete([fixture.group])).check();
+    expect((await fixture.handle([4], { from })).seen).toEqual(seen);
+    await fixture.handle([5], { from, group: 'new' });
+    expect(fixture.reports).toEqual([`missed up to ${count} messages`]);
+  });
+
+  it('reports what a group skips because its position is past the end of the log', async () => {
+    await fixture.handle([0], { from: 'latest' });
+    await fixture.publish(1, 2, 3);
+    await fixture.server.seek(fixture.orders.name, fixture.group, 100);
+    const { handler } = await fixture.start({ from: 'latest' });
+    await until('the report', () => fixture.reports.length > 0, WAIT_MS);
+    expect(handler.health().missed).toBeGreaterThanOrEqual(3);
+    expect(fixture.logger.messages('warn')).toContainEqual(expect.stringMatching(/100 .* past the end.* offset 4/));
+  });
+
+  it('does not count transaction markers as expired dead letters', async () => {
+    const options = { transactional: true };
+    await fixture.publish(-1, -2, -3, -4);
+    await fixture.handle([0], options);
+    const box = fixture.operator.deadLetters(fixture.group);
+    const offsets = new Set<number>();
+    await until(
+      'four letters',
+      async () => {
+        for await (const { offset } of box.list()) offsets.add(offset);
+        return offsets.size === 4;
+      },
+      WAIT_MS,
+    );
+    await box.discard(0);
+    await fixture.server.deleteBefore(box.channel, Math.max(...offsets) + 2);
+    await (await fixture.start(options)).checked();
+    expect(fixture.reports).toEqual(['3 dead letters expired']);
+  });
+}
+
+export function adminOf({ operator }: LossFixture): Admin {
+  return operator.native(KafkaClient).admin();
+}
+
+export function kafkaLossFixture(engine: () => KafkaEngine): LossFixture {
+  const fixture: LossFixture = new LossFixture({
+    engine,
+    async deleteBefore(topic, before) {
+      (await adminOf(fixture).topics.deleteRecords([{ topic, partition: 0, before }])).check();
+    },
+    async seek(topic, group, offset) {
+      (await adminOf(fixture).groups.alterOffsets(group, [{ topic, partition: 0, offset }])).check();
+    },
+    async retentionOf(name) {
+      const [configs] = (await adminOf(fixture).configs.describe([{ type: 'topic', name }])).values();
+      return Number(configs!.get('retention.ms')!.value);
+    },
+    async setRetention(name, retentionMs) {
+      const set = { 'retention.ms': String(retentionMs) };
+      (await adminOf(fixture).configs.alter([{ type: 'topic', name, set }])).check();
+    },
+  });
+  return fixture;
+}

@@ -1,0 +1,101 @@
+import 'reflect-metadata';
+import { expect, it } from '@jest/globals';
+import { Test } from '@nestjs/testing';
+import { describeUnless, until, whyLeftOut } from '@trunkline/testing';
+import { Bus, nodeClock, nodeRandom } from 'trunkline/bus';
+import { memory } from 'trunkline/memory';
+import { type PostgresOutboxOptions, type Sql, typeOrmOutbox } from 'trunkline/postgres';
+import type { EntityManager } from 'typeorm';
+import { Order, OrderPlaced, connect } from '../../../examples/databases.js';
+import { Orders, modulesOf } from '../../../examples/transactions/typeorm.js';
+import { useAdapter } from './transaction-recipes/adapter-shop.js';
+import { testAdapter } from './transaction-recipes/adapter.js';
+import { useDatabase } from './transaction-recipes/database.js';
+
+type Run<T> = (manager: EntityManager) => Promise<T>;
+
+describeUnless(whyLeftOut('postgresql'), 'typeOrmOutbox', () => {
+  const database = useDatabase({ tablePrefix: 'trunkline_' }, { isPooled: false });
+  const shop = useAdapter(database, async (url) => {
+    const db = await connect(url);
+    return {
+      db,
+      outbox: (options?: Partial<PostgresOutboxOptions>) => typeOrmOutbox(db, options),
+      transaction: <T>(run: Run<T>) => db.transaction(run),
+      serializable: <T>(run: Run<T>) => db.transaction('SERIALIZABLE', run),
+      savepoint: <T>(manager: EntityManager, run: Run<T>) => manager.transaction(run),
+      query: (manager: EntityManager, text: string) => manager.query(text),
+      ofInbox: (sql: Sql) => sql as EntityManager,
+      method: () => Reflect.get(db.manager, 'transaction'),
+      close: () => db.destroy(),
+    };
+  });
+  const { note, delivered } = shop;
+  testAdapter<EntityManager>(shop, database);
+
+  it('follows the transactions of a repository, and the callbacks of a query runner', async () => {
+    const { db } = shop.library;
+    const runner = db.createQueryRunner();
+    for (const manager of [db.getRepository(Order).manager, db.createEntityManager(), runner.manager]) {
+      await manager.transaction(() => note('undone').then(() => Promise.reject(new Error()))).catch(() => {});
+      await manager.transaction(() => note('kept'));
+    }
+    await runner.release();
+    expect(await delivered()).toEqual(['kept', 'kept', 'kept']);
+  });
+
+  it('does not join the transaction of another data source', async () => {
+    const other = await connect(database.url());
+    const otherBus = new Bus({
+      service: 'other',
+      engine: memory(),
+      clock: nodeClock,
+      random: nodeRandom,
+      outbox: typeOrmOutbox(other),
+    });
+    await other.transaction(() => note('direct').then(() => Promise.reject(new Error()))).catch(() => {});
+    await otherBus.close();
+    await other.destroy();
+    expect(await delivered()).toEqual(['direct']);
+  });
+
+  it("also joins the transaction that the application's current returns", async () => {
+    const runner = shop.library.db.createQueryRunner();
+    await shop.bus.close();
+    shop.newEngine();
+    let open: EntityManager | undefined;
+    await shop.startBus(shop.library.outbox({ current: () => open }));
+    await runner.startTransaction();
+    open = runner.manager;
+    const sending = note('undone');
+    open = undefined;
+    await sending;
+    await runner.rollbackTransaction();
+    await runner.release();
+    expect(await delivered()).toEqual([]);
+  });
+
+  it('rejects what is not a data source', () => {
+    expect(() => typeOrmOutbox(undefined as never)).toThrow('typeOrmOutbox: the first argument must be a DataSource');
+    expect(() => typeOrmOutbox(shop.library.db.manager as never)).toThrow('without the method createEntityManager');
+  });
+
+  it.each(['place', 'placeWithRunner'] as const)('runs the example %s of docs/postgres.md', async (method) => {
+    await shop.bus.close();
+    const imports = modulesOf(shop.library.db, memory());
+    const app = await Test.createTestingModule({ imports, providers: [Orders] }).compile();
+    const placed: string[] = [];
+    app.get(Bus).subscribe(OrderPlaced, ({ id }) => void placed.push(id));
+    const place = (id: string) => app.get(Orders)[method]({ id, customer: 'ada', product: 'anvil' });
+    try {
+      await app.init();
+      await place('1');
+      await expect(place('1')).rejects.toThrow('duplicate key');
+      await place('last');
+      await until('the last order is handled', () => placed.includes('last'));
+    } finally {
+      await app.close();
+    }
+    expect(placed).toEqual(['1', 'last']);
+  });
+});

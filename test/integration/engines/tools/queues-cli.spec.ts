@@ -1,0 +1,140 @@
+import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
+import { Bus, Reject, RetryLater, json, queue, topic } from '@trunkline/bus';
+import { EmbeddedBroker } from '@trunkline/engine-embedded';
+import { kafka } from '@trunkline/engine-kafka';
+import { redis } from '@trunkline/engine-redis';
+import { nodeClock, nodeRandom } from '@trunkline/platform';
+import { describeUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
+import { TestCli } from '../../../../apps/cli/src/in-process.js';
+
+describe.each([true, false])('the queue commands on the broker with jobStore: %s', (jobStore) => {
+  queueCommands(jobStore, async () => {
+    const broker = await EmbeddedBroker.start({ memory: true, listeners: 'PLAINTEXT://127.0.0.1:0' });
+    return { url: broker.bootstrap, close: () => broker.close() };
+  });
+});
+
+for (const jobStore of [true, false])
+  describeUnless(whyLeftOut('redis-server'), `the queue commands on Redis with jobStore: ${jobStore}`, () =>
+    redisCommands(jobStore),
+  );
+
+function redisCommands(jobStore: boolean) {
+  const { cli, start } = queueCommands(jobStore, startRedis);
+
+  it('purges a queue that has never had a worker, and leaves the sharing to its first', async () => {
+    const Fresh = queue('fresh', json<string>(), { sharing: 'partitions', partitions: 1 });
+    const bus = await start();
+    await bus.enqueue(Fresh, 'old');
+    expect(await cli.json('queues', 'purge', 'fresh', '--yes')).toEqual([{ queue: 'fresh', discarded: 1 }]);
+    await bus.enqueue(Fresh, 'new');
+    expect(await new Promise((resolve) => bus.work(Fresh, resolve))).toBe('new');
+  });
+
+  it('lists, shows, retries, runs, cancels and purges tracked jobs', async () => {
+    const Reports = queue('reports', json<string>(), { tracked: true, result: json<string>(), partitions: 1 });
+    const bus = await start();
+    let isBroken = true;
+    bus.work(Reports, (input) => (isBroken ? Promise.reject(new Reject('no paper')) : input));
+    await bus.enqueue(Reports, 'A', { id: 'a' });
+    await Promise.all(['b', 'c', 'd'].map((id) => bus.enqueue(Reports, id, { id, delayMs: 3_600_000 })));
+    await expect(bus.job(Reports, 'a').result()).rejects.toThrow('paper');
+    isBroken = false;
+    const delayed = await cli.json('jobs', 'list', 'reports', '--state', 'delayed', '--after', 'b');
+    expect(delayed).toMatchObject([[{ id: 'c' }, { id: 'd' }]]);
+    expect(await cli.output('jobs', 'show', 'reports', 'a')).toContain('REJECTED: no paper');
+    await cli.output('jobs', 'retry', 'reports', 'a');
+    await cli.output('jobs', 'run-now', 'reports', 'b');
+    expect(await Promise.all(['a', 'b'].map((id) => bus.job(Reports, id).result()))).toEqual(['A', 'b']);
+    await cli.output('jobs', 'cancel', 'reports', 'c', '--yes');
+    expect(await cli.json('queues', 'purge', 'reports', '--yes')).toEqual([{ queue: 'reports', cancelled: 1 }]);
+    expect(await bus.jobs(Reports).counts()).toMatchObject({ completed: 2, cancelled: 2, delayed: 0 });
+  });
+}
+
+function queueCommands(jobStore: boolean, startServer: () => Promise<{ url: string; close(): Promise<void> }>) {
+  let server: Awaited<ReturnType<typeof startServer>>;
+  const buses: Bus[] = [];
+  const cli = new TestCli(() => server.url);
+  const listed = async (name: string) =>
+    ((await cli.json('queues', 'list'))[0] as { queue: string }[]).find((each) => each.queue === name);
+
+  async function start(): Promise<Bus> {
+    const engine = server.url.startsWith('redis')
+      ? redis({ url: server.url, jobStore })
+      : kafka({ brokers: [server.url], jobStore });
+    const bus = new Bus({ service: 'app', engine, clock: nodeClock, random: nodeRandom });
+    buses.push(bus);
+    await bus.start();
+    return bus;
+  }
+
+  beforeAll(async () => void (server = await startServer()));
+  afterEach(async () => void (await Promise.all(buses.splice(0).map((bus) => bus.close()))));
+  afterAll(() => server?.close());
+
+  it('purges a leasing queue while a job runs, whose key stays closed', async () => {
+    const Mail = queue('mail', json<string>(), { partitions: 1, priorities: true });
+    const bus = await start();
+    const seen: string[] = [];
+    let finish = () => {};
+    const worker = bus.work(Mail, async (job, { signal }) => {
+      seen.push(job);
+      if (job === 'retrying') throw new RetryLater(3_600_000);
+      if (job !== 'running') return;
+      await new Promise<void>((resolve) => (finish = resolve));
+      seen.push(signal.aborted ? 'aborted' : 'finished');
+    });
+    await bus.enqueue(Mail, 'retrying', { key: 'b' });
+    await bus.enqueue(Mail, 'running', { key: 'a' });
+    await until('both have started', () => seen.length === 2);
+    worker.pause();
+    await Promise.all(Array.from({ length: 300 }, (_, n) => bus.enqueue(Mail, 'old', { key: 'abc'[n % 3]! })));
+    await Promise.all([bus.enqueue(Mail, 'old'), bus.enqueue(Mail, 'old', { priority: 'high' })]);
+    const [{ discarded }] = (await cli.json('queues', 'purge', 'mail', '--yes')) as [{ discarded: number }];
+    // A share group cannot tell which jobs are running.
+    expect(discarded).toBe(jobStore || server.url.startsWith('redis') ? 303 : 304);
+    await Promise.all(['a', 'b'].map((key) => bus.enqueue(Mail, `new ${key}`, { key })));
+    worker.resume();
+    await until('the key of the purged retry is open', () => seen.includes('new b'));
+    finish();
+    await until('the key of the running job is open', () => seen.includes('new a'));
+    expect(seen.slice(2)).toEqual(['new b', 'finished', 'new a']);
+    expect(bus.health().status).toBe('up');
+    await worker.close(1_000);
+    expect(await listed('mail')).toMatchObject({ open: 0, sharing: 'leases' });
+  });
+
+  it('purges and migrates a queue with partitions once its workers are stopped', async () => {
+    const Owned = queue('owned', json<string>(), { sharing: 'partitions', partitions: 2 });
+    const bus = await start();
+    const owner = bus.work(Owned, () => {});
+    await owner.ready();
+    for (const command of ['purge', 'migrate'])
+      expect(await cli.run(['queues', command, 'owned', '--yes'])).toMatchObject({
+        code: 1,
+        stderr: expect.stringMatching(/stop (them|its)/),
+      });
+    await owner.close(1_000);
+    await Promise.all(['a', 'b', 'c'].map((key) => bus.enqueue(Owned, 'old', { key })));
+    expect(await cli.json('queues', 'purge', 'owned', '--yes')).toEqual([{ queue: 'owned', discarded: 3 }]);
+    await bus.enqueue(Owned, 'new', { key: 'a' });
+    expect(await cli.json('queues', 'migrate', 'owned')).toMatchObject([{ outcome: 'migrated' }]);
+    expect(await listed('owned')).toMatchObject({ open: 1, sharing: 'leases' });
+    const seen: string[] = [];
+    const worker = (await start()).work(queue('owned', json<string>()), (job) => void seen.push(job));
+    await until('the new job has run', () => seen.includes('new'));
+    await worker.close(1_000);
+    expect(seen).toEqual(['new']);
+    expect(await cli.json('queues', 'migrate', 'owned', '--to', 'partitions')).toMatchObject([{ outcome: 'migrated' }]);
+    expect(await listed('owned')).toMatchObject({ open: 0, sharing: 'partitions' });
+  });
+
+  it('does not purge a topic', async () => {
+    await (await start()).publish(topic('orders', json()), 1);
+    const result = await cli.run(['queues', 'purge', 'orders', '--yes']);
+    expect(result).toMatchObject({ code: 1, stderr: expect.stringContaining('orders is not a queue') });
+  });
+
+  return { cli, start };
+}
