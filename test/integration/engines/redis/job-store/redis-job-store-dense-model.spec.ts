@@ -86,8 +86,9 @@ async function compareRun(seed: number, claimsWithSettling = false) {
     const settlement = { ...held, ...oneOf(OUTCOMES) };
     const settling = worker.settle([settlement]);
     machine.settle(settlement, now());
-    if (claimsWithSettling) machine.advance(now());
-    await (claimsWithSettling ? claim(undefined, settling) : settling);
+    // A background poll may advance Redis at any time, so both advance now. Any request, such as `stats`, advances Redis.
+    machine.advance(now());
+    await (claimsWithSettling ? claim(undefined, settling) : settling.then(() => queue.stats()));
   }
 
   async function renew() {
