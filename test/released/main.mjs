@@ -8,12 +8,17 @@ import { ReleasedTests } from './released-tests.mjs';
 const RELEASES = [THIRD_RELEASE, FOURTH_RELEASE, FIFTH_RELEASE, SIXTH_RELEASE];
 const ENGINE_SPECS = {
   memory: ['conformance/memory.spec.ts'],
-  embedded: ['conformance/embedded.spec.ts'],
+  embedded: ['conformance/embedded{,.slow}.spec.ts'], // It has the suffix after 0.5.0.
   broker: ['conformance/engines/kafka-trunkline.spec.ts', 'conformance/engines/job-store-bus.slow.spec.ts'],
   redis: ['conformance/engines/redis.spec.ts', 'conformance/engines/redis-job-store.spec.ts'],
   kafka: ['conformance/engines/kafka-apache.spec.ts'],
 };
-const DEFAULT_SUITES = ['examples', 'memory', 'broker', 'redis'];
+
+/** @type {(release: string) => string[]} */
+const defaultSuitesOf = (release) => [
+  'examples',
+  ...(release === RELEASES.at(-1) ? Object.keys(ENGINE_SPECS) : ['memory']),
+];
 
 /** @returns {{ releases: string[], suites: string[], namePattern: string | undefined }} */
 function readArguments() {
@@ -32,7 +37,7 @@ function readArguments() {
   ];
   const missing = releases.map((release) => whyUnavailable(release)).find(Boolean);
   if (missing !== undefined) throw new Error(missing);
-  return { releases, suites: suites.length > 0 ? suites : DEFAULT_SUITES, namePattern: values.name };
+  return { releases, suites, namePattern: values.name };
 }
 
 /** @type {(flag: string, list: string | undefined, known: string[]) => string[]} */
@@ -74,7 +79,7 @@ function main() {
   for (const release of releases) {
     const tests = new ReleasedTests(release);
     try {
-      for (const suite of suites) {
+      for (const suite of suites.length > 0 ? suites : defaultSuitesOf(release)) {
         const outcomes =
           suite === 'examples'
             ? [...tests.run(['examples/*.spec.ts'], namePattern), ...tests.compileExamples()]
