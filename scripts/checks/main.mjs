@@ -3,7 +3,8 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { GATE, NIGHTLY, PARTS } from './parts.mjs';
+import { acquireLock } from './lock.mjs';
+import { GATE, NIGHTLY, PARTS, RELEASE } from './parts.mjs';
 import { extendPath, install } from './programs.mjs';
 import { outcomeOf, summarize } from './results.mjs';
 import { runPart } from './run-part.mjs';
@@ -12,7 +13,7 @@ import { runPart } from './run-part.mjs';
 /** @import { Result } from './results.mjs' */
 
 const FOLDER = '.checks';
-const SETS = new Map(Object.entries({ gate: GATE, nightly: NIGHTLY, all: PARTS }));
+const SETS = new Map(Object.entries({ gate: GATE, release: RELEASE, nightly: NIGHTLY, all: PARTS }));
 const namesOf = (parts) => parts.map(({ name }) => name);
 const USAGE = `Usage: npm run parts -- [OPTION...] NAME...
 
@@ -23,8 +24,9 @@ const USAGE = `Usage: npm run parts -- [OPTION...] NAME...
 NAME is a part, or one of these sets:
 
 gate: ${namesOf(GATE).join(', ')}
+release: the gate, and ${namesOf(RELEASE.filter((part) => !GATE.includes(part))).join(', ')}
 nightly: ${namesOf(NIGHTLY).join(', ')}
-all: both`;
+all: gate and nightly`;
 
 const options = optionsOrExit();
 if (options.list) console.log(JSON.stringify(options.parts, undefined, 2));
@@ -51,6 +53,10 @@ function optionsOrExit() {
 
 /** @type {(options: ReturnType<typeof optionsOrExit>) => Promise<void>} */
 async function runAll({ parts, install: shouldInstall, resume }) {
+  await acquireLock().catch((error) => {
+    console.error(`could not take the lock: ${error.message}`);
+    process.exit(2);
+  });
   extendPath();
   if (shouldInstall) install(parts.flatMap(({ programs = [] }) => programs));
   mkdirSync(FOLDER, { recursive: true });
@@ -86,5 +92,6 @@ async function runAndSave(part, interrupted) {
   const result = { name, commit, seconds: Math.round((performance.now() - startedMs) / 1_000), ...outcome };
   writeFileSync(`${path}.tmp`, JSON.stringify(result));
   renameSync(`${path}.tmp`, `${path}.json`);
+  console.log(`=== ${name} ${result.failed === 0 ? 'passed' : 'failed'} in ${result.seconds} s`);
   return result;
 }

@@ -85,17 +85,32 @@ export const GATE = [
   },
 ].map((part) => ({ timeoutMinutes: 15, ...part }));
 
+/** What a release needs besides the gate. Together they must take under 100 minutes on two cores. @type {Part[]} */
+const BEFORE_RELEASE = [
+  { name: 'format', command: 'npm run format' },
+  { name: 'example-types', project: 'types', command: 'npm run test:types' },
+  { name: 'slow', project: 'slow', command: 'npm run test:slow' },
+  { name: 'upgrade', ...upgrade, specs: ['test/upgrade/**'] },
+  { name: 'released', command: withKafka('npm run test:released'), programs: ['redis-server', ...KAFKA] },
+  { name: 'e2e', project: 'e2e', command: 'npm run test:e2e', programs: [...STORES, 'curl', 'weed'] },
+  { name: 'console', project: 'console', command: 'npm run test:console', programs: ['chromium', 'redis-server'] },
+  { name: 'site', command: 'npm run test:site', programs: ['chromium'] },
+  { name: 'publish', ...installed, specs: ['test/package/publish/**'], programs: ['curl'] },
+  { name: 'gateway-guide', ...installed, specs: ['test/package/gateway.*'], programs: ['curl'] },
+  { name: 'package', ...installed, specs: ['test/package/**'], programs: [...installed.programs, 'pgbouncer'] },
+];
+
+export const RELEASE = [...GATE, ...BEFORE_RELEASE];
+
 /** @type {Part[]} */
 export const NIGHTLY = [
-  { name: 'format', command: 'npm run format' },
+  ...BEFORE_RELEASE,
   { name: 'workflows', command: 'actionlint', programs: ['actionlint', 'shellcheck'] },
-  { name: 'example-types', project: 'types', command: 'npm run test:types' },
   {
     name: 'wire-vectors',
     command: `npm run build && npm run wire:vectors -- ${VECTORS}`,
   },
   { name: 'node-26', command: 'TRUNKLINE_TEST_NODE= TRUNKLINE_TEST_NODE_VERSION=26.15.1 npm test' },
-  { name: 'slow', project: 'slow', command: 'npm run test:slow' },
   { name: 'guarantees', ...conformance, specs: ['test/conformance/engines/guarantees-*'] },
   { name: 'lifecycle-sweep', ...lifecycle, specs: ['test/conformance/engines/lifecycle-sweep.*'] },
   { name: 'conformance-rest', ...engines, specs: ['test/conformance/engines/**'] },
@@ -105,14 +120,6 @@ export const NIGHTLY = [
   { name: 'engines-redis', ...engines, specs: ['test/integration/engines/redis/**'] },
   { name: 'engines-postgres', ...engines, specs: ['test/integration/engines/postgres/**'] },
   { name: 'engines', ...engines, specs: ['test/integration/engines/*/**'] },
-  { name: 'upgrade', ...upgrade, specs: ['test/upgrade/**'] },
-  { name: 'released', command: 'npm run test:released', programs: ['redis-server'] },
-  { name: 'e2e', project: 'e2e', command: 'npm run test:e2e', programs: [...STORES, 'curl', 'weed'] },
-  { name: 'console', project: 'console', command: 'npm run test:console', programs: ['chromium', 'redis-server'] },
-  { name: 'site', command: 'npm run test:site', programs: ['chromium'] },
-  { name: 'publish', ...installed, specs: ['test/package/publish/**'], programs: ['curl'] },
-  { name: 'gateway-guide', ...installed, specs: ['test/package/gateway.*'], programs: ['curl'] },
-  { name: 'package', ...installed, specs: ['test/package/**'], programs: [...installed.programs, 'pgbouncer'] },
   { name: 'fleet', command: 'npm run test:fleet -- --systems broker,redis', programs: ['redis-server'] },
   { name: 'fleet-cluster', command: 'npm run test:fleet -- --systems cluster' },
   {

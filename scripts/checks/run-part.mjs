@@ -8,6 +8,8 @@ import { specFilesOf } from './spec-files.mjs';
 
 /** The time for a part to stop its servers after SIGTERM. */
 const STOP_MS = 10_000;
+/** Descriptor 3 closes if the runner is killed. The part must stop then, because the lock no longer protects it. */
+const STOP_WITH_RUNNER = '{ read -r line <&3; kill 0; } & exec 3<&-';
 
 /**
  * Runs a part, and copies its output to the console and to `logPath`.
@@ -25,10 +27,11 @@ export async function runPart(part, logPath, interrupted) {
   const files = specs && specFilesOf(part);
   if (files?.length === 0) return outcomeOf('', `no spec file matches ${specs.join(', ')}`);
 
-  const args = files === undefined ? [command] : [`${command} --runTestsByPath "$@"`, 'sh', ...files];
+  const script = `${STOP_WITH_RUNNER}; ${command}`;
+  const args = files === undefined ? [script] : [`${script} --runTestsByPath "$@"`, 'sh', ...files];
   // With CI, the specs rewrite no snapshot or table. The process group lets a signal reach the part's servers too.
   const env = { ...process.env, CI: 'true', NO_COLOR: '1' };
-  const child = spawn('sh', ['-c', ...args], { env, detached: true, stdio: ['ignore', 'pipe', 'pipe'] });
+  const child = spawn('sh', ['-c', ...args], { env, detached: true, stdio: ['ignore', 'pipe', 'pipe', 'pipe'] });
   for (const stream of [child.stdout, child.stderr]) {
     stream.on('data', (chunk) => {
       process.stdout.write(chunk);
@@ -58,7 +61,7 @@ async function supervise(child, timeoutMinutes, interrupted) {
   signalGroup(child, 'SIGTERM');
   await Promise.race([closed, sleep(STOP_MS, undefined, { ref: false })]);
   signalGroup(child, 'SIGKILL');
-  for (const stream of [child.stdout, child.stderr]) stream.destroy();
+  for (const stream of child.stdio) stream?.destroy();
   return error;
 }
 
