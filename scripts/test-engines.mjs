@@ -1,9 +1,9 @@
 // `npm run test:engines`: tests the bus, the broker and real clients against real servers. It lists missing programs,
-// whose specs are skipped. TRUNKLINE_KAFKA_VERSION selects an Apache Kafka version other than 4.3.1, and so does a
+// whose specs are skipped. TRUNKLINE_KAFKA_VERSION selects the Apache Kafka of the bus and the client, and so does a
 // first argument of --kafka=VERSION.
 import { spawn, spawnSync } from 'node:child_process';
 import {
-  APACHE_KAFKA_DEFAULT_VERSION as DEFAULT_VERSION,
+  APACHE_KAFKA_REFERENCE_VERSION,
   apacheKafkaJars,
   apacheKafkaVersion,
 } from '../libs/testing/src/apache-kafka-jars.ts';
@@ -16,7 +16,7 @@ const SHARED_PORT = Number(process.env.TRUNKLINE_TEST_PORT ?? 30_100) - 10;
 const paths = process.argv.slice(2);
 if (paths[0]?.startsWith('--kafka=')) process.env.TRUNKLINE_KAFKA_VERSION = paths.shift().split('=')[1];
 const kafkaVersion = apacheKafkaVersion();
-const versions = new Set([DEFAULT_VERSION, kafkaVersion]);
+const versions = new Set([APACHE_KAFKA_REFERENCE_VERSION, kafkaVersion]);
 
 extendPath();
 const missingPrograms = ENGINE_PROGRAMS.filter(isMissing);

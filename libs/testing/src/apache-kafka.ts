@@ -17,6 +17,8 @@ export const QUICK_JAVA: readonly string[] = ['-XX:TieredStopAtLevel=1', '-XX:+U
 export interface ApacheKafkaOptions {
   /** Port of the client listener on 127.0.0.1. The controller's is one higher. */
   readonly port: number;
+  /** Default: {@link apacheKafkaVersion}. */
+  readonly version?: string;
   /** Kafka properties. They override the fixture's defaults. */
   readonly properties?: Readonly<Record<string, string>>;
   /** Further arguments of the storage tool's `format`: `--add-scram`, `--feature`. */
@@ -58,12 +60,12 @@ export function newClusterId(): string {
 }
 
 /**
- * Starts one Apache Kafka node (KRaft) in the version of {@link apacheKafkaVersion}. Needs Java 17.
+ * Starts one Apache Kafka node (KRaft). Needs Java 17.
  *
  * Automatic topic creation is off. Rejects with the missing prerequisite, or with the tail of the node's log.
  */
 export async function startApacheKafka(options: ApacheKafkaOptions): Promise<ApacheKafka> {
-  const version = apacheKafkaVersion();
+  const version = options.version ?? apacheKafkaVersion();
   const jars = apacheKafkaJars(version);
   if (jars === undefined) throw new Error(`Apache Kafka ${version} is missing; run: npm run kafka:jars -- ${version}`);
   const node = new Node(jars, options);

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 // Imported by path, because the index of @trunkline/testing needs Jest.
-import { apacheKafkaJars } from '../../../libs/testing/dist/apache-kafka-jars.js';
+import { APACHE_KAFKA_REFERENCE_VERSION, apacheKafkaJars } from '../../../libs/testing/dist/apache-kafka-jars.js';
 import { startApacheKafka as startKafka } from '../../../libs/testing/dist/apache-kafka.js';
 import { nowMs } from './measure.mjs';
 
@@ -153,6 +153,7 @@ export async function startApacheKafka(settings = {}, secondListener) {
     'listener.security.protocol.map': 'PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_SSL:SASL_SSL',
   };
   const kafka = await startKafka({
+    version: APACHE_KAFKA_REFERENCE_VERSION,
     port,
     heapMb: 768,
     javaArguments: ['-Dorg.slf4j.simpleLogger.defaultLogLevel=error'],

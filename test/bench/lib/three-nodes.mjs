@@ -1,4 +1,5 @@
 // Three-node clusters of Trunkline and of Apache Kafka, with default settings. Each node is a broker and a controller.
+import { APACHE_KAFKA_REFERENCE_VERSION } from '../../../libs/testing/dist/apache-kafka-jars.js';
 import { newClusterId, startApacheKafka } from '../../../libs/testing/dist/apache-kafka.js';
 import { freePorts } from '../../../libs/testing/dist/ports.js';
 import { NodeProcesses, THREE_REPLICAS, votersOf } from '../../e2e/node-processes.ts';
@@ -57,7 +58,13 @@ async function apacheKafkaNodes() {
     'share.coordinator.state.topic.min.isr': '2',
   };
   const javaArguments = ['-Dorg.slf4j.simpleLogger.defaultLogLevel=error'];
-  const options = { clusterId: newClusterId(), heapMb: 768, javaArguments, formatOnly: true };
+  const options = {
+    version: APACHE_KAFKA_REFERENCE_VERSION,
+    clusterId: newClusterId(),
+    heapMb: 768,
+    javaArguments,
+    formatOnly: true,
+  };
   const nodes = {};
   for (const [id, port] of ports)
     nodes[id] = await startApacheKafka({ ...options, port, properties: { ...properties, 'node.id': `${id}` } });

@@ -1,14 +1,23 @@
 import { afterAll, beforeAll } from '@jest/globals';
 import { DescribeAcls } from '@trunkline/protocol';
-import { type ApacheKafka, RawClient, describeUnless, startApacheKafka, until } from '@trunkline/testing';
-import { freePortPair, ownKafkaSkipReason } from '../../conformance/client/brokers.js';
+import {
+  APACHE_KAFKA_REFERENCE_VERSION,
+  type ApacheKafka,
+  RawClient,
+  describeUnless,
+  startApacheKafka,
+  until,
+  whyLeftOut,
+} from '@trunkline/testing';
+import { freePortPair } from '../../conformance/client/brokers.js';
 import { AUTHORIZER, type SecuredBroker, acl, createAcls, logIn, plainUsers } from '../authorization/fixture.js';
 import { MATRIX_USERS, testMatrix } from '../authorization/matrix.js';
 import { ANY_ACL, SCENARIO_USERS, testScenarios } from '../authorization/scenarios.js';
 
 const FIRST_EXTENSION_KEY = 30_000;
+const skipReason = whyLeftOut('Apache Kafka', APACHE_KAFKA_REFERENCE_VERSION);
 
-describeUnless(ownKafkaSkipReason, 'Apache Kafka meets the expectations of the authorization tests', () => {
+describeUnless(skipReason, 'Apache Kafka meets the expectations of the authorization tests', () => {
   let kafka: ApacheKafka;
   let broker: SecuredBroker;
   const connections: RawClient[] = [];
@@ -28,7 +37,7 @@ describeUnless(ownKafkaSkipReason, 'Apache Kafka meets the expectations of the a
       'listener.name.controller.plain.sasl.jaas.config': users,
       'connection.failed.authentication.delay.ms': '0',
     };
-    kafka = await startApacheKafka({ port, properties });
+    kafka = await startApacheKafka({ version: APACHE_KAFKA_REFERENCE_VERSION, port, properties });
     const connect = async (listener: string) => {
       connections.push(await RawClient.connect(listener === 'client' ? port : port + 1));
       return connections.at(-1)!;

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import {
+  APACHE_KAFKA_REFERENCE_VERSION,
   type ApacheKafka,
   type TestProcess,
   apacheKafkaJars,
@@ -32,7 +33,7 @@ const SETTINGS = {
 const areJarsMissing = apacheKafkaJars() === undefined;
 const skipReason = areJarsMissing
   ? 'the Apache Kafka jars are missing: run npm run kafka:jars'
-  : whyLeftOut('Apache Kafka', '4.3.1');
+  : whyLeftOut('Apache Kafka', APACHE_KAFKA_REFERENCE_VERSION);
 
 describeUnless(skipReason, 'responses of Apache Kafka 4.3.1 and our broker to the same requests', () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'trunkline-differential-'));
@@ -45,7 +46,11 @@ describeUnless(skipReason, 'responses of Apache Kafka 4.3.1 and our broker to th
   beforeAll(async () => {
     ports = { kafka: await freePortPair(), ours: await freePort() };
     broker = await startBrokerProcess(ports.ours, dataDir, { ...SETTINGS, 'http.listener': 'off' });
-    kafka = await startApacheKafka({ port: ports.kafka, properties: SETTINGS });
+    kafka = await startApacheKafka({
+      version: APACHE_KAFKA_REFERENCE_VERSION,
+      port: ports.kafka,
+      properties: SETTINGS,
+    });
   });
   afterAll(async () => {
     await broker.kill();

@@ -4,6 +4,7 @@ import { basename, join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { AlterReplicaLogDirs, DescribeLogDirs, errorName } from '@trunkline/protocol';
 import {
+  APACHE_KAFKA_REFERENCE_VERSION,
   type ApacheKafka,
   type RawClient,
   type TestProcess,
@@ -23,7 +24,7 @@ import { createTopic } from './topics.js';
 const areJarsMissing = apacheKafkaJars() === undefined;
 const skipReason = areJarsMissing
   ? 'the Apache Kafka jars are missing: run npm run kafka:jars'
-  : whyLeftOut('Apache Kafka', '4.3.1');
+  : whyLeftOut('Apache Kafka', APACHE_KAFKA_REFERENCE_VERSION);
 
 /** A broker's port and the parent of its two data directories. */
 interface BrokerLocation {
@@ -89,7 +90,11 @@ describeUnless(skipReason, 'two data directories in Apache Kafka 4.3.1 and in ou
     mkdirSync(locations.kafka.root);
     mkdirSync(locations.ours.root);
     const dirsOf = (location: BrokerLocation): string => ['a', 'b'].map((name) => join(location.root, name)).join(',');
-    kafka = await startApacheKafka({ port: locations.kafka.port, properties: { 'log.dirs': dirsOf(locations.kafka) } });
+    kafka = await startApacheKafka({
+      version: APACHE_KAFKA_REFERENCE_VERSION,
+      port: locations.kafka.port,
+      properties: { 'log.dirs': dirsOf(locations.kafka) },
+    });
     broker = await startBrokerProcess(locations.ours.port, dirsOf(locations.ours), { 'http.listener': 'off' });
   });
   afterAll(async () => {
