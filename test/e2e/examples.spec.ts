@@ -28,6 +28,15 @@ it.each([
   ],
   ['job-kinds', ['resize: https://example.com/cat.png?width=200', 'failure hook: Invalid URL', 'caption: waiting']],
   ['job-sets', ['report for issue-12: 2 sent, 1 failed']],
+  ['pipeline', ['playlist of intro: intro-360.mp4, intro-720.mp4, intro-1080.mp4', 'intro is ready']],
+  [
+    'saga',
+    [
+      'A-1 is confirmed: stock reserved, payment charged',
+      'A-2 is cancelled: stock released, payment refunded',
+      'A-3 is cancelled: stock released, payment voided',
+    ],
+  ],
   ['worker-thread', ['78498 primes below 1,000,000', 'the endless job is running', 'the endless job is cancelled']],
 ])('%s prints its results and exits', async (name, lines) => {
   expect(await run(name)).toEqual(lines);

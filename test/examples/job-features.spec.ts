@@ -35,6 +35,17 @@ it('reports a newsletter once its last retry has failed', async () => {
   expect(spy.calls).toHaveLength(1);
 });
 
+it('sends a newsletter to each reader once, even if the send is repeated', async () => {
+  const { test } = await start(Newsletters);
+  const newsletters = app.get(Newsletters);
+  for (const issue of ['issue-12', 'issue-12', 'issue-13']) {
+    await newsletters.send(issue, ['ada@example.com', 'bob@example.com']);
+    await test.idle();
+  }
+  expect(newsletters.sent).toHaveLength(4);
+  expect(newsletters.reports).toEqual(['issue-12: 2 sent, 0 failed', 'issue-13: 2 sent, 0 failed']);
+});
+
 it('slows the shop that responded with 429, and no other', async () => {
   const { test, bus } = await start(Shops, ShopApi);
   const [shops, api] = [app.get(Shops), app.get(ShopApi)];

@@ -13,7 +13,9 @@ export class Newsletters {
   constructor(private readonly bus: Bus) {}
 
   async send(issue: string, readers: string[]) {
-    for (const to of readers) await this.bus.enqueue(SendEmail, { to }, { set: issue });
+    for (const to of readers) {
+      await this.bus.enqueue(SendEmail, { to }, { set: issue, dedupeId: `${issue}/${to}`, dedupeMs: 86_400_000 });
+    }
     await this.bus.jobSet(SendEmail, issue).seal({ queue: NewsletterDone, payload: { issue } });
   }
 
