@@ -16,6 +16,9 @@ const journalHandlers = (journal) => (next) => async (exchange) => {
   journal.write(payload.id, `start: ${step}`);
   try {
     return await next(exchange);
+  } catch (error) {
+    if (error.code === 'ENGINE_UNAVAILABLE') journal.write(payload.id, `unavailable: ${step}`);
+    throw error;
   } finally {
     journal.write(payload.id, `end: ${step}`);
   }

@@ -68,7 +68,10 @@ function faultsOf({ entries, failedQueues }: Run, expected: typeof PIPELINE): st
   };
   if (expected.example === 'pipeline') {
     faults['enqueued twice'] = ['created', 'first delivery'].flatMap((type) => repeated(select(entries, type)));
-    faults['repeated without a crash'] = repeated(select(entries.slice(entries.indexOf('killed') + 1), 'effect'));
+    // On Redis, `seal` rejects during an outage, so its handler is retried.
+    const retried = entries.includes('unavailable: split') ? ['probe'] : [];
+    const sinceKill = select(entries.slice(entries.indexOf('killed') + 1), 'effect');
+    faults['repeated without a crash'] = without(repeated(sinceKill), retried);
     faults['after the final job began'] = select(from(entries, 'start: combine'), 'effect').filter((effect) =>
       effect.startsWith('encode'),
     );
