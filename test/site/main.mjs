@@ -43,6 +43,16 @@ void test('the sidebar leads to every page of the manual', async () => {
   await page.getByRole('heading', { level: 1, name: 'Getting started' }).waitFor();
 });
 
+void test('the first screen shows a handler and both commands, and messaging precedes migrating', async () => {
+  await open('README.md');
+  for (const text of ['@Work(', 'npm ci && npm start', 'npm ci && npm test']) {
+    const { y, height } = await page.locator('main pre', { hasText: text }).first().boundingBox();
+    assert.ok(y + height <= page.viewportSize().height, `${text} is below the first screen`);
+  }
+  const sections = await page.locator('.VPSidebar h2', { hasText: /Messaging|Migrating/ }).allTextContents();
+  assert.deepEqual(sections, ['Messaging', 'Migrating']);
+});
+
 void test('every diagram is drawn', async () => {
   const countIn = (file) => readFileSync(file, 'utf8').split('```mermaid').length - 1;
   const files = [...FILES].filter((file) => /^docs\/.*\.md$/.test(file) && countIn(file) > 0);
@@ -66,14 +76,20 @@ void test('the search finds a word in the text of a page', async () => {
   await page.locator('main').getByText('drainMs').first().waitFor();
 });
 
-for (const query of ['retry', 'delay job']) {
-  void test(`the search for "${query}" leads with guides`, async () => {
+for (const [query, guide] of [
+  ['retry', /^\/docs\/failures\.html#(failures-and-)?retries$/],
+  ['retries', /^\/docs\/failures\.html#(failures-and-)?retries$/],
+  ['delay job', /^\/docs\/queues\.html#delays-and-expiry$/],
+  ['priority', /^\/docs\/queues\.html#priorities$/],
+]) {
+  void test(`the search for "${query}" leads with its guide`, async () => {
     await open('README.md');
     await page.getByRole('button', { name: 'Search' }).click();
     await page.locator('#localsearch-input').fill(query);
     const results = page.locator('.VPLocalSearchBox .result');
     await results.nth(2).waitFor();
-    const paths = await results.evaluateAll((all) => all.map(({ pathname }) => pathname));
+    const paths = await results.evaluateAll((all) => all.map(({ pathname, hash }) => pathname + hash));
+    assert.match(paths[0], guide);
     for (const path of paths.slice(0, 3)) assert.match(path, /^\/docs\/(?!internals|reference)/);
   });
 }

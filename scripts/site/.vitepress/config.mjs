@@ -15,6 +15,18 @@ const boostDocument = (path) => {
   return path.startsWith('/docs/') && !path.startsWith('/docs/internals/') ? 1 : 0.1;
 };
 
+/**
+ * Reduces a plural to its singular, so that "retry" finds the heading "Retries". This function is also sent as text,
+ * so it cannot import a stemmer.
+ *
+ * @type {(term: string) => string}
+ */
+const processTerm = (term) =>
+  term
+    .toLowerCase()
+    .replace(/(?<=..)ies$/, 'y')
+    .replace(/(?<=..[^s])s$/, '');
+
 export default defineConfig({
   title: 'Trunkline',
   description: 'A message bus for NestJS services',
@@ -40,6 +52,9 @@ export default defineConfig({
     ],
     sidebar: sidebar(),
     outline: [2, 3],
-    search: { provider: 'local', options: { detailedView: true, miniSearch: { searchOptions: { boostDocument } } } },
+    search: {
+      provider: 'local',
+      options: { detailedView: true, miniSearch: { options: { processTerm }, searchOptions: { boostDocument } } },
+    },
   },
 });
