@@ -4,14 +4,22 @@ import { embedded } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { memory } from '@trunkline/engine-memory';
 import { redis } from '@trunkline/engine-redis';
-import { readPage, readProofs, sectionOf, tableOf } from './matrix.js';
+import { outdatedPages, readProofs, tableOf } from './matrix.js';
 
 const proofs = readProofs();
 /** The features that the Kafka engine knows only once it has connected. */
 const NEGOTIATED = ['transactions', 'leases', 'dedupes', 'globalRates', 'globalConcurrency'];
 
-it('the capability table matches the results of the suite', () => {
-  expect(readPage()).toContain(sectionOf(proofs));
+it('the generated tables match the results of the suite', () => {
+  expect(outdatedPages(proofs)).toEqual([]);
+});
+
+it('moves a common capability into the table when one engine loses it', () => {
+  const { claims, passed } = proofs['memory']!;
+  const less = { ...proofs, memory: { claims, passed: passed.replace('uploads, ', '') } };
+  expect(tableOf(proofs)).not.toContain('Uploads');
+  expect(tableOf(less)).toContain('| Uploads | no | yes |');
+  expect(outdatedPages(less)).toEqual(['docs/engines.md']);
 });
 
 it.each<readonly [string, { readonly features: EngineFeatures }]>([

@@ -1,4 +1,4 @@
-import { readPage, readProofs, sectionOf, writeProofs } from './matrix.ts';
+import { outdatedPages, readProofs, writeProofs } from './matrix.ts';
 
 const ENGINE = 'the engine ';
 const CLAIMS = 'claims ';
@@ -14,7 +14,7 @@ export default class ProofReporter {
     const known = readProofs();
     const found = Object.fromEntries(testResults.flatMap(({ testResults: tests }) => proofOf(tests)));
     const changed = Object.keys(found).filter((engine) => !isSame(found[engine], known[engine]));
-    if (changed.length === 0 && readPage().includes(sectionOf(known))) return;
+    if (changed.length === 0 && outdatedPages(known).length === 0) return;
     if (process.env.CI) {
       const lost = changed.filter((engine) => isLess(found[engine], known[engine]));
       if (lost.length === 0) return;
@@ -25,7 +25,7 @@ export default class ProofReporter {
     }
     writeProofs({ ...known, ...found });
     process.stdout.write(
-      `${changed.join('; ') || 'guarantees'}: updated test/conformance/proved.json and docs/engines.md\n`,
+      `${changed.join('; ') || 'guarantees'}: updated test/conformance/proved.json and the manual's tables\n`,
     );
   }
 

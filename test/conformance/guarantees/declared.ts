@@ -1,4 +1,4 @@
-// The guarantees, and where they do not hold. The suite runs every other combination, and docs/engines.md shows these.
+// The guarantees, and where they do not hold. The suite runs every other combination, and the reference shows these.
 // The test reporter imports this source file before anything is built, so it must not import workspace code.
 
 export const PATTERNS = ['events', 'jobs', 'calls', 'transport events', 'transport requests'] as const;
@@ -25,6 +25,7 @@ export interface Exception {
   readonly engines?: readonly EngineName[];
   /** Default: all. */
   readonly patterns?: readonly Pattern[];
+  /** The reference shows only this text, so it names the engines and patterns. */
   readonly reason: string;
 }
 
@@ -32,7 +33,7 @@ export const EXCEPTIONS: readonly Exception[] = [
   {
     guarantees: ['blocking', 'silent', 'repeat', 'idleCrashes', 'poison'],
     engines: ['memory'],
-    reason: 'The store of `memory()` blocks, freezes and crashes together with its only process.',
+    reason: '`memory()` blocks, freezes and crashes with its only process.',
   },
   {
     guarantees: ['poison'],
@@ -55,19 +56,19 @@ export const EXCEPTIONS: readonly Exception[] = [
     guarantees: ['silent'],
     engines: ['combined'],
     patterns: ['events', 'transport events'],
-    reason: 'Only subscribers wait for that session, because their topics are on Apache Kafka.',
+    reason: 'With `combined()`, only subscribers wait for that session, because their topics are on Apache Kafka.',
   },
   {
     guarantees: ['hung'],
     engines: ['apache'],
     patterns: ['jobs'],
-    reason: 'A worker that owns partitions stops reading one when 1,000 of its jobs wait behind a hung one.',
+    reason: 'On Apache Kafka, a worker stops reading a partition when 1,000 of its jobs wait behind a hung one.',
   },
   {
     guarantees: ['repeat'],
     engines: ['apache'],
     patterns: ['calls', 'transport requests'],
-    reason: 'Without a router, a repeated request is not logged or counted.',
+    reason: 'On Apache Kafka, which has no router, a repeated request is not logged or counted.',
   },
 ];
 
