@@ -19,8 +19,12 @@ export function consoleRoutes(context: ConsoleContext): readonly Route[] {
       return queues.map(({ name, settings }) => [name, settings['tracked'] === true]);
     },
     (queue) => {
-      const attempts = totalRate(directory.handlers(queue));
-      return attempts && Math.max(0, attempts.perSecond - attempts.failedPerSecond);
+      const workers = directory.handlers(queue);
+      const attempts = totalRate(workers);
+      return {
+        running: workers.reduce((sum, { handler }) => sum + handler.inFlight, 0),
+        finishedPerSecond: attempts && Math.max(0, attempts.perSecond - attempts.failedPerSecond),
+      };
     },
   );
   void sampleWaits(context, directory, inventory);

@@ -45,15 +45,6 @@ export function QueueStatus({ stats }: { readonly stats: QueueStats }): ReactNod
   );
 }
 
-/** The time to drain, or why there is none. */
-export function drainText({ unfinished, drainMs, finishedPerSecond, isPaused, workers }: QueueStats): string {
-  if (!unfinished) return '–';
-  if (isPaused || workers === 0) return 'Stopped';
-  // A backlog that has shrunk through cancellations does not go on shrinking.
-  if (drainMs !== undefined && finishedPerSecond !== 0) return formatDuration(drainMs);
-  return finishedPerSecond === undefined ? 'Measuring' : 'Not shrinking';
-}
-
 export function PauseButton({ stats, small }: { readonly stats: QueueStats; readonly small?: boolean }): ReactNode {
   const title = titleOf(stats);
   if (stats.isPaused) {

@@ -28,6 +28,7 @@ import {
   usePathParams,
 } from '../ui/index.js';
 import { Backlog } from './backlog.js';
+import { drainText } from './drain-text.js';
 import { JobBrowser } from './job-browser.js';
 import { LimitsNotice } from './limits-notice.js';
 import { QUEUES_LINK, deadLettersHref } from './links.js';
@@ -36,7 +37,6 @@ import {
   QueueStatus,
   RunScheduleButton,
   ageOf,
-  drainText,
   isSchedule,
   recurrenceOf,
   titleOf,

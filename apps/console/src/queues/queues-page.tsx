@@ -20,8 +20,9 @@ import {
   formatRate,
   useFilters,
 } from '../ui/index.js';
+import { drainText } from './drain-text.js';
 import { deadLettersHref, queueHref } from './links.js';
-import { PauseButton, QueueStatus, RunScheduleButton, ageOf, drainText, recurrenceOf } from './queue-controls.js';
+import { PauseButton, QueueStatus, RunScheduleButton, ageOf, recurrenceOf } from './queue-controls.js';
 import './queues.css';
 
 const STATUS: Column<QueueStats> = { id: 'status', header: 'Status', cell: (stats) => <QueueStatus stats={stats} /> };

@@ -11,7 +11,7 @@ import { CombinedSource } from './combined-source.js';
 import { DeadLetterCounter } from './dead-letter-counter.js';
 import { EngineSource } from './engine-source.js';
 import { KafkaSource } from './kafka-source.js';
-import { QueueStatistics, queueNames } from './queue-statistics.js';
+import { QueueStatistics, type WorkerActivity, queueNames } from './queue-statistics.js';
 import { type ClusterState, type LogRange, type Source, isOffline, isUnderReplicated } from './source.js';
 import { withStoredGroups } from './stored-groups.js';
 import { type StoredEntry, type StoredQueues, loadStoredQueues } from './stored-queues.js';
@@ -37,11 +37,11 @@ export class Inventory {
   readonly #stored: Cached<StoredQueues>;
   readonly #queues: Cached<QueueList>;
 
-  /** `announcedQueues` gives the queues that running processes use, and `finishRate` what their workers report. */
+  /** `announcedQueues` gives the queues that running processes use, and `activityOf` what their workers report. */
   constructor(
     private readonly context: ConsoleContext,
     private readonly announcedQueues: () => Promise<readonly DeclaredQueue[]> = () => Promise.resolve([]),
-    finishRate: (queue: string) => number | undefined = () => undefined,
+    activityOf: (queue: string) => WorkerActivity = () => ({}),
   ) {
     const { clock, signal } = context;
     const { combination } = context.engine.capabilities;
@@ -52,7 +52,7 @@ export class Inventory {
         ? topics
         : new CombinedSource({ topics, rest: sourceOf(context, combination.engines.rest) }, combination);
     const counter = new DeadLetterCounter(this.source);
-    const statistics = new QueueStatistics(context, this.source, finishRate);
+    const statistics = new QueueStatistics(context, this.source, activityOf);
     this.#cluster = new Cached(clock, () => this.#loadCluster());
     this.#deadLetters = new Cached(clock, async () => await counter.count(await this.cluster(), signal));
     this.#stored = new Cached(clock, async () => {

@@ -24,6 +24,9 @@ type Measurement = Omit<ScheduleStats, 'name' | 'title' | 'group' | 'isPaused' |
   readonly added?: number;
 };
 
+/** What the workers of a queue have announced. */
+export type WorkerActivity = Pick<QueueStats, 'running' | 'finishedPerSecond'>;
+
 /** Computes the statistics of all queues and schedules from the state of the cluster. */
 export class QueueStatistics {
   readonly #delayed: DelayedJobCounter;
@@ -35,7 +38,7 @@ export class QueueStatistics {
   constructor(
     private readonly context: Pick<ConsoleContext, 'engine' | 'sharedTopicPrefix' | 'signal' | 'logger'>,
     source: Source,
-    private readonly finishRate: (queue: string) => number | undefined,
+    private readonly activityOf: (queue: string) => WorkerActivity,
   ) {
     const shared = sharedChannels(context.sharedTopicPrefix);
     this.#delayed = new DelayedJobCounter(source, shared.delays);
@@ -68,13 +71,15 @@ export class QueueStatistics {
         entry === undefined ? measureLog(name) : measureStored(state, entry, declared.get(name));
       const { unfinished } = measured;
       const hasRates = unfinished !== undefined && (added !== undefined || !name.endsWith(SCHEDULE_SUFFIX));
-      const finishedPerSecond = measured.workers === 0 ? 0 : this.finishRate(name);
+      const { running, finishedPerSecond } =
+        measured.workers === 0 ? { running: 0, finishedPerSecond: 0 } : this.activityOf(name);
       return {
         name,
         group,
         isPaused: paused.has(group),
         ...(limits.has(group) && { limits: limits.get(group) }),
         deadLetters: openLetters.get(group) ?? 0,
+        ...(hasRates && { running }),
         ...measured,
         ...(hasRates && this.#rates.record(name, { atMs: state.takenAtMs, added, unfinished, finishedPerSecond })),
       };

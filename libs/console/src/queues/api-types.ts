@@ -50,6 +50,8 @@ export interface QueueStats {
   readonly groupError?: string | undefined;
   /** Jobs that are waiting, running or retrying. Delayed ones are not included. */
   readonly unfinished?: number | undefined;
+  /** How many of them are running. On the log-based store, this is what the workers have announced. */
+  readonly running?: number | undefined;
   /** When the oldest unfinished job became available, in milliseconds since the epoch. */
   readonly oldestAtMs?: number | undefined;
   /** Only in the job store. */

@@ -14,6 +14,7 @@ export interface QueueSummary {
   readonly unfinished: number;
   /** When the first of them to be enqueued became available. */
   readonly oldestAtMs: number | undefined;
+  readonly running: number;
   readonly delayed: number;
   /** Undefined also if more jobs are delayed than one page lists. */
   readonly nextDueAtMs: number | undefined;
@@ -24,7 +25,7 @@ export interface QueueSummary {
   readonly jobs: number;
 }
 
-export interface ScheduleSummary extends Omit<QueueSummary, 'isTracked' | 'jobs'> {
+export interface ScheduleSummary extends Omit<QueueSummary, 'isTracked' | 'jobs' | 'running'> {
   /** The name within its service, and the kind of its jobs. */
   readonly name: string;
   /** When its latest run started, as long as the store keeps that job. */
@@ -43,6 +44,7 @@ export async function summarizeQueue(stored: EngineQueue): Promise<QueueSummary>
   return {
     unfinished: counts.waiting + counts.running + counts.retrying,
     oldestAtMs: earliest(available.flat().map(availableAtMs)),
+    running: counts.running,
     delayed: counts.delayed,
     nextDueAtMs: earliest(delayed.map(({ dueAtMs }) => dueAtMs)),
     workers,
