@@ -20,7 +20,7 @@ it('lists the contracts of the demo, and leads from a call to its charts and to 
   const page = await openConsole('/');
   await page.getByRole('table', { name: 'Queues' }).getByRole('link', { name: 'email.send' }).waitFor();
   await page.setViewportSize({ width: 420, height: 860 });
-  const unread = page.getByRole('row').filter({ hasText: 'never read' }).getByRole('link', { name: 'email.sent' });
+  const unread = page.getByRole('row').filter({ hasText: 'no subscribers' }).getByRole('link', { name: 'email.sent' });
   expect(await unread.evaluate((link) => link.scrollWidth - link.clientWidth)).toBe(0); // The badge must not hide the name.
   await page.setViewportSize({ width: 1360, height: 860 });
   const internal = page.getByRole('link', { name: 'trunkline.announcements' });
@@ -106,7 +106,7 @@ it('goes from a problem to the map, keeps a map of 30 services still, and render
   expect(await page.getByRole('region', { name: 'Settings' }).textContent()).toContain(MARKUP + MARKUP);
 
   await page.getByRole('button', { name: 'Close the details' }).click();
-  await node(page, 'events-30').getByText('never read').waitFor();
+  await node(page, 'events-30').getByText('no subscribers').waitFor();
   const label = page.locator(`[data-edge='["contract:events-1","service:service-2"]']`);
   await label.getByText('10% errors').waitFor();
   expect(await label.textContent()).toBe('10/s10% errors');

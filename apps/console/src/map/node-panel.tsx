@@ -36,7 +36,9 @@ export function NodePanel(props: PanelProps): ReactNode {
           No announced handler belongs to this group. It may be another Kafka client, or a service that has stopped.
         </p>
       )}
-      {isContract && node.isUnread && <Notice tone="warning">{UNREAD_TEXTS[node.kind]}</Notice>}
+      {isContract && node.isUnread && (
+        <Notice tone={node.kind === 'topic' ? 'info' : 'warning'}>{UNREAD_TEXTS[node.kind]}</Notice>
+      )}
       <Connections {...props} title={isContract ? 'Senders' : 'Reads'} end="source" />
       <Connections {...props} title={isContract ? 'Readers' : 'Sends to'} end="target" />
       {isContract && <ContractLinks node={node} />}

@@ -24,8 +24,11 @@ export function captionOf(node: MapNode): { readonly text: string; readonly tone
   }
   if (node.kind === 'group')
     return { text: node.members === undefined ? 'group' : `group · ${plural(node.members, 'member')}` };
-  if (node.isUnread)
-    return { text: `${node.kind} · ${UNREAD_LABELS[node.kind]}`, tone: node.kind === 'topic' ? 'warning' : 'danger' };
+  if (node.isUnread) {
+    const text = `${node.kind} · ${UNREAD_LABELS[node.kind]}`;
+    // Jobs and requests need a handler, but events need no subscriber.
+    return node.kind === 'topic' ? { text } : { text, tone: 'danger' };
+  }
   return { text: `${node.kind} · ${formatRate(node.perSecond)}` };
 }
 

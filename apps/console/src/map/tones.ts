@@ -18,4 +18,4 @@ export const STATE_TONES: Readonly<Record<MapEdge['state'], Tone>> = {
 };
 
 /** What it means for each kind of contract to be unread. */
-export const UNREAD_LABELS = { topic: 'never read', queue: 'no workers', call: 'no responders' } as const;
+export const UNREAD_LABELS = { topic: 'no subscribers', queue: 'no workers', call: 'no responders' } as const;

@@ -24,11 +24,8 @@ const TOPIC_COLUMNS: readonly Column<TopicSummary>[] = [
         </Link>
         {topic.isInternal && <Badge>internal</Badge>}
         {topic.isUnread && (
-          <Badge
-            tone="warning"
-            title="It has no consumer group and no announced subscriber. Reads without a group, such as history(), are not visible."
-          >
-            never read
+          <Badge title="It has no consumer group and no announced subscriber. Reads without a group, such as history(), are not visible.">
+            no subscribers
           </Badge>
         )}
       </span>
