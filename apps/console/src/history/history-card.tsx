@@ -15,7 +15,6 @@ import {
 } from '../ui/index.js';
 import './history.css';
 
-const REFRESH_MS = 10_000;
 const HOUR_MS = 3_600_000;
 const RANGES = [
   { id: '1', label: 'Hour' },
@@ -33,13 +32,15 @@ interface HistoryCardProps {
   readonly title?: string;
   readonly path: string;
   readonly of: keyof typeof WORDS;
+  /** The open dead letters that the same screen shows. */
+  readonly deadLetters?: number | undefined;
 }
 
 /** Throughput, failures and waiting time, for up to a day. */
-export function HistoryCard({ title = 'History', path, of }: HistoryCardProps): ReactNode {
+export function HistoryCard({ title = 'History', path, of, deadLetters }: HistoryCardProps): ReactNode {
   const [{ hours }, setFilters] = useFilters({ hours: '24' });
   const range = RANGES.find(({ id }) => id === hours)?.id ?? '24';
-  const query = useApi<History>(path, { refreshMs: REFRESH_MS });
+  const query = useApi<History>(path);
   const shown = query.data && latest(query.data, Number(range) * HOUR_MS);
   return (
     <Card
@@ -50,12 +51,16 @@ export function HistoryCard({ title = 'History', path, of }: HistoryCardProps): 
       }
       actions={<Tabs label="Period" tabs={RANGES} value={range} onChange={(id) => setFilters({ hours: id })} />}
     >
-      <Loaded query={query}>{() => shown && <Charts history={shown} of={of} />}</Loaded>
+      <Loaded query={query}>{() => shown && <Charts history={shown} of={of} deadLetters={deadLetters} />}</Loaded>
     </Card>
   );
 }
 
-function Charts({ history, of }: Pick<HistoryCardProps, 'of'> & { readonly history: History }): ReactNode {
+interface ChartsProps extends Pick<HistoryCardProps, 'of' | 'deadLetters'> {
+  readonly history: History;
+}
+
+function Charts({ history, of, deadLetters = 0 }: ChartsProps): ReactNode {
   const { fromMs, stepMs, succeeded, failed, waitMs } = history;
   const { unit, wait, peak } = WORDS[of];
   // A further point ends the last step.
@@ -81,10 +86,13 @@ function Charts({ history, of }: Pick<HistoryCardProps, 'of'> & { readonly histo
     </div>
   );
   const total = (values: Values): string => formatCount(known(values).reduce((sum, value) => sum + value, 0));
+  // Dead letters come from the server. They may be events, precede this period, or follow a worker's latest report.
+  const missesDeadLetters = deadLetters > 0 && total(failed) === '0';
+  const failures = missesDeadLetters ? 'The open dead letters are not in this chart' : `${total(failed)} failed`;
   return (
     <div className="history-charts">
       {chart('Throughput', `${total(succeeded)} succeeded`, `Successful ${unit} per minute`, succeeded, 'success')}
-      {chart('Failures', `${total(failed)} failed`, `Failed ${unit} per minute`, failed, 'danger')}
+      {chart('Failures', failures, `Failed ${unit} per minute`, failed, 'danger')}
       {chart('Waiting time', `${peak}: ${formatDuration(Math.max(...known(waitMs)))}`, wait, waitMs, 'accent')}
     </div>
   );

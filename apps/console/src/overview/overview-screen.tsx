@@ -43,7 +43,14 @@ export function OverviewScreen(): ReactNode {
               <UncheckedNotice unchecked={overview.unchecked} />
             </div>
             <Totals totals={overview.totals} />
-            {overview.queues.length > 0 && <HistoryCard title="History of all jobs" path="/history" of="queue" />}
+            {overview.queues.length > 0 && (
+              <HistoryCard
+                title="History of all jobs"
+                path="/history"
+                of="queue"
+                deadLetters={overview.totals.deadLetters}
+              />
+            )}
             <Contracts overview={overview} />
           </>
         )}

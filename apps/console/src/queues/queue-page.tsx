@@ -152,7 +152,7 @@ function Details({ stats, workers, waitReasons }: QueueDetails): ReactNode {
       <WorkerNotices workers={workers} />
       <LimitsNotice stats={stats} />
       {isSchedule(stats) ? <ScheduleFigures stats={stats} /> : <QueueFigures stats={stats} />}
-      <HistoryCard path={path`/queues/${stats.name}/history`} of="queue" />
+      <HistoryCard path={path`/queues/${stats.name}/history`} of="queue" deadLetters={stats.deadLetters} />
       {stats.isTracked && <JobBrowser key={stats.name} queue={stats.name} isStored={stats.isStored === true} />}
       {!stats.isTracked && !isSchedule(stats) && stats.groupError === undefined && (
         <Backlog queue={stats.name} isStored={stats.isStored === true} />
