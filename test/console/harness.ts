@@ -20,6 +20,8 @@ export const { demo } = fixture;
 /** Text that adds an element to the page if it is ever parsed as HTML. Every test checks that it has not been. */
 export const MARKUP = `"'><img data-injected src=x onerror=alert(1)><b data-injected>bold</b>`;
 
+export const PHONE = { width: 390, height: 844 };
+
 const TIMEOUT_MS = 40_000;
 const contexts: BrowserContext[] = [];
 const problems: string[] = [];

@@ -42,7 +42,7 @@ export function jobColumns(queue: string, isStored: boolean, jobs: readonly JobV
       value: ({ id }) => id,
       cell: ({ id, preview }) => (
         <>
-          <Link className="mono" href={jobHref(queue, id)}>
+          <Link className="job-id mono" href={jobHref(queue, id)}>
             {id}
           </Link>
           <Preview json={preview ?? ''} />

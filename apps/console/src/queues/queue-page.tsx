@@ -152,7 +152,9 @@ function Details({ stats, workers, waitReasons }: QueueDetails): ReactNode {
       <WorkerNotices workers={workers} />
       <LimitsNotice stats={stats} />
       {isSchedule(stats) ? <ScheduleFigures stats={stats} /> : <QueueFigures stats={stats} />}
-      <HistoryCard path={path`/queues/${stats.name}/history`} of="queue" deadLetters={stats.deadLetters} />
+      <div className="queue-history">
+        <HistoryCard path={path`/queues/${stats.name}/history`} of="queue" deadLetters={stats.deadLetters} />
+      </div>
       {stats.isTracked && <JobBrowser key={stats.name} queue={stats.name} isStored={stats.isStored === true} />}
       {!stats.isTracked && !isSchedule(stats) && stats.groupError === undefined && (
         <Backlog queue={stats.name} isStored={stats.isStored === true} />
