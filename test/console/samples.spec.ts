@@ -1,6 +1,6 @@
 import { text } from 'node:stream/consumers';
 import { expect, it } from '@jest/globals';
-import { MARKUP, demo, newPage, screenshot } from './harness.js';
+import { MARKUP, PHONE, demo, newPage, screenshot } from './harness.js';
 
 it('uploads a list, shows its bad rows as text, and cancels the newsletter', async () => {
   const page = await newPage(demo.emailUrl);
@@ -32,4 +32,26 @@ it('queries a listed table, and downloads the result as CSV', async () => {
   const [download] = await Promise.all([page.waitForEvent('download'), link.click()]);
   expect(await text(await download.createReadStream())).toMatch(/^order_id,placed_at.*\r\n0,.*\r\n1,.*\r\n$/);
   await screenshot(page, 'query-sample');
+});
+
+it.each([1360, 600, PHONE.width, 320])('shows the whole example query at a width of %i', async (width) => {
+  const page = await newPage(demo.queryUrl);
+  await page.setViewportSize({ ...PHONE, width });
+  await page.goto(demo.queryUrl);
+  const hidden = await page
+    .getByLabel('SQL')
+    .evaluate((field) => ({ x: field.scrollWidth - field.clientWidth, y: field.scrollHeight - field.clientHeight }));
+  expect(hidden).toEqual({ x: 0, y: 0 });
+  await screenshot(page, `query-${width}`);
+});
+
+it('runs a query on Enter, and starts a new line on Shift+Enter', async () => {
+  const page = await newPage(demo.queryUrl);
+  await page.goto(demo.queryUrl);
+  const field = page.getByLabel('SQL');
+  await field.fill('SELECT');
+  for (const key of ['Shift+Enter', '7']) await field.press(key);
+  const posted = page.waitForRequest((request) => request.method() === 'POST');
+  await field.press('Enter');
+  expect((await posted).postDataJSON()).toMatchObject({ sql: 'SELECT\n7' });
 });

@@ -171,5 +171,10 @@ byId('own').addEventListener('submit', (event) => {
   const body = { sql: byId('sql').value, caller: 'you', email: byId('email').value || undefined };
   void attempt(() => request('/queries', 'POST', body));
 });
+byId('sql').addEventListener('keydown', (event) => {
+  if (event.key !== 'Enter' || event.shiftKey || event.isComposing) return;
+  event.preventDefault();
+  byId('own').requestSubmit();
+});
 void attempt(showTables);
 setInterval(() => document.hidden || void refresh(), POLL_INTERVAL_MS);
