@@ -25,6 +25,7 @@ import {
   formatDuration,
   formatRate,
   plural,
+  useEverySecond,
   usePathParams,
 } from '../ui/index.js';
 import { Backlog } from './backlog.js';
@@ -125,6 +126,7 @@ function describe(stats: QueueStats | ScheduleStats): string {
 }
 
 function Details({ stats, workers, waitReasons }: QueueDetails): ReactNode {
+  useEverySecond();
   const waitedMs = Date.now() - (stats.oldestWaiting?.sinceMs ?? stats.oldestAtMs ?? Infinity);
   return (
     <>

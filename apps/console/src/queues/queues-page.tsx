@@ -18,6 +18,7 @@ import {
   formatCount,
   formatDuration,
   formatRate,
+  useEverySecond,
   useFilters,
 } from '../ui/index.js';
 import { drainText } from './drain-text.js';
@@ -122,6 +123,7 @@ const SCHEDULE_COLUMNS: readonly Column<ScheduleStats>[] = [
 ];
 
 export function QueuesPage(): ReactNode {
+  useEverySecond();
   const query = useApi<QueueList>('/queues');
   const [{ q }, setFilters] = useFilters({ q: '' });
   const matching = <Row extends QueueStats>(rows: readonly Row[]): Row[] =>

@@ -9,7 +9,7 @@ export { Checkbox, Field, IntegerField, SearchInput, Tabs } from './forms.js';
 export * from './format.js';
 export { CodeBlock, JsonView } from './json-view.js';
 export { Card, Facts, Page, Toolbar } from './layout.js';
-export { Badge, Notice, Progress, Stat, Stats, Time, type Tone } from './indicators.js';
+export { Badge, Notice, Progress, Stat, Stats, Time, type Tone, useEverySecond } from './indicators.js';
 export { HeaderValue, Masked, RevealButton, hasSecrets, useMasked } from './secrets.js';
 export { EmptyState, ErrorState, Loaded, Loading } from './states.js';
 export { useTheme } from './theme.js';

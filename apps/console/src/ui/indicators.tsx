@@ -101,9 +101,14 @@ setInterval(() => {
   if (!document.hidden) seconds.set(seconds.get() + 1);
 }, 1_000);
 
+/** Renders a component every second, so that its ages advance while its data stays the same. */
+export function useEverySecond(): void {
+  seconds.use();
+}
+
 /** A timestamp relative to now, which stays current. Its tooltip has the exact time. */
 export function Time({ ms }: { readonly ms: number | null | undefined }): ReactNode {
-  seconds.use();
+  useEverySecond();
   return (
     <time className="nowrap" title={formatDateTime(ms) + formatTime(ms).slice(8)}>
       {formatAgo(ms)}
