@@ -25,9 +25,11 @@ import {
   formatDuration,
   formatRate,
   plural,
+  useEverySecond,
   usePathParams,
 } from '../ui/index.js';
 import { Backlog } from './backlog.js';
+import { drainText } from './drain-text.js';
 import { JobBrowser } from './job-browser.js';
 import { LimitsNotice } from './limits-notice.js';
 import { QUEUES_LINK, deadLettersHref } from './links.js';
@@ -36,7 +38,6 @@ import {
   QueueStatus,
   RunScheduleButton,
   ageOf,
-  drainText,
   isSchedule,
   recurrenceOf,
   titleOf,
@@ -125,6 +126,7 @@ function describe(stats: QueueStats | ScheduleStats): string {
 }
 
 function Details({ stats, workers, waitReasons }: QueueDetails): ReactNode {
+  useEverySecond();
   const waitedMs = Date.now() - (stats.oldestWaiting?.sinceMs ?? stats.oldestAtMs ?? Infinity);
   return (
     <>
@@ -152,7 +154,9 @@ function Details({ stats, workers, waitReasons }: QueueDetails): ReactNode {
       <WorkerNotices workers={workers} />
       <LimitsNotice stats={stats} />
       {isSchedule(stats) ? <ScheduleFigures stats={stats} /> : <QueueFigures stats={stats} />}
-      <HistoryCard path={path`/queues/${stats.name}/history`} of="queue" />
+      <div className="queue-history">
+        <HistoryCard path={path`/queues/${stats.name}/history`} of="queue" deadLetters={stats.deadLetters} />
+      </div>
       {stats.isTracked && <JobBrowser key={stats.name} queue={stats.name} isStored={stats.isStored === true} />}
       {!stats.isTracked && !isSchedule(stats) && stats.groupError === undefined && (
         <Backlog queue={stats.name} isStored={stats.isStored === true} />

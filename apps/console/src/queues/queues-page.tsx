@@ -18,10 +18,12 @@ import {
   formatCount,
   formatDuration,
   formatRate,
+  useEverySecond,
   useFilters,
 } from '../ui/index.js';
+import { drainText } from './drain-text.js';
 import { deadLettersHref, queueHref } from './links.js';
-import { PauseButton, QueueStatus, RunScheduleButton, ageOf, drainText, recurrenceOf } from './queue-controls.js';
+import { PauseButton, QueueStatus, RunScheduleButton, ageOf, recurrenceOf } from './queue-controls.js';
 import './queues.css';
 
 const STATUS: Column<QueueStats> = { id: 'status', header: 'Status', cell: (stats) => <QueueStatus stats={stats} /> };
@@ -121,6 +123,7 @@ const SCHEDULE_COLUMNS: readonly Column<ScheduleStats>[] = [
 ];
 
 export function QueuesPage(): ReactNode {
+  useEverySecond();
   const query = useApi<QueueList>('/queues');
   const [{ q }, setFilters] = useFilters({ q: '' });
   const matching = <Row extends QueueStats>(rows: readonly Row[]): Row[] =>
