@@ -1,6 +1,10 @@
 // Tracked jobs between two Nest processes with 1, 8 and 200 enqueues in flight, against BullMQ and 0.4.0.
 import { FIFTH_RELEASE, whyUnavailable } from '../../upgrade/release.mjs';
 import { BULLMQ_SYSTEMS, reportLoad, selectLoads, startSystem, trunklineSystems } from '../lib/in-flight.mjs';
+import { scaled } from '../lib/measure.mjs';
+
+/** With one send in flight, the CPU time for a job keeps falling for about 15,000 jobs. */
+const WARM_UP_JOBS_MIN = 20_000;
 
 const CURRENT = { ...trunklineSystems('jobs'), ...BULLMQ_SYSTEMS };
 
@@ -51,11 +55,12 @@ const LOADS = [
 export async function jobsInFlightSuite(report, runs, options) {
   const systems = options.documented ? CURRENT : { ...CURRENT, ...RELEASED };
   for (const load of selectLoads(LOADS, systems, options)) {
+    const warmUp = { ...load, count: Math.max(load.count, scaled(WARM_UP_JOBS_MIN, options)) };
     const rounds = new Map(load.keys.map((key) => [key, []]));
     for (let run = 0; run < runs; run++) {
       for (const key of run % 2 === 0 ? load.keys : load.keys.toReversed()) {
         const running = await startSystem(systems[key]);
-        await running.round(load);
+        await running.round(warmUp);
         rounds.get(key).push(await running.round(load));
         await running.stop();
       }
