@@ -1,10 +1,10 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { VirtualClock, nodeRandom } from '@trunkline/platform';
-import { Bus } from '../../bus.js';
-import { text } from '../../core/contracts/codec.js';
-import { queue } from '../../core/contracts/contract.js';
-import type { RateLimit } from '../../core/options/handler-options.js';
+import { Bus } from '../../../bus.js';
+import { text } from '../../../core/contracts/codec.js';
+import { queue } from '../../../core/contracts/contract.js';
+import type { RateLimit } from '../../../core/options/handler-options.js';
 
 let bus: Bus;
 afterEach(() => bus.close());
