@@ -156,7 +156,10 @@ it('does not check a server whose handlers the application has added itself', as
   const server = new TrunklineServer({ service: 'billing', engine: memory() });
   const warn = jest.spyOn(server.bus.logger, 'warn');
   server.addHandler('paid', async () => {}, true);
-  await server.listen(() => {});
-  await server.close();
+  server.addHandler('placed', async () => {}, true, { concurrency: 2 });
+  const module = await Test.createTestingModule({}).compile();
+  app = module.createNestMicroservice({ strategy: server });
+  await app.listen();
+  await setImmediate();
   expect(warn).not.toHaveBeenCalled();
 });

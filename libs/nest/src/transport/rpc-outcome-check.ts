@@ -14,6 +14,11 @@ export async function checkRpcOutcomes(contexts: RpcContexts | undefined, warn: 
   if (problem !== undefined) warn(outcomeWarning('@nestjs/microservices', problem));
 }
 
+/** A second copy of Nest bypasses every wrapper, so only the stack distinguishes its calls from the application's. */
+export function isCalledByNestBinder(): boolean {
+  return /registerPatternHandlers|listeners-controller/.test(String(new Error().stack));
+}
+
 async function problemOf(contexts: RpcContexts | undefined): Promise<string | undefined> {
   const config = contexts?.interceptorsContextCreator?.config;
   if (contexts === undefined || config === undefined) return 'Trunkline cannot observe how it runs handlers';

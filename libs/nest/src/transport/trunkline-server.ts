@@ -37,7 +37,7 @@ import { type ReplyTo, replyToOf } from './reply-to.js';
 import { bindRoute, prefetchSlots } from './route-binding.js';
 import { type Route, createRoute, matchingHandlers } from './routes.js';
 import { type RpcContexts, watchRpcEnhancers } from './rpc-enhancers.js';
-import { checkRpcOutcomes } from './rpc-outcome-check.js';
+import { checkRpcOutcomes, isCalledByNestBinder } from './rpc-outcome-check.js';
 import { preserveRpcOutcomes } from './rpc-outcomes.js';
 import type { TrunklineServerOptions } from './server-options.js';
 import { StartupGate } from './startup-gate.js';
@@ -175,7 +175,7 @@ export class TrunklineServer
   }
 
   override addHandler(pattern: MsPattern | RegExp, callback: MessageHandler, isEvent = false, extras = {}): void {
-    this.#hasNestHandlers ||= arguments.length > 3; // Nest always passes `extras`.
+    this.#hasNestHandlers ||= this.#contexts !== undefined || isCalledByNestBinder();
     if (!types.isRegExp(pattern)) return super.addHandler(pattern, callback, isEvent, extras);
     // The prefix keeps the route apart from a string pattern that looks like a regular expression.
     const route = `RegExp ${String(pattern)}`;
