@@ -29,7 +29,8 @@ process.exitCode = failed.length > 0 || interruption.signal.aborted ? 1 : 0;
 /** @returns {Promise<string[]>} */
 async function selectedSpecs() {
   try {
-    const patterns = (await buildArgv(args))._.map(String);
+    const { _: paths, testPathPatterns = [] } = await buildArgv(args);
+    const patterns = [...paths, ...testPathPatterns].map(String);
     return patterns.length === 0 ? [] : specsMatching(patterns);
   } catch (error) {
     console.error(error.message);

@@ -21,6 +21,7 @@ it.each([
   ['./test/upgrade', ['clusters', 'upgrade']],
   ['test/e2e/cluster/', ['clusters']],
   ['redis-job-store.*model', ['engines']],
+  ['/redis/calls/', ['engines']],
   ['test/package/app/', []],
 ])('the pattern %s selects the projects %j', (pattern, projects) => {
   expect(new Set(specsMatching([pattern]).map(projectOf))).toEqual(new Set(projects));
@@ -28,6 +29,7 @@ it.each([
 
 it.each([
   [[], ['unit']],
+  [['--testPathPatterns=libs/claims'], ['unit', 'slow']],
   [
     ['-t', 'name', 'libs/claims'],
     ['unit', 'slow'],

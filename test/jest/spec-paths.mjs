@@ -45,6 +45,7 @@ export function listSpecs() {
 export function specsMatching(patterns) {
   const expressions = patterns.map((pattern) => {
     const path = relative('.', pattern).replaceAll(sep, '/');
+    if (path.startsWith('../')) return new RegExp(pattern.replace(/^\//, '(?:^|/)'), 'i'); // Such as `/redis/`.
     return new RegExp(pattern.endsWith('/') ? `${path}/` : path, 'i');
   });
   return listSpecs().filter((file) => expressions.some((expression) => expression.test(file)));
