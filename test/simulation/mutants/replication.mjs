@@ -7,9 +7,8 @@ export const REPLICATION = [
     changes: [
       {
         file: 'libs/broker/src/replica/partition.ts',
-        find: 'this.#follower = new FollowerRole(this.#commits, leader, leaderEpoch, () => this.#config.compacts);',
-        replace:
-          'this.#follower = new FollowerRole(this.#commits, leader, leaderEpoch, () => this.#config.compacts);\n      void this.#follower.truncate(this.highWatermark);',
+        find: 'this.#savedEnd,\n      );',
+        replace: 'this.#savedEnd,\n      );\n      void this.#follower.truncate(this.highWatermark);',
       },
     ],
   },
