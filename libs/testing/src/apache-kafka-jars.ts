@@ -5,14 +5,17 @@ import { join } from 'node:path';
 // Scripts import this source file before anything is built, so it must not import other workspace code.
 
 /** The version that the bus and the client are tested on. */
-export const APACHE_KAFKA_DEFAULT_VERSION = '4.4.0';
+const TESTED_VERSION = '4.4.0';
 
 /** The version that our broker follows and is compared with. */
 export const APACHE_KAFKA_REFERENCE_VERSION = '4.3.1';
 
-/** The version of the brokers that are started: `TRUNKLINE_KAFKA_VERSION`, else {@link APACHE_KAFKA_DEFAULT_VERSION}. */
+/** @deprecated Use {@link APACHE_KAFKA_REFERENCE_VERSION} or {@link apacheKafkaVersion}. */
+export const APACHE_KAFKA_DEFAULT_VERSION = APACHE_KAFKA_REFERENCE_VERSION;
+
+/** The version of the brokers that are started: `TRUNKLINE_KAFKA_VERSION`, else {@link TESTED_VERSION}. */
 export function apacheKafkaVersion(): string {
-  return process.env['TRUNKLINE_KAFKA_VERSION'] || APACHE_KAFKA_DEFAULT_VERSION;
+  return process.env['TRUNKLINE_KAFKA_VERSION'] || TESTED_VERSION;
 }
 
 /** The folder for a version's jars: `TRUNKLINE_KAFKA_JARS` if it has them, or else a folder in the user's cache. */
