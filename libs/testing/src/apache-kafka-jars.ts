@@ -18,10 +18,13 @@ export function apacheKafkaVersion(): string {
   return process.env['TRUNKLINE_KAFKA_VERSION'] || TESTED_VERSION;
 }
 
-/** The folder for a version's jars: `TRUNKLINE_KAFKA_JARS` if it has them, or else a folder in the user's cache. */
+/**
+ * The folder for a version's jars: `TRUNKLINE_KAFKA_JARS`, or a folder in the user's cache. Two versions cannot share a
+ * folder, so the tested version uses the former only if its jars are already there.
+ */
 export function apacheKafkaFolder(version: string): string {
   const own = process.env['TRUNKLINE_KAFKA_JARS'];
-  if (own && hasJars(own, version)) return own;
+  if (own && (version === TESTED_VERSION) === hasJars(own, TESTED_VERSION)) return own;
   const cache = process.env['XDG_CACHE_HOME'] || join(homedir(), '.cache');
   return join(cache, 'trunkline-apache-kafka', version, 'libs');
 }
