@@ -171,11 +171,13 @@ describeUnless(whyLeftOut('postgresql'), 'an existing HTTP application', () => {
           [...CAUSES, ...(pattern === 'call' ? [] : RETRIED)].map((cause) => `${user} failing-${pattern} ${cause}`),
         ),
       ).toSorted();
+      // A responder does not warn of an invalid request, which is its caller's mistake.
+      const expectedWarnings = expectedFailures.filter((one) => !one.endsWith('-call mode must be'));
       const causeIn = (text: string): string | undefined => CAUSES.find((cause) => text.includes(cause));
       const failureLines = (): LogLine[] => warnings().filter(({ msg }) => causeIn(msg) !== undefined);
       beforeAll(async () => {
         await Promise.all(FAILING.map((user, index) => shops[index % instances]!.post('failures', user)));
-        await until('every failure is logged', () => failureLines().length >= expectedFailures.length, WAIT_MS);
+        await until('every failure is logged', () => failureLines().length >= expectedWarnings.length, WAIT_MS);
         await flush();
       });
 
@@ -203,7 +205,7 @@ describeUnless(whyLeftOut('postgresql'), 'an existing HTTP application', () => {
         const failures = failureLines().map(
           ({ user, msg }) => `${user} ${/failing-\w+/.exec(msg)?.[0]} ${causeIn(msg)}`,
         );
-        expect(failures.toSorted()).toEqual(expectedFailures);
+        expect(failures.toSorted()).toEqual(expectedWarnings);
         expect(logged('is still running')).not.toEqual([]);
         for (const { msg, messageId, user, traceId, req } of warnings()) {
           expect(msg).toContain(`messageId=${messageId},`);
