@@ -88,6 +88,7 @@ async function describeRelease(commit, sections, files) {
   if (reason !== undefined) return it.skip(`${name} (${reason})`, () => {});
   const tree = SourceTree.released(commit);
   for (const lib of ['jobs', 'calls']) useOwnLibrary(tree.root, lib);
+  useInternalEntry(tree.root);
   const { MemoryEngine, MemoryStore } = await import(join(tree.root, ENGINE));
 
   describe(name, () => {
@@ -126,6 +127,17 @@ function useOwnLibrary(root, lib) {
   for (const file of globSync(join(root, 'libs/engine-memory/src/**/*.ts'))) {
     writeFileSync(file, readFileSync(file, 'utf8').replaceAll(`@trunkline/${lib}`, relative(dirname(file), own)));
   }
+}
+
+/** The wrapper belongs to the Nest module, so it also uses two names that are now in `@trunkline/bus/internal`. */
+function useInternalEntry(root) {
+  const folder = join(root, dirname(WRAPPER));
+  const files = globSync(join(folder, '*.ts'));
+  if (files.length === 0) return;
+  for (const file of files)
+    writeFileSync(file, readFileSync(file, 'utf8').replaceAll('@trunkline/bus/engine', './bus-engine.js'));
+  const moved = "export { groupOfRedriveChannel, redriveRecordKey } from '@trunkline/bus/internal';";
+  writeFileSync(join(folder, 'bus-engine.ts'), `export * from '@trunkline/bus/engine';\n${moved}\n`);
 }
 
 function compile(root, files) {
