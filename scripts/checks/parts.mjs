@@ -92,7 +92,6 @@ const BEFORE_RELEASE = [
   { name: 'slow', project: 'slow', command: 'npm run test:slow' },
   { name: 'upgrade', ...upgrade, specs: ['test/upgrade/**'] },
   { name: 'released', command: withKafka('npm run test:released'), programs: ['redis-server', ...KAFKA] },
-  { name: 'e2e', project: 'e2e', command: 'npm run test:e2e', programs: [...STORES, 'curl', 'weed'] },
   { name: 'console', project: 'console', command: 'npm run test:console', programs: ['chromium', 'redis-server'] },
   { name: 'site', command: 'npm run test:site', programs: ['chromium'] },
   { name: 'publish', ...installed, specs: ['test/package/publish/**'], programs: ['curl'] },
@@ -105,6 +104,7 @@ export const RELEASE = [...GATE, ...BEFORE_RELEASE];
 /** @type {Part[]} */
 export const NIGHTLY = [
   ...BEFORE_RELEASE,
+  { name: 'e2e', project: 'e2e', command: 'npm run test:e2e', programs: [...STORES, 'curl', 'weed'] },
   { name: 'workflows', command: 'actionlint', programs: ['actionlint', 'shellcheck'] },
   {
     name: 'wire-vectors',
