@@ -2,7 +2,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { Catch, type NestInterceptor, UseFilters, UseInterceptors, applyDecorators } from '@nestjs/common';
 import { EventPattern, MessagePattern, Transport } from '@nestjs/microservices';
-import { type Bus, type Message, Respond, RetryLater, Subscribe, Work } from '@trunkline/nest';
+import { type Bus, type Interceptor, type Message, Respond, RetryLater, Subscribe, Work } from '@trunkline/nest';
 import { call, fixed, json, queue, topic } from '@trunkline/nest';
 import { until } from '@trunkline/testing';
 import { once } from 'node:events';
@@ -30,6 +30,11 @@ class IgnoresTimeouts {
     return of('ignored');
   }
 }
+
+const swallows: Interceptor = (next) => (exchange) => next(exchange).catch(() => {});
+const triesTwice: Interceptor = (next) => (exchange) => next(exchange).catch(() => next(exchange));
+const replacesSignal: Interceptor = (next) => (exchange) =>
+  next({ ...exchange, signal: AbortSignal.any([exchange.signal]) });
 
 type Argument = Message | Message[] | { message: Message };
 const signalOf = (argument: Argument): AbortSignal =>
@@ -73,6 +78,10 @@ function messageCases(system: System): void {
     ['a job with timeoutMs', Work(Jobs, { timeoutMs: WAIT_MS }), enqueue],
     ['a batch', Work(Jobs, { batch: { size: 1 } }), enqueue],
     ['an event', Subscribe(Events, { retry: twice }), publish],
+    ['a job whose error the bus swallows', Work(Jobs, { interceptors: [swallows] }), enqueue],
+    ['such a job with a replaced signal', Work(Jobs, { interceptors: [swallows, replacesSignal] }), enqueue],
+    ['such a batch', Work(Jobs, { interceptors: [swallows], batch: { size: 1 } }), enqueue],
+    ['such an event', Subscribe(Events, { interceptors: [swallows], retry: twice }), publish],
     [
       'a job whose filter ignores the error',
       applyDecorators(UseFilters(IgnoresTimeouts), Work(Jobs) as never),
@@ -101,6 +110,32 @@ function messageCases(system: System): void {
     await until('it is settled', () => laneOf(bus).deadLettered + laneOf(bus).handled > 0, WAIT_MS);
     expect(laneOf(bus)).toMatchObject({ handled: 1, retried: 0 });
   });
+
+  it.each<[string, Interceptor[], (signal: AbortSignal) => Promise<unknown>]>([
+    ['the method cannot have noticed', [swallows], () => delay(200)],
+    ['its second try succeeds', [triesTwice], (signal) => once(signal, 'abort')],
+    ['its second try succeeds with a replaced signal', [triesTwice, replacesSignal], (signal) => once(signal, 'abort')],
+  ])('leave the outcome to an interceptor of the bus if %s', async (_, interceptors, firstTry) => {
+    let tries = 0;
+    const run = async (_: string, { signal }: Message) => {
+      if (++tries === 1) await firstTry(signal);
+    };
+    const bus = await system.native([[intercepted(Work(Jobs, { interceptors })), run]]);
+    await enqueue(bus);
+    await until('it is settled', () => laneOf(bus).deadLettered + laneOf(bus).handled > 0, WAIT_MS);
+    expect(laneOf(bus)).toMatchObject({ handled: 1, retried: 0 });
+  });
+
+  it.each([Transport.RMQ, undefined] as const)(
+    'fail an event of the transport whose error the bus swallows (replaces: %s)',
+    async (replaces) => {
+      const options = { replaces, retry: twice, interceptors: [swallows] };
+      const { count } = await system.serve([[intercepted(EventPattern('seen')), hanging().run]], options);
+      await lastValueFrom(system.client({ replaces }).emit('seen', 'a'));
+      await until('it is settled', () => count('deadLettered') + count('handled') > 0, WAIT_MS);
+      expect([count('retried'), count('deadLettered')]).toEqual([1, 1]);
+    },
+  );
 
   it('abort a method that starts after the failure, so that a filter cannot acknowledge its job', async () => {
     const startsLate: NestInterceptor = {

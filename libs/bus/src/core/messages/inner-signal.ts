@@ -26,6 +26,7 @@ export class InnerSignal {
       const shared = message.inner;
       const inner = shared instanceof InnerSignal && !shared.#isAborted ? shared : new InnerSignal(message);
       inner.#users += 1;
+      message.signals.innerAbort = undefined; // An interceptor of the bus may be calling the handler again.
       return (message.inner = inner);
     });
   }
@@ -37,13 +38,13 @@ export class InnerSignal {
 
   /** Whether the handler of a job or event may have stopped early. Its message must then not be acknowledged. */
   static mayHaveStopped(argument: unknown): boolean {
-    return deliveredIn(argument).some(
-      ({ inner, original, signals }) =>
-        inner instanceof InnerSignal &&
-        inner.#isAborted &&
-        !original.isRequest &&
-        signals.mayHaveNoticed(original.isRuntimeUntested),
-    );
+    return deliveredIn(argument).some((message) => message.noticedInnerAbort !== undefined);
+  }
+
+  /** Throws the interceptors' error if the handler may have stopped early. */
+  static throwIfStopped(message: unknown): void {
+    const abort = message instanceof DeliveredMessage ? message.noticedInnerAbort : undefined;
+    if (abort !== undefined) throw abort.cause ?? abort;
   }
 
   get signal(): AbortSignal {
@@ -70,6 +71,7 @@ export class InnerSignal {
   release(): void {
     this.#users -= 1;
     if (!this.#isAborted) return;
+    this.message.signals.innerAbort = this.#failure;
     this.reportOverdue(Promise.all(this.#ends));
     this.#controller?.abort(this.#failure);
   }

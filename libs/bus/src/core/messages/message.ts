@@ -332,6 +332,13 @@ export class DeliveredMessage implements Message, Placed {
     return this.#signals?.mayHaveNoticed(original.isRuntimeUntested) === true;
   }
 
+  /** Why the `InnerSignal` of a job or event was aborted, if its handler may have stopped early. */
+  get noticedInnerAbort(): Error | undefined {
+    const signals = this.#signals;
+    if (signals?.innerAbort === undefined || this.original.isRequest) return undefined;
+    return signals.mayHaveNoticed(this.original.isRuntimeUntested) ? signals.innerAbort : undefined;
+  }
+
   get isAbandoned(): boolean {
     return this.#isAbandoned;
   }

@@ -23,6 +23,8 @@ export class RunSignals {
   wasObtained = false;
   /** Called after every abort, also of a signal that was aborted before. */
   onAbort: (() => void) | undefined;
+  /** Why the `InnerSignal` of the handler's latest call was aborted. */
+  innerAbort: Error | undefined;
   readonly #all: OwnSignal[] = [];
 
   /** Where the uses of a signal cannot be detected reliably, obtaining it is enough. */

@@ -1,5 +1,6 @@
 import { isPromise } from '../../../core/contracts/codec.js';
 import { type Exchange, type HandlerKind, type Interceptor, type Next, compose } from '../../../core/interceptor.js';
+import { InnerSignal } from '../../../core/messages/inner-signal.js';
 import { type Message, DeliveredMessage, isAborted, isCutShort } from '../../../core/messages/message.js';
 import type { HandledBy } from '../../../core/monitoring/observer.js';
 
@@ -35,6 +36,7 @@ function failingIfAborted(handle: Handle): Handle {
     if (!isPromise(returned)) return returned;
     return returned.then((result) => {
       if (isCutShort(message)) throw message.signal.reason;
+      InnerSignal.throwIfStopped(message);
       return result;
     });
   };
