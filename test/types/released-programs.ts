@@ -1,5 +1,6 @@
 // Programs of earlier releases, whose types later features must not break.
 import { type Bus, type JobHandle, type Topic, type TopicWithKinds, json, queue, topic } from 'trunkline';
+import { type CallError, type TrunklineModuleOptions, callError } from 'trunkline';
 
 const Orders = topic('orders', json<string>());
 
@@ -32,3 +33,11 @@ export async function inherited(bus: Bus, other?: JobHandle<number | void, strin
   const count = await job.result();
   return typeof count === 'number' ? count.toFixed() : '';
 }
+
+export const runsGuards = ({ globalEnhancers }: TrunklineModuleOptions): boolean | undefined =>
+  typeof globalEnhancers === 'object' ? globalEnhancers.guards : globalEnhancers;
+
+const errors = ['NO_FUNDS', 'FROZEN'].map(callError);
+export const withoutDetails: CallError<undefined>[] = errors;
+// @ts-expect-error The status belongs in an object.
+export const NoFunds = callError('NO_FUNDS', 402);

@@ -42,7 +42,8 @@ export interface TrunklineModuleOptions extends Omit<BusOptions, 'clock' | 'rand
    * subclasses. Enhancers on a handler's class or method always run. A list or `true`, also for one kind, turns off the warning
    * that an enhancer has reversed a handler's outcome. Default: all run, and start-up warns about guards and interceptors.
    */
-  readonly globalEnhancers?: boolean | GlobalEnhancers | readonly Type<object>[];
+  readonly globalEnhancers?:
+    boolean | GlobalEnhancers | (readonly Type<object>[] & Partial<Record<keyof GlobalEnhancers, never>>);
   /**
    * Retries a job or event after a 4xx `HttpException`, like after any other error. `retry.never` can exclude classes.
    * Default: false, which dead-letters it immediately for most of those statuses.

@@ -21,9 +21,10 @@ export interface CallError<Details> {
  */
 export function callError<Details = undefined>(
   code: string,
-  options?: { readonly status?: number },
+  // The second form keeps `codes.map(callError)` compiling.
+  ...rest: [options?: { readonly status?: number }] | [index: number, codes: readonly string[]]
 ): CallError<Details> {
-  const status = options?.status;
+  const status = typeof rest[0] === 'number' ? undefined : rest[0]?.status;
   if (status !== undefined && !isErrorStatus(status)) {
     const detail = `callError ${code}: status must be an integer from 400 to 599, got ${JSON.stringify(status)}`;
     throw new TrunklineError('MISUSE', detail);
