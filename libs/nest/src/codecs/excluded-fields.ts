@@ -23,6 +23,7 @@ const DROPPED: Decoding = { type: undefined, isValidated: false, readers: [] };
  * stored. The decorator may be on `type`, or on the payload's own class, such as an entity. The payload is not modified.
  */
 export function withoutExcluded(type: Function, payload: unknown): unknown {
+  if (!transformerMetadata().hasExclusions) return payload;
   return omitted(payload, { type, isValidated: !isPlainClass(type), readers: [DecodingRules.of(type)] }, []);
 }
 

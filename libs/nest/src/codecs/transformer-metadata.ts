@@ -28,6 +28,11 @@ export class TransformerMetadata {
   readonly #types = tableOf<TypeMetadata>(Type(() => Object));
   readonly #transforms = tableOf<TransformMetadata[]>(Transform(() => undefined));
 
+  /** Whether any class of the application uses `@Exclude()`. */
+  get hasExclusions(): boolean {
+    return this.#excluded.size > 0;
+  }
+
   /** Whether a class, or one that is nested in it, has a `@Transform` or a renamed property. Those must apply only once. */
   rewritesValues(target: object): boolean {
     const classes = new Set(classChain(target));
