@@ -39,5 +39,8 @@ export const runsGuards = ({ globalEnhancers }: TrunklineModuleOptions): boolean
 
 const errors = ['NO_FUNDS', 'FROZEN'].map(callError);
 export const withoutDetails: CallError<undefined>[] = errors;
+export const ofSet: CallError<undefined>[] = Array.from(new Set(['GONE']), callError);
+export const withDetails: CallError<number>[] = ['SHORT'].map(callError<number>);
+export const forwarded = (...args: Parameters<typeof callError>) => callError(...args);
 // @ts-expect-error The status belongs in an object.
 export const NoFunds = callError('NO_FUNDS', 402);

@@ -21,10 +21,13 @@ export interface CallError<Details> {
  */
 export function callError<Details = undefined>(
   code: string,
-  // The second form keeps `codes.map(callError)` compiling.
-  ...rest: [options?: { readonly status?: number }] | [index: number, codes: readonly string[]]
-): CallError<Details> {
-  const status = typeof rest[0] === 'number' ? undefined : rest[0]?.status;
+  options?: { readonly status?: number },
+): CallError<Details>;
+// These two signatures let it serve as a callback, as in `codes.map(callError)`, with or without a type argument.
+export function callError<Details>(code: string): CallError<Details>;
+export function callError(code: string): CallError<undefined>;
+export function callError<Details>(code: string, options?: { readonly status?: number }): CallError<Details> {
+  const status = options?.status;
   if (status !== undefined && !isErrorStatus(status)) {
     const detail = `callError ${code}: status must be an integer from 400 to 599, got ${JSON.stringify(status)}`;
     throw new TrunklineError('MISUSE', detail);
