@@ -1,6 +1,6 @@
 // Handlers whose interceptors fail while their method is running.
 import { describe, expect, it } from '@jest/globals';
-import { Catch, type NestInterceptor, UseFilters, UseInterceptors, applyDecorators } from '@nestjs/common';
+import { Catch, type NestInterceptor, UseFilters, UseGuards, UseInterceptors, applyDecorators } from '@nestjs/common';
 import { EventPattern, MessagePattern, Transport } from '@nestjs/microservices';
 import { type Bus, type Interceptor, type Message, Respond, RetryLater, Subscribe, Work } from '@trunkline/nest';
 import { call, fixed, json, queue, topic } from '@trunkline/nest';
@@ -32,7 +32,7 @@ class IgnoresTimeouts {
 }
 
 const swallows: Interceptor = (next) => (exchange) => next(exchange).catch(() => {});
-const triesTwice: Interceptor = (next) => (exchange) => next(exchange).catch(() => next(exchange));
+const triesTwice: Interceptor = (run) => (exchange) => run(exchange).catch(() => run(exchange));
 const replacesSignal: Interceptor = (next) => (exchange) =>
   next({ ...exchange, signal: AbortSignal.any([exchange.signal]) });
 
@@ -80,7 +80,6 @@ function messageCases(system: System): void {
     ['an event', Subscribe(Events, { retry: twice }), publish],
     ['a job whose error the bus swallows', Work(Jobs, { interceptors: [swallows] }), enqueue],
     ['such a job with a replaced signal', Work(Jobs, { interceptors: [swallows, replacesSignal] }), enqueue],
-    ['such a batch', Work(Jobs, { interceptors: [swallows], batch: { size: 1 } }), enqueue],
     ['such an event', Subscribe(Events, { interceptors: [swallows], retry: twice }), publish],
     [
       'a job whose filter ignores the error',
@@ -127,15 +126,44 @@ function messageCases(system: System): void {
   });
 
   it.each([Transport.RMQ, undefined] as const)(
-    'fail an event of the transport whose error the bus swallows (replaces: %s)',
+    'fail an event of the transport whose error the bus swallows, although a later handler succeeds (replaces: %s)',
     async (replaces) => {
       const options = { replaces, retry: twice, interceptors: [swallows] };
-      const { count } = await system.serve([[intercepted(EventPattern('seen')), hanging().run]], options);
+      const slowGuard = UseGuards({ canActivate: () => delay(200, true) });
+      const { count } = await system.serve(
+        [
+          [intercepted(EventPattern('seen')), hanging().run],
+          [applyDecorators(slowGuard, intercepted(EventPattern('seen'))), () => {}],
+        ],
+        options,
+      );
       await lastValueFrom(system.client({ replaces }).emit('seen', 'a'));
       await until('it is settled', () => count('deadLettered') + count('handled') > 0, WAIT_MS);
       expect([count('retried'), count('deadLettered')]).toEqual([1, 1]);
     },
   );
+
+  it('fail a whole batch that stopped on the signal of its first job, although the bus swallows the error', async () => {
+    const decorator = Work(Jobs, {
+      interceptors: [swallows],
+      batch: { size: 3, waitMs: WAIT_MS },
+      retry: { attempts: 1 },
+    });
+    const bus = await system.native([[intercepted(decorator), hanging().run]]);
+    await Promise.all([enqueue(bus), enqueue(bus), enqueue(bus)]);
+    await until('all are settled', () => laneOf(bus).deadLettered + laneOf(bus).handled === 3, WAIT_MS);
+    expect(laneOf(bus)).toMatchObject({ handled: 0, deadLettered: 3 });
+  });
+
+  it('fail a job whose second try is refused by a guard, although the bus swallows both errors', async () => {
+    let tries = 0;
+    const work = intercepted(Work(Jobs, { interceptors: [swallows, triesTwice] }));
+    const bus = await system.native([
+      [applyDecorators(UseGuards({ canActivate: () => ++tries % 2 === 1 }), work), hanging().run],
+    ]);
+    await enqueue(bus);
+    await expectDeadLetter(bus);
+  });
 
   it('abort a method that starts after the failure, so that a filter cannot acknowledge its job', async () => {
     const startsLate: NestInterceptor = {

@@ -26,7 +26,6 @@ export class InnerSignal {
       const shared = message.inner;
       const inner = shared instanceof InnerSignal && !shared.#isAborted ? shared : new InnerSignal(message);
       inner.#users += 1;
-      message.signals.innerAbort = undefined; // An interceptor of the bus may be calling the handler again.
       return (message.inner = inner);
     });
   }
@@ -41,10 +40,9 @@ export class InnerSignal {
     return deliveredIn(argument).some((message) => message.noticedInnerAbort !== undefined);
   }
 
-  /** Throws the interceptors' error if the handler may have stopped early. */
-  static throwIfStopped(message: unknown): void {
-    const abort = message instanceof DeliveredMessage ? message.noticedInnerAbort : undefined;
-    if (abort !== undefined) throw abort.cause ?? abort;
+  /** A handler may stop its whole batch on the signal of one message. */
+  static noticeInAll(batch: readonly unknown[]): void {
+    if (InnerSignal.mayHaveStopped(batch)) for (const { signals } of deliveredIn(batch)) signals.wasNoticed = true;
   }
 
   get signal(): AbortSignal {

@@ -23,7 +23,7 @@ export class RunSignals {
   wasObtained = false;
   /** Called after every abort, also of a signal that was aborted before. */
   onAbort: (() => void) | undefined;
-  /** Why the `InnerSignal` of the handler's latest call was aborted. */
+  /** Why an `InnerSignal` was aborted, unless a later try of the handler has succeeded. */
   innerAbort: Error | undefined;
   readonly #all: OwnSignal[] = [];
 

@@ -1,6 +1,7 @@
 import type { Clock, Timer } from '@trunkline/kernel';
 import { RetryLater, TrunklineError } from '../../../core/errors/error.js';
 import type { BatchHandler, BatchOptions } from '../../../core/options/handler-options.js';
+import { InnerSignal } from '../../../core/messages/inner-signal.js';
 import { type Message, abortReason, isAborted, isCutShort } from '../../../core/messages/message.js';
 import { caught, propertyOf } from '../../../core/errors/thrown-value.js';
 
@@ -98,6 +99,7 @@ export class BatchCollector {
       const payloads = batch.map(({ payload }) => payload);
       await (this.handler as BatchHandler<unknown>)(payloads, messages);
     } catch (thrown) {
+      InnerSignal.noticeInAll(messages);
       const reason = checkedFailure(caught(thrown), batch.length);
       if (!(reason instanceof BatchFailed)) return batch.forEach(({ reject }) => reject(reason));
       ({ failures } = reason);

@@ -1,6 +1,5 @@
 import { isPromise } from '../../../core/contracts/codec.js';
 import { type Exchange, type HandlerKind, type Interceptor, type Next, compose } from '../../../core/interceptor.js';
-import { InnerSignal } from '../../../core/messages/inner-signal.js';
 import { type Message, DeliveredMessage, isAborted, isCutShort } from '../../../core/messages/message.js';
 import type { HandledBy } from '../../../core/monitoring/observer.js';
 
@@ -32,14 +31,23 @@ function failingIfAborted(handle: Handle): Handle {
   return (payload, message) => {
     // This read counts, so the run fails even if an interceptor swallows the error.
     if (isAborted(message)) throw message.signal.reason;
+    const earlierAbort = message instanceof DeliveredMessage ? message.noticedInnerAbort : undefined;
     const returned = handle(payload, message);
     if (!isPromise(returned)) return returned;
     return returned.then((result) => {
       if (isCutShort(message)) throw message.signal.reason;
-      InnerSignal.throwIfStopped(message);
+      if (message instanceof DeliveredMessage) checkInnerAbort(message, earlierAbort);
       return result;
     });
   };
+}
+
+/** Fails a call that a framework's interceptors have aborted. The success of a later try supersedes the `earlier` abort. */
+function checkInnerAbort(message: DeliveredMessage, earlier: Error | undefined): void {
+  const abort = message.noticedInnerAbort;
+  if (abort === undefined) return;
+  if (abort !== earlier) throw abort.cause instanceof Error ? abort.cause : abort;
+  message.signals.innerAbort = undefined;
 }
 
 /** The message for the handler, with the signal that the interceptors have chosen. */
