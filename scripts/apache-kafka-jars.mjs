@@ -1,6 +1,7 @@
 // Downloads Apache Kafka's jars with Maven into a cache folder outside the checkout, unless they are already there.
-// `node scripts/apache-kafka-jars.mjs [VERSION...]` prints the folders. By default, it fetches the version that the bus is
-// tested on and the one that our broker follows. TRUNKLINE_KAFKA_JARS names an existing folder with one of them.
+// `node scripts/apache-kafka-jars.mjs [VERSION...]` prints the first one's folder, for use in a class path. By default,
+// it fetches the version that the bus is tested on, and then the one that our broker follows.
+// TRUNKLINE_KAFKA_JARS names an existing folder with one of them.
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -42,7 +43,8 @@ const pomOf = (version) => `<project xmlns="http://maven.apache.org/POM/4.0.0">
 </project>
 `;
 
-for (const version of new Set(versions)) console.log(apacheKafkaJars(version) ?? download(version));
+const folders = versions.map((version) => apacheKafkaJars(version) ?? download(version));
+console.log(folders[0]);
 
 /** @type {(version: string) => string} */
 function download(version) {
