@@ -1,11 +1,18 @@
 // `npm run test:released`: runs the tests of the releases against the working tree. See README.md.
 import { parseArgs } from 'node:util';
-import { FIFTH_RELEASE, FOURTH_RELEASE, SIXTH_RELEASE, THIRD_RELEASE, whyUnavailable } from '../upgrade/release.mjs';
+import {
+  FIFTH_RELEASE,
+  FOURTH_RELEASE,
+  SEVENTH_RELEASE,
+  SIXTH_RELEASE,
+  THIRD_RELEASE,
+  whyUnavailable,
+} from '../upgrade/release.mjs';
 import { compare } from './compare.mjs';
 import { DIFFERENCES } from './differences.mjs';
 import { ReleasedTests } from './released-tests.mjs';
 
-const RELEASES = [THIRD_RELEASE, FOURTH_RELEASE, FIFTH_RELEASE, SIXTH_RELEASE];
+const RELEASES = [THIRD_RELEASE, FOURTH_RELEASE, FIFTH_RELEASE, SIXTH_RELEASE, SEVENTH_RELEASE];
 const ENGINE_SPECS = {
   memory: ['conformance/memory.spec.ts'],
   embedded: ['conformance/embedded{,.slow}.spec.ts'], // It has the suffix after 0.5.0.

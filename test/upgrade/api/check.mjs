@@ -8,6 +8,7 @@ import {
   FOURTH_RELEASE,
   REPOSITORY,
   SECOND_RELEASE,
+  SEVENTH_RELEASE,
   SIXTH_RELEASE,
   SourceTree,
   THIRD_RELEASE,
@@ -67,13 +68,26 @@ const readSnapshot = (name) => JSON.parse(readFileSync(new URL(`released/${name}
 /** One line for each item of a release that the working tree breaks. */
 async function checkReleases() {
   const graph = new TypeGraph(REPOSITORY);
-  const lines = [FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE, FOURTH_RELEASE, FIFTH_RELEASE, SIXTH_RELEASE].flatMap(
-    (commit) => breakingChanges(readSnapshot(commit), graph).map((line) => `${commit}: ${line}`),
-  );
+  const lines = [
+    FIRST_RELEASE,
+    SECOND_RELEASE,
+    THIRD_RELEASE,
+    FOURTH_RELEASE,
+    FIFTH_RELEASE,
+    SIXTH_RELEASE,
+    SEVENTH_RELEASE,
+  ].flatMap((commit) => breakingChanges(readSnapshot(commit), graph).map((line) => `${commit}: ${line}`));
   const tree = SourceTree.current();
   try {
     const programs = await programsOf(tree);
-    const missing = [SECOND_RELEASE, THIRD_RELEASE, FOURTH_RELEASE, FIFTH_RELEASE, SIXTH_RELEASE].flatMap((commit) =>
+    const missing = [
+      SECOND_RELEASE,
+      THIRD_RELEASE,
+      FOURTH_RELEASE,
+      FIFTH_RELEASE,
+      SIXTH_RELEASE,
+      SEVENTH_RELEASE,
+    ].flatMap((commit) =>
       missingItems(readSnapshot(`${commit}-programs`), programs).map((line) => `${commit}: ${line}`),
     );
     return [...lines, ...missing];

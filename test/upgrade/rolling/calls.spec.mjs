@@ -1,14 +1,21 @@
 import { fileURLToPath } from 'node:url';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from '@jest/globals';
 import { describeUnless, freePort, itUnless, startRedis } from '@trunkline/testing';
-import { FIFTH_RELEASE, FOURTH_RELEASE, SIXTH_RELEASE, THIRD_RELEASE, whyUnavailable } from '../release.mjs';
+import {
+  FIFTH_RELEASE,
+  FOURTH_RELEASE,
+  SEVENTH_RELEASE,
+  SIXTH_RELEASE,
+  THIRD_RELEASE,
+  whyUnavailable,
+} from '../release.mjs';
 import { whyNoRedis } from '../requirements.mjs';
 import { Deployment, buildVersions } from './deployment.mjs';
 
 const SERVICE = fileURLToPath(new URL('calls-service.mjs', import.meta.url));
 const REPLIES_PER_ROUTE = 10;
 
-for (const release of [THIRD_RELEASE, FOURTH_RELEASE, FIFTH_RELEASE, SIXTH_RELEASE]) {
+for (const release of [THIRD_RELEASE, FOURTH_RELEASE, FIFTH_RELEASE, SIXTH_RELEASE, SEVENTH_RELEASE]) {
   describeUnless(whyUnavailable(release), `a rolling deploy from ${release} and back, under calls`, () =>
     describeDeploy(release),
   );

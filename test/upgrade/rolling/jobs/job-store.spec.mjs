@@ -1,6 +1,13 @@
 import { expect, it } from '@jest/globals';
 import { describeUnless, itUnless } from '@trunkline/testing';
-import { FIFTH_RELEASE, FOURTH_RELEASE, SIXTH_RELEASE, THIRD_RELEASE, whyUnavailable } from '../../release.mjs';
+import {
+  FIFTH_RELEASE,
+  FOURTH_RELEASE,
+  SEVENTH_RELEASE,
+  SIXTH_RELEASE,
+  THIRD_RELEASE,
+  whyUnavailable,
+} from '../../release.mjs';
 import { whyNoRedis } from '../../requirements.mjs';
 import { JobsFixture } from './fixture.mjs';
 import { expectGuarantees, expectTrackedOutcomes } from './guarantees.mjs';
@@ -9,7 +16,7 @@ import { KINDS, Traffic } from './traffic.mjs';
 const QUEUES = ['plain', 'tracked'];
 const VERSIONS = ['old', 'new'];
 
-for (const release of [THIRD_RELEASE, FOURTH_RELEASE, FIFTH_RELEASE, SIXTH_RELEASE]) {
+for (const release of [THIRD_RELEASE, FOURTH_RELEASE, FIFTH_RELEASE, SIXTH_RELEASE, SEVENTH_RELEASE]) {
   describeUnless(whyUnavailable(release), `${release} and the current version share the job store`, () =>
     describeDeploy(release),
   );
