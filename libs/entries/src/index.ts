@@ -269,6 +269,7 @@ export {
   Schedule,
   Subscribe,
   TrunklineExceptionFilter,
+  TrunklineExceptionInterceptor,
   TrunklineHealthIndicator,
   TrunklineModule,
   type TrunklineModuleOptions,

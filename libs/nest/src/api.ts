@@ -1,6 +1,7 @@
 // The names that this library adds to those of the bus. The `trunkline` package re-exports exactly this list.
 export { type HealthOptions, type HealthResult, type HealthSource, TrunklineHealthIndicator } from './health.js';
 export { TrunklineExceptionFilter } from './exception-filter.js';
+export { TrunklineExceptionInterceptor } from './exception-interceptor.js';
 export { CONTEXT_TYPE, type TrunklineRequest } from './pipeline/handler-runner.js';
 export {
   type HandlerResult,

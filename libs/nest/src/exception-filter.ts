@@ -17,8 +17,6 @@ import { misuse } from './errors.js';
  */
 @Catch(TrunklineError)
 export class TrunklineExceptionFilter implements ExceptionFilter<TrunklineError> {
-  readonly #logger = new Logger('Trunkline');
-
   constructor(private readonly adapterHost: HttpAdapterHost) {
     if (!(adapterHost instanceof HttpAdapterHost))
       throw misuse('TrunklineExceptionFilter needs app.get(HttpAdapterHost) as its argument, or register it by class');
@@ -28,23 +26,28 @@ export class TrunklineExceptionFilter implements ExceptionFilter<TrunklineError>
     const type = host.getType<string>();
     // A global filter also runs on handlers, which keep their error if it returns nothing.
     if (type !== 'http' && type !== 'graphql') return;
-    const exception = invalidRequestException(error) ?? remoteException(error) ?? this.#outageException(error);
-    if (type === 'graphql') throw exception ?? this.#internalException(error);
-    new BaseExceptionFilter(this.adapterHost.httpAdapter).catch(exception ?? error, host);
+    if (type === 'graphql') throw toHttpException(error);
+    new BaseExceptionFilter(this.adapterHost.httpAdapter).catch(knownException(error) ?? error, host);
   }
+}
 
-  /** It has no `cause`, because a GraphQL server may send the whole error to its client. */
-  #internalException(error: TrunklineError): HttpException {
-    this.#logger.error(error.message, error.stack);
-    return httpException(HttpStatus.INTERNAL_SERVER_ERROR, 'Internal server error');
-  }
+/** The exception has no `cause`, because a GraphQL server or a filter may send the whole error to its client. */
+export function toHttpException(error: TrunklineError): HttpException {
+  const known = knownException(error);
+  if (known !== undefined) return known;
+  new Logger('Trunkline').error(error.message, error.stack);
+  return httpException(HttpStatus.INTERNAL_SERVER_ERROR, 'Internal server error');
+}
 
-  #outageException(error: TrunklineError): HttpException | undefined {
-    const status = outageStatus(error instanceof RemoteError ? error.remoteCode : error.code);
-    if (status === undefined) return undefined;
-    this.#logger.warn(`Responding with status ${status}: ${error.message}`);
-    return httpException(status);
-  }
+function knownException(error: TrunklineError): HttpException | undefined {
+  return invalidRequestException(error) ?? remoteException(error) ?? outageException(error);
+}
+
+function outageException(error: TrunklineError): HttpException | undefined {
+  const status = outageStatus(error instanceof RemoteError ? error.remoteCode : error.code);
+  if (status === undefined) return undefined;
+  new Logger('Trunkline').warn(`Responding with status ${status}: ${error.message}`);
+  return httpException(status);
 }
 
 /** The body has the fields of a `ValidationPipe`'s response, and the issues. */

@@ -116,12 +116,13 @@ describe("an application's AsyncAPI document", () => {
     expect((await get('/asyncapi')).statusCode).toBe(404);
   });
 
-  it('requires an HTTP server, except on a test bus', async () => {
+  it('lets an application without an HTTP server start', async () => {
     const metadata = moduleWith({ path: '/asyncapi' });
-    const without = await Test.createTestingModule(metadata).compile();
-    await expect(without.init()).rejects.toThrow(
-      'asyncApi: cannot serve /asyncapi, because this application has no HTTP',
-    );
+    const lines: string[] = [];
+    const logger = { log: (line: string) => lines.push(line), warn() {}, error() {} };
+    const without = await Test.createTestingModule(metadata).setLogger(logger).compile();
+    await without.init();
+    expect(lines).toContain('asyncApi: /asyncapi is not served, because this application has no HTTP server');
     await without.close();
     const tested = await (await createTestBus()).override(Test.createTestingModule(metadata)).compile();
     await tested.init();

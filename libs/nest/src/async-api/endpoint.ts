@@ -1,9 +1,8 @@
-import type { OnModuleInit } from '@nestjs/common';
+import { Logger, type OnModuleInit } from '@nestjs/common';
 import type { HttpAdapterHost } from '@nestjs/core';
 import { type AsyncApiDocument, type Bus, asyncApi } from '@trunkline/bus';
 import { misuse } from '../errors.js';
 import type { AsyncApiPage, TrunklineModuleOptions } from '../module/module-options.js';
-import type { TestHooks } from '../module/test-hooks.js';
 import { pageOf } from './page.js';
 
 interface Request {
@@ -20,7 +19,6 @@ export class AsyncApiEndpoint implements OnModuleInit {
   constructor(
     private readonly bus: Bus,
     private readonly options: TrunklineModuleOptions,
-    private readonly hooks: TestHooks,
     private readonly host: HttpAdapterHost,
   ) {}
 
@@ -31,10 +29,7 @@ export class AsyncApiEndpoint implements OnModuleInit {
     const path = checkedPath(requested.path);
     const server = this.host.httpAdapter as HttpAdapterHost['httpAdapter'] | null | undefined;
     if (server === undefined || server === null) {
-      const detail = `asyncApi: cannot serve ${path}, because this application has no HTTP server`;
-      return this.hooks.onMissingHttpServer(
-        misuse(`${detail}; create it with NestFactory.create, or remove the asyncApi option`),
-      );
+      return new Logger('Trunkline').log(`asyncApi: ${path} is not served, because this application has no HTTP server`);
     }
     const respond = (response: unknown, type: string, body: string): void => {
       server.setHeader(response, 'content-type', `${type}; charset=utf-8`);

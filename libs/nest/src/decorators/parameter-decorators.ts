@@ -8,12 +8,15 @@ import { PARAMETERS_METADATA } from './handler-metadata.js';
  * The parameter kinds. The payload uses Nest's number for a request body, so pipes see it as `type: 'body'` and a
  * ValidationPipe validates it. Nest does not know the other numbers, so pipes see them as `custom`.
  */
-const PAYLOAD = 3;
+export const PAYLOAD = 3;
 const KEY = 101;
 const HEADERS = 102;
-const CONTEXT = 103;
+export const CONTEXT = 103;
 
-const ROUTE_ARGUMENTS_METADATA = '__routeArguments__';
+/** The kinds of undecorated parameters, by position. */
+export const DEFAULT_KINDS: readonly number[] = [PAYLOAD, CONTEXT];
+
+export const ROUTE_ARGUMENTS_METADATA = '__routeArguments__';
 
 type Pipe = PipeTransform | Type<PipeTransform>;
 
@@ -39,10 +42,11 @@ export function Ctx(...pipes: Pipe[]): ParameterDecorator {
   return parameter(CONTEXT, undefined, pipes);
 }
 
-interface ParameterMetadata {
+export interface ParameterMetadata {
   readonly index: number;
   readonly data: string | undefined;
   readonly pipes: readonly Pipe[];
+  readonly isDefault?: boolean;
 }
 
 function parameter(kind: number, data: string | undefined, pipes: readonly Pipe[]): ParameterDecorator {
@@ -79,19 +83,10 @@ function define(target: object, key: string | symbol, kind: number, metadata: Pa
 export function defaultParameters(target: object, key: string | symbol): void {
   const all: unknown = Reflect.getMetadata(PARAMETERS_METADATA, target.constructor, key);
   const decorated = Object.keys(typeof all === 'object' && all !== null ? all : {});
-  for (const [index, kind] of [PAYLOAD, CONTEXT].entries()) {
+  for (const [index, kind] of DEFAULT_KINDS.entries()) {
     if (!decorated.some((name) => name.endsWith(`:${index}`)))
-      define(target, key, kind, { index, data: undefined, pipes: [] });
+      define(target, key, kind, { index, data: undefined, pipes: [], isDefault: true });
   }
-}
-
-/** Returns the index of the payload parameter, or undefined if the method has none. */
-export function payloadIndex(constructor: object, key: string): number | undefined {
-  const all: unknown = Reflect.getMetadata(PARAMETERS_METADATA, constructor, key);
-  const found = Object.keys(typeof all === 'object' && all !== null ? all : {}).find((name) =>
-    name.startsWith(`${PAYLOAD}:`),
-  );
-  return found === undefined ? undefined : Number(found.slice(found.indexOf(':') + 1));
 }
 
 /** Extracts a parameter's value from a handler's arguments, which are the payload and the message. */
@@ -100,7 +95,7 @@ export const parametersFactory: ParamsFactory = {
     const [payload, message] = args;
     switch (kind) {
       case PAYLOAD:
-        return payload;
+        return data ? Reflect.get(Object(payload), data as string) : payload;
       case KEY:
         return message.key;
       case HEADERS:

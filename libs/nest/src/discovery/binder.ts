@@ -1,4 +1,4 @@
-import type { Type } from '@nestjs/common';
+import { Logger, type Type } from '@nestjs/common';
 import {
   type Bus,
   type Call,
@@ -23,7 +23,7 @@ import type { DiscoveredHandler } from './explorer.js';
 import { logDisabled, logWhenBound, warnOfHandlersInCode } from './handler-log.js';
 import type { HandlerRunner } from '../pipeline/handler-runner.js';
 import { checkSettingNames, applySettings } from './handler-settings.js';
-import { payloadIndex } from '../decorators/parameter-decorators.js';
+import type { ProcessingHooks } from '../pipeline/processing-hooks.js';
 import { drainMsOf } from '../module/drain-option.js';
 import type { TrunklineModuleOptions } from '../module/module-options.js';
 import type { RunHandler, TestHooks } from '../module/test-hooks.js';
@@ -40,6 +40,7 @@ export class HandlerBinder {
     private readonly options: TrunklineModuleOptions,
     readonly hooks: TestHooks,
     private readonly runner: HandlerRunner,
+    private readonly processing: ProcessingHooks,
   ) {
     if (options.handlers === false) this.#pending.push(() => warnOfHandlersInCode(bus));
   }
@@ -51,6 +52,13 @@ export class HandlerBinder {
 
   get drainMs(): number | undefined {
     return drainMsOf(this.options);
+  }
+
+  /** Those of `handlers` that `bind` would register. */
+  enabledOf(handlers: readonly DiscoveredHandler[]): DiscoveredHandler[] {
+    const own = handlers.filter((handler) => busOf(handler) === this.name);
+    const configured = applySettings(own, this.options.handlers);
+    return own.filter((_, index) => configured[index]!.isEnabled);
   }
 
   /** Registers the handlers that belong to this bus, and ignores the others. */
@@ -198,21 +206,26 @@ export class HandlerBinder {
       throw misuse(
         `@Respond("${String(given)}"): pass the call's contract, because a name does not describe the response`,
       );
-    const run = this.#run(handler, true);
+    const run = this.#run(handler, true, contract.kind === 'stream');
     if (contract.kind === 'call') return this.bus.respond(contract as AnyCall, run, options);
     if (contract.kind === 'upload') return this.bus.respondUpload(contract as AnyUpload, run, options);
     if (contract.kind !== 'stream') throw misuse(`@Respond takes a call, but ${contract.name} is a ${contract.kind}`);
+    const items: RunHandler = async (payload, message) => streamItems(await run(payload, message), handler);
     return this.bus.respondStream(
       contract as AnyStream,
-      async (payload, message) => streamItems(await run(payload, message), handler),
+      (payload, message) => this.processing.around(items, true)(payload, message) as Promise<AsyncIterable<unknown>>,
       options,
     );
   }
 
-  #run(handler: DiscoveredHandler, isCall: boolean): RunHandler {
+  /** The caller adds the processing hooks of a stream, because they must also enclose its items. */
+  #run(handler: DiscoveredHandler, isCall: boolean, isStream = false): RunHandler {
     let run: RunHandler | undefined;
-    const build = (): RunHandler =>
-      (run = withHandlerLabel(handler, () => this.runner.runner(handler, isCall, this.bus)));
+    const build = (): RunHandler => {
+      const enhanced = withHandlerLabel(handler, () => this.runner.runner(handler, isCall, this.bus));
+      run = isStream ? enhanced : this.processing.around(enhanced);
+      return run;
+    };
     this.#pending.push(build);
     // A responder that a start-up hook calls runs before `finish`.
     return this.hooks.wrapHandler((payload, message) => (run ?? build())(payload, message), handler);
@@ -242,6 +255,18 @@ export function checkBuses(handlers: readonly DiscoveredHandler[], binders: read
   throw misuse(`${orphan.label} uses ${busName}, which does not exist; import TrunklineModule.forRoot for that bus`);
 }
 
+/** Buses of the same name each register all handlers of that name, whichever module imports them. */
+export function warnOfRepeatedRoots(handlers: readonly DiscoveredHandler[], binders: readonly HandlerBinder[]): void {
+  const enabled = binders.flatMap((binder) => binder.enabledOf(handlers));
+  const repeated = enabled.find((handler, index) => enabled.indexOf(handler) < index);
+  if (repeated === undefined) return;
+  const services = binders.filter(({ name }) => name === busOf(repeated)).map(({ bus }) => bus.service);
+  new Logger('Trunkline').warn(
+    `TrunklineModule.forRoot is imported more than once (services: ${services.join(', ')}), so handlers such as ` +
+      `${repeated.label} are bound repeatedly and may run once for each service. Import it once, or give each its own name`,
+  );
+}
+
 function busOf({ metadata }: DiscoveredHandler): string {
   return metadata.bus ?? DEFAULT_BUS;
 }
@@ -264,10 +289,12 @@ function topicOf(given: Contract | string, handler: DiscoveredHandler): AnyTopic
  */
 function contractByName<Made>(
   name: string,
-  { prototype, methodName, label: where }: DiscoveredHandler,
+  { prototype, methodName, parameters, label: where }: DiscoveredHandler,
   createContract: (name: string, codec: Codec<object>) => Made,
 ): Made {
-  const index = payloadIndex(prototype.constructor, methodName) ?? 0;
+  const index = parameters.payloadIndex;
+  if (index === undefined)
+    throw misuse(`"${name}" is given by name, so a parameter of ${where} must take the whole payload; or pass a contract`);
   const types: unknown = Reflect.getMetadata('design:paramtypes', prototype, methodName);
   const type: unknown = Array.isArray(types) ? types[index] : undefined;
   if (typeof type !== 'function' || [Object, String, Number, Boolean, Array, Promise].some((plain) => plain === type)) {

@@ -8,6 +8,8 @@ import {
   methodLabel,
 } from '../decorators/declarations.js';
 import { checkContract } from '@trunkline/bus/engine';
+import { type HandlerParameters, endpointsWithParameters, mergeParameters } from '../decorators/nest-parameters.js';
+import { identityOf, markIdentity } from './identity.js';
 
 // Nest does not export these two classes from its root.
 export type InstanceWrapper = ReturnType<DiscoveryService['getProviders']>[number];
@@ -24,7 +26,14 @@ export interface DiscoveredHandler {
   readonly metadata: HandlerMetadata;
   /** A label such as `Billing.onOrder`, for errors and logs. */
   readonly label: string;
+  readonly parameters: HandlerParameters;
+  /** Warns, once for each parameter, that it gets the argument of an undecorated one. */
+  readonly warnOfParameter: (index: number, reason: string) => void;
 }
+
+const DEFAULT_ARGUMENTS = ['the payload', 'the Message'];
+const UNSUPPORTED_DECORATOR =
+  "its decorator from Nest cannot work on a handler. Import @Payload, @Key, @Headers or @Ctx from 'trunkline'";
 
 /**
  * Finds the handlers on the providers and controllers of an application, and warns about those that cannot be bound.
@@ -51,9 +60,9 @@ export class HandlerExplorer {
   #unseen(wrappers: readonly InstanceWrapper[]): InstanceWrapper[] {
     // A factory may return another provider's instance. The enhancers belong to the provider that Nest constructed.
     const classProviders = wrappers.filter(({ isNotMetatype }) => !isNotMetatype);
-    const constructed = new Set<unknown>(classProviders.flatMap(({ instance, metatype }) => [instance, metatype]));
+    const constructed = new Set<unknown>(classProviders.flatMap((each) => [instanceKey(each), each.metatype]));
     return wrappers.filter((wrapper) => {
-      const instance: unknown = wrapper.instance;
+      const instance = instanceKey(wrapper);
       if (wrapper.isAlias || (wrapper.isNotMetatype && constructed.has(instance ?? wrapper.token))) return false;
       const tokens = this.#tokens.get(wrapper.host) ?? new Set();
       if (tokens.has(wrapper.token)) return false;
@@ -73,14 +82,28 @@ export class HandlerExplorer {
     if (typeof type === 'function') {
       for (const { key } of declarationsOf(type)) this.#unbound(type, key, 'a handler cannot be static');
     }
-    return declarationsOf(prototype).flatMap((declaration) => {
+    const declarations = declarationsOf(prototype);
+    for (const name of endpointsWithParameters(prototype)) {
+      if (declarations.some(({ key }) => key === name)) continue;
+      this.#warnOnce(
+        `${methodLabel(prototype, name)} is not a Trunkline handler, so its parameter decorators from 'trunkline' have no effect. Use those of Nest`,
+      );
+    }
+    return declarations.flatMap((declaration) => {
       const { key, functions, handlers } = declaration;
       const problem = problemOf(prototype, declaration);
       if (problem !== undefined) {
         this.#unbound(prototype, key, problem);
         return [];
       }
-      const found = { wrapper, prototype, methodName: String(key), functions, label: methodLabel(prototype, key) };
+      const [methodName, label] = [String(key), methodLabel(prototype, key)];
+      const parameters = mergeParameters(prototype.constructor, methodName, functions);
+      const warnOfParameter = (index: number, reason: string): void => {
+        const subject = `Parameter ${index + 1} of ${label}`;
+        this.#warnOnce(`${subject} gets ${DEFAULT_ARGUMENTS[index] ?? 'undefined'}, because ${reason}`, subject);
+      };
+      for (const index of parameters.ignored) warnOfParameter(index, UNSUPPORTED_DECORATOR);
+      const found = { wrapper, prototype, methodName, functions, label, parameters, warnOfParameter };
       const targets = handlers.flatMap((each): unknown => ('contract' in each ? each.contract : []));
       for (const target of targets)
         if (typeof target !== 'string') checkContract(target, `the contract of ${found.label}`);
@@ -113,15 +136,24 @@ export class HandlerExplorer {
     this.#warnOnce(`${methodLabel(owner, key)} is not bound: ${reason}`);
   }
 
-  #warnOnce(text: string): void {
-    if (!this.#warned.has(text)) this.warn(text);
-    this.#warned.add(text);
+  #warnOnce(text: string, subject = text): void {
+    if (!this.#warned.has(subject)) this.warn(text);
+    this.#warned.add(subject);
   }
 }
 
 /** Whether Nest has one instance of the provider. For any other, `wrapper.instance` is at most an empty placeholder. */
 export function isSingleton(wrapper: InstanceWrapper): boolean {
   return !wrapper.isTransient && wrapper.isDependencyTreeStatic();
+}
+
+/** Equal for providers that share an instance. Objects without handlers are left untouched. */
+function instanceKey(wrapper: InstanceWrapper): unknown {
+  const instance: unknown = wrapper.instance;
+  const prototype = prototypeOf(wrapper);
+  if (!instance || prototype === undefined || declarationsOf(prototype).length === 0) return instance;
+  markIdentity(instance);
+  return identityOf(instance);
 }
 
 function isScopedFactory(wrapper: InstanceWrapper): boolean {

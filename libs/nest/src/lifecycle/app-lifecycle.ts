@@ -2,7 +2,7 @@ import { Inject, Injectable, Logger } from '@nestjs/common';
 import { HttpAdapterHost, LazyModuleLoader, ModulesContainer } from '@nestjs/core';
 import { Bus, type BusHealth } from '@trunkline/bus';
 import { nodeClock } from '@trunkline/platform';
-import { HandlerBinder, checkBuses } from '../discovery/binder.js';
+import { HandlerBinder, checkBuses, warnOfRepeatedRoots } from '../discovery/binder.js';
 import { type DiscoveredHandler, HandlerExplorer } from '../discovery/explorer.js';
 import { isStub } from '../module/stub-bus.js';
 import { announceHandlersStopped, announceShutdown } from './shutdown-start.js';
@@ -142,6 +142,7 @@ export class AppLifecycle {
   #newHandlers(): DiscoveredHandler[] {
     const handlers = this.#explorer.newHandlers(this.#modules.all());
     checkBuses(handlers, [...this.#binders, ...this.#stubs]);
+    warnOfRepeatedRoots(handlers, this.#binders);
     return handlers;
   }
 

@@ -2,6 +2,7 @@ import type { DynamicModule, Provider } from '@nestjs/common';
 import { Bus } from '@trunkline/bus';
 import { OUTBOX_TOKENS } from '@trunkline/bus/engine';
 import { conditionalProviders } from '../compat/index.js';
+import { isStub } from './stub-bus.js';
 import type { busToken } from './tokens.js';
 
 /**
@@ -19,7 +20,7 @@ export function outboxProviders(bus: ReturnType<typeof busToken>): {
     provide: token,
     inject: [bus],
     useFactory: (created: unknown): object | undefined =>
-      created instanceof Bus ? created.outboxProviders.find((each) => each instanceof token) : undefined,
+      created instanceof Bus && !isStub(created) ? created.outboxProviders.find((each) => each instanceof token) : undefined,
   }));
   return conditionalProviders(bus, providers);
 }

@@ -20,8 +20,6 @@ export interface TestHooks {
   wrapHandler(run: RunHandler, discovered: DiscoveredHandler): RunHandler;
   /** Called when the application starts closing. */
   onClosing(): void;
-  /** Called if the `asyncApi` option is set but the application has no HTTP server. */
-  onMissingHttpServer(error: Error): void;
 }
 
 export const TEST_HOOKS = Symbol('trunkline:wiring');
@@ -32,7 +30,4 @@ export const NO_HOOKS: TestHooks = {
   onBusCreated: () => {},
   wrapHandler: (run) => run,
   onClosing: () => {},
-  onMissingHttpServer: (error) => {
-    throw error;
-  },
 };

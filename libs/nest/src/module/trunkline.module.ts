@@ -8,6 +8,7 @@ import { DEFAULT_BUS } from '../decorators/handler-metadata.js';
 import { createBus } from './create-bus.js';
 import { SelectedGlobals } from '../pipeline/global-enhancers.js';
 import { HandlerRunner } from '../pipeline/handler-runner.js';
+import { ProcessingHooks } from '../pipeline/processing-hooks.js';
 import { TrunklineHealthIndicator } from '../health.js';
 import { TrunklineConsumersModule } from '../lifecycle/lifecycle-modules.js';
 import {
@@ -23,6 +24,8 @@ import { isStub } from './stub-bus.js';
 import { FEATURE_TOKEN, busToken } from './tokens.js';
 import { logUnknownOptions } from './unknown-options.js';
 import { NO_HOOKS, TEST_HOOKS, type TestHooks } from './test-hooks.js';
+
+let featureCount = 0;
 
 /**
  * Adds Trunkline to a Nest application. Import it once with `forRoot` or `forRootAsync`, or once per `name` for several
@@ -61,7 +64,9 @@ export class TrunklineModule extends ConfigurableModuleClass {
         return contracts;
       },
     };
-    return { module: TrunklineFeatureModule, providers: [declared] };
+    // Nest 10 and the `deep-hash` algorithm merge modules whose metadata is equal as text.
+    const distinct: Provider = { provide: FEATURE_TOKEN, useValue: ++featureCount };
+    return { module: TrunklineFeatureModule, providers: [declared, distinct] };
   }
 }
 
@@ -102,14 +107,16 @@ function withBus(
     ) => {
       const globals = new SelectedGlobals(config, options.globalEnhancers);
       const runner = new HandlerRunner(contexts, modules, globals, options.retryHttpExceptions);
-      return new HandlerBinder(instance, { ...options, name }, hooks, runner);
+      const processing = new ProcessingHooks();
+      modules.addRpcTarget?.(processing); // Nest 10 and early Nest 11 have no such registry.
+      return new HandlerBinder(instance, { ...options, name }, hooks, runner, processing);
     },
   };
   const page: Provider = {
     provide: AsyncApiEndpoint,
-    inject: [token, MODULE_OPTIONS, TEST_HOOKS, HttpAdapterHost],
-    useFactory: (instance: Bus, options: TrunklineModuleOptions, hooks: TestHooks, host: HttpAdapterHost) =>
-      new AsyncApiEndpoint(instance, options, hooks, host),
+    inject: [token, MODULE_OPTIONS, HttpAdapterHost],
+    useFactory: (instance: Bus, options: TrunklineModuleOptions, host: HttpAdapterHost) =>
+      new AsyncApiEndpoint(instance, options, host),
   };
   const outbox = mayHaveOutbox ? outboxProviders(token) : { imports: [], providers: [] };
   return {

@@ -1,15 +1,33 @@
-import { ClassSerializerInterceptor, Logger, type NestInterceptor } from '@nestjs/common';
+import * as common from '@nestjs/common';
+import { Logger, type NestInterceptor } from '@nestjs/common';
 import { Observable, lastValueFrom, of } from 'rxjs';
 import type { DiscoveredHandler } from '../discovery/explorer.js';
+import { isIterable } from '../traces/traced-stream.js';
 import { declaredEnhancers } from './declared-enhancers.js';
 
-export const SERIALIZER_RISK = 'replies and results can include fields that have @Exclude()';
+/** The fields that each of Nest's serializers removes. They are found by name, because Nest 10 and 11 lack the second. */
+const REMOVED_FIELDS: Readonly<Record<string, string>> = {
+  ClassSerializerInterceptor: 'fields that have @Exclude()',
+  StandardSchemaSerializerInterceptor: 'fields that their schema omits',
+};
 
 const NAMED_HANDLERS_MAX = 20;
 
-/** Whether a class is Nest's `ClassSerializerInterceptor`, or extends it. */
+/** Whether a class is one of Nest's serializers, or extends one. */
 export function isSerializer(type: Function | undefined): boolean {
-  return type === ClassSerializerInterceptor || type?.prototype instanceof ClassSerializerInterceptor;
+  return baseNameOf(type) !== undefined;
+}
+
+function baseNameOf(type: Function | undefined): string | undefined {
+  return Object.keys(REMOVED_FIELDS).find((name) => {
+    const base: unknown = Reflect.get(common, name);
+    return typeof base === 'function' && (type === base || type?.prototype instanceof base);
+  });
+}
+
+/** What can happen without a serializer. */
+export function riskWithout(serializer: Function): string {
+  return `replies and results can include ${REMOVED_FIELDS[baseNameOf(serializer)!]}`;
 }
 
 /** Whether `@UseInterceptors` gives the handler or its class a serializer. */
@@ -19,20 +37,35 @@ export function hasOwnSerializer(handler: DiscoveredHandler): boolean {
   );
 }
 
-/** How to keep the serializer `name` on handlers, without the other global enhancers. */
-export function listAdvice(name: string): string {
-  return `list the enhancers that handlers need in TrunklineModule, as in globalEnhancers: [${name}]`;
+/** How to keep the serializers on handlers, without the other global enhancers. */
+export function listAdvice(serializers: readonly Function[]): string {
+  const names = serializers.map(({ name }) => name).join(', ');
+  return `list the enhancers that handlers need in TrunklineModule, as in globalEnhancers: [${names}]`;
 }
 
-/** Warns that the global serializer `name` does not run on the handlers with these labels. */
-export function warnOfSkippedSerializer(name: string, labels: readonly string[]): void {
+/** Warns that these global serializers do not run on the handlers with these labels. */
+export function warnOfSkippedSerializers(serializers: readonly Function[], labels: readonly string[]): void {
+  for (const type of serializers) {
+    const base = type.name === baseNameOf(type) ? '' : `, a ${baseNameOf(type)},`;
+    new Logger('Trunkline').warn(
+      `The global ${type.name}${base} does not run on ${listOf(labels)}, so their ${riskWithout(type)}. ` +
+        `To run it, ${listAdvice(serializers)}. Any list, even an empty one, turns off this warning. See docs/nest.md`,
+    );
+  }
+}
+
+export function warnOfMissingSerializers(serializers: readonly Function[], labels: readonly string[]): void {
+  for (const type of serializers) {
+    new Logger('Trunkline').warn(
+      `globalEnhancers lists ${type.name}, but the application has not registered it. It does not run on ${listOf(labels)}, ` +
+        `so their ${riskWithout(type)}. Register it as an APP_INTERCEPTOR, or remove it from the list. See docs/nest.md`,
+    );
+  }
+}
+
+function listOf(labels: readonly string[]): string {
   const more = labels.length - NAMED_HANDLERS_MAX;
-  const handlers = labels.slice(0, NAMED_HANDLERS_MAX).join(', ') + (more > 0 ? ` and ${more} more` : '');
-  const base = name === ClassSerializerInterceptor.name ? '' : ', a ClassSerializerInterceptor,';
-  new Logger('Trunkline').warn(
-    `The global ${name}${base} does not run on ${handlers}, so their ${SERIALIZER_RISK}. ` +
-      `To run it, ${listAdvice(name)}. Any list, even an empty one, turns off this warning. See docs/nest.md`,
-  );
+  return labels.slice(0, NAMED_HANDLERS_MAX).join(', ') + (more > 0 ? ` and ${more} more` : '');
 }
 
 /**
@@ -55,8 +88,4 @@ export function serializingItems(serializer: NestInterceptor): NestInterceptor {
       );
     },
   };
-}
-
-function isIterable(value: unknown): value is AsyncIterable<unknown> | Iterable<unknown> {
-  return typeof value === 'object' && value !== null && (Symbol.asyncIterator in value || Symbol.iterator in value);
 }

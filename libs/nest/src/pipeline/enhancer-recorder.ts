@@ -2,7 +2,8 @@ import type { ExternalContextCreator } from '@nestjs/core';
 import type { Message } from '@trunkline/bus';
 import { isPromise } from '@trunkline/bus/engine';
 import { type NestInternals, withOverrides } from './nest-internals.js';
-import { type NestParameter, needNoPipes, resultOf } from './fast-path.js';
+import type { NestParameter } from './parameter-pipes.js';
+import { needNoPipes, resultOf } from './fast-path.js';
 import type { RunHandler } from '../module/test-hooks.js';
 
 type Filtered = (reason: unknown, payload: unknown, message: Message) => Promise<unknown>;

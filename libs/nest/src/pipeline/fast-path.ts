@@ -1,16 +1,8 @@
-import type { ExternalContextCreator } from '@nestjs/core';
 import { isObservable, lastValueFrom } from 'rxjs';
 import { InterceptedRun } from './intercepted-run.js';
 import type { NestInternals } from './nest-internals.js';
 import { interceptedResult } from './outcome-interceptors.js';
-
-/** A handler parameter as Nest describes it. `type` is a number for Trunkline's decorators and a string for custom ones. */
-export interface NestParameter {
-  readonly index: number;
-  readonly type: unknown;
-  readonly pipes: readonly unknown[];
-  extractValue(...args: unknown[]): unknown;
-}
+import type { CreatePipes, NestParameter } from './parameter-pipes.js';
 
 type Intercept = NestInternals['interceptorsConsumer']['intercept'];
 
@@ -19,7 +11,7 @@ type Intercept = NestInternals['interceptorsConsumer']['intercept'];
  * per message, which costs more than the rest of the delivery. With pipes or interceptors, Nest's own code runs.
  */
 export function fastPathOverrides(
-  contexts: ExternalContextCreator,
+  createPipes: CreatePipes,
   { interceptorsConsumer: consumer }: NestInternals,
   isCall: boolean,
 ): object {
@@ -35,7 +27,7 @@ export function fastPathOverrides(
         ? (args: unknown[], ...given: unknown[]) => {
             for (const parameter of parameters) args[parameter.index] = parameter.extractValue(...given);
           }
-        : contexts.createPipesFn(pipes as never, parameters as never),
+        : createPipes(pipes, parameters),
     interceptorsConsumer: { intercept },
     transformToResult: resultOf,
   };

@@ -7,7 +7,8 @@ import {
 } from '@nestjs/common';
 import type { ApplicationConfig } from '@nestjs/core';
 import type { InstanceWrapper } from '../discovery/explorer.js';
-import { SERIALIZER_RISK, isSerializer, listAdvice, serializingItems } from './class-serializer.js';
+import { TrunklineExceptionInterceptor } from '../exception-interceptor.js';
+import { isSerializer, listAdvice, riskWithout, serializingItems } from './class-serializer.js';
 import type { ChangedResultLog } from './changed-result-log.js';
 import { ENHANCER_KINDS } from './declared-enhancers.js';
 import { GlobalFailureLog } from './global-failure-log.js';
@@ -84,12 +85,13 @@ export class SelectedGlobals {
       const scopedNames = this.#config
         [scoped]()
         .map(({ isFactory, metatype }) => (isFactory ? '(from a factory)' : metatype?.name));
-      return [...this.#config[singletons]().map(nameOf), ...scopedNames].map((name) => `${kind} ${name}`);
+      const instances = this.#config[singletons]().filter((each) => !isOnlyForRoutes(each));
+      return [...instances.map(nameOf), ...scopedNames].map((name) => `${kind} ${name}`);
     });
     if (names.length === 0) return;
     this.#hasWarned = true;
     const remedy =
-      this.#serializerName() === undefined
+      this.#serializers().length === 0
         ? 'set globalEnhancers: { guards: false, interceptors: false } in TrunklineModule'
         : this.remedy('interceptor');
     new Logger('Trunkline').warn(
@@ -101,20 +103,27 @@ export class SelectedGlobals {
 
   /** The end of a warning, which says how to keep a global enhancer away from handlers. */
   remedy(kind: 'guard' | 'interceptor'): string {
-    const serializer = kind === 'interceptor' ? this.#serializerName() : undefined;
-    const risk = serializer === undefined ? '' : `. Without ${serializer}, ${SERIALIZER_RISK}`;
+    const serializers = kind === 'interceptor' ? this.#serializers() : [];
+    const risk = serializers.map((type) => `. Without ${type.name}, ${riskWithout(type)}`).join('');
     if (isList(this.#option)) return `remove it from globalEnhancers in TrunklineModule${risk}`;
-    if (serializer === undefined) return `set globalEnhancers: { ${kind}s: false } in TrunklineModule`;
-    return `${listAdvice(serializer)}${risk}`;
+    if (serializers.length === 0) return `set globalEnhancers: { ${kind}s: false } in TrunklineModule`;
+    return `${listAdvice(serializers)}${risk}`;
   }
 
-  /** The name of a global `ClassSerializerInterceptor` that is turned off together with all other interceptors. */
-  skippedSerializer(): string | undefined {
-    return this.#enabled.includes('interceptors') ? undefined : this.#serializerName();
+  /** The global serializers that are turned off together with all other interceptors. */
+  skippedSerializers(): Function[] {
+    return this.#enabled.includes('interceptors') ? [] : this.#serializers();
   }
 
-  #serializerName(): string | undefined {
-    return this.#classesOf('interceptors').find(isSerializer)?.name;
+  /** The listed serializers that the application has not registered. A scoped factory may create any of them. */
+  missingSerializers(): Function[] {
+    if (!isList(this.#option) || this.#config.getGlobalRequestInterceptors().some(({ isFactory }) => isFactory)) return [];
+    const registered = this.#serializers();
+    return this.#option.filter((listed) => isSerializer(listed) && !registered.some((type) => isListed([listed], type)));
+  }
+
+  #serializers(): Function[] {
+    return [...new Set(this.#classesOf('interceptors').filter(isSerializer))];
   }
 
   /** The class of a scoped enhancer that comes from a factory is unknown until the factory runs. */
@@ -161,6 +170,7 @@ export class SelectedGlobals {
   #wrapped(kind: Kind, instance: unknown, { label, results, isStream }: WatchedHandler): unknown {
     const option = this.#option;
     if (isList(option) && !isListed(option, classOf(instance))) return undefined;
+    if (isOnlyForRoutes(instance)) return undefined;
     if (kind === 'guards') return this.#failures.guard(instance as CanActivate);
     if (kind === 'pipes') return keepingPlainPayloads(instance as PipeTransform);
     const name = nameOf(instance);
@@ -211,6 +221,11 @@ export function withoutGlobals<T>(config: ApplicationConfig, create: () => T): T
 function possibleKindsOf(type: Function): readonly Kind[] {
   const kinds = ENHANCER_KINDS.filter(({ method }) => method in type.prototype).map(({ kind }) => `${kind}s` as const);
   return kinds.length > 0 ? kinds : KINDS;
+}
+
+/** It has no effect on a handler, but would keep it off the fast path. */
+function isOnlyForRoutes(instance: unknown): boolean {
+  return classOf(instance) === TrunklineExceptionInterceptor;
 }
 
 function providedClass({ isFactory, metatype }: InstanceWrapper): Function | undefined {

@@ -1,9 +1,10 @@
 import { Logger } from '@nestjs/common';
 import { ContextIdFactory, type ExternalContextCreator, ModuleRef, type ModulesContainer } from '@nestjs/core';
-import type { Bus, Message } from '@trunkline/bus';
+import { REQUEST_CONTEXT_ID } from '@nestjs/core/router/request/request-constants.js';
+import type { Bus, Codec, Message } from '@trunkline/bus';
 import { InnerSignal, handledContracts } from '@trunkline/bus/engine';
 import { ChangedResultLog } from './changed-result-log.js';
-import { hasOwnSerializer, warnOfSkippedSerializer } from './class-serializer.js';
+import { hasOwnSerializer, warnOfMissingSerializers, warnOfSkippedSerializers } from './class-serializer.js';
 import { checkDeclaredEnhancers } from './declared-enhancers.js';
 import { misuse, toBusError } from '../errors.js';
 import { type DiscoveredHandler, type HostModule, type InstanceWrapper, isSingleton } from '../discovery/explorer.js';
@@ -28,8 +29,8 @@ export class HandlerRunner {
   readonly #modules: ModulesContainer;
   readonly #globals: SelectedGlobals;
   readonly #retriesHttp: boolean;
-  /** The labels of the new handlers whose results only a global interceptor could serialize. */
-  readonly #unserialized = new Set<string>();
+  /** The new handlers whose results only a global interceptor could serialize. */
+  readonly #unserialized = new Set<DiscoveredHandler>();
   #hasCheckedOutcomes = false;
 
   constructor(
@@ -60,7 +61,7 @@ export class HandlerRunner {
     const watched = this.#watched(handler);
     // A stream's own serializer does not see the items.
     if (watched.results !== undefined && (watched.isStream || !hasOwnSerializer(handler)))
-      this.#unserialized.add(handler.label);
+      this.#unserialized.add(handler);
     return withoutSecondTransform(handler, bus, (piped) => {
       const pipeline = handlerPipeline(this.#contexts, piped, moduleKey);
       if (isSingleton(wrapper) && scopedGlobals.length === 0)
@@ -70,10 +71,12 @@ export class HandlerRunner {
     });
   }
 
-  /** Logs one warning for the handlers that were created since the last call, if a global serializer skips them. */
+  /** Warns of each global or listed serializer that skips the handlers that were created since the last call. */
   warnIfSerializerIsSkipped(): void {
-    const name = this.#globals.skippedSerializer();
-    if (name !== undefined && this.#unserialized.size > 0) warnOfSkippedSerializer(name, [...this.#unserialized]);
+    const all = [...this.#unserialized];
+    const plain = all.filter((handler) => resultCodecs(handler).some(isPlainJson));
+    if (all.length > 0) warnOfSkippedSerializers(this.#globals.skippedSerializers(), labelsOf(all));
+    if (plain.length > 0) warnOfMissingSerializers(this.#globals.missingSerializers(), labelsOf(plain));
     this.#unserialized.clear();
   }
 
@@ -90,7 +93,7 @@ export class HandlerRunner {
     };
     const problem =
       internalsOf(this.#contexts) === undefined
-        ? 'an interceptor can replace RetryLater and Reject, or let a retry overlap the previous run'
+        ? 'an interceptor can let a retry overlap the previous run'
         : await outcomeProblem(run);
     if (problem !== undefined) new Logger('Trunkline').warn(outcomeWarning('@nestjs/core', problem));
   }
@@ -98,7 +101,7 @@ export class HandlerRunner {
   #watched(handler: DiscoveredHandler): WatchedHandler {
     const { metadata, label } = handler;
     const remedy = (): string => this.#globals.remedy('interceptor');
-    const results = isResultUsed(handler) ? new ChangedResultLog(label, remedy) : undefined;
+    const results = resultCodecs(handler).length > 0 ? new ChangedResultLog(label, remedy) : undefined;
     return { label, results, isStream: metadata.kind === 'respond' && metadata.contract.kind === 'stream' };
   }
 
@@ -108,12 +111,20 @@ export class HandlerRunner {
   }
 }
 
-function isResultUsed({ metadata }: DiscoveredHandler): boolean {
-  const isStored =
-    metadata.kind === 'work' &&
-    typeof metadata.contract !== 'string' &&
-    handledContracts(metadata.contract).some((each) => 'result' in each);
-  return isStored || metadata.kind === 'respond';
+/** The codecs of a handler's replies, items or stored results. There are none if its return value is unused. */
+function resultCodecs({ metadata }: DiscoveredHandler): (Codec<unknown> | undefined)[] {
+  if ((metadata.kind !== 'work' && metadata.kind !== 'respond') || typeof metadata.contract === 'string') return [];
+  return handledContracts(metadata.contract).flatMap((contract) =>
+    ['reply', 'item', 'result'].filter((role) => role in contract).map((role) => Reflect.get(contract, role)),
+  );
+}
+
+function isPlainJson(codec: Codec<unknown> | undefined): boolean {
+  return codec?.contentType === 'application/json' && codec.validates !== true;
+}
+
+function labelsOf(handlers: readonly DiscoveredHandler[]): string[] {
+  return [...new Set(handlers.map(({ label }) => label))];
 }
 
 /** Nest instantiates scoped global enhancers together with a controller, but not with a provider. */
@@ -141,6 +152,7 @@ function requestScoped(
     InnerSignal.install(message);
     const request: TrunklineRequest = { payload, message };
     const contextId = ContextIdFactory.getByRequest(request);
+    Object.defineProperty(request, REQUEST_CONTEXT_ID, { value: contextId }); // Later lookups then find this scope.
     const parent: unknown = contextId.payload;
     moduleRef.registerRequestByContextId(isDurable ? parent : Object.assign(request, parent), contextId);
     const resolve = (provider: InstanceWrapper): Promise<object> =>

@@ -143,7 +143,7 @@ it.each<[change: string, changeNest: Parameters<typeof start>[0], warnings: RegE
       const proxy = Object.setPrototypeOf(() => {}, ExternalErrorProxy.prototype);
       Reflect.set(contexts, 'externalErrorProxy', proxy);
     },
-    [/core: an interceptor can replace RetryLater/],
+    [/core: an interceptor can let a retry overlap/],
   ],
 ])('warns once, and still handles messages, if Nest %s', async (_change, changeNest, warnings) => {
   const { logged, handled, bus } = await start(changeNest);

@@ -5,7 +5,6 @@ import { kindNameOf, kindsOf } from '@trunkline/bus/engine';
 import { decodedClass } from '../codecs/dto.js';
 import { transformerMetadata } from '../codecs/transformer-metadata.js';
 import { type HandlerTarget, isList } from '../decorators/handler-target.js';
-import { payloadIndex } from '../decorators/parameter-decorators.js';
 import type { DiscoveredHandler } from '../discovery/explorer.js';
 import type { RunHandler } from '../module/test-hooks.js';
 import { whileOverridden } from './nest-internals.js';
@@ -27,14 +26,32 @@ export function withoutSecondTransform(
 ): RunHandler {
   const { metadata, methodName, prototype } = handler;
   const types: readonly unknown[] = Reflect.getMetadata('design:paramtypes', prototype, methodName) ?? [];
-  const index = payloadIndex(prototype.constructor, methodName) ?? -1;
+  const index = handler.parameters.payloadIndex ?? -1;
   const type = types[index];
-  const typed = build(handler);
+  const typed = withDecodedFields(handler, types, build);
   if (metadata.kind === 'schedule' || typeof type !== 'function') return typed;
   if (!decodesTo(metadata.contract, type) || !transformerMetadata().rewritesValues(type)) return typed;
-  const untyped = build({ ...handler, parameterTypes: types.with(index, Object) });
+  const parameterTypes = types.with(index, Object);
+  const untyped = withDecodedFields({ ...handler, parameterTypes }, parameterTypes, build);
   return (payload, message) =>
     (decodesTo(receiverOf(metadata.contract, message, bus), type, message) ? untyped : typed)(payload, message);
+}
+
+/** The same for the parameters with `@Payload('field')` whose value `dto` has already turned into an instance. */
+function withDecodedFields(
+  handler: PipedHandler,
+  types: readonly unknown[],
+  build: (handler: PipedHandler) => RunHandler,
+  [field, ...others] = handler.parameters.fields,
+): RunHandler {
+  if (field === undefined) return build(handler);
+  const type = types[field.index];
+  const typed = withDecodedFields(handler, types, build, others);
+  if (typeof type !== 'function' || !transformerMetadata().rewritesValues(type)) return typed;
+  const parameterTypes = types.with(field.index, Object);
+  const untyped = withDecodedFields({ ...handler, parameterTypes }, parameterTypes, build, others);
+  return (payload, message) =>
+    (Reflect.get(Object(payload), field.data!) instanceof type ? untyped : typed)(payload, message);
 }
 
 /** Runs `create`, which must be synchronous. The method's own metadata is unchanged: it may also be an HTTP route. */

@@ -233,7 +233,6 @@ export class TestBus {
       onBusCreated: (bus) => void this.#buses.push(bus),
       wrapHandler: (run, found) => this.#spies.handler(run, found),
       onClosing: () => void this.#time?.advanceWhile(() => open > 0),
-      onMissingHttpServer: () => {}, // A test of handlers need not start an HTTP server.
     };
   }
 

@@ -6,6 +6,7 @@ import {
 } from '@nestjs/microservices/listener-metadata-explorer.js';
 import { ListenersController } from '@nestjs/microservices/listeners-controller.js';
 import { TrunklineError } from '@trunkline/bus';
+import { identityOf, markIdentity } from '../discovery/identity.js';
 import { transportName } from './replaces/replaced-transport.js';
 import { UNSUPPORTED_METHODS } from './replaces/rmq-channel.js';
 import type { RpcContexts } from './rpc-enhancers.js';
@@ -38,22 +39,23 @@ let isInstalled = false;
  * `onContexts` is called once, before the first handler of `watched` is bound.
  */
 export function watchHandlerBinding(watched: object, onContexts: (contexts: RpcContexts) => void): void {
-  awaitingContexts.set(watched, onContexts);
+  markIdentity(watched);
+  awaitingContexts.set(identityOf(watched), onContexts);
   if (isInstalled) return;
   isInstalled = true;
   const prototype = ListenersController.prototype as unknown as Binder;
   const original = prototype.registerPatternHandlers;
   prototype.registerPatternHandlers = function (controller, server, ...rest) {
-    if (this.container !== undefined) applications.set(server, this.container.getModules());
-    if (this.contextCreator !== undefined) awaitingContexts.get(server)?.(this.contextCreator);
-    awaitingContexts.delete(server);
+    if (this.container !== undefined) applications.set(identityOf(server), this.container.getModules());
+    if (this.contextCreator !== undefined) awaitingContexts.get(identityOf(server))?.(this.contextCreator);
+    awaitingContexts.delete(identityOf(server));
     return original.call(this, controller, server, ...rest);
   };
 }
 
 /** A warning for each handler that is tagged with a transport which no server of the application has. Each is given once. */
 export function unboundHandlerWarnings(server: AnyServer): string[] {
-  const modules = applications.get(server);
+  const modules = applications.get(identityOf(server));
   if (modules === undefined || reported.has(modules)) return [];
   reported.add(modules);
   const bound = new Set([server.transportId]);
@@ -77,7 +79,7 @@ export function unboundHandlerWarnings(server: AnyServer): string[] {
  * would otherwise fail only after its handler has done some work. A call that the source does not show is not found.
  */
 export function checkContextUse(server: AnyServer): void {
-  const modules = applications.get(server);
+  const modules = applications.get(identityOf(server));
   for (const { name, instance, handlers } of modules === undefined ? [] : controllersOf(modules)) {
     const foreign = handlers.filter(({ transport }) => (transport ?? server.transportId) !== server.transportId);
     if (foreign.length === handlers.length) continue;

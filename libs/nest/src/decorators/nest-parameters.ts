@@ -1,0 +1,71 @@
+// Nest's own parameter decorators on a handler. They are read at start-up, when all of a method's decorators have run.
+import { PARAMETERS_METADATA } from './handler-metadata.js';
+import { PAYLOAD, type ParameterMetadata, ROUTE_ARGUMENTS_METADATA } from './parameter-decorators.js';
+
+const MERGED_METADATA = 'trunkline:merged-parameters';
+
+/** The metadata keys that mark a method as a route, a pattern, a resolver or a gateway's handler. */
+const ENDPOINT_METADATA = [
+  'path',
+  'microservices:pattern',
+  'graphql:resolver_type',
+  'graphql:resolve_property',
+  'graphql:resolve_reference',
+  'websockets:message_mapping',
+];
+
+type Entry = readonly [name: string, parameter: ParameterMetadata];
+
+export interface HandlerParameters {
+  /** The metadata key under which Nest finds them. */
+  readonly key: string;
+  /** The parameter whose type is that of the payload. Undefined if the method takes only fields of the payload. */
+  readonly payloadIndex: number | undefined;
+  /** The parameters that take one field of the payload, which their `data` names. */
+  readonly fields: readonly ParameterMetadata[];
+  /** The indexes of those whose decorator cannot work on a handler. */
+  readonly ignored: readonly number[];
+}
+
+/**
+ * Merges Trunkline's decorators with the custom ones and Nest's `@Payload`, and stores the result for Nest. If the method
+ * is also one of Nest's endpoints, Nest's decorators belong to that endpoint.
+ */
+export function mergeParameters(type: object, methodName: string, functions: readonly object[]): HandlerParameters {
+  const read = (key: string): Entry[] => Object.entries(Reflect.getMetadata(key, type, methodName) ?? {});
+  const own = read(PARAMETERS_METADATA);
+  const explicit = own.filter(([, { isDefault }]) => isDefault !== true);
+  const ofNest = functions.some(isNestEndpoint) ? [] : without(read(ROUTE_ARGUMENTS_METADATA), explicit);
+  const adopted = ofNest.filter((entry) => isPayload(entry) || 'factory' in entry[1]);
+  const all = [...without(own, adopted), ...adopted];
+  if (adopted.length > 0) Reflect.defineMetadata(MERGED_METADATA, Object.fromEntries(all), type, methodName);
+  const payloads = all.filter(isPayload).map(([, parameter]) => parameter);
+  const fields = payloads.filter(({ data }) => Boolean(data));
+  return {
+    key: adopted.length > 0 ? MERGED_METADATA : PARAMETERS_METADATA,
+    payloadIndex: payloads.length === 0 ? 0 : payloads.find((each) => !fields.includes(each))?.index,
+    fields,
+    ignored: without(ofNest, adopted).map(([, { index }]) => index),
+  };
+}
+
+/** The names of a class's routes, patterns and other endpoints that have one of Trunkline's parameter decorators. */
+export function endpointsWithParameters(prototype: object): string[] {
+  return Object.entries(Object.getOwnPropertyDescriptors(prototype))
+    .filter(([, { value }]) => typeof value === 'function' && isNestEndpoint(value as object))
+    .map(([name]) => name)
+    .filter((name) => Reflect.hasOwnMetadata(PARAMETERS_METADATA, prototype.constructor, name));
+}
+
+function isNestEndpoint(method: object): boolean {
+  return ENDPOINT_METADATA.some((key) => Reflect.hasMetadata(key, method));
+}
+
+function isPayload([name]: Entry): boolean {
+  return name.startsWith(`${PAYLOAD}:`);
+}
+
+/** The entries whose position none of `others` has. */
+function without(entries: readonly Entry[], others: readonly Entry[]): Entry[] {
+  return entries.filter(([, { index }]) => others.every(([, other]) => other.index !== index));
+}

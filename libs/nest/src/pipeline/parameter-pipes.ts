@@ -1,0 +1,53 @@
+import type { ExternalContextCreator } from '@nestjs/core';
+import { CONTEXT, DEFAULT_KINDS } from '../decorators/parameter-decorators.js';
+import type { DiscoveredHandler } from '../discovery/explorer.js';
+
+/** A handler parameter as Nest describes it. `type` is a number for Trunkline's decorators and a string for custom ones. */
+export interface NestParameter {
+  readonly index: number;
+  readonly type: unknown;
+  readonly metatype?: unknown;
+  readonly pipes: readonly unknown[];
+  extractValue(...args: unknown[]): unknown;
+}
+
+/** Writes the method's arguments into `args`. `given` is the payload and the message. */
+type FillArguments = (args: unknown[], ...given: unknown[]) => unknown;
+
+/** `shared` has the pipes of the method, its class and the application. */
+export type CreatePipes = (shared: readonly unknown[], parameters: readonly NestParameter[]) => FillArguments | null;
+
+/** Returns the replacement of Nest's `createPipesFn` for one handler. */
+export function parameterPipes(contexts: ExternalContextCreator, handler: DiscoveredHandler): CreatePipes {
+  const original = contexts.createPipesFn.bind(contexts) as CreatePipes;
+  return (shared, parameters) => {
+    // The shared pipes skip the message, as they skip `@Req()` on a route.
+    const withShared = (each: NestParameter): NestParameter =>
+      each.type === CONTEXT ? each : { ...each, pipes: [...shared, ...each.pipes] };
+    if (!parameters.some(isCustom)) return original([], parameters.map(withShared));
+    return async (args, ...given) => {
+      const extracted = await Promise.all(parameters.map((each) => extract(each, given, handler)));
+      await original([], extracted.flat().map(withShared))?.(args, ...given);
+    };
+  };
+}
+
+/** A factory that was written for HTTP throws a `TypeError`. Its parameter then counts as undecorated, also for pipes. */
+async function extract(parameter: NestParameter, given: unknown[], handler: DiscoveredHandler): Promise<NestParameter[]> {
+  if (!isCustom(parameter)) return [parameter];
+  try {
+    const value = await parameter.extractValue(...given);
+    return [{ ...parameter, extractValue: () => value }];
+  } catch (reason) {
+    if (!(reason instanceof TypeError)) throw reason;
+    const { index, metatype } = parameter;
+    const advice = `If context.getType() is 'trunkline', read context.getArgs(), which is [payload, message]`;
+    handler.warnOfParameter(index, `its decorator threw ${String(reason)}. ${advice}`);
+    const type = DEFAULT_KINDS[index];
+    return type === undefined ? [] : [{ index, type, metatype, pipes: [], extractValue: () => given[index] }];
+  }
+}
+
+function isCustom({ type }: NestParameter): boolean {
+  return typeof type === 'string';
+}
