@@ -7,6 +7,7 @@ import { withoutExcluded } from './excluded-fields.js';
 import { ExposedNames } from './exposed-names.js';
 import type { Fields } from './fields.js';
 import { toInstance } from './instances.js';
+import { watchWhitelist } from './lost-values.js';
 import { isPlainClass } from './plain-classes.js';
 
 /** Validation errors that are nested deeper than this are not listed. */
@@ -25,7 +26,8 @@ interface DtoCodec<T> extends Codec<T> {
  * `@Expose({ name })` is sent under that name. A class without any validation decorator keeps all properties, and its
  * first payload logs a warning.
  *
- * A field with `@Exclude()` is not sent if decoding would drop it. An object without a `@Type` arrives unchanged.
+ * If a value that the class declares cannot arrive, a warning names its property once. A field with `@Exclude()` is not
+ * sent if decoding would drop it. An object without a `@Type` loses only the key `__proto__`.
  *
  * An invalid payload is a decoding error that names each field, and its message is never retried. With
  * `validateOnSend`, the same check runs before a payload is sent, on plain objects as well as instances.
@@ -60,7 +62,9 @@ export function dto<T extends object>(type: Type<T>): Codec<T> {
         warnOfPlainClass(type);
         return value;
       }
+      const warnOfRemovedValues = watchWhitelist(value);
       const errors = await validate(value, { whitelist: true, forbidUnknownValues: false });
+      warnOfRemovedValues();
       if (errors.length > 0) throw invalidPayload(errors.flatMap((error) => issuesOf(error, '', 0)));
       return value;
     },

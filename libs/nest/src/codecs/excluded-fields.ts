@@ -1,5 +1,6 @@
 import { DecodingRules } from './decoding-rules.js';
 import { type Fields, isObject } from './fields.js';
+import { mapItems, mapNested } from './nested-items.js';
 import { isPlainClass, validationsOf } from './plain-classes.js';
 import { transformerMetadata } from './transformer-metadata.js';
 
@@ -68,7 +69,7 @@ function nested(parent: Decoding, fields: Fields, key: string, path: readonly ob
   const rules = DecodingRules.of(parent.type);
   const property = rules.propertyOf(key);
   const declared = metadata.findTypeMetadata(parent.type, property);
-  if (declared === undefined || declared.reflectedType === Map) return field;
+  if (declared === undefined) return field;
   const isValidated =
     parent.isValidated && isAlwaysNested(parent.type, property) && rules.transformsOf(property).length === 0;
   const omit = (item: unknown): unknown => {
@@ -76,13 +77,7 @@ function nested(parent: Decoding, fields: Fields, key: string, path: readonly ob
     if (!type) return item;
     return omitted(item, { type, isValidated, readers: [...parent.readers, DecodingRules.of(type)] }, path);
   };
-  return Array.isArray(field) ? mapItems(field, omit) : omit(field);
-}
-
-/** Returns the same array if no item changes. */
-function mapItems(items: readonly unknown[], map: (item: unknown) => unknown): readonly unknown[] {
-  const mapped = items.map(map);
-  return mapped.every((item, index) => Object.is(item, items[index])) ? items : mapped;
+  return mapNested(declared, field, omit);
 }
 
 /** Whether a property has `@ValidateNested`, and no `@ValidateIf` that could skip it. */

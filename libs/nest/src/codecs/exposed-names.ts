@@ -1,9 +1,11 @@
 import type { TypeMetadata } from 'class-transformer';
 import type { Fields } from './fields.js';
+import { isEmptiedByJson, warnOfAccessors, warnOfLoss } from './lost-values.js';
+import { mapNested } from './nested-items.js';
 import { transformerMetadata } from './transformer-metadata.js';
 
-/** Objects that are nested deeper keep their property names. This also ends the traversal of a circular value. */
-const DEPTH_MAX = 32;
+/** Objects that are nested deeper keep their property names. */
+const DEPTH_MAX = 256;
 
 /**
  * Renames the properties of a DTO to the names given by `@Expose({ name })`, following `@Type` into nested objects.
@@ -15,21 +17,24 @@ export class ExposedNames {
   readonly #storage = transformerMetadata();
   readonly #names = new Map<object, ReadonlyMap<string, string>>();
 
-  /** Renames a payload that is about to be sent. The payload itself is not modified. */
-  forEncoding(type: object, payload: unknown): unknown {
-    return this.#renamed(type, payload, false, 0);
+  /** Renames a payload that is about to be sent, and warns of values that JSON drops. The payload is not modified. */
+  forEncoding(type: Function, payload: unknown): unknown {
+    return this.#renamed(type, payload, false, []);
   }
 
   /** Renames received JSON, which may still use the property names. An exposed name takes precedence. */
-  forDecoding(type: object, json: unknown): unknown {
-    return this.#renamed(type, json, true, 0);
+  forDecoding(type: Function, json: unknown): unknown {
+    return this.#renamed(type, json, true, []);
   }
 
-  #renamed(type: object, value: unknown, isReceived: boolean, depth: number): unknown {
-    if (typeof value !== 'object' || value === null || depth > DEPTH_MAX) return value;
-    if (Array.isArray(value)) return value.map((item: unknown) => this.#renamed(type, item, isReceived, depth + 1));
+  #renamed(type: Function, value: unknown, isReceived: boolean, ancestors: readonly object[]): unknown {
+    if (typeof value !== 'object' || value === null || ancestors.length > DEPTH_MAX) return value;
+    if (ancestors.includes(value)) throw new TypeError('the payload has a circular reference');
+    const path = [...ancestors, value];
+    if (Array.isArray(value)) return value.map((item: unknown) => this.#renamed(type, item, isReceived, path));
     const fields = value as Fields;
     if (typeof fields['toJSON'] === 'function') return value;
+    if (!isReceived) warnOfAccessors(type, fields);
     const names = this.#namesOf(type);
     let changes: Map<string, [string, unknown]> | undefined;
     for (const property of Object.keys(fields)) {
@@ -38,7 +43,8 @@ export class ExposedNames {
       const isRenamed = exposed !== property && field !== undefined;
       const name = isRenamed && !(isReceived && isAmbiguous(fields, property, exposed, names)) ? exposed : property;
       const nestedType = this.#nestedType(type, isReceived ? propertyFor(name, names) : property, field);
-      const nested = nestedType === undefined ? field : this.#nested(nestedType, fields, field, isReceived, depth);
+      const nested = nestedType === undefined ? field : this.#nested(nestedType, fields, field, isReceived, path);
+      if (!isReceived && isEmptiedByJson(nested)) warnOfLoss({ type, name: property }, 'collection');
       if (name !== property || !Object.is(nested, field)) (changes ??= new Map()).set(property, [name, nested]);
     }
     if (changes === undefined) return value;
@@ -50,13 +56,17 @@ export class ExposedNames {
     return typeof field === 'object' && field !== null ? this.#storage.findTypeMetadata(type, property) : undefined;
   }
 
-  #nested(metadata: TypeMetadata, parent: Fields, field: unknown, isReceived: boolean, depth: number): unknown {
-    if (metadata.reflectedType === Map) return field; // Its keys are data, not properties.
-    const rename = (item: unknown): unknown => {
+  #nested(
+    metadata: TypeMetadata,
+    parent: Fields,
+    field: unknown,
+    isReceived: boolean,
+    path: readonly object[],
+  ): unknown {
+    return mapNested(metadata, field, (item) => {
       const type = this.#storage.nestedClass(metadata, parent, item);
-      return type === undefined ? item : this.#renamed(type, item, isReceived, depth + 1);
-    };
-    return Array.isArray(field) ? field.map(rename) : rename(field);
+      return type ? this.#renamed(type, item, isReceived, path) : item;
+    });
   }
 
   /** Exposed names by property name. */

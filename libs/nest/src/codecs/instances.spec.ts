@@ -20,7 +20,7 @@ describe('a free-form object', () => {
   it.each([
     '{"constructor":"Ferrari","toString":1,"valueOf":2,"hasOwnProperty":3,"toJSON":4,"then":5}',
     '{"list":[{"constructor":{"name":"x"}},{"constructor":null}]}',
-    '{"__proto__":{"isAdmin":true},"constructor":{"prototype":{"isAdmin":true}}}',
+    '{"constructor":{"prototype":{"isAdmin":true}}}',
   ])('arrives unchanged: %s', async (json) => {
     const event = await decode(json);
     for (const data of [event.data, event.typed, event.raw]) {
@@ -28,6 +28,11 @@ describe('a free-form object', () => {
       expect('isAdmin' in data).toBe(false);
     }
     expect(JSON.parse(Buffer.from(dto(Event).encode(event)).toString())).toEqual(JSON.parse(JSON.stringify(event)));
+  });
+
+  it('loses the key __proto__ at any depth', async () => {
+    const { data, typed, raw } = await decode('{"__proto__":{"a":1},"list":[{"__pr\\u006fto__":{"a":1},"b":2}]}');
+    for (const each of [data, typed, raw]) expect(JSON.stringify(each)).toBe('{"list":[{"b":2}]}');
   });
 
   it("cannot replace an instance's prototype or constructor, which would skip its validation", async () => {

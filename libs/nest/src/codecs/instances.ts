@@ -7,6 +7,7 @@ import {
 } from 'class-transformer';
 import { DecodingRules } from './decoding-rules.js';
 import { type Fields, isObject } from './fields.js';
+import { warnOfLoss } from './lost-values.js';
 import { validationsOf } from './plain-classes.js';
 import { transformerMetadata } from './transformer-metadata.js';
 
@@ -28,13 +29,23 @@ type Untyped = (value: unknown) => unknown;
 
 /**
  * Creates an instance from parsed JSON, and applies class-transformer's decorators as `plainToInstance` does. An object
- * without a `@Type` is passed through unchanged.
+ * without a `@Type` is passed through, and loses only the key `__proto__`.
  *
  * `plainToInstance` cannot do this job: it takes quadratic time in the number of an object's keys, and it drops or fails
  * on keys such as `constructor` and `valueOf`, also in an object that has no class.
  */
 export function toInstance<T>(type: ClassConstructor<T>, json: Fields): T {
+  removeProtoKeys(json);
   return instanceOf(type, json) as T;
+}
+
+/** If a handler copied such a key into an entity with `Object.assign`, it would replace the entity's prototype. */
+function removeProtoKeys(json: Fields): void {
+  const objects = [json];
+  for (const object of objects) {
+    if (Object.hasOwn(object, '__proto__')) Reflect.deleteProperty(object, '__proto__');
+    for (const value of Object.values(object)) if (isObject(value)) objects.push(value);
+  }
 }
 
 function converted(type: Function | undefined, value: unknown, untyped: Untyped): unknown {
@@ -50,7 +61,11 @@ function instanceOf(type: Function, fields: Fields): object {
   const instance: Record<string, unknown> = Reflect.construct(type, []);
   for (const key of new Set([...Object.keys(fields), ...rules.exposedKeys])) {
     const property = rules.propertyOf(key);
-    if (!rules.reads(key) || !isAssignable(instance, property)) continue;
+    if (!isAssignable(instance, property)) continue;
+    if (!rules.reads(key)) {
+      if (fields[key] !== undefined) warnOfLoss({ type, name: property }, 'unexposed');
+      continue;
+    }
     const nested = metadata.findTypeMetadata(type, property);
     const untyped: Untyped = (field) => (isObject(field) ? untypedValue(type, property, field) : field);
     let value = nested === undefined ? untyped(fields[key]) : nestedValue(nested, instance, fields, key, untyped);
@@ -63,19 +78,19 @@ function instanceOf(type: Function, fields: Fields): object {
         options: OPTIONS,
       });
     if (instance instanceof Map) instance.set(property, value);
-    else instance[property] = value;
+    else Reflect.set(instance, property, value); // An assignment would throw for an inherited getter.
   }
   return instance;
 }
 
 /**
- * A `@Transform` may modify its value, or copy it into an instance with `Object.assign`. There, `__proto__` would replace
- * the prototype, and `constructor` the class by which `@ValidateNested` finds its rules.
+ * A `@Transform` may modify its value, or copy it into an instance with `Object.assign`. There, `constructor` would
+ * replace the class by which `@ValidateNested` finds its rules.
  */
 function untypedValue(type: Function, property: string, value: Fields): unknown {
   const validations = validationsOf(type).get(property) ?? [];
-  if (validations.some((each) => each.type === 'nestedValidation')) return copied(value, ['__proto__', 'constructor']);
-  return DecodingRules.of(type).transformsOf(property).length > 0 ? copied(value, ['__proto__']) : value;
+  if (validations.some((each) => each.type === 'nestedValidation')) return copied(value, ['constructor']);
+  return DecodingRules.of(type).transformsOf(property).length > 0 ? copied(value, []) : value;
 }
 
 function copied(value: unknown, omittedKeys: readonly string[]): unknown {
@@ -100,8 +115,8 @@ function nestedValue(metadata: TypeMetadata, instance: object, fields: Fields, k
     ? typeFunction({ newObject: instance, object: fields, property: propertyName })
     : reflectedType;
   if (!Array.isArray(value)) {
+    if (reflectedType !== Map) return convertedItem(metadata, declared, value, untyped);
     const type = takeSubType(metadata, value) ?? declared;
-    if (reflectedType !== Map) return converted(type, value, untyped);
     if (!isObject(value)) return value;
     return new Map(Object.entries(value).map(([name, entry]) => [name, converted(type, entry, untyped)]));
   }
@@ -110,11 +125,22 @@ function nestedValue(metadata: TypeMetadata, instance: object, fields: Fields, k
     const base = metadata.options?.discriminator
       ? typeFunction({ newObject: items, object: item, property: undefined as never })
       : declared;
-    const element = converted(takeSubType(metadata, item) ?? base, item, untyped);
+    const element = convertedItem(metadata, base, item, untyped);
     if (items instanceof Set) items.add(element);
     else items.push(element);
   }
   return items;
+}
+
+/** Converts a value to the class that its discriminator selects, or else to `base`. */
+function convertedItem(metadata: TypeMetadata, base: Function | undefined, value: unknown, untyped: Untyped): unknown {
+  const subType = takeSubType(metadata, value);
+  const item = converted(subType ?? base, value, untyped);
+  if (subType !== undefined && !metadata.options.keepDiscriminatorProperty) {
+    const name = metadata.options.discriminator!.property;
+    if ((item as Fields)[name] === undefined) warnOfLoss({ type: subType, name }, 'discriminator');
+  }
+  return item;
 }
 
 /** The class that a value's discriminator selects. The discriminator is removed, unless the options keep it. */

@@ -11,6 +11,7 @@ import {
 } from 'class-transformer';
 import { whileOverridden } from '../pipeline/nest-internals.js';
 import type { Fields } from './fields.js';
+import { validationsOf } from './plain-classes.js';
 
 /** Metadata by class, then by property name. The metadata of the class itself has no property name. */
 type Table<Metadata> = ReadonlyMap<unknown, ReadonlyMap<string | undefined, Metadata>>;
@@ -33,7 +34,7 @@ export class TransformerMetadata {
     return this.#excluded.size > 0;
   }
 
-  /** Whether a class, or one that is nested in it, has a `@Transform` or a renamed property. Those must apply only once. */
+  /** Whether `plainToInstance` would alter an instance that is already decoded, for example by repeating a `@Transform`. */
   rewritesValues(target: object): boolean {
     const classes = new Set(classChain(target));
     for (const type of classes) {
@@ -41,6 +42,7 @@ export class TransformerMetadata {
       if (isRenamed || this.#transforms.has(type)) return true;
       for (const { typeFunction, reflectedType, options } of this.#types.get(type)?.values() ?? []) {
         if (typeFunction?.length > 0) return true; // The nested class depends on the payload.
+        if (reflectedType === Map || reflectedType === Set || losesDiscriminator(options)) return true;
         const subTypes = options?.discriminator?.subTypes.map(({ value }) => value) ?? [];
         const nested: unknown[] = [typeFunction?.() ?? reflectedType, ...subTypes];
         for (const each of nested.filter((one) => typeof one === 'function').flatMap(classChain)) classes.add(each);
@@ -100,6 +102,15 @@ export class TransformerMetadata {
   findTypeMetadata(target: object, property: string): TypeMetadata | undefined {
     return find(this.#types, target, property);
   }
+}
+
+/** A decoded instance has its discriminator only if the options keep it, and the whitelist does too. */
+function losesDiscriminator(options: TypeMetadata['options'] | undefined): boolean {
+  if (options?.discriminator === undefined) return false;
+  const { property, subTypes } = options.discriminator;
+  return (
+    !options.keepDiscriminatorProperty || subTypes.some(({ value }) => value && !validationsOf(value).has(property))
+  );
 }
 
 let shared: TransformerMetadata | undefined;

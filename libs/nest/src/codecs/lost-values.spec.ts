@@ -1,0 +1,211 @@
+import 'reflect-metadata';
+import { Logger, ValidationPipe } from '@nestjs/common';
+import { APP_PIPE } from '@nestjs/core';
+import { Test } from '@nestjs/testing';
+import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
+import { memory } from '@trunkline/engine-memory';
+import { Exclude, Expose, Transform, Type, plainToInstance } from 'class-transformer';
+import { Allow, IsDate, IsOptional, IsString, ValidateIf, ValidateNested } from 'class-validator';
+import fc from 'fast-check';
+import { Bus, Respond, Subscribe, TrunklineModule, Work, call, dto, json, queue, topic } from '../index.js';
+import { createTestBus } from '../testing/index.js';
+
+type Class = new () => object;
+
+let warnings: string[];
+beforeEach(() => {
+  warnings = [];
+  jest.spyOn(Logger.prototype, 'warn').mockImplementation((text) => void warnings.push(String(text)));
+});
+afterEach(() => void jest.restoreAllMocks());
+
+const named = () => warnings.map((text) => /drops data of \w*\.(\w+),/.exec(text)?.[1] ?? text);
+const sent = async (type: Class, payload: object = new type()) => dto(type).decode(dto(type).encode(payload));
+
+describe('generated classes', () => {
+  const LEAVES = ['text', 'renamed', 'date', 'free-form', 'undecorated', 'untyped'] as const;
+  const NESTED = ['object', 'array', 'set', 'map', 'subtype', 'subtypes', 'kept subtype'] as const;
+  interface Shape {
+    kind: (typeof LEAVES)[number] | (typeof NESTED)[number];
+    fields?: Shape[];
+  }
+  const { shapes } = fc.letrec<{ shapes: Shape[] }>((tie) => ({
+    shapes: fc.array(
+      fc.oneof(
+        { maxDepth: 3 },
+        fc.record({ kind: fc.constantFrom(...LEAVES) }),
+        fc.record({ kind: fc.constantFrom(...NESTED), fields: tie('shapes') }),
+      ),
+      { minLength: 1, maxLength: 3 },
+    ),
+  }));
+
+  /** `body` is the JSON of a request, and `expected` what a handler must get. `lost` names the rest. */
+  interface Field {
+    decorators: PropertyDecorator[];
+    reflected?: Function;
+    body: unknown;
+    expected?: unknown;
+    lost?: string[];
+  }
+  let count = 0;
+
+  function classOf(fields: Shape[], base: Class = class {}) {
+    const entries = [{ kind: 'text' } as Shape, ...fields].map((shape) => [`p${count++}`, shape] as const);
+    class Generated extends base {
+      constructor() {
+        super();
+        for (const [name] of entries) Reflect.set(this, name, undefined);
+      }
+    }
+    const result = { type: Generated, body: {}, expected: Object.create(Generated.prototype), lost: [] as string[] };
+    for (const [name, shape] of entries) {
+      const { decorators, reflected = Object, body, expected, lost = [] } = fieldOf(name, shape);
+      Reflect.defineMetadata('design:type', reflected, Generated.prototype, name);
+      for (const decorate of decorators) decorate(Generated.prototype, name);
+      Reflect.set(result.body, shape.kind === 'renamed' ? `${name}_` : name, body);
+      if (expected !== undefined) result.expected[name] = expected;
+      result.lost.push(...lost);
+    }
+    return result;
+  }
+
+  function fieldOf(name: string, { kind, fields }: Shape): Field {
+    if (kind === 'text') return { decorators: [IsString()], body: name, expected: name };
+    if (kind === 'renamed') return { decorators: [Allow(), Expose({ name: `${name}_` })], body: name, expected: name };
+    if (kind === 'date') return { decorators: [IsDate(), Type(() => Date)], body: new Date(7), expected: new Date(7) };
+    if (kind === 'free-form') return { decorators: [Allow()], body: { a: [name] }, expected: { a: [name] } };
+    if (kind === 'undecorated') return { decorators: [], body: name, lost: [name] };
+    if (kind === 'untyped') return { decorators: [ValidateNested()], body: { a: name }, expected: {}, lost: [name] };
+    class Base {}
+    const { type, body: untagged, expected, lost } = classOf(fields!, Base);
+    const discriminator = { property: 'tag', subTypes: [{ name, value: type }] };
+    const options = { discriminator, keepDiscriminatorProperty: kind === 'kept subtype' };
+    const isSubtype = kind.includes('subtype');
+    const body = isSubtype ? { ...untagged, tag: name } : untagged;
+    const common = { lost, decorators: [ValidateNested(), isSubtype ? Type(() => Base, options) : Type(() => type)] };
+    if (kind === 'set') return { ...common, reflected: Set, body: [body], expected: new Set([expected]) };
+    if (kind === 'map') return { ...common, reflected: Map, body: { a: body }, expected: new Map([['a', expected]]) };
+    if (kind !== 'array' && kind !== 'subtypes') return { ...common, body, expected };
+    return { ...common, reflected: Array, body: [body, body], expected: [expected, expected] };
+  }
+
+  /** Returns what a subscriber, a worker and a responder receive. */
+  async function received(type: Class, payload: object, pipes: ValidationPipe[]) {
+    const [Events, Jobs] = [topic('events', dto(type)), queue('jobs', dto(type))];
+    const Save = call('save', { request: dto(type), reply: json<void>() });
+    const payloads: object[] = [];
+    class Handlers {
+      @Subscribe(Events) @Work(Jobs) @Respond(Save) run(value: object): void {
+        payloads.push(value);
+      }
+    }
+    Reflect.defineMetadata('design:paramtypes', [type], Handlers.prototype, 'run');
+    const imports = [TrunklineModule.forRoot({ service: 'shop', engine: memory() })];
+    const providers = [Handlers, ...pipes.map((useValue) => ({ provide: APP_PIPE, useValue }))];
+    const test = await createTestBus();
+    const app = await test.override(Test.createTestingModule({ imports, providers })).compile();
+    try {
+      const bus = (await app.init()).get(Bus);
+      await Promise.all([bus.publish(Events, payload), bus.enqueue(Jobs, payload), bus.request(Save, payload)]);
+      await test.idle();
+      return payloads;
+    } finally {
+      await app.close();
+    }
+  }
+
+  const SENDERS: Record<string, (type: Class, body: object) => object | Promise<object>> = {
+    'a plain object': (_, body) => body,
+    'an instance': (type, body) => plainToInstance(type, body),
+    'the result of a ValidationPipe': (metatype, body) =>
+      new ValidationPipe({ transform: true }).transform(body, { type: 'body', metatype }),
+  };
+
+  it.each(Object.keys(SENDERS))('deliver each value of %s, or name its property once', async (sender) => {
+    const property = fc.asyncProperty(shapes, fc.boolean(), async (fields, hasPipe) => {
+      const { type, body, expected, lost } = classOf(fields);
+      const payload = await SENDERS[sender]!(type, JSON.parse(JSON.stringify(body)));
+      const pipes = hasPipe ? [new ValidationPipe({ transform: true, whitelist: true })] : [];
+      warnings = [];
+      expect(await received(type, payload, pipes)).toStrictEqual([expected, expected, expected]);
+      expect(named().toSorted()).toEqual(lost.toSorted());
+    });
+    await fc.assert(property, { seed: Number(process.env['SEED'] ?? 1), numRuns: Number(process.env['RUNS'] ?? 25) });
+  });
+});
+
+class Payment {
+  @Allow() amount = 5;
+}
+class Card extends Payment {
+  @IsString() last4 = '4242';
+}
+const oneOf = (value: Class) =>
+  Type(() => Payment, { discriminator: { property: 'type', subTypes: [{ name: 'card', value }] } });
+
+it("does not warn of a newer sender's field, or of one that is excluded, unset or not removed", async () => {
+  class Note {
+    text = 'kept';
+  }
+  class Order {
+    @oneOf(Card) @ValidateNested() payment = { type: 'card', last4: '1', extra: 1 };
+    @Type(() => Note) @ValidateIf(() => false) @ValidateNested() note = new Note();
+    @Exclude({ toPlainOnly: true }) hash = 'a';
+    unset?: string;
+  }
+  const order = await sent(Order, Object.assign(new Order(), { extra: new Set([1]) }));
+  expect(order).toEqual({ payment: { amount: 5, last4: '1' }, note: { text: 'kept' } });
+  expect(warnings).toEqual([]);
+});
+
+it('sends an entity that extends a subtype, or is in a Map, without its excluded fields', () => {
+  class StoredCard extends Card {
+    @Exclude() number = '4242424242424242';
+  }
+  class Order {
+    @oneOf(Card) @ValidateNested() payment = Object.freeze(new StoredCard());
+    @Type(() => Card) @ValidateNested() saved: Map<string, Card> = new Map([['a', new StoredCard()]]);
+  }
+  const card = { amount: 5, last4: '4242' };
+  const stored = JSON.parse(Buffer.from(dto(Order).encode(new Order())).toString());
+  expect(stored).toEqual({ payment: { ...card, type: 'card' }, saved: { a: card } });
+});
+
+it('names each other kind of value that cannot arrive', async () => {
+  class Tagged extends Card {
+    @IsOptional() type?: string;
+  }
+  class Address {
+    @Allow() city?: string;
+    street?: string;
+  }
+  class Order {
+    @oneOf(Card) @ValidateNested() untagged = { last4: '1' };
+    @oneOf(Tagged) @ValidateNested() tagged = { type: 'card' };
+    @Allow() set = new Set([1]);
+    @Allow() maps = [new Map([['a', 1]])];
+    @Allow() converted = [Object.assign([], { a: 1 })];
+    @Allow() @Expose({ groups: ['admin'] }) grouped = 1;
+    @Transform(({ value }) => plainToInstance(Address, value)) @ValidateNested() address = { street: 'a' };
+    #note = 'a';
+    @Allow() get note() {
+      return this.#note;
+    }
+    set note(note) {
+      this.#note = note;
+    }
+  }
+  await sent(Order);
+  await sent(Order);
+  expect(named().toSorted()).toEqual(['converted', 'grouped', 'maps', 'note', 'set', 'street', 'type', 'untagged']);
+});
+
+it('ignores a key that names an inherited getter', async () => {
+  class Base extends Payment {
+    get cents() {
+      return this.amount * 100;
+    }
+  }
+  expect(await sent(class extends Base {}, { amount: 2, cents: 1 })).toMatchObject({ cents: 200 });
+});
