@@ -1,12 +1,15 @@
 import { describe, expect, it } from '@jest/globals';
 import { VirtualClock } from '@trunkline/platform';
 import { TrunklineError } from '../core/errors/error.js';
-import type { Limits } from '../core/options/limits.js';
+import type { BusLimits } from '../core/options/limits.js';
 import { CallOrder, type JobCall } from './call-order.js';
 
 function setUp(maxPendingSends = 100) {
   const clock = new VirtualClock();
-  const order = new CallOrder({ clock, limits: { maxPendingSends, maxPendingSendBytes: 1_000 } as Limits }, 'saves');
+  const order = new CallOrder(
+    { clock, limits: { maxPendingSends, maxPendingSendBytes: 1_000 } as Required<BusLimits> },
+    'saves',
+  );
   const started: string[] = [];
   const sleep = (ms: number) => new Promise<void>((resolve) => clock.after(ms, resolve));
   /** Resolves with `ok` or the code of its error. */
