@@ -121,7 +121,7 @@ describe.each([
       const { TrunklineModule } = ${load}('trunkline');
       const { TrunklineConsoleModule } = ${load}('trunkline/console');
       const bus = TrunklineModule.forRoot({ service: 'shop', engine: (${load}('trunkline/memory')).memory() });
-      const root = { module: class {}, imports: [bus, TrunklineConsoleModule.forRoot()] };
+      const root = { module: class {}, imports: [bus, TrunklineConsoleModule.forRoot({ token: true })] };
       (${load}('@nestjs/core')).NestFactory.create(root, { logger: false }).then(async (app) => {
         await app.listen(0, '127.0.0.1');
         console.log(await (await fetch(await app.getUrl() + '/trunkline/')).text());

@@ -74,20 +74,31 @@ export class SiteCheck {
   /** Prevents DNS rebinding. That attack needs a name, so every IP address is accepted. */
   requireHost({ headers }: IncomingMessage): void {
     const name = (headers.host ?? '').replace(/:\d+$/, '').toLowerCase();
-    if (name === 'localhost' || isIP(name.replace(/^\[(.*)\]$/, '$1')) !== 0 || this.#allowedHosts.has(name)) return;
+    if (this.#isAllowed(name)) return;
     throw new HttpError(403, `The console does not serve the host "${printable(name)}". Add it with ${this.option}.`);
   }
 
   requireSameOrigin({ headers }: IncomingMessage): void {
     const { origin, host = '', 'sec-fetch-site': site = 'none' } = headers;
-    if ((site === 'none' || site === 'same-origin') && (origin === undefined || this.#isOwn(origin, host))) return;
-    throw new HttpError(403, 'The console does not accept requests from another origin.');
+    if ((site === 'none' || site === 'same-origin') && (origin === undefined || this.#isOwn(origin, host, site)))
+      return;
+    throw new HttpError(
+      403,
+      'The console does not accept requests from another origin. A proxy must pass on the Host header, with its port.',
+    );
   }
 
-  #isOwn(origin: string, host: string): boolean {
+  #isAllowed(name: string): boolean {
+    return name === 'localhost' || isIP(name.replace(/^\[(.*)\]$/, '$1')) !== 0 || this.#allowedHosts.has(name);
+  }
+
+  #isOwn(origin: string, host: string, site: string): boolean {
     if (!URL.canParse(origin)) return false;
     const url = new URL(origin);
-    // A reverse proxy may replace the Host header with the console's own address.
-    return url.host === host.toLowerCase() || (url.port === '' && this.#allowedHosts.has(url.hostname));
+    if (url.host === host.toLowerCase()) return true;
+    // A reverse proxy may replace the Host header, or drop its port. Only the browser can then compare the ports, and
+    // it reports the result only over HTTPS and on loopback.
+    if (site === 'same-origin') return this.#isAllowed(url.hostname);
+    return url.port === '' && this.#allowedHosts.has(url.hostname);
   }
 }

@@ -100,6 +100,26 @@ describe('access', () => {
     for (const headers of [...accepted, { origin: 'https://bus.example' }]) expect(await purge(headers)).toBe(200);
   });
 
+  it.each(['bus.example', '127.0.0.1:3000'])(
+    'works behind a proxy on another port that sends Host: %s',
+    async (host) => {
+      const state = await start({ allowedHosts: ['bus.example'] });
+      const purge = (origin: string, site?: string) => {
+        const headers = { ...bearer(), ...JSON_TYPE, host, origin, ...(site && { 'sec-fetch-site': site }) };
+        return send('/api/purge', headers, '{"confirm":true}');
+      };
+      expect(await purge('https://bus.example:8443', 'same-origin')).toMatchObject({ status: 200 });
+      expect(await purge('http://localhost:8080', 'same-origin')).toMatchObject({ status: 200 });
+      expect(await purge('https://bus.example:9000', 'same-site')).toMatchObject({ status: 403 });
+      expect(await purge('https://other.example:8443', 'same-origin')).toMatchObject({ status: 403 });
+      expect(await purge('http://bus.example:8080')).toMatchObject({
+        status: 403,
+        text: expect.stringMatching(/proxy.*Host/),
+      });
+      expect(state.purged).toBe(2);
+    },
+  );
+
   it('rejects actions in read-only mode', async () => {
     const state = await start({ readOnly: true });
     await expect(served.post('/purge', { confirm: true })).rejects.toMatchObject({ status: 403 });

@@ -14,11 +14,15 @@ import {
 
 const CONTROLLER = Symbol('trunkline:console-controller');
 
+type RootOptions = typeof OPTIONS_TYPE & Pick<DynamicModule, 'imports'>;
+type Protection = { token: RootOptions['token'] } | { guards: object } | { decorators: object };
+
 /**
- * Serves the console for the application's bus, on Express or Fastify. Global guards and those of the `guards` option
- * protect it. Without any guard it requires a token, and logs a link that contains it.
+ * Serves the console for the application's bus, on Express or Fastify. Protect it with `token` or `guards`. The
+ * application's global guards run first.
  *
  * @example
+ * TrunklineConsoleModule.forRoot({ token: true });
  * TrunklineConsoleModule.forRoot({ path: '/admin/bus', guards: [AdminGuard], allowedHosts: ['shop.example.com'] });
  */
 @Module({})
@@ -26,11 +30,15 @@ export class TrunklineConsoleModule extends ConfigurableModuleClass implements N
   @Inject(CONTROLLER) private readonly controller!: ConsoleController;
   @Inject(HttpAdapterHost) private readonly http!: HttpAdapterHost;
 
-  /** `imports` are the modules that the guards depend on. */
-  static override forRoot(options: typeof OPTIONS_TYPE & Pick<DynamicModule, 'imports'> = {}): DynamicModule {
+  /** Mounts the console behind a `token` or `guards`. `imports` are the modules that the guards depend on. */
+  static override forRoot(options: RootOptions & Protection): DynamicModule;
+  /** @deprecated Pass `token` or `guards`. Without them, everyone whom the global guards admit can use the console. */
+  static override forRoot(options?: RootOptions): DynamicModule;
+  static override forRoot(options: RootOptions = {}): DynamicModule {
     return withConsole({ ...super.forRoot(options), imports: options.imports ?? [] }, options);
   }
 
+  /** Takes `path`, `guards` and `decorators` next to the factory. Without `guards`, return a `token` from it. */
   static override forRootAsync(options: typeof ASYNC_OPTIONS_TYPE): DynamicModule {
     return withConsole(super.forRootAsync(options), options);
   }
@@ -43,12 +51,12 @@ export class TrunklineConsoleModule extends ConfigurableModuleClass implements N
 
 function withConsole(
   definition: DynamicModule,
-  { path = '/trunkline', guards = [] }: TrunklineConsoleMount,
+  { path = '/trunkline', guards = [], decorators }: TrunklineConsoleMount,
 ): DynamicModule {
   if (!/^[\w.~/-]*$/.test(path)) {
     throw new TrunklineError('MISUSE', `TrunklineConsoleModule: path must look like /admin/bus, got "${path}"`);
   }
-  const controller = createController(path, guards);
+  const controller = createController(path, guards, decorators);
   const create = (
     options: TrunklineConsoleOptions,
     modules: ModuleRef,
@@ -57,13 +65,18 @@ function withConsole(
   ): MountedConsole => {
     // Ignoring them would leave the console without the guards that the application asked for.
     const given: TrunklineConsoleMount & TrunklineConsoleOptions = options;
-    if ((given.guards ?? guards) !== guards || (given.path ?? path) !== path) {
+    if (
+      (given.guards ?? guards) !== guards ||
+      (given.path ?? path) !== path ||
+      (given.decorators ?? decorators) !== decorators
+    ) {
       throw new TrunklineError(
         'MISUSE',
-        'TrunklineConsoleModule.forRootAsync: pass path and guards next to the factory',
+        'TrunklineConsoleModule.forRootAsync: pass path and guards next to the factory, and decorators too',
       );
     }
-    return new MountedConsole({ path, hasGuards: guards.length > 0 }, options, modules, config, http);
+    const mount = { path, hasGuards: guards.length > 0, hasDecorators: decorators !== undefined };
+    return new MountedConsole(mount, options, modules, config, http);
   };
   return {
     ...definition,

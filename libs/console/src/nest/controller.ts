@@ -1,6 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { All, Controller, Inject, Req, Res, SetMetadata, type Type, UseGuards, VERSION_NEUTRAL } from '@nestjs/common';
 import type { AbstractHttpAdapter } from '@nestjs/core';
+import { TrunklineError } from '@trunkline/bus';
 import { MountedConsole } from './mounted-console.js';
 import type { TrunklineConsoleMount } from './options.js';
 
@@ -21,6 +22,7 @@ export interface ConsoleController {
 export function createController(
   path: string,
   guards: NonNullable<TrunklineConsoleMount['guards']>,
+  decorators: TrunklineConsoleMount['decorators'] = [],
 ): ConsoleController {
   @Controller({ path, version: VERSION_NEUTRAL })
   @UseGuards(...guards)
@@ -37,11 +39,24 @@ export function createController(
     }
   }
   const { prototype } = TrunklineConsoleController;
+  const method = Object.getOwnPropertyDescriptor(prototype, 'serve')!;
+  for (const [index, decorator] of decorators.entries()) {
+    try {
+      const result = (decorator as ClassDecorator)(TrunklineConsoleController);
+      // A factory that was not called would leave the console without its mark.
+      if (typeof result === 'function' && result !== TrunklineConsoleController)
+        throw new Error('it returned a function');
+      (decorator as MethodDecorator)(prototype, 'serve', method);
+    } catch (cause) {
+      const rule = 'must be a decorator for both classes and methods, such as Public()';
+      throw new TrunklineError('MISUSE', `TrunklineConsoleModule: decorators[${index}] ${rule}`, { cause });
+    }
+  }
   return {
     type: TrunklineConsoleController,
     declareRoutes(adapter) {
       const decorate = All(['/', wildcardOf(adapter)]);
-      decorate(prototype, 'serve', Object.getOwnPropertyDescriptor(prototype, 'serve')!);
+      decorate(prototype, 'serve', method);
     },
   };
 }

@@ -8,10 +8,11 @@ import { ConsoleHandler } from '../http/handler.js';
 import { developmentToken } from './development-token.js';
 import type { TrunklineConsoleOptions } from './options.js';
 
-/** Where a console is mounted, and whether it has guards of its own. */
+/** Where a console is mounted, and whether it has guards or decorators of its own. */
 export interface Mount {
   readonly path: string;
   readonly hasGuards: boolean;
+  readonly hasDecorators: boolean;
 }
 
 /** Runs a console for the lifetime of a Nest application. */
@@ -38,7 +39,7 @@ export class MountedConsole implements OnModuleInit, OnModuleDestroy {
       bus: bus.withoutChannelNames(),
       logger: this.#logger,
       target: `${bus.service} on ${bus.connection.engine.name}`,
-      token: this.options.token ?? this.#defaultToken(bus.service),
+      token: this.#token(bus.service),
       readOnly,
       redact,
       allowedHosts,
@@ -56,20 +57,36 @@ export class MountedConsole implements OnModuleInit, OnModuleDestroy {
     else void this.#handler.handle(request, response, mountPath, parsedBody);
   }
 
+  #token(service: string): string | false {
+    const { token } = this.options;
+    return token === true ? this.#generateToken(service) : (token ?? this.#defaultToken(service));
+  }
+
   #defaultToken(service: string): string | false {
-    if (this.mount.hasGuards) return false;
+    // A mark such as Public() can turn off any guard, including the console's own.
+    if (this.mount.hasGuards && !this.mount.hasDecorators) return false;
+    if ('token' in this.options) return this.#generateToken(service, 'The token option has no value');
+    if (this.mount.hasDecorators) return this.#generateToken(service);
+    const deprecation = 'Mounting the console without the token or guards option is deprecated';
     const guards = this.#globalGuards();
-    if (guards.length > 0) {
-      this.#logger.warn(
-        `Everyone who passes ${guards.join(' and ')} can use the console; restrict it with the guards or token option`,
-      );
-      return false;
-    }
+    if (guards.length === 0) return this.#generateToken(service, `${deprecation}; set token: true`);
+    this.#logger.error(
+      `Everyone who passes ${guards.join(' and ')} can use the console, which shows every payload and controls every queue. ` +
+        `A role guard admits everyone, because the console names no role. A login guard admits every customer. ${deprecation}. ` +
+        'Set token: true or guards: [YourAdminGuard], or token: false if the global guards admit only operators.',
+    );
+    return false;
+  }
+
+  /** Logs the login link, as part of the warning if there is one. */
+  #generateToken(service: string, warning?: string): string {
     const path = `/${this.config.getGlobalPrefix()}/${this.mount.path}/`.replaceAll(/\/+/g, '/');
     const isKept = this.options.keepToken === true;
     const token = isKept ? developmentToken(JSON.stringify([process.cwd(), service, path])) : randomToken();
     const hint = isKept ? '' : ' (set keepToken to stay logged in across restarts)';
-    this.#logger.warn(`No guard protects the console, so it requires a token${hint}. Log in at ${path}?token=${token}`);
+    const login = `The console requires a generated token${hint}. Log in at ${path}?token=${token}`;
+    if (warning === undefined) this.#logger.info(login);
+    else this.#logger.warn(`${warning}. ${login}`);
     return token;
   }
 

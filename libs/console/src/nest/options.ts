@@ -5,11 +5,12 @@ export interface TrunklineConsoleOptions {
   /** Rejects every action. Default: false. */
   readonly readOnly?: boolean | undefined;
   /**
-   * A token that the API requires in addition to the guards: 16 to 512 characters. Default: none if a guard protects the
-   * console, and otherwise a random one, which is logged at start-up.
+   * The token that the API requires in addition to any guards: 16 to 512 characters. `true` generates one and logs its
+   * link at start-up. So does `undefined`, as from an unset variable, unless there are `guards`. `false` requires none.
+   * Omitting it is deprecated, unless there are `guards` or `decorators`.
    */
-  readonly token?: string | undefined;
-  /** Keeps the random token across restarts for a day, in a private temporary file. For development. Default: false. */
+  readonly token?: string | boolean | undefined;
+  /** Keeps a generated token across restarts for a day, in a private temporary file. For development. Default: false. */
   readonly keepToken?: boolean | undefined;
   /** The host names that browsers use to reach the console, besides `localhost` and IP addresses. */
   readonly allowedHosts?: readonly string[] | undefined;
@@ -30,6 +31,11 @@ export interface TrunklineConsoleMount {
    * lists the modules that they depend on.
    */
   guards?: readonly (Type<CanActivate> | CanActivate)[];
+  /**
+   * Marks for guards to read, such as `[Public(), SkipThrottle()]`. Each is applied to the console's controller and to
+   * its method. With this option, the console requires a token unless `token` is `false`.
+   */
+  decorators?: readonly (ClassDecorator | MethodDecorator)[];
 }
 
 export const {

@@ -7,7 +7,10 @@ import { Bus, TrunklineModule } from '@trunkline/nest';
 import { TrunklineConsoleModule } from './console.module.js';
 
 it('lets an application start whose bus is a stub, and responds with 503', async () => {
-  const imports = [TrunklineModule.forRoot({ service: 'shop', engine: memory() }), TrunklineConsoleModule.forRoot()];
+  const imports = [
+    TrunklineModule.forRoot({ service: 'shop', engine: memory() }),
+    TrunklineConsoleModule.forRoot({ token: true }),
+  ];
   const module = await Test.createTestingModule({ imports }).overrideProvider(Bus).useValue({}).compile();
   const app = await module.createNestApplication<NestFastifyApplication>(new FastifyAdapter()).init();
   expect((await app.inject({ url: '/trunkline/' })).statusCode).toBe(503);
