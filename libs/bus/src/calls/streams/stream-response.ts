@@ -93,8 +93,12 @@ export class StreamResponse<Req, Item, ReqIn, ItemIn> {
     const { call, request } = this;
     const { message } = request;
     const payload = await checkRequest(() => decodePayload(call.request, message.delivery, this.deps));
-    const result = await this.#orAbort((async () => await this.handle(payload, message))());
-    const items = iteratorOf<ItemIn>(result);
+    const opening = (async () => iteratorOf<ItemIn>(await this.handle(payload, message)))();
+    const items = await this.#orAbort(opening).catch((reason: unknown) => {
+      // The handler may still return a source, which holds a cursor or a trace open.
+      opening.then((late) => late && closeIterator(late)).catch(() => {});
+      throw reason;
+    });
     if (items === undefined) {
       const detail = `${call.name}: a stream handler must return an iterable, for example from async *name() { yield … }`;
       throw new TrunklineError('MISUSE', detail);
