@@ -1,13 +1,20 @@
-// A GraphQL gateway with TrunklineExceptionFilter, and a responder in another application on the same broker.
+// A GraphQL gateway that maps the bus's errors, and a responder in another application on the same broker.
 import 'reflect-metadata';
 import { ApolloDriver } from '@nestjs/apollo';
 import { type INestApplication, Injectable, NotFoundException } from '@nestjs/common';
-import { APP_FILTER } from '@nestjs/core';
+import { APP_FILTER, APP_INTERCEPTOR } from '@nestjs/core';
 import { Args, Field, GraphQLModule, ObjectType, Query, ResolveField, Resolver } from '@nestjs/graphql';
 import { Test, type TestingModule } from '@nestjs/testing';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
-import { Bus, Respond, TrunklineError, TrunklineExceptionFilter, TrunklineModule } from '@trunkline/nest';
+import {
+  Bus,
+  Respond,
+  TrunklineError,
+  TrunklineExceptionFilter,
+  TrunklineExceptionInterceptor,
+  TrunklineModule,
+} from '@trunkline/nest';
 import { call, callError, dto } from '@trunkline/nest';
 import { MinLength } from 'class-validator';
 
@@ -60,7 +67,12 @@ let broker: EmbeddedBroker;
 let users: TestingModule;
 let gateway: INestApplication;
 const logged: string[] = [];
-beforeAll(async () => {
+const ENHANCERS = {
+  filters: { provide: APP_FILTER, useClass: TrunklineExceptionFilter },
+  interceptors: { provide: APP_INTERCEPTOR, useClass: TrunklineExceptionInterceptor },
+};
+
+async function start(kind: keyof typeof ENHANCERS) {
   broker = await EmbeddedBroker.start({ memory: true });
   const bus = (service: string) => TrunklineModule.forRoot({ service, engine: broker.engine() });
   users = await Test.createTestingModule({ imports: [bus('users')], providers: [Users] }).compile();
@@ -68,27 +80,36 @@ beforeAll(async () => {
   const graphQl = GraphQLModule.forRoot({
     driver: ApolloDriver,
     autoSchemaFile: true,
-    fieldResolverEnhancers: ['filters'],
+    fieldResolverEnhancers: [kind],
     includeStacktraceInErrorResponses: true, // The default, except in production and in tests.
   });
   const module = await Test.createTestingModule({
     imports: [bus('gateway'), graphQl],
-    providers: [Gateway, { provide: APP_FILTER, useClass: TrunklineExceptionFilter }],
+    providers: [Gateway, ENHANCERS[kind]],
   }).compile();
   const record = (line: unknown) => void logged.push(String(line));
   gateway = module.createNestApplication({ logger: { log() {}, warn: record, error: record } });
   await gateway.listen(0, '127.0.0.1');
-});
-afterAll(async () => {
+}
+
+async function stop() {
   await gateway?.close();
   await users?.close();
   await broker.close();
-});
+}
+
+const user = (name: string) => `{ user(name: "${name}") }`;
+const member = (name: string) => `{ team { member(name: "${name}") } }`;
 
 describe.each([
-  ['a query', (name: string) => `{ user(name: "${name}") }`],
-  ['a field resolver', (name: string) => `{ team { member(name: "${name}") } }`],
-])('%s', (_, queryFor) => {
+  ['a query', 'filters', user],
+  ['a field resolver', 'filters', member],
+  ['a query', 'interceptors', user],
+  ['a field resolver', 'interceptors', member],
+] as const)('%s with %s', (_, kind, queryFor) => {
+  beforeAll(() => start(kind));
+  afterAll(stop);
+
   async function query(name: string): Promise<string> {
     const body = JSON.stringify({ query: queryFor(name) });
     const request = { method: 'POST', headers: { 'content-type': 'application/json' }, body };

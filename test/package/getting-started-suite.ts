@@ -1,36 +1,62 @@
-import { once } from 'node:events';
 import { cpSync, existsSync } from 'node:fs';
-import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { freePort } from '@trunkline/testing';
 import { GETTING_STARTED, expectEndToEndTestsToPass } from './getting-started.js';
+import { type ObserveCollector, startObserveCollector } from './observe-collector.js';
 import { type NodeChoice, Project } from './project.js';
 
 export interface NestCli {
   cli: string;
   node: NodeChoice;
   flags: readonly string[];
+  /** Whether its default project passes Observe's `instrument` to Nest. */
+  isInstrumented: boolean;
 }
 
-export const NEST_12: NestCli = { cli: '12.0.15', node: 'checkout', flags: ['--no-interactive'] };
-export const NEST_11: NestCli = { cli: '11.0.24', node: 'machine', flags: [] };
+export const NEST_12: NestCli = { cli: '12.1.0', node: 'checkout', flags: ['--no-interactive'], isInstrumented: true };
+export const NEST_11: NestCli = { cli: '11.0.24', node: 'machine', flags: [], isInstrumented: false };
+
+/** Its route returns the state of a job whose error passes a filter that only logs. */
+const FAILING_CONTROLLER = `
+import { Controller, Get, UseFilters } from '@nestjs/common';
+import { Bus, Work, json, queue } from 'trunkline';
+
+const Failing = queue('failing', json(), { tracked: true, retry: { attempts: 1 } });
+
+@Controller('failing')
+class FailingController {
+  constructor(private readonly bus: Bus) {}
+
+  @Work(Failing)
+  @UseFilters({ catch: async () => console.log('filtered') })
+  work() {
+    throw new Error('no database');
+  }
+
+  @Get()
+  async run() {
+    const job = this.bus.job(Failing, (await this.bus.enqueue(Failing, {})).id);
+    await job.result().catch(() => {});
+    const status = await job.status();
+    return { state: status?.state, error: status?.error?.text };
+  }
+}
+`;
 
 /** Declares the tests of docs/getting-started.md. `install` adds Trunkline to the generated project. */
 export function gettingStartedTests(
-  { cli, node, flags }: NestCli,
+  { cli, node, flags, isInstrumented }: NestCli,
   install: (project: Project) => Promise<unknown>,
 ): void {
   let project: Project;
   let port: number;
-  // The project of Nest 12 reports telemetry, which must not leave this machine.
-  const collector = createServer((request, response) => request.resume().on('end', () => response.end('{}')));
+  let collector: ObserveCollector;
 
   beforeAll(async () => {
-    const collectorPort = await freePort();
-    await once(collector.listen(collectorPort, '127.0.0.1'), 'listening');
+    collector = await startObserveCollector();
     port = await freePort();
-    project = new Project(node, { OBSERVE_ENDPOINT: `http://127.0.0.1:${collectorPort}`, PORT: String(port) });
+    project = new Project(node, { ...collector.env, PORT: String(port) });
     project.write('package.json', '{}');
     await project.run('npm', 'install', `@nestjs/cli@${cli}`);
     await project.run('nest', 'new', 'shop', '--package-manager=npm', '--skip-git', '--skip-install', ...flags);
@@ -38,13 +64,16 @@ export function gettingStartedTests(
     project.delete('shop');
     await install(project);
     await GETTING_STARTED.writeFiles(project);
+    const orders = project.read('src/orders.module.ts').replace('controllers: [', '$&FailingController, ');
+    project.write('src/orders.module.ts', FAILING_CONTROLLER + orders);
   });
   afterAll(async () => {
     await project?.close();
-    collector.close();
+    collector?.close();
   });
 
-  it('starts, sends a receipt, returns a price and serves the console', async () => {
+  it('starts, sends a receipt, returns a price, serves the console and fails a job', async () => {
+    expect(project.read('src/main.ts').includes('instrument: ObserveInstrument')).toBe(isInstrumented);
     const app = project.start('sh', ['-c', GETTING_STARTED.commands('npm start')[0]!]);
     await app.printed(/successfully started/);
     const curl = (command: string) =>
@@ -58,7 +87,12 @@ export function gettingStartedTests(
       fetch(`http://localhost:${port}${path}${rest}`, { headers: { authorization: `Bearer ${token}` } });
     expect((await get('')).headers.get('content-type')).toContain('text/html');
     expect(await (await get('api/queues')).text()).toContain('receipts.send');
+    expect(await (await fetch(`http://localhost:${port}/failing`)).json()).toEqual({
+      state: 'failed',
+      error: 'no database',
+    });
     await app.stop();
+    expect(app.output().match(/^.*(WARN|ERROR|Warning).*$/gm)).toEqual([expect.stringMatching(/failing.*no database/)]);
     expect(existsSync(join(project.dir, '.trunkline'))).toBe(true);
   });
 

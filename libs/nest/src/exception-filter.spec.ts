@@ -1,6 +1,8 @@
 import 'reflect-metadata';
 import {
+  type ArgumentsHost,
   BadRequestException,
+  Catch,
   Controller,
   Get,
   HttpException,
@@ -8,8 +10,9 @@ import {
   Injectable,
   NotFoundException,
   Param,
+  type Provider,
 } from '@nestjs/common';
-import { APP_FILTER } from '@nestjs/core';
+import { APP_FILTER, APP_INTERCEPTOR, BaseExceptionFilter } from '@nestjs/core';
 import { RpcException } from '@nestjs/microservices';
 import { ExpressAdapter } from '@nestjs/platform-express';
 import { FastifyAdapter } from '@nestjs/platform-fastify';
@@ -17,7 +20,7 @@ import { Test } from '@nestjs/testing';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { memory } from '@trunkline/engine-memory';
 import { Bus, CallFailed, Respond, TrunklineError, TrunklineExceptionFilter, TrunklineModule } from './index.js';
-import { type RemoteError, call, callError, json } from './index.js';
+import { type RemoteError, TrunklineExceptionInterceptor, call, callError, json } from './index.js';
 
 const SECRET = 'password=hunter2';
 const shape = { request: json<string>(), reply: json<string>() };
@@ -108,21 +111,37 @@ class Gateway {
   }
 }
 
-describe.each([
-  ['Express', () => new ExpressAdapter()],
-  ['Fastify', () => new FastifyAdapter()],
-])('on %s', (_, createAdapter) => {
+const FILTER = [{ provide: APP_FILTER, useClass: TrunklineExceptionFilter }];
+
+@Catch()
+class CatchAllFilter extends BaseExceptionFilter {
+  override catch(error: unknown, host: ArgumentsHost) {
+    if (host.getType() === 'http')
+      super.catch(error instanceof HttpException ? error : new BadRequestException(), host);
+  }
+}
+const INTERCEPTOR = [
+  { provide: APP_INTERCEPTOR, useClass: TrunklineExceptionInterceptor },
+  { provide: APP_FILTER, useClass: CatchAllFilter },
+];
+
+describe.each<[string, () => ExpressAdapter | FastifyAdapter, Provider[]]>([
+  ['the filter on Express', () => new ExpressAdapter(), FILTER],
+  ['the filter on Fastify', () => new FastifyAdapter(), FILTER],
+  ['the interceptor and a catch-all filter', () => new ExpressAdapter(), INTERCEPTOR],
+])('%s', (_, createAdapter, enhancers) => {
   let app: INestApplication;
   const logged: string[] = [];
   beforeAll(async () => {
     const module = await Test.createTestingModule({
       imports: [TrunklineModule.forRoot({ service: 'shop', engine: memory() })],
       controllers: [Gateway],
-      providers: [Responders, { provide: APP_FILTER, useClass: TrunklineExceptionFilter }],
+      providers: [Responders, ...enhancers],
     }).compile();
     const record = (line: unknown) => void logged.push(String(line));
     app = module.createNestApplication(createAdapter(), { logger: { log() {}, warn: record, error: record } });
     await app.listen(0, '127.0.0.1');
+    expect(logged).toEqual([]);
   });
   afterAll(() => app.close());
 

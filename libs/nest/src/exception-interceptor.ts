@@ -20,7 +20,8 @@ export class TrunklineExceptionInterceptor implements NestInterceptor {
     return new Observable((subscriber) =>
       results.subscribe({
         next: (value: unknown) => subscriber.next(value),
-        error: (reason: unknown) => subscriber.error(reason instanceof TrunklineError ? toHttpException(reason) : reason),
+        error: (reason: unknown) =>
+          subscriber.error(reason instanceof TrunklineError ? toHttpException(reason) : reason),
         complete: () => subscriber.complete(),
       }),
     );

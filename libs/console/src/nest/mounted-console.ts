@@ -33,7 +33,7 @@ export class MountedConsole implements OnModuleInit, OnModuleDestroy {
     if (!this.http.httpAdapter) return; // The same modules may also run as a worker without an HTTP server.
     const { readOnly, redact, allowedHosts, pageDirectory } = this.options;
     const bus = this.modules.get<Bus>(busToken(this.options.bus), { strict: false });
-    if (bus?.connection?.engine === undefined) return; // A test has replaced the bus with a stub.
+    if (typeof bus?.connection?.sharedTopicPrefix !== 'string') return; // A test has replaced the bus with a mock.
     this.#handler = new ConsoleHandler({
       ...bus.connection,
       bus: bus.withoutChannelNames(),

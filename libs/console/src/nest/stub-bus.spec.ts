@@ -6,12 +6,15 @@ import { memory } from '@trunkline/engine-memory';
 import { Bus, TrunklineModule } from '@trunkline/nest';
 import { TrunklineConsoleModule } from './console.module.js';
 
-it('lets an application start whose bus is a stub, and responds with 503', async () => {
+it.each([
+  ['a stub', {}],
+  ['a deep mock', { connection: { engine() {}, sharedTopicPrefix() {} } }],
+])('lets an application start whose bus is %s, and responds with 503', async (_, stub) => {
   const imports = [
     TrunklineModule.forRoot({ service: 'shop', engine: memory() }),
     TrunklineConsoleModule.forRoot({ token: true }),
   ];
-  const module = await Test.createTestingModule({ imports }).overrideProvider(Bus).useValue({}).compile();
+  const module = await Test.createTestingModule({ imports }).overrideProvider(Bus).useValue(stub).compile();
   const app = await module.createNestApplication<NestFastifyApplication>(new FastifyAdapter()).init();
   expect((await app.inject({ url: '/trunkline/' })).statusCode).toBe(503);
   await app.close();

@@ -29,7 +29,9 @@ export class AsyncApiEndpoint implements OnModuleInit {
     const path = checkedPath(requested.path);
     const server = this.host.httpAdapter as HttpAdapterHost['httpAdapter'] | null | undefined;
     if (server === undefined || server === null) {
-      return new Logger('Trunkline').log(`asyncApi: ${path} is not served, because this application has no HTTP server`);
+      return new Logger('Trunkline').log(
+        `asyncApi: ${path} is not served, because this application has no HTTP server`,
+      );
     }
     const respond = (response: unknown, type: string, body: string): void => {
       server.setHeader(response, 'content-type', `${type}; charset=utf-8`);

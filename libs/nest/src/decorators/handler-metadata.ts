@@ -33,6 +33,10 @@ export type HandlerMetadata = BusSelector &
       }
   );
 
+export function isStreamResponder(metadata: HandlerMetadata): boolean {
+  return metadata.kind === 'respond' && metadata.contract.kind === 'stream';
+}
+
 /**
  * The metadata key of handler decorators. They write to the method itself, and to its prototype under the method's
  * name.

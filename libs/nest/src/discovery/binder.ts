@@ -16,7 +16,7 @@ import {
 } from '@trunkline/bus';
 import { types as valueTypes } from 'node:util';
 import { isList } from '../decorators/handler-target.js';
-import { DEFAULT_BUS } from '../decorators/handler-metadata.js';
+import { DEFAULT_BUS, isStreamResponder } from '../decorators/handler-metadata.js';
 import { dto } from '../codecs/dto.js';
 import { misuse, toBusError } from '../errors.js';
 import type { DiscoveredHandler } from './explorer.js';
@@ -206,24 +206,25 @@ export class HandlerBinder {
       throw misuse(
         `@Respond("${String(given)}"): pass the call's contract, because a name does not describe the response`,
       );
-    const run = this.#run(handler, true, contract.kind === 'stream');
+    const run = this.#run(handler, true);
     if (contract.kind === 'call') return this.bus.respond(contract as AnyCall, run, options);
     if (contract.kind === 'upload') return this.bus.respondUpload(contract as AnyUpload, run, options);
     if (contract.kind !== 'stream') throw misuse(`@Respond takes a call, but ${contract.name} is a ${contract.kind}`);
     const items: RunHandler = async (payload, message) => streamItems(await run(payload, message), handler);
     return this.bus.respondStream(
       contract as AnyStream,
-      (payload, message) => this.processing.around(items, true)(payload, message) as Promise<AsyncIterable<unknown>>,
+      (payload, message) =>
+        this.processing.around(items, handler.metadata)(payload, message) as Promise<AsyncIterable<unknown>>,
       options,
     );
   }
 
   /** The caller adds the processing hooks of a stream, because they must also enclose its items. */
-  #run(handler: DiscoveredHandler, isCall: boolean, isStream = false): RunHandler {
+  #run(handler: DiscoveredHandler, isCall: boolean): RunHandler {
     let run: RunHandler | undefined;
     const build = (): RunHandler => {
       const enhanced = withHandlerLabel(handler, () => this.runner.runner(handler, isCall, this.bus));
-      run = isStream ? enhanced : this.processing.around(enhanced);
+      run = isStreamResponder(handler.metadata) ? enhanced : this.processing.around(enhanced, handler.metadata);
       return run;
     };
     this.#pending.push(build);
@@ -294,7 +295,9 @@ function contractByName<Made>(
 ): Made {
   const index = parameters.payloadIndex;
   if (index === undefined)
-    throw misuse(`"${name}" is given by name, so a parameter of ${where} must take the whole payload; or pass a contract`);
+    throw misuse(
+      `"${name}" is given by name, so a parameter of ${where} must take the whole payload; or pass a contract`,
+    );
   const types: unknown = Reflect.getMetadata('design:paramtypes', prototype, methodName);
   const type: unknown = Array.isArray(types) ? types[index] : undefined;
   if (typeof type !== 'function' || [Object, String, Number, Boolean, Array, Promise].some((plain) => plain === type)) {

@@ -61,3 +61,56 @@ it('starts and closes with a stub for one bus, and runs the handlers of another'
   await app.close();
   expect(lines.filter((line) => line.includes('createTestBus'))).toHaveLength(1);
 });
+
+const deepMock = (target: object = () => deepMock()): object =>
+  new Proxy(target, {
+    get: (own, name) =>
+      name in own || name === 'then' || typeof name === 'symbol' ? Reflect.get(own, name) : deepMock(),
+  });
+
+class Worker {
+  @Work(Jobs)
+  work(): void {}
+}
+
+it.each([
+  ['a deep mock', () => deepMock({ service: 'shop' })],
+  ['an object with the prototype of Bus', () => Object.create(Bus.prototype, { declare: { value() {} } })],
+])('takes %s for a stub', async (_, create) => {
+  const lines: string[] = [];
+  const imports = [root(), TrunklineModule.forFeature([Jobs])];
+  const app = await Test.createTestingModule({ imports, providers: [Worker] })
+    .setLogger({ log: (line: string) => lines.push(line), warn() {}, error() {} })
+    .overrideProvider(Bus)
+    .useValue(create())
+    .compile();
+  await (await app.init()).close();
+  expect(lines.filter((line) => line.includes('createTestBus'))).toHaveLength(1);
+});
+
+it.each([
+  [{}, [expect.stringMatching(/forRoot is imported more than once \(services: shop, users\).* Worker.work/)]],
+  [{ name: 'users' }, []],
+  [{ handlers: false }, []],
+  [{ handlers: { jobs: { enabled: false } } }, []],
+])('warns of a second forRoot with %j only if it binds a handler again', async (options, expected) => {
+  const warnings: string[] = [];
+  const imports = [root(), root({ service: 'users', ...options })];
+  const app = await Test.createTestingModule({ imports, providers: [Worker] })
+    .setLogger({ log() {}, warn: (line: string) => warnings.push(line), error() {} })
+    .compile();
+  await (await app.init()).close();
+  expect(warnings).toEqual(expected);
+});
+
+it('declares the contracts of every forFeature when Nest identifies modules by a hash', async () => {
+  const imports = [root(), TrunklineModule.forFeature([Jobs]), TrunklineModule.forFeature([Ask])];
+  const app = await Test.createTestingModule({ imports }, { moduleIdGeneratorAlgorithm: 'deep-hash' }).compile();
+  expect(
+    app
+      .get(Bus)
+      .contracts.map(({ name }) => name)
+      .toSorted(),
+  ).toEqual(['ask', 'jobs']);
+  await app.close();
+});

@@ -20,7 +20,9 @@ export function outboxProviders(bus: ReturnType<typeof busToken>): {
     provide: token,
     inject: [bus],
     useFactory: (created: unknown): object | undefined =>
-      created instanceof Bus && !isStub(created) ? created.outboxProviders.find((each) => each instanceof token) : undefined,
+      created instanceof Bus && !isStub(created)
+        ? created.outboxProviders.find((each) => each instanceof token)
+        : undefined,
   }));
   return conditionalProviders(bus, providers);
 }

@@ -1,13 +1,14 @@
 import 'reflect-metadata';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { type CallHandler, ClassSerializerInterceptor, Controller, Injectable, type Provider } from '@nestjs/common';
-import { Scope, UseInterceptors } from '@nestjs/common';
+import { Scope, StandardSchemaSerializerInterceptor, UseInterceptors } from '@nestjs/common';
 import { APP_FILTER, APP_GUARD, APP_INTERCEPTOR, APP_PIPE, Reflector } from '@nestjs/core';
 import { Test, type TestingModule } from '@nestjs/testing';
 import { memory } from '@trunkline/engine-memory';
 import { Exclude, Transform } from 'class-transformer';
 import { IsInt } from 'class-validator';
 import { map } from 'rxjs';
+import { z } from 'zod';
 import { Bus, Respond, TrunklineModule, type TrunklineModuleOptions, Work, call, dto, json, queue } from '../index.js';
 
 class Account {
@@ -175,4 +176,49 @@ it.each([Envelope, Crashing])('warnings about %p advise a list that keeps the se
   const advice = expect.stringMatching(/globalEnhancers: \[ClassSerializerInterceptor\].*@Exclude\(\)/);
   expect(warnings).toEqual([advice, advice]);
   expect(warnings.join()).not.toContain('interceptors: false');
+});
+
+describe('a global StandardSchemaSerializerInterceptor', () => {
+  const useValue = new StandardSchemaSerializerInterceptor(new Reflector(), { schema: z.object({ id: z.string() }) });
+  const providers = [Accounts, { provide: APP_INTERCEPTOR, useValue }];
+
+  it.each([undefined, false])('is kept by the advice for globalEnhancers: %p', async (option) => {
+    const { bus, warnings } = await start(option, providers);
+    await bus.request(Find, {});
+    expect(warnings).toEqual([expect.stringContaining('globalEnhancers: [StandardSchemaSerializerInterceptor]')]);
+    expect(warnings[0]).toContain('fields that their schema omits');
+  });
+
+  it('is advised together with the other serializer', async () => {
+    const { warnings } = await start(undefined, [...providers, serializer]);
+    expect(warnings[0]).toContain('[StandardSchemaSerializerInterceptor, ClassSerializerInterceptor]');
+  });
+
+  it('runs on the items of a stream if it is listed', async () => {
+    const { bus, warnings } = await start([StandardSchemaSerializerInterceptor], providers);
+    const items: unknown[] = [];
+    for await (const item of bus.requestStream(List, {})) items.push(item);
+    expect({ items, warnings }).toEqual({ items: [{ id: '7' }, { id: '7' }], warnings: [] });
+  });
+});
+
+describe('a listed serializer that is not registered', () => {
+  it('is named with the handlers that return json() without one', async () => {
+    const { warnings } = await start([ClassSerializerInterceptor], [Accounts]);
+    expect(warnings).toEqual([
+      expect.stringMatching(/not registered.* on Accounts.find, Accounts.list, Accounts.export, so/),
+    ]);
+  });
+
+  it('is not named if no handler returns json()', async () => {
+    class Typed {
+      @Respond(call('typed', { request: json(), reply: dto(Account) }))
+      find() {
+        return new Account();
+      }
+      @Work(queue('tracked', json(), { tracked: true }))
+      work() {}
+    }
+    expect((await start([ClassSerializerInterceptor], [Typed])).warnings).toEqual([]);
+  });
 });

@@ -117,9 +117,12 @@ export class SelectedGlobals {
 
   /** The listed serializers that the application has not registered. A scoped factory may create any of them. */
   missingSerializers(): Function[] {
-    if (!isList(this.#option) || this.#config.getGlobalRequestInterceptors().some(({ isFactory }) => isFactory)) return [];
+    if (!isList(this.#option) || this.#config.getGlobalRequestInterceptors().some(({ isFactory }) => isFactory))
+      return [];
     const registered = this.#serializers();
-    return this.#option.filter((listed) => isSerializer(listed) && !registered.some((type) => isListed([listed], type)));
+    return this.#option.filter(
+      (listed) => isSerializer(listed) && !registered.some((type) => isListed([listed], type)),
+    );
   }
 
   #serializers(): Function[] {

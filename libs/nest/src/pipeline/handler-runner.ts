@@ -6,6 +6,7 @@ import { InnerSignal, handledContracts } from '@trunkline/bus/engine';
 import { ChangedResultLog } from './changed-result-log.js';
 import { hasOwnSerializer, warnOfMissingSerializers, warnOfSkippedSerializers } from './class-serializer.js';
 import { checkDeclaredEnhancers } from './declared-enhancers.js';
+import { isStreamResponder } from '../decorators/handler-metadata.js';
 import { misuse, toBusError } from '../errors.js';
 import { type DiscoveredHandler, type HostModule, type InstanceWrapper, isSingleton } from '../discovery/explorer.js';
 import type { ScopedGlobal, SelectedGlobals, WatchedHandler } from './global-enhancers.js';
@@ -102,7 +103,7 @@ export class HandlerRunner {
     const { metadata, label } = handler;
     const remedy = (): string => this.#globals.remedy('interceptor');
     const results = resultCodecs(handler).length > 0 ? new ChangedResultLog(label, remedy) : undefined;
-    return { label, results, isStream: metadata.kind === 'respond' && metadata.contract.kind === 'stream' };
+    return { label, results, isStream: isStreamResponder(metadata) };
   }
 
   #hostOf({ wrapper, label: where }: DiscoveredHandler): readonly [string, HostModule] {

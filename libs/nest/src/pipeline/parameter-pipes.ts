@@ -33,7 +33,11 @@ export function parameterPipes(contexts: ExternalContextCreator, handler: Discov
 }
 
 /** A factory that was written for HTTP throws a `TypeError`. Its parameter then counts as undecorated, also for pipes. */
-async function extract(parameter: NestParameter, given: unknown[], handler: DiscoveredHandler): Promise<NestParameter[]> {
+async function extract(
+  parameter: NestParameter,
+  given: unknown[],
+  handler: DiscoveredHandler,
+): Promise<NestParameter[]> {
   if (!isCustom(parameter)) return [parameter];
   try {
     const value = await parameter.extractValue(...given);

@@ -1,6 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { Logger } from '@nestjs/common';
 import type { Message } from '@trunkline/bus';
+import { type HandlerMetadata, isStreamResponder } from '../decorators/handler-metadata.js';
 import type { RunHandler } from '../module/test-hooks.js';
 import { TracedStream, isIterable } from '../traces/traced-stream.js';
 import { CONTEXT_TYPE } from './context-type.js';
@@ -30,11 +31,12 @@ export class ProcessingHooks {
   }
 
   /** Runs a handler between the hooks: exactly once, whatever they do. Returns `run` itself if no hook is set. */
-  around(run: RunHandler, isStream = false): RunHandler {
+  around(run: RunHandler, metadata: HandlerMetadata): RunHandler {
     if (this.#start === undefined && this.#end === undefined) return run;
+    const isStream = isStreamResponder(metadata);
     return (payload, message) =>
       new Promise((resolve, reject) => {
-        const context = hookContext(payload, message);
+        const context = hookContext(metadata, payload, message);
         let running: Promise<void> | undefined;
         const runOnce = (): Promise<void> =>
           (running ??= this.#runAndEnd(() => run(payload, message), context, isStream).then(resolve, reject));
@@ -68,7 +70,9 @@ export class ProcessingHooks {
   }
 }
 
-function hookContext(payload: unknown, message: Message | Message[]): HookContext {
+function hookContext(metadata: HandlerMetadata, payload: unknown, message: Message | Message[]): HookContext {
   const args = [payload, message];
-  return { getPattern: () => [message].flat()[0]?.channel, getArgs: () => args, getArgByIndex: (index) => args[index] };
+  // The schedules of a service can share one channel.
+  const pattern = metadata.kind === 'schedule' ? metadata.name : [message].flat()[0]?.channel;
+  return { getPattern: () => pattern, getArgs: () => args, getArgByIndex: (index) => args[index] };
 }

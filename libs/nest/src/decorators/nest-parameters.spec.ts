@@ -1,0 +1,90 @@
+// The cases that have no counterpart on a route. The others are in test/integration/nest-oracle.
+import 'reflect-metadata';
+import { afterEach, expect, it } from '@jest/globals';
+import { type Type as Class, ValidationPipe, createParamDecorator } from '@nestjs/common';
+import { APP_PIPE } from '@nestjs/core';
+import { Payload as NestPayload } from '@nestjs/microservices';
+import { Test, type TestingModule } from '@nestjs/testing';
+import { memory } from '@trunkline/engine-memory';
+import { until } from '@trunkline/testing';
+import { Transform, Type } from 'class-transformer';
+import { IsInt, ValidateNested } from 'class-validator';
+import { Bus, Headers, Respond, Subscribe, TrunklineModule, call, dto, json, topic } from '../index.js';
+
+class Price {
+  @Transform(({ value }) => value * 100) @IsInt() cents!: number;
+}
+class Order {
+  @Type(() => Price) @ValidateNested() price!: Price;
+}
+const Call = call('call', { request: json<any>(), reply: json() });
+const Channel = createParamDecorator((_, context) => context.getArgByIndex(1).channel);
+const HttpOnly = createParamDecorator((_, context) => context.switchToHttp().getRequest().body.price);
+
+let app: TestingModule;
+afterEach(() => app.close());
+
+async function start(type: Class) {
+  const imports = [TrunklineModule.forRoot({ service: 'shop', engine: memory() })];
+  const pipe = { provide: APP_PIPE, useValue: new ValidationPipe({ transform: true }) };
+  app = await Test.createTestingModule({ imports, providers: [type, pipe] }).compile();
+  return (await app.init()).get(Bus);
+}
+
+it.each([
+  ['dto', dto(Order)],
+  ['json', json<Order>()],
+])('transforms a field of a %s payload once', async (_, request) => {
+  const Quote = call('quote', { request, reply: json() });
+  const Handle = Respond(Quote) as MethodDecorator;
+  class Orders {
+    @Handle
+    quote(@NestPayload('price') price: Price, @NestPayload() order: Order) {
+      return [price.cents, order.price.cents];
+    }
+  }
+  expect(await (await start(Orders)).request(Quote, { price: { cents: 2 } })).toEqual([200, 200]);
+});
+
+it("takes the class of a named topic from the parameter with Nest's @Payload", async () => {
+  const seen: unknown[] = [];
+  class Orders {
+    @Subscribe('prices')
+    handle(@Channel() channel: string, @NestPayload() price: Price) {
+      seen.push(channel, price.cents);
+    }
+  }
+  await (await start(Orders)).publish(topic('prices', json()), { cents: 2 });
+  await until('the event is handled', () => seen.length > 0);
+  expect(seen).toEqual(['prices', 200]);
+});
+
+it('does not take the class of a field for that of a named topic', async () => {
+  class Orders {
+    @Subscribe('orders')
+    handle(@NestPayload('price') _price: Price) {}
+  }
+  await expect(start(Orders)).rejects.toThrow('a parameter of Orders.handle must take the whole payload');
+});
+
+it('validates the payload that replaces a decorator written for HTTP', async () => {
+  class Orders {
+    @Respond(Call)
+    handle(@HttpOnly() price: Price) {
+      return price;
+    }
+  }
+  const bus = await start(Orders);
+  expect(await bus.request(Call, { cents: 2 })).toEqual({ cents: 200 });
+  await expect(bus.request(Call, { cents: 'two' })).rejects.toThrow('BAD_REQUEST');
+});
+
+it("prefers Trunkline's decorator on a parameter that has two", async () => {
+  class Orders {
+    @Respond(Call)
+    handle(@Channel() @Headers('tenant') tenant: string, @Channel() channel: string) {
+      return [tenant, channel];
+    }
+  }
+  expect(await (await start(Orders)).request(Call, {}, { headers: { tenant: 'acme' } })).toEqual(['acme', 'call']);
+});
