@@ -119,6 +119,9 @@ spec:
               value: '3'
             - name: KAFKA_MIN_INSYNC_REPLICAS
               value: '2'
+            # A pod waits half an hour for its peers. After an exit, it could not vote during the restart's backoff.
+            - name: KAFKA_INITIAL_BROKER_REGISTRATION_TIMEOUT_MS
+              value: '1800000'
             - name: TRUNKLINE_LOG_FORMAT
               value: json
             - name: NODE_OPTIONS

@@ -292,6 +292,12 @@ describe('the manifests', () => {
     expect(await read(nodes[1]!, 2)).toEqual(['a', 'b']);
   });
 
+  it('let a node wait half an hour for its peers', () => {
+    const name = 'KAFKA_INITIAL_BROKER_REGISTRATION_TIMEOUT_MS';
+    expect(podContainers()[0]!.environment[name]).toBe('1800000');
+    expect(deployFile('trunkline-broker.service')).toContain(`\nEnvironment=${name}=1800000\n`);
+  });
+
   it("start the systemd unit's command in its state directory", async () => {
     const unit = (key: string) => new RegExp(`^${key}=(.*)$`, 'm').exec(deployFile('trunkline-broker.service'))![1]!;
     const environment = { ...Object.fromEntries([unit('Environment').split('=')]), KAFKA_LISTENERS: 'PLAINTEXT://:1' };

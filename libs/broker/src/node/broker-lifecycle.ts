@@ -19,7 +19,7 @@ import { BrokerHeartbeat, BrokerRegistration, errorName } from '@trunkline/proto
 import type { ControllerChannel } from '../peers/controller-channel.js';
 import type { PeerResponse } from '../peers/peers.js';
 import { StartFault } from '../core/start-fault.js';
-import { FIRST_WARNING_MS, NEEDS_MAJORITY } from '../quorum/quorum-wait.js';
+import { joinTimeoutError, startWaitWarnings } from '../quorum/quorum-wait.js';
 
 /** The lifecycle state of a broker. */
 export type LifecycleState = 'registering' | 'catching-up' | 'running' | 'shutting-down' | 'stopped';
@@ -64,7 +64,6 @@ const FAST_HEARTBEAT_MS = 50;
 const SHUTDOWN_REQUEST_TIMEOUT_MS = 2_000;
 /** A registration without a response is retried, because the controller's machine may have lost power. */
 const REGISTRATION_TIMEOUT_MS = 5_000;
-const WARNING_INTERVAL_MS = 15_000;
 /** Longer than an election, and short enough not to delay the shutdown of a whole cluster. */
 const LEADERLESS_MS_MAX = 1_000;
 
@@ -200,7 +199,7 @@ export class BrokerLifecycle {
 
   async #register(endPoints: readonly Endpoint[], deadlineMs: number): Promise<bigint> {
     const { nodeId, clock, channel, sessionTimeoutMs, joinMsMax } = this.#options;
-    const warnings = this.#startWaitWarnings();
+    const warnings = startWaitWarnings(this.#options);
     // The previous run of this broker may count as alive until its session expires.
     const duplicateUntilMs = Math.min(deadlineMs, clock.monotonicMs() + 2 * sessionTimeoutMs);
     const request = {
@@ -215,9 +214,7 @@ export class BrokerLifecycle {
         .catch((reason) => {
           if (isTimeout(reason) && clock.monotonicMs() < deadlineMs) return undefined;
           warnings.cancel();
-          const why = reason instanceof ApiError ? reason.detail : asError(reason).message;
-          const text = `broker ${nodeId} could not join within ${joinMsMax} ms: ${why}; ${NEEDS_MAJORITY}`;
-          throw new StartFault(text, { cause: reason });
+          throw joinTimeoutError(nodeId, joinMsMax, reason);
         });
       if (reported === undefined) {
         await sleep(clock, FAST_HEARTBEAT_MS);
@@ -231,21 +228,6 @@ export class BrokerLifecycle {
       if (isLate || !RETRIABLE.has(code)) throw this.#rejectionError(code);
       await sleep(clock, FAST_HEARTBEAT_MS);
     }
-  }
-
-  /**
-   * Periodically logs what this node is waiting for and what it knows of the quorum, to help diagnose a stalled start.
-   */
-  #startWaitWarnings(): Timer {
-    const { clock, metadata, logger } = this.#options;
-    const notify = (): void => {
-      const { leaderId, epoch } = metadata.role;
-      const leader = leaderId === -1 ? 'none' : `node ${leaderId}`;
-      logger.warn(`no active controller yet; ${NEEDS_MAJORITY}; last known leader of epoch ${epoch}: ${leader}`);
-      timer = clock.after(WARNING_INTERVAL_MS, notify);
-    };
-    let timer = clock.after(FIRST_WARNING_MS, notify);
-    return { cancel: () => timer.cancel() };
   }
 
   #identity() {

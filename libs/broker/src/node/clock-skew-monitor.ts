@@ -34,6 +34,8 @@ const DESCRIBE_QUORUM = { topics: [{ topicName: METADATA_TOPIC, partitions: [{ p
  * delete or keep the wrong records, so it does not start. A running broker only logs a warning.
  */
 export class ClockSkewMonitor {
+  /** Set if no controller responded to a check in time. */
+  timeout: ApiError | undefined;
   readonly #options: ClockSkewMonitorOptions;
   #timer: Timer | undefined;
   #isClosed = false;
@@ -42,9 +44,7 @@ export class ClockSkewMonitor {
     this.#options = options;
   }
 
-  /**
-   * Rejects with a {@link StartFault} if the skew is too large. If no controller responds, registration reports that.
-   */
+  /** Rejects with a {@link StartFault} if the skew is too large. Sets {@link timeout} if no controller responds. */
   async start(): Promise<void> {
     const { skewMsMax, joinMsMax, metrics } = this.#options;
     const response = await this.#check(joinMsMax);
@@ -104,7 +104,10 @@ export class ClockSkewMonitor {
         return { ...(await channel.request(DescribeQuorum, DESCRIBE_QUORUM, timeoutMs)), sentAtMs };
       } catch (reason) {
         const isTimeout = reason instanceof ApiError && reason.code === 'REQUEST_TIMED_OUT';
-        if (!isTimeout || this.#isClosed || clock.monotonicMs() >= deadlineMs) throw reason;
+        if (!isTimeout || this.#isClosed) throw reason;
+        if (clock.monotonicMs() < deadlineMs) continue;
+        this.timeout = reason;
+        throw reason;
       }
     }
   }

@@ -5,6 +5,7 @@ import type { BrokerConfig } from '../config/broker-config.js';
 import type { LogDirectories } from '../directories/log-directories.js';
 import type { ControllerChannel } from '../peers/controller-channel.js';
 import type { Peers } from '../peers/peers.js';
+import { joinTimeoutError, startWaitWarnings } from '../quorum/quorum-wait.js';
 import { reportLostReplicas } from '../replica/recovery/report-lost-replicas.js';
 import type { ReplicaManager } from '../replica/replica-manager.js';
 import type { BrokerMetrics } from '../server/metrics.js';
@@ -66,12 +67,16 @@ export async function joinCluster(options: JoinClusterOptions): Promise<void> {
   });
   closeStack.add(async () => monitor.close());
   await components.metadata.subscribe(warnOfTooFewReplicas(logger));
+  const warnings = startWaitWarnings(components);
+  const clockCheck = monitor.start().finally(() => warnings.cancel());
+  closeStack.add(async () => warnings.cancel());
   if (!cluster.isBroker) {
     // A controller-only node does not wait for a leader, because the election may be waiting for this node.
-    Promise.all([monitor.start(), joinControllers(options)]).catch((reason: unknown) => shutDownWith(options, reason));
+    Promise.all([clockCheck, joinControllers(options)]).catch((reason: unknown) => shutDownWith(options, reason));
     return;
   }
-  await monitor.start();
+  await clockCheck;
+  if (monitor.timeout !== undefined) throw joinTimeoutError(nodeId, joinMsMax(config), monitor.timeout);
   await joinBrokers(options);
 }
 

@@ -16,9 +16,10 @@ import {
   correlationIdOf,
   decodeResponse,
   encodeRequest,
+  errorCode,
 } from '@trunkline/protocol';
 import { ResponseAssembler } from './response-assembler.js';
-import { API_VERSIONS_VERSION, VERSIONS_REQUEST, PeerVersions } from './peer-versions.js';
+import { API_VERSIONS_VERSION, PeerVersions, WRONG_NODE, handshakeWith } from './peer-versions.js';
 import type { PeerAddress, PeerLogin, PeerNetwork } from './peer-network.js';
 import { PeerGone, type PeerResponse, PeerSilent } from './peers.js';
 import { PendingRequest } from './pending-request.js';
@@ -65,6 +66,10 @@ const RENEWAL_SHARE = 0.5;
 
 /** A timer that is later than this shows that this process was stalled. Responses then get as long to be read. */
 const STALL_MS = 100;
+
+/** Why a connection is closed so that the next one resolves the host name again. */
+export const MISDIRECTED = 'cannot be reached: another node responds at its address';
+const OTHER_CLUSTER = errorCode('INCONSISTENT_CLUSTER_ID');
 
 interface Sent {
   readonly pending: PendingRequest;
@@ -200,7 +205,7 @@ export class PeerConnection {
     const deadlineMs = clock.monotonicMs() + limits.connectMsMax;
     const handshake = new PendingRequest(
       ApiVersions,
-      VERSIONS_REQUEST,
+      handshakeWith(this.#options.nodeId),
       deadlineMs,
       limits.connectMsMax,
       (response) => this.#onApiVersions(response as Decoded<(typeof ApiVersions)['response']>),
@@ -211,6 +216,7 @@ export class PeerConnection {
   }
 
   #onApiVersions(response: Decoded<(typeof ApiVersions)['response']>): void {
+    if (response.errorCode === errorCode(WRONG_NODE)) return this.#disconnect(MISDIRECTED);
     if (this.#login === undefined) this.#backoff.reset();
     this.#versions = new PeerVersions(this.#options.nodeId, response);
     this.#flush();
@@ -304,6 +310,7 @@ export class PeerConnection {
     const response: unknown = decodeResponse(first.pending.api, first.version, frame).body;
     this.#sent.shift();
     first.pending.resolve(response);
+    if (Reflect.get(Object(response), 'errorCode') === OTHER_CLUSTER) this.disconnect(MISDIRECTED);
   }
 
   #disconnect(why: string): void {

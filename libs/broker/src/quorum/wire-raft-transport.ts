@@ -11,6 +11,7 @@ import type { AnyApi } from '@trunkline/protocol';
 import type { Peer, RaftRequest, RaftResponse, RaftTransport, Unanswered } from '@trunkline/raft';
 import type { QuorumVoter } from '../config/cluster.js';
 import { NodePeers } from '../peers/node-peers.js';
+import { MISDIRECTED } from '../peers/peer-connection.js';
 import { PeerGone } from '../peers/peers.js';
 import { VoterAddresses } from './voter-addresses.js';
 import { beginQuorumEpochCodec, endQuorumEpochCodec } from './wire/epochs.js';
@@ -119,6 +120,8 @@ export class WireRaftTransport implements RaftTransport {
       const reported = await this.#peers.request(id, codec.api, codec.writeRequest(request), timing);
       const response = codec.readResponse(reported, this.#options);
       isRightNode = !WRONG_NODE_CODES.has(response.errorCode);
+      // A node of an earlier release accepts a handshake that is meant for another.
+      if (!isRightNode) this.#peers.disconnect(id, (each) => each === connectionName, MISDIRECTED);
       return response;
     } finally {
       if (!isRightNode) this.#voterAddresses.failed(id, endpoint, stored);

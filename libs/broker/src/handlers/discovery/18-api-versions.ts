@@ -12,7 +12,7 @@ import {
   errorCode,
 } from '@trunkline/protocol';
 import type { BrokerConfig } from '../../config/broker-config.js';
-import { NODE_SOFTWARE_NAME } from '../../peers/peer-versions.js';
+import { NODE_SOFTWARE_NAME, WRONG_NODE, isForOtherNode } from '../../peers/peer-versions.js';
 import type { EarlierConnections } from '../../server/earlier-connections.js';
 import { type AnyHandler, handler, shownVersions } from '../../server/handler.js';
 import { PUSH_SETTING } from '../push/30020-30021-push.js';
@@ -51,6 +51,8 @@ export function apiVersions(handlers: readonly AnyHandler[]): AnyHandler<Depende
         components.earlierConnections.identified(clientSoftwareName, clientSoftwareVersion, context);
       }
       const isNode = clientSoftwareName === NODE_SOFTWARE_NAME;
+      if (isNode && isForOtherNode(clientSoftwareVersion, components.config.nodeId))
+        throw new ApiError(WRONG_NODE, 'the connection is meant for another node');
       const isShown = ({ api, between }: AnyHandler): boolean =>
         between !== 'nodes' && (clientSoftwareName === EXTENSION_SOFTWARE_NAME || !EXTENSION_APIS.includes(api));
       const isEnabled = ({ api }: AnyHandler): boolean =>
