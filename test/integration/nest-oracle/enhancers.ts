@@ -118,7 +118,7 @@ export const ENHANCERS: readonly Recipe[] = [
       });
     },
     outcomes: [FAILED],
-    difference: { job: [{ running: 1 }], reason: 'Nobody else would repeat them' },
+    difference: { job: [{ running: 1 }], reason: 'Their sender does not wait for the result' },
     fallbackDifference: 'a retry can overlap a run that an interceptor has given up',
   },
   {

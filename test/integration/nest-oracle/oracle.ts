@@ -83,7 +83,9 @@ function disguiseField(contexts: ExternalContextCreator): void {
   );
 }
 
-function checkWarnings(warnings: readonly string[], patterns: readonly RegExp[]): void {
+function checkWarnings(logged: readonly string[], patterns: readonly RegExp[]): void {
+  // Nest 10 warns if hashing a module takes 10 ms, as it does on a busy machine.
+  const warnings = logged.filter((text) => !text.includes('ms to serialize'));
   const isEachLogged = patterns.every((pattern) => warnings.some((text) => pattern.test(text)));
   assert.ok(
     isEachLogged && warnings.length === patterns.length,
