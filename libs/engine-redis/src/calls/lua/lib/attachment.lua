@@ -73,6 +73,8 @@ local function connect(process, session, frame)
   local responder = responders.with('process', process)
   if responder then attachment.disconnect(responder) end
   if frame.is_resumed and #router.responders == 0 then router.keys_held_until = state.now + limits.REATTACH_MS end
+  -- From an earlier copy, open.lua would conclude that the call has had no responder since then.
+  if #router.responders == 0 then storage.invalidate_copies() end
   if not responder then
     responder = { serial = state.next_number(), process = process, hash = frame.hash, held = 0, borrowing = 0, busy_until = 0 }
     router.responders[#router.responders + 1] = responder

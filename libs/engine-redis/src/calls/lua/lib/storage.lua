@@ -10,6 +10,8 @@
 --   h serial id  a request in a responder's slot       c lender order id      a child that waits for a lent slot
 --   l lender     a parent whose slot is lent           p process              a process with a session
 --   m name       frames that a session has to fetch    m session name         those frames
+local replication = require('lib.replication')
+
 local state_key, index_key = KEYS[1], KEYS[2]
 
 -- The Lua stack holds only a few thousand arguments.
@@ -91,8 +93,17 @@ local function members_until(prefix, time)
 end
 
 local function clear()
-  redis.call('UNLINK', state_key, index_key)
+  replication.replicate('UNLINK', state_key, index_key)
+  -- A demoted primary has keys that this server never had, and Redis replicates only a deletion that finds a key.
+  replication.replicate('HSET', state_key, 'r', '')
+  replication.replicate('UNLINK', state_key, index_key)
   stored, changed = {}, {}
+end
+
+-- Deletes the router's record from the snapshots that the log and the replicas started with. The script must save it again.
+local function invalidate_copies()
+  check_full()
+  replication.replicate('HDEL', state_key, 'r')
 end
 
 local function flush()
@@ -127,6 +138,7 @@ return {
   count_with = count_with,
   members_until = members_until,
   clear = clear,
+  invalidate_copies = invalidate_copies,
   flush = flush,
   expire = expire,
 }
