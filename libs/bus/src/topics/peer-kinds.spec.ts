@@ -53,6 +53,7 @@ async function start(kinds: readonly (typeof Created)[], { isDenied = false } = 
       await stop({ bus });
     },
     hasRead: () => [...new Set(reads.map(({ channel }) => channel))],
+    countReads: (name: string) => reads.filter(({ channel }) => channel === name).length,
     state: () => ({
       reads: reads.filter(({ isOpen }) => isOpen).map(({ channel }) => channel),
       isHolding: handler.health().notice?.includes('"deleted"') === true,
@@ -136,6 +137,22 @@ it('holds the backlog of a member without reports that came and went while it wa
     await world.pass(10_000);
     expect(old.state()).toEqual({ reads: [OWN], isHolding: true, dead });
   }
+});
+
+it('keeps reading all announcements while it stays behind, and stops after it has caught up', async () => {
+  const late = await start([Created]);
+  const handler = late.bus.handler('subscribe users')!;
+  for (let round = 0; round < 20; round++) {
+    handler.pause();
+    await publish(Renamed);
+    await world.pass(7_000);
+    handler.resume();
+    await world.pass(7_000);
+  }
+  // It opened the feed twice, each time with one read of the stored announcements and one of the new ones.
+  expect(late.countReads(ALL)).toBe(4);
+  await world.pass(300_000);
+  expect(late.state()).toEqual({ reads: [OWN], isHolding: false, dead: 0 });
 });
 
 it("reads all announcements without the rights to its service's channel, and logs no warning", async () => {

@@ -13,6 +13,8 @@ const COUNT_TIMEOUT_MS = 2_000;
 const OVERDUE_MS = 2_000;
 /** How often it checks whether it can stop reading the announcements of all services. */
 const REVIEW_MS = 5_000;
+/** Each new read repeats a minute of announcements. If a backlog needs them twice in this time, it reads for as long. */
+const LASTING_BACKLOG_MS = 300_000;
 /** An instance that was a member when an event was published has hardly left the group within this time. */
 const FRESH_EVENT_MS = 5_000;
 
@@ -115,8 +117,10 @@ export class PeerKinds {
   async #check(group: string, checked: CheckedGroup, event: Delivery): Promise<void> {
     await this.#count(group, checked);
     if (!this.#isActive || (checked.isReported && !this.#mayPredateReports(event))) return;
-    this.#fleetReadMs = this.deps.clock.nowMs();
-    this.#review ??= this.#reviewLater();
+    const nowMs = this.deps.clock.nowMs();
+    const staysBehind = checked.isReported && nowMs - this.#fleetReadMs < LASTING_BACKLOG_MS;
+    this.#fleetReadMs = nowMs;
+    this.#review ??= this.#reviewLater(staysBehind ? LASTING_BACKLOG_MS : REVIEW_MS);
     await this.#fleet.open();
   }
 
@@ -142,8 +146,8 @@ export class PeerKinds {
     checked.isReported = count <= reporting.length + 1;
   }
 
-  #reviewLater(): Timer {
-    return this.deps.clock.after(REVIEW_MS, async () => {
+  #reviewLater(delayMs = REVIEW_MS): Timer {
+    return this.deps.clock.after(delayMs, async () => {
       const isNeeded = await this.#needsFleet();
       if (!isNeeded && this.#fleet.isReading) {
         this.#fleet.stop();
