@@ -9,6 +9,7 @@ import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { parseArgs } from 'node:util';
+import { whyUnavailable } from '../upgrade/release.mjs';
 import { machine, nowMs } from './lib/measure.mjs';
 import { Report } from './lib/report.mjs';
 import { DEFAULT_FLUSH } from './lib/servers.mjs';
@@ -36,6 +37,7 @@ const { values } = parseArgs({
     'job-store': { type: 'string' },
     engine: { type: 'string' },
     flush: { type: 'string' },
+    against: { type: 'string' },
     systems: { type: 'string' },
     load: { type: 'string' },
     scale: { type: 'string', default: '1' },
@@ -60,6 +62,8 @@ if (![undefined, 'broker', 'redis'].includes(values.engine))
   exitWithUsage(`--engine must be broker or redis, got ${values.engine}`);
 if (![undefined, DEFAULT_FLUSH, 'os'].includes(values.flush))
   exitWithUsage(`--flush must be ${DEFAULT_FLUSH} or os, got ${values.flush}`);
+if (values.against !== undefined && whyUnavailable(values.against) !== undefined)
+  exitWithUsage(`--against must be a commit of this clone, got ${values.against}`);
 const selectors = [values.all, values.jobs, values.documented || values.only !== undefined].filter(Boolean);
 if (selectors.length > 1) exitWithUsage('--all and --jobs cannot be combined with each other, --documented or --only');
 const candidates = Object.keys(values.documented ? DOCUMENTED : suites);
@@ -102,6 +106,7 @@ const options = {
   engine: values.engine,
   flush: values.flush ?? (values.documented ? DEFAULT_FLUSH : 'os'),
   allPeers: values['all-peers'],
+  against: values.against,
   systems: values.systems,
   load: values.load,
 };

@@ -2,7 +2,7 @@
 import { RUN_TIMEOUT_MS, bundledPrograms } from './job-systems.mjs';
 import { Role, cpuUs, median, scaled } from './measure.mjs';
 import { isAvailable } from './report.mjs';
-import { DEFAULT_FLUSH, startBroker, startRedis, whyNoRedis } from './servers.mjs';
+import { DEFAULT_FLUSH, SYNC_ALWAYS, startBroker, startRedis, whyNoRedis } from './servers.mjs';
 
 const PROCESSES = ['sender', 'receiver', 'server'];
 
@@ -53,7 +53,7 @@ const bullMq = (name, redisArguments) => ({
 /** @type {Record<string, System>} */
 export const BULLMQ_SYSTEMS = {
   bullmq: bullMq('BullMQ'),
-  'bullmq-always': bullMq('BullMQ, appendfsync always', ['--appendonly', 'yes', '--appendfsync', 'always']),
+  'bullmq-always': bullMq('BullMQ, appendfsync always', SYNC_ALWAYS),
 };
 
 /** @type {(option: string, list: string | undefined, known: string[]) => string[]} */

@@ -96,7 +96,7 @@ export async function startBroker(
 }
 
 /** Returns why a server program cannot run, or undefined if it can. */
-const whyNoProgram = (name) =>
+export const whyNoProgram = (name) =>
   spawnSync(name, ['--version'], { stdio: 'ignore' }).status === 0
     ? undefined
     : `${name} is not on the PATH (apt-get install ${name})`;
@@ -104,11 +104,14 @@ const whyNoProgram = (name) =>
 export const whyNoRedis = () => whyNoProgram('redis-server');
 export const hasRedis = () => whyNoRedis() === undefined;
 
-export async function startRedis(more = []) {
+/** The settings with which Redis acknowledges a write once that is on disk. */
+export const SYNC_ALWAYS = ['--appendonly', 'yes', '--appendfsync', 'always'];
+
+export async function startRedis(more = [], env = {}) {
   const port = await freePort();
   const dir = tempDirectory('redis');
   const argv = ['--port', String(port), '--bind', '127.0.0.1', '--dir', dir, '--save', '', ...more];
-  return serve('redis-server', argv, port, dir);
+  return serve('redis-server', argv, port, dir, { env: { ...process.env, ...env } });
 }
 
 export const whyNoNats = () => whyNoProgram('nats-server');

@@ -1,5 +1,7 @@
 // Small and large calls on Redis, and the latency of single calls on the broker, each against Nest's Redis transport.
 // Each load has its own servers and processes, with default settings. The two systems alternate in short rounds.
+import { RELEASE_GOAL } from '../lib/goals.mjs';
+import { bundledPrograms } from '../lib/job-systems.mjs';
 import { Role, median, scaled, threadCpuUs } from '../lib/measure.mjs';
 import { isAvailable } from '../lib/report.mjs';
 import { DEFAULT_FLUSH, startBroker, startRedis, whyNoRedis } from '../lib/servers.mjs';
@@ -8,10 +10,12 @@ const ROUNDS_PER_RUN = 3;
 const ROUND = { count: 100_000, maxMs: 1_500 };
 const WARM_UP_MS_MAX = 15_000;
 
-const trunkline = (startServer, system) => ({
+const ROLES = ['library-server.mjs', 'library-client.mjs'];
+
+const trunkline = (startServer, system, [responder, caller] = ROLES) => ({
   startServer,
-  responder: (port) => new Role('library-server.mjs', { system, port, jobs: 0, warm: 0, concurrency: 50, respond: {} }),
-  caller: (port, bytes) => new Role('library-client.mjs', { system, port, bytes, workload: 'call' }),
+  responder: (port) => new Role(responder, { system, port, jobs: 0, warm: 0, concurrency: 50, respond: {} }),
+  caller: (port, bytes) => new Role(caller, { system, port, bytes, workload: 'call' }),
 });
 const ON_REDIS = trunkline(startRedis, 'redis');
 const ON_BROKER = trunkline(() => startBroker(DEFAULT_FLUSH));
@@ -74,12 +78,17 @@ async function startSystem(system, { bytes, inFlight, warmUpCount }, running, op
   };
 }
 
-/** Returns the results of each round, for Trunkline and for the peer. */
-async function measure(load, rounds, options) {
+/** Trunkline on Redis, bundled from a commit or from the working tree. */
+async function bundledOnRedis(commit) {
+  return trunkline(startRedis, 'redis', await Promise.all(ROLES.map(bundledPrograms(commit).role)));
+}
+
+/** Returns the results of each round, for each system. */
+async function measure(systems, load, rounds, options) {
   const running = [];
   const sides = [];
   try {
-    for (const system of [load.ours, PEER])
+    for (const system of systems)
       sides.push({ measureRound: await startSystem(system, load, running, options), results: [] });
     for (let round = 0; round < rounds; round++) {
       for (const side of round % 2 === 0 ? sides : sides.toReversed()) side.results.push(await side.measureRound());
@@ -95,11 +104,14 @@ export async function callThroughputSuite(report, runs, options) {
   const names = Object.keys(LOADS).filter((name) => name.includes(options.load ?? ''));
   if (names.length === 0)
     throw new Error(`--load must be one of ${Object.keys(LOADS).join(', ')}, got ${options.load}`);
-  for (const load of names.map((name) => LOADS[name])) {
-    const results = await measure(load, runs * ROUNDS_PER_RUN, options);
+  const { against } = options;
+  const versions = against && [await bundledOnRedis(), await bundledOnRedis(against)];
+  for (const load of names.map((name) => LOADS[name]).filter(({ ours }) => !against || ours === ON_REDIS)) {
+    const results = await measure(versions ?? [load.ours, PEER], load, runs * ROUNDS_PER_RUN, options);
     for (const { field, ...row } of load.rows) {
       const [ours, yardstick] = results.map((rounds) => median(rounds.map((result) => result[field])));
-      report.add({ ...row, mode: load.mode, ours, yardstickName: PEER_NAME, yardstick });
+      const goal = against ? { perSecond: RELEASE_GOAL }[field] : row.goal;
+      report.add({ ...row, goal, mode: load.mode, ours, yardstickName: against ?? PEER_NAME, yardstick });
     }
   }
 }

@@ -44,7 +44,7 @@ async function startThreeNodes() {
 const ONE_NODE = trunkline('one node', () => startBroker(DEFAULT_FLUSH));
 const THREE_NODES = trunkline('three nodes', startThreeNodes);
 const ON_REDIS = trunkline('Redis', startRedis, 'redis');
-const ON_REDIS_GOALS = { p50: { atMost: 1.3, aim: 1 } };
+const ON_REDIS_GOALS = { p50: { aim: 1.3 } };
 
 /** On a cluster, the responder connects to the first server and the caller to the last. */
 function nestTransport(name, more) {

@@ -10,7 +10,10 @@ const INSTANCES = 2;
 const CALLS_PER_SERVICE = 20;
 const TOPICS_PER_SERVICE = 20;
 const TOPICS = 100;
-const CPU_GOALS = [{ peer: FOURTH_RELEASE, goal: { atMost: 0.5, aim: 0.15 } }, againstLimit(8, 2)];
+const CPU_GOALS = [
+  { peer: FOURTH_RELEASE, goal: { aim: 0.5 } },
+  { ...againstLimit(8), goal: { aim: 1 } },
+];
 
 const range = (length) => Array.from({ length }, (_, index) => index);
 

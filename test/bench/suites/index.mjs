@@ -11,6 +11,7 @@ import { consoleOverviewSuite } from './console-overview.mjs';
 import { cloudDiskSuite, localDiskSuite } from './disks.mjs';
 import { eventKindsSuite } from './event-kinds.mjs';
 import { eventsInFlightSuite } from './events-in-flight.mjs';
+import { everydaySuite } from './everyday.mjs';
 import { idleFleetSuite } from './idle-fleet.mjs';
 import { appGrowthSuite, idleAppSuite, jobAppSuite } from './job-app.mjs';
 import { backlogSuite, delayedGrowthSuite } from './job-backlog.mjs';
@@ -89,6 +90,7 @@ export const DOCUMENTED = {
 
 /** The suites by name. `--only` selects every suite whose name contains one of its values. */
 export const suites = {
+  everyday: everydaySuite,
   calls: callsSuite,
   transport: transportSuite,
   'call-throughput': callThroughputSuite,

@@ -1,11 +1,11 @@
 // The throughput of events, jobs and calls against the last release. Each version has a server and a process of its own.
 import { SEVENTH_RELEASE } from '../../upgrade/release.mjs';
+import { RELEASE_GOAL as GOAL } from '../lib/goals.mjs';
 import { jobSystems } from '../lib/job-systems.mjs';
 import { median, scaled } from '../lib/measure.mjs';
 import { LOADS, ROUNDS_PER_RUN, SEND_MS, alternate, logRatios } from '../lib/round-trips.mjs';
 
 const LAST_RELEASE = SEVENTH_RELEASE;
-const GOAL = { atLeast: 0.95, aim: 1 };
 const RELEASE_LOADS = {
   ...LOADS,
   'events, 1 in flight': { ...LOADS.events, inFlight: 1 },
