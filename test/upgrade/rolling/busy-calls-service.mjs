@@ -1,4 +1,4 @@
-// A caller or responder on Redis with default settings, bundled with either version of the libraries. A caller keeps many
+// A caller or responder on Redis, bundled with either version of the libraries. A caller keeps many
 // calls in flight, so that they travel in batches. The handler ignores its signal.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Bus, call, json } from '@trunkline/bus';
@@ -6,12 +6,12 @@ import { redis } from '@trunkline/engine-redis';
 import { nodeClock, nodeRandom, stderrLogger } from '@trunkline/platform';
 import { serveCommands } from './serve-commands.mjs';
 
-const { version, role, redisOptions } = JSON.parse(process.argv[2]);
+const { version, role, redisOptions, concurrency, timeoutMs, handlerMs = 10 } = JSON.parse(process.argv[2]);
 const IN_FLIGHT = 36;
 /** Consecutive requests have the same size. The last one is too large to publish. */
 const SIZES = [80, 10_000, 10_000, 80, 3_000, 10_000, 40_000];
 const REQUESTS_PER_SIZE = 40;
-const Echo = call('echo', { request: json(), reply: json() });
+const Echo = call('echo', { request: json(), reply: json(), timeoutMs });
 
 const engine = redis(redisOptions);
 const bus = new Bus({ service: role, engine, clock: nodeClock, random: nodeRandom, logger: stderrLogger('warn') });
@@ -37,11 +37,12 @@ async function callRepeatedly() {
 }
 
 if (role === 'responder') {
-  bus.respond(Echo, async ({ id, text }) => {
+  const handle = async ({ id, text }) => {
     report({ kind: 'run', id, pid: process.pid });
-    await sleep(10);
+    await sleep(handlerMs);
     return { text, handledBy: version };
-  });
+  };
+  bus.respond(Echo, handle, { concurrency });
 }
 
 serveCommands({

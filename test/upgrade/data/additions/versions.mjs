@@ -50,6 +50,7 @@ import * as recordedCalls from './scenarios/recorded-calls.mjs';
 import * as redrivenEvents from './scenarios/redriven-events.mjs';
 import * as repairs from './scenarios/repairs.mjs';
 import * as restorableDiscard from './scenarios/restorable-discard.mjs';
+import * as routerSnapshot from './scenarios/router-snapshot.mjs';
 import * as schedule from './scenarios/schedule.mjs';
 import * as security from './scenarios/security.mjs';
 import * as segmentMarkers from './scenarios/segment-markers.mjs';
@@ -132,4 +133,5 @@ export const VERSIONS = {
   v19: { stores: { 'single-node': { logEnds } } },
   v20: { stores: { postgres: { outboxStore } } },
   v21: { stores: { 'single-node': { logEpochs } } },
+  v22: { stores: { redis: { routerSnapshot } } },
 };
