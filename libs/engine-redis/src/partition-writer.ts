@@ -17,6 +17,8 @@ const MAX_BATCH_BYTES = 1_048_576;
 const MAX_BATCH_ARGUMENTS = 50_000;
 /** Batches up to this size are sent inside the pub/sub notification, so consumers need no separate read. */
 const MAX_PUSHED_BYTES = 65_536;
+/** The next batch of jobs need not wait for one up to this size. Under more load, waiting saves Redis scripts. */
+const MAX_PIPELINED_MESSAGES = 4;
 
 /** A message that Redis has not acknowledged yet. */
 export interface PendingMessage extends JobMessage {
@@ -29,15 +31,26 @@ export interface PendingMessage extends JobMessage {
   readonly index: number;
 }
 
+interface Batch {
+  readonly number: number;
+  readonly messages: readonly PendingMessage[];
+  /** Whether the attempt that did not wait for the previous batch has stored it. */
+  pipelined?: Promise<boolean>;
+}
+
 /**
  * Writes to one partition, one batch at a time to preserve order. Messages that arrive meanwhile form the next batch;
  * there is no linger. Batches are numbered and Redis accepts each number once, so resending after a lost response is
  * safe.
+ *
+ * At low rates, one more batch of jobs is pipelined. Redis accepts that attempt only if it has the previous batch.
  */
 export class PartitionWriter {
   #waiting: PendingMessage[] = [];
   #batchNumber = 0;
   #isSending = false;
+  /** The batch that is being sent, and the one that is pipelined after it. */
+  readonly #inFlight: Batch[] = [];
   /** The error of the latest attempt, while messages are pending. Those that expire unsent get it too. */
   #failure: TrunklineError | undefined;
   #jobs: JobAppender | undefined;
@@ -65,18 +78,42 @@ export class PartitionWriter {
 
   send(pending: PendingMessage): void {
     this.#waiting.push(pending);
+    if (this.#isSending && this.#waiting.length === 1) queueMicrotask(() => this.#pipeline());
     if (this.#isSending) return;
     this.#isSending = true;
     queueMicrotask(() => void this.#sendAll()); // Batches the sends of one tick.
   }
 
   async #sendAll(): Promise<void> {
-    while (this.#waiting.length > 0) await this.#sendBatch(this.#takeBatch());
+    while (this.#inFlight.length + this.#waiting.length > 0) {
+      const sending = this.#sendBatch(this.#inFlight[0] ?? this.#startBatch());
+      this.#pipeline();
+      await sending;
+      this.#inFlight.shift();
+    }
     this.#isSending = false;
     this.#failure = undefined;
   }
 
-  #takeBatch(): readonly PendingMessage[] {
+  #pipeline(): void {
+    if (this.#inFlight.length !== 1 || this.#failure !== undefined || !this.#config.isStored) return;
+    if (!canPipeline(this.#inFlight[0]!.messages) || !canPipeline(this.#waiting)) return;
+    if (this.#waiting[0]!.lastTryMs < this.stalls.activeMs()) return;
+    const batch = this.#startBatch();
+    // After a failure, the batch is sent again in its turn.
+    batch.pipelined = this.#append(batch.number, batch.messages, true).then(
+      () => true,
+      () => false,
+    );
+  }
+
+  #startBatch(): Batch {
+    const batch = { number: ++this.#batchNumber, messages: this.#takeMessages() };
+    this.#inFlight.push(batch);
+    return batch;
+  }
+
+  #takeMessages(): readonly PendingMessage[] {
     let count = 0;
     let bytes = 0;
     let size = 0;
@@ -92,17 +129,17 @@ export class PartitionWriter {
     return all;
   }
 
-  async #sendBatch(batch: readonly PendingMessage[]): Promise<void> {
-    this.#batchNumber += 1;
-    let remaining = batch;
+  async #sendBatch({ number, messages, pipelined }: Batch): Promise<void> {
+    if (pipelined !== undefined && (await pipelined)) return this.#stored(messages);
+    let remaining = messages;
     while (remaining.length > 0) {
       remaining = this.#dropExpired(remaining, this.#failure);
       if (remaining.length === 0) return;
+      // A retry may reach a new primary, which lacks the next batch too.
+      delete this.#inFlight[1]?.pipelined;
       try {
-        await this.#append(remaining);
-        this.#failure = undefined;
-        this.context.trimmer.used(this.keys, this.#config, remaining.length, bytesOf(remaining));
-        return this.#settle(remaining);
+        await this.#append(number, remaining);
+        return this.#stored(remaining);
       } catch (reason) {
         const failure = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
         if (!failure.retriable) return this.#settle(remaining, failure);
@@ -113,7 +150,13 @@ export class PartitionWriter {
     }
   }
 
-  async #append(batch: readonly PendingMessage[]): Promise<void> {
+  #stored(batch: readonly PendingMessage[]): void {
+    this.#failure = undefined;
+    this.context.trimmer.used(this.keys, this.#config, batch.length, bytesOf(batch));
+    this.#settle(batch);
+  }
+
+  async #append(number: number, batch: readonly PendingMessage[], isPipelined = false): Promise<void> {
     const { writes, replicas, settings } = this.context;
     const { log, end, due, ids, groups, base } = this.keys;
     // In a cluster, every node receives every notification, so batches are not pushed. Nor are stored jobs, or
@@ -122,7 +165,7 @@ export class PartitionWriter {
     const isPushed = mayPush && bytesOf(batch) <= MAX_PUSHED_BYTES;
     const { database } = writes;
     const head = {
-      number: this.#batchNumber,
+      number,
       sender: this.sender,
       retentionMs: streamTtlMs(this.#config),
       database,
@@ -133,7 +176,7 @@ export class PartitionWriter {
     let admissions: readonly JobAdmission[] | undefined;
     if (this.#config.isStored) {
       this.#jobs ??= new JobAppender(this.context, this.keys, (bytes) => this.onFull(this.keys, bytes));
-      admissions = await this.#jobs.append(keys, encoded, batch);
+      admissions = await this.#jobs.append(keys, encoded, batch, isPipelined);
     } else {
       const append = this.#config.isEssential ? APPEND_WHEN_FULL : APPEND;
       await writes.run(
@@ -165,6 +208,12 @@ export class PartitionWriter {
       pending.call.done(pending.index, failure);
     }
   }
+}
+
+/** Redis remembers the admissions of only one batch for a resend. */
+function canPipeline(batch: readonly PendingMessage[]): boolean {
+  if (batch.length === 0 || batch.length > MAX_PIPELINED_MESSAGES) return false;
+  return batch.every(({ onAdmission }) => onAdmission === undefined);
 }
 
 function bytesOf(batch: readonly PendingMessage[]): number {

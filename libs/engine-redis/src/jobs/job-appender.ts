@@ -36,13 +36,14 @@ export class JobAppender {
     keys: readonly string[],
     encoded: Buffer,
     batch: readonly JobMessage[],
+    isPipelined: boolean,
   ): Promise<readonly JobAdmission[]> {
     const { writes, settings, seenJobs } = this.context;
     const needsOutcome = batch.some(({ onAdmission }) => onAdmission !== undefined);
     const mode = needsOutcome ? 1 : batch.length === 1 && isPlain(batch[0]!) ? 'plain' : 0;
     const allKeys = [...keys, ...this.#jobKeys];
     for (;;) {
-      const args = [encoded, settings.jobTimeMs?.() ?? '', batch.length, mode];
+      const args = [encoded, settings.jobTimeMs?.() ?? '', batch.length, mode, Number(isPipelined)];
       const reply = await writes.run(APPEND_JOBS, allKeys, args).catch((reason: unknown) => {
         if (!isOutOfMemory(reason)) throw reason;
         this.onFull(encoded.length);

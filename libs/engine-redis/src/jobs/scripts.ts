@@ -25,11 +25,18 @@ function appendJobsBody(hooks: AppendHooks): string {
   return BUNDLE.file(`local appending = require('lib.appending')\n${appendBody(hooks)}`);
 }
 
+/** Otherwise a pipelined batch would overtake a failed one, whose retry would then count as a repeat. */
+const REQUIRE_PREVIOUS = `
+if ARGV[5] == '1' and tonumber(redis.call('HGET', KEYS[4], 'batch') or 0) ~= args[1] - 1 then
+  return redis.error_reply('ERR the previous batch is missing')
+end
+`;
+
 const APPEND_HOOKS: AppendHooks = {
   time: "require('lib.storage').now",
   lastSeq: 'appending.known_end() or end_of(KEYS[2])',
   repeatedResult: 'appending.repeated_result(args[1])',
-  beforeWriting: 'if not appending.prepare_append() then return 1 end',
+  beforeWriting: `${REQUIRE_PREVIOUS}if not appending.prepare_append() then return 1 end`,
   afterEntry: 'appending.note_entry(seq, id, fields, count)',
   afterDuplicate: 'appending.note_skipped(seq, id)',
   afterDelaying: 'appending.note_skipped(seq, false)',

@@ -1,6 +1,7 @@
 -- The parts of the append that index its entries.
 -- KEYS[4] and KEYS[5] are its sender and ids. ARGV[1] is its batch, ARGV[3] the number of its messages, and ARGV[4]
 -- is '1' if the sender needs the admissions, or 'plain' for a single job that late_indexing.lua applies to.
+-- ARGV[5] is '1' if the sender has not waited for its previous batch.
 -- Result: 1 if nothing was appended and the call must be repeated. Otherwise { the outcome, the seq and time of the last
 -- new entry if there is one }. The outcome has a letter for each message (added, taken, full or unknown), or is '' if all
 -- were added.
