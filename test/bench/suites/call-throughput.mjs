@@ -80,7 +80,8 @@ async function startSystem(system, { bytes, inFlight, warmUpCount }, running, op
 
 /** Trunkline on Redis, bundled from a commit or from the working tree. */
 async function bundledOnRedis(commit) {
-  return trunkline(startRedis, 'redis', await Promise.all(ROLES.map(bundledPrograms(commit).role)));
+  const roles = await Promise.all(ROLES.map((file) => bundledPrograms(commit).role(file)));
+  return trunkline(startRedis, 'redis', roles);
 }
 
 /** Returns the results of each round, for each system. */
