@@ -53,3 +53,8 @@ function pitfallOf(rawValue: string): string | undefined {
   if (/\s#/.test(rawValue)) return 'a comment must be on a line of its own';
   return undefined;
 }
+
+/** Whether a value has a placeholder for one of Kafka's config providers, such as `${env:PASSWORD}`. */
+export function hasProviderPlaceholder(value: string): boolean {
+  return /\$\{[^}:]+:[^}]*\}/.test(value);
+}

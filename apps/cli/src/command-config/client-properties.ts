@@ -1,11 +1,10 @@
-import { type PropertyEntry, parsePropertyEntries } from '@trunkline/kernel';
+import { type PropertyEntry, hasProviderPlaceholder, parsePropertyEntries } from '@trunkline/kernel';
 import { readTextFile } from '@trunkline/platform';
 import { UsageError } from '../core/errors.js';
 
 /** A line that has lost its continuation can put a secret in the place of a key, so only such keys are shown. */
 const SETTING_NAME =
   /^(acks|retries|(auto|basic|batch|bootstrap|client|compression|config|connections|default|enable|fetch|group|key|linger|max|metadata|reconnect|request|retry|sasl|schema|security|session|socket|ssl|value)(\.[a-z]+)+)$/;
-const PLACEHOLDER = /\$\{[^}:]+:[^}]*\}/;
 
 /** The settings of a Kafka client's properties file. It records which ones are read. Its messages quote no secret. */
 export class ClientProperties {
@@ -30,7 +29,7 @@ export class ClientProperties {
     const entry = this.#entries.get(key);
     if (entry === undefined) return undefined;
     if (entry.value === undefined) throw this.error(key, 'has a malformed \\uXXXX escape; write a backslash as \\\\');
-    if (this.#entries.has('config.providers') && PLACEHOLDER.test(entry.value)) {
+    if (this.#entries.has('config.providers') && hasProviderPlaceholder(entry.value)) {
       throw this.error(key, 'uses a config provider, which is not supported; write the value itself');
     }
     return entry.value;

@@ -94,3 +94,27 @@ describe('invalid settings', () => {
     expect(faultOf({ 'broker.id': 'two', 'controller.quorum.voters': '2@a:9093' }).problems).toHaveLength(1);
   });
 });
+
+describe("a config provider's placeholder", () => {
+  const PLACEHOLDER = '${env:SECRET}';
+  const providers = { 'config.providers': 'env' };
+
+  it.each(['listener.name.clients.plain.sasl.jaas.config', 'ssl.key.password', 'num.partitions', 'listeners'])(
+    'is rejected in %s, and is not shown',
+    (name) => {
+      const { message } = faultOf({ [name]: `user_admin="${PLACEHOLDER}"`, ...providers });
+      expect(message).toContain(`test: ${name} uses a config provider`);
+      expect(message).not.toContain('SECRET');
+    },
+  );
+
+  it.each<[string, Record<string, string>[]]>([
+    ['without a provider', [{ 'ssl.key.password': PLACEHOLDER }]],
+    ['with cleared providers', [providers, { 'config.providers': '', 'ssl.key.password': PLACEHOLDER }]],
+    ['in ignored settings', [providers, { 'metric.reporters': PLACEHOLDER, 'num.io.threads': PLACEHOLDER }]],
+    ['if it is overridden', [providers, { 'ssl.key.password': PLACEHOLDER }, { 'ssl.key.password': 'real' }]],
+  ])('is accepted %s', (_, sources) => {
+    const given = sources.map((settings) => ({ origin: 'test', values: new Map(Object.entries(settings)) }));
+    expect(() => brokerConfig(given)).not.toThrow();
+  });
+});

@@ -1,3 +1,4 @@
+import { hasProviderPlaceholder } from '@trunkline/kernel';
 import { BROKER_CONFIG_DEFINITIONS, configFault } from '@trunkline/metadata';
 import type { ConfigProblem } from './config-fault.js';
 import { KAFKA_ONLY_SETTINGS } from './kafka-only-settings.js';
@@ -37,6 +38,8 @@ export function mergeSettings(sources: readonly SettingsSource[]): MergedSetting
   const merged = new Map<string, { value: string; origin: string }>();
   const ignored = new Set<string>();
   const problems: ConfigProblem[] = [];
+  const providers = sources.flatMap(({ values }) => values.get('config.providers') ?? []).at(-1) ?? '';
+  const isPlaceholder = (value: string): boolean => providers.trim() !== '' && hasProviderPlaceholder(value);
   for (const source of sources) {
     for (const [key, value] of source.values) {
       if (key === 'broker.id' && value.trim() === '-1') continue; // In Kafka, -1 means "use node.id".
@@ -46,11 +49,19 @@ export function mergeSettings(sources: readonly SettingsSource[]): MergedSetting
       const problem = securityProblem(name, value) ?? valueProblem(base ?? name, value);
       // A name in both tables has an effect only as a dynamic config.
       const isDefined = BROKER_CONFIG_DEFINITIONS.has(base ?? name) && !KAFKA_ONLY_SETTINGS.has(name);
-      if (problem !== undefined) problems.push({ key, message: `${origin}: ${problem}` });
+      // The problem would quote a placeholder, which is judged below unless a later source overrides it.
+      if (problem !== undefined && !(isDefined && isPlaceholder(value)))
+        problems.push({ key, message: `${origin}: ${problem}` });
       else if (isCleared(base ?? name, value)) merged.delete(name);
       else if (isDefined) merged.set(name, { value, origin });
       if (!isDefined || noEffectReason(name) !== undefined) ignored.add(name);
     }
+  }
+  for (const [key, { value, origin }] of merged) {
+    if (!isPlaceholder(value)) continue;
+    merged.delete(key);
+    const message = `${origin}: ${key} uses a config provider, which is not supported; write the value itself`;
+    if (!ignored.has(key)) problems.push({ key, message });
   }
   return { merged, ignored, problems };
 }
