@@ -121,3 +121,26 @@ it('says that a login is missing if the file is empty', async () => {
     stderr: expect.stringMatching(/contains no settings\n.*probably requires a login/),
   });
 });
+
+it('names the remedy for a mistake, and the settings that hold it', async () => {
+  const expired = authority.issue('CN=ops', -60_000);
+  const keystore = `ssl.keystore.location=${file('expired.pem', expired.key + expired.cert)}`;
+  for (const [port, settings, remedy] of [
+    [saslPort, 'security.protocol=PLAINTEXT', /set tls.*security\.protocol/],
+    [saslPort, PLAIN, /the authority that issued.*ssl\.truststore/],
+    [sslPort, `security.protocol=SSL\n${TRUST}`, /requires a client certificate.*ssl\.keystore/],
+    [sslPort, `security.protocol=SSL\n${TRUST}\n${keystore}`, /expired on.*ssl\.keystore/],
+  ] as const) {
+    expect((await run(port, settings, 'topics', 'list')).stderr).toMatch(remedy);
+  }
+  const bare = await startCommand(['topics', 'list', '--brokers', `127.0.0.1:${saslPort}`]).result;
+  expect(bare.stderr).toMatch(/set tls.*--tls, --ca/);
+});
+
+it('says that the open connections of a deleted user keep working', async () => {
+  await run(saslPort, `${PLAIN}\n${TRUST}`, 'users', 'set', 'partner', '--password-stdin');
+  expect(await run(saslPort, `${PLAIN}\n${TRUST}`, 'users', 'delete', 'partner', '--yes')).toMatchObject({
+    stdout: 'deleted: partner\n',
+    stderr: expect.stringContaining('open connections of partner keep working'),
+  });
+});

@@ -150,7 +150,7 @@ export function clientConfig(options: ClientOptions): ClientSettings {
   if (metadataRecoveryStrategy !== 'rebootstrap' && metadataRecoveryStrategy !== 'none')
     throw misuse('metadataRecoveryStrategy', metadataRecoveryStrategy, '`rebootstrap` or `none`');
   return withFormerNames(
-    { ...merged, bootstrap: addressesOf(bootstrap), sasl, observer: observer ?? {} },
+    { ...merged, bootstrap: addressesOf(bootstrap), sasl: sasl || undefined, observer: observer ?? {} },
     CLIENT_ALIASES,
   );
 }

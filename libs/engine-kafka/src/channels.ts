@@ -4,7 +4,7 @@ import { type Logger, asError, backoffDelayMs, sleep } from '@trunkline/kernel';
 import { BrokerShortage } from './broker-shortage.js';
 import { createPlannedTopics, isOptionalConfig } from './create-topics.js';
 import { LinkedRetention } from './linked-retention.js';
-import { requireTopics } from './missing-topics.js';
+import { deniedTopicError, requireTopics } from './missing-topics.js';
 import type { KafkaSettings } from './options.js';
 import { checkTopicConfigs } from './topic-config-check.js';
 import { FLUSH_CONFIG, MIN_JOB_RETENTION_MS, type TopicConfigOptions, topicConfigs } from './topic-configs.js';
@@ -253,6 +253,7 @@ export class Channels {
         problem = error.message;
       } else if (error.code === 'INVALID_REPLICATION_FACTOR') underReplicated ??= { name, error };
       else if (error.retriable) problem = error.message;
+      else if (error.code === 'TOPIC_AUTHORIZATION_FAILED') throw await deniedTopicError(this.#admin, name);
       else
         throw new TrunklineError('ENGINE_REFUSED', `topic ${name} cannot be created: ${error.code}: ${error.detail}`);
     }

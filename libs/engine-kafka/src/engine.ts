@@ -33,8 +33,6 @@ import {
 } from '@trunkline/client';
 import { type Link, type Logger, silentLogger } from '@trunkline/kernel';
 import {
-  NodeNetwork,
-  TlsNetwork,
   compression,
   crc32c,
   nodeClock,
@@ -42,6 +40,7 @@ import {
   nodeRuntime,
   nodeScramHashes,
   withIsolatedContext,
+  warnAboutIgnoredSsl,
 } from '@trunkline/platform';
 import { BrokerOutages } from './broker-outages.js';
 import { CallLinks } from './calls/call-links.js';
@@ -49,6 +48,7 @@ import { countUnroutedMembers } from './calls/unrouted-members.js';
 import { Channels } from './channels.js';
 import { isVisibleTopic } from './missing-topics.js';
 import { moveGroup } from './move-group.js';
+import { createNetwork } from './network.js';
 import { isReadDenied } from './read-access.js';
 import { offsetRanges } from './offset-ranges.js';
 import { deniedSubscribers } from './denied-subscribers.js';
@@ -143,6 +143,7 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
     if (this.#isClosed) throw new TrunklineError('CLOSED', 'the engine is closed');
     this.#willRetry ||= willRetry;
     const { clock = nodeClock } = this.ports;
+    warnAboutIgnoredSsl(this.#ownLogger ?? logger, this.#settings);
     const connect = (): Promise<void> => this.#start(this.#ownLogger ?? logger);
     this.#starting ??= retryAfterStall(clock, this.#settings.connectTimeoutMs, connect).catch((reason: unknown) => {
       this.#starting = undefined;
@@ -368,15 +369,13 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
   }
 
   #createClient(logger: Logger, observer: ClientObserver): KafkaClient {
-    const { bootstrap, clientId, sasl, tls, connectTimeoutMs, requestTimeoutMs, metadataMaxAgeMs } = this.#settings;
-    const { connectionsMaxIdleMs, keepAliveMs } = this.#settings;
+    const { bootstrap, clientId, sasl, connectTimeoutMs, requestTimeoutMs, metadataMaxAgeMs } = this.#settings;
+    const { connectionsMaxIdleMs } = this.#settings;
     const options = { bootstrap, clientId, connectTimeoutMs, requestTimeoutMs, metadataMaxAgeMs, connectionsMaxIdleMs };
     return new KafkaClient(
       { ...options, observer, ...(sasl !== undefined && { sasl }) },
       {
-        network:
-          this.ports.network ??
-          (tls === undefined ? new NodeNetwork({ keepAliveMs }) : new TlsNetwork(tls, { keepAliveMs })),
+        network: this.ports.network ?? createNetwork(this.#settings),
         clock: this.ports.clock ?? nodeClock,
         random: this.ports.random ?? nodeRandom,
         crc32c,

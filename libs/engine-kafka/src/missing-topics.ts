@@ -1,6 +1,8 @@
 import { TrunklineError } from '@trunkline/bus/engine';
 import { type Admin, type Cluster, KafkaError } from '@trunkline/client';
 
+const ADVICE = '"trunkline plan" lists the topics and ACLs that the application needs';
+
 /** Rejects with one ENGINE_REFUSED that names every topic that does not exist or may not be described. */
 export async function requireTopics(admin: Admin, names: readonly string[], timeoutMs: number): Promise<void> {
   const { failures } = await admin.topics.describe(names, { timeoutMs });
@@ -15,8 +17,16 @@ export async function requireTopics(admin: Admin, names: readonly string[], time
       : []),
   ];
   if (problems.length === 0) return;
-  const advice = '"trunkline plan" lists the topics and ACLs that the application needs';
-  throw new TrunklineError('ENGINE_REFUSED', `createTopics is false, and ${problems.join('; ')}; ${advice}`);
+  throw new TrunklineError('ENGINE_REFUSED', `createTopics is false, and ${problems.join('; ')}; ${ADVICE}`);
+}
+
+/** Explains a denied creation. A topic on which the client has no right looks missing, although it may exist. */
+export async function deniedTopicError(admin: Admin, name: string): Promise<TrunklineError> {
+  const isHidden = (await admin.topics.describe([name])).get(name)?.error?.code === 'TOPIC_AUTHORIZATION_FAILED';
+  const problem = isHidden
+    ? `access to topic ${name} is denied: TOPIC_AUTHORIZATION_FAILED: this user has no right on it`
+    : `topic ${name} cannot be created: TOPIC_AUTHORIZATION_FAILED: this user lacks the right Create`;
+  return new TrunklineError('ENGINE_REFUSED', `${problem}; ${ADVICE}`);
 }
 
 /** A topic that this client may not describe counts as missing. */

@@ -19,8 +19,11 @@ export interface KafkaOptions extends DeprecatedKafkaOptions {
   readonly brokers: readonly string[];
   /** Shown in the broker's logs [client.id]. Default: `trunkline`. */
   readonly clientId?: string;
-  /** TLS options; `true` verifies brokers against Node's CA certificates [security.protocol]. Default: plaintext. */
-  readonly tls?: TlsOptions | true;
+  /**
+   * TLS options; `true` verifies brokers against Node's CA certificates, and `false` means no TLS [security.protocol].
+   * Default: plaintext.
+   */
+  readonly tls?: TlsOptions | boolean;
   /** The login: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER [sasl.mechanism]. Default: no authentication. */
   readonly sasl?: SaslOptions;
   /** Receives every line, including debug. Default: the logger of the bus, without debug lines. */
@@ -227,7 +230,7 @@ export function kafkaSettings(options: KafkaOptions): KafkaSettings {
     ...withoutUndefined(given),
     revokeDeadlineMs: given.revokeDeadlineMs ?? Infinity,
     ...memberTimes(given),
-    tls: tls === true ? {} : tls,
+    tls: tls === true ? {} : tls === false || tls === null ? undefined : tls,
     sasl,
     bootstrap: brokers.map(addressOf),
   };

@@ -26,6 +26,12 @@ export interface LinkEvents {
 
 /** An open, bidirectional byte stream. */
 export interface Link {
+  /**
+   * What to check if the peer disconnects before it has sent anything.
+   *
+   * @internal
+   */
+  readonly rejectionAdvice?: () => string;
   readonly remote: string;
   /** Must be called once, in the same event-loop tick in which the link was handed over. */
   open(events: LinkEvents): void;

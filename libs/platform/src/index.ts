@@ -20,6 +20,7 @@ export * from './security/load-security.js';
 export * from './testing/seeded-random.js';
 export * from './process/start-failure.js';
 export * from './text-file/text-file.js';
+export * from './network/tls-mistakes.js';
 export * from './network/tls-network.js';
 export * from './testing/virtual-clock.js';
 export { CodecMissing, NotValid, TooLarge } from './compression/errors.js';

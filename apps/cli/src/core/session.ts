@@ -40,6 +40,10 @@ const MAX_CONNECT_MS = 5_000;
 /** Connecting is abandoned after this many failed attempts per broker address. */
 const CONNECT_ATTEMPTS = 3;
 const CLIENT_ID = 'trunkline-cli';
+/** Where a user of the CLI sets what the client's errors call `tls` and `sasl`. */
+const CONTEXT_OPTIONS =
+  '--tls, --ca, --username and --mechanism of "trunkline context set", or --command-config for a client certificate';
+const FILE_SETTINGS = 'security.protocol, ssl.truststore.*, ssl.keystore.* and sasl.* in --command-config';
 
 /** The connections, options and output of one command. Everything it opens is closed on shutdown. */
 export class Session {
@@ -176,11 +180,12 @@ export class Session {
         signal: AbortSignal.any([abortConnect.signal, this.signal]),
       });
     } catch (reason) {
-      const { detail } = lastError ?? KafkaError.from(reason, 'UNREACHABLE');
+      const error = lastError ?? KafkaError.from(reason, 'UNREACHABLE');
+      const detail = error.advice === undefined ? error.detail : `${error.detail}; ${error.advice}`;
       const advice =
-        tls === undefined && sasl === undefined
+        tls === undefined && sasl === undefined && !detail.includes('TLS')
           ? 'start one with "trunkline dev", or pass other addresses with --brokers'
-          : 'check the addresses, and the TLS and login settings';
+          : `check the addresses, and the TLS and login settings: ${target.credentials === undefined ? CONTEXT_OPTIONS : FILE_SETTINGS}`;
       throw new CliError(
         `cannot connect to a broker at ${brokers.join(', ')} (from ${chosenBy}): ${detail}; ${advice}`,
         { cause: reason },

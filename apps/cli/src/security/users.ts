@@ -45,6 +45,9 @@ export async function remove(session: Session, user: string, options: Partial<Cr
   await session.confirm(`delete the credentials of ${name}`);
   for (const { mechanism } of credentials) (await admin.scram.alter({ remove: [{ user, mechanism }] })).check();
   session.print.result({ deleted: user }, () => `deleted: ${name}`);
+  session.print.note(
+    `open connections of ${name} keep working until connections.max.reauth.ms has passed, if it is set; to stop them now, remove the user's ACLs or restart the brokers`,
+  );
 }
 
 async function credentialsOf(admin: Admin, user: string, only: ScramMechanism | undefined): Promise<Credential[]> {

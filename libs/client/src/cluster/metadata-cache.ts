@@ -2,6 +2,7 @@ import type { Timer } from '@trunkline/kernel';
 import { Metadata, errorCode } from '@trunkline/protocol';
 import type { ClientSettings } from '../config.js';
 import { jitteredRetryMs } from '../backoff.js';
+import { LOGIN_ADVICE } from '../connection/broker-connection.js';
 import type { Nodes } from '../connection/nodes.js';
 import { KafkaError } from '../error.js';
 import type { BrokerNode, Cluster, ClusterImage, TopicImage } from './cluster.js';
@@ -19,6 +20,8 @@ import { RefreshScheduler } from './refresh-scheduler.js';
 const UNKNOWN_TOPIC = errorCode('UNKNOWN_TOPIC_OR_PARTITION');
 const LEADER_NOT_AVAILABLE = errorCode('LEADER_NOT_AVAILABLE');
 const REBOOTSTRAP_REQUIRED = errorCode('REBOOTSTRAP_REQUIRED');
+/** How often each bootstrap address may disconnect like a SASL listener before the callers get that error. */
+const LOGIN_DISCONNECTS_MAX = 5;
 
 interface Waiter {
   readonly round: number;
@@ -37,6 +40,7 @@ export class MetadataCache {
   #timer: Timer | undefined;
   #isScheduled = false;
   #failures = 0;
+  #loginDisconnects = 0;
   /** The broker that last did not know a requested topic, or that a caller suspects. It may be partitioned from the others. */
   #suspectNodeId: number | undefined;
   #responderId: number | undefined;
@@ -225,7 +229,10 @@ export class MetadataCache {
     if (metadataRecoveryStrategy === 'rebootstrap' && nowMs - this.#lastResponseMs >= metadataRecoveryTriggerMs)
       this.nodes.forget();
     const delayMs = this.#delayMs(this.#failures);
-    const isLast = ({ sinceMs }: Waiter): boolean => !error.retriable || nowMs + delayMs - sinceMs >= requestTimeoutMs;
+    const mayNeedLogin = this.#responderId === undefined && error.detail.includes(LOGIN_ADVICE);
+    this.#loginDisconnects = mayNeedLogin ? this.#loginDisconnects + 1 : 0;
+    const isFinal = !error.retriable || this.#loginDisconnects >= LOGIN_DISCONNECTS_MAX * this.config.bootstrap.length;
+    const isLast = ({ sinceMs }: Waiter): boolean => isFinal || nowMs + delayMs - sinceMs >= requestTimeoutMs;
     this.#settle(error, undefined, (waiter) => waiter.round <= round && isLast(waiter));
     this.#refresh.failed(nowMs, topics, delayMs);
     this.#schedule();

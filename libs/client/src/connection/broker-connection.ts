@@ -30,6 +30,9 @@ const REAUTHENTICATE_SPREAD_PERCENT = 11;
 /** A lower bound, so that a 1 ms session does not cause a thousand authentications per second. */
 const REAUTHENTICATE_MS_MIN = 500;
 
+/** A SASL listener responds to ApiVersions, and closes the connection at any other request without giving a reason. */
+export const LOGIN_ADVICE = 'if this listener requires a login, set sasl';
+
 export interface ConnectionOwner {
   /** The connection may have capacity for another request. */
   capacityAvailable(): void;
@@ -53,6 +56,7 @@ export class BrokerConnection {
   #isClosingGracefully = false;
   #owner: ConnectionOwner | undefined;
   #authenticating = false;
+  #hasReceived = false;
   #abortHandshake: ((reason: KafkaError) => void) | undefined;
 
   private constructor(
@@ -74,7 +78,8 @@ export class BrokerConnection {
       drained: () => {},
       closed: (reason) => {
         this.#timer?.cancel();
-        const detail = reason === undefined ? 'the broker closed the connection' : reason.message;
+        const advice = this.#disconnectAdvice();
+        const detail = (reason?.message ?? 'the broker closed the connection') + (advice ? `; ${advice}` : '');
         this.#connection.end(new KafkaError('DISCONNECTED', detail, { about, cause: reason }));
       },
     });
@@ -208,7 +213,16 @@ export class BrokerConnection {
     this.#connection.end(reason);
   }
 
+  /** A connection belongs to a bootstrap address until the first Metadata response. Later, an outage is more likely. */
+  #disconnectAdvice(): string | undefined {
+    const isBootstrap = this.#connection.identity.nodeId < 0;
+    if (!this.#hasReceived)
+      return this.link.rejectionAdvice?.() ?? (isBootstrap ? 'if this listener uses TLS, set tls' : undefined);
+    return isBootstrap && this.config.sasl === undefined ? LOGIN_ADVICE : undefined;
+  }
+
   #received(nowMs: number, bytes: Uint8Array): void {
+    this.#hasReceived = true;
     if (!this.#authenticating) this.#usedMs = nowMs;
     this.#connection.received(nowMs, bytes);
     // The response may have started a throttle, and nothing else would schedule its end.

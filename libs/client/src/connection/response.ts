@@ -19,9 +19,10 @@ const TLS_ALERT = 0x1503;
 export function checkResponseSize(size: number, maxResponseBytes: number): void {
   if (size >= MIN_RESPONSE_BYTES && size <= maxResponseBytes) return;
   const limit = size < MIN_RESPONSE_BYTES ? `the minimum is ${MIN_RESPONSE_BYTES}` : `the limit is ${maxResponseBytes}`;
-  const tls = size >>> 16 === TLS_ALERT ? ' (it looks like a TLS alert, so this port may require TLS)' : '';
+  const tls = size >>> 16 === TLS_ALERT ? ' (it looks like a TLS alert, so this port may require TLS); set tls' : '';
   throw new KafkaError('PROTOCOL_VIOLATION', `a response of ${size} bytes was announced; ${limit}${tls}`, {
-    ...(size > maxResponseBytes && { advice: 'raise maxResponseBytes if responses of this size are expected' }),
+    ...(size > maxResponseBytes &&
+      tls === '' && { advice: 'raise maxResponseBytes if responses of this size are expected' }),
   });
 }
 

@@ -46,7 +46,7 @@ export function connectTls(
       if (keepAliveMs !== undefined) transport.setKeepAlive(true, keepAliveMs);
       try {
         socket = tls.connect({ ...address, ...options, socket: transport, ...identityOptions(host, verifiesHostname) });
-        socket.once('error', failed).once('close', ended).once('secureConnect', secured.bind(undefined, socket));
+        socket.on('error', failed).once('close', ended).once('secureConnect', secured.bind(undefined, socket));
       } catch (reason) {
         failed(reason);
       }

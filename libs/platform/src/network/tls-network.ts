@@ -1,7 +1,8 @@
 import tls from 'node:tls';
-import type { Address, Link, Listener, Network } from '@trunkline/kernel';
+import { type Address, type Link, type Listener, type Network, asError } from '@trunkline/kernel';
 import { connectTls } from './connect-tls.js';
 import type { NodeNetworkOptions } from './node-network.js';
+import { clientCertificateAdvice, tlsAdvice, withLineBreaks } from './tls-mistakes.js';
 
 /** TLS settings. Certificates and keys are PEM strings, not file paths. Kafka's setting names are in brackets. */
 export interface TlsOptions {
@@ -28,9 +29,13 @@ export interface TlsOptions {
   readonly minVersion?: 'TLSv1.2' | 'TLSv1.3';
 }
 
+/** Options of `node:tls`, which a config for KafkaJS may have, and their counterparts here. */
+const NODE_NAMES = { rejectUnauthorized: 'tls.verify', servername: 'tls.serverName', pfx: 'tls.cert and tls.key' };
+
 /** A client-only network that uses TLS over TCP or Unix sockets. */
 export class TlsNetwork implements Network {
   readonly #context: tls.SecureContext;
+  readonly #pem: Pick<tls.SecureContextOptions, 'ca' | 'cert' | 'key'>;
 
   /** Throws the error from `node:tls` if a certificate or key is invalid. */
   constructor(
@@ -38,14 +43,13 @@ export class TlsNetwork implements Network {
     private readonly tcp: Pick<NodeNetworkOptions, 'keepAliveMs'> = {},
   ) {
     const { ca, cert, key, passphrase, allowPartialTrustChain = false, minVersion = 'TLSv1.2' } = options;
-    this.#context = tls.createSecureContext({
-      minVersion,
-      allowPartialTrustChain,
-      ...(ca !== undefined && { ca: typeof ca === 'string' ? ca : [...ca] }),
-      ...(cert !== undefined && { cert }),
-      ...(key !== undefined && { key }),
-      ...(passphrase !== undefined && { passphrase }),
-    });
+    const authorities = !ca || typeof ca === 'string' || Buffer.isBuffer(ca) ? ca : [...ca];
+    this.#pem = { ca: withLineBreaks(authorities), cert: withLineBreaks(cert), key: withLineBreaks(key) };
+    try {
+      this.#context = tls.createSecureContext({ minVersion, allowPartialTrustChain, passphrase, ...this.#pem });
+    } catch (reason) {
+      throw this.#explained(reason);
+    }
   }
 
   listen(address: Address): Promise<Listener> {
@@ -62,6 +66,23 @@ export class TlsNetwork implements Network {
     const { verify = true, verifyHostname = true, serverName } = this.options;
     const host = serverName ?? ('path' in address ? undefined : address.host);
     const options = { secureContext: this.#context, rejectUnauthorized: verify, keepAliveMs: this.tcp.keepAliveMs };
-    return connectTls(address, timeoutMs, options, host, verifyHostname);
+    return connectTls(address, timeoutMs, options, host, verifyHostname).then(
+      (link) => Object.assign(link, { rejectionAdvice: () => clientCertificateAdvice(this.#pem) + this.#ignored() }),
+      (reason: unknown) => Promise.reject(this.#explained(reason)),
+    );
+  }
+
+  #explained(reason: unknown): Error {
+    const error = asError(reason);
+    const advice = error.message.includes('may not use TLS')
+      ? 'for a plaintext listener, remove tls'
+      : tlsAdvice(error.message, this.#pem, 'serverName');
+    if (advice !== undefined) error.message = `${error.message.trim()}; ${advice}${this.#ignored()}`;
+    return error;
+  }
+
+  #ignored(): string {
+    const given = Object.entries(NODE_NAMES).filter(([name]) => Object.hasOwn(this.options, name));
+    return given.map(([name, own]) => `; tls.${name} is ignored, so use ${own}`).join('');
   }
 }

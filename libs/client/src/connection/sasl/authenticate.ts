@@ -3,6 +3,7 @@ import { type AnyApi, SaslAuthenticate, SaslHandshake, errorName } from '@trunkl
 import type { BrokerResponse, BodyOf } from '../../cluster/cluster.js';
 import { KafkaError } from '../../error.js';
 import type { ClientPorts } from '../../ports.js';
+import { checkedSaslOptions, credentialsAdvice } from './checked-options.js';
 import type { SaslExchange } from './exchange.js';
 import { saslExchange } from './mechanisms.js';
 import type { SaslOptions } from './sasl-options.js';
@@ -18,17 +19,25 @@ export type SendHandshake = <A extends AnyApi>(api: A, body: BodyOf<A>) => Promi
  * unlimited. Rejects with SASL_AUTHENTICATION_FAILED or UNSUPPORTED_SASL_MECHANISM and the broker's message.
  */
 export async function authenticate(
-  options: SaslOptions,
+  given: SaslOptions,
   ports: ClientPorts,
   about: string,
   send: SendHandshake,
 ): Promise<{ readonly sessionLifetimeMs: number }> {
+  const options = checkedSaslOptions(given);
   const { mechanism } = options;
   const handshake = await send(SaslHandshake, { mechanism });
   const { errorCode, mechanisms } = handshake.body;
   if (errorCode !== 0) {
     const known = mechanisms.length === 0 ? '' : `; the broker supports ${mechanisms.join(', ')}`;
-    throw new KafkaError(nameOf(errorCode), `the broker rejected the mechanism ${mechanism}${known}`, { about });
+    const hasLogins = nameOf(errorCode) !== 'ILLEGAL_SASL_STATE';
+    const advice = hasLogins
+      ? 'change sasl.mechanism'
+      : 'this listener has no login, so remove sasl or use another port';
+    throw new KafkaError(nameOf(errorCode), `the broker rejected the mechanism ${mechanism}${known}`, {
+      about,
+      advice,
+    });
   }
   if (handshake.version === 0) {
     const detail = 'SaslHandshake version 1 is required, but the broker supports only version 0';
@@ -40,7 +49,7 @@ export async function authenticate(
     const { body } = await send(SaslAuthenticate, { authBytes: message });
     if (body.errorCode !== 0) {
       const detail = body.errorMessage ? printable(body.errorMessage) : 'the broker rejected the credentials';
-      throw new KafkaError(nameOf(body.errorCode), detail, { about, advice: 'check the credentials' });
+      throw new KafkaError(nameOf(body.errorCode), detail, { about, advice: credentialsAdvice(options) });
     }
     const next = await exchange.next(body.authBytes);
     if (next === undefined) return { sessionLifetimeMs: Math.min(LIFETIME_MS_MAX, Number(body.sessionLifetimeMs)) };

@@ -39,7 +39,9 @@ export async function oauthExchange(
 
 async function provided(provide: () => Promise<OauthToken> | OauthToken, about: string): Promise<OauthToken> {
   try {
-    return await provide();
+    const result = await provide();
+    if (result?.token === undefined) throw new Error('sasl.token must return an object such as { token }');
+    return result;
   } catch (reason) {
     if (reason instanceof KafkaError) throw reason;
     const detail = `the OAUTHBEARER token provider failed: ${asError(reason).message}`;

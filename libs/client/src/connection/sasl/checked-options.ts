@@ -1,0 +1,35 @@
+import { KafkaError } from '../../error.js';
+import type { SaslOptions } from './sasl-options.js';
+
+/**
+ * Reads the options for one login, and throws MISUSE if it cannot succeed. They are not checked earlier, because a plan
+ * needs no credentials, and a getter may supply a new password. Errors never quote a value.
+ */
+export function checkedSaslOptions(options: SaslOptions): SaslOptions {
+  const read = (name: string): unknown => Reflect.get(Object(options), name);
+  const text = (name: string): string => {
+    const value = read(name);
+    const isText = typeof value === 'string' || typeof value === 'number' || ArrayBuffer.isView(value);
+    if (value !== '' && isText) return (value as string).toString();
+    const got = value === '' ? 'an empty one' : value === null ? 'null' : typeof value;
+    throw new KafkaError('MISUSE', `sasl.${name} must be a string, got ${got}; check that its variable is set`);
+  };
+  // KafkaJS spells the mechanisms in lower case.
+  const mechanism = String(read('mechanism')).toUpperCase();
+  if (mechanism === 'OAUTHBEARER') {
+    if ('token' in options && typeof options.token === 'function') return { mechanism, token: options.token };
+    throw new KafkaError('MISUSE', 'sasl.token must be a function that returns { token }');
+  }
+  if (mechanism !== 'PLAIN' && mechanism !== 'SCRAM-SHA-256' && mechanism !== 'SCRAM-SHA-512')
+    throw new KafkaError('MISUSE', 'sasl.mechanism must be PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER');
+  const login = { username: text('username'), password: text('password') };
+  return { mechanism, ...login, ...(read('tokenAuthentication') === true && { tokenAuthentication: true }) };
+}
+
+/** What to check after a broker has rejected the login. */
+export function credentialsAdvice(options: SaslOptions): string {
+  if (options.mechanism === 'OAUTHBEARER') return 'check the credentials from sasl.token';
+  const padded = (['username', 'password'] as const).find((name) => options[name] !== options[name].trim());
+  if (padded === undefined) return 'check the credentials in sasl.username and sasl.password';
+  return `check the credentials: sasl.${padded} starts or ends with a space or a line break`;
+}
