@@ -27,7 +27,12 @@ export function asTrunklineError(reason: unknown, where: string): TrunklineError
   if (reason instanceof TrunklineError) return reason;
   const error = asError(reason);
   const message = error.message;
-  if (DENIED.test(message)) return permanentError(where, message, 'check its ACL and the credentials of the engine');
+  if (DENIED.test(message))
+    return permanentError(
+      where,
+      message,
+      'check its ACL and the credentials of the engine: username and password, or those in url',
+    );
   if (message.includes('accessing undeclared key'))
     return permanentError(where, message, 'start Dragonfly with --default_lua_flags=allow-undeclared-keys');
   if (message.startsWith('NOINDEX ')) return permanentError(where, message, REBUILD_ADVICE);

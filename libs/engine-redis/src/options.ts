@@ -4,6 +4,7 @@ import { DEFAULT_LEASE_MS } from '@trunkline/jobs';
 import type { Clock, Logger } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { DEPRECATED_DEFAULTS, type DeprecatedRedisOptions, withCurrentNames } from './compat/aliases/options.js';
+import { type TlsSetting, tlsSetting } from './connection/tls.js';
 
 /** A primary that is found through Redis Sentinel. */
 export interface SentinelOptions {
@@ -36,8 +37,11 @@ export interface RedisOptions extends DeprecatedRedisOptions {
   readonly username?: string;
   /** Overrides the password in `url`. */
   readonly password?: string;
-  /** TLS options; `true` verifies the server against Node's CA certificates. Default: the scheme of `url` decides. */
-  readonly tls?: ConnectionOptions | true;
+  /**
+   * TLS options; `true` verifies the server against Node's CA certificates, and `false` means no TLS. The host name in
+   * `url` is sent as the server name, unless `servername` is set. Default: the scheme of `url` decides.
+   */
+  readonly tls?: ConnectionOptions | boolean;
   /** Receives every line, including debug. Default: the logger of the bus, without debug lines. */
   readonly logger?: Logger;
   /** The source of time. Default: the system clock. */
@@ -139,7 +143,7 @@ export type RedisSettings = Readonly<
     readonly sentinel: (Omit<SentinelOptions, 'nodes'> & { readonly nodes: readonly Address[] }) | undefined;
     readonly username: string | undefined;
     readonly password: string | undefined;
-    readonly tls: ConnectionOptions | undefined;
+    readonly tls: TlsSetting;
     /** Another connection listens for Sentinel's failovers, and tells this one to follow. */
     readonly isFollower?: boolean;
     /** The `leaseMs` for leased jobs. */
@@ -245,7 +249,7 @@ export function redisSettings(options: RedisOptions): RedisSettings {
     ...settings,
     revokeDeadlineMs,
     ...withoutKeyPrefix(url, settings.prefix),
-    tls: tls === true ? {} : tls,
+    tls: tlsSetting(tls, url),
   });
 }
 

@@ -2,6 +2,7 @@ import { TrunklineError } from '@trunkline/bus/engine';
 import { asError } from '@trunkline/kernel';
 import type { Cluster, Redis } from 'ioredis';
 import { createClient } from '../connection/client.js';
+import { withTlsAdvice } from '../connection/tls.js';
 import { type RedisOptions, redisSettings } from '../options.js';
 
 export type SourceClient = Redis | Cluster;
@@ -31,7 +32,7 @@ export async function connectSource(
   } catch (cause) {
     client.disconnect();
     signal.throwIfAborted();
-    const detail = `cannot connect to BullMQ's Redis at ${settings.where}: ${asError(cause).message}`;
+    const detail = `cannot connect to BullMQ's Redis at ${settings.where}: ${withTlsAdvice(asError(cause).message, settings.tls, 'connecting')}`;
     throw new TrunklineError('ENGINE_UNAVAILABLE', detail, { cause });
   } finally {
     signal.removeEventListener('abort', onAbort);

@@ -1,5 +1,7 @@
+import type { ConnectionOptions } from 'node:tls';
 import { backoffDelayMs } from '@trunkline/kernel';
 import type { Cluster, Redis, RedisOptions as ClientOptions } from 'ioredis';
+import { withNodeErrors } from './handshake.js';
 import { ioredis } from './ioredis.js';
 import type { RedisSettings } from '../options.js';
 
@@ -29,7 +31,7 @@ export function createClient(
     ...(commandTimeoutMs !== undefined && { commandTimeout: commandTimeoutMs }),
     ...(username !== undefined && { username }),
     ...(password !== undefined && { password }),
-    ...(tls !== undefined && { tls }),
+    ...(tls !== undefined && { tls: tls as ConnectionOptions }),
   } satisfies ClientOptions;
   const single = {
     ...shared,
@@ -52,10 +54,10 @@ export function createClient(
       failoverDetector: settings.isFollower !== true,
       ...(sentinel.username !== undefined && { sentinelUsername: sentinel.username }),
       ...(sentinel.password !== undefined && { sentinelPassword: sentinel.password }),
-      ...(tls !== undefined && { enableTLSForSentinelMode: true, sentinelTLS: tls }),
+      ...(tls && { enableTLSForSentinelMode: true, sentinelTLS: tls }),
     });
   }
-  return new Cluster([...nodes], {
+  const cluster = new Cluster([...nodes], {
     redisOptions: shared,
     lazyConnect: true,
     enableOfflineQueue: false,
@@ -63,6 +65,7 @@ export function createClient(
     // By default ioredis connects to the resolved address, which a certificate for a host name does not match.
     ...(tls !== undefined && { dnsLookup: (host, resolved): void => resolved(null, host) }),
   });
+  return withNodeErrors(cluster);
 }
 
 function backoffMs(attempts: number): number {

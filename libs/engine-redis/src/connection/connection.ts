@@ -7,14 +7,13 @@ import { FailedPrimaries, addressOf } from './failed-primaries.js';
 import { watchHandshake } from './handshake.js';
 import { CONNECTION_MARK } from './release-mark.js';
 import { withSlotGuard } from './slot-guard.js';
+import { withTlsAdvice } from './tls.js';
 import { Watchdog } from './watchdog.js';
 import { asTrunklineError } from '../errors.js';
 import type { RedisSettings } from '../options.js';
 import { type Script, isStoring } from '../script.js';
 
 const NOT_CONNECTED = 'not connected yet';
-/** A plain port ignores a TLS handshake, responds to it in plain text, or disconnects. */
-const NO_TLS_RESPONSE = /^no response within|connect ETIMEDOUT|wrong version number|before secure TLS connection/;
 
 export interface Replication {
   /** Resolves once a failover would keep all that the server at this `ip:port` has done so far. */
@@ -240,11 +239,8 @@ export class Connection {
   }
 
   #describe(reason: unknown): string {
-    const message = this.#obstacle ?? describeError(reason);
-    const { tls, url = '' } = this.settings;
-    const awaitsTls = (tls !== undefined || url.startsWith('rediss:')) && this.client.status !== 'connect';
-    const mayBePlain = awaitsTls && !this.#wasReady && NO_TLS_RESPONSE.test(message);
-    return mayBePlain ? `${message.trim()} (no TLS handshake, so this port may not use TLS)` : message;
+    const stage = this.#wasReady ? 'ready' : this.client.status === 'connect' ? 'connected' : 'connecting';
+    return withTlsAdvice(this.#obstacle ?? describeError(reason), this.settings.tls, stage);
   }
 
   #translateError(reason: unknown): TrunklineError {

@@ -1,5 +1,5 @@
 import { asError } from '@trunkline/kernel';
-import type { Redis } from 'ioredis';
+import type { Cluster, Redis } from 'ioredis';
 import { CLIENT_LIMIT, STILL_LOADING } from '../errors.js';
 
 /** Reports the obstacles that ioredis sees in its handshake, but does not emit: `maxclients`, and a Redis that is loading. */
@@ -22,4 +22,23 @@ export function watchHandshake(client: Redis, onObstacle: (message: string) => v
     }
     return send(command, pipeline);
   };
+}
+
+/**
+ * A cluster reads its slots on duplicated connections, and ignores their errors. This puts the latest one, such as an
+ * untrusted certificate, in the place of "Connection is closed" in the cluster's own error.
+ */
+export function withNodeErrors(cluster: Cluster): Cluster {
+  let latest: unknown;
+  cluster.on('+node', (node: Redis) => {
+    const duplicate = node.duplicate.bind(node);
+    node.duplicate = ((options: object): Redis => {
+      latest = undefined;
+      return duplicate(options).once('error', (reason) => (latest = reason));
+    }) as Redis['duplicate'];
+  });
+  return cluster.on('error', (error: { lastNodeError?: unknown }) => {
+    if (String(error.lastNodeError).includes('Connection is closed'))
+      error.lastNodeError = latest ?? error.lastNodeError;
+  });
 }

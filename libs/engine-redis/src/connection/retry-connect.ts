@@ -3,7 +3,8 @@ import { type Clock, backoffDelayMs, sleep } from '@trunkline/kernel';
 import { CLIENT_LIMIT } from '../errors.js';
 
 const BACKOFF = { initialMs: 50, maxMs: 500 };
-const TLS_FAILURE = /certificate|SSL routines/;
+/** The advice after a disconnect mentions a client certificate, but a proxy of a starting Redis disconnects too. */
+const TLS_FAILURE = /(?<!a client )certificate|SSL routines/;
 
 /** Calls `connect` again for `timeoutMs`, while Redis may only be starting. `signal` ends a backoff. */
 export async function retryConnect(
