@@ -259,9 +259,9 @@ function readerUses(sources: UseSources, contract: Contract): ResourceUse[] {
   const by = `read ${contract.name}`;
   const uses = contractUses(sources, by, 'read', contract);
   if (contract.kind !== 'queue') return uses;
-  if (!sources.isStored(contract.name)) return [...uses, ...jobStateUses(by, contract), backlogUse(by, contract)];
-  // A job handle can cancel its job, which the store allows to those who may send.
-  return isTracked(contract) ? [...uses, ...contractUses(sources, by, 'write', contract)] : uses;
+  // A job handle can change its job. The job store allows that to those who may send, and the log-based one sends it again.
+  if (isTracked(contract)) uses.push(...contractUses(sources, by, 'write', contract));
+  return sources.isStored(contract.name) ? uses : [...uses, ...jobStateUses(by, contract), backlogUse(by, contract)];
 }
 
 /** On the log-based store, `bus.backlog` reads the position of the workers' group. The job store needs only the channel. */
@@ -274,7 +274,8 @@ function managerUses(sources: UseSources, group: string, contract: Contract): Re
   const by = `manage ${group}`;
   const uses = [...reads(by, [shared.pauses, inbox.spec]), ...writes(by, [shared.pauses])];
   if (!sources.isStored(contract.name)) uses.push({ by, kind: 'count', group });
-  else if (isTracked(contract)) uses.push({ by, kind: 'purge', group }, ...contractUses(sources, by, 'read', contract));
+  // Purging jobs and controlling tenants take a worker's rights, and any queue can have tenants.
+  else uses.push({ by, kind: 'purge', group }, ...contractUses(sources, by, 'read', contract));
   if (isCall(contract)) return uses;
   const { letters, markers } = deadLetterChannels(group);
   const redrives = [
