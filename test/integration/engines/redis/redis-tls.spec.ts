@@ -30,7 +30,11 @@ const SERVICE = `
   const all = JSON.parse(process.argv[1]);
   const repeat = async (options) => {
     const outcomes = new Set();
-    for (const endMs = Date.now() + 3000; Date.now() < endMs; ) outcomes.add(await start(options));
+    for (const endMs = Date.now() + 3000; Date.now() < endMs || outcomes.size === 0; ) {
+      const outcome = await start(options);
+      // ioredis allows a cluster one second to respond, which a busy machine can miss.
+      if (!outcome.includes('(timeout)')) outcomes.add(outcome);
+    }
     return [...outcomes].join();
   };
   Promise.all(all.map(repeat)).then(async (outcomes) => {
