@@ -1,11 +1,12 @@
 import { createPrivateKey } from 'node:crypto';
+import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { Bus, json, topic } from '@trunkline/bus';
 import { type ClientOptions, KafkaClient } from '@trunkline/client';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { NodeNetwork, crc32c, nodeClock, nodeRandom } from '@trunkline/platform';
-import { LOCAL_KEY, RecordingLogger, TestAuthority, freePort } from '@trunkline/testing';
+import { LOCAL_KEY, RecordingLogger, TestAuthority, TestTokenIssuer, freePort } from '@trunkline/testing';
 import { PLAIN_MODULE, scratchFiles } from '../../../wire/authentication-fixture.js';
 
 const file = scratchFiles();
@@ -28,7 +29,8 @@ beforeAll(async () => {
     'ssl.keystore.location': file('broker.pem', own.key + own.cert),
     'ssl.truststore.location': path,
     'listener.name.mutual.ssl.client.auth': 'required',
-    'sasl.enabled.mechanisms': 'PLAIN',
+    'sasl.enabled.mechanisms': 'OAUTHBEARER,PLAIN',
+    ...TestTokenIssuer.settings(pathToFileURL(file('keys.json', new TestTokenIssuer().keySet)).href),
     'listener.name.login.plain.sasl.jaas.config': `${PLAIN_MODULE} user_shop="${sasl.password}";`,
   };
   const listeners = Object.entries(addresses)
@@ -90,8 +92,14 @@ it.concurrent.each<[string, Listener, object, RegExp]>([
   ],
   ['a wrong password', 'LOGIN', { sasl: { ...sasl, password: 'other' } }, /ENGINE_REFUSED.*sasl.password/],
   ['no mechanism', 'LOGIN', { sasl: { ...sasl, mechanism: undefined } }, /MISUSE.*sasl.mechanism must be PLAIN/],
-  ['another mechanism', 'LOGIN', { sasl: { ...sasl, mechanism: 'SCRAM-SHA-256' } }, /PLAIN; change sasl.mechanism/],
+  ['another mechanism', 'LOGIN', { sasl: { ...sasl, mechanism: 'SCRAM-SHA-256' } }, /PLAIN.*; change sasl.mechanism/],
   ['a token as a string', 'LOGIN', { sasl: { mechanism: 'OAUTHBEARER', token: '918273' } }, /sasl.token must be a f/],
+  [
+    'a token as KafkaJS returns it',
+    'LOGIN',
+    { sasl: { mechanism: 'oauthbearer', token: () => ({ value: '918273' }) } },
+    /sasl.token must return/,
+  ],
   ['no sasl', 'LOGIN', {}, /requires a login, set sasl/],
   ['needless sasl', 'OPEN', { sasl }, /remove sasl/],
   ['no tls', 'TLS', {}, /set tls/],

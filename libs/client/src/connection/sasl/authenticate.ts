@@ -3,7 +3,7 @@ import { type AnyApi, SaslAuthenticate, SaslHandshake, errorName } from '@trunkl
 import type { BrokerResponse, BodyOf } from '../../cluster/cluster.js';
 import { KafkaError } from '../../error.js';
 import type { ClientPorts } from '../../ports.js';
-import { checkedSaslOptions, credentialsAdvice } from './checked-options.js';
+import { checkedSaslOptions, credentialsAdvice, mechanismOf } from './checked-options.js';
 import type { SaslExchange } from './exchange.js';
 import { saslExchange } from './mechanisms.js';
 import type { SaslOptions } from './sasl-options.js';
@@ -24,8 +24,7 @@ export async function authenticate(
   about: string,
   send: SendHandshake,
 ): Promise<{ readonly sessionLifetimeMs: number }> {
-  const options = checkedSaslOptions(given);
-  const { mechanism } = options;
+  const mechanism = mechanismOf(given);
   const handshake = await send(SaslHandshake, { mechanism });
   const { errorCode, mechanisms } = handshake.body;
   if (errorCode !== 0) {
@@ -43,6 +42,7 @@ export async function authenticate(
     const detail = 'SaslHandshake version 1 is required, but the broker supports only version 0';
     throw new KafkaError('UNSUPPORTED_BROKER', detail, { about });
   }
+  const options = checkedSaslOptions(given);
   const exchange: SaslExchange = await saslExchange(options, ports, about);
   let message = exchange.first;
   for (let step = 0; step < STEPS_MAX; step++) {
