@@ -201,6 +201,7 @@ describe('the command line', () => {
 
   it.each([
     [['strat'], "unknown command 'strat'"],
+    [['cluster', 'strat-node', '1'], `unknown command 'strat-node'; "cluster" has only "start-node"`],
     [['absent.properties'], 'absent.properties: no such file'],
     [['a.properties', 'b.properties'], 'too many arguments'],
     [['a.properties', '--config', 'b.properties'], 'only one properties file'],

@@ -11,6 +11,7 @@ import { addDead } from './commands/dead.js';
 import { addDev } from './commands/dev.js';
 import { addGroups } from './commands/groups.js';
 import { addJobs } from './commands/jobs.js';
+import { explainMistypedCommands } from './commands/mistyped.js';
 import { addPlan } from './commands/plan.js';
 import { addQueues } from './commands/queues.js';
 import { addRecords } from './commands/records.js';
@@ -79,5 +80,6 @@ export function createProgram(host: Host = process): Command {
     )
     .option('-y, --yes', 'do not ask before deleting or permanently changing something');
   for (const add of COMMANDS) add(program);
+  explainMistypedCommands(program);
   return program;
 }

@@ -11,12 +11,17 @@ export async function runClusterCommand(args: readonly string[]): Promise<void> 
   const program = new Command('trunkline-broker').enablePositionalOptions();
   const cluster = withOptions(program.command('cluster').enablePositionalOptions())
     .description('start a cluster on this machine for development and tests, with one process and port per node')
-    .allowExcessArguments(false)
+    .allowExcessArguments()
     .addHelpText('after', '\nPrints each node\'s process id, then "ready HOST:PORT,..." once all nodes are serving.')
-    .action((options: RawOptions) => startCluster(optionsOf(options, cluster)));
+    .action((options: RawOptions) => {
+      const [word] = cluster.args;
+      if (word !== undefined) cluster.error(`error: unknown command '${word}'; "cluster" has only "start-node"`);
+      return startCluster(optionsOf(options, cluster));
+    });
   const startNode = withOptions(cluster.command('start-node'))
     .description('restart a killed node, or add a node (an added node hosts partitions but is not a voter)')
     .argument('<id>', 'the node id, starting at 1')
+    .allowExcessArguments(false)
     .action((id: string, options: RawOptions) =>
       startClusterNode(Number(id), optionsOf({ ...cluster.opts<RawOptions>(), ...options }, startNode)),
     );

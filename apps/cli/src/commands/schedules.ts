@@ -1,4 +1,6 @@
 import { type Command, Option } from 'commander';
+import { CliError } from '../core/errors.js';
+import { suggestionFor } from './mistyped.js';
 import { duration, lazyAction, withPageOptions, withPayloadOptions } from './run.js';
 
 const load = () => import('../jobs/schedules.js');
@@ -7,9 +9,18 @@ export function addSchedules(program: Command): void {
   const schedules = program
     .command('schedules')
     .description('list schedules, and show, edit, run or delete stored ones');
+  const list = lazyAction(async () => (await load()).list);
   withPageOptions(schedules.command('list [queue]', { isDefault: true }), 'id')
     .description("list the services' schedules with their last and next run, or the stored schedules of a queue")
-    .action(lazyAction(async () => (await load()).list));
+    .action((...args: Parameters<typeof list>) =>
+      // A single word can be a queue, so it counts as a mistyped command only after that has failed.
+      list(...args).catch((reason: unknown) => {
+        const suggestion = suggestionFor(schedules);
+        if (suggestion === undefined || !(reason instanceof CliError)) throw reason;
+        const hint = `'${args[0]}' was read as the name of a queue. ${suggestion}`;
+        throw new CliError(`${reason.message}\n${hint}`, { cause: reason, exitCode: reason.exitCode });
+      }),
+    );
   schedules
     .command('show <queue> <id>')
     .description('print a stored schedule with its payload')

@@ -179,7 +179,7 @@ export class Session {
       const { detail } = lastError ?? KafkaError.from(reason, 'UNREACHABLE');
       const advice =
         tls === undefined && sasl === undefined
-          ? 'start one with "trunkline dev", or pass other addresses with --brokers'
+          ? 'start one with "trunkline dev", or pass other addresses with --brokers; an app with embedded() logs its port at start-up'
           : 'check the addresses, and the TLS and login settings';
       throw new CliError(
         `cannot connect to a broker at ${brokers.join(', ')} (from ${chosenBy}): ${detail}; ${advice}`,
