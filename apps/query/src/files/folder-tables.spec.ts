@@ -50,6 +50,8 @@ beforeAll(async () => {
     writeFileSync(join(folder, `${name}.csv`), content);
   copyFileSync(await ordersTable(dir, 3), join(folder, 'twin.parquet'));
   writeFileSync(join(folder, 'broken.parquet'), SALES);
+  // The table "padded" must keep its name beside the workbook that it was exported from.
+  for (const name of ['budget.xlsx', 'Old.XLS', 'Padded.xlsx']) writeFileSync(join(folder, name), 'PK');
   writeFileSync(join(dir, 'outside.csv'), SALES);
   symlinkSync(join(dir, 'outside.csv'), join(folder, 'link.csv'), 'junction');
   const config = queryConfig({ QUERY_DATA_DIR: dir, QUERY_FILES: folder, QUERY_FILES_ENCODING: 'windows-1252' });
@@ -117,6 +119,8 @@ it.each([
   ['grouped', /row 2 could be the header or data/],
   ['headless', /row 1 could be the header or data/],
   ['broken', /cannot be read as Parquet/],
+  ['budget', /budget.xlsx cannot be read: .*save each sheet as CSV/],
+  ['old', /Old.XLS cannot be read: .*save each sheet as CSV/],
   ['link', /links and folders are not followed/],
 ])('names the reason why %s cannot be queried', async (name, reason) => {
   await expect(all(`SELECT count(*) FROM ${name}`)).rejects.toThrow(reason);

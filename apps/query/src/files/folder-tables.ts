@@ -10,6 +10,7 @@ import { importCsv } from './import-csv.js';
 
 /** Leaves out hidden files, and the lock files of spreadsheet programs. */
 const DATA_FILE = /^[^.~].*\.(csv|tsv|parquet)$/i;
+const WORKBOOK = /^[^.~].*\.(xls[xmb]?|ods|numbers)$/i;
 /** Raise it when the rules for CSV files change, so that unchanged files are converted again. */
 const RULES_VERSION = 3;
 
@@ -34,12 +35,20 @@ export async function folderTables(config: QueryConfig): Promise<Tables> {
   }
   connection.closeSync();
   instance.closeSync();
+  for (const file of entries.filter(({ name }) => WORKBOOK.test(name))) {
+    const isExported = files.some((other) => stem(other).toLowerCase() === stem(file).toLowerCase());
+    if (isExported) continue;
+    tables.set(stem(file), unreadable(file, new Error('workbooks are not supported; save each sheet as CSV')));
+  }
   return Object.fromEntries(tables);
+}
+
+function stem({ name }: Dirent): string {
+  return parse(name).name;
 }
 
 /** The file's name, without its extension unless another file would get the same name. */
 function tableName(file: Dirent, files: readonly Dirent[]): string {
-  const stem = ({ name }: Dirent): string => parse(name).name;
   const isShared = files.some((other) => other !== file && stem(other).toLowerCase() === stem(file).toLowerCase());
   return isShared ? file.name : stem(file);
 }
