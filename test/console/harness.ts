@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { afterEach, expect } from '@jest/globals';
 import type { Browser, BrowserContext, Page } from 'playwright-core';
+import { accessibilityViolations } from './accessibility.js';
 
 interface Demo {
   readonly loginUrl: string;
@@ -30,6 +31,7 @@ afterEach(async () => {
   for (const context of contexts.splice(0)) {
     for (const page of context.pages()) {
       if ((await page.locator('[data-injected]').count()) > 0) problems.push(`markup was parsed on ${page.url()}`);
+      problems.push(...(await accessibilityViolations(page)));
     }
     await context.close();
   }
@@ -38,7 +40,7 @@ afterEach(async () => {
 
 /**
  * A new page without cookies, which is closed after the test. The test fails on a page error, a CSP violation, an
- * `alert()` or a request to another host than `origin`.
+ * `alert()` or a request to another host than `origin`, and if axe-core finds a violation in the page's final state.
  */
 export async function newPage(origin: string): Promise<Page> {
   const context = await fixture.browser.newContext({ viewport: { width: 1360, height: 860 }, reducedMotion: 'reduce' });
@@ -92,8 +94,9 @@ export async function placeOrder(id: string, email = `${id}@example.com`, name =
   await fetchJson(`${demo.emailUrl}/orders`, { id, email, name, items: [{ product: 'anvil', quantity: 1, price: 5 }] });
 }
 
-/** Saves the page in both themes if `CONSOLE_SCREENSHOTS` names a directory. */
+/** Checks the page's accessibility, and saves it in both themes if `CONSOLE_SCREENSHOTS` names a directory. */
 export async function screenshot(page: Page, name: string): Promise<void> {
+  problems.push(...(await accessibilityViolations(page)));
   const directory = process.env['CONSOLE_SCREENSHOTS'];
   if (directory === undefined) return;
   for (const colorScheme of ['dark', 'light'] as const) {

@@ -1,6 +1,23 @@
 import { text } from 'node:stream/consumers';
 import { expect, it } from '@jest/globals';
-import { MARKUP, PHONE, demo, newPage, screenshot } from './harness.js';
+import { until } from '@trunkline/testing';
+import { MARKUP, PHONE, demo, fetchJson, newPage, screenshot } from './harness.js';
+
+it('shows a newsletter in the inbox, and unsubscribes through its link', async () => {
+  const to = 'leaving@example.com';
+  await fetchJson(`${demo.emailUrl}/newsletters`, { subject: 'Last issue', text: 'Goodbye.', recipients: [to] });
+  const isDelivered = async () => JSON.stringify(await fetchJson(`${demo.inboxUrl}/mails`)).includes(to);
+  await until('the newsletter arrives', isDelivered, 60_000);
+  const inbox = await newPage(demo.inboxUrl);
+  await inbox.goto(demo.inboxUrl);
+  const mail = await inbox.getByRole('article').filter({ hasText: to }).innerText();
+  const link = new URL(/Unsubscribe: (\S+)/.exec(mail)![1]!);
+  const page = await newPage(link.origin);
+  await page.goto(link.href);
+  await screenshot(page, 'unsubscribe');
+  await page.getByRole('button', { name: 'Unsubscribe' }).click();
+  await page.getByRole('heading', { name: 'Unsubscribed' }).waitFor();
+});
 
 it('uploads a list, shows its bad rows as text, and cancels the newsletter', async () => {
   const page = await newPage(demo.emailUrl);

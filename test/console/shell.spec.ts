@@ -1,5 +1,6 @@
 import { expect, it } from '@jest/globals';
-import { demo, newPage, openConsole, screenshot } from './harness.js';
+import { accessibilityViolations } from './accessibility.js';
+import { PHONE, demo, newPage, openConsole, screenshot } from './harness.js';
 
 const { origin, searchParams } = new URL(demo.loginUrl);
 
@@ -44,4 +45,21 @@ it('navigates by keyboard, and follows the system theme until another one is cho
   await page.reload();
   await page.getByRole('button', { name: 'Switch to the dark theme' }).waitFor();
   expect(await background()).not.toBe(dark);
+});
+
+it.each([
+  ['/', 'Overview'],
+  ['/map', 'Service map'],
+  ['/messages', 'Messages'],
+  ['/queues', 'Queues'],
+  ['/dead-letters', 'Dead letters'],
+  ['/calls', 'Calls'],
+  ['/cluster', 'Cluster'],
+])('shows %s accessibly on a phone', async (path, name) => {
+  const page = await openConsole(path);
+  await page.setViewportSize(PHONE);
+  await page.getByRole('heading', { level: 1, name }).waitFor();
+  await page.getByRole('status', { name: 'Loading' }).first().waitFor({ state: 'detached' });
+  expect(await accessibilityViolations(page)).toEqual([]);
+  await page.close();
 });

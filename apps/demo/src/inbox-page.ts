@@ -23,9 +23,11 @@ export function inboxPage(mails: readonly Mail[]): string {
   time { white-space: nowrap; }
   pre { white-space: pre-wrap; overflow-wrap: anywhere; }
 </style>
+<main>
 <h1>Inbox: ${mails.length} ${mails.length === 1 ? 'e-mail' : 'e-mails'}</h1>
 <p>These e-mails were received over SMTP. Reload to see new ones, or get them as JSON from <a href="/mails">/mails</a>.</p>
 ${shown.join('\n') || '<p>Nothing yet. Place an order.</p>'}
+</main>
 </html>
 `;
 }

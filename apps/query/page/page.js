@@ -76,6 +76,7 @@ async function tableOf(path) {
   const headings = columns.map(({ name }) => name);
   table.append(line(headings, 'th'), ...rows.map((cells) => line(cells, 'td')));
   const scrollBox = element('div', '', 'rows');
+  scrollBox.tabIndex = 0; // Lets the keyboard scroll it.
   scrollBox.append(table);
   return scrollBox;
 }

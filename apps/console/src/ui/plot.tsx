@@ -93,7 +93,10 @@ function plotOptions(props: PlotProps, theme: Theme, width: number): uPlot.Optio
         values: (_plot, ticks) => ticks.map((y) => format(y)),
       },
     ],
-    series: [{ label: ' ', value: (_plot, x) => (x === null ? '' : nameOf(x)) }, ...seriesOptions(props)],
+    series: [
+      { label: categories ? 'Category' : 'Time', value: (_plot, x) => (x === null ? '' : nameOf(x)) },
+      ...seriesOptions(props),
+    ],
   };
 }
 

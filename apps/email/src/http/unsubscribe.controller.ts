@@ -90,8 +90,10 @@ function page(title: string, body: string): string {
   body { font: 16px/1.5 system-ui, sans-serif; max-width: 30rem; margin: 4rem auto; padding: 0 1rem; }
   button { font: inherit; padding: 0.4rem 1rem; }
 </style>
+<main>
 <h1>${title}</h1>
 ${body}
+</main>
 </html>
 `;
 }
