@@ -15,7 +15,7 @@ export function inboxPage(mails: readonly Mail[]): string {
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <title>Inbox (${mails.length})</title>
 <style>
-  :root { color-scheme: light dark; }
+  :root { color-scheme: light dark; background: Canvas; }
   body { font: 16px/1.5 system-ui, sans-serif; max-width: 46rem; margin: 2rem auto; padding: 0 1rem; }
   article { border: 1px solid #8c97a580; border-radius: 6px; padding: 0.5rem 1rem; margin: 1rem 0; }
   h2 { font-size: 1.1rem; margin: 0.3rem 0; }
