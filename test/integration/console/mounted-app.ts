@@ -40,7 +40,7 @@ export async function startApp(platform: Platform, metadata: ModuleMetadata, pre
     origin,
     warnings,
     /** Opens the logged link, and returns the headers that a browser then sends. */
-    async logIn() {
+    logIn: async () => {
       const response = await fetch(origin + /Log in at (\S+)/.exec(lines.join(' '))![1], { redirect: 'manual' });
       return {
         cookie: response.headers
@@ -50,7 +50,7 @@ export async function startApp(platform: Platform, metadata: ModuleMetadata, pre
       };
     },
     /** Tries to read the job and to pause its queue, as the page does. */
-    async visit(credentials: Record<string, string> = {}, path = '/trunkline') {
+    visit: async (credentials: Record<string, string> = {}, path = '/trunkline') => {
       const url = `${origin}${path}/api/queues/mail`;
       const headers = { origin, 'sec-fetch-site': 'same-origin', 'content-type': 'application/json', ...credentials };
       const jobs = await fetch(`${url}/jobs?state=waiting`, { headers });
