@@ -15,13 +15,15 @@
 const VECTORS = process.env.TRUNKLINE_KAFKA_MESSAGES ? '"$TRUNKLINE_KAFKA_MESSAGES/vectors"' : 'test/wire/golden';
 const STORES = ['redis-server', 'postgresql'];
 const KAFKA = ['java', 'mvn'];
-const CLIENTS = ['kcat', 'python3-confluent-kafka', 'javac'];
+const PYTHON_CLIENT = 'python3-confluent-kafka';
+const CLIENTS = ['kcat', PYTHON_CLIENT];
 
 /** The specs of `npm run test:engines` are skipped without these. */
 export const ENGINE_PROGRAMS = [
   ...STORES,
   ...KAFKA,
   ...CLIENTS,
+  'javac',
   'valkey-server',
   'nats-server',
   'rabbitmq-server',
@@ -31,19 +33,21 @@ export const ENGINE_PROGRAMS = [
 /** @type {(command: string) => string} */
 const withKafka = (command) => `npm run kafka:jars && ${command}`;
 
+/**
+ * A Jest command with the programs that its specs use. Only a part with Maven downloads Kafka's jars.
+ *
+ * @type {(project: string, command: string) => (...programs: string[]) => Omit<Part, 'name'>}
+ */
+const specsOf =
+  (project, command) =>
+  (...programs) => ({ project, command: programs.includes('mvn') ? withKafka(command) : command, programs });
+
 // Three files at a time leave a machine with two cores enough for their real timeouts.
-const engines = {
-  project: 'engines',
-  command: withKafka('npm run test:engines -- --maxWorkers=3'),
-  programs: ENGINE_PROGRAMS,
-};
-const conformance = { ...engines, programs: ['redis-server', ...KAFKA] };
-const lifecycle = { ...engines, command: 'npm run test:engines --', programs: ['redis-server'] };
-const clusters = {
-  project: 'clusters',
-  command: withKafka('npm run test:clusters --'),
-  programs: [...KAFKA, ...CLIENTS],
-};
+const engines = specsOf('engines', 'npm run test:engines -- --maxWorkers=3');
+const clusters = specsOf('clusters', 'npm run test:clusters --');
+const e2e = specsOf('e2e', 'npm run test:e2e --');
+const conformance = engines('redis-server', ...KAFKA);
+const lifecycle = { project: 'engines', command: 'npm run test:engines --', programs: ['redis-server'] };
 const installed = { project: 'package', command: 'npm run test:package --', programs: [...STORES, 'curl'] };
 const upgrade = { project: 'upgrade', command: 'npm run test:upgrade --', programs: STORES };
 
@@ -76,6 +80,11 @@ export const GATE = [
     specs: ['test/integration/engines/health/**'],
     programs: STORES,
   },
+  {
+    name: 'engines-postgres',
+    ...engines(...STORES, ...KAFKA),
+    specs: ['test/integration/engines/postgres/**/!(*.slow.spec.*)'],
+  },
   { name: 'stored-formats', ...upgrade, specs: ['test/upgrade/{api,data}/**'] },
   { name: 'simulation-short', command: 'RUNS=8 npm run test:sim' },
   {
@@ -85,11 +94,24 @@ export const GATE = [
   },
 ].map((part) => ({ timeoutMinutes: 15, ...part }));
 
-/** What a release needs besides the gate. Together they must take under 100 minutes on two cores. @type {Part[]} */
+/**
+ * What a release needs besides the gate. Together they should take under 120 minutes on two cores, and have a spec for
+ * each row of the README's table of maturity, except Windows.
+ *
+ * @type {Part[]}
+ */
 const BEFORE_RELEASE = [
   { name: 'format', command: 'npm run format' },
   { name: 'example-types', project: 'types', command: 'npm run test:types' },
   { name: 'slow', project: 'slow', command: 'npm run test:slow' },
+  { name: 'guarantees', ...conformance, specs: ['test/conformance/engines/guarantees-*'] },
+  { name: 'redis-calls', ...engines('redis-server'), specs: ['test/integration/engines/redis/calls/**'] },
+  {
+    name: 'client-sample',
+    ...engines(...KAFKA),
+    specs: ['test/conformance/client/{producer,consumer,cluster-tls,cluster-sasl,admin-security}.*'],
+  },
+  { name: 'deployment', ...e2e(), specs: ['test/e2e/deployment/**', 'test/e2e/backup/embedded.*'] },
   { name: 'upgrade', ...upgrade, specs: ['test/upgrade/**'] },
   { name: 'released', command: withKafka('npm run test:released'), programs: ['redis-server', ...KAFKA] },
   { name: 'console', project: 'console', command: 'npm run test:console', programs: ['chromium', 'redis-server'] },
@@ -104,22 +126,28 @@ export const RELEASE = [...GATE, ...BEFORE_RELEASE];
 /** @type {Part[]} */
 export const NIGHTLY = [
   ...BEFORE_RELEASE,
-  { name: 'e2e', project: 'e2e', command: 'npm run test:e2e', programs: [...STORES, 'curl', 'weed'] },
+  { name: 'e2e', ...e2e(...STORES, 'curl', 'weed'), specs: ['test/e2e/**'] },
   { name: 'workflows', command: 'actionlint', programs: ['actionlint', 'shellcheck'] },
   {
     name: 'wire-vectors',
     command: `npm run build && npm run wire:vectors -- ${VECTORS}`,
   },
   { name: 'node-26', command: 'TRUNKLINE_TEST_NODE= TRUNKLINE_TEST_NODE_VERSION=26.15.1 npm test' },
-  { name: 'guarantees', ...conformance, specs: ['test/conformance/engines/guarantees-*'] },
   { name: 'lifecycle-sweep', ...lifecycle, specs: ['test/conformance/engines/lifecycle-sweep.*'] },
-  { name: 'conformance-rest', ...engines, specs: ['test/conformance/engines/**'] },
-  { name: 'client', ...engines, specs: ['test/*/client/**'] },
-  { name: 'other-clients', ...engines, specs: ['test/wire/**'] },
-  { name: 'engines-slow', ...engines, specs: ['test/integration/engines/*/**/*.slow.spec.*'] },
-  { name: 'engines-redis', ...engines, specs: ['test/integration/engines/redis/**'] },
-  { name: 'engines-postgres', ...engines, specs: ['test/integration/engines/postgres/**'] },
-  { name: 'engines', ...engines, specs: ['test/integration/engines/*/**'] },
+  { name: 'conformance-rest', ...conformance, specs: ['test/conformance/engines/**'] },
+  { name: 'client', ...engines(...KAFKA, ...CLIENTS), specs: ['test/*/client/**'] },
+  { name: 'other-clients', ...engines(...KAFKA, ...CLIENTS, 'javac'), specs: ['test/wire/**'] },
+  {
+    name: 'engines-slow',
+    ...engines(...STORES, ...KAFKA, 'pgbouncer'),
+    specs: ['test/integration/engines/*/**/*.slow.spec.*'],
+  },
+  { name: 'engines-redis', ...engines('redis-server', 'valkey-server'), specs: ['test/integration/engines/redis/**'] },
+  {
+    name: 'engines',
+    ...engines('redis-server', ...KAFKA, PYTHON_CLIENT, 'nats-server', 'rabbitmq-server'),
+    specs: ['test/integration/engines/*/**'],
+  },
   { name: 'fleet', command: 'npm run test:fleet -- --systems broker,redis', programs: ['redis-server'] },
   { name: 'fleet-cluster', command: 'npm run test:fleet -- --systems cluster' },
   {
@@ -135,17 +163,15 @@ export const NIGHTLY = [
   { name: 'simulation', command: 'npm run test:sim' },
   { name: 'fuzz', command: 'npm run test:fuzz' },
   { name: 'smoke', command: withKafka('npm run test:smoke'), programs: [...STORES, 'nats-server', ...KAFKA] },
-  { name: 'cluster-network', ...clusters, specs: ['test/e2e/cluster/network/**'], programs: [...KAFKA, 'ip', 'nft'] },
+  { name: 'cluster-network', ...clusters(...KAFKA, 'ip', 'nft'), specs: ['test/e2e/cluster/network/**'] },
   {
     name: 'power-cuts',
-    project: 'clusters',
-    command: 'npm run test:clusters --',
+    ...clusters('redis-server', 'python3-fusepy', 'mkfs.xfs', 'ip', 'nft'),
     specs: ['test/e2e/power-cut/**'],
-    programs: ['redis-server', 'python3-fusepy', 'mkfs.xfs', 'ip', 'nft'],
   },
-  { name: 'cluster-faults', ...clusters, specs: ['test/e2e/cluster/**'] },
-  { name: 'cluster-clients', ...clusters, specs: ['test/{conformance,integration}/clusters/**'] },
-  { name: 'cluster-operations', ...clusters, specs: ['test/e2e/operations/**', 'test/upgrade/clusters/**'] },
+  { name: 'cluster-faults', ...clusters(...KAFKA, PYTHON_CLIENT), specs: ['test/e2e/cluster/**'] },
+  { name: 'cluster-clients', ...clusters(...KAFKA), specs: ['test/{conformance,integration}/clusters/**'] },
+  { name: 'cluster-operations', ...clusters(), specs: ['test/e2e/operations/**', 'test/upgrade/clusters/**'] },
   { name: 'kafka-3.9', command: withKafka('npm run test:engines:3.9'), programs: [...KAFKA, ...CLIENTS] },
   {
     name: 'share-clients',
