@@ -1,10 +1,10 @@
-// TypeORM and Prisma under nestjs-cls, for the role outbox.mjs. Earlier releases run this file too, and have no adapters.
+// TypeORM and Prisma under nestjs-cls, for the role outbox.mjs. Release 0.6.0 runs this file too.
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { ClsPluginTransactional, Propagation, TransactionHost } from '@nestjs-cls/transactional';
 import { TransactionalAdapterTypeOrm } from '@nestjs-cls/transactional-adapter-typeorm';
 import { NestFactory } from '@nestjs/core';
-import * as library from '@trunkline/postgres';
+import { postgresOutbox, prismaOutbox, typeOrmOutbox } from '@trunkline/postgres';
 import { ClsModule } from 'nestjs-cls';
 import { DataSource } from 'typeorm';
 
@@ -33,8 +33,8 @@ export const ORMS = {
       db,
       host,
       query: (text, parameters) => host.tx.query(text, parameters),
-      option: () => library.postgresOutbox(functions),
-      adapter: () => Reflect.get(library, 'typeOrmOutbox')(db),
+      option: () => postgresOutbox(functions),
+      adapter: () => typeOrmOutbox(db),
     };
   },
 
@@ -44,18 +44,11 @@ export const ORMS = {
     const { TransactionalAdapterPrisma } = load('@nestjs-cls/transactional-adapter-prisma');
     const db = new PrismaClient({ adapter: new PrismaPg({ connectionString: url }) });
     const host = await hostOf(db, new TransactionalAdapterPrisma({ prismaInjectionToken: CLIENT }));
-    const sqlOf = (tx) => ({ query: (text, parameters = []) => tx.$queryRawUnsafe(text, ...parameters) });
-    const functions = {
-      current: () => (host.isTransactionActive() ? sqlOf(host.tx) : undefined),
-      transaction: (run) =>
-        host.withTransaction(Propagation.RequiresNew, { maxWait: 60_000, timeout: 86_400_000 }, run),
-    };
     return {
       db,
       host,
-      query: (text, parameters) => sqlOf(host.tx).query(text, parameters),
-      option: () => library.postgresOutbox(functions),
-      adapter: () => Reflect.get(library, 'prismaOutbox')(db),
+      query: (text, parameters = []) => host.tx.$queryRawUnsafe(text, ...parameters),
+      adapter: () => prismaOutbox(db),
     };
   },
 };

@@ -10,8 +10,8 @@ import { createEngine } from '../lib/create-bus.mjs';
 import { args, median, nowMs, sendToParent, timeOperations } from '../lib/measure.mjs';
 import { ORMS } from '../lib/orms.mjs';
 
-const { system, url, port, orm = 'TypeORM', prismaFolder } = args();
-const Ship = queue(`ship.${orm}.${system}`, json());
+const { system, version = 'current', url, port, orm = 'TypeORM', prismaFolder } = args();
+const Ship = queue(`ship.${orm}.${system}.${version}`, json());
 const CONCURRENCY = 16;
 const WRITERS = 8;
 
@@ -34,7 +34,7 @@ function handle({ id }) {
 
 async function startBus(options) {
   const engine = createEngine({ port });
-  const bus = new Bus({ service: system, engine, clock: nodeClock, random: nodeRandom, ...options });
+  const bus = new Bus({ service: `${system}-${version}`, engine, clock: nodeClock, random: nodeRandom, ...options });
   bus.work(Ship, handle, { concurrency: CONCURRENCY });
   await bus.start();
   return bus;

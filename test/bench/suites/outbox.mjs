@@ -1,10 +1,10 @@
 // Jobs sent in a PostgreSQL transaction: the `outbox` option, against an explicit outbox and graphile-worker, and
-// its adapters against the option of the last release without them.
+// its adapters against those of 0.6.0.
 import pg from 'pg';
 // Imported by path, because the index of @trunkline/testing needs Jest.
 import { postgresFolder } from '../../../libs/testing/dist/postgres-folder.js';
 import { startPostgres } from '../../../libs/testing/dist/servers/postgres-server.js';
-import { SIXTH_RELEASE, whyUnavailable } from '../../upgrade/release.mjs';
+import { SEVENTH_RELEASE, whyUnavailable } from '../../upgrade/release.mjs';
 import { bundledPrograms } from '../lib/job-systems.mjs';
 import { Role, median, scaled } from '../lib/measure.mjs';
 import { installPrisma } from '../lib/prisma-client.mjs';
@@ -71,11 +71,11 @@ export async function outboxSuite(report, runs, options) {
 }
 
 export async function ormAdaptersSuite(report, runs, options) {
-  if (!isAvailable('orm-adapters', whyNoPostgres() ?? whyUnavailable(SIXTH_RELEASE))) return;
+  if (!isAvailable('orm-adapters', whyNoPostgres() ?? whyUnavailable(SEVENTH_RELEASE))) return;
   const durationMs = scaled(ADAPTER_ROUNDS.durationMs, options);
   const programs = {
-    adapter: await bundledPrograms().role('outbox.mjs'),
-    option: await bundledPrograms(SIXTH_RELEASE).role('outbox.mjs'),
+    current: await bundledPrograms().role('outbox.mjs'),
+    released: await bundledPrograms(SEVENTH_RELEASE).role('outbox.mjs'),
   };
   const prismaFolder = installPrisma();
   const postgres = await startPostgres();
@@ -84,15 +84,23 @@ export async function ormAdaptersSuite(report, runs, options) {
   const stopRoles = () => Promise.all(roles.splice(0).map((role) => role.stop()));
   try {
     for (const orm of ['TypeORM', 'Prisma']) {
-      for (const [system, program] of Object.entries(programs)) {
-        const url = await createDatabase(postgres.url, `${orm.toLowerCase()}_${system}`);
-        roles.push(new Role(program, { system, orm, url, port: broker.port, prismaFolder }));
+      for (const [version, program] of Object.entries(programs)) {
+        const url = await createDatabase(postgres.url, `${orm.toLowerCase()}_${version}`);
+        roles.push(new Role(program, { system: 'adapter', version, orm, url, port: broker.port, prismaFolder }));
       }
       await Promise.all(roles.map((role) => role.next()));
       await measure(roles, ADAPTER_ROUNDS.warmUp, { load: 'throughput', durationMs });
       for (const { load, name, unit } of LOADS) {
         const [ours, yardstick] = await measure(roles, runs * ADAPTER_ROUNDS.perRun, { load, durationMs });
-        report.add({ name, unit, mode: orm, ours, yardstickName: SIXTH_RELEASE, yardstick, goal: ADAPTER_GOALS[load] });
+        report.add({
+          name,
+          unit,
+          mode: orm,
+          ours,
+          yardstickName: SEVENTH_RELEASE,
+          yardstick,
+          goal: ADAPTER_GOALS[load],
+        });
       }
       await stopRoles();
     }
