@@ -27,7 +27,8 @@ interface Client {
 interface Example {
   readonly Orders: Type<{ place(order: object): Promise<void> }>;
   readonly ReceiptRecorded: Topic<unknown>;
-  connect(url: string): Client;
+  readonly PrismaService: Type<Client>;
+  connect(url: string, Service?: Type<Client>): Client;
   modulesOf(client: Client, engine: unknown): DynamicModule[];
 }
 
@@ -65,6 +66,30 @@ export function describePrismaOutbox(importExample: () => Promise<Example>): voi
         await client.$transaction((tx) => note(tx.entry.label?.() ?? 'kept'));
       }
       expect(await delivered()).toEqual(['kept', 'kept', 'later']);
+    });
+
+    it('follows super.$transaction, also in an override that retries', async () => {
+      class Service extends example.PrismaService {
+        viaSuper(run: Run<unknown>) {
+          return super.$transaction(run);
+        }
+        override $transaction(run: unknown, options?: object) {
+          const attempt = () => super.$transaction(run as Run<never>, options);
+          return attempt().catch(attempt);
+        }
+      }
+      const service = example.connect(database.url(), Service) as Service;
+      await shop.bus.close();
+      shop.newEngine();
+      await shop.startBus(prismaOutbox(service));
+      const fail = () => note('undone').then(() => Promise.reject(new Error()));
+      await service.viaSuper(fail).catch(() => service.viaSuper(() => note('super')));
+      let attempts = 0;
+      await service.$transaction(() => (attempts++ === 0 ? fail() : note('retried')));
+      const events = await delivered();
+      await shop.bus.close();
+      await service.$disconnect();
+      expect({ events, problems: shop.problems }).toEqual({ events: ['super', 'retried'], problems: [] });
     });
 
     it('joins a send of a query extension, also if the callback only returns the query', async () => {

@@ -13,6 +13,7 @@ import type { OutboxTable, Poll } from './outbox-table.js';
 import { PollTimer } from './poll-timer.js';
 import { keepLock, relayLock } from './relay-lock.js';
 import type { RelayTransactions } from './relay-transactions.js';
+import { sampleRow, wrongResultType } from './result-types.js';
 import { RoleFilter, isEvent } from './role-filter.js';
 import { SentRows } from './sent-rows.js';
 import type { Sql } from './sql.js';
@@ -49,6 +50,7 @@ export class OutboxRelay {
   #isConnected = false;
   #isClosed = false;
   #isAborted = false;
+  #areTypesChecked = false;
   #abortBatch: ((error: Error) => void) | undefined;
   #databaseError: string | undefined;
   /** The oldest row of a batch that has not committed. Its error stays until that row is gone, on every poll. */
@@ -174,6 +176,7 @@ export class OutboxRelay {
     const { areLowered } = transactions;
     let isLocked = false;
     const hasMore = await transactions.run(async (sql) => {
+      if (!this.#areTypesChecked) await this.#checkTypes(sql);
       const foreign = servers.foreignLabels();
       const poll = await table.poll(sql, relayLock(this.role, bus.prepared.capabilities), onPoll !== undefined);
       if (poll.isAboveReadCommitted && !areLowered) {
@@ -194,6 +197,13 @@ export class OutboxRelay {
       this.#uncommittedFrom = undefined;
     }
     return hasMore;
+  }
+
+  /** A `PostgresOutbox` has no start check, and the `outbox` option skips its own during an outage. */
+  async #checkTypes(sql: Sql): Promise<void> {
+    const problem = wrongResultType(await sampleRow(sql));
+    if (problem !== undefined) throw new Error(problem);
+    this.#areTypesChecked = true;
   }
 
   /** Sends the next batch, and the oldest row of each held channel that is due. Resolves with whether there may be more. */

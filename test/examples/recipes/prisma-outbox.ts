@@ -37,8 +37,8 @@ export class Orders {
   }
 }
 
-export function connect(connectionString: string): PrismaService {
-  return new PrismaService({ adapter: new PrismaPg({ connectionString }) });
+export function connect(connectionString: string, Service = PrismaService): PrismaService {
+  return new Service({ adapter: new PrismaPg({ connectionString }) });
 }
 
 export function modulesOf(client: PrismaService, engine: TrunklineModuleOptions['engine']) {

@@ -1,7 +1,7 @@
 import type { PostgresOutboxOptions } from '../ambient/options.js';
 import type { PostgresOutboxConfig } from '../ambient/postgres-outbox.js';
+import { clientTrackers } from './client-trackers.js';
 import { checkClient, trackedOutbox } from './tracked-outbox.js';
-import { TransactionTracker } from './transaction-tracker.js';
 
 interface PrismaTransaction {
   $queryRawUnsafe(text: string, ...parameters: unknown[]): Promise<unknown>;
@@ -17,7 +17,14 @@ interface PrismaClient {
  */
 const LIMITS = { maxWait: 60_000, timeout: 86_400_000 };
 
-const trackers = new WeakMap<object, TransactionTracker<PrismaTransaction>>();
+/** The clients of `$extends` and of transactions inherit from this one. If Prisma renames it, `prisma` is still tracked. */
+const originalOf = (prisma: object): object => (Reflect.get(prisma, '_originalClient') as object | undefined) ?? prisma;
+
+const trackerOf = clientTrackers<PrismaTransaction>({
+  method: '$transaction',
+  clientOf: originalOf,
+  sqlOf: (tx) => ({ tx, query: (text, parameters) => tx.$queryRawUnsafe(text, ...parameters) }),
+});
 
 /**
  * Creates the `outbox` option for a Prisma client on PostgreSQL. Inside `prisma.$transaction(async (tx) => …)`,
@@ -32,26 +39,18 @@ const trackers = new WeakMap<object, TransactionTracker<PrismaTransaction>>();
  * useFactory: (prisma: PrismaService) => ({ service: 'shop', engine, outbox: prismaOutbox(prisma) }),
  */
 export function prismaOutbox(prisma: PrismaClient, options: Partial<PostgresOutboxOptions> = {}): PostgresOutboxConfig {
-  checkClient('prismaOutbox', 'a PrismaClient', prisma, ['$transaction']);
-  return trackedOutbox('prismaOutbox', trackerOf(prisma), {
+  checkClient(
+    'prismaOutbox',
+    'a PrismaClient',
+    prisma,
+    ['$transaction'],
+    '; for Prisma 8, see docs/postgres.md#prisma-8',
+  );
+  return trackedOutbox('prismaOutbox', trackerOf(originalOf(prisma)), {
     ...options,
     current: options.current ?? (() => undefined),
     transaction: options.transaction ?? ((run) => prisma.$transaction(run, LIMITS)),
     table: options.table ?? 'trunkline.outbox',
     inbox: { ...options.inbox, table: options.inbox?.table ?? 'trunkline.inbox' },
   });
-}
-
-function trackerOf(prisma: PrismaClient): TransactionTracker<PrismaTransaction> {
-  // The clients of `$extends` and of transactions inherit from this one. If Prisma renames it, `prisma` is still tracked.
-  const original = (Reflect.get(prisma, '_originalClient') as object | undefined) ?? prisma;
-  let tracker = trackers.get(original);
-  if (tracker !== undefined) return tracker;
-  tracker = new TransactionTracker((tx) => ({
-    tx,
-    query: (text, parameters) => tx.$queryRawUnsafe(text, ...parameters),
-  }));
-  tracker.wrap(original, '$transaction');
-  trackers.set(original, tracker);
-  return tracker;
 }

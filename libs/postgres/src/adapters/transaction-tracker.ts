@@ -1,7 +1,12 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { waitAtMost } from '@trunkline/bus/engine';
+import { nodeClock } from '@trunkline/platform';
 import type { Sql } from '../sql.js';
 
-type Method = (this: unknown, ...args: unknown[]) => Promise<unknown>;
+/** A send's interceptor may be waiting for a lock or a connection that only the commit frees. */
+const WRITES_WAIT_MS = 30_000;
+/** A write may cause further ones, but a background loop of sends must not keep the transaction open. */
+const WRITE_ROUNDS_MAX = 5;
 
 /** One run of a transaction's callback, and the asynchronous work that it starts. */
 interface Scope<Tx> {
@@ -13,6 +18,8 @@ interface Scope<Tx> {
   state: 'open' | 'committing' | 'ended' | 'failed';
   /** Resolves with whether it has committed. */
   readonly outcome: Promise<boolean>;
+  /** The writes of its sends that are in flight. */
+  readonly writes: Set<Promise<void>>;
 }
 
 /** Keeps the callback transactions of one database client in the async context. `Tx` is what a callback receives. */
@@ -20,9 +27,12 @@ export class TransactionTracker<Tx> {
   readonly #storage = new AsyncLocalStorage<Scope<Tx>>();
   readonly #users = new Set<() => boolean>();
 
-  constructor(private readonly sqlOf: (tx: Tx) => Sql) {}
+  constructor(
+    readonly client: object,
+    private readonly sqlOf: (tx: Tx) => Sql,
+  ) {}
 
-  /** Tracks new transactions until `isNeeded` returns false. Without a user, the wrapped methods pass their calls through. */
+  /** Tracks new transactions until `isNeeded` returns false. */
   trackWhile(isNeeded: () => boolean): void {
     this.#users.add(isNeeded);
   }
@@ -39,19 +49,10 @@ export class TransactionTracker<Tx> {
     return scope?.state === 'open' ? undefined : scope?.outcome;
   }
 
-  /** Replaces `owner[name]`, a method that runs its function argument in a transaction or savepoint. */
-  wrap(owner: object, name: string): void {
-    const begin = Reflect.get(owner, name) as Method;
-    const call = (receiver: unknown, args: unknown[]): Promise<unknown> => {
-      // Prisma also takes an array of queries, which runs no code that could send.
-      const index = args.findIndex((each) => typeof each === 'function');
-      if (index < 0 || !this.#hasUsers()) return begin.apply(receiver, args);
-      const run = args[index] as (tx: Tx) => unknown;
-      return this.#track(receiver, run, (tracked) => begin.apply(receiver, args.with(index, tracked)));
-    };
-    Reflect.set(owner, name, function (this: unknown, ...args: unknown[]) {
-      return call(this, args);
-    });
+  /** Delays the commit of the caller's transaction until `write` has settled. */
+  holdFor(write: Promise<void>): Promise<void> {
+    const writes = this.#scope()?.writes.add(write);
+    return write.finally(() => writes?.delete(write));
   }
 
   #hasUsers(): boolean {
@@ -59,11 +60,13 @@ export class TransactionTracker<Tx> {
     return this.#users.size > 0;
   }
 
-  async #track(
+  /** Runs `run` in the transaction or savepoint that `begin` opens on `receiver`. */
+  async track(
     receiver: unknown,
-    run: (tx: Tx) => unknown,
+    run: (tx: Tx) => Promise<unknown>,
     begin: (run: (tx: Tx) => Promise<unknown>) => Promise<unknown>,
   ): Promise<unknown> {
+    if (!this.#hasUsers()) return await begin(run);
     const outer = this.#scope();
     const parent = outer?.state === 'open' && outer.tx === receiver ? outer : undefined;
     let settle!: (isCommitted: boolean) => void;
@@ -75,14 +78,19 @@ export class TransactionTracker<Tx> {
     };
     // The state changes before the library commits or rolls back, because a later statement would commit by itself.
     const tracked = async (tx: Tx): Promise<unknown> => {
-      scope = { tx, sql: this.sqlOf(tx), parent, state: 'open', outcome };
+      // An override has called `super`, which tracks each of its attempts.
+      if (this.#scope() !== outer && this.#scope()?.tx === tx) return await run(tx);
+      scope = { tx, sql: this.sqlOf(tx), parent, state: 'open', outcome, writes: new Set() };
       try {
-        // Prisma starts a returned query only when it is awaited, and its extensions may send.
-        const result = await this.#storage.run(scope, async () => await run(tx));
+        const result = await this.#storage.run(scope, run, tx);
+        for (let round = 0; round < WRITE_ROUNDS_MAX && scope.writes.size > 0; round++) await finishWrites(scope);
         scope.state = parent === undefined ? 'committing' : 'ended';
+        if (scope.writes.size > 0) await finishWrites(scope);
         return result;
       } catch (reason) {
         end('failed');
+        // An INSERT that followed the rollback of its savepoint would commit with the outer transaction.
+        if (parent !== undefined && scope.writes.size > 0) await finishWrites(scope).catch(() => {});
         throw reason;
       }
     };
@@ -99,6 +107,14 @@ export class TransactionTracker<Tx> {
   #scope(): Scope<Tx> | undefined {
     return deciding(this.#storage.getStore());
   }
+}
+
+/** Rejects if a write has aborted the transaction, because PostgreSQL's COMMIT would roll back without an error. */
+async function finishWrites({ writes, sql }: Scope<unknown>): Promise<void> {
+  const settled = Promise.allSettled(writes);
+  if (!(await waitAtMost(nodeClock, WRITES_WAIT_MS, settled))) return writes.clear();
+  const failed = (await settled).find((each) => each.status === 'rejected');
+  if (failed !== undefined) await sql.query('SELECT 1', []).catch(() => Promise.reject(failed.reason));
 }
 
 /** A savepoint's work belongs to the transaction that contains it, once either has ended. */

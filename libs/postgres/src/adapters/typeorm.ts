@@ -1,16 +1,24 @@
 import type { PostgresOutboxOptions } from '../ambient/options.js';
 import type { PostgresOutboxConfig } from '../ambient/postgres-outbox.js';
 import type { Sql } from '../sql.js';
+import { clientTrackers } from './client-trackers.js';
+import { watchQueryRunners } from './query-runners.js';
 import { checkClient, trackedOutbox } from './tracked-outbox.js';
-import { TransactionTracker } from './transaction-tracker.js';
 
 interface DataSource {
   readonly manager: Sql;
   createEntityManager(...args: never[]): Sql;
+  createQueryRunner?(): unknown;
   transaction<T>(run: (manager: Sql) => Promise<T>): Promise<T>;
 }
 
-const trackers = new WeakMap<DataSource, TransactionTracker<Sql>>();
+const trackerOf = clientTrackers<Sql>({
+  method: 'transaction',
+  // TypeORM 0.3 calls it `connection`.
+  clientOf: (manager) =>
+    (Reflect.get(manager, 'dataSource') ?? Reflect.get(manager, 'connection') ?? manager) as object,
+  sqlOf: (manager) => manager,
+});
 
 /**
  * Creates the `outbox` option for a TypeORM data source on PostgreSQL. Inside `dataSource.transaction` or
@@ -28,26 +36,11 @@ export function typeOrmOutbox(
   options: Partial<PostgresOutboxOptions> = {},
 ): PostgresOutboxConfig {
   checkClient('typeOrmOutbox', 'a DataSource', dataSource, ['createEntityManager', 'transaction']);
-  return trackedOutbox('typeOrmOutbox', trackerOf(dataSource), {
+  const runner = dataSource.createQueryRunner?.(); // It takes no connection until it is used.
+  if (runner) watchQueryRunners(runner);
+  return trackedOutbox('typeOrmOutbox', trackerOf(dataSource.manager), {
     ...options,
     current: options.current ?? (() => undefined),
     transaction: options.transaction ?? ((run) => dataSource.transaction(run)),
   });
-}
-
-function trackerOf(dataSource: DataSource): TransactionTracker<Sql> {
-  const known = trackers.get(dataSource);
-  if (known !== undefined) return known;
-  const tracker = new TransactionTracker<Sql>((manager) => manager);
-  // `dataSource.transaction` and the repositories use this manager.
-  tracker.wrap(dataSource.manager, 'transaction');
-  // Each connection gets a manager of its own, which also opens the savepoints of its transaction.
-  const create = dataSource.createEntityManager.bind(dataSource);
-  dataSource.createEntityManager = (...args) => {
-    const manager = create(...args);
-    tracker.wrap(manager, 'transaction');
-    return manager;
-  };
-  trackers.set(dataSource, tracker);
-  return tracker;
 }

@@ -12,7 +12,14 @@ import { type JoinDependencies, JoinedTransaction } from './joined-transaction.j
 import type { PostgresOutboxOptions } from './options.js';
 import { PendingRows } from './pending-rows.js';
 import { RelayWaits } from './relay-waits.js';
-import { type RequiredTable, checkIsTransaction, checkIsolation, checkTables, misuse } from './start-check.js';
+import {
+  type RequiredTable,
+  checkIsTransaction,
+  checkIsolation,
+  checkResultTypes,
+  checkTables,
+  misuse,
+} from './start-check.js';
 
 /** How long the last poll may delay the application's shutdown hooks. */
 const LAST_POLL_MS = 1_000;
@@ -117,6 +124,7 @@ export class AmbientOutbox implements AttachedOutbox {
       if (outside !== undefined) await checkIsTransaction(outside);
       await this.#transaction(async (sql) => {
         await checkIsolation(sql);
+        await checkResultTypes(sql);
         await checkIsTransaction(sql);
         await checkTables(sql, this.tables);
         await this.#deps.core.table.location?.find(sql);

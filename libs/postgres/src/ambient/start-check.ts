@@ -1,5 +1,6 @@
 import { TrunklineError } from '@trunkline/bus';
 import { isLevelFixed, setReadCommitted } from '../read-committed.js';
+import { sampleRow, wrongResultType } from '../result-types.js';
 import { TRANSACTION_ID } from '../snapshot.js';
 import { type Sql, rowsOf } from '../sql.js';
 
@@ -36,6 +37,13 @@ export async function checkIsolation(sql: Sql): Promise<void> {
     if (!isLevelFixed(reason)) throw reason;
     throw misuse('transaction(run) must use READ COMMITTED, or run no query before it calls run');
   }
+}
+
+/** A test's mock that returns no rows may start. The relay reports it. */
+export async function checkResultTypes(sql: Sql): Promise<void> {
+  const row = await sampleRow(sql);
+  const problem = row && wrongResultType(row);
+  if (problem !== undefined) throw misuse(problem);
 }
 
 /** Libraries fall back to their pool outside a transaction, where every statement commits by itself. */

@@ -11,6 +11,7 @@ import { Orders, modulesOf } from '../../../examples/transactions/typeorm.js';
 import { useAdapter } from './transaction-recipes/adapter-shop.js';
 import { testAdapter } from './transaction-recipes/adapter.js';
 import { useDatabase } from './transaction-recipes/database.js';
+import { testQueryRunners } from './transaction-recipes/query-runners.js';
 
 type Run<T> = (manager: EntityManager) => Promise<T>;
 
@@ -20,6 +21,7 @@ describeUnless(whyLeftOut('postgresql'), 'typeOrmOutbox', () => {
     const db = await connect(url);
     return {
       db,
+      earlier: db.createEntityManager(),
       outbox: (options?: Partial<PostgresOutboxOptions>) => typeOrmOutbox(db, options),
       transaction: <T>(run: Run<T>) => db.transaction(run),
       serializable: <T>(run: Run<T>) => db.transaction('SERIALIZABLE', run),
@@ -32,6 +34,7 @@ describeUnless(whyLeftOut('postgresql'), 'typeOrmOutbox', () => {
   });
   const { note, delivered } = shop;
   testAdapter<EntityManager>(shop, database);
+  testQueryRunners(shop, () => shop.library.db);
 
   it('follows the transactions of a repository, and the callbacks of a query runner', async () => {
     const { db } = shop.library;
@@ -42,6 +45,14 @@ describeUnless(whyLeftOut('postgresql'), 'typeOrmOutbox', () => {
     }
     await runner.release();
     expect(await delivered()).toEqual(['kept', 'kept', 'kept']);
+  });
+
+  it('follows a manager that was created before the adapter', async () => {
+    await shop.library.earlier
+      .transaction(() => note('undone').then(() => Promise.reject(new Error())))
+      .catch(() => {});
+    await shop.library.earlier.transaction(() => note('kept'));
+    expect(await delivered()).toEqual(['kept']);
   });
 
   it('does not join the transaction of another data source', async () => {
@@ -72,7 +83,7 @@ describeUnless(whyLeftOut('postgresql'), 'typeOrmOutbox', () => {
     await sending;
     await runner.rollbackTransaction();
     await runner.release();
-    expect(await delivered()).toEqual([]);
+    expect({ events: await delivered(), problems: shop.problems }).toEqual({ events: [], problems: [] });
   });
 
   it('rejects what is not a data source', () => {

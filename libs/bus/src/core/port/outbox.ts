@@ -48,7 +48,8 @@ export interface AttachedOutbox {
   start(): Promise<void>;
   /** Like `start`, once the engine has connected. The relay may send from then on, also while the bus drains. */
   connected(): Promise<void>;
-  current(): OutboxTransaction | undefined;
+  /** A send passes its `channel`, so that the outbox can warn of a transaction that the send cannot join. */
+  current(channel?: string): OutboxTransaction | undefined;
   /** Whether this process has written a message of the scope that may not have been sent. It does no I/O. */
   hasPending(scope: OrderScope): boolean;
   /** Resolves when those that are committed now have been sent. Rejects if the engine rejected the scope's job. */

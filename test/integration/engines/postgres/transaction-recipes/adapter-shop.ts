@@ -1,6 +1,6 @@
 import { afterEach, beforeEach } from '@jest/globals';
 import { until } from '@trunkline/testing';
-import { Bus, json, nodeClock, nodeRandom, queue, topic } from 'trunkline/bus';
+import { Bus, type BusOptions, json, nodeClock, nodeRandom, queue, topic } from 'trunkline/bus';
 import { memory } from 'trunkline/memory';
 import type { PostgresOutboxConfig, PostgresOutboxOptions, Sql } from 'trunkline/postgres';
 import type { Database } from './database.js';
@@ -33,12 +33,21 @@ export function useAdapter<L extends Pick<Library<unknown>, 'outbox' | 'close'>>
   const shop = {
     library: undefined as unknown as L,
     bus: undefined as unknown as Bus,
+    openAnother: () => open(database.url()),
     problems: [] as string[],
     note: (text: string) => shop.bus.publish(Noted, text, KEY),
-    async startBus(outbox: PostgresOutboxConfig) {
+    async startBus(outbox: PostgresOutboxConfig, options: Partial<BusOptions> = {}) {
       const report = (...line: unknown[]) => void shop.problems.push(JSON.stringify(line));
       const logger = { debug: () => {}, info: () => {}, warn: report, error: report };
-      const bus = new Bus({ service: 'shop', engine, clock: nodeClock, random: nodeRandom, logger, outbox });
+      const bus = new Bus({
+        service: 'shop',
+        engine,
+        clock: nodeClock,
+        random: nodeRandom,
+        logger,
+        outbox,
+        ...options,
+      });
       buses.push(bus);
       bus.subscribe(Noted, (text) => void noted.push(text));
       bus.work(Echo, (text) => text);

@@ -4,6 +4,7 @@ import type { Message } from 'trunkline/bus';
 import { PostgresInbox, type Sql } from 'trunkline/postgres';
 import { Echo, KEY, Noted, type Shop } from './adapter-shop.js';
 import type { Database } from './database.js';
+import { testUnawaitedSends } from './unawaited-sends.js';
 
 const FAILURE = new Error('rolled back');
 const REJECTED = { code: 'MISUSE', message: expect.stringMatching(/noted: .*already failed.*{ outbox: false }/) };
@@ -24,6 +25,7 @@ function later<T>(run: () => Promise<T>): () => Promise<T> {
 export function testAdapter<Tx>(shop: Shop<Tx>, database: Database): void {
   testCommits(shop, database);
   testFailures(shop, database);
+  testUnawaitedSends(shop, database);
   testWrapping(shop);
 }
 
@@ -278,6 +280,50 @@ function testWrapping<Tx>(shop: Shop<Tx>): void {
     await shop.startBus(library.outbox());
     await send();
     expect(await shop.delivered()).toEqual(['untracked']);
+  });
+
+  it('keeps tracking if a shutdown closes the outbox before its bus', async () => {
+    const { library } = shop;
+    await shop.bus.close();
+    shop.newEngine();
+    const option = library.outbox();
+    let attached!: ReturnType<typeof option.attach>;
+    await shop.startBus({ ...option, attach: (bus) => (attached = option.attach(bus)) });
+    attached.close();
+    await expect(library.transaction(failing(() => shop.note('undone')))).rejects.toBe(FAILURE);
+    expect(await shop.delivered()).toEqual([]);
+  });
+
+  it('wraps a class once for all its clients', async () => {
+    const wrapper = shop.library.method();
+    const other = await shop.openAnother();
+    other.outbox();
+    await other.close();
+    expect(other.method()).toBe(wrapper);
+  });
+
+  it("warns once for each contract of sends in another client's transaction, which stay direct", async () => {
+    const { bus, library, note, problems } = shop;
+    const other = await shop.openAnother();
+    try {
+      const send = await other.transaction(async () => {
+        await bus.publish(Noted, 'exempt', { ...KEY, outbox: false });
+        await library.transaction(() => note('joined'));
+        return later(() => note('late'));
+      });
+      await send();
+      expect(problems).toEqual([]);
+      const sendAll = failing(() => Promise.all([note('a'), note('b'), bus.enqueue(Echo, 'a')]));
+      await expect(other.transaction(sendAll)).rejects.toBe(FAILURE);
+    } finally {
+      await other.close();
+    }
+    expect({ events: await shop.delivered(), problems }).toEqual({
+      events: ['exempt', 'joined', 'late', 'a', 'b'],
+      problems: ['noted', 'echo'].map((name) =>
+        expect.stringMatching(`${name}: .*another database client.*one module`),
+      ),
+    });
   });
 
   it('checks its options', async () => {
