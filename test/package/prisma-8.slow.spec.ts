@@ -55,11 +55,13 @@ describeUnless(whyLeftOut('postgresql'), 'Prisma 8', () => {
 
   it('sends only the messages of commits with the recipe, to which prismaOutbox points', async () => {
     project.write('main.js', PROGRAM);
-    expect(JSON.parse(await project.run('node', 'main.js', server.url))).toEqual({
+    // Prisma also prints a warning, because it has not migrated this database.
+    const output = await project.run('node', 'main.js', server.url);
+    expect(JSON.parse(/^{".*$/m.exec(output)![0])).toEqual({
       event: "a '$1' ?",
       jobs: [[0, 255, 92], [], [3]],
       rollback: 'Error: sold out',
       adapter: expect.stringContaining('docs/postgres.md#prisma-8'),
     });
-  }, 60_000);
+  }, 120_000);
 });

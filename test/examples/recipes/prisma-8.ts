@@ -1,12 +1,12 @@
 // The Prisma 8 example of docs/postgres.md. test/package/prisma-8.slow.spec.ts runs it.
-import { defineContract } from '@prisma/orm-postgres/contract-builder';
+import { defineContract, postgres15, postgresDriver } from '@prisma/orm-postgres/contract-builder';
 import postgres, { type PostgresTransactionContext, param } from '@prisma/orm-postgres/runtime';
 import type { Pool } from 'pg';
 import type { Bus } from 'trunkline/bus';
 import { PostgresOutbox, pgTransactions } from 'trunkline/postgres';
 import { type Order, OrderPlaced } from './contracts.js';
 
-const contract = defineContract({});
+const contract = defineContract({ requiredCapabilities: [...postgres15, ...postgresDriver] });
 type Contract = typeof contract;
 
 export const ofPrisma = (tx: PostgresTransactionContext<Contract>) => ({

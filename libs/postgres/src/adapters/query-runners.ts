@@ -35,6 +35,8 @@ function enterOnUse(runner: QueryRunner, transaction: OpenTransaction): void {
       if (transaction.isOpen()) enterTransaction(transaction);
       return manager;
     },
-    set: (value: unknown) => (manager = value),
+    set: (value: unknown) => {
+      manager = value;
+    },
   });
 }

@@ -15,7 +15,7 @@ export function testUnawaitedSends<Tx>(shop: Shop<Tx>, database: Database): void
       await shop.bus.close();
       shop.newEngine();
       await shop.startBus(shop.library.outbox(), {
-        sendInterceptors: [(next) => (message) => sleep(20).then(() => next(message))],
+        sendInterceptors: [(send) => (message) => sleep(20).then(() => send(message))],
       });
     }
 
