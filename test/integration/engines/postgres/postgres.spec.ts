@@ -11,6 +11,7 @@ import {
   type PostgresServer,
   type TestProcess,
   describeUnless,
+  freePort,
   startPostgres,
   startProcess,
   until,
@@ -18,8 +19,6 @@ import {
 } from '@trunkline/testing';
 import pg from 'pg';
 import { startTrunkline } from '../../../conformance/engines/trunkline-process.js';
-
-const PORT = Number(process.env['TRUNKLINE_TEST_PORT'] ?? 30_100) + 100;
 
 interface Step {
   readonly account: string;
@@ -166,7 +165,7 @@ describeUnless(whyLeftOut('postgresql'), 'an outbox and an inbox in PostgreSQL',
   });
 
   it('loses nothing and handles nothing twice while relays are killed', async () => {
-    const broker = await startTrunkline(PORT);
+    const broker = await startTrunkline(await freePort());
     open.push(broker);
     const bus = await createBus(kafka({ brokers: [broker.bootstrap] }));
     const outbox = await createOutbox(bus);
