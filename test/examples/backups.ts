@@ -7,5 +7,6 @@ export async function backUp() {
   const backups = new Backups(folder('/mnt/backups/shop')); // or s3({ ... })
   // Once the application has started, for example from a schedule:
   await backups.create(engine);
+  await backups.verify();
   await backups.prune({ keep: 24 });
 }

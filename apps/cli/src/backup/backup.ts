@@ -62,9 +62,9 @@ export async function restore(
   );
   if (summary.expiredTopics.length > 0) session.print.note(describeExpired(summary.expiredTopics, keepExpired));
   const restored = `${describe(summary)} to ${dataDir}`;
-  const next = `start the broker on it with node.id=${summary.nodeId} and no voters, then restart its clients`;
+  const next = `with all clients stopped, start the broker on it with node.id=${summary.nodeId} and no voters, then start the clients`;
   session.print.result({ ...summary, dataDir, dryRun }, () =>
-    dryRun ? `would restore ${restored}` : `restored ${restored}; ${next}`,
+    dryRun ? `would restore ${restored}; stop all clients before the restore` : `restored ${restored}; ${next}`,
   );
 }
 

@@ -23,7 +23,7 @@ export function addBackup(program: Command): void {
   add('verify', 'read a backup, and fail if it is damaged')
     .option('--id <number>', 'the backup (default: the newest)', integer(1))
     .action(lazyAction(async () => (await load()).verify));
-  add('restore', 'verify a backup, and write it to the data directory of a single node')
+  add('restore', 'verify a backup, and write it to the data directory of a single node; stop all clients first')
     .requiredOption('--data-dir <dir>', 'a directory that is missing or empty')
     .option('--id <number>', 'the backup (default: the newest)', integer(1))
     .option('--keep-expired', 'set retention.ms=-1 on topics whose records retention would delete')

@@ -3,7 +3,7 @@ import { BackupError } from './backup-error.js';
 import { forEachLimited } from './for-each-limited.js';
 import { withLock } from './location-lock.js';
 import { type CopyContext, LogCopy } from './log-copy.js';
-import { type BackupSummary, type Chunk, type Manifest, summaryOf } from './manifest.js';
+import { type BackupSummary, type Chunk, type Manifest, chunksOf, summaryOf } from './manifest.js';
 import type { BackupDependencies, BackupSource, Cut, LogRange, OperationOptions } from './ports.js';
 import { backupIds, chunkKey, intactManifests, listKeys, writeManifest } from './repository.js';
 import { requireSameOrigin } from './same-origin.js';
@@ -47,7 +47,10 @@ export async function createBackup(
     // A restore takes the highest id. So a backup that another has overtaken catches up with a later cut.
     for (;;) {
       manifest = await run.copy();
-      const freeId = nextId(await listKeys(deps.store));
+      const stored = await listKeys(deps.store);
+      const lost = chunksOf(manifest).find((chunk) => !stored.has(chunkKey(chunk)));
+      if (lost !== undefined) throw new BackupError(`${chunkKey(lost)} was deleted during the backup; run it again`);
+      const freeId = nextId(stored);
       if (freeId === id) break;
       id = freeId;
     }

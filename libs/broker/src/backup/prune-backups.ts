@@ -1,6 +1,6 @@
 import { BackupError } from './backup-error.js';
 import { forEachLimited } from './for-each-limited.js';
-import { withLock } from './location-lock.js';
+import { ignoreFullVolume, withEmptyLock, withLock } from './location-lock.js';
 import { chunksOf } from './manifest.js';
 import type { BackupDependencies, OperationOptions } from './ports.js';
 import { backupIds, chunkKey, listKeys, manifestKey, readManifest } from './repository.js';
@@ -23,11 +23,40 @@ const CHUNK_OR_PART = /^chunk-[0-9a-f]{64}(\.[\w-]{22}\.new)?$/;
 
 /** Deletes the older backups, and the chunks that no kept backup needs. Other objects in the location are left alone. */
 export async function pruneBackups(deps: BackupDependencies, options: PruneOptions): Promise<PruneResult> {
-  const { keep, dryRun = false, onProgress, signal } = options;
+  const { keep, dryRun = false } = options;
   if (!Number.isSafeInteger(keep) || keep < 1) throw new BackupError(`keep must be a positive integer, got ${keep}`);
   const before = await listKeys(deps.store);
   if (backupIds(before).length === 0) throw new BackupError('there is no backup in this location');
   if (dryRun) return (await planPrune(deps, keep, before)).result;
+  return (
+    (await pruneUnderLock(deps, options).catch(ignoreFullVolume)) ?? (await pruneFullVolume(deps, options, before))
+  );
+}
+
+/** Deletes one object at a time, until there is space for an ordinary lock. */
+async function pruneFullVolume(
+  deps: BackupDependencies,
+  options: PruneOptions,
+  before: Set<string>,
+): Promise<PruneResult> {
+  const { result, unused } = await planPrune(deps, options.keep, before);
+  for (const key of [...result.deletedIds.map(manifestKey), ...unused]) {
+    options.signal?.throwIfAborted();
+    await withEmptyLock(deps, async (keys) => {
+      // A newer backup may need a chunk that was unused.
+      if (backupIds(keys).at(-1) !== result.keptIds.at(-1))
+        throw new BackupError('a backup has finished in the meantime; run the prune again');
+      await deps.store.delete(key);
+    });
+    const rest = await pruneUnderLock(deps, options).catch(ignoreFullVolume);
+    if (rest === undefined) continue;
+    const deletedIds = [...new Set([...result.deletedIds, ...rest.deletedIds])];
+    return { keptIds: rest.keptIds, deletedIds, deletedChunks: unused.indexOf(key) + 1 + rest.deletedChunks };
+  }
+  return result;
+}
+
+function pruneUnderLock(deps: BackupDependencies, { keep, onProgress, signal }: PruneOptions): Promise<PruneResult> {
   return withLock(deps, 'prune', async ({ keys, assertHeld }) => {
     const { result, unused } = await planPrune(deps, keep, keys);
     const total = result.deletedIds.length + unused.length;

@@ -1,7 +1,15 @@
 import { describe, expect, it } from '@jest/globals';
 import { type NodeId, nodeId } from '@trunkline/kernel';
 import { nodeRandom } from '@trunkline/platform';
-import { ApiVersions, BrokerHeartbeat, type Encodable, Fetch, Metadata, UnregisterBroker, errorCode } from '@trunkline/protocol';
+import {
+  ApiVersions,
+  BrokerHeartbeat,
+  type Encodable,
+  Fetch,
+  Metadata,
+  UnregisterBroker,
+  errorCode,
+} from '@trunkline/protocol';
 import { ManualClock, ScriptedCluster, until } from '@trunkline/testing';
 import { NodePeers } from './node-peers.js';
 import type { PeerLimits } from './peer-connection.js';
@@ -65,7 +73,11 @@ describe('NodePeers', () => {
 
   it('closes a connection after a response from another cluster', async () => {
     const fixture = new Fixture();
-    fixture.node.on(BrokerHeartbeat, () => ({ throttleTimeMs: 7, errorCode: errorCode('INCONSISTENT_CLUSTER_ID'), shouldShutDown: false }));
+    fixture.node.on(BrokerHeartbeat, () => ({
+      throttleTimeMs: 7,
+      errorCode: errorCode('INCONSISTENT_CLUSTER_ID'),
+      shouldShutDown: false,
+    }));
     expect(await fixture.beat()).toBe(7);
     expect(fixture.lost).toEqual(['1']);
   });
