@@ -23,7 +23,7 @@ export function runsOf(all) {
 
 /** Whether the run's own process logged such a warning about its message. */
 export function isLogged(warnings, run, pattern) {
-  const namesMessage = (text) => /messageId=([^,)]+)/.exec(text)?.[1] === run.messageId;
+  const namesMessage = (text) => /messageIds?=([^,)]+)/.exec(text)?.[1].split(' ').includes(run.messageId);
   return warnings.some(({ source, text }) => source === run.source && pattern.test(text) && namesMessage(text));
 }
 

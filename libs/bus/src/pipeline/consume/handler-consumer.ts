@@ -128,7 +128,7 @@ export class HandlerConsumer implements RegisteredHandler {
     this.#concurrency = concurrency;
     const queue = spec.isWork === true ? spec.channel : undefined;
     const group = mode.kind === 'group' ? mode.group : undefined;
-    this.failureLog = new FailureLog(deps.logger, name, group, queue, spec.observer);
+    this.failureLog = new FailureLog(deps.clock, deps.logger, name, group, queue, spec.observer);
     if (spec.isFromDefault && mode.kind === 'group') this.#newGroup = new NewGroupWarning(deps, spec, mode.group);
     this.#hung = new HungRuns(deps.clock, spec, this.#running, this.failureLog);
     this.blockers.watch(this.#hung.problem);
@@ -329,6 +329,7 @@ export class HandlerConsumer implements RegisteredHandler {
       const settled = waitAtMost(this.deps.clock, deadlineMs + ABORT_SETTLES_MS, this.settle());
       await Promise.all([this.#requests?.closed ?? this.#subscription?.close(deadlineMs), settled]);
     } finally {
+      this.failureLog.possibleRepeats.flush();
       abort.cancel();
       this.#hung.close();
     }

@@ -8,6 +8,7 @@ import { json } from '../../../core/contracts/codec.js';
 import { call, queue, topic } from '../../../core/contracts/contract.js';
 import { CallFailed, RetryLater } from '../../../core/errors/error.js';
 import { fixed } from '../../../core/options/retry.js';
+import { wrapEngine } from '../../../engine.js';
 import { every } from '../../../queues/schedules/recurrence.js';
 
 const once = { retry: { attempts: 1 } };
@@ -161,4 +162,26 @@ it('does not log a stream that its caller leaves early', async () => {
   await harness.pass(100);
   expect(bus.health().openStreams).toBe(0);
   expect(logger.lines).toEqual([]);
+});
+
+it.each(['a second', 'the shutdown'])('names a backlog of possible repeats in few warnings, by %s', async (end) => {
+  const Orders = topic('orders', json<number>());
+  const inner = new MemoryEngine({ store: harness.store, clock: harness.clock });
+  const engine = wrapEngine(inner, {
+    subscribe: (options, deliver) =>
+      inner.subscribe(options, (each) => deliver({ ...each, repeatReason: 'lease-expired' })),
+  });
+  const successor = harness.bus('billing', { engine, logger });
+  const ids: string[] = [];
+  const handler = successor.subscribe(Orders, (_, { id }) => void ids.push(id));
+  await successor.start();
+  await Promise.all(Array.from({ length: 280 }, (_, at) => successor.publish(Orders, at)));
+  await harness.store.calm();
+  await (end === 'a second' ? harness.pass(1_000) : successor.close());
+  const log = JSON.stringify(logger.lines);
+  expect({
+    counted: handler.health().repeated,
+    named: ids.filter((id) => log.includes(id)).length,
+    warnings: logger.messages('warn').length,
+  }).toEqual({ counted: 280, named: 280, warnings: 53 });
 });

@@ -1,4 +1,4 @@
-import { type LogFields, type Logger, printable } from '@trunkline/kernel';
+import { type Clock, type LogFields, type Logger, printable } from '@trunkline/kernel';
 import { errorStack, errorSummary } from '../../../core/errors/error-text.js';
 import { CallFailed, Reject, RetryLater } from '../../../core/errors/error.js';
 import { errorResponseOf, isErrorStatus } from '../../../core/errors/error-response.js';
@@ -8,6 +8,7 @@ import type { DeliveredMessage } from '../../../core/messages/message.js';
 import type { RepeatReason } from '../../../core/monitoring/observer.js';
 import { propertyOf } from '../../../core/errors/thrown-value.js';
 import type { HandlerObserver } from '../delivery/handler-observer.js';
+import { PossibleRepeats } from './possible-repeats.js';
 
 const REPEAT_CAUSES: Readonly<Record<RepeatReason, string>> = {
   'lease-expired': 'its worker exited, was cut off, or blocked for longer than leaseMs',
@@ -20,17 +21,24 @@ const REPEAT_CAUSES: Readonly<Record<RepeatReason, string>> = {
  * final. It also reports to the observer each failure that is not a dead letter.
  */
 export class FailureLog {
+  readonly possibleRepeats: PossibleRepeats;
   /** All messages of a batch fail with the same error object; its stack is logged with the first of them. */
   #lastTraced: unknown;
 
   /** `handler` is the handler's kind and contract, such as `work email.send`. */
   constructor(
+    clock: Clock,
     private readonly logger: Logger,
     private readonly handler: string,
     private readonly group: string | undefined,
     private readonly queue?: string,
     private readonly observer?: HandlerObserver,
-  ) {}
+  ) {
+    this.possibleRepeats = new PossibleRepeats(clock, (ids) => {
+      const line = `${handler}: running ${ids.length} more message(s) again, which may not have started before`;
+      logger.warn(line, { messageIds: ids.join(' '), ...(group !== undefined && { group }), reason: 'lease-expired' });
+    });
+  }
 
   /** The message will be delivered again. A plain `RetryLater` is not a failure; one with a cause is. */
   retrying(message: DeliveredMessage, reason: unknown, delayMs: number): void {
@@ -70,6 +78,7 @@ export class FailureLog {
 
   repeated(message: DeliveredMessage, reason: RepeatReason): void {
     const doubt = reason === 'lease-expired' && this.queue === undefined ? '; it may not have started there' : '';
+    if (doubt !== '' && this.possibleRepeats.collect(printable(message.id))) return;
     const line = `${this.handler}: running a ${this.#noun} again, because ${REPEAT_CAUSES[reason]}${doubt}`;
     this.logger.warn(line, { ...this.#fields(message), reason });
   }
