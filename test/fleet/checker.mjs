@@ -78,11 +78,12 @@ function checkItems(all, { hasKills, isPeer = false, lacksJobStore = false, star
   return { counts, problems };
 }
 
-/** Whether a send began while a server was down, and got its whole delivery timeout. */
+/** Whether a send began in an outage or was in flight at its start, and got its whole delivery timeout. */
 function waitedThroughOutage(all, { id, at }) {
   const sentAt = all('send').find((send) => send.id === id).at;
-  const countBefore = (type) => all(type).filter((event) => event.at <= sentAt).length;
-  return countBefore('down') > countBefore('up') && at - sentAt >= DELIVERY_US;
+  const countBefore = (type, time) => all(type).filter((event) => event.at <= time).length;
+  const isDown = (time) => countBefore('down', time) > countBefore('up', time);
+  return (isDown(sentAt) || (isDown(sentAt + ACKNOWLEDGEMENT_US) && isDown(at))) && at - sentAt >= DELIVERY_US;
 }
 
 /** The items whose process may have been killed between their dead letter and its acknowledgement, so that both return. */

@@ -16,7 +16,8 @@ export async function runDay({ system, programs, directory, seed, hasKills, isSh
   const server = await system.startServer(programs.broker, directory);
   const { library, exceptions = {} } = system;
   const { blocking } = LIBRARIES[library];
-  const settings = { library, hasTransport, exceptions, address: server.address, logPath };
+  const isCombined = server.parts !== undefined;
+  const settings = { library, hasTransport, isCombined, exceptions, address: server.address, logPath };
   const workloads = workloadsOf(settings);
   const fleet = new Fleet(programs[library], settings, log);
   let load;
@@ -25,7 +26,7 @@ export async function runDay({ system, programs, directory, seed, hasKills, isSh
     const sender = await fleet.start('web');
     load = new Load(sender, workloads, seed);
     await waitForEveryWorkload(fleet, history, workloads);
-    for (const { run, afterMs, skipsPeers, ...step } of scriptOf({ seed, hasKills, isShort, exceptions })) {
+    for (const { run, afterMs, skipsPeers, ...step } of scriptOf({ seed, hasKills, isShort, isCombined, exceptions })) {
       if (skipsPeers && system.isPeer) continue;
       await sleep(afterMs);
       log.write('step', { name: run.name, ...step });

@@ -1,5 +1,5 @@
 import { seededRandom } from '../soak/random.mjs';
-import { DISTURBANCES } from './disturbances/index.mjs';
+import { DISTURBANCES, OUTAGE } from './disturbances/index.mjs';
 import { INSTANCES } from './fleet.mjs';
 
 /** Returns a seeded source of integers from `min` to `max`, inclusive. */
@@ -9,11 +9,17 @@ export function seededBetween(seed) {
 }
 
 /** The steps of a day: two rounds of every disturbance in random order. A short day has one, with the shortest times. */
-export function scriptOf({ seed, hasKills, isShort, exceptions: { maxStallMs = Infinity, lacksJobStore = false } }) {
+export function scriptOf({
+  seed,
+  hasKills,
+  isShort,
+  isCombined,
+  exceptions: { maxStallMs = Infinity, lacksJobStore = false },
+}) {
   const between = seededBetween(seed);
   const steps = [];
   for (let round = 0; round < (isShort ? 1 : 2); round++) {
-    const left = [...DISTURBANCES];
+    const left = [...DISTURBANCES, ...(isCombined && round === 0 ? [OUTAGE] : [])];
     while (left.length > 0) {
       const [{ durationMs: range, isStall, ...step }] = left.splice(between(0, left.length - 1), 1);
       const maxMs = range && Math.min(range[1], isStall ? maxStallMs : Infinity);

@@ -3,7 +3,7 @@
 import { deploy, deployBesideFrozen, scale, scaleDuringLongEvents } from './deploys.mjs';
 import { full } from './full.mjs';
 import { kill } from './kill.mjs';
-import { restart } from './restart.mjs';
+import { outage, restart } from './restart.mjs';
 import { block, pause } from './stalls.mjs';
 
 /** Each range of `durationMs` starts above the 10 s after which a silent peer counts as unreachable. */
@@ -18,3 +18,6 @@ export const DISTURBANCES = [
   { run: full, skipsPeers: true, needsJobStore: true },
   { run: kill, isKill: true },
 ];
+
+/** Once a day on two combined servers. It outlasts five attempts whose sends time out after 30 s, and their backoffs. */
+export const OUTAGE = { run: outage, durationMs: [190_000, 200_000] };

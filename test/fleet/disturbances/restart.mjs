@@ -5,6 +5,14 @@ export async function restart(day, step) {
   for (const server of day.server.parts ?? [day.server]) await restartNodes({ ...day, server }, step);
 }
 
+/** Takes each of two combined servers down for a long time, and lets the fleet recover in between. */
+export async function outage(day, step) {
+  for (const server of day.server.parts) {
+    await restartNodes({ ...day, server }, step);
+    await day.fleet.waitUntilUp();
+  }
+}
+
 /** The nodes restart one after another, and share the downtime. */
 async function restartNodes({ server, log, hasKills }, { durationMs }) {
   for (const node of server.nodes) {

@@ -53,9 +53,11 @@ function bindingOf(workload) {
 
 function providerOf(workload) {
   const { decorator, itemOf = (payload) => payload, replyTo } = bindings.get(workload.name);
+  const next = workload.sendsTo && bindingOf(workload.sendsTo);
   class Provider {
     async [workload.name](payload, message) {
       rejectIfBroken(payload);
+      if (next !== undefined) await next.send(payload);
       await handler.run(workload, itemOf(payload), message);
       return replyTo?.(payload);
     }

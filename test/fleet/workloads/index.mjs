@@ -3,17 +3,19 @@
 //   pattern         `queue`, `topic`, `schedule` or `call`; the programs in service/ implement them
 //   options         the options of its contract
 //   isTransport     whether it uses `trunkline/transport` instead of the bus
+//   sendsTo         the `name` and `pattern` of a channel to which its handler first sends the item
 //   everyMs         the time between two items
 //   brokenEvery     every such item is dead-lettered and redriven; peers run it like any other
 //   item(between)   the next item, as `{ habit, durationMs, key?, priority? }`; service/handler.mjs has the habits
 import { CALLS } from './calls.mjs';
+import { CROSSING } from './crossing.mjs';
 import { EVENTS } from './events.mjs';
 import { JOBS } from './jobs.mjs';
 import { SCHEDULES } from './schedules.mjs';
 import { TRANSPORT } from './transport.mjs';
 
 const STORED = [...JOBS, ...EVENTS, ...SCHEDULES];
-const WORKLOADS = [...STORED, ...CALLS, ...TRANSPORT];
+const WORKLOADS = [...STORED, ...CALLS, ...TRANSPORT, ...CROSSING];
 
 /** What each library runs, and the workloads through which a disturbance blocks an instance of each service. */
 export const LIBRARIES = {
@@ -21,9 +23,10 @@ export const LIBRARIES = {
   bullmq: { workloads: STORED, blocking: ['render', 'orders'] },
   nats: { workloads: CALLS, blocking: ['preview', 'quote'] },
 };
-export const workloadsOf = ({ library, hasTransport, exceptions }) =>
+export const workloadsOf = ({ library, hasTransport, isCombined, exceptions }) =>
   LIBRARIES[library].workloads
     .filter(({ isTransport }) => hasTransport || !isTransport)
+    .filter(({ sendsTo }) => isCombined || sendsTo === undefined)
     .map((workload) => (exceptions.lacksJobStore ? withOuterPriorities(workload) : workload));
 export const isSent = ({ pattern }) => pattern !== 'schedule';
 export const SERVICES = [...new Set(WORKLOADS.map(({ service }) => service))];
