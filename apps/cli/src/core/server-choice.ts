@@ -2,7 +2,7 @@ import { queueOfWorkers } from '@trunkline/kernel';
 import type { Session } from './session.js';
 
 /** These inspect queues or use a bus, but their subject is the brokers. */
-const BROKER_COMMANDS: ReadonlySet<string> = new Set(['topics', 'groups', 'doctor', 'bench']);
+const BROKER_COMMANDS: ReadonlySet<string> = new Set(['topics', 'groups', 'bench']);
 /** Their first argument names a topic, a queue or a group. */
 const CHANNEL_COMMANDS: ReadonlySet<string> = new Set(['produce', 'consume', 'tail', 'dead']);
 

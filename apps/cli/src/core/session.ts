@@ -102,6 +102,14 @@ export class Session {
     return this.#redis;
   }
 
+  /** Connects to the Redis of a target that also has brokers. Rejects if it does not respond. */
+  async pingRedis(): Promise<void> {
+    const engine = await this.#redisEngine(splitTarget(await this.target())!.rest);
+    this.shutdown.addCleanup(() => engine.close());
+    await engine.start();
+    await engine.native().ping();
+  }
+
   /** Returns the engine of {@link bus}. */
   async engine(): Promise<BusEngine> {
     await this.bus();
@@ -231,7 +239,7 @@ export class Session {
     });
   }
 
-  async #redisEngine(target: Target): Promise<BusEngine> {
+  async #redisEngine(target: Target): Promise<RedisEngine> {
     const { redisEngine } = await import('../redis/engine.js');
     const connectTimeoutMs = Math.min(this.timeoutMs, MAX_CONNECT_MS);
     this.#redis = redisEngine(target, await readCa(target), connectTimeoutMs);

@@ -7,7 +7,7 @@ import {
   type TopicDescription,
 } from '@trunkline/client';
 import { ApiVersions } from '@trunkline/protocol';
-import { queueOfWorkers, workersGroup } from '@trunkline/kernel';
+import { asError, queueOfWorkers, workersGroup } from '@trunkline/kernel';
 import { quorumHealth } from '../cluster/quorum-health.js';
 import { sum } from '../core/lag.js';
 import { unfinishedByGroup } from '../groups/unfinished.js';
@@ -35,6 +35,21 @@ import { readRedundancy, singleFailureFindings } from './single-failure.js';
 const MAX_PROBE_MS = 5_000;
 
 export async function doctor(session: Session): Promise<void> {
+  const brokers = await session.brokersOnly();
+  const findings = await checkCluster(brokers ?? session);
+  if (brokers !== undefined) findings.push(await checkRedis(session));
+  session.print.result(findings, () => escapeControls(formatFindings(findings), true));
+  if (findings.some(({ level }) => level === 'broken')) session.host.exitCode = 1;
+}
+
+function checkRedis(session: Session): Promise<Finding> {
+  return session.pingRedis().then(
+    () => ({ level: 'fine', text: 'Redis responds' }),
+    (reason: unknown) => ({ level: 'broken', text: `queues and calls are unavailable: ${asError(reason).message}` }),
+  );
+}
+
+async function checkCluster(session: Session): Promise<Finding[]> {
   const [client, admin] = await Promise.all([session.client(), session.admin()]);
   await client.connect();
   const { brokers } = await admin.cluster.describe();
@@ -67,8 +82,7 @@ export async function doctor(session: Session): Promise<void> {
       text: 'redundancy, groups and dead letters were not checked, because a broker or the quorum is unreachable',
     });
   }
-  session.print.result(findings, () => escapeControls(formatFindings(findings), true));
-  if (findings.some(({ level }) => level === 'broken')) session.host.exitCode = 1;
+  return findings;
 }
 
 async function consumerFindings(

@@ -78,7 +78,7 @@ export function assemble(
     channelsAtStart: (unopened?: readonly string[]) => channelsAtStart(sources(unopened)),
     pauses,
     losses,
-    checks: [new RetentionWatch(components), new MisplacedChannels(components), unmet],
+    checks: [new RetentionWatch(components), new MisplacedChannels(components, () => consumers.values()), unmet],
     callers: [requests, streams],
     jobs,
     discovery: subscriptions.discovery,

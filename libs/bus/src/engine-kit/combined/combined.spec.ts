@@ -221,6 +221,32 @@ it("reports a queue and a call that another service has created on the topics' e
   expect(JSON.stringify(logger.lines).match(/also exists/g)).toHaveLength(2);
 });
 
+it.each([Orders, topicPattern(/^orders$/, text())])(
+  'reports a subscribed topic only while it gains events on the other engine (%#)',
+  async (source) => {
+    const publisher = await started(world.bus('other', { engine: part('rest') }));
+    await publisher.publish(Orders, 'before the move');
+    await world.pass(1_000);
+    const logger = new RecordingLogger();
+    const [bus, sender] = [create({ logger }), await started(create())];
+    await sender.publish(Orders, 'moved');
+    bus.subscribe(source as typeof Orders, () => {});
+    await bus.start();
+    const noticesLater = async () => {
+      await world.pass(30_000).then(() => world.store.calm());
+      return bus.health().notices;
+    };
+    expect(await noticesLater()).toBeUndefined();
+    for (const event of ['a', 'b']) {
+      await publisher.publish(Orders, event);
+      expect(await noticesLater()).toEqual([expect.stringMatching(/^topic orders still receives .* \(rest\)/)]);
+      expect(sender.health().notices).toBeUndefined();
+    }
+    expect(await noticesLater()).toBeUndefined();
+    expect(JSON.stringify(logger.lines).match(/still receives/g)).toHaveLength(1);
+  },
+);
+
 it("removes no large payloads of a queue that still has jobs on the topics' engine", async () => {
   await (await started(create({ engine: part('topics', { jobStore: false }) }))).enqueue(Export, 'old');
   const scanned: string[] = [];

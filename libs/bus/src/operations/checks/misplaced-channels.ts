@@ -4,6 +4,8 @@ import type { BusContext } from '../../core/context.js';
 import type { Contract } from '../../core/contracts/contract.js';
 import type { BusEngine, EngineCombination } from '../../core/engine.js';
 import { describeRole } from '../../core/engine-roles.js';
+import type { HandlerConsumer } from '../../pipeline/consume/handler-consumer.js';
+import { MisplacedTopics } from './misplaced-topics.js';
 import { PeriodicChecks } from './periodic-checks.js';
 import { delayLogOf, forwarderSubscription } from '../../queues/log-store/delays/delay-log.js';
 
@@ -12,25 +14,30 @@ const INTERVAL_MS = 30_000;
 
 /**
  * Reports the queues and calls of this process that also exist on the topics' engine. A service without `combined` has
- * created them there, and its messages never reach the handlers of the others.
+ * created them there, and its messages never reach the handlers of the others. It also runs the check of the topics.
  */
 export class MisplacedChannels {
   readonly #found = new Map<string, Finding>();
+  readonly #topics: MisplacedTopics;
   #stop: (() => void) | undefined;
 
   constructor(
     private readonly deps: Pick<BusContext, 'engine' | 'clock' | 'logger'> & { readonly channels: Channels },
-  ) {}
+    consumers: () => Iterable<HandlerConsumer>,
+  ) {
+    this.#topics = new MisplacedTopics(deps, consumers);
+  }
 
   get notices(): string[] {
-    return [...this.#found.values()].map(({ text }) => text);
+    return [...this.#found.values()].map(({ text }) => text).concat(this.#topics.notices);
   }
 
   start(): void {
     const { combination } = this.deps.engine.capabilities;
     if (combination === undefined) return;
     // The handlers and sends report an outage, and the next check tries again.
-    const check = (): Promise<void> => this.#check(combination).catch(() => {});
+    const check = async (): Promise<void> =>
+      void (await Promise.allSettled([this.#check(combination), this.#topics.check(combination)]));
     this.#stop = new PeriodicChecks(this.deps.clock, FIRST_CHECK_MS, INTERVAL_MS).add(check);
   }
 
