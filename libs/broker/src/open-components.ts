@@ -19,7 +19,6 @@ import { ClusterLinks } from './node/cluster-links.js';
 import { createTopicsViaController } from './node/create-topics-via-controller.js';
 import { EnvelopeForwarding } from './node/envelope-forwarding.js';
 import { joinMsMax, startPeriodicElections } from './node/join-cluster.js';
-import { startWaitWarnings } from './quorum/quorum-wait.js';
 import { identityOf } from './node/identity.js';
 import { type MetadataLogOptions, createMetadataLog, type NodeMetadataLog } from './node/create-metadata-log.js';
 import { CloseStack } from './core/close-stack.js';
@@ -62,10 +61,7 @@ export async function openComponents(
   const links = new ClusterLinks({ nodeId, cluster, network, clock, random, image, voters });
   const { peers, relays } = links;
   closeStack.add(async () => peers.close());
-  const fetchClusterId = (): Promise<string> => {
-    const warnings = startWaitWarnings({ clock, logger });
-    return links.clusterId(joinMsMax(config)).finally(() => warnings.cancel());
-  };
+  const fetchClusterId = (): Promise<string> => links.clusterId(joinMsMax(config));
   const identity = await identityOf({ ...options, peers, clusterId: options.clusterId, fetchClusterId });
   const { directoryId } = identity;
   const found = await openDirectories({ config, disk, random, logger, identity, closeStack });

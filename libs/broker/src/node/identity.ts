@@ -1,6 +1,7 @@
 import { type MetaProperties, metaProperties, readMetaProperties } from '@trunkline/metadata';
 import type { BrokerConfig } from '../config/broker-config.js';
 import { type FormatVoterOptions, type VoterFormat, formatVoter } from '../quorum/format-voter.js';
+import { startWaitWarnings } from '../quorum/quorum-wait.js';
 import { StartFault } from '../core/start-fault.js';
 
 export interface IdentityOptions extends FormatVoterOptions {
@@ -22,7 +23,9 @@ export async function identityOf(options: IdentityOptions): Promise<MetaProperti
   if (isFormatted) return metaProperties(disk, dataDir, nodeId, random, clusterId);
   if (cluster.isController && options.formatVoter !== undefined) return formatVoter(options, options.formatVoter);
   if (cluster.isController) throw unformatted(config, clusterId);
-  return metaProperties(disk, dataDir, nodeId, random, clusterId ?? (await fetchClusterId()));
+  if (clusterId !== undefined) return metaProperties(disk, dataDir, nodeId, random, clusterId);
+  const warnings = startWaitWarnings(options);
+  return metaProperties(disk, dataDir, nodeId, random, await fetchClusterId().finally(() => warnings.cancel()));
 }
 
 function unformatted({ dataDir, nodeId }: BrokerConfig, clusterId = 'ID'): StartFault {

@@ -107,8 +107,7 @@ describeUnless(whyLeftOut('redis-server'), 'combined, in outages and moves', () 
 
   it('keeps the jobs that publish, until a cancellation, an expiry or a shutdown', async () => {
     const runs: string[] = [];
-    const work = (bus: Bus) =>
-      bus.work(Mail, async (name) => void (runs.push(name), await bus.publish(Orders, name)), { retry });
+    const work = (bus: Bus) => bus.work(Mail, (name) => (runs.push(name), bus.publish(Orders, name)), { retry });
     const [sender, worker] = await Promise.all([start(() => {}), start(work)]);
     const stateOf = async (id: string) => (await sender.job(Mail, id).status())?.state;
 
