@@ -106,6 +106,14 @@ export class Session {
     return this.#redis;
   }
 
+  /** Connects to the Redis of a target that also has brokers. Rejects if it does not respond. */
+  async pingRedis(): Promise<void> {
+    const engine = await this.#redisEngine(splitTarget(await this.target())!.rest);
+    this.shutdown.addCleanup(() => engine.close());
+    await engine.start();
+    await engine.native().ping();
+  }
+
   /** Returns the engine of {@link bus}. */
   async engine(): Promise<BusEngine> {
     await this.bus();
@@ -184,7 +192,7 @@ export class Session {
       const detail = error.advice === undefined ? error.detail : `${error.detail}; ${error.advice}`;
       const advice =
         tls === undefined && sasl === undefined && !detail.includes('TLS')
-          ? 'start one with "trunkline dev", or pass other addresses with --brokers'
+          ? 'start one with "trunkline dev", or pass other addresses with --brokers; an app with embedded() logs its port at start-up'
           : `check the addresses, and the TLS and login settings: ${target.credentials === undefined ? CONTEXT_OPTIONS : FILE_SETTINGS}`;
       throw new CliError(
         `cannot connect to a broker at ${brokers.join(', ')} (from ${chosenBy}): ${detail}; ${advice}`,
@@ -236,7 +244,7 @@ export class Session {
     });
   }
 
-  async #redisEngine(target: Target): Promise<BusEngine> {
+  async #redisEngine(target: Target): Promise<RedisEngine> {
     const { redisEngine } = await import('../redis/engine.js');
     const connectTimeoutMs = Math.min(this.timeoutMs, MAX_CONNECT_MS);
     this.#redis = redisEngine(target, await readCa(target), connectTimeoutMs);
