@@ -4,6 +4,8 @@ import { ACKNOWLEDGEMENT_US, describeRuns, isLogged, isSilentRepeat, runsOf } fr
 
 /** The default `deliveryTimeoutMs`, less a tolerance for timers. */
 const DELIVERY_US = 29_900_000;
+/** On Redis, the last attempt starts `requestTimeoutMs` earlier. */
+const REDIS_DELIVERY_US = DELIVERY_US - 5_000_000;
 
 const groupsOf = (items, keyOf) => [...Map.groupBy(items, keyOf).values()];
 const pairsOf = (items) => items.flatMap((later, index) => items.slice(0, index).map((earlier) => [earlier, later]));
@@ -15,14 +17,19 @@ const hasKey = ({ key }) => key !== undefined;
  */
 export function check(events, options) {
   const callIds = new Set(events.filter(({ pattern }) => pattern === 'call').map(({ id }) => id));
-  const items = checkItems((type) => events.filter((event) => event.type === type && !callIds.has(event.id)), options);
-  const all = (type) => events.filter((event) => event.type === type);
+  const items = checkItems(byType(events.filter(({ id }) => !callIds.has(id))), options);
+  const all = byType(events);
   const calls = callIds.size === 0 ? {} : checkCalls(all, options);
   const cutOff = runsOnClosedPool(all).map((run) => describeRuns([run]));
   return {
     counts: { ...items.counts, ...calls.counts, 'runs on a closed pool': cutOff.length },
     problems: { ...items.problems, ...calls.problems, 'runs on a closed pool': cutOff },
   };
+}
+
+function byType(events) {
+  const groups = Map.groupBy(events, ({ type }) => type);
+  return (type) => groups.get(type) ?? [];
 }
 
 /** No run that meets a shutdown is longer than the 25 s for which Nest's hooks wait. */
@@ -78,12 +85,13 @@ function checkItems(all, { hasKills, isPeer = false, lacksJobStore = false, star
   return { counts, problems };
 }
 
-/** Whether a send began in an outage or was in flight at its start, and got its whole delivery timeout. */
-function waitedThroughOutage(all, { id, at }) {
+/** Whether a send began or ended while a server was down, and got its whole delivery timeout. */
+function waitedThroughOutage(all, { id, at, text = '' }) {
   const sentAt = all('send').find((send) => send.id === id).at;
   const countBefore = (type, time) => all(type).filter((event) => event.at <= time).length;
   const isDown = (time) => countBefore('down', time) > countBefore('up', time);
-  return (isDown(sentAt) || (isDown(sentAt + ACKNOWLEDGEMENT_US) && isDown(at))) && at - sentAt >= DELIVERY_US;
+  const timeoutUs = text.includes('Redis at') ? REDIS_DELIVERY_US : DELIVERY_US;
+  return (isDown(sentAt) || isDown(at)) && at - sentAt >= timeoutUs;
 }
 
 /** The items whose process may have been killed between their dead letter and its acknowledgement, so that both return. */

@@ -149,7 +149,9 @@ it.each([
 });
 
 it.each([
+  [0, 30, 0],
   [2, 32, 0],
+  [2, 27, 1],
   [20, 32, 1],
   [41, 71, 1],
 ])('with startsSlowly, judges a send at %i s that is rejected at %i s', (from, to, count) => {

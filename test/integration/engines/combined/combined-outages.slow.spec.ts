@@ -35,9 +35,15 @@ describeUnless(whyLeftOut('redis-server'), 'combined, in outages and moves', () 
   });
   afterEach(() => Promise.all(buses.splice(0).map((bus) => bus.close())));
 
+  /** Only the server that will fail has short timeouts. */
+  const engineFor = (failing?: 'topics' | 'rest') =>
+    combined({
+      topics: kafka({ brokers: [address], ...(failing === 'topics' && TIMEOUTS) }),
+      rest: redis({ url: rest.url, ...(failing === 'rest' && TIMEOUTS) }),
+    });
+
   async function start(register: (bus: Bus) => unknown, options: Partial<BusOptions> = {}) {
-    const topics = kafka({ brokers: [address], ...TIMEOUTS });
-    const engine = combined({ topics, rest: redis({ url: rest.url, ...TIMEOUTS }) });
+    const engine = options.engine ?? engineFor();
     const bus = new Bus({ service: 'shop', engine, clock: nodeClock, random: nodeRandom, ...options });
     buses.push(bus);
     bus.declare([Orders, Mail]);
@@ -64,7 +70,8 @@ describeUnless(whyLeftOut('redis-server'), 'combined, in outages and moves', () 
       bus.respond(Price, () => 1);
       bus.subscribe(Orders, handle, { retry: { attempts: 3, backoff: exponential(1_000, 2_000) } });
     };
-    const [bus] = await Promise.all([start(register), start(register)]);
+    const startInstance = () => start(register, { engine: engineFor('rest') });
+    const [bus] = await Promise.all([startInstance(), startInstance()]);
     await bus.publish(Orders, 'first');
     await until('the group runs', () => done.pop(), WAIT_MS);
 
@@ -94,7 +101,7 @@ describeUnless(whyLeftOut('redis-server'), 'combined, in outages and moves', () 
       const handle = async (names: readonly string[]) => void (await bus.enqueue(Mail, 'digest'), done.push(...names));
       bus.subscribe(Orders, handle, { retry, concurrency: 32, batch: { size: 100, waitMs: 50 } });
     };
-    const bus = await start(register, { connectInBackground: true });
+    const bus = await start(register, { engine: engineFor('rest'), connectInBackground: true });
     await until('the broker is connected', () => bus.publish(Orders, 'first').then(() => true), WAIT_MS);
     await Promise.all(Array.from({ length: 2_999 }, (_, at) => bus.publish(Orders, `${at}`, { key: `${at}` })));
     await until('a batch has failed', () => total('retried') > 0, WAIT_MS);
@@ -108,7 +115,8 @@ describeUnless(whyLeftOut('redis-server'), 'combined, in outages and moves', () 
   it('keeps the jobs that publish, until a cancellation, an expiry or a shutdown', async () => {
     const runs: string[] = [];
     const work = (bus: Bus) => bus.work(Mail, (name) => (runs.push(name), bus.publish(Orders, name)), { retry });
-    const [sender, worker] = await Promise.all([start(() => {}), start(work)]);
+    const sender = await start(() => {});
+    const worker = await start(work, { engine: engineFor('topics') });
     const stateOf = async (id: string) => (await sender.job(Mail, id).status())?.state;
 
     await broker.close();
