@@ -15,7 +15,7 @@ export function inboxPage(mails: readonly Mail[]): string {
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <title>Inbox (${mails.length})</title>
 <style>
-  :root { color-scheme: light dark; }
+  :root { color-scheme: light dark; background: Canvas; }
   body { font: 16px/1.5 system-ui, sans-serif; max-width: 46rem; margin: 2rem auto; padding: 0 1rem; }
   article { border: 1px solid #8c97a580; border-radius: 6px; padding: 0.5rem 1rem; margin: 1rem 0; }
   h2 { font-size: 1.1rem; margin: 0.3rem 0; }
@@ -23,9 +23,11 @@ export function inboxPage(mails: readonly Mail[]): string {
   time { white-space: nowrap; }
   pre { white-space: pre-wrap; overflow-wrap: anywhere; }
 </style>
+<main>
 <h1>Inbox: ${mails.length} ${mails.length === 1 ? 'e-mail' : 'e-mails'}</h1>
 <p>These e-mails were received over SMTP. Reload to see new ones, or get them as JSON from <a href="/mails">/mails</a>.</p>
 ${shown.join('\n') || '<p>Nothing yet. Place an order.</p>'}
+</main>
 </html>
 `;
 }
