@@ -6,7 +6,7 @@ import { gunzipSync } from 'node:zlib';
 
 /** A mock of the server of `@nestjs/observe`. Give its `env` to every project that has that package, so that no telemetry leaves this machine. */
 export async function startObserveCollector() {
-  const batches: any[] = [];
+  const batches: unknown[] = [];
   const server = createServer((request, response) => {
     void buffer(request).then(
       (body) => {

@@ -116,8 +116,8 @@ const FILTER = [{ provide: APP_FILTER, useClass: TrunklineExceptionFilter }];
 @Catch()
 class CatchAllFilter extends BaseExceptionFilter {
   override catch(error: unknown, host: ArgumentsHost) {
-    if (host.getType() === 'http')
-      super.catch(error instanceof HttpException ? error : new BadRequestException(), host);
+    const respond = super.catch.bind(this);
+    if (host.getType() === 'http') respond(error instanceof HttpException ? error : new BadRequestException(), host);
   }
 }
 const INTERCEPTOR = [

@@ -29,7 +29,7 @@ class RolesGuard {
 
   canActivate(context: ExecutionContext) {
     const roles = this.reflector.getAllAndMerge<string[]>(Roles.KEY, [context.getHandler(), context.getClass()]);
-    return roles.includes(inputOf(context).role);
+    return roles.includes(inputOf(context)['role']!);
   }
 }
 

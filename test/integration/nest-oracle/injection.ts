@@ -18,7 +18,7 @@ import {
   ModuleRef,
   REQUEST,
 } from '@nestjs/core';
-import { FAILED, REJECTED, type Recipe, controller, inputOf } from './recipe.js';
+import { FAILED, type HasHeaders, REJECTED, type Recipe, controller, inputOf } from './recipe.js';
 
 @Injectable({ scope: Scope.REQUEST })
 class UnitOfWork {
@@ -38,7 +38,10 @@ function provided(name: string, providers: (type: Type) => Provider[]): Recipe {
   };
 }
 
-function durable(name: string, tenantIn: (request: any) => string): Recipe {
+function durable(
+  name: string,
+  tenantIn: (request: { message?: HasHeaders; headers: { tenant: string } }) => string,
+): Recipe {
   return {
     name,
     configure() {
@@ -46,7 +49,7 @@ function durable(name: string, tenantIn: (request: any) => string): Recipe {
       ContextIdFactory.apply({
         attach: (contextId, request) => ({
           resolve: ({ isTreeDurable }) => (isTreeDurable ? tree : contextId),
-          payload: { tenant: tenantIn(request) },
+          payload: { tenant: tenantIn(request as never) },
         }),
       });
     },
@@ -138,10 +141,10 @@ export const INJECTION: readonly Recipe[] = [
     define({ Handle }) {
       class Stock {
         readonly count = 3;
-        constructor(@Inject(forwardRef(() => Prices)) readonly prices: any) {}
+        constructor(@Inject(forwardRef(() => Prices)) readonly prices: { stock: { count: number } }) {}
       }
       class Prices {
-        constructor(@Inject(forwardRef(() => Stock)) readonly stock: any) {}
+        constructor(@Inject(forwardRef(() => Stock)) readonly stock: object) {}
       }
       class Orders {
         constructor(@Inject(Stock) private readonly stock: Stock) {}

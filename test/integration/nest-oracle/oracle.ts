@@ -44,7 +44,11 @@ export async function check(recipe: Recipe, { isFallback, instrument, imports = 
   const silent = { debug() {}, info() {}, warn() {}, error() {} }; // The bus logs each failed run.
   const root = TrunklineModule.forRoot({ service: 'shop', engine: memory(), globalEnhancers, logger: silent });
   const module = { module: class App {}, imports: [root, ...imports, ...KINDS.map((each) => moduleOf(recipe, each))] };
-  const app = await NestFactory.create(module, new ExpressAdapter(), { logger, abortOnError: false, instrument });
+  const app = await NestFactory.create(module, new ExpressAdapter(), {
+    logger,
+    abortOnError: false,
+    ...(instrument && { instrument }),
+  });
   try {
     const contexts = app.get(ExternalContextCreator);
     assert.equal(types.isProxy(contexts), instrument !== undefined);

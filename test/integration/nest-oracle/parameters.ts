@@ -38,7 +38,8 @@ class Order {
 
 const inputs = [{ id: '7', extra: true }, { id: 'seven' }];
 const validated = { inputs, outcomes: [{ id: 7 }, REJECTED] };
-const described = (...args: any[]) => args.map((each) => (each?.header ? 'Message' : (each ?? null)));
+const described = (...args: (Partial<HasHeaders> | undefined)[]) =>
+  args.map((each) => (each?.header ? 'Message' : (each ?? null)));
 const onHandlers = (outcomes: unknown[], reason: string) => ({ call: outcomes, job: outcomes, reason });
 
 export const PARAMETERS: readonly Recipe[] = [

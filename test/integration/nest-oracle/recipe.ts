@@ -1,4 +1,4 @@
-import type { ExecutionContext, INestApplication, ModuleMetadata, Type } from '@nestjs/common';
+import type { Body, ExecutionContext, INestApplication, ModuleMetadata, PipeTransform, Type } from '@nestjs/common';
 import type { TrunklineModuleOptions } from 'trunkline';
 
 export type Kind = 'route' | 'call' | 'job';
@@ -13,11 +13,11 @@ export interface Decorators {
   /** `@Post()`, `@Respond()` or `@Work()`. */
   readonly Handle: MethodDecorator;
   /** `@Body()`, or Trunkline's `@Payload()`. */
-  readonly Input: (...pipes: any[]) => ParameterDecorator;
+  readonly Input: (...pipes: PipeTransform[]) => ParameterDecorator;
   /** `@Body()`, or the `@Payload()` of `@nestjs/microservices`. */
-  readonly NestInput: (...args: any[]) => ParameterDecorator;
+  readonly NestInput: typeof Body;
   /** `@Req()`, or Trunkline's `@Ctx()`. */
-  readonly Context: (...pipes: any[]) => ParameterDecorator;
+  readonly Context: (...pipes: PipeTransform[]) => ParameterDecorator;
 }
 
 export interface Recipe {
@@ -53,7 +53,7 @@ export function tenantOf(context: ExecutionContext): string | undefined {
   return context.getArgByIndex<HasHeaders>(context.getType() === 'http' ? 0 : 1).header('tenant');
 }
 
-export function inputOf(context: ExecutionContext): any {
+export function inputOf(context: ExecutionContext): Record<string, string> {
   return context.getType() === 'http' ? context.switchToHttp().getRequest().body : context.getArgByIndex(0);
 }
 
@@ -61,10 +61,10 @@ export function inputOf(context: ExecutionContext): any {
 export function controller(
   decorators: readonly MethodDecorator[],
   parameters: readonly (ParameterDecorator | undefined)[],
-  run: (...args: any[]) => unknown = (input) => input,
+  run: (...args: never[]) => unknown = (input) => input,
 ): Type {
   class Orders {
-    handle(...args: unknown[]) {
+    handle(...args: never[]) {
       return run(...args);
     }
   }

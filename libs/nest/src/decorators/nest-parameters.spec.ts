@@ -17,7 +17,8 @@ class Price {
 class Order {
   @Type(() => Price) @ValidateNested() price!: Price;
 }
-const Call = call('call', { request: json<any>(), reply: json() });
+const Call = call('call', { request: json(), reply: json() });
+const RespondToCall = Respond(Call) as MethodDecorator;
 const Channel = createParamDecorator((_, context) => context.getArgByIndex(1).channel);
 const HttpOnly = createParamDecorator((_, context) => context.switchToHttp().getRequest().body.price);
 
@@ -69,7 +70,7 @@ it('does not take the class of a field for that of a named topic', async () => {
 
 it('validates the payload that replaces a decorator written for HTTP', async () => {
   class Orders {
-    @Respond(Call)
+    @RespondToCall
     handle(@HttpOnly() price: Price) {
       return price;
     }
@@ -81,7 +82,7 @@ it('validates the payload that replaces a decorator written for HTTP', async () 
 
 it("prefers Trunkline's decorator on a parameter that has two", async () => {
   class Orders {
-    @Respond(Call)
+    @RespondToCall
     handle(@Channel() @Headers('tenant') tenant: string, @Channel() channel: string) {
       return [tenant, channel];
     }

@@ -15,7 +15,7 @@ const Call = call('call', { request: json(), reply: json() });
 const Stream = call.stream('stream', { request: json<string>(), item: json() });
 
 const trace = new AsyncLocalStorage<string>();
-type Start = (id: unknown, context: any, run: () => Promise<unknown>) => unknown;
+type Start = (id: unknown, context: { getPattern(): string }, run: () => Promise<unknown>) => unknown;
 const tracing: Start = (_, context, run) => trace.run(context.getPattern(), run);
 
 class Handlers {
