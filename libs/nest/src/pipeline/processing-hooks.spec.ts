@@ -30,7 +30,7 @@ class Handlers {
   }
 
   @Subscribe(Event, { batch: { size: 2, waitMs: 1 } })
-  events(_: unknown[]) {}
+  events() {}
 
   @Respond(Call)
   call() {
