@@ -290,6 +290,8 @@ function testWrapping<Tx>(shop: Shop<Tx>): void {
     let attached!: ReturnType<typeof option.attach>;
     await shop.startBus({ ...option, attach: (bus) => (attached = option.attach(bus)) });
     attached.close();
+    // A relay's transaction in flight would also keep the client tracked.
+    await attached.idle();
     await expect(library.transaction(failing(() => shop.note('undone')))).rejects.toBe(FAILURE);
     expect(await shop.delivered()).toEqual([]);
   });
