@@ -1,14 +1,22 @@
 // The kinds of generated tables. Each returns its rows, with the heading first.
 import { membersOf } from './declarations.mjs';
-import { DESCRIPTIONS } from './descriptions.mjs';
+
+/** Options that get no row, because another row describes them. */
+const COVERED_ELSEWHERE = {
+  TrunklineModuleOptions: ['clock', 'random'],
+  ModuleExtras: ['name'],
+  StreamCallOptions: ['request', 'redeliver', 'errors'],
+  UploadCallOptions: ['redeliver', 'errors'],
+  ConsumingOptions: ['retry', 'idempotent'],
+  JobListOptions: ['state'],
+};
 
 const code = (text) => `\`${text}\``;
 
+/** The member's TSDoc, without its examples and exceptions. */
 function describe(owner, { name, doc }) {
-  const description = DESCRIPTIONS[owner]?.[name] ?? doc;
-  if (splitDefault(description).text === '') {
-    throw new Error(`${owner}.${name} needs a description in its TSDoc or in descriptions.mjs`);
-  }
+  const description = doc.replace(/ ?@(example|throws) .*/, '');
+  if (splitDefault(description).text === '') throw new Error(`${owner}.${name} needs a description in its TSDoc`);
   return description;
 }
 
@@ -25,7 +33,7 @@ function options(args) {
     const [, scope, prefix = '', owner] = /^(?:(.+):)?(.+\.)?(\w+)$/.exec(arg);
     const scopes = hasScopes ? [scope?.split(',').map(code).join(', ') ?? 'All'] : [];
     return membersOf(owner)
-      .filter(({ name }) => DESCRIPTIONS[owner]?.[name] !== null)
+      .filter(({ name }) => !COVERED_ELSEWHERE[owner]?.includes(name))
       .map((member) => {
         const { text, value } = splitDefault(describe(owner, member));
         return [code(prefix + member.name), ...scopes, text, value || (member.isOptional ? '' : 'Required')];

@@ -15,6 +15,7 @@ import { QueueCleanup } from './queue-cleanup.js';
 
 /** Options for {@link claimCheck}. */
 export interface ClaimOptions extends DeprecatedClaimOptions {
+  /** `s3(…)`, `folder(…)` or your own `PayloadStore`. */
   readonly store: PayloadStore;
   /** Payloads larger than this go to the store. Default: 262,144. */
   readonly thresholdBytes?: number;
@@ -26,7 +27,7 @@ export interface ClaimOptions extends DeprecatedClaimOptions {
    * above the time for which results are kept. Default: 14 days.
    */
   readonly retentionMs?: number;
-  /** Default: the system clock. */
+  /** The source of time. Default: the system clock. */
   readonly clock?: Clock;
   /** Receives failures to fetch payloads and to remove expired ones. Default: no logging. */
   readonly logger?: Logger;

@@ -19,8 +19,9 @@ export interface S3Credentials {
 export interface S3Options {
   /** For example `https://s3.eu-central-1.amazonaws.com` or `http://minio:9000`. Requests use path-style addressing. */
   readonly endpoint: string;
+  /** The bucket's name. */
   readonly bucket: string;
-  /** Default: `us-east-1`. */
+  /** The region that requests are signed for. Default: `us-east-1`. */
   readonly region?: string;
   /** Pass a function for credentials that rotate. It is called before each request. */
   readonly credentials: S3Credentials | (() => S3Credentials | Promise<S3Credentials>);

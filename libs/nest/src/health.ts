@@ -9,9 +9,9 @@ export type HealthResult = Record<string, BusHealth & { readonly message?: strin
 /** Options for {@link TrunklineHealthIndicator.check}. */
 export interface HealthOptions {
   /**
-   * A handler is stalled if it has run this long while other messages wait behind it or for its slot. A long job that
-   * blocks no message is never stalled. Default: five minutes for subscribers and responders, and no limit for workers.
-   * A number is also the limit for the oldest waiting row of an outbox, which is otherwise five minutes.
+   * A handler is stalled if it has run this long while other messages wait for it or for its slot. It can be a function
+   * of the handler. A number is also the limit for the oldest waiting row of an outbox. Default: five minutes, and no
+   * limit for workers.
    *
    * @example
    * { stalledAfterMs: (handler) => (handler.name === 'work reports.make' ? 3_600_000 : 60_000) }

@@ -10,8 +10,9 @@ import { SWALLOWED_ERROR_ADVICE, type Sql, type Transaction, tableName } from '.
 
 /** Options for a {@link PostgresInbox}. */
 export interface InboxOptions<S extends Sql> {
+  /** Runs a function in a transaction of your SQL library. */
   readonly transaction: Transaction<S>;
-  /** Default: `trunkline_inbox`. */
+  /** The table's name, optionally with a schema. Default: `trunkline_inbox`. */
   readonly table?: string;
   /**
    * How long a handled message is remembered. It must exceed the time within which it can be redelivered. Default: 7
@@ -22,7 +23,7 @@ export interface InboxOptions<S extends Sql> {
   readonly keepMs?: number;
   /** Receives database outages and cleanup problems. Default: no logging. */
   readonly logger?: Logger;
-  /** Default: the system clock. */
+  /** The source of time. Default: the system clock. */
   readonly clock?: Clock;
 }
 

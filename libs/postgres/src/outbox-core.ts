@@ -15,10 +15,11 @@ export const OUTBOX_TABLE = 'trunkline_outbox';
 
 /** Options for a {@link PostgresOutbox}. */
 export interface OutboxOptions {
+  /** The bus that sends the messages. */
   readonly bus: Pick<Bus, 'prepared' | 'health'>;
   /** Runs the relay's own transactions. */
   readonly transaction: Transaction;
-  /** Default: `trunkline_outbox`. */
+  /** The table's name, optionally with a schema. Default: `trunkline_outbox`. */
   readonly table?: string;
   /** How often the relay polls an empty table. Default: 200. */
   readonly pollMs?: number;
@@ -26,7 +27,7 @@ export interface OutboxOptions {
   readonly batchSize?: number;
   /** Receives outages and rejected messages. Default: no logging. */
   readonly logger?: Logger;
-  /** Default: the system clock. */
+  /** The source of time. Default: the system clock. */
   readonly clock?: Clock;
 }
 

@@ -6,7 +6,7 @@ import type { Recurrence } from './schedules/recurrence.js';
 
 /** Selects a page of sets, tenants or schedules, which are ordered by the UTF-8 bytes of their names. */
 export interface NamePageOptions {
-  /** 1 to 1,000. Default: 100. */
+  /** The size of a page: 1 to 1,000. Default: 100. */
   readonly limit?: number | undefined;
   /** The last name or id of the previous page. */
   readonly after?: string | undefined;
@@ -28,7 +28,9 @@ export interface JobSetStatus {
 
 /** The job that is enqueued when a set ends. `delayMs` counts from then. */
 export interface FinalJob<In> extends EnqueueOptions, Pick<TrackedEnqueueOptions, 'id' | 'set'> {
+  /** The queue or kind of the final job. */
   readonly queue: Queue<unknown, In>;
+  /** The payload of the final job. */
   readonly payload: NoInfer<In>;
 }
 
@@ -54,6 +56,7 @@ export interface TenantLimits {
   readonly weight?: number;
   /** For all processes together: 1 to 100,000. */
   readonly concurrency?: number;
+  /** As `tenantRate`, for this tenant. Default: the queue's. */
   readonly rate?: TenantRate;
 }
 
@@ -90,6 +93,7 @@ export interface TenantHandle {
 export interface RecurringJob<In> extends Pick<EnqueueOptions, 'key' | 'headers' | 'priority' | 'retry' | 'tenant'> {
   /** From `every` or `cron`. */
   readonly recurrence: Recurrence;
+  /** The payload of each run. */
   readonly payload: In;
   /** Skips a time while an earlier run is `waiting`, so that runs do not pile up. It needs a tracked queue. Default: false. */
   readonly skipIfWaiting?: boolean;

@@ -73,7 +73,7 @@ export interface JobStatusOptions {
 }
 
 export interface JobResultOptions {
-  /** 1 ms to one day. Default: 30,000. */
+  /** The longest wait: 1 ms to one day. Default: 30,000. */
   readonly timeoutMs?: number;
   /** Stops waiting. It does not cancel the job. */
   readonly signal?: AbortSignal;
@@ -127,9 +127,9 @@ export interface JobHandle<Result = void, T = unknown, Output = unknown, In = un
 export interface JobFilter {
   /** A kind, or its name. It needs the job store. Default: all jobs. */
   readonly kind?: JobKind<unknown, never> | string | undefined;
-  /** It needs the job store. Default: all jobs. */
+  /** Only this tenant's jobs. It needs the job store. Default: all jobs. */
   readonly tenant?: string | undefined;
-  /** It needs the job store. Default: all jobs. */
+  /** Only the members of this set. It needs the job store. Default: all jobs. */
   readonly set?: string | undefined;
 }
 
@@ -138,7 +138,7 @@ export interface JobListQuery extends JobStatusOptions, JobFilter {
   readonly state?: JobState | readonly JobState[];
   /** `oldest` and `newest` follow the order of enqueueing. Default: `id`. */
   readonly order?: 'id' | 'oldest' | 'newest';
-  /** 1 to 1,000. Default: 100. */
+  /** The size of a page: 1 to 1,000. Default: 100. */
   readonly limit?: number;
   /** The `cursor` of the previous page. */
   readonly cursor?: string | undefined;
@@ -163,6 +163,7 @@ export interface JobPage<T = unknown> {
 
 /** Selects the finished jobs to remove. */
 export interface JobCleanOptions extends JobFilter {
+  /** `completed`, `failed` or `cancelled`. */
   readonly state: 'completed' | 'failed' | 'cancelled';
   /** Only jobs that finished at least this long ago. Default: 0. */
   readonly olderThanMs?: number;
@@ -195,6 +196,7 @@ export interface QueueJobs<T = unknown> {
 
 /** The message of a tracked job. */
 export interface JobMessage<Output = never, Checkpoint = unknown> extends Message {
+  /** The job's id. */
   readonly jobId: string;
   /**
    * Reports progress, and resolves once it is stored. It never rejects, because the job can continue. A value that is

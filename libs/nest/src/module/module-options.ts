@@ -7,8 +7,9 @@ import type { MetricsRegistry } from '../metrics/prometheus.js';
 
 /** Options for `TrunklineModule.forRoot`: those of the bus, with defaults for the clock and the random source. */
 export interface TrunklineModuleOptions extends Omit<BusOptions, 'clock' | 'random'> {
-  /** Default: the system clock. Tests can pass a virtual one. */
+  /** The source of time. Tests can pass a virtual one. Default: the system clock. */
   readonly clock?: Clock;
+  /** The source of ids and jitter. Default: `nodeRandom`. */
   readonly random?: Random;
   /** The name of this bus, if the application has several. Default: the unnamed bus, which is injected as `Bus`. */
   readonly name?: string;
@@ -60,10 +61,11 @@ export interface AsyncApiPage {
    * applied.
    */
   readonly path: string;
-  /** Default: the service name. */
+  /** The title shown in the document. Default: the service name. */
   readonly title?: string;
   /** The version shown in the document. Default: `1.0.0`. */
   readonly version?: string;
+  /** The description shown in the document. */
   readonly description?: string;
 }
 

@@ -42,10 +42,17 @@ let featureCount = 0;
  */
 @Module({})
 export class TrunklineModule extends ConfigurableModuleClass {
+  /**
+   * Creates the application's bus. Import it once, in the root module; `Bus` can then be injected everywhere.
+   *
+   * @example
+   * TrunklineModule.forRoot({ service: 'shop', engine: embedded() });
+   */
   static override forRoot(options: typeof OPTIONS_TYPE): DynamicModule {
     return withBus(super.forRoot(options), options.outbox !== undefined, options.name, options.isGlobal);
   }
 
+  /** Like `forRoot`, with options that depend on other providers, such as `ConfigService` or a database client. */
   static override forRootAsync(options: typeof ASYNC_OPTIONS_TYPE): DynamicModule {
     return withBus(super.forRootAsync(options), true, options.name, options.isGlobal);
   }

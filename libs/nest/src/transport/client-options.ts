@@ -42,11 +42,13 @@ export interface TrunklineClientOptions extends PacketOptions, Omit<TrunklineMod
   readonly headers?: Readonly<Record<string, string>>;
   /** With `replaces`: the registry for its metrics. They need a `service` that no other bus in it has. Default: false. */
   readonly metrics?: boolean | MetricsRegistry;
+  /** Overrides the limits on message sizes, buffers and pending operations. */
   readonly limits?: LimitOptions;
   /** Adds the headers `tl-root-id` and `tl-cause-id` to the messages that a handler sends. Default: true. */
   readonly flowIds?: boolean;
-  /** Default: the system clock. */
+  /** The source of time. Default: the system clock. */
   readonly clock?: Clock;
+  /** The source of ids and jitter. Default: `nodeRandom`. */
   readonly random?: Random;
 }
 

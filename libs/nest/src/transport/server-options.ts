@@ -53,7 +53,7 @@ export interface TrunklineServerOptions
   readonly noAck?: boolean;
   /** With `noAck: false`: an event is retried this long after its handler has returned. Default: 1,800,000, as on RabbitMQ. */
   readonly ackTimeoutMs?: number;
-  /** Default: `key`. Nest's Kafka transport behaves like `partition`. */
+  /** Which messages run one at a time. Nest's Kafka transport uses `partition`. Default: `key`. */
   readonly order?: DeliveryOrder;
   /**
    * Where a new group starts reading a pattern's topic. Default: `earliest` for events, so that none is lost, and

@@ -134,7 +134,10 @@ export interface TopicOptions extends ChannelOptions {
 }
 
 export interface QueueOptions extends ChannelOptions, RunTimes {
-  /** Default: 5 attempts, `exponential(200, 30_000)`. */
+  /**
+   * How failed jobs are retried, unless the handler or the job has its own `retry`. Default: 5 attempts,
+   * `exponential(200, 30_000)`.
+   */
   readonly retry?: Partial<RetryPolicy>;
   /**
    * The number of priority levels, 2 to 16. `true` means 2: `high` and `normal`. More levels need the job store. Every
@@ -165,7 +168,7 @@ export interface TrackedQueueOptions<
   Output = unknown,
   OutputIn = never,
 > extends QueueOptions {
-  /** Stores the state of each job. Every worker of the queue must set it. */
+  /** Stores the state of each job. Every worker of the queue must set it. Default: false. */
   readonly tracked: true;
   /** Encodes the handler's return value. Default: no result is stored. */
   readonly result?: Codec<Result, ResultIn>;
@@ -207,7 +210,9 @@ export interface TrackedQueue<
 }
 
 export interface CallOptions<Request, Reply, RequestIn, ReplyIn> extends ChannelOptions {
+  /** The codec of the request. */
   readonly request: Codec<Request, RequestIn>;
+  /** The codec of the reply. */
   readonly reply: Codec<Reply, ReplyIn>;
   /** The timeout of a request that does not set its own. Default: 30,000. */
   readonly timeoutMs?: number;
@@ -230,7 +235,9 @@ export interface CallOptions<Request, Reply, RequestIn, ReplyIn> extends Channel
 }
 
 export interface StreamCallOptions<Request, Item, RequestIn, ItemIn> extends ChannelOptions {
+  /** The codec of the request. */
   readonly request: Codec<Request, RequestIn>;
+  /** The codec of an item. */
   readonly item: Codec<Item, ItemIn>;
   /** The longest wait between two items, unless the request sets its own. Default: 30,000. */
   readonly timeoutMs?: number;
@@ -245,7 +252,9 @@ export interface StreamCallOptions<Request, Item, RequestIn, ItemIn> extends Cha
 export interface UploadCallOptions<Request, Part, Reply, RequestIn, PartIn, ReplyIn> extends ChannelOptions {
   /** The payload that the responder receives before the first part. */
   readonly request: Codec<Request, RequestIn>;
+  /** The codec of a part. */
   readonly part: Codec<Part, PartIn>;
+  /** The codec of the reply. */
   readonly reply: Codec<Reply, ReplyIn>;
   /** The longest wait without progress, unless the upload sets its own. Default: 30,000. */
   readonly timeoutMs?: number;

@@ -63,6 +63,7 @@ export type ErrorCode = keyof typeof ERROR_CODES;
 
 /** Optional data of a {@link TrunklineError}. */
 export interface TrunklineErrorOptions {
+  /** The underlying error. */
   readonly cause?: unknown;
   /**
    * Machine-readable details, such as the invalid fields. Must be serializable as JSON: it is sent to a request's

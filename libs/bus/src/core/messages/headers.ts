@@ -9,11 +9,17 @@ import { isBytes, typeName, wrongType } from '../options/input-types.js';
  * rest. Numbers are decimal strings, and times are milliseconds since the epoch.
  */
 export const HEADER = {
+  /** The codec's media type. */
   contentType: 'content-type',
+  /** The CloudEvents version, `1.0`. */
   ceSpecVersion: 'ce_specversion',
+  /** The unique id of an event or job. */
   ceId: 'ce_id',
+  /** The kind of an event, or else the contract's name. */
   ceType: 'ce_type',
+  /** `/<service>` of the sender. */
   ceSource: 'ce_source',
+  /** When the message was sent, in ISO 8601. */
   ceTime: 'ce_time',
   /** The payload's key in the claim store (the CloudEvents extension `dataref`). */
   ceDataRef: 'ce_dataref',
@@ -23,10 +29,15 @@ export const HEADER = {
   handledBy: 'tl-handled-by',
   /** On a prepared event: a relay must not create its topic. */
   external: 'tl-external',
+  /** The size of a payload in the claim store. */
   claimBytes: 'tl-claim-bytes',
+  /** The SHA-256 of a payload in the claim store, in hexadecimal. */
   claimSha256: 'tl-claim-sha256',
+  /** W3C trace context. */
   traceParent: 'traceparent',
+  /** W3C trace state. */
   traceState: 'tracestate',
+  /** W3C baggage. */
   baggage: 'baggage',
   /** The id of the message that started this one's flow. A message without it is its own root. */
   rootId: 'tl-root-id',
@@ -34,7 +45,9 @@ export const HEADER = {
   causeId: 'tl-cause-id',
   /** The payload is `undefined`. The value is JSON `null`, for readers that do not know this header. */
   isUndefined: 'tl-undefined',
+  /** The job's `dedupeId`. */
   dedupeId: 'tl-dedupe-id',
+  /** The job's `expiresAt`. */
   expiresAt: 'tl-expires-at',
   /** The id of a tracked job. */
   jobId: 'tl-job-id',
@@ -42,10 +55,13 @@ export const HEADER = {
   jobRun: 'tl-job-run',
   /** The `retry` option of a job, as JSON. */
   jobRetry: JOB_HEADER.retry,
-  /** For a delayed message: its due time, its destination, when it leaves its tier, and how late it may be. */
+  /** When a delayed job is due. */
   notBefore: 'tl-not-before',
+  /** The destination channel of a delayed job. */
   delayFor: 'tl-delay-for',
+  /** When a delayed job leaves its delay tier. */
   delayReady: 'tl-delay-ready',
+  /** How many milliseconds late a delayed job may be. */
   delaySlack: 'tl-delay-slack',
   /** On a prepared job: the job store needs it in partition 0, which a sender without the contract cannot tell. */
   firstPartition: 'tl-first-partition',
@@ -86,24 +102,35 @@ export const HEADER = {
   silenceMs: 'tl-silence-ms',
   /** The heartbeat interval of a stream's responder. */
   aliveMs: 'tl-alive-ms',
+  /** The error code of a dead letter or an error response. */
   errorCode: 'tl-error-code',
+  /** The error message, up to 2,000 characters in a dead letter and 4,000 in a response. */
   errorText: 'tl-error-text',
   /** The HTTP status of an error response, from 400 to 599. */
   errorStatus: 'tl-error-status',
   /** The body of an error response that is meant for clients, as JSON of up to 16 KiB. */
   errorBody: 'tl-error-body',
+  /** The name of a dead letter's error. */
   errorClass: 'tl-error-class',
   /** The stack trace of a dead letter's error, with its causes. */
   errorStack: 'tl-error-stack',
+  /** How many times a dead letter's handler ran. */
   errorAttempts: 'tl-error-attempts',
+  /** When a dead letter's message first failed. */
   errorFirst: 'tl-error-first',
+  /** When a dead letter's message last failed. */
   errorLast: 'tl-error-last',
   /** Marks a dead letter that was too large to store in full. It holds the size of the original value. */
   truncatedFrom: 'tl-truncated-from',
+  /** The channel of a dead letter's original message. */
   originChannel: 'tl-origin-channel',
+  /** The partition of the original message. */
   originPartition: 'tl-origin-partition',
+  /** The offset of the original message. */
   originOffset: 'tl-origin-offset',
+  /** The timestamp of the original message. */
   originTimestamp: 'tl-origin-timestamp',
+  /** The group in which the original message failed. */
   originGroup: 'tl-origin-group',
   /** Marks the dead letter of an event whose group is named like the workers of a queue. */
   originTopic: 'tl-origin-topic',

@@ -11,11 +11,15 @@ import { type KindSource, eventKindIn } from './event-kind.js';
 
 /** The metadata that a handler receives with a payload. */
 export interface Message {
+  /** The name of the message's topic, queue or call. */
   readonly channel: string;
+  /** The partition that holds the message. */
   readonly partition: number;
+  /** The message's position in its partition. */
   readonly offset: number;
   /** The key as a string, or null if there is none. */
   readonly key: string | null;
+  /** The undecoded key. */
   readonly keyBytes: Uint8Array | null;
   /** The `ce_id` header, or else `tl-correlation-id`, or else `channel/partition/offset`. Untrusted. */
   readonly id: string;

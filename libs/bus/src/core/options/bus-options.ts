@@ -16,10 +16,16 @@ export interface BusOptions {
    * first name, so that they keep their positions and dead letters. Default: `service`.
    */
   readonly groupService?: string;
+  /** The engine that stores the messages, such as `embedded()`, `kafka(…)` or `redis(…)`. */
   readonly engine: AnyEngine;
+  /** The source of time. Required without Nest. Default: `nodeClock` in Nest. */
   readonly clock: Clock;
+  /** The source of ids and jitter. Required without Nest. Default: `nodeRandom` in Nest. */
   readonly random: Random;
-  /** Also used by an engine that has no `logger` of its own. Default: no logging. */
+  /**
+   * Receives the bus's logs, and those of an engine that has no `logger` of its own. Default: Nest's logger; without
+   * Nest, none.
+   */
   readonly logger?: Logger;
   /** Wrap every handler, the first one outermost. */
   readonly interceptors?: readonly Interceptor[];
@@ -29,6 +35,7 @@ export interface BusOptions {
   readonly observer?: Partial<BusObserver>;
   /** The default retry policy of topic subscribers. Queues and schedules have their own. Default: 5 attempts. */
   readonly retry?: Partial<RetryPolicy>;
+  /** Overrides the limits on message sizes, buffers and pending operations. */
   readonly limits?: LimitOptions;
   /**
    * Stores large payloads outside the log. Receivers need the same store. Default: none; oversized payloads are

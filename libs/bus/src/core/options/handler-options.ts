@@ -11,13 +11,13 @@ import type { TenantLimitOptions } from './tenant-limits.js';
 /** Handles only one of several messages with the same key, for as long as the store remembers that key. */
 export interface IdempotentOptions {
   /**
-   * A message without a key is always handled. Default: the `tl-dedupe-id` header, or else `ce_source` and `ce_id`, or else
-   * the position and timestamp of an event or job.
+   * Returns the id of a message; one without an id is always handled. Default: `dedupeId`, or else `ce_source` and
+   * `ce_id`, or else the position and timestamp.
    */
   readonly key?: (message: Message, payload: unknown) => string | undefined;
   /** How long a handled key is remembered. */
   readonly ttlMs: number;
-  /** Default: an in-memory store for each handler. */
+  /** Remembers the handled ids. Default: an in-memory store for each handler. */
   readonly store?: DedupeStore;
 }
 

@@ -15,8 +15,12 @@ export interface Backoff {
 
 /** What happens to a message whose handler threw. */
 export interface RetryPolicy {
-  /** The maximum number of attempts, including the first: 1 to 100. The message is then dead-lettered. */
+  /** The maximum number of attempts, including the first: 1 to 100. The message is then dead-lettered. Default: 5. */
   readonly attempts: number;
+  /**
+   * `exponential(firstMs, maxMs)` or `fixed(ms)`, up to one day. A handler can also give a function `(attempt, error)
+   * => delayMs`. Default: `exponential(200, 30_000)`.
+   */
   readonly backoff: Backoff;
   /** Error classes that dead-letter the message immediately, without a retry. Default: none. */
   readonly never?: readonly ErrorClass[];

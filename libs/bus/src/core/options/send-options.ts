@@ -76,7 +76,7 @@ export interface TrackedEnqueueOptions extends EnqueueOptions {
 }
 
 export interface RequestOptions extends SendOptions {
-  /** Default: the contract's `timeoutMs`. */
+  /** The longest wait for a response, up to one day. Default: the contract's. */
   readonly timeoutMs?: number;
   /** Cancels the request: the promise rejects with `ABORTED`, and the responder's signal is aborted. */
   readonly signal?: AbortSignal;

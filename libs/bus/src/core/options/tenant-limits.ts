@@ -1,8 +1,8 @@
 /** The jobs of a tenant start evenly spaced, `perMs / count` apart, in all processes together. */
 export interface TenantRate {
-  /** 1 to 100,000. */
+  /** How many jobs start in `perMs`, evenly spaced: 1 to 100,000. */
   readonly count: number;
-  /** 1 ms to one day. */
+  /** The period in which `count` jobs start: 1 ms to one day. */
   readonly perMs: number;
 }
 

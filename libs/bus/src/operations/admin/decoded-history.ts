@@ -16,11 +16,11 @@ import { definedKinds, messageKind } from '../../core/contracts/kinds.js';
 
 /** The range of messages to read. */
 export interface HistoryOptions {
-  /** Default: the oldest retained message. */
+  /** The start, as a `Date` or `{ offset }`. Default: the oldest retained message. */
   readonly since?: Date | { readonly offset: number };
-  /** Exclusive. Default: the end of the log when reading starts. */
+  /** The exclusive end. Default: the end of the log when reading starts. */
   readonly until?: Date | { readonly offset: number };
-  /** Default: all partitions. */
+  /** The partition to read. Default: all. */
   readonly partition?: number;
 }
 

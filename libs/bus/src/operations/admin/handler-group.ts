@@ -26,7 +26,7 @@ import type { SendBatcher } from '../../pipeline/send/send-batcher.js';
 import { GroupMover, type MoveOptions, type MoveTarget } from './group-mover.js';
 
 export interface DrainOptions {
-  /** Default: 30,000. */
+  /** The longest wait for running handlers. Default: 30,000. */
   readonly timeoutMs?: number;
 }
 

@@ -7,10 +7,13 @@ import { definedKinds } from '../../core/contracts/kinds.js';
 
 /** Options of {@link asyncApi}. */
 export interface AsyncApiOptions {
+  /** The title shown in the document. */
   readonly title: string;
   /** The version of the document. Any string. */
   readonly version: string;
+  /** The description shown in the document. */
   readonly description?: string;
+  /** The contracts to describe. */
   readonly contracts: readonly Contract[];
   /** Names of the contracts that the described service handles. It sends to the others. Default: none. */
   readonly handled?: readonly string[];
