@@ -1,19 +1,31 @@
 // Runs the examples of the manual's core pages, and checks the results that the pages describe.
 import 'reflect-metadata';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import type { Provider } from '@nestjs/common';
 import { FastifyAdapter, type NestFastifyApplication } from '@nestjs/platform-fastify';
 import { Test } from '@nestjs/testing';
-import { Bus, TrunklineModule } from 'trunkline';
+import { Bus, type Queue, Reject, TrunklineModule, call, json } from 'trunkline';
 import { embedded } from 'trunkline/embedded';
 import { createTestBus } from 'trunkline/testing';
 import { until } from '@trunkline/testing';
 import * as calls from '../../apps/examples/src/calls/shop.js';
 import * as kinds from '../../apps/examples/src/event-kinds/orders.js';
+import { Media } from '../../apps/examples/src/pipeline/media.js';
+import { Combine, Encode, Videos } from '../../apps/examples/src/pipeline/videos.js';
 import { startWithoutNest } from './concepts.js';
 import { Payments, Revenue } from './external-topics.js';
 import { RetryingWorker, redriveRejected } from './failures.js';
 import { AppModule } from './getting-started/app.module.js';
+import { EmailService } from './guides/email.service.js';
+import { PricesService } from './guides/prices.service.js';
+import { ReportsService } from './guides/reports.service.js';
+import * as withDto from './guides/shipment.dto.js';
+import * as withZod from './guides/shipment.schema.js';
+import { StockReserved, WarehouseService } from './guides/warehouse.service.js';
+import { SendWebhook, WebhooksService } from './guides/webhooks.service.js';
 import { Mailer } from './mailer.js';
 import * as queues from './queues.js';
 import * as topics from './topics.js';
@@ -57,12 +69,12 @@ it('concepts: the bus runs without Nest', async () => {
 
 describe('topics', () => {
   it('delivers an event to both groups and the broadcast subscriber, and keeps it in the history', async () => {
-    const { app, test, bus } = await start(topics.Warehouse);
+    const { app, test, bus } = await start(WarehouseService, topics.Warehouse);
     const warehouse = app.get(topics.Warehouse);
     warehouse.cache.add('1');
-    await topics.placeOrder(bus, { id: '1' });
+    await app.get(WarehouseService).place({ id: '1' });
     await test.idle();
-    expect(test.sent(topics.StockReserved)).toMatchObject([{ payload: { id: '1' } }]);
+    expect(test.sent(StockReserved)).toMatchObject([{ payload: { id: '1' } }]);
     expect([warehouse.counted, warehouse.cache.size]).toEqual([['1'], 0]);
     expect(await topics.readHistory(bus, new Date(0))).toEqual([[0, '1']]);
   });
@@ -88,6 +100,25 @@ describe('topics', () => {
 });
 
 describe('queues', () => {
+  it('runs the job of the first example', async () => {
+    const { app, test } = await start(EmailService);
+    const jobs = test.spy.on(queues.SendEmail);
+    await app.get(EmailService).welcome('ada@example.com');
+    expect(await jobs.next()).toMatchObject({ payload: { to: 'ada@example.com' }, outcome: 'done' });
+  });
+
+  it('sends many jobs in chunks', async () => {
+    const { test, bus } = await start();
+    const emails = Array.from({ length: 1_001 }, (_, index) => email(`${index}@example.com`));
+    await queues.enqueueMany(bus, emails);
+    expect(test.sent(queues.SendEmail).map(({ payload }) => payload)).toEqual(emails);
+  });
+
+  it('returns the result of a tracked job', async () => {
+    const { app } = await start(ReportsService);
+    expect(await app.get(ReportsService).create('2030-01')).toEqual({ url: '/reports/2030-01.pdf' });
+  });
+
   it('runs an urgent job first, and only one of two duplicates', async () => {
     const { test, bus, recipients } = await start(queues.EmailWorker);
     queues.pauseLocally(bus);
@@ -129,6 +160,11 @@ describe('queues', () => {
 });
 
 describe('calls', () => {
+  it('returns the price of the first example', async () => {
+    const { app } = await start(PricesService);
+    expect(await app.get(PricesService).total('anvil', 2)).toBe(50);
+  });
+
   it('returns a reply, a declared error, and the replies of a broadcast', async () => {
     const { test, bus } = await start(calls.Responders, calls.Database);
     expect(await calls.requestPrice(bus, new AbortController().signal)).toBe(5);
@@ -159,4 +195,79 @@ it('failures: permanent errors are dead-lettered without a retry, and can be red
   const result = redriveRejected(bus);
   await test.time.advance(1_000); // The redrive is paced by the virtual clock.
   expect(await result).toEqual({ report: ['invalid address (1)', 'unknown mailbox (1)'], redriven: 1 });
+});
+
+it('failures: a webhook runs again after a 500 and a 429, but not after a 410', async () => {
+  const { test, bus } = await start(WebhooksService);
+  const statuses = [500, 429, 410];
+  await using server = createServer((_, response) => response.writeHead(statuses.shift()!).end());
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  await bus.enqueue(SendWebhook, { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, body: '' });
+  for (const waitMs of [2_000, 31_000]) {
+    await test.idle();
+    await test.time.advance(waitMs);
+  }
+  await test.idle();
+  expect(await test.deadLetters(SendWebhook)).toMatchObject([{ attempts: 3, error: { code: 'REJECTED' } }]);
+});
+
+it('steps: a failed pipeline resumes when its member and its final job are retried', async () => {
+  const { app, test, bus } = await start(Videos, Media);
+  const media = app.get(Media);
+  let isBroken = true;
+  media.encode = async (_id, height) => {
+    if (isBroken && height === 720) throw new Reject('no encoder');
+    return `${height}.mp4`;
+  };
+  const playlists: string[][] = [];
+  media.writePlaylist = async (_id, files) => void playlists.push(files);
+  media.notifyOwner = async () => {};
+  await app.get(Videos).upload('intro');
+  await test.idle();
+  isBroken = false;
+  await bus.job(Encode, 'intro/720').retry();
+  await bus.job(Encode, 'intro/720').result();
+  expect(await bus.job(Combine, 'intro').retry()).toBe(true);
+  await test.idle();
+  expect(playlists).toEqual([['360.mp4', '720.mp4', '1080.mp4']]);
+});
+
+describe.each([
+  { codec: 'dto', Ship: withDto.Ship as Queue<unknown>, shipBy: new Date(0) },
+  { codec: 'schema', Ship: withZod.Ship as Queue<unknown>, shipBy: new Date(0).toISOString() },
+])('validating payloads with $codec', ({ Ship, shipBy }) => {
+  const valid = { email: 'ada@example.com', address: { city: 'London' }, shipBy };
+
+  async function deliver(payload: unknown) {
+    const { test, bus } = await start();
+    const received: unknown[] = [];
+    bus.work(Ship, (job) => void received.push(job));
+    await bus.enqueue(Ship, payload);
+    await test.idle();
+    return { received, deadLetters: await test.deadLetters(Ship) };
+  }
+
+  it('restores the date, and drops unknown properties only on receipt', async () => {
+    const payload = { ...valid, note: 'fragile', address: { city: 'London', floor: 2 } };
+    expect(await deliver(payload)).toEqual({ received: [{ ...valid, shipBy: new Date(0) }], deadLetters: [] });
+    expect(Buffer.from(Ship.codec.encode(payload)).toString()).toContain('fragile');
+  });
+
+  it.each([
+    ['address.city', { address: { city: 1 } }],
+    ['address', { address: undefined }],
+    ['shipBy', { shipBy: 'soon' }],
+  ])('dead-letters a job with an invalid %s', async (path, change) => {
+    expect(await deliver({ ...valid, ...change })).toMatchObject({
+      received: [],
+      deadLetters: [{ error: { code: 'INVALID_PAYLOAD', text: expect.stringContaining(`${path}:`) } }],
+    });
+  });
+
+  it('reports an invalid request to its caller', async () => {
+    const { bus } = await start();
+    const Quote = call('quote', { request: Ship.codec, reply: json<number>() });
+    bus.respond(Quote, () => 1);
+    await expect(bus.request(Quote, {})).rejects.toMatchObject({ remote: { code: 'INVALID_PAYLOAD' } });
+  });
 });

@@ -1,13 +1,11 @@
 // The examples of docs/queues.md.
 import { Injectable } from '@nestjs/common';
 import { BatchFailed, Bus, type Message, Schedule, type ScheduledRun, Work } from 'trunkline';
-import { cron, exponential, json, queue } from 'trunkline';
+import { cron, json, queue } from 'trunkline';
+import { SendEmail } from './guides/email.service.js';
 import { type Email, Mailer } from './mailer.js';
 
-export const SendEmail = queue('email.send', json<Email>(), {
-  priorities: true,
-  retry: { attempts: 8, backoff: exponential(1_000, 60_000) },
-});
+export { SendEmail };
 
 @Injectable()
 export class EmailWorker {
@@ -51,6 +49,13 @@ export class BatchWorker {
 
 export async function enqueue(bus: Bus, email: Email) {
   await bus.enqueue(SendEmail, email, { key: email.to });
+}
+
+export async function enqueueMany(bus: Bus, emails: Email[]) {
+  for (let start = 0; start < emails.length; start += 1_000) {
+    const chunk = emails.slice(start, start + 1_000);
+    await Promise.all(chunk.map((email) => bus.enqueue(SendEmail, email)));
+  }
 }
 
 export async function enqueueDelayed(bus: Bus, email: Email, tomorrow: Date, nextWeek: Date) {

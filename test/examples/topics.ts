@@ -1,12 +1,8 @@
 // The examples of docs/topics.md.
 import { Injectable } from '@nestjs/common';
 import { Bus, type Message, Subscribe, json, topic } from 'trunkline';
+import { type Order, OrderPlaced } from './guides/warehouse.service.js';
 
-interface Order {
-  readonly id: string;
-}
-export const OrderPlaced = topic('orders.placed', json<Order>(), { partitions: 8 });
-export const StockReserved = topic('stock.reserved', json<Order>());
 export const OrderBooked = topic('orders.booked', json<Order>());
 export const Prices = topic('prices', json<number>(), { compact: true, tombstones: true });
 
@@ -14,12 +10,6 @@ export const Prices = topic('prices', json<number>(), { compact: true, tombstone
 export class Warehouse {
   readonly counted: string[] = [];
   readonly cache = new Set<string>();
-  constructor(private readonly bus: Bus) {}
-
-  @Subscribe(OrderPlaced)
-  async onOrder(order: Order, message: Message) {
-    await this.bus.publish(StockReserved, order, { key: order.id, cause: message });
-  }
 
   @Subscribe(OrderPlaced, { group: 'analytics', from: 'latest' })
   count(order: Order) {
@@ -40,10 +30,6 @@ export class Accounting {
   async book(order: Order, message: Message) {
     await this.bus.publish(OrderBooked, order, { cause: message }); // commits together with the acknowledgement
   }
-}
-
-export async function placeOrder(bus: Bus, order: Order) {
-  await bus.publish(OrderPlaced, order, { key: order.id, headers: { tenant: 'acme' } });
 }
 
 export async function readHistory(bus: Bus, yesterday: Date) {

@@ -44,11 +44,17 @@ class FailingController {
 }
 `;
 
+/** Runs `nest new`. The project needs the `env` of an Observe collector. */
+export async function generateApp(project: Project, { cli, flags }: NestCli): Promise<void> {
+  project.write('package.json', '{}');
+  await project.run('npm', 'install', `@nestjs/cli@${cli}`);
+  await project.run('nest', 'new', 'shop', '--package-manager=npm', '--skip-git', '--skip-install', ...flags);
+  cpSync(join(project.dir, 'shop'), project.dir, { recursive: true });
+  project.delete('shop');
+}
+
 /** Declares the tests of docs/getting-started.md. `install` adds Trunkline to the generated project. */
-export function gettingStartedTests(
-  { cli, node, flags, isInstrumented }: NestCli,
-  install: (project: Project) => Promise<unknown>,
-): void {
+export function gettingStartedTests(nest: NestCli, install: (project: Project) => Promise<unknown>): void {
   let project: Project;
   let port: number;
   let collector: ObserveCollector;
@@ -56,12 +62,8 @@ export function gettingStartedTests(
   beforeAll(async () => {
     collector = await startObserveCollector();
     port = await freePort();
-    project = new Project(node, { ...collector.env, PORT: String(port) });
-    project.write('package.json', '{}');
-    await project.run('npm', 'install', `@nestjs/cli@${cli}`);
-    await project.run('nest', 'new', 'shop', '--package-manager=npm', '--skip-git', '--skip-install', ...flags);
-    cpSync(join(project.dir, 'shop'), project.dir, { recursive: true });
-    project.delete('shop');
+    project = new Project(nest.node, { ...collector.env, PORT: String(port) });
+    await generateApp(project, nest);
     await install(project);
     await GETTING_STARTED.writeFiles(project);
     const orders = project.read('src/orders.module.ts').replace('controllers: [', '$&FailingController, ');
@@ -73,7 +75,7 @@ export function gettingStartedTests(
   });
 
   it('starts, sends a receipt, returns a price, serves the console and fails a job', async () => {
-    expect(project.read('src/main.ts').includes('instrument: ObserveInstrument')).toBe(isInstrumented);
+    expect(project.read('src/main.ts').includes('instrument: ObserveInstrument')).toBe(nest.isInstrumented);
     const app = project.start('sh', ['-c', GETTING_STARTED.commands('npm start')[0]!]);
     await app.printed(/successfully started/);
     const curl = (command: string) =>

@@ -26,6 +26,14 @@ export class Guide {
     return found;
   }
 
+  /** The whole files that the page starts with: its TypeScript blocks before the first that names no file. */
+  firstFiles(): { path: string; code: string }[] {
+    const blocks = this.#blocks.filter(({ language }) => language === 'ts');
+    const end = blocks.findIndex(({ path }) => path === '');
+    if (end === 0 || blocks.length === 0) throw new Error("the page's first example is not a whole file");
+    return end === -1 ? blocks : blocks.slice(0, end);
+  }
+
   /** Creates and edits the files as the page says. */
   async writeFiles(project: Project): Promise<void> {
     for (const { language, code, path } of this.#blocks) {

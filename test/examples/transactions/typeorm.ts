@@ -1,6 +1,6 @@
 // The TypeORM examples of docs/postgres.md. test/integration/engines/postgres/typeorm-outbox.spec.ts runs them.
 import { Injectable } from '@nestjs/common';
-import { Bus, TrunklineModule, type TrunklineModuleOptions } from 'trunkline';
+import { TrunklineModule, type TrunklineModuleOptions } from 'trunkline';
 import { PostgresOutbox, typeOrmOutbox } from 'trunkline/postgres';
 import { DataSource } from 'typeorm';
 import { type Order, OrderPlaced } from '../databases.js';
@@ -9,19 +9,10 @@ import { type Order, OrderPlaced } from '../databases.js';
 export class Orders {
   constructor(
     private readonly dataSource: DataSource,
-    private readonly bus: Bus,
     private readonly outbox: PostgresOutbox,
   ) {}
 
   async place(order: Order) {
-    const { dataSource, bus } = this;
-    await dataSource.transaction(async (manager) => {
-      await bus.publish(OrderPlaced, order); // delivered if and only if this commits
-      await manager.insert('orders', order);
-    });
-  }
-
-  async placeWithRunner(order: Order) {
     const runner = this.dataSource.createQueryRunner();
     try {
       await runner.startTransaction();

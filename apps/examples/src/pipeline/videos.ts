@@ -40,7 +40,7 @@ export class Videos {
       const job = await this.bus.enqueue(Encode, { id, height }, { ...once(`${id}/${height}`), set: id });
       jobIds.push(job.id);
     }
-    await this.bus.jobSet(Encode, id).seal({ queue: Combine, payload: { id, jobIds } });
+    await this.bus.jobSet(Encode, id).seal({ queue: Combine, payload: { id, jobIds }, id });
   }
 
   @Work(Encode)

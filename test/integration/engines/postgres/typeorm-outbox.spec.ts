@@ -7,6 +7,7 @@ import { memory } from 'trunkline/memory';
 import { type PostgresOutboxOptions, type Sql, typeOrmOutbox } from 'trunkline/postgres';
 import type { EntityManager } from 'typeorm';
 import { Order, OrderPlaced, connect } from '../../../examples/databases.js';
+import { CheckoutService } from '../../../examples/guides/checkout.service.js';
 import { Orders, modulesOf } from '../../../examples/transactions/typeorm.js';
 import { useAdapter } from './transaction-recipes/adapter-shop.js';
 import { testAdapter } from './transaction-recipes/adapter.js';
@@ -91,13 +92,14 @@ describeUnless(whyLeftOut('postgresql'), 'typeOrmOutbox', () => {
     expect(() => typeOrmOutbox(shop.library.db.manager as never)).toThrow('without the method createEntityManager');
   });
 
-  it.each(['place', 'placeWithRunner'] as const)('runs the example %s of docs/postgres.md', async (method) => {
+  it.each([CheckoutService, Orders])('runs the example %p of docs/postgres.md', async (Service) => {
     await shop.bus.close();
     const imports = modulesOf(shop.library.db, memory());
-    const app = await Test.createTestingModule({ imports, providers: [Orders] }).compile();
+    const app = await Test.createTestingModule({ imports, providers: [Service] }).compile();
     const placed: string[] = [];
     app.get(Bus).subscribe(OrderPlaced, ({ id }) => void placed.push(id));
-    const place = (id: string) => app.get(Orders)[method]({ id, customer: 'ada', product: 'anvil' });
+    const place = (id: string) =>
+      app.get<Pick<Orders, 'place'>>(Service).place({ id, customer: 'ada', product: 'anvil' });
     try {
       await app.init();
       await place('1');
