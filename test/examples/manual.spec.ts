@@ -19,6 +19,7 @@ import { startWithoutNest } from './concepts.js';
 import { Payments, Revenue } from './external-topics.js';
 import { RetryingWorker, redriveRejected } from './failures.js';
 import { AppModule } from './getting-started/app.module.js';
+import { OrdersService } from './getting-started/orders.service.js';
 import { EmailService } from './guides/email.service.js';
 import { PricesService } from './guides/prices.service.js';
 import { ReportsService } from './guides/reports.service.js';
@@ -58,6 +59,12 @@ it('getting started: an order leads to a receipt, and a call returns the price',
   await test.idle();
   expect(lines).toContain('Receipt sent to ada@example.com');
   expect((await app.inject({ url: '/prices/anvil' })).body).toBe('25');
+});
+
+it("the guides' first examples start beside the service of getting started", async () => {
+  const services = [OrdersService, WarehouseService, EmailService, ReportsService, PricesService, WebhooksService];
+  const { bus } = await start(...services);
+  expect(bus.health()).toMatchObject({ state: 'running' });
 });
 
 it('concepts: the bus runs without Nest', async () => {

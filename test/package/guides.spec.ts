@@ -33,10 +33,9 @@ describe.each([NEST_12, NEST_11])('the first examples of the guides, in the proj
 
   it('compile', async () => {
     // `nest build` would leave out the tests.
-    const config = { extends: './tsconfig.json', include: files.map(({ path }) => path) };
+    const config = { extends: './tsconfig.json', include: [], files: files.map(({ path }) => path) };
     project.write('tsconfig.guides.json', JSON.stringify(config));
-    const compiled = await project.run('tsc', '--project', 'tsconfig.guides.json', '--noEmit', '--listFiles');
-    expect(config.include.filter((path) => !compiled.includes(path))).toEqual([]);
+    expect(await project.run('tsc', '--project', 'tsconfig.guides.json', '--noEmit')).toBe('');
   });
 
   it('pass the two tests of testing.md', async () => {

@@ -1,7 +1,7 @@
 import { Injectable } from '@nestjs/common';
 import { Bus, Respond, call, json } from 'trunkline';
 
-export const GetPrice = call('prices.get', { request: json<string>(), reply: json<number>(), timeoutMs: 5_000 });
+export const GetPrice = call('prices.unit', { request: json<string>(), reply: json<number>(), timeoutMs: 5_000 });
 
 @Injectable()
 export class PricesService {

@@ -5,7 +5,7 @@ export interface Order {
   id: string;
 }
 
-export const OrderPlaced = topic('orders.placed', json<Order>(), { partitions: 8 });
+export const OrderPlaced = topic('sales.orders.placed', json<Order>(), { partitions: 8 });
 export const StockReserved = topic('stock.reserved', json<Order>());
 
 @Injectable()

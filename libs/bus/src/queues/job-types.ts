@@ -15,6 +15,7 @@ export type UntrackedQueue<T, In = T> = Queue<T, In> & { readonly tracked?: fals
 
 /** The result of `enqueue` on a tracked queue. */
 export interface EnqueuedJob {
+  /** The job's id, for `bus.job(queue, id)`. */
   readonly id: string;
   /**
    * False if an unfinished job had the id and was kept, if `dedupeMs` dropped the job, or if its set is cancelled. With

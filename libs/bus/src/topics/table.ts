@@ -113,6 +113,7 @@ export class Table<T> {
     return this.consumer;
   }
 
+  /** The number of keys. */
   get size(): number {
     this.#check();
     return this.#rows.size;

@@ -17,6 +17,7 @@ import { type WaitOptions, timeoutOf } from './wait-options.js';
 
 /** One finished run of a handler. A batch yields one entry per message. */
 export interface HandlerCall<T> {
+  /** The payload that the handler received. */
   readonly payload: T;
   readonly message: Message;
   /** 1 for the first delivery. */

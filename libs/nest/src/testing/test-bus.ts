@@ -76,11 +76,14 @@ interface Overridable<Builder> {
 
 /** Provides the engine, the clock, spies and fault injection for a test. Create it with {@link createTestBus}. */
 export class TestBus {
+  /** Records the runs of a contract's decorated handlers. */
   readonly spy: Pick<Spies, 'on'>;
+  /** Injects faults, such as duplicates and rejected sends. */
   readonly chaos: Pick<
     Chaos,
     'duplicate' | 'delay' | 'rejectSends' | 'dropConnection' | 'reset' | 'refuse' | 'drop' | 'end'
   >;
+  /** The test's engine, which `override` gives to every bus of the application. */
   readonly engine: AdaptedEngine;
   /** The engine as it was given, by which `sharedEngine` counts its users. */
   readonly #source: AnyEngine;

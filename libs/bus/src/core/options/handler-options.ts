@@ -64,6 +64,9 @@ export interface HandlerOptions {
 interface ConsumingOptions extends HandlerOptions, RunTimes {
   /** Which messages run one at a time. Default: `key`, or `partition` with `transactional`. */
   readonly order?: DeliveryOrder;
+  /**
+   * How failed messages are retried. Default: the queue's `retry`, or else 5 attempts with `exponential(200, 30_000)`.
+   */
   readonly retry?: HandlerRetry;
   /** Messages over the limit wait, without using an attempt. */
   readonly rate?: RateLimit;
@@ -78,6 +81,7 @@ interface ConsumingOptions extends HandlerOptions, RunTimes {
    * succeeds. Meanwhile failures use no attempts, and health is down. Default: false.
    */
   readonly breaker?: boolean | BreakerOptions;
+  /** Skips a message whose id this handler has already handled. */
   readonly idempotent?: IdempotentOptions;
   /**
    * Messages that the handler sends with `cause: message` become visible if and only if that message is acknowledged.
@@ -114,6 +118,7 @@ export interface WorkOptions extends ConsumingOptions, TenantLimitOptions {
  * `partition` one per partition; use `none` for full batches. `concurrency` counts batches.
  */
 export interface Batched {
+  /** Passes the handler an array of payloads. */
   readonly batch: BatchOptions;
 }
 /** The options of a schedule's handler. */

@@ -34,6 +34,9 @@ export type BackoffFunction = (attempt: number, error: unknown) => number;
 
 /** The retry settings of a handler, which override those of its contract. */
 export interface HandlerRetry extends Partial<Omit<RetryPolicy, 'backoff'>> {
+  /**
+   * The delay before a retry: `exponential(firstMs, maxMs)`, `fixed(ms)` or a function `(attempt, error) => delayMs`.
+   */
   readonly backoff?: Backoff | BackoffFunction;
 }
 

@@ -10,9 +10,12 @@ export interface DeadLetter {
   /** Set if the message was too large to store in full: the size of its original value. It cannot be redriven. */
   readonly truncatedFromBytes?: number;
   readonly origin: { readonly channel: string; readonly partition: number; readonly offset: number };
+  /** Why the message was dead-lettered. */
   readonly error: {
+    /** The error code, such as `REJECTED` or `INVALID_PAYLOAD`. */
     readonly code: string;
     readonly name: string;
+    /** The error message. */
     readonly text: string;
     /** The stack trace with its causes, up to 4,000 characters. Absent if the dead letter was stored without one. */
     readonly stack?: string;
@@ -80,6 +83,7 @@ export interface RedriveResult {
 export interface RedriveReport {
   /** The selected dead letters: the sum of the other counts and, in a dry run, those that would have been tried. */
   readonly matched: number;
+  /** How many dead letters were sent to their group again. */
   readonly redriven: number;
   /** Skipped because they reached `maxRedrives` or are truncated. */
   readonly quarantined: number;

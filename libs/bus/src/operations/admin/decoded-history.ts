@@ -26,7 +26,9 @@ export interface HistoryOptions {
 
 /** A stored message. */
 export interface PastMessage<T> {
+  /** The decoded payload. */
   readonly payload: T;
+  /** The message's key, headers, position and timestamp. */
   readonly message: Message;
 }
 

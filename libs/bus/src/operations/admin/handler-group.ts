@@ -82,6 +82,7 @@ export class HandlerGroup {
     await this.#writeState(PAUSED);
   }
 
+  /** Ends a pause of the group, in all processes. */
   async resume(): Promise<void> {
     await this.#writeState(null);
   }
