@@ -5,7 +5,7 @@ import type { ValidationError } from 'class-validator';
 import { schemaOfClass } from '../async-api/class-schema.js';
 import { withoutExcluded } from './excluded-fields.js';
 import { ExposedNames } from './exposed-names.js';
-import type { Fields } from './fields.js';
+import { type Fields, isObject } from './fields.js';
 import { toInstance } from './instances.js';
 import { watchWhitelist } from './lost-values.js';
 import { isPlainClass } from './plain-classes.js';
@@ -57,6 +57,7 @@ export function dto<T extends object>(type: Type<T>): Codec<T> {
       if (typeof plain !== 'object' || plain === null || Array.isArray(plain)) {
         throw invalidPayload([{ path: '', message: `expected an object for ${type.name}` }]);
       }
+      removeProtoKeys(plain as Fields, bytes);
       const value = toInstance(type, names.forDecoding(type, plain) as Fields);
       if (isPlainClass(type)) {
         warnOfPlainClass(type);
@@ -75,6 +76,18 @@ export function dto<T extends object>(type: Type<T>): Codec<T> {
 /** The class that was passed to `dto`. Undefined for any other codec. */
 export function decodedClass(codec: Codec<unknown, never> | undefined): Type<unknown> | undefined {
   return (codec as Partial<DtoCodec<unknown>> | undefined)?.[DECODED_CLASS];
+}
+
+/** If a handler copied such a key into an entity with `Object.assign`, it would replace the entity's prototype. */
+function removeProtoKeys(parsed: Fields, bytes: Uint8Array): void {
+  // Visiting every object can cost as much as parsing it, so first search the text for the key or an escaped character.
+  const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  if (!text.includes('__proto__') && !text.includes('\\u00')) return;
+  const objects = [parsed];
+  for (const object of objects) {
+    Reflect.deleteProperty(object, '__proto__');
+    for (const value of Object.values(object)) if (isObject(value)) objects.push(value);
+  }
 }
 
 function warnOfPlainClass(type: Type<object>): void {

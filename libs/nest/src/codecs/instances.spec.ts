@@ -30,10 +30,13 @@ describe('a free-form object', () => {
     expect(JSON.parse(Buffer.from(dto(Event).encode(event)).toString())).toEqual(JSON.parse(JSON.stringify(event)));
   });
 
-  it('loses the key __proto__ at any depth', async () => {
-    const { data, typed, raw } = await decode('{"__proto__":{"a":1},"list":[{"__pr\\u006fto__":{"a":1},"b":2}]}');
-    for (const each of [data, typed, raw]) expect(JSON.stringify(each)).toBe('{"list":[{"b":2}]}');
-  });
+  it.each(['__proto__', '__pr\\u006fto__', '\\u005F_proto__', '__\\u0070roto__'])(
+    'loses the key %s at any depth',
+    async (key) => {
+      const { data, typed, raw } = await decode(`{"${key}":{"a":1},"list":[{"${key}":{"a":1},"b":2}]}`);
+      for (const each of [data, typed, raw]) expect(JSON.stringify(each)).toBe('{"list":[{"b":2}]}');
+    },
+  );
 
   it("cannot replace an instance's prototype or constructor, which would skip its validation", async () => {
     const keys = ',"__proto__":{"isAdmin":true},"constructor":{}';

@@ -29,23 +29,13 @@ type Untyped = (value: unknown) => unknown;
 
 /**
  * Creates an instance from parsed JSON, and applies class-transformer's decorators as `plainToInstance` does. An object
- * without a `@Type` is passed through, and loses only the key `__proto__`.
+ * without a `@Type` is passed through unchanged, so the caller must remove the key `__proto__` first.
  *
  * `plainToInstance` cannot do this job: it takes quadratic time in the number of an object's keys, and it drops or fails
  * on keys such as `constructor` and `valueOf`, also in an object that has no class.
  */
 export function toInstance<T>(type: ClassConstructor<T>, json: Fields): T {
-  removeProtoKeys(json);
   return instanceOf(type, json) as T;
-}
-
-/** If a handler copied such a key into an entity with `Object.assign`, it would replace the entity's prototype. */
-function removeProtoKeys(json: Fields): void {
-  const objects = [json];
-  for (const object of objects) {
-    if (Object.hasOwn(object, '__proto__')) Reflect.deleteProperty(object, '__proto__');
-    for (const value of Object.values(object)) if (isObject(value)) objects.push(value);
-  }
 }
 
 function converted(type: Function | undefined, value: unknown, untyped: Untyped): unknown {
@@ -78,6 +68,7 @@ function instanceOf(type: Function, fields: Fields): object {
         options: OPTIONS,
       });
     if (instance instanceof Map) instance.set(property, value);
+    else if (Object.hasOwn(instance, property) || !(property in instance)) instance[property] = value;
     else Reflect.set(instance, property, value); // An assignment would throw for an inherited getter.
   }
   return instance;

@@ -209,3 +209,41 @@ it('ignores a key that names an inherited getter', async () => {
   }
   expect(await sent(class extends Base {}, { amount: 2, cents: 1 })).toMatchObject({ cents: 200 });
 });
+
+it("names an entity's getters without calling them, which could load a lazy relation", async () => {
+  class Order {
+    @Allow() @Expose({ name: '_id' }) id?: string;
+    @Allow() total?: number;
+    @Allow() customer?: object;
+    @Allow() hash?: string;
+  }
+  const load = jest.fn();
+  class StoredOrder {
+    _id = 'a';
+    get id() {
+      return this._id;
+    }
+    get total() {
+      return 5;
+    }
+    get customer() {
+      return load();
+    }
+    set customer(_) {}
+    @Exclude() get hash() {
+      return 'b';
+    }
+  }
+  expect(await sent(Order, new StoredOrder())).toEqual({ id: 'a' });
+  expect({ named: named(), loads: load.mock.calls.length }).toEqual({ named: ['total', 'customer'], loads: 0 });
+});
+
+it('rejects a value that a frozen instance cannot take, instead of delivering the default', async () => {
+  class Frozen extends Payment {
+    constructor() {
+      super();
+      Object.freeze(this);
+    }
+  }
+  await expect(sent(Frozen, { amount: 2 })).rejects.toThrow('amount');
+});

@@ -1,4 +1,5 @@
 import { Logger } from '@nestjs/common';
+import { DecodingRules } from './decoding-rules.js';
 import { type Fields, isObject } from './fields.js';
 import { isPlainClass, validationsOf } from './plain-classes.js';
 import { transformerMetadata } from './transformer-metadata.js';
@@ -42,11 +43,12 @@ export function watchWhitelist(payload: object): () => void {
       for (const item of fields.values()) parents.set(item, parent);
     } else if (isObject(fields) && typeof fields.constructor === 'function') {
       const type = fields.constructor;
+      const declared = validationsOf(type);
       for (const name of Object.keys(fields)) {
         if (fields[name] === undefined) continue;
-        const validations = validationsOf(type).get(name);
+        const validations = declared.get(name);
         if (validations === undefined) candidates.push({ fields, property: { type, name }, parent });
-        else if (validations.some((each) => each.type === 'nestedValidation'))
+        else if (isObject(fields[name]) && validations.some((each) => each.type === 'nestedValidation'))
           parents.set(fields[name], { type, name });
       }
     }
@@ -77,25 +79,35 @@ export function isEmptiedByJson(value: unknown): boolean {
 }
 
 function hasHiddenEntries(value: unknown): boolean {
+  if (!isObject(value)) return false;
   // A pipe with `enableImplicitConversion` turns each object in an array without a @Type into an array with named keys.
   if (Array.isArray(value)) return value.length === 0 && Object.keys(value).length > 0;
   return (value instanceof Map || value instanceof Set) && value.size > 0 && !('toJSON' in value);
 }
 
-/** Warns of a validated accessor whose value is in none of the fields that are sent, as with a `#private` one. */
+/** Warns of each validated property that the payload has only as a getter of its class, which JSON leaves out. */
 export function warnOfAccessors(type: Function, fields: Fields): void {
+  if (Reflect.getPrototypeOf(fields) === Object.prototype) return;
   for (const name of validationsOf(type).keys()) {
-    if (Object.hasOwn(fields, name) || !hasSetter(fields, name)) continue;
-    const value = orUndefined(() => fields[name]);
-    if (value !== undefined && !Object.values(fields).includes(value)) warnOfLoss({ type, name }, 'accessor');
+    if (Object.hasOwn(fields, name) || descriptorOf(fields, name)?.get === undefined) continue;
+    if (isAccessorLost({ type, name }, fields)) warnOfLoss({ type, name }, 'accessor');
   }
 }
 
-function hasSetter(object: object | null, name: string): boolean {
-  if (object === null || !(name in object)) return false;
-  return (
-    Object.getOwnPropertyDescriptor(object, name)?.set !== undefined || hasSetter(Reflect.getPrototypeOf(object), name)
-  );
+function isAccessorLost({ type, name }: Property, fields: Fields): boolean {
+  if (Object.hasOwn(fields, DecodingRules.of(type).keyOf(name))) return false;
+  const declared = descriptorOf(type.prototype, name);
+  // The getter of another class is not called: that of an entity may query its database.
+  if (declared === undefined)
+    return !transformerMetadata().isExcluded(Reflect.getPrototypeOf(fields)!.constructor, name);
+  if (declared.set === undefined) return false; // The receiver computes it.
+  const value = orUndefined(() => fields[name]);
+  return value !== undefined && !Object.values(fields).includes(value);
+}
+
+function descriptorOf(object: object | null, name: string): PropertyDescriptor | undefined {
+  if (object === null || !(name in object)) return undefined;
+  return Object.getOwnPropertyDescriptor(object, name) ?? descriptorOf(Reflect.getPrototypeOf(object), name);
 }
 
 function ownKeysOf(type: Function): ReadonlySet<string> {
