@@ -114,3 +114,21 @@ it('declares the contracts of every forFeature when Nest identifies modules by a
   ).toEqual(['ask', 'jobs']);
   await app.close();
 });
+
+it('lets a hash merge two imports of a dynamic module that has a forFeature', async () => {
+  class Mail {}
+  const mail = () => ({ module: Mail, imports: [TrunklineModule.forFeature([Jobs])], providers: [Worker] });
+  const imports = [root(), mail(), mail()];
+  const app = await Test.createTestingModule({ imports }, { moduleIdGeneratorAlgorithm: 'deep-hash' }).compile();
+  expect(app.get(Worker, { each: true })).toHaveLength(1);
+  await (await app.init()).close();
+});
+
+it('fails to start, instead of binding no handler, if a proxy breaks the getters of a real bus', async () => {
+  const real = (await Test.createTestingModule({ imports: [root()] }).compile()).get(Bus);
+  const app = await Test.createTestingModule({ imports: [root()], providers: [Worker] })
+    .overrideProvider(Bus)
+    .useValue(new Proxy(real, {}))
+    .compile();
+  await expect(app.init().then(() => 'started')).rejects.toThrow('private member');
+});

@@ -5,9 +5,6 @@ import type { Bus } from '@trunkline/bus';
  * but none is a string. `instanceof` would reject a real bus from the package's other module format.
  */
 export function isStub(bus: Partial<Bus> | undefined): boolean {
-  try {
-    return typeof bus?.handlerControl?.hold !== 'function' || typeof bus.connection?.sharedTopicPrefix !== 'string';
-  } catch {
-    return true; // It has the prototype of `Bus`, but not the private fields that its getters read.
-  }
+  if (typeof bus?.service !== 'string') return true; // The getters throw if it has only the prototype of `Bus`.
+  return typeof bus.handlerControl?.hold !== 'function' || typeof bus.connection?.sharedTopicPrefix !== 'string';
 }

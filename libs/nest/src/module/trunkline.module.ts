@@ -5,6 +5,7 @@ import type { Bus, Contract, ContractUsage } from '@trunkline/bus';
 import { AsyncApiEndpoint } from '../async-api/endpoint.js';
 import { HandlerBinder } from '../discovery/binder.js';
 import { DEFAULT_BUS } from '../decorators/handler-metadata.js';
+import { handlerName } from '../decorators/handler-target.js';
 import { createBus } from './create-bus.js';
 import { SelectedGlobals } from '../pipeline/global-enhancers.js';
 import { HandlerRunner } from '../pipeline/handler-runner.js';
@@ -24,8 +25,6 @@ import { isStub } from './stub-bus.js';
 import { FEATURE_TOKEN, busToken } from './tokens.js';
 import { logUnknownOptions } from './unknown-options.js';
 import { NO_HOOKS, TEST_HOOKS, type TestHooks } from './test-hooks.js';
-
-let featureCount = 0;
 
 /**
  * Adds Trunkline to a Nest application. Import it once with `forRoot` or `forRootAsync`, or once per `name` for several
@@ -64,8 +63,9 @@ export class TrunklineModule extends ConfigurableModuleClass {
         return contracts;
       },
     };
-    // Nest 10 and the `deep-hash` algorithm merge modules whose metadata is equal as text.
-    const distinct: Provider = { provide: FEATURE_TOKEN, useValue: ++featureCount };
+    // Nest 10 and the `deep-hash` algorithm merge modules whose metadata is equal as text. Equal features must stay
+    // equal, or a dynamic module that imports one would be instantiated for each of its own imports.
+    const distinct: Provider = { provide: FEATURE_TOKEN, useValue: JSON.stringify(contracts, contractAsText) };
     return { module: TrunklineFeatureModule, providers: [declared, distinct] };
   }
 }
@@ -134,4 +134,8 @@ function withBus(
     ],
     exports: [...(definition.exports ?? []), token, TrunklineHealthIndicator, ...outbox.providers],
   };
+}
+
+function contractAsText(_key: string, value: Partial<Contract> | undefined): unknown {
+  return value?.kind === undefined ? value : `${value.kind} ${handlerName(value as Contract)}`;
 }
