@@ -63,7 +63,7 @@ function ownDeclaration(owner: object, key: Key): Declaration | undefined {
   return Array.isArray(copied) ? { owner, key, handlers: copied, functions: current } : undefined;
 }
 
-function* prototypeChain(target: object): Generator<object> {
+export function* prototypeChain(target: object): Generator<object> {
   let each: object | null = target;
   for (; each !== null && each !== Object.prototype; each = Reflect.getPrototypeOf(each)) yield each;
 }

@@ -1,7 +1,7 @@
 // The cases that have no counterpart on a route. The others are in test/integration/nest-oracle.
 import 'reflect-metadata';
 import { afterEach, expect, it } from '@jest/globals';
-import { type Type as Class, ValidationPipe, createParamDecorator } from '@nestjs/common';
+import { Body, Param, Post, type Type as Class, ValidationPipe, createParamDecorator } from '@nestjs/common';
 import { APP_PIPE } from '@nestjs/core';
 import { Payload as NestPayload } from '@nestjs/microservices';
 import { Test, type TestingModule } from '@nestjs/testing';
@@ -22,12 +22,17 @@ const Channel = createParamDecorator((_, context) => context.getArgByIndex(1).ch
 const HttpOnly = createParamDecorator((_, context) => context.switchToHttp().getRequest().body.price);
 
 let app: TestingModule;
+let warnings: string[];
 afterEach(() => app.close());
 
 async function start(type: Class) {
   const imports = [TrunklineModule.forRoot({ service: 'shop', engine: memory() })];
   const pipe = { provide: APP_PIPE, useValue: new ValidationPipe({ transform: true }) };
-  app = await Test.createTestingModule({ imports, providers: [type, pipe] }).compile();
+  const logger = { log() {}, error() {}, warn: (text: string) => warnings.push(text) };
+  warnings = [];
+  app = await Test.createTestingModule({ imports, providers: [type, pipe] })
+    .setLogger(logger)
+    .compile();
   return (await app.init()).get(Bus);
 }
 
@@ -59,12 +64,33 @@ it("takes the class of a named topic from the parameter with Nest's @Payload", a
   expect(seen).toEqual(['prices', 200]);
 });
 
-it('does not take the class of a field for that of a named topic', async () => {
+it('warns and passes the whole payload if a handler of a named topic takes only a field', async () => {
+  const seen: number[] = [];
   class Orders {
     @Subscribe('orders')
-    handle(@NestPayload('price') _price: Price) {}
+    handle(@NestPayload('price') price: Price) {
+      seen.push(price.cents);
+    }
   }
-  await expect(start(Orders)).rejects.toThrow('a parameter of Orders.handle must take the whole payload');
+  await (await start(Orders)).publish(topic('orders', json()), { cents: 2 });
+  await until('the event is handled', () => seen.length > 0);
+  expect(seen).toEqual([200]);
+  expect(warnings).toEqual([expect.stringMatching(/Parameter 1 of Orders.handle gets the payload.* a contract/)]);
+});
+
+it('does not inherit the decorators of a route that a handler overrides', async () => {
+  class Routes {
+    @Post()
+    handle(@Body('order') _order: unknown, @Param('id') _id?: unknown) {}
+  }
+  class Orders extends Routes {
+    @Respond(Call)
+    override handle(order: unknown) {
+      return order;
+    }
+  }
+  expect(await (await start(Orders)).request(Call, { id: 7 })).toEqual({ id: 7 });
+  expect(warnings).toEqual([]);
 });
 
 it('validates the payload that replaces a decorator written for HTTP', async () => {

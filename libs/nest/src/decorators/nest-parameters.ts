@@ -1,5 +1,7 @@
 // Nest's own parameter decorators on a handler. They are read at start-up, when all of a method's decorators have run.
-import { PARAMETERS_METADATA } from './handler-metadata.js';
+import { types } from 'node:util';
+import { type Declaration, prototypeChain } from './declarations.js';
+import { type HandlerMetadata, PARAMETERS_METADATA } from './handler-metadata.js';
 import { PAYLOAD, type ParameterMetadata, ROUTE_ARGUMENTS_METADATA } from './parameter-decorators.js';
 
 const MERGED_METADATA = 'trunkline:merged-parameters';
@@ -14,6 +16,11 @@ const ENDPOINT_METADATA = [
   'websockets:message_mapping',
 ];
 
+const UNSUPPORTED_DECORATOR =
+  "its decorator from Nest cannot work on a handler. Import @Payload, @Key, @Headers or @Ctx from 'trunkline'";
+const FIELD_WITHOUT_CLASS =
+  'a handler that is declared by name needs the class of the whole payload. To take only fields, pass a contract';
+
 type Entry = readonly [name: string, parameter: ParameterMetadata];
 
 export interface HandlerParameters {
@@ -23,20 +30,25 @@ export interface HandlerParameters {
   readonly payloadIndex: number | undefined;
   /** The parameters that take one field of the payload, which their `data` names. */
   readonly fields: readonly ParameterMetadata[];
-  /** The indexes of those whose decorator cannot work on a handler. */
-  readonly ignored: readonly number[];
+  /** The parameters whose decorator cannot work on this handler. */
+  readonly ignored: readonly { readonly index: number; readonly reason: string }[];
 }
 
 /**
  * Merges Trunkline's decorators with the custom ones and Nest's `@Payload`, and stores the result for Nest. If the method
  * is also one of Nest's endpoints, Nest's decorators belong to that endpoint.
  */
-export function mergeParameters(type: object, methodName: string, functions: readonly object[]): HandlerParameters {
+export function mergeParameters(prototype: object, declaration: Declaration): HandlerParameters {
+  const [type, methodName] = [prototype.constructor, declaration.key];
   const read = (key: string): Entry[] => Object.entries(Reflect.getMetadata(key, type, methodName) ?? {});
   const own = read(PARAMETERS_METADATA);
   const explicit = own.filter(([, { isDefault }]) => isDefault !== true);
-  const ofNest = functions.some(isNestEndpoint) ? [] : without(read(ROUTE_ARGUMENTS_METADATA), explicit);
-  const adopted = ofNest.filter((entry) => isPayload(entry) || 'factory' in entry[1]);
+  const isEndpoint = declaration.functions.some(isNestEndpoint) || inheritsFromEndpoint(prototype, methodName);
+  const ofNest = isEndpoint ? [] : without(read(ROUTE_ARGUMENTS_METADATA), explicit);
+  const usable = ofNest.filter((entry) => isPayload(entry) || 'factory' in entry[1]);
+  const hasWhole = [...without(own, usable), ...usable].some((entry) => isPayload(entry) && !entry[1].data);
+  const lacksClass = !hasWhole && declaration.handlers.some(isDeclaredByName);
+  const adopted = lacksClass ? usable.filter((entry) => !isPayload(entry)) : usable;
   const all = [...without(own, adopted), ...adopted];
   if (adopted.length > 0) Reflect.defineMetadata(MERGED_METADATA, Object.fromEntries(all), type, methodName);
   const payloads = all.filter(isPayload).map(([, parameter]) => parameter);
@@ -45,7 +57,10 @@ export function mergeParameters(type: object, methodName: string, functions: rea
     key: adopted.length > 0 ? MERGED_METADATA : PARAMETERS_METADATA,
     payloadIndex: payloads.length === 0 ? 0 : payloads.find((each) => !fields.includes(each))?.index,
     fields,
-    ignored: without(ofNest, adopted).map(([, { index }]) => index),
+    ignored: without(ofNest, adopted).map((entry) => ({
+      index: entry[1].index,
+      reason: isPayload(entry) ? FIELD_WITHOUT_CLASS : UNSUPPORTED_DECORATOR,
+    })),
   };
 }
 
@@ -55,6 +70,22 @@ export function endpointsWithParameters(prototype: object): string[] {
     .filter(([, { value }]) => typeof value === 'function' && isNestEndpoint(value as object))
     .map(([name]) => name)
     .filter((name) => Reflect.hasOwnMetadata(PARAMETERS_METADATA, prototype.constructor, name));
+}
+
+/** Nest's parameter metadata is inherited, even by a method that overrides the decorated one. */
+function inheritsFromEndpoint(prototype: object, key: string | symbol): boolean {
+  const owner = [...prototypeChain(prototype)].find((each) =>
+    Reflect.hasOwnMetadata(ROUTE_ARGUMENTS_METADATA, each.constructor, key),
+  );
+  const method: unknown = owner && Object.getOwnPropertyDescriptor(owner, key)?.value;
+  return typeof method === 'function' && isNestEndpoint(method);
+}
+
+function isDeclaredByName(metadata: HandlerMetadata): boolean {
+  return (
+    'contract' in metadata &&
+    [metadata.contract].flat().some((each) => typeof each === 'string' || types.isRegExp(each))
+  );
 }
 
 function isNestEndpoint(method: object): boolean {

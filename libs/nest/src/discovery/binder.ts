@@ -293,11 +293,7 @@ function contractByName<Made>(
   { prototype, methodName, parameters, label: where }: DiscoveredHandler,
   createContract: (name: string, codec: Codec<object>) => Made,
 ): Made {
-  const index = parameters.payloadIndex;
-  if (index === undefined)
-    throw misuse(
-      `"${name}" is given by name, so a parameter of ${where} must take the whole payload; or pass a contract`,
-    );
+  const index = parameters.payloadIndex ?? 0;
   const types: unknown = Reflect.getMetadata('design:paramtypes', prototype, methodName);
   const type: unknown = Array.isArray(types) ? types[index] : undefined;
   if (typeof type !== 'function' || [Object, String, Number, Boolean, Array, Promise].some((plain) => plain === type)) {

@@ -32,8 +32,6 @@ export interface DiscoveredHandler {
 }
 
 const DEFAULT_ARGUMENTS = ['the payload', 'the Message'];
-const UNSUPPORTED_DECORATOR =
-  "its decorator from Nest cannot work on a handler. Import @Payload, @Key, @Headers or @Ctx from 'trunkline'";
 
 /**
  * Finds the handlers on the providers and controllers of an application, and warns about those that cannot be bound.
@@ -97,12 +95,12 @@ export class HandlerExplorer {
         return [];
       }
       const [methodName, label] = [String(key), methodLabel(prototype, key)];
-      const parameters = mergeParameters(prototype.constructor, methodName, functions);
+      const parameters = mergeParameters(prototype, declaration);
       const warnOfParameter = (index: number, reason: string): void => {
         const subject = `Parameter ${index + 1} of ${label}`;
         this.#warnOnce(`${subject} gets ${DEFAULT_ARGUMENTS[index] ?? 'undefined'}, because ${reason}`, subject);
       };
-      for (const index of parameters.ignored) warnOfParameter(index, UNSUPPORTED_DECORATOR);
+      for (const { index, reason } of parameters.ignored) warnOfParameter(index, reason);
       const found = { wrapper, prototype, methodName, functions, label, parameters, warnOfParameter };
       const targets = handlers.flatMap((each): unknown => ('contract' in each ? each.contract : []));
       for (const target of targets)
