@@ -20,19 +20,28 @@ export function watchQueryRunners(sample: object): void {
     };
     started.delete(runner);
     enterTransaction(transaction);
-    enterOnUse(runner, transaction);
+    watchManager(runner);
     const result = await start(args);
     started.set(runner, transaction);
     return result;
   });
+  wrapMethod(sample, 'query', (runner, args, query) => {
+    noteUse(runner as QueryRunner);
+    return query(args);
+  });
 }
 
-/** The context of an async helper that starts a transaction does not reach its caller, who then uses `manager`. */
-function enterOnUse(runner: QueryRunner, transaction: OpenTransaction): void {
+/** The context of an async helper that starts a transaction does not reach its caller, who then uses the runner. */
+function noteUse(runner: QueryRunner): void {
+  const transaction = started.get(runner);
+  if (transaction?.isOpen() === true) enterTransaction(transaction);
+}
+
+function watchManager(runner: QueryRunner): void {
   let { manager } = runner;
   Reflect.defineProperty(runner, 'manager', {
     get: (): unknown => {
-      if (transaction.isOpen()) enterTransaction(transaction);
+      noteUse(runner);
       return manager;
     },
     set: (value: unknown) => {

@@ -63,7 +63,7 @@ class TrackedOutbox extends AmbientOutbox {
   #holdingCommit(open: OutboxTransaction | undefined): OutboxTransaction | undefined {
     if (open === undefined) return undefined;
     return {
-      write: (scope, build) => this.#tracker.holdFor(open.write(scope, build)),
+      write: (scope, build) => this.#tracker.holdFor(() => open.write(scope, build)),
       hasWritten: (scope) => open.hasWritten(scope),
     };
   }

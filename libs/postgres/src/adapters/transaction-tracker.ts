@@ -5,8 +5,6 @@ import type { Sql } from '../sql.js';
 
 /** A send's interceptor may be waiting for a lock or a connection that only the commit frees. */
 const WRITES_WAIT_MS = 30_000;
-/** A write may cause further ones, but a background loop of sends must not keep the transaction open. */
-const WRITE_ROUNDS_MAX = 5;
 
 /** One run of a transaction's callback, and the asynchronous work that it starts. */
 interface Scope<Tx> {
@@ -25,6 +23,8 @@ interface Scope<Tx> {
 /** Keeps the callback transactions of one database client in the async context. `Tx` is what a callback receives. */
 export class TransactionTracker<Tx> {
   readonly #storage = new AsyncLocalStorage<Scope<Tx>>();
+  /** The scope that waits for the caller's write, until that has settled. */
+  readonly #hold = new AsyncLocalStorage<{ scope: Scope<Tx> | undefined }>();
   readonly #users = new Set<() => boolean>();
 
   constructor(
@@ -46,13 +46,21 @@ export class TransactionTracker<Tx> {
   /** If the caller's transaction is committing or has failed, and so takes no more statements: whether it commits. */
   outcome(): Promise<boolean> | undefined {
     const scope = this.#scope();
-    return scope?.state === 'open' ? undefined : scope?.outcome;
+    // An interceptor's own send must not wait for a commit that is waiting for the interceptor.
+    const holdsCommit =
+      scope?.state === 'committing' && scope.writes.size > 0 && this.#hold.getStore()?.scope === scope;
+    return scope?.state === 'open' || holdsCommit ? undefined : scope?.outcome;
   }
 
   /** Delays the commit of the caller's transaction until `write` has settled. */
-  holdFor(write: Promise<void>): Promise<void> {
-    const writes = this.#scope()?.writes.add(write);
-    return write.finally(() => writes?.delete(write));
+  holdFor(write: () => Promise<void>): Promise<void> {
+    const hold = { scope: this.#scope() };
+    const writing = this.#hold.run(hold, write);
+    hold.scope?.writes.add(writing);
+    return writing.finally(() => {
+      hold.scope?.writes.delete(writing);
+      hold.scope = undefined;
+    });
   }
 
   #hasUsers(): boolean {
@@ -83,9 +91,8 @@ export class TransactionTracker<Tx> {
       scope = { tx, sql: this.sqlOf(tx), parent, state: 'open', outcome, writes: new Set() };
       try {
         const result = await this.#storage.run(scope, run, tx);
-        for (let round = 0; round < WRITE_ROUNDS_MAX && scope.writes.size > 0; round++) await finishWrites(scope);
         scope.state = parent === undefined ? 'committing' : 'ended';
-        if (scope.writes.size > 0) await finishWrites(scope);
+        while (scope.writes.size > 0) await finishWrites(scope);
         return result;
       } catch (reason) {
         end('failed');

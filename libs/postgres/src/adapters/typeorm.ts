@@ -8,15 +8,26 @@ import { checkClient, trackedOutbox } from './tracked-outbox.js';
 interface DataSource {
   readonly manager: Sql;
   createEntityManager(...args: never[]): Sql;
-  createQueryRunner?(): unknown;
   transaction<T>(run: (manager: Sql) => Promise<T>): Promise<T>;
 }
 
+/** A test's mock may lack any of these. */
+interface Manager {
+  readonly dataSource?: { readonly driver?: Driver };
+  /** The data source in TypeORM 0.3. */
+  readonly connection?: { readonly driver?: Driver };
+}
+
+interface Driver {
+  createQueryRunner?(mode: 'master'): object | undefined;
+}
+
+const driverOf = (manager: Manager): Driver | undefined => (manager.dataSource ?? manager.connection)?.driver;
+
 const trackerOf = clientTrackers<Sql>({
   method: 'transaction',
-  // TypeORM 0.3 calls it `connection`.
-  clientOf: (manager) =>
-    (Reflect.get(manager, 'dataSource') ?? Reflect.get(manager, 'connection') ?? manager) as object,
+  // A data source shares its driver with its proxies.
+  clientOf: (manager) => driverOf(manager) ?? manager,
   sqlOf: (manager) => manager,
 });
 
@@ -36,7 +47,8 @@ export function typeOrmOutbox(
   options: Partial<PostgresOutboxOptions> = {},
 ): PostgresOutboxConfig {
   checkClient('typeOrmOutbox', 'a DataSource', dataSource, ['createEntityManager', 'transaction']);
-  const runner = dataSource.createQueryRunner?.(); // It takes no connection until it is used.
+  // A runner takes no connection until it is used.
+  const runner = driverOf(dataSource.manager as Manager)?.createQueryRunner?.('master');
   if (runner) watchQueryRunners(runner);
   return trackedOutbox('typeOrmOutbox', trackerOf(dataSource.manager), {
     ...options,

@@ -1,5 +1,5 @@
 import 'reflect-metadata';
-import { expect, it } from '@jest/globals';
+import { expect, it, jest } from '@jest/globals';
 import { Test } from '@nestjs/testing';
 import { describeUnless, until, whyLeftOut } from '@trunkline/testing';
 import { Bus, nodeClock, nodeRandom } from 'trunkline/bus';
@@ -53,6 +53,21 @@ describeUnless(whyLeftOut('postgresql'), 'typeOrmOutbox', () => {
       .catch(() => {});
     await shop.library.earlier.transaction(() => note('kept'));
     expect(await delivered()).toEqual(['kept']);
+  });
+
+  it('follows a manager that was created through a proxy of the data source', async () => {
+    const manager = new Proxy(shop.library.db, {}).createEntityManager();
+    await manager.transaction(() => note('undone').then(() => Promise.reject(new Error()))).catch(() => {});
+    await manager.transaction(() => note('kept'));
+    expect({ events: await delivered(), problems: shop.problems }).toEqual({ events: ['kept'], problems: [] });
+  });
+
+  it('leaves the query runner of a mocked data source alone', () => {
+    const runner = { startTransaction: jest.fn() };
+    const createQueryRunner = jest.fn(() => runner);
+    typeOrmOutbox({ manager: {}, createEntityManager: jest.fn(), transaction: jest.fn(), createQueryRunner } as never);
+    expect(runner.startTransaction).not.toHaveBeenCalled();
+    expect(createQueryRunner).not.toHaveBeenCalled();
   });
 
   it('does not join the transaction of another data source', async () => {

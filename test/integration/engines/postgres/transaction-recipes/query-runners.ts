@@ -35,15 +35,18 @@ export function testQueryRunners(shop: Shop<EntityManager>, db: () => DataSource
     expect(problems).toEqual([warningFor('noted'), warningFor('echo')]);
   });
 
-  it('warns if a helper has started the transaction', async () => {
-    const runner = db().createQueryRunner();
-    await runner.connect().then(() => runner.startTransaction());
-    await runner.manager.insert(Order, ORDER);
-    await note('direct');
-    await runner.rollbackTransaction();
-    await runner.release();
-    expect(problems).toEqual([warningFor('noted')]);
-  });
+  it.each(['manager', 'query'])(
+    'warns if a helper has started the transaction, and its caller uses %s',
+    async (member) => {
+      const runner = db().createQueryRunner();
+      await runner.connect().then(() => runner.startTransaction());
+      await (member === 'manager' ? runner.manager.insert(Order, ORDER) : runner.query('SELECT 1'));
+      await note('direct');
+      await runner.rollbackTransaction();
+      await runner.release();
+      expect(problems).toEqual([warningFor('noted')]);
+    },
+  );
 
   it("warns of a query runner's transaction inside a callback", async () => {
     await db().transaction(() => inRunner(() => note('outer')));

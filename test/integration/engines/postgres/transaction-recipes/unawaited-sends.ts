@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
-import type { Shop } from './adapter-shop.js';
+import { Echo, type Shop } from './adapter-shop.js';
 import type { Database } from './database.js';
 
 const FAILURE = new Error('rolled back');
@@ -45,6 +45,28 @@ export function testUnawaitedSends<Tx>(shop: Shop<Tx>, database: Database): void
   it('rejects a transaction that an unawaited write has aborted', async () => {
     await database.query(`ALTER TABLE ${database.outbox} ADD CONSTRAINT closed CHECK (false)`);
     await expect(shop.library.transaction(async () => void note('rejected'))).rejects.toThrow('"closed"');
+  });
+
+  it('commits promptly although loops keep sending through an interceptor that sends too', async () => {
+    await shop.bus.close();
+    shop.newEngine();
+    await shop.startBus(shop.library.outbox(), {
+      sendInterceptors: [
+        (send) => async (message) => {
+          await send(message);
+          if (message.channel === Echo.name) await note('audit');
+        },
+      ],
+    });
+    const loop = async () => {
+      for (let count = 0; count < 10; count++) await shop.bus.enqueue(Echo, 'job');
+    };
+    const startMs = performance.now();
+    const loops = await shop.library.transaction(async () => [loop(), loop(), loop()]);
+    const elapsedMs = performance.now() - startMs;
+    await Promise.all(loops);
+    expect(elapsedMs).toBeLessThan(20_000);
+    expect({ audits: (await delivered()).length, problems }).toEqual({ audits: 30, problems: [] });
   });
 
   it('commits although loops keep sending, and delivers all that they send', async () => {
