@@ -1,4 +1,4 @@
-import { readdirSync, writeFileSync } from 'node:fs';
+import { readdirSync, rmSync } from 'node:fs';
 import { describe, expect, it } from '@jest/globals';
 import { folder } from '@trunkline/claims';
 import { Backups, EmbeddedBroker } from '@trunkline/engine-embedded';
@@ -22,14 +22,14 @@ async function setUp(path = scratch()) {
   return { path, broker, live, backups, files, plan: await backups.prune({ keep: 1, dryRun: true }) };
 }
 
-/** A location that stays full, whatever is deleted. */
-function full(dir: string, acceptsEmptyFiles: boolean, beforeDelete = async (_key: string) => {}) {
+/** A location that has no space for the lock of a prune, whatever is deleted. */
+function full(dir: string, beforeDelete = async (_key: string) => {}, rejected = /^lock-/) {
   const store = folder(dir);
   const [put, remove] = [store.put.bind(store), store.delete.bind(store)];
-  store.put = (key, bytes, ...rest) =>
-    acceptsEmptyFiles && bytes.byteLength === 0
-      ? put(key, bytes, ...rest)
-      : Promise.reject(Object.assign(new Error('no space left on device'), { code: 'ENOSPC' }));
+  store.put = (key, ...rest) =>
+    rejected.test(key)
+      ? Promise.reject(Object.assign(new Error('no space left on device'), { code: 'ENOSPC' }))
+      : put(key, ...rest);
   store.delete = (key) => beforeDelete(key).then(() => remove(key));
   return new Backups(store);
 }
@@ -46,9 +46,9 @@ describe('a prune on a full volume', () => {
     expect(await backups.list()).toEqual([await backups.verify({ id: 3 })]);
   });
 
-  it.each([true, false])('yields to a running backup, and then finishes (empty files: %s)', async (accepts) => {
+  it('yields to a running backup, and then finishes', async () => {
     const { path, backups, broker, files } = await setUp();
-    const prune = () => full(path('backups'), accepts).prune({ keep: 1 });
+    const prune = () => full(path('backups')).prune({ keep: 1 });
     await backups.create(afterCut(broker, () => expect(prune()).rejects.toThrow('a backup is running')));
     const plan = await backups.prune({ keep: 1, dryRun: true });
     expect(await prune()).toEqual({ ...plan, deletedIds: [1, 2, 3] });
@@ -57,22 +57,27 @@ describe('a prune on a full volume', () => {
     await backups.verify();
   });
 
-  it('keeps a backup from starting, until the lock of a killed prune has expired', async () => {
-    const { path, backups, broker, files } = await setUp();
-    const tryBackup = async (key: string) => {
-      if (!key.startsWith('lock-')) await expect(backups.create(broker)).rejects.toThrow('a prune is running');
-    };
-    await full(path('backups'), true, tryBackup).prune({ keep: 1 });
-    writeFileSync(path(`backups/lock-prune-${'A'.repeat(22)}.${Date.now() - 601_000}`), '');
+  /** Leaves the chunks of an interrupted backup. The next one adopts them just before the prune deletes the first. */
+  async function race(rejected?: RegExp) {
+    const { path, backups, broker, live } = await setUp();
+    await backups.prune({ keep: 1 });
+    await live.send('kept', 'order 4');
     await backups.create(broker);
-    expect(files()).toEqual(['backup-0000000003', 'backup-0000000004']);
+    rmSync(path('backups/backup-0000000004'));
+    const backUp = async (key: string) => void (key.startsWith('chunk-') && (await backups.create(broker)));
+    return { backups, prune: () => full(path('backups'), backUp, rejected).prune({ keep: 1 }) };
+  }
+
+  it('puts a chunk back if a backup ran during its deletion', async () => {
+    const { backups, prune } = await race();
+    const outcome = await prune().catch(String);
+    expect(await backups.verify()).toMatchObject({ id: 4 });
+    expect(outcome).toContain('run the prune again');
   });
 
-  it('stops if a backup has finished since it chose the chunks', async () => {
-    const { path, backups, broker } = await setUp();
-    const backUp = async (key: string) => void (key === 'backup-0000000002' && (await backups.create(broker)));
-    await expect(full(path('backups'), false, backUp).prune({ keep: 1 })).rejects.toThrow('run the prune again');
-    await backups.verify({ id: 4 });
+  it('reports a chunk that it cannot put back', async () => {
+    const { prune } = await race(/./);
+    await expect(prune()).rejects.toThrow(/chunk-\w+ could not be put back.*verify/);
   });
 
   it('cannot make a backup succeed without one of its chunks', async () => {

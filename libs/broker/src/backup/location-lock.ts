@@ -1,4 +1,4 @@
-import { type Timer, fromUtf8, systemCode, utf8 } from '@trunkline/kernel';
+import { type Timer, fromUtf8, utf8 } from '@trunkline/kernel';
 import { BackupError } from './backup-error.js';
 import type { BackupDependencies } from './ports.js';
 import { listKeys } from './repository.js';
@@ -11,8 +11,7 @@ const RENEW_MS = 30_000;
 const EXPIRY_MS = 600_000;
 /** Its holder gives up earlier, which allows for clock differences and for requests in flight. */
 const VALID_MS = EXPIRY_MS / 2;
-/** An empty lock has its time in its key. */
-const LOCK_KEY = /^lock-(backup|prune)-[\w-]{22}(?:\.(\d{1,15}))?$/;
+const LOCK_KEY = /^lock-(backup|prune)-[\w-]{22}$/;
 const LOCK_BYTES_MAX = 32;
 
 /** What the holder of a lock gets. */
@@ -62,41 +61,19 @@ export async function withLock<T>(
   }
 }
 
-/**
- * Runs one short step of a prune on a full volume, under a lock that needs no data block. If not even that fits, it runs
- * without a lock: no backup can write one either, and each backup checks its chunks before it commits.
- */
-export async function withEmptyLock(
+/** Rejects if `keys` has a valid lock for the other purpose. Deletes those that have expired. */
+export async function rejectConflicts(
   deps: BackupDependencies,
-  step: (keys: Set<string>) => Promise<void>,
+  purpose: Purpose,
+  keys: Iterable<string>,
 ): Promise<void> {
-  const { store, clock, random, sha256 } = deps;
-  const key = `lock-prune-${random.uuid()}.${Math.floor(clock.nowMs())}`;
-  const empty = new Uint8Array(0);
-  await store.put(key, empty, await sha256(empty)).catch(ignoreFullVolume);
-  try {
-    const keys = await listKeys(store);
-    await rejectConflicts(deps, 'prune', keys);
-    await step(keys);
-  } finally {
-    await store.delete(key).catch(() => {}); // It expires.
-  }
-}
-
-/** Rethrows any other error. */
-export function ignoreFullVolume(reason: unknown): undefined {
-  if (systemCode(reason) === 'ENOSPC' || systemCode(reason) === 'EDQUOT') return undefined;
-  throw reason;
-}
-
-async function rejectConflicts(deps: BackupDependencies, purpose: Purpose, keys: Iterable<string>): Promise<void> {
   const { store, clock } = deps;
   for (const key of keys) {
-    const [, other, timeMs] = LOCK_KEY.exec(key) ?? [];
+    const other = LOCK_KEY.exec(key)?.[1];
     if (other === undefined || other === purpose) continue;
     const body = await store.get(key, LOCK_BYTES_MAX);
     if (body === undefined) continue;
-    const expiresAtMs = (timeMs === undefined ? Date.parse(fromUtf8(body)) : Number(timeMs)) + EXPIRY_MS;
+    const expiresAtMs = Date.parse(fromUtf8(body)) + EXPIRY_MS;
     if (expiresAtMs > clock.nowMs()) {
       const advice = `If it was killed, wait until ${new Date(expiresAtMs).toISOString()} or delete ${key}`;
       throw new BackupError(`a ${other} is running in this location. ${advice}`);

@@ -1,9 +1,10 @@
+import { systemCode } from '@trunkline/kernel';
 import { BackupError } from './backup-error.js';
 import { forEachLimited } from './for-each-limited.js';
-import { ignoreFullVolume, withEmptyLock, withLock } from './location-lock.js';
+import { rejectConflicts, withLock } from './location-lock.js';
 import { chunksOf } from './manifest.js';
 import type { BackupDependencies, OperationOptions } from './ports.js';
-import { backupIds, chunkKey, listKeys, manifestKey, readManifest } from './repository.js';
+import { MANIFEST_BYTES_MAX, backupIds, chunkKey, listKeys, manifestKey, readManifest } from './repository.js';
 
 export interface PruneOptions extends OperationOptions {
   /** The number of newest backups to keep; at least 1. */
@@ -33,7 +34,7 @@ export async function pruneBackups(deps: BackupDependencies, options: PruneOptio
   );
 }
 
-/** Deletes one object at a time, until there is space for an ordinary lock. */
+/** Deletes one object at a time, until there is space for a lock. */
 async function pruneFullVolume(
   deps: BackupDependencies,
   options: PruneOptions,
@@ -42,18 +43,44 @@ async function pruneFullVolume(
   const { result, unused } = await planPrune(deps, options.keep, before);
   for (const key of [...result.deletedIds.map(manifestKey), ...unused]) {
     options.signal?.throwIfAborted();
-    await withEmptyLock(deps, async (keys) => {
-      // A newer backup may need a chunk that was unused.
-      if (backupIds(keys).at(-1) !== result.keptIds.at(-1))
-        throw new BackupError('a backup has finished in the meantime; run the prune again');
-      await deps.store.delete(key);
-    });
+    await deleteWithoutLock(deps, key, result.keptIds.at(-1)!);
     const rest = await pruneUnderLock(deps, options).catch(ignoreFullVolume);
     if (rest === undefined) continue;
     const deletedIds = [...new Set([...result.deletedIds, ...rest.deletedIds])];
     return { keptIds: rest.keptIds, deletedIds, deletedChunks: unused.indexOf(key) + 1 + rest.deletedChunks };
   }
   return result;
+}
+
+/** Space can appear at any time, and a backup may then adopt an unused chunk. So the object is put back if one has started. */
+async function deleteWithoutLock(deps: BackupDependencies, key: string, newestId: number): Promise<void> {
+  const { store, sha256 } = deps;
+  const bytes = await store.get(key, MANIFEST_BYTES_MAX);
+  if (bytes === undefined) return;
+  await rejectNewBackup(deps, newestId);
+  await store.delete(key);
+  try {
+    await rejectNewBackup(deps, newestId);
+  } catch (reason) {
+    await store.put(key, bytes, await sha256(bytes)).catch((cause: unknown) => {
+      throw new BackupError(`${key} could not be put back, and a new backup may need it; verify that backup`, {
+        cause,
+      });
+    });
+    throw reason;
+  }
+}
+
+/** The manifests are listed after the locks are read, because a backup writes its manifest before it deletes its lock. */
+async function rejectNewBackup(deps: BackupDependencies, newestId: number): Promise<void> {
+  await rejectConflicts(deps, 'prune', await listKeys(deps.store));
+  if (backupIds(await listKeys(deps.store)).at(-1) !== newestId)
+    throw new BackupError('a backup has finished in the meantime; run the prune again');
+}
+
+function ignoreFullVolume(reason: unknown): undefined {
+  if (systemCode(reason) === 'ENOSPC' || systemCode(reason) === 'EDQUOT') return undefined;
+  throw reason;
 }
 
 function pruneUnderLock(deps: BackupDependencies, { keep, onProgress, signal }: PruneOptions): Promise<PruneResult> {

@@ -4,7 +4,8 @@ import { type Chunk, DamagedManifest, type Manifest, decodeManifest, encodeManif
 import type { BackupDependencies, BackupStore } from './ports.js';
 
 const MANIFEST_KEY = /^backup-(\d{10})$/;
-const MANIFEST_BYTES_MAX = 500 * 1024 * 1024;
+/** No chunk is as large. */
+export const MANIFEST_BYTES_MAX = 500 * 1024 * 1024;
 const PAGE_KEYS_MAX = 100_000;
 
 export const CHUNK_PREFIX = 'chunk-';
