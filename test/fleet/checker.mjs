@@ -6,6 +6,8 @@ import { ACKNOWLEDGEMENT_US, describeRuns, isLogged, isSilentRepeat, runsOf } fr
 const DELIVERY_US = 29_900_000;
 /** On Redis, the last attempt starts `requestTimeoutMs` earlier. */
 const REDIS_DELIVERY_US = DELIVERY_US - 5_000_000;
+/** A send that had waited longer than this when its server went down was stuck for another reason. */
+const IN_FLIGHT_US = 5_000_000;
 
 const groupsOf = (items, keyOf) => [...Map.groupBy(items, keyOf).values()];
 const pairsOf = (items) => items.flatMap((later, index) => items.slice(0, index).map((earlier) => [earlier, later]));
@@ -85,13 +87,17 @@ function checkItems(all, { hasKills, isPeer = false, lacksJobStore = false, star
   return { counts, problems };
 }
 
-/** Whether a send began or ended while a server was down, and got its whole delivery timeout. */
-function waitedThroughOutage(all, { id, at, text = '' }) {
-  const sentAt = all('send').find((send) => send.id === id).at;
-  const countBefore = (type, time) => all(type).filter((event) => event.at <= time).length;
-  const isDown = (time) => countBefore('down', time) > countBefore('up', time);
-  const timeoutUs = text.includes('Redis at') ? REDIS_DELIVERY_US : DELIVERY_US;
-  return (isDown(sentAt) || isDown(at)) && at - sentAt >= timeoutUs;
+/** Whether a send began in an outage of its own server or was in flight at its start, and got its whole delivery timeout. */
+function waitedThroughOutage(all, { id, at }) {
+  const { at: sentAt, pattern } = all('send').find((send) => send.id === id);
+  const hasOnlyTopics = ({ hasCalls }) => hasCalls === false;
+  const isOnRedis = pattern !== 'topic' && all('down').some(hasOnlyTopics);
+  const isOwnServer = (down) => !all('down').some(hasOnlyTopics) || hasOnlyTopics(down) !== isOnRedis;
+  const endOf = (down) => all('up').find((up) => up.at >= down.at)?.at ?? Infinity;
+  const metOutage = all('down').some(
+    (down) => isOwnServer(down) && down.at - IN_FLIGHT_US <= sentAt && sentAt < endOf(down),
+  );
+  return metOutage && at - sentAt >= (isOnRedis ? REDIS_DELIVERY_US : DELIVERY_US);
 }
 
 /** The items whose process may have been killed between their dead letter and its acknowledgement, so that both return. */

@@ -149,6 +149,7 @@ it.each([
 });
 
 it.each([
+  [-28, 2, 1],
   [0, 30, 0],
   [2, 32, 0],
   [2, 27, 1],
@@ -162,4 +163,15 @@ it.each([
     event(to, 'rejected', { id: 'a' }),
   ];
   expect(check(events, { startsSlowly: true }).counts['rejected sends']).toBe(count);
+});
+
+it.each([
+  ['topic', 'Kafka', 2, 0],
+  ['topic', 'Redis', 102, 1],
+  ['queue', 'Kafka', 2, 1],
+  ['queue', 'Redis', 102, 0],
+])('on two servers, judges a send to a %s that is rejected while %s is down', (pattern, _, from, count) => {
+  const outages = [event(1, 'down', { hasCalls: false }), event(40, 'up'), event(101, 'down'), event(140, 'up')];
+  const send = [event(from, 'send', { id: 'a', pattern }), event(from + 30, 'rejected', { id: 'a' })];
+  expect(check([...outages, ...send], { startsSlowly: true }).counts['rejected sends']).toBe(count);
 });
