@@ -12,6 +12,10 @@ describe('the settings of a cluster', () => {
     expect(clusterOf({})).toMatchObject({ isAlone: true, isBroker: true, isController: true, voters: [] });
   });
 
+  it('let a node wait two minutes for its peers, as earlier releases did', () => {
+    expect(brokerConfig([]).integer('initial.broker.registration.timeout.ms')).toBe(120_000);
+  });
+
   it('list the voters', () => {
     const { voters, isAlone } = clusterOf(VOTERS);
     expect(isAlone).toBe(false);

@@ -69,7 +69,7 @@ const LIFECYCLE: readonly ConfigDefinition[] = [
   define(
     'initial.broker.registration.timeout.ms',
     'INT',
-    '60000',
+    '120000',
     'Time a starting broker may take to register and be unfenced.',
     { check: atLeast(1) },
   ),
