@@ -138,12 +138,16 @@ describeUnless(whyLeftOut('redis-server'), 'combined, in outages and moves', () 
     expect(runs.slice(4)).toEqual(['kept']);
   });
 
-  it('carries a pause over from Redis alone, and reports the topic that is still published there', async () => {
+  it('carries pauses over from Redis alone, and reports the topic that is still published there', async () => {
     const old = await start(() => {}, { engine: redis({ url: rest.url }) });
     await old.enqueue(Mail, 'waiting');
     await new TestCli(() => `${address},${rest.url}`).output('queues', 'pause', 'mail');
+    const script = await start(() => {}, { service: 'script' });
+    await script.group(Orders, 'shop').pause();
+    await script.publish(Orders, 'early');
     const runs: string[] = [];
-    const register = (bus: Bus) => [bus.subscribe(Orders, () => {}), bus.work(Mail, (name) => void runs.push(name))];
+    const run = (name: string) => void runs.push(name);
+    const register = (bus: Bus) => [bus.subscribe(Orders, run), bus.work(Mail, run)];
     const moved = await start(register);
     await old.publish(Orders, 'stranded');
     expect(await until('it is reported', () => moved.health().notices, WAIT_MS)).toEqual([
@@ -152,6 +156,8 @@ describeUnless(whyLeftOut('redis-server'), 'combined, in outages and moves', () 
     const later = await start(register);
     await sleep(3_000); // Its first check runs after a second.
     expect({ runs, notices: later.health().notices }).toEqual({ runs: [], notices: undefined });
+    await script.group(Orders, 'shop').resume();
+    await until('the group runs', () => runs.includes('early'), WAIT_MS);
   });
 
   it('fails doctor while Redis is unreachable, and still checks the brokers', async () => {
