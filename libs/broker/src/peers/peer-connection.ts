@@ -19,7 +19,7 @@ import {
   errorCode,
 } from '@trunkline/protocol';
 import { ResponseAssembler } from './response-assembler.js';
-import { API_VERSIONS_VERSION, PeerVersions, WRONG_NODE, handshakeWith } from './peer-versions.js';
+import { API_VERSIONS_VERSION, VERSIONS_REQUEST, PeerVersions } from './peer-versions.js';
 import type { PeerAddress, PeerLogin, PeerNetwork } from './peer-network.js';
 import { PeerGone, type PeerResponse, PeerSilent } from './peers.js';
 import { PendingRequest } from './pending-request.js';
@@ -205,7 +205,7 @@ export class PeerConnection {
     const deadlineMs = clock.monotonicMs() + limits.connectMsMax;
     const handshake = new PendingRequest(
       ApiVersions,
-      handshakeWith(this.#options.nodeId),
+      VERSIONS_REQUEST,
       deadlineMs,
       limits.connectMsMax,
       (response) => this.#onApiVersions(response as Decoded<(typeof ApiVersions)['response']>),
@@ -216,7 +216,8 @@ export class PeerConnection {
   }
 
   #onApiVersions(response: Decoded<(typeof ApiVersions)['response']>): void {
-    if (response.errorCode === errorCode(WRONG_NODE)) return this.#disconnect(MISDIRECTED);
+    const { trunklineNodeId: reachedId } = response;
+    if (reachedId >= 0 && reachedId !== this.#options.nodeId) return this.#disconnect(MISDIRECTED);
     if (this.#login === undefined) this.#backoff.reset();
     this.#versions = new PeerVersions(this.#options.nodeId, response);
     this.#flush();

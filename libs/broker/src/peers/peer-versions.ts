@@ -12,19 +12,6 @@ export const VERSIONS_REQUEST: Encodable<(typeof ApiVersions)['request']> = {
   clientSoftwareVersion: '1',
 };
 
-/** The response to a handshake that was meant for another node. */
-export const WRONG_NODE = 'REBOOTSTRAP_REQUIRED';
-
-/** The first request of a connection names its addressee, because a stale DNS entry can lead to another node. */
-export function handshakeWith(nodeId: NodeId): typeof VERSIONS_REQUEST {
-  return { ...VERSIONS_REQUEST, clientSoftwareVersion: `1-to-${nodeId}` };
-}
-
-/** Whether a node's software version names another addressee than `nodeId`. Earlier releases name none. */
-export function isForOtherNode(softwareVersion: string, nodeId: NodeId): boolean {
-  return softwareVersion.startsWith('1-to-') && softwareVersion !== handshakeWith(nodeId).clientSoftwareVersion;
-}
-
 /** The API versions that a node advertised on connection, so that adjacent releases can work together. */
 export class PeerVersions {
   readonly #ranges = new Map<number, readonly [first: number, last: number]>();

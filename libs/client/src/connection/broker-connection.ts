@@ -114,6 +114,8 @@ export class BrokerConnection {
     onLinked(opened);
     try {
       opened.versions = await opened.#negotiate(deadlineMs);
+      const wrongNode = via === undefined ? opened.#wrongNodeError() : undefined;
+      if (wrongNode !== undefined) throw wrongNode;
       await opened.#authenticate(deadlineMs);
       if (via !== undefined) await opened.#openRelay(nodeId, deadlineMs);
       if (wantsPush) await opened.#openPush(deadlineMs);
@@ -134,9 +136,11 @@ export class BrokerConnection {
     this.#watchIdle(this.config.connectionsMaxIdleMs);
   }
 
-  /** Sets the node ID of a connection that was opened to a bootstrap address. */
+  /** Sets the node ID of a connection that was opened to a bootstrap address. Closes it if it has reached another node. */
   adoptedBy(nodeId: number): void {
     this.#connection.identity = { ...this.#connection.identity, nodeId };
+    const wrongNode = this.#wrongNodeError();
+    if (wrongNode !== undefined) this.close(wrongNode);
   }
 
   get inFlight(): number {
@@ -211,6 +215,17 @@ export class BrokerConnection {
   /** Closes immediately. In-flight requests fail with DISCONNECTED, or with CLOSED if that is the reason. */
   close(reason: KafkaError): void {
     this.#connection.end(reason);
+  }
+
+  /** Apache Kafka and earlier releases do not report their ID. */
+  #wrongNodeError(): KafkaError | undefined {
+    const { nodeId, about } = this.#connection.identity;
+    const { trunklineNodeId: reachedId } = this.versions.response;
+    if (nodeId < 0 || reachedId < 0 || reachedId === nodeId) return undefined;
+    // Without a new bootstrap, only this connection could show that the node has been replaced.
+    if (this.config.metadataRecoveryStrategy === 'none') return undefined;
+    const detail = `node ${reachedId} responds at this address; check DNS and advertised.listeners`;
+    return new KafkaError('UNREACHABLE', detail, { about });
   }
 
   /** A connection belongs to a bootstrap address until the first Metadata response. Later, an outage is more likely. */

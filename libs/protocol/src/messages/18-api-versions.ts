@@ -57,6 +57,8 @@ const response = struct({
     ),
   ),
   zkMigrationReady: ignorable(tagged(3, since(3, bool, false))),
+  /** An extension, for Trunkline's nodes and client: the responder's id, because a stale name can lead to another node. */
+  trunklineNodeId: ignorable(tagged(10_000, since(3, int32, -1))),
 });
 
 /** ApiVersions (18): the API versions and features that a broker supports. */

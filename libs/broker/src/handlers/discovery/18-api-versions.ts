@@ -12,7 +12,7 @@ import {
   errorCode,
 } from '@trunkline/protocol';
 import type { BrokerConfig } from '../../config/broker-config.js';
-import { NODE_SOFTWARE_NAME, WRONG_NODE, isForOtherNode } from '../../peers/peer-versions.js';
+import { NODE_SOFTWARE_NAME } from '../../peers/peer-versions.js';
 import type { EarlierConnections } from '../../server/earlier-connections.js';
 import { type AnyHandler, handler, shownVersions } from '../../server/handler.js';
 import { PUSH_SETTING } from '../push/30020-30021-push.js';
@@ -51,8 +51,6 @@ export function apiVersions(handlers: readonly AnyHandler[]): AnyHandler<Depende
         components.earlierConnections.identified(clientSoftwareName, clientSoftwareVersion, context);
       }
       const isNode = clientSoftwareName === NODE_SOFTWARE_NAME;
-      if (isNode && isForOtherNode(clientSoftwareVersion, components.config.nodeId))
-        throw new ApiError(WRONG_NODE, 'the connection is meant for another node');
       const isShown = ({ api, between }: AnyHandler): boolean =>
         between !== 'nodes' && (clientSoftwareName === EXTENSION_SOFTWARE_NAME || !EXTENSION_APIS.includes(api));
       const isEnabled = ({ api }: AnyHandler): boolean =>
@@ -60,7 +58,8 @@ export function apiVersions(handlers: readonly AnyHandler[]): AnyHandler<Depende
           ? listenerRestriction(components.config, context.listenerName) === undefined
           : !PUSH_APIS.has(api.key) || components.config.flag(PUSH_SETTING);
       const shown = (isNode ? handlers : handlers.filter(isShown)).filter(isEnabled);
-      return { errorCode: 0, apiKeys: rangesOf(shown), ...features(components, apiVersion) };
+      const trunklineNodeId = isNode || clientSoftwareName === EXTENSION_SOFTWARE_NAME ? components.config.nodeId : -1;
+      return { errorCode: 0, apiKeys: rangesOf(shown), trunklineNodeId, ...features(components, apiVersion) };
     },
     failed: (_request, error) => ({ errorCode: errorCode(error.code), apiKeys: [] }),
   });
