@@ -1,4 +1,3 @@
-import { setMaxListeners } from 'node:events';
 import { isIP } from 'node:net';
 import type { ConnectionOptions } from 'node:tls';
 import { clientCertificateAdvice, tlsAdvice, withLineBreaks } from '@trunkline/platform';
@@ -13,10 +12,9 @@ const DISCONNECTED = /ECONNRESET|EPIPE|connection (is|was) closed/i;
 /**
  * A TLS socket can emit several errors, but ioredis listens for only one, so the second would end the process. Node keeps
  * an error listener on a socket that has a signal. This also covers the sockets that ioredis does not expose, to
- * sentinels and cluster nodes.
+ * sentinels and cluster nodes. The signal drops its own listeners, because Node leaves one that would retain each socket.
  */
-const NEVER_ABORTED = new AbortController().signal;
-setMaxListeners(0, NEVER_ABORTED);
+const NEVER_ABORTED = Object.assign(new AbortController().signal, { addEventListener: (): void => {} });
 
 /** The options for ioredis's TLS sockets. */
 export function tlsSetting(given: ConnectionOptions | boolean | undefined, url: string | undefined): TlsSetting {

@@ -22,6 +22,17 @@ const FILES = {
 
 /** Starts each of the engines in `argv` repeatedly, and prints its errors. Then it keeps trying the first one. */
 const SERVICE = `
+  const [tls, sockets] = [require('node:tls'), []];
+  const { connect } = tls;
+  tls.connect = (options) => {
+    const socket = connect(options);
+    sockets.push(new WeakRef(socket));
+    return socket;
+  };
+  process.once('beforeExit', () => {
+    gc();
+    if (sockets.filter((socket) => socket.deref()).length > sockets.length / 2) console.error('leaked sockets');
+  });
   const { redis } = require('trunkline/redis');
   const start = async (options) => {
     const engine = redis(options);
@@ -98,6 +109,7 @@ describeUnless(whyLeftOut('redis-server'), 'TLS to Redis', () => {
         [undefined, /use rediss:\/\/ or set tls|certificate/],
       ] as const;
       const child = spawn(process.execPath, [
+        '--expose-gc',
         '-e',
         SERVICE,
         JSON.stringify(failures.map(([tls]) => ({ ...address, tls }))),
@@ -110,7 +122,10 @@ describeUnless(whyLeftOut('redis-server'), 'TLS to Redis', () => {
       server.cli('config', 'set', 'tls-cert-file', FILES['tls-cert-file']);
       await until('it connects', () => stderr.includes('renewed') || child.exitCode !== null, 20_000);
       await until('the process exits', () => child.exitCode !== null, 20_000);
-      expect({ code: child.exitCode, stderr }).toEqual({ code: 0, stderr: expect.not.stringContaining('throw er') });
+      expect({ code: child.exitCode, stderr }).toEqual({
+        code: 0,
+        stderr: expect.not.stringMatching(/throw er|leaked/),
+      });
       expect(JSON.parse(stdout)).toEqual(failures.map(([, remedy]) => expect.stringMatching(remedy)));
     },
     60_000,
