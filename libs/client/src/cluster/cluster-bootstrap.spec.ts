@@ -29,6 +29,14 @@ describe('bootstrapping', () => {
     await expect(pending).rejects.toThrow(/10\.0\.0\.1:9092/);
   });
 
+  it('waits for a broker that disconnects until it has loaded its ACLs', async () => {
+    const cluster = harness.start();
+    let requests = 0;
+    harness.broker(1).on(Metadata, (body) => (++requests <= 12 ? 'hang up' : harness.brokers.metadata(body)));
+    await harness.within(30_000, cluster.refresh());
+    expect(cluster.image.clusterId).toBe('scripted');
+  });
+
   it('backs off between connection attempts', async () => {
     const cluster = harness.start(1, { requestTimeoutMs: 10_000 });
     harness.broker(1).isDown = true;

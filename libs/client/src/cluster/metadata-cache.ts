@@ -20,8 +20,8 @@ import { RefreshScheduler } from './refresh-scheduler.js';
 const UNKNOWN_TOPIC = errorCode('UNKNOWN_TOPIC_OR_PARTITION');
 const LEADER_NOT_AVAILABLE = errorCode('LEADER_NOT_AVAILABLE');
 const REBOOTSTRAP_REQUIRED = errorCode('REBOOTSTRAP_REQUIRED');
-/** How often each bootstrap address may disconnect like a SASL listener before the callers get that error. */
-const LOGIN_DISCONNECTS_MAX = 5;
+/** A SASL listener disconnects a client without a login. So does any broker that is loading its ACLs, so it only warns. */
+const LOGIN_DISCONNECTS_TO_WARN = 5;
 
 interface Waiter {
   readonly round: number;
@@ -230,9 +230,9 @@ export class MetadataCache {
       this.nodes.forget();
     const delayMs = this.#delayMs(this.#failures);
     const mayNeedLogin = this.#responderId === undefined && error.detail.includes(LOGIN_ADVICE);
-    this.#loginDisconnects = mayNeedLogin ? this.#loginDisconnects + 1 : 0;
-    const isFinal = !error.retriable || this.#loginDisconnects >= LOGIN_DISCONNECTS_MAX * this.config.bootstrap.length;
-    const isLast = ({ sinceMs }: Waiter): boolean => isFinal || nowMs + delayMs - sinceMs >= requestTimeoutMs;
+    if (mayNeedLogin && ++this.#loginDisconnects === LOGIN_DISCONNECTS_TO_WARN)
+      this.cluster.ports.logger.warn(`the broker keeps disconnecting; ${LOGIN_ADVICE}`);
+    const isLast = ({ sinceMs }: Waiter): boolean => !error.retriable || nowMs + delayMs - sinceMs >= requestTimeoutMs;
     this.#settle(error, undefined, (waiter) => waiter.round <= round && isLast(waiter));
     this.#refresh.failed(nowMs, topics, delayMs);
     this.#schedule();

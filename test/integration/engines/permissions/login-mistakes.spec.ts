@@ -6,7 +6,7 @@ import { type ClientOptions, KafkaClient } from '@trunkline/client';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { NodeNetwork, crc32c, nodeClock, nodeRandom } from '@trunkline/platform';
-import { LOCAL_KEY, RecordingLogger, TestAuthority, TestTokenIssuer, freePort } from '@trunkline/testing';
+import { LOCAL_KEY, RecordingLogger, TestAuthority, TestTokenIssuer, freePort, until } from '@trunkline/testing';
 import { PLAIN_MODULE, scratchFiles } from '../../../wire/authentication-fixture.js';
 
 const file = scratchFiles();
@@ -41,8 +41,7 @@ beforeAll(async () => {
 afterAll(() => broker.close());
 
 /** Resolves with the warnings. */
-async function publish(listener: Listener, options: object) {
-  const logger = new RecordingLogger();
+async function publish(listener: Listener, options: object, logger = new RecordingLogger()) {
   const engine = kafka({ brokers: [addresses[listener]], ...options });
   const bus = new Bus({ service: 'shop', engine, logger, clock: nodeClock, random: nodeRandom });
   try {
@@ -82,8 +81,8 @@ it.each<[string, Listener, object]>([
 });
 
 it.concurrent.each<[string, Listener, object, RegExp]>([
-  ['an unset password', 'LOGIN', { sasl: { ...sasl, password: undefined } }, /MISUSE.*sasl.password must be a string/],
-  ['an empty user name', 'LOGIN', { sasl: { ...sasl, username: '' } }, /MISUSE.*sasl.username must be a string/],
+  ['an unset password', 'LOGIN', { sasl: { ...sasl, password: undefined } }, /REFUSED.*sasl.password.*is set/],
+  ['an empty user name', 'LOGIN', { sasl: { ...sasl, username: '' } }, /MISUSE.*sasl: username.*not be empty/],
   [
     'a line break after the password',
     'LOGIN',
@@ -100,7 +99,6 @@ it.concurrent.each<[string, Listener, object, RegExp]>([
     { sasl: { mechanism: 'oauthbearer', token: () => ({ value: '918273' }) } },
     /sasl.token must return/,
   ],
-  ['no sasl', 'LOGIN', {}, /requires a login, set sasl/],
   ['needless sasl', 'OPEN', { sasl }, /remove sasl/],
   ['no tls', 'TLS', {}, /set tls/],
   ['needless tls', 'OPEN', { tls: true }, /remove tls/],
@@ -127,6 +125,16 @@ it.concurrent.each<[string, Listener, object, RegExp]>([
   25_000,
 );
 
+it.concurrent(
+  'warns of a missing sasl while it retries, and names it in the error',
+  async () => {
+    const [logger, remedy] = [new RecordingLogger(), 'requires a login, set sasl'];
+    await expect(publish('LOGIN', { requestTimeoutMs: 3_000 }, logger)).rejects.toThrow(remedy);
+    expect(logger.messages('warn')).toContainEqual(expect.stringContaining(remedy));
+  },
+  25_000,
+);
+
 it('connects in plaintext with ssl, and warns', async () => {
   const warning = expect.stringMatching(/ssl is ignored.*not encrypted/);
   expect(await publish('LOGIN', { ssl: true, sasl })).toEqual([warning]);
@@ -135,4 +143,27 @@ it('connects in plaintext with ssl, and warns', async () => {
   const client = new KafkaClient({ bootstrap: addresses.OPEN, ssl: true } as ClientOptions, ports);
   await client.connect().finally(() => client.close());
   expect(logger.messages('warn')).toEqual([warning]);
+});
+
+it('connects in the background once an unset password has arrived', async () => {
+  const late = { mechanism: 'PLAIN' as const, username: sasl.username, password: undefined as unknown as string };
+  const engine = kafka({ brokers: [addresses.LOGIN], sasl: late });
+  const logger = new RecordingLogger();
+  const bus = new Bus({
+    service: 'shop',
+    engine,
+    logger,
+    clock: nodeClock,
+    random: nodeRandom,
+    connectInBackground: true,
+  });
+  try {
+    await bus.start();
+    await until('health names the option', () => bus.health().reason?.includes('sasl.password') === true);
+    late.password = sasl.password;
+    await until('the start has ended', () => bus.health().state !== 'starting');
+    expect(bus.health().state).toBe('running');
+  } finally {
+    await bus.close();
+  }
 });

@@ -10,7 +10,7 @@ export function mechanismOf({ mechanism }: SaslOptions): string {
 }
 
 /**
- * Reads the options for one login, and throws MISUSE if it cannot succeed. They are not checked earlier, because a plan
+ * Reads the options for one login, and throws if it cannot succeed. They are not checked earlier, because a plan
  * needs no credentials, and a getter may supply a new password. Errors never quote a value.
  */
 export function checkedSaslOptions(options: SaslOptions): SaslOptions {
@@ -18,9 +18,10 @@ export function checkedSaslOptions(options: SaslOptions): SaslOptions {
   const text = (name: string): string => {
     const value = read(name);
     const isText = typeof value === 'string' || typeof value === 'number' || ArrayBuffer.isView(value);
-    if (value !== '' && isText) return (value as string).toString();
-    const got = value === '' ? 'an empty one' : value === null ? 'null' : typeof value;
-    throw new KafkaError('MISUSE', `sasl.${name} must be a string, got ${got}; check that its variable is set`);
+    if (isText) return (value as string).toString();
+    // Unlike MISUSE, a failed login is retried by a background start, and the secret may arrive later.
+    const detail = `sasl.${name} must be a string, got ${value === null ? 'null' : typeof value}`;
+    throw new KafkaError('SASL_AUTHENTICATION_FAILED', detail, { advice: 'check that its variable is set' });
   };
   const mechanism = mechanismOf(options);
   if (mechanism === 'OAUTHBEARER') {
