@@ -100,6 +100,8 @@ it.each([
   ['was not called', Role],
   ['is undefined', undefined],
   ['works only on methods', (_target: object, _key: string, { value }: PropertyDescriptor) => void value],
+  ['returns another method', (_target: object, key?: string) => key && { value() {} }],
+  ['replaces the method', (_target: object, _key?: string, method = {}) => void Object.assign(method, { value() {} })],
 ])('rejects a decorator that %s', (_title, decorator) => {
   const decorators = [Role('admin'), decorator as never];
   expect(() => TrunklineConsoleModule.forRoot({ decorators })).toThrow('decorators[1] must be a decorator');

@@ -46,9 +46,11 @@ export function createController(
       // A factory that was not called would leave the console without its mark.
       if (typeof result === 'function' && result !== TrunklineConsoleController)
         throw new Error('it returned a function');
-      (decorator as MethodDecorator)(prototype, 'serve', method);
+      const marked = (decorator as MethodDecorator)(prototype, 'serve', method) ?? method;
+      // A wrapper would hide the other marks from the guards, and ignoring it could skip a check.
+      if ((marked.value ?? method.value) !== Reflect.get(prototype, 'serve')) throw new Error('it replaced the method');
     } catch (cause) {
-      const rule = 'must be a decorator for both classes and methods, such as Public()';
+      const rule = 'must be a decorator that only marks classes and methods, such as Public(); put checks in guards';
       throw new TrunklineError('MISUSE', `TrunklineConsoleModule: decorators[${index}] ${rule}`, { cause });
     }
   }
