@@ -5,9 +5,11 @@ import type { Bus, Contract, ContractUsage } from '@trunkline/bus';
 import { AsyncApiEndpoint } from '../async-api/endpoint.js';
 import { HandlerBinder } from '../discovery/binder.js';
 import { DEFAULT_BUS } from '../decorators/handler-metadata.js';
+import { handlerName } from '../decorators/handler-target.js';
 import { createBus } from './create-bus.js';
 import { SelectedGlobals } from '../pipeline/global-enhancers.js';
 import { HandlerRunner } from '../pipeline/handler-runner.js';
+import { ProcessingHooks } from '../pipeline/processing-hooks.js';
 import { TrunklineHealthIndicator } from '../health.js';
 import { TrunklineConsumersModule } from '../lifecycle/lifecycle-modules.js';
 import {
@@ -61,7 +63,10 @@ export class TrunklineModule extends ConfigurableModuleClass {
         return contracts;
       },
     };
-    return { module: TrunklineFeatureModule, providers: [declared] };
+    // Nest 10 and the `deep-hash` algorithm merge modules whose metadata is equal as text. Equal features must stay
+    // equal, or a dynamic module that imports one would be instantiated for each of its own imports.
+    const distinct: Provider = { provide: FEATURE_TOKEN, useValue: JSON.stringify(contracts, contractAsText) };
+    return { module: TrunklineFeatureModule, providers: [declared, distinct] };
   }
 }
 
@@ -102,14 +107,16 @@ function withBus(
     ) => {
       const globals = new SelectedGlobals(config, options.globalEnhancers);
       const runner = new HandlerRunner(contexts, modules, globals, options.retryHttpExceptions);
-      return new HandlerBinder(instance, { ...options, name }, hooks, runner);
+      const processing = new ProcessingHooks();
+      modules.addRpcTarget?.(processing); // Nest 10 and early Nest 11 have no such registry.
+      return new HandlerBinder(instance, { ...options, name }, hooks, runner, processing);
     },
   };
   const page: Provider = {
     provide: AsyncApiEndpoint,
-    inject: [token, MODULE_OPTIONS, TEST_HOOKS, HttpAdapterHost],
-    useFactory: (instance: Bus, options: TrunklineModuleOptions, hooks: TestHooks, host: HttpAdapterHost) =>
-      new AsyncApiEndpoint(instance, options, hooks, host),
+    inject: [token, MODULE_OPTIONS, HttpAdapterHost],
+    useFactory: (instance: Bus, options: TrunklineModuleOptions, host: HttpAdapterHost) =>
+      new AsyncApiEndpoint(instance, options, host),
   };
   const outbox = mayHaveOutbox ? outboxProviders(token) : { imports: [], providers: [] };
   return {
@@ -127,4 +134,8 @@ function withBus(
     ],
     exports: [...(definition.exports ?? []), token, TrunklineHealthIndicator, ...outbox.providers],
   };
+}
+
+function contractAsText(_key: string, value: Partial<Contract> | undefined): unknown {
+  return value?.kind === undefined ? value : `${value.kind} ${handlerName(value as Contract)}`;
 }
