@@ -11,10 +11,10 @@ afterEach(async () => {
   for (const close of closing.splice(0)) await close();
 });
 
-function clientOf(linkTo: LinkTo): KafkaClient {
+function clientOf(linkTo: LinkTo, options: { requestTimeoutMs?: number } = {}): KafkaClient {
   const network = new LinkNetwork(linkTo);
   const ports = { network, clock: nodeClock, random: nodeRandom, crc32c, logger: silentLogger };
-  const client = new KafkaClient({ bootstrap: 'embedded:1', requestTimeoutMs: 2_000 }, ports);
+  const client = new KafkaClient({ bootstrap: 'embedded:1', ...options }, ports);
   closing.unshift(() => client.close());
   return client;
 }
@@ -61,7 +61,7 @@ describe('LinkNetwork', () => {
   });
 
   it('refuses connections to unknown addresses', async () => {
-    const client = clientOf(() => undefined);
+    const client = clientOf(() => undefined, { requestTimeoutMs: 2_000 });
     await expect(client.connect()).rejects.toThrow(/UNREACHABLE.*ECONNREFUSED embedded:1/);
   });
 
