@@ -115,6 +115,18 @@ describe('generated classes', () => {
     }
   }
 
+  it("keep a pipe's implicit conversion if the payload has no value that the pipe would lose", async () => {
+    class Order {
+      @Allow() dueAt!: Date;
+      @Allow() @Type(() => String) tags?: Set<string>;
+      @Allow() @Type(() => Card) saved: Map<string, Card> = new Map();
+      @Allow() @oneOf(Card) payments: Payment[] = [];
+    }
+    const pipe = new ValidationPipe({ transform: true, transformOptions: { enableImplicitConversion: true } });
+    const order = Object.assign(new Order(), { dueAt: new Date(0) });
+    expect(await received(Order, order, [pipe])).toEqual([order, order, order]);
+  });
+
   const SENDERS: Record<string, (type: Class, body: object) => object | Promise<object>> = {
     'a plain object': (_, body) => body,
     'an instance': (type, body) => plainToInstance(type, body),

@@ -10,7 +10,7 @@ import {
   type TypeMetadata,
 } from 'class-transformer';
 import { whileOverridden } from '../pipeline/nest-internals.js';
-import type { Fields } from './fields.js';
+import { type Fields, isObject } from './fields.js';
 import { validationsOf } from './plain-classes.js';
 
 /** Metadata by class, then by property name. The metadata of the class itself has no property name. */
@@ -34,18 +34,37 @@ export class TransformerMetadata {
     return this.#excluded.size > 0;
   }
 
-  /** Whether `plainToInstance` would alter an instance that is already decoded, for example by repeating a `@Transform`. */
-  rewritesValues(target: object): boolean {
+  /**
+   * Returns a test of whether `plainToInstance` would alter a decoded instance, for example by repeating a `@Transform`.
+   * Undefined if it would alter no instance of the class.
+   */
+  rewriteTest(target: object): ((instance: unknown) => boolean) | undefined {
+    let mayLoseValues = false;
     const classes = new Set(classChain(target));
     for (const type of classes) {
       const isRenamed = this.getExposedMetadatas(type).some(({ options }) => options.name !== undefined);
-      if (isRenamed || this.#transforms.has(type)) return true;
+      if (isRenamed || this.#transforms.has(type)) return () => true;
       for (const { typeFunction, reflectedType, options } of this.#types.get(type)?.values() ?? []) {
-        if (typeFunction?.length > 0) return true; // The nested class depends on the payload.
-        if (reflectedType === Map || reflectedType === Set || losesDiscriminator(options)) return true;
+        if (typeFunction?.length > 0) return () => true; // The nested class depends on the payload.
+        mayLoseValues ||= reflectedType === Map || reflectedType === Set || losesDiscriminator(options);
         const subTypes = options?.discriminator?.subTypes.map(({ value }) => value) ?? [];
         const nested: unknown[] = [typeFunction?.() ?? reflectedType, ...subTypes];
         for (const each of nested.filter((one) => typeof one === 'function').flatMap(classChain)) classes.add(each);
+      }
+    }
+    return mayLoseValues ? (instance): boolean => this.#hasCollectionOrSubtype(instance) : undefined;
+  }
+
+  /** `plainToInstance` turns a `Set` into an array, and loses the values of a `Map` and the class of a subtype. */
+  #hasCollectionOrSubtype(instance: unknown): boolean {
+    const values = new Set([instance]);
+    for (const value of values) {
+      if (value instanceof Set || (value instanceof Map && value.size > 0)) return true;
+      if (!isObject(value)) continue;
+      for (const { propertyName, options } of this.getTypeMetadatas(Object(value.constructor) as object)) {
+        const items = [value[propertyName]].flat(Infinity).filter(isObject);
+        if (items.length > 0 && losesDiscriminator(options)) return true;
+        for (const item of items) values.add(item);
       }
     }
     return false;

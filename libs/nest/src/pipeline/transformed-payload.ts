@@ -30,11 +30,14 @@ export function withoutSecondTransform(
   const type = types[index];
   const typed = withDecodedFields(handler, types, build);
   if (metadata.kind === 'schedule' || typeof type !== 'function') return typed;
-  if (!decodesTo(metadata.contract, type) || !transformerMetadata().rewritesValues(type)) return typed;
+  const isRewritten = decodesTo(metadata.contract, type) && transformerMetadata().rewriteTest(type);
+  if (!isRewritten) return typed;
   const parameterTypes = types.with(index, Object);
   const untyped = withDecodedFields({ ...handler, parameterTypes }, parameterTypes, build);
-  return (payload, message) =>
-    (decodesTo(receiverOf(metadata.contract, message, bus), type, message) ? untyped : typed)(payload, message);
+  return (payload, message) => {
+    const isDecoded = decodesTo(receiverOf(metadata.contract, message, bus), type, message);
+    return (isDecoded && isRewritten(payload) ? untyped : typed)(payload, message);
+  };
 }
 
 /** The same for the parameters with `@Payload('field')` whose value `dto` has already turned into an instance. */
@@ -47,11 +50,14 @@ function withDecodedFields(
   if (field === undefined) return build(handler);
   const type = types[field.index];
   const typed = withDecodedFields(handler, types, build, others);
-  if (typeof type !== 'function' || !transformerMetadata().rewritesValues(type)) return typed;
+  const isRewritten = typeof type === 'function' && transformerMetadata().rewriteTest(type);
+  if (!isRewritten) return typed;
   const parameterTypes = types.with(field.index, Object);
   const untyped = withDecodedFields({ ...handler, parameterTypes }, parameterTypes, build, others);
-  return (payload, message) =>
-    (Reflect.get(Object(payload), field.data!) instanceof type ? untyped : typed)(payload, message);
+  return (payload, message) => {
+    const value: unknown = Reflect.get(Object(payload), field.data!);
+    return (value instanceof type && isRewritten(value) ? untyped : typed)(payload, message);
+  };
 }
 
 /** Runs `create`, which must be synchronous. The method's own metadata is unchanged: it may also be an HTTP route. */
