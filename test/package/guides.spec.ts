@@ -10,6 +10,13 @@ import { Project, tarball } from './project.js';
 
 const PAGES = ['topics', 'queues', 'jobs', 'calls', 'failures', 'postgres', 'testing', 'validation'];
 const LIBRARIES = ['typeorm@1.1.4', 'zod@4.6.7', 'class-validator@0.15.1', 'class-transformer@0.5.1'];
+/** Names that a reader meets soon after the first examples. */
+const FURTHER_NAMES = `import { type Bus, call } from 'trunkline';
+import { TrunklineConsoleModule } from 'trunkline/console';
+import { Reports } from './reports.service.js';
+declare const bus: Bus;
+TrunklineConsoleModule.forRoot({ guards: [] });
+[call.stream(), call.upload(), bus.respond, bus.respondStream, bus.respondUpload, bus.health, bus.jobs(Reports).counts];`;
 
 describe.each([NEST_12, NEST_11])('the first examples of the guides, in the project of Nest CLI $cli,', (nest) => {
   const files = PAGES.flatMap((page) => new Guide(`${page}.md`).firstFiles());
@@ -43,6 +50,7 @@ describe.each([NEST_12, NEST_11])('the first examples of the guides, in the proj
   });
 
   it("show a description for each of Trunkline's names in an editor", () => {
+    project.write('src/further-names.ts', FURTHER_NAMES);
     const hovers = hoversOf(globSync(`${project.dir}/src/*.ts`), '/node_modules/trunkline/');
     expect(hovers.map(({ name }) => name)).toEqual(expect.arrayContaining(['forRoot', 'concurrency', 'enqueue']));
     expect(hovers.filter(({ text }) => text === '')).toEqual([]);

@@ -426,6 +426,7 @@ export class Bus implements BusApi {
     return this.#assembly.registrar.schedule(name, when, handler, options);
   }
 
+  /** Registers the responder of a call. Its return value is the reply, and its error goes to the caller. */
   respond<Req, Rep, ReqIn, RepIn>(
     call: Call<Req, Rep, ReqIn, RepIn>,
     handler: RespondHandler<NoInfer<Req>, NoInfer<RepIn>>,
@@ -434,6 +435,7 @@ export class Bus implements BusApi {
     return this.#assembly.registrar.respond(this.#names.of(call), handler, options);
   }
 
+  /** Registers the responder of a `call.stream`, which returns the items as an async iterable. */
   respondStream<Req, Item, ReqIn, ItemIn>(
     call: StreamCall<Req, Item, ReqIn, ItemIn>,
     handler: StreamHandler<NoInfer<Req>, NoInfer<ItemIn>>,
@@ -442,6 +444,7 @@ export class Bus implements BusApi {
     return this.#assembly.registrar.respondStream(this.#names.of(call), handler, options);
   }
 
+  /** Registers the responder of a `call.upload`, which reads the parts and returns one reply. */
   respondUpload<Req, Part, Rep, ReqIn, PartIn, RepIn>(
     call: UploadCall<Req, Part, Rep, ReqIn, PartIn, RepIn>,
     handler: UploadHandler<NoInfer<Req>, NoInfer<Part>, NoInfer<RepIn>>,
@@ -584,6 +587,7 @@ export class Bus implements BusApi {
     return this.drain(0);
   }
 
+  /** Returns the current state of the bus and of each handler, without a request to the server. */
   health(): BusHealth {
     return this.#assembly.status.health();
   }

@@ -179,6 +179,7 @@ export interface JobPurgeOptions {
 
 /** The jobs of a tracked queue. `counts` and `list` take time in proportion to their number. */
 export interface QueueJobs<T = unknown> {
+  /** The number of jobs in each state. */
   counts(filter?: JobFilter): Promise<Readonly<Record<JobState, number>>>;
   list(options?: JobListQuery): Promise<JobPage<T>>;
   /** Retries the `failed` jobs, each as `job.retry()` does, and resolves with their number. */

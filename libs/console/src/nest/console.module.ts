@@ -30,9 +30,11 @@ export class TrunklineConsoleModule extends ConfigurableModuleClass implements N
   @Inject(CONTROLLER) private readonly controller!: ConsoleController;
   @Inject(HttpAdapterHost) private readonly http!: HttpAdapterHost;
 
-  // The next overload accepts this too, but an editor shows no description for a property of a union.
+  // The third overload accepts these too, but an editor shows no description for a property of a union.
   /** Mounts the console behind a `token`. */
   static override forRoot(options: RootOptions & { token: RootOptions['token'] }): DynamicModule;
+  /** Mounts the console behind `guards`. `imports` are the modules that they depend on. */
+  static override forRoot(options: RootOptions & { guards: object }): DynamicModule;
   /** Mounts the console behind a `token` or `guards`. `imports` are the modules that the guards depend on. */
   static override forRoot(options: RootOptions & Protection): DynamicModule;
   /** @deprecated Pass `token` or `guards`. Without them, everyone whom the global guards admit can use the console. */

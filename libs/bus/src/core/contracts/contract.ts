@@ -155,6 +155,7 @@ function callWithOneReply<Request, Reply, RequestIn = Request, ReplyIn = Reply>(
   });
 }
 
+/** Defines a call that responds with many items. Send it with `bus.requestStream`. */
 function callWithStream<Request, Item, RequestIn = Request, ItemIn = Item>(
   name: string,
   options: StreamCallOptions<Request, Item, RequestIn, ItemIn>,
@@ -173,6 +174,7 @@ function callWithStream<Request, Item, RequestIn = Request, ItemIn = Item>(
   });
 }
 
+/** Defines a call that sends many parts and gets one reply. Send it with `bus.upload`. */
 function callWithParts<Request, Part, Reply, RequestIn = Request, PartIn = Part, ReplyIn = Reply>(
   name: string,
   options: UploadCallOptions<Request, Part, Reply, RequestIn, PartIn, ReplyIn>,
