@@ -47,6 +47,14 @@ it("users' pages name no commit, and do not mention ../shared", () => {
   expect(pages.flatMap((page) => checkoutReferences(read(page)).map((text) => `${page}: ${text}`))).toEqual([]);
 });
 
+it('no guide redefines a contract of getting started, to whose app a reader adds its file', () => {
+  const namesIn = (folder: string): string[] =>
+    readSources(`test/examples/${folder}`).flatMap((code) => code.match(/(?<=(topic|queue|call)\(')[^']+/g) ?? []);
+  const taken = namesIn('getting-started');
+  expect(taken).toContain('orders.placed');
+  expect(namesIn('guides').filter((name) => taken.includes(name))).toEqual([]);
+});
+
 describe('the page checks', () => {
   it('report commit ids and ../shared, but not numbers, words or encoded values', () => {
     const page = 'Since 4f906778 (`90d6716`), see ../shared/a. 604800000 is defaced, as is `2.5.4.5=#1302ab32`.';

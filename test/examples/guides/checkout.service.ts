@@ -6,7 +6,7 @@ export interface Order {
   id: string;
 }
 
-export const OrderPlaced = topic('orders.placed', json<Order>());
+export const OrderPlaced = topic('checkout.orders.placed', json<Order>());
 
 @Injectable()
 export class CheckoutService {

@@ -7,7 +7,7 @@ import { memory } from 'trunkline/memory';
 import { type PostgresOutboxOptions, type Sql, typeOrmOutbox } from 'trunkline/postgres';
 import type { EntityManager } from 'typeorm';
 import { Order, OrderPlaced, connect } from '../../../examples/databases.js';
-import { CheckoutService } from '../../../examples/guides/checkout.service.js';
+import { CheckoutService, OrderPlaced as CheckedOut } from '../../../examples/guides/checkout.service.js';
 import { Orders, modulesOf } from '../../../examples/transactions/typeorm.js';
 import { useAdapter } from './transaction-recipes/adapter-shop.js';
 import { testAdapter } from './transaction-recipes/adapter.js';
@@ -112,7 +112,7 @@ describeUnless(whyLeftOut('postgresql'), 'typeOrmOutbox', () => {
     const imports = modulesOf(shop.library.db, memory());
     const app = await Test.createTestingModule({ imports, providers: [Service] }).compile();
     const placed: string[] = [];
-    app.get(Bus).subscribe(OrderPlaced, ({ id }) => void placed.push(id));
+    app.get(Bus).subscribe([OrderPlaced, CheckedOut], ({ id }) => void placed.push(id));
     const place = (id: string) =>
       app.get<Pick<Orders, 'place'>>(Service).place({ id, customer: 'ada', product: 'anvil' });
     try {
