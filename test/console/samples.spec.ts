@@ -1,6 +1,7 @@
 import { text } from 'node:stream/consumers';
 import { expect, it } from '@jest/globals';
 import { until } from '@trunkline/testing';
+import { accessibilityViolations } from './accessibility.js';
 import { MARKUP, PHONE, demo, fetchJson, newPage, screenshot } from './harness.js';
 
 it('shows a newsletter in the inbox, and unsubscribes through its link', async () => {
@@ -36,6 +37,18 @@ it('uploads a list, shows its bad rows as text, and cancels the newsletter', asy
   await page.getByText(/Cancelled: \d+ sent, 0 waiting/).waitFor();
   expect(await page.locator('#badRows').innerText()).toMatch(/line 2[^]*<img/);
   await screenshot(page, 'email-sample');
+});
+
+it.each([
+  ['emailUrl', '/suppressions', { count: 0, newest: [] }, 'No address has bounced'],
+  ['queryUrl', '/queries', [], 'No queries yet'],
+] as const)('shows an empty list of %s%s accessibly', async (service, path, json, notice) => {
+  const page = await newPage(demo[service]);
+  // The demo's own traffic fills these lists.
+  await page.route(demo[service] + path, (route) => route.fulfill({ json }));
+  await page.goto(demo[service]);
+  await page.getByText(notice).waitFor();
+  expect(await accessibilityViolations(page)).toEqual([]);
 });
 
 it('queries a listed table, and downloads the result as CSV', async () => {

@@ -20,7 +20,7 @@ function row(tag, className, title, last, detail) {
 const timeElement = (ms) => element('time', new Date(ms).toLocaleTimeString('en-GB'));
 
 function fill(id, rows, empty) {
-  byId(id).replaceChildren(...(rows.length > 0 ? rows : [element('p', empty)]));
+  byId(id).replaceChildren(...(rows.length > 0 ? rows : [element('li', empty, 'meta')]));
 }
 
 async function request(path, method = 'GET', body) {

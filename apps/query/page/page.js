@@ -127,7 +127,7 @@ function show(jobs) {
   const before = [...entries.keys()].join();
   entries = new Map(jobs.map((job) => [job.id, entries.get(job.id) ?? new JobEntry(job)]));
   for (const job of jobs) entries.get(job.id).show(job);
-  if (jobs.length === 0) byId('jobs').replaceChildren(element('p', 'No queries yet. Run one above.'));
+  if (jobs.length === 0) byId('jobs').replaceChildren(element('li', 'No queries yet. Run one above.', 'meta'));
   else if ([...entries.keys()].join() !== before)
     byId('jobs').replaceChildren(...[...entries.values()].map(({ item }) => item));
 }
