@@ -73,7 +73,13 @@ describe.each<[number, (keyof typeof INSTRUMENTS)[]]>([
     project = new Project('checkout', { ...collector.env, npm_config_prefer_offline: 'false' });
     project.write('package.json', '{ "type": "module" }');
     const nest = ['common', 'core', 'microservices', 'platform-express'].map((name) => `@nestjs/${name}@${major}`);
-    const others = ['class-validator@0.14', 'zod@4', ...(hasObserve ? ['@nestjs/observe@0.3.3'] : [])];
+    const recipes = [
+      '@nestjs/cache-manager@12',
+      `@nestjs/config@${major === 10 ? 4 : 12}`,
+      'class-validator@0.14',
+      'zod@4',
+    ];
+    const others = [...recipes, ...(hasObserve ? ['@nestjs/observe@0.3.3'] : [])];
     await project.run('npm', 'install', '--ignore-scripts', tarball(), ...nest, ...others);
     for (const name of readdirSync(SOURCES).filter((each) => !each.includes('.spec.')))
       project.write(name.replace(/ts$/, 'js'), compile(readFileSync(new URL(name, SOURCES), 'utf8')));

@@ -57,6 +57,12 @@ function failing(error: Error, times = Infinity) {
 
 export const ENHANCERS: readonly Recipe[] = [
   {
+    name: 'a guard class in a lazy module',
+    isLazy: true,
+    define: ({ Handle, Input }) => controller([Handle, Roles(['admin']), UseGuards(RolesGuard)], [Input()]),
+    ...guarded,
+  },
+  {
     name: 'a guard class and metadata in applyDecorators',
     define: ({ Handle, Input }) =>
       controller([applyDecorators(Handle, UseGuards(RolesGuard), Roles(['admin']))], [Input()]),

@@ -4,17 +4,19 @@ import 'reflect-metadata';
 import assert from 'node:assert/strict';
 import { types } from 'node:util';
 import { Body, Controller, type DynamicModule, Post, Req } from '@nestjs/common';
-import { ContextIdFactory, ExternalContextCreator, NestFactory } from '@nestjs/core';
+import { ContextIdFactory, ExternalContextCreator, LazyModuleLoader, NestFactory } from '@nestjs/core';
 import { Payload as NestPayload } from '@nestjs/microservices';
 import { ExpressAdapter } from '@nestjs/platform-express';
 import { Bus, Ctx, Payload, RemoteError, Respond, TrunklineModule, Work, call, fixed, json, queue } from 'trunkline';
 import { memory } from 'trunkline/memory';
+import { CACHING } from './caching.js';
+import { CONFIG } from './config.js';
 import { ENHANCERS } from './enhancers.js';
 import { INJECTION } from './injection.js';
 import { PARAMETERS } from './parameters.js';
 import { type Decorators, FAILED, type Kind, REJECTED, type Recipe } from './recipe.js';
 
-export const RECIPES = [...PARAMETERS, ...ENHANCERS, ...INJECTION];
+export const RECIPES = [...PARAMETERS, ...ENHANCERS, ...CACHING, ...INJECTION, ...CONFIG];
 
 export interface Setup {
   readonly isFallback: boolean;
@@ -38,12 +40,14 @@ export function recipesFor(major: number, isFallback: boolean): Recipe[] {
 
 /** Rejects if an outcome or a warning is not as the recipe states. */
 export async function check(recipe: Recipe, { isFallback, instrument, imports = [] }: Setup): Promise<void> {
-  const { inputs = [{}], outcomes, difference, globalEnhancers = true } = recipe;
+  const { inputs = [{}], outcomes, difference, globalEnhancers } = { globalEnhancers: true, ...recipe };
   const warnings: string[] = [];
   const logger = { log() {}, error() {}, warn: (text: string) => warnings.push(text) };
   const silent = { debug() {}, info() {}, warn() {}, error() {} }; // The bus logs each failed run.
   const root = TrunklineModule.forRoot({ service: 'shop', engine: memory(), globalEnhancers, logger: silent });
-  const module = { module: class App {}, imports: [root, ...imports, ...KINDS.map((each) => moduleOf(recipe, each))] };
+  const features = KINDS.map((each) => moduleOf(recipe, each));
+  const lazy = recipe.isLazy ? features.splice(1).map(withoutControllers) : [];
+  const module = { module: class App {}, imports: [root, ...imports, ...features] };
   const app = await NestFactory.create(module, new ExpressAdapter(), {
     logger,
     abortOnError: false,
@@ -55,6 +59,7 @@ export async function check(recipe: Recipe, { isFallback, instrument, imports = 
     if (isFallback) disguiseField(contexts);
     recipe.configure?.(app);
     await app.listen(0, '127.0.0.1');
+    for (const feature of [...lazy, ...lazy]) await app.get(LazyModuleLoader).load(() => feature);
     const seen: Record<Kind, unknown[]> = { route: [], call: [], job: [] };
     for (const input of inputs) {
       seen.route.push(await viaRoute(await app.getUrl(), input));
@@ -77,6 +82,10 @@ function moduleOf(recipe: Recipe, decorators: Decorators): DynamicModule {
   return { module: class Feature {}, ...metadata };
 }
 
+function withoutControllers({ controllers = [], providers = [], ...rest }: DynamicModule): DynamicModule {
+  return { ...rest, providers: [...providers, ...controllers] };
+}
+
 /** Nest can still use this private field, but Trunkline no longer recognizes it, and takes its fallback pipeline. */
 function disguiseField(contexts: ExternalContextCreator): void {
   const original = Reflect.get(contexts, 'externalErrorProxy');
@@ -97,21 +106,21 @@ function checkWarnings(logged: readonly string[], patterns: readonly RegExp[]): 
   );
 }
 
-async function viaRoute(url: string, input: object): Promise<unknown> {
+async function viaRoute(url: string, input: unknown): Promise<unknown> {
   const all = { ...headers, 'content-type': 'application/json', connection: 'close' };
   const response = await fetch(url, { method: 'POST', headers: all, body: JSON.stringify(input) });
   const text = await response.text();
   return response.ok ? JSON.parse(text || 'null') : failureOf(response.status);
 }
 
-function viaCall(bus: Bus, input: object): Promise<unknown> {
+function viaCall(bus: Bus, input: unknown): Promise<unknown> {
   return bus.request(Call, input, { headers }).catch((error: unknown) => {
     if (!(error instanceof RemoteError)) throw error;
     return failureOf(error.remote.status);
   });
 }
 
-async function viaJob(bus: Bus, input: object): Promise<unknown> {
+async function viaJob(bus: Bus, input: unknown): Promise<unknown> {
   const job = bus.job(Job, (await bus.enqueue(Job, input, { headers })).id);
   return job.result().catch(async () => {
     const status = await job.status();

@@ -26,11 +26,14 @@ export interface Recipe {
   readonly since?: number;
   /** Returns a controller or a module. It is called once for each kind. */
   define(decorators: Decorators): Type | ModuleMetadata;
+  /** Whether the handlers are providers of lazy modules, each loaded twice after start-up. A route cannot be lazy. */
+  readonly isLazy?: boolean;
   /** Adds global enhancers. */
   configure?(app: INestApplication): unknown;
+  /** Default: true. An explicit undefined leaves the option unset. */
   readonly globalEnhancers?: TrunklineModuleOptions['globalEnhancers'];
   /** Sent in order, each with the header `tenant: acme`. Default: one empty object. */
-  readonly inputs?: readonly object[];
+  readonly inputs?: readonly unknown[];
   /** The route's outcome for each input. They are stated so that a broken recipe cannot pass by failing everywhere. */
   readonly outcomes: readonly unknown[];
   /** The outcomes of the call and the job, if they differ on purpose. docs/reference/nest.md must give the reason. */

@@ -1,0 +1,53 @@
+import { CacheInterceptor, CacheKey, CacheModule } from '@nestjs/cache-manager';
+import { UseInterceptors } from '@nestjs/common';
+import { APP_INTERCEPTOR } from '@nestjs/core';
+import { FAILED, REJECTED, type Recipe, controller, inputOf } from './recipe.js';
+
+function counting(...decorators: MethodDecorator[]) {
+  let runs = 0;
+  return { imports: [CacheModule.register()], controllers: [controller(decorators, [], () => ++runs)] };
+}
+
+const LIKE_A_REQUEST = { method: 'GET', originalUrl: '/prices' };
+const CHANGED_RESULT = /CacheInterceptor changed the result of Orders.handle/;
+
+const GLOBAL: Omit<Recipe, 'name'> = {
+  define: ({ kind, Handle }) => ({
+    ...counting(Handle),
+    providers: kind === 'route' ? [{ provide: APP_INTERCEPTOR, useClass: CacheInterceptor }] : [],
+  }),
+  inputs: [{}, {}, LIKE_A_REQUEST, LIKE_A_REQUEST],
+  outcomes: [1, 2, 3, 4],
+};
+
+export const CACHING: readonly Recipe[] = [
+  {
+    name: 'CacheInterceptor with @CacheKey',
+    define: ({ kind, Handle }) => counting(Handle, UseInterceptors(CacheInterceptor), CacheKey(kind)),
+    inputs: [{ id: 1 }, { id: 2 }],
+    outcomes: [1, 1],
+  },
+  {
+    name: 'CacheInterceptor with a key from the input',
+    define({ kind, Handle }) {
+      const key = CacheKey((context) => `${kind} ${inputOf(context)['id']}`);
+      return counting(Handle, UseInterceptors(CacheInterceptor), key);
+    },
+    inputs: [{ id: 1 }, { id: 2 }, { id: 1 }],
+    outcomes: [1, 2, 1],
+  },
+  { ...GLOBAL, name: 'a global CacheInterceptor that globalEnhancers leaves out', globalEnhancers: [] },
+  {
+    ...GLOBAL,
+    name: 'a global CacheInterceptor',
+    globalEnhancers: undefined,
+    inputs: [...GLOBAL.inputs!, null],
+    outcomes: [...GLOBAL.outcomes, REJECTED], // Express accepts only objects and arrays.
+    difference: {
+      call: [1, 2, 3, 3, FAILED],
+      job: [1, 2, 3, 3, FAILED],
+      reason: 'It takes the payload for an HTTP request',
+    },
+    warnings: [/CacheInterceptor.* To keep them/, CHANGED_RESULT, CHANGED_RESULT, /CacheInterceptor.*TypeError/],
+  },
+];
