@@ -7,7 +7,7 @@ import { withoutExcluded } from './excluded-fields.js';
 import { ExposedNames } from './exposed-names.js';
 import { type Fields, isObject } from './fields.js';
 import { toInstance } from './instances.js';
-import { watchWhitelist } from './lost-values.js';
+import { type FreeFormValue, warnOfInnerCollections, watchWhitelist } from './lost-values.js';
 import { isPlainClass } from './plain-classes.js';
 
 /** Validation errors that are nested deeper than this are not listed. */
@@ -49,7 +49,12 @@ export function dto<T extends object>(type: Type<T>): Codec<T> {
   const codec: DtoCodec<T> = {
     [DECODED_CLASS]: type,
     contentType: plainJson.contentType,
-    encode: (value) => plainJson.encode(names.forEncoding(type, withoutExcluded(type, value))),
+    encode: (value) => {
+      const freeForm: FreeFormValue[] = [];
+      const bytes = plainJson.encode(names.forEncoding(type, withoutExcluded(type, value), freeForm));
+      warnOfInnerCollections(freeForm, bytes);
+      return bytes;
+    },
     validates: true,
     jsonSchema: () => schemaOfClass(type),
     decode: async (bytes) => {

@@ -1,5 +1,6 @@
 import { DecodingRules } from './decoding-rules.js';
 import { type Fields, isObject } from './fields.js';
+import { warnOfAccessors } from './lost-values.js';
 import { mapItems, mapNested } from './nested-items.js';
 import { isPlainClass, validationsOf } from './plain-classes.js';
 import { transformerMetadata } from './transformer-metadata.js';
@@ -44,7 +45,9 @@ function omitted(value: unknown, decoding: Decoding, ancestors: readonly object[
   };
   const entries = Object.entries(json);
   const sent = entries.map(([key, field]) => [key, sentValueOf(key, field)] as const);
-  return sent.every(([, field], index) => Object.is(field, entries[index]![1])) ? value : Object.fromEntries(sent);
+  if (sent.every(([, field], index) => Object.is(field, entries[index]![1]))) return value;
+  if (decoding.type !== undefined) warnOfAccessors(decoding.type, json); // The copy no longer has them.
+  return Object.fromEntries(sent);
 }
 
 /** Whether a field has no effect on the decoded payload. */

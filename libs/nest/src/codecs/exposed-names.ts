@@ -1,6 +1,6 @@
 import type { TypeMetadata } from 'class-transformer';
-import type { Fields } from './fields.js';
-import { isEmptiedByJson, warnOfAccessors, warnOfLoss } from './lost-values.js';
+import { type Fields, isObject } from './fields.js';
+import { type FreeFormValue, isEmptiedByJson, warnOfAccessors, warnOfLoss } from './lost-values.js';
 import { mapNested } from './nested-items.js';
 import { transformerMetadata } from './transformer-metadata.js';
 
@@ -17,23 +17,32 @@ export class ExposedNames {
   readonly #storage = transformerMetadata();
   readonly #names = new Map<object, ReadonlyMap<string, string>>();
 
-  /** Renames a payload that is about to be sent, and warns of values that JSON drops. The payload is not modified. */
-  forEncoding(type: Function, payload: unknown): unknown {
-    return this.#renamed(type, payload, false, []);
+  /**
+   * Renames a payload that is about to be sent, and warns of values that JSON drops. The payload is not modified. Its
+   * free-form objects are not searched, but added to `freeForm`.
+   */
+  forEncoding(type: Function, payload: unknown, freeForm: FreeFormValue[]): unknown {
+    return this.#renamed(type, payload, freeForm, []);
   }
 
   /** Renames received JSON, which may still use the property names. An exposed name takes precedence. */
   forDecoding(type: Function, json: unknown): unknown {
-    return this.#renamed(type, json, true, []);
+    return this.#renamed(type, json, undefined, []);
   }
 
-  #renamed(type: Function, value: unknown, isReceived: boolean, ancestors: readonly object[]): unknown {
+  #renamed(
+    type: Function,
+    value: unknown,
+    freeForm: FreeFormValue[] | undefined,
+    ancestors: readonly object[],
+  ): unknown {
     if (typeof value !== 'object' || value === null || ancestors.length > DEPTH_MAX) return value;
     if (ancestors.includes(value)) throw new TypeError('the payload has a circular reference');
     const path = [...ancestors, value];
-    if (Array.isArray(value)) return value.map((item: unknown) => this.#renamed(type, item, isReceived, path));
+    if (Array.isArray(value)) return value.map((item: unknown) => this.#renamed(type, item, freeForm, path));
     const fields = value as Fields;
     if (typeof fields['toJSON'] === 'function') return value;
+    const isReceived = freeForm === undefined;
     if (!isReceived) warnOfAccessors(type, fields);
     const names = this.#namesOf(type);
     let changes: Map<string, [string, unknown]> | undefined;
@@ -43,7 +52,8 @@ export class ExposedNames {
       const isRenamed = exposed !== property && field !== undefined;
       const name = isRenamed && !(isReceived && isAmbiguous(fields, property, exposed, names)) ? exposed : property;
       const nestedType = this.#nestedType(type, isReceived ? propertyFor(name, names) : property, field);
-      const nested = nestedType === undefined ? field : this.#nested(nestedType, fields, field, isReceived, path);
+      const nested = nestedType === undefined ? field : this.#nested(nestedType, fields, field, freeForm, path);
+      if (nestedType === undefined && isObject(field)) freeForm?.push({ type, name: property, value: field });
       if (!isReceived && isEmptiedByJson(nested)) warnOfLoss({ type, name: property }, 'collection');
       if (name !== property || !Object.is(nested, field)) (changes ??= new Map()).set(property, [name, nested]);
     }
@@ -60,12 +70,14 @@ export class ExposedNames {
     metadata: TypeMetadata,
     parent: Fields,
     field: unknown,
-    isReceived: boolean,
+    freeForm: FreeFormValue[] | undefined,
     path: readonly object[],
   ): unknown {
     return mapNested(metadata, field, (item) => {
       const type = this.#storage.nestedClass(metadata, parent, item);
-      return type ? this.#renamed(type, item, isReceived, path) : item;
+      if ((!type || type === Object) && isObject(item))
+        freeForm?.push({ type: metadata.target, name: metadata.propertyName, value: item });
+      return type ? this.#renamed(type, item, freeForm, path) : item;
     });
   }
 

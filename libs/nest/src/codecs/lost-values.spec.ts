@@ -247,3 +247,37 @@ it('rejects a value that a frozen instance cannot take, instead of delivering th
   }
   await expect(sent(Frozen, { amount: 2 })).rejects.toThrow('amount');
 });
+
+it('names a getter of an entity that also has an excluded field', async () => {
+  class Order {
+    @Allow() total?: number;
+  }
+  class StoredOrder {
+    @Exclude() hash = 'a';
+    get total() {
+      return 5;
+    }
+  }
+  await sent(Order, new StoredOrder());
+  expect(named()).toEqual(['total']);
+});
+
+it('names the free-form property that has a Map or Set inside, and no other', async () => {
+  class Line {
+    @Allow() details = { sizes: [{ free: new Set([1]) }] };
+    @Allow() kept = { none: new Map(), own: { map: new Map([[1, 1]]), toJSON: () => 1 } };
+  }
+  class Order {
+    @Type(() => Line) @ValidateNested() lines = [new Line()];
+    @Type(() => Object) @Allow() extras = { prices: new Map([['a', 1]]) };
+  }
+  await sent(Order);
+  expect(named()).toEqual(['details', 'extras']);
+});
+
+it('rejects a free-form object with many cycles, without a warning', () => {
+  const nodes = Array.from({ length: 50 }, () => ({}));
+  for (const node of nodes) Object.assign(node, { nodes });
+  expect(() => dto(Payment).encode({ amount: nodes as never })).toThrow(/circular/);
+  expect(warnings).toEqual([]);
+});

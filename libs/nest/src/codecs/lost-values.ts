@@ -20,6 +20,11 @@ interface Property {
   readonly name: string;
 }
 
+/** An object that has no class at the receiver, and the property that holds it. */
+export interface FreeFormValue extends Property {
+  readonly value: Fields;
+}
+
 const warned = new WeakMap<Function, Set<string>>();
 const ownKeys = new WeakMap<Function, ReadonlySet<string>>();
 
@@ -76,6 +81,20 @@ function warnOfRemoval({ type, name }: Property, parent: Property | undefined): 
 export function isEmptiedByJson(value: unknown): boolean {
   if (!isObject(value) || 'toJSON' in value) return false;
   return Array.isArray(value) ? value.some(hasHiddenEntries) : hasHiddenEntries(value);
+}
+
+/** Warns of a `Map` or `Set` at any depth. The values have been encoded as `json`, so they have no cycle. */
+export function warnOfInnerCollections(values: readonly FreeFormValue[], json: Uint8Array): void {
+  // The search can cost more than encoding, and an emptied collection leaves these two characters.
+  if (values.length === 0 || !Buffer.from(json.buffer, json.byteOffset, json.byteLength).includes('{}')) return;
+  for (const { value, ...property } of values) {
+    const objects = [value];
+    for (const object of objects) {
+      if ('toJSON' in object) continue;
+      for (const part of Array.isArray(object) ? object : Object.values(object)) if (isObject(part)) objects.push(part);
+    }
+    if (objects.some(hasHiddenEntries)) warnOfLoss(property, 'collection');
+  }
 }
 
 function hasHiddenEntries(value: unknown): boolean {
