@@ -15,6 +15,8 @@ const RETRIABLE: ReadonlySet<string> = new Set([
   'UNKNOWN_TOPIC_OR_PARTITION',
   'COORDINATOR_NOT_AVAILABLE',
 ]);
+/** The broker returns the second while it waits for the retry of a producer's first batch. */
+const OUT_OF_ORDER: ReadonlySet<string> = new Set(['OUT_OF_ORDER_SEQUENCE_NUMBER', 'NOT_ENOUGH_REPLICAS']);
 
 /** Progress that a client must make once faults have stopped. */
 export interface Goal {
@@ -145,7 +147,7 @@ export class SimProducer {
     }
     this.#mustRetry = true;
     // The batches after a failed one are rejected as out of order. The first unacknowledged batch must never be.
-    const followsFailedBatch = this.#unacknowledged[0] !== batch && error === 'OUT_OF_ORDER_SEQUENCE_NUMBER';
+    const followsFailedBatch = this.#unacknowledged[0] !== batch && OUT_OF_ORDER.has(error);
     if (!followsFailedBatch && !RETRIABLE.has(error)) {
       this.violations.push(
         `${this.name}: the batch with first sequence ${batch.firstSequence} was rejected with ${error}`,
