@@ -4,6 +4,7 @@ import type { SimDisk, SimRandom } from '@trunkline/testing';
 export const DATA_DIR = '/data';
 /** A batch's checksum covers the bytes from this position on. */
 const CHECKSUM_FROM = 21;
+const LEADER_EPOCH_AT = 12;
 
 /** A record batch, and its position in a segment file or a fetch response. */
 export interface RawBatch {
@@ -81,6 +82,19 @@ function flipBit(
   if (segment === undefined) return undefined;
   const batch = segment.batches[random.below(segment.batches.length)]!;
   const position = batch.position + chooseByte(batch.bytes.byteLength);
-  disk.flip(segment.path, position, random.below(8));
+  const bit = random.below(8);
+  disk.flip(segment.path, position, makesNextEpoch(disk, segment.path, batch, position, bit) ? 7 : bit);
   return { path: segment.path, position, baseOffset: batch.baseOffset };
+}
+
+/** The log accepts a batch whose leader epoch has risen no further than the next one in its checkpoint. */
+function makesNextEpoch(disk: SimDisk, path: string, batch: RawBatch, position: number, bit: number): boolean {
+  const bytes = Buffer.from(batch.bytes);
+  const before = bytes.readInt32BE(LEADER_EPOCH_AT);
+  bytes[position - batch.position]! ^= 1 << bit;
+  const after = bytes.readInt32BE(LEADER_EPOCH_AT);
+  if (after <= before) return false;
+  const checkpoint = Buffer.from(disk.peek(path.replace(/\d+\.log$/, 'leader-epoch-checkpoint'))).toString();
+  const next = [...checkpoint.matchAll(/^(\d+) (\d+)$/gm)].find(([, , start]) => Number(start) > batch.baseOffset);
+  return next !== undefined && after <= Number(next[1]);
 }
