@@ -1,3 +1,4 @@
+import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { until } from '@trunkline/testing';
@@ -21,6 +22,8 @@ export type Faults = Readonly<Record<string, (nodes: readonly number[]) => Promi
 
 /** Faults of servers whose data is on mock volumes. */
 export class MixedFaults {
+  readonly #startedMs = performance.now();
+
   constructor(
     private readonly servers: Servers,
     private readonly volumes: readonly MockVolume[],
@@ -75,14 +78,14 @@ export class MixedFaults {
   ofCluster(bootstrap: string): Faults {
     const { servers, journal } = this;
     const damageAfter = (stop: (nodes: readonly number[]) => Promise<unknown>) => async (nodes: readonly number[]) => {
-      await waitUntilInSync(bootstrap);
+      await this.#waitUntilInSync(bootstrap);
       await stop(nodes);
       const damaged = nodes[this.random(nodes.length)]!;
       const done = damageCopies(servers.dataDir(damaged), join(servers.dir, `saved-${damaged}`), this.random);
       for (const line of done) journal.note(`damaged on node ${damaged}: ${line}`);
       await Promise.all(nodes.map((node) => this.#wait(8_000).then(() => servers.start(node))));
       await journal.waitForProgress();
-      await waitUntilInSync(bootstrap);
+      await this.#waitUntilInSync(bootstrap);
     };
     return {
       'damaged copies after a power cut': damageAfter((nodes) => this.#cut(nodes)),
@@ -96,7 +99,7 @@ export class MixedFaults {
         await this.#start(some);
       },
       'power cut from which only two nodes return': async (nodes) => {
-        await waitUntilInSync(bootstrap);
+        await this.#waitUntilInSync(bootstrap);
         await this.#cut(nodes);
         await this.#start(nodes.slice(1));
         await journal.waitForProgress();
@@ -130,21 +133,35 @@ export class MixedFaults {
   #wait(maxMs: number): Promise<void> {
     return sleep(this.random(maxMs));
   }
-}
 
-/** Damage is injected only after this, so that no partition has two incomplete copies. */
-async function waitUntilInSync(bootstrap: string): Promise<void> {
-  const client = newClient(bootstrap, 'mixed-faults');
-  const isInSync = async (): Promise<true> => {
-    await sleep(500);
-    const { topics } = client.admin();
-    const names = (await topics.list({ includeInternal: true })).map(({ name }) => name);
-    const described = await topics.describe(names);
-    const behind = names.filter((name) =>
-      described.value(name).partitions.some(({ isr, replicas }) => isr.length < replicas.length),
-    );
-    if (behind.length > 0) throw new Error(`not in sync: ${behind.join(', ')}`);
-    return true;
-  };
-  await until('every replica is in sync', isInSync, 120_000).finally(() => client.close());
+  /** Damage is injected only after this, so that no partition has two incomplete copies. */
+  async #waitUntilInSync(bootstrap: string): Promise<void> {
+    const client = newClient(bootstrap, 'mixed-faults');
+    const isInSync = async (): Promise<true> => {
+      await sleep(500);
+      const { topics } = client.admin();
+      const names = (await topics.list({ includeInternal: true })).map(({ name }) => name);
+      const described = await topics.describe(names);
+      const behind = names.flatMap((name) =>
+        described
+          .value(name)
+          .partitions.flatMap(({ isr, replicas }, index) => (isr.length < replicas.length ? [`${name}-${index}`] : [])),
+      );
+      if (behind.length === 0) return true;
+      if (behind.length === 1) this.#noteCopies(behind[0]!);
+      throw new Error(`not in sync: ${behind.join(', ')}`);
+    };
+    // A new copy of the compacted topic syncs a segment for every 1.5 s that the run has lasted.
+    const limitMs = Math.round(120_000 + (performance.now() - this.#startedMs) / 20);
+    await until('every replica is in sync', isInSync, limitMs).finally(() => client.close());
+  }
+
+  /** These notes tell a slow copy from a stuck one. */
+  #noteCopies(partition: string): void {
+    const copies = this.servers.ids.map((node) => {
+      const segments = readdirSync(join(this.servers.dataDir(node), partition)).filter((file) => file.endsWith('.log'));
+      return `${segments.length} segments up to ${segments.toSorted().at(-1)}`;
+    });
+    this.journal.note(`copies of ${partition}: ${copies.join('; ')}`);
+  }
 }
