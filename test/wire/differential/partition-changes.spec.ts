@@ -143,9 +143,14 @@ function ours({ partition, minIsr, active, update }: Case): readonly string[] {
   ];
 }
 
-/** Normalises a result: sorts the ELR and treats an ELR that equals the current one as unchanged. */
+/**
+ * Normalises a result: sorts the ELR and treats an ELR that equals the current one as unchanged. It omits the last leader
+ * of a partition that has an ISR but no leader, which cannot arise: an inactive broker leaves every ISR.
+ */
 function normalise(response: readonly string[], { partition }: Case): Readonly<Record<string, string>> {
   const fields = Object.fromEntries(FIELDS.map((name, index) => [name, response[index] ?? '=']));
+  const isr = fields['isr'] === '=' ? formatIds(partition.isr) : fields['isr'];
+  if (fields['leader'] === '-1' && isr !== '-') delete fields['last leader'];
   const sorted = (text: string): string => (text === '=' ? '=' : text.split(',').toSorted().join());
   const elr = sorted(fields['elr'] ?? '=');
   return { ...fields, elr: elr === sorted(formatIds(partition.elr)) ? '=' : elr };
