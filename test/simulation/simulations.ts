@@ -1,3 +1,4 @@
+import { nodeRuntime } from '@trunkline/platform';
 import { CALLS_STEPS_DEFAULT, simulateCalls } from './calls/simulation.js';
 import { CLUSTER_STEPS_DEFAULT, simulateCluster } from './cluster/simulation.js';
 import { JOBS_STEPS_DEFAULT, simulateJobs } from './job-store/simulation.js';
@@ -5,6 +6,9 @@ import { PARTITIONS_STEPS_DEFAULT, simulatePartitions } from './partitions/simul
 import { RAFT_STEPS_DEFAULT, simulateRaft } from './raft/simulation.js';
 import { BROKER_STEPS_DEFAULT, simulateBroker } from './broker/simulation.js';
 import { SYSTEM_STEPS_DEFAULT, simulateSystem } from './system/simulation.js';
+
+// A bus stores these in its announcements, and the size of a record affects what a crash leaves of it.
+Object.defineProperties(nodeRuntime, { host: { value: 'simulated' }, pid: { value: 1 } });
 
 /** The outcome of running one seed. */
 export interface RunResult {
