@@ -46,8 +46,9 @@ function omitted(value: unknown, decoding: Decoding, ancestors: readonly object[
   const entries = Object.entries(json);
   const sent = entries.map(([key, field]) => [key, sentValueOf(key, field)] as const);
   if (sent.every(([, field], index) => Object.is(field, entries[index]![1]))) return value;
-  if (decoding.type !== undefined) warnOfAccessors(decoding.type, json); // The copy no longer has them.
-  return Object.fromEntries(sent);
+  const copy = Object.fromEntries(sent);
+  if (decoding.type !== undefined) warnOfAccessors(decoding.type, json, copy); // The copy no longer has them.
+  return copy;
 }
 
 /** Whether a field has no effect on the decoded payload. */

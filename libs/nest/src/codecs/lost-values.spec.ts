@@ -127,6 +127,24 @@ describe('generated classes', () => {
     expect(await received(Order, order, [pipe])).toEqual([order, order, order]);
   });
 
+  it('arrive although a getter with a @Type throws', async () => {
+    const compute = jest.fn((): Card => {
+      throw new Error('there is no card');
+    });
+    class Order {
+      @Allow() @Type(() => String) tags?: Set<string>;
+      @Type(() => Card) get computed(): Card {
+        return compute();
+      }
+      @Type(() => Card) get assigned(): Card {
+        throw new Error('no card has been assigned');
+      }
+      set assigned(_: Card) {}
+    }
+    expect(await received(Order, {}, [])).toHaveLength(3);
+    expect(compute).not.toHaveBeenCalled();
+  });
+
   const SENDERS: Record<string, (type: Class, body: object) => object | Promise<object>> = {
     'a plain object': (_, body) => body,
     'an instance': (type, body) => plainToInstance(type, body),
@@ -292,4 +310,43 @@ it('rejects a free-form object with many cycles, without a warning', () => {
   for (const node of nodes) Object.assign(node, { nodes });
   expect(() => dto(Payment).encode({ amount: nodes as never })).toThrow(/circular/);
   expect(warnings).toEqual([]);
+});
+
+it('names an accessor that keeps its value in an excluded field', async () => {
+  class Order {
+    @Exclude() stored = 0;
+    @Allow() get total() {
+      return this.stored;
+    }
+    set total(value: number) {
+      this.stored = value;
+    }
+  }
+  await sent(Order, Object.assign(new Order(), { total: 5 }));
+  expect(named()).toEqual(['total']);
+});
+
+it('does not search a proxy that supplies toJSON()', async () => {
+  class Order {
+    @Allow() details: unknown;
+  }
+  const entity = new Proxy(
+    { cache: new Set([1]) },
+    { get: (target, key) => (key === 'toJSON' ? () => ({}) : Reflect.get(target, key)) },
+  );
+  await sent(Order, { details: { entity } });
+  expect(warnings).toEqual([]);
+});
+
+it('sends a free-form object whose getter can be read only once', async () => {
+  class Order {
+    @Allow() details: unknown;
+  }
+  const unread = [{ body: {} }];
+  const details = {
+    get body() {
+      return unread.pop()!.body;
+    },
+  };
+  expect(await sent(Order, { details })).toEqual({ details: { body: {} } });
 });

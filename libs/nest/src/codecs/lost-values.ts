@@ -1,6 +1,6 @@
 import { Logger } from '@nestjs/common';
 import { DecodingRules } from './decoding-rules.js';
-import { type Fields, isObject } from './fields.js';
+import { type Fields, descriptorOf, isObject, orUndefined } from './fields.js';
 import { isPlainClass, validationsOf } from './plain-classes.js';
 import { transformerMetadata } from './transformer-metadata.js';
 
@@ -87,14 +87,18 @@ export function isEmptiedByJson(value: unknown): boolean {
 export function warnOfInnerCollections(values: readonly FreeFormValue[], json: Uint8Array): void {
   // The search can cost more than encoding, and an emptied collection leaves these two characters.
   if (values.length === 0 || !Buffer.from(json.buffer, json.byteOffset, json.byteLength).includes('{}')) return;
-  for (const { value, ...property } of values) {
-    const objects = [value];
-    for (const object of objects) {
-      if ('toJSON' in object) continue;
-      for (const part of Array.isArray(object) ? object : Object.values(object)) if (isObject(part)) objects.push(part);
-    }
-    if (objects.some(hasHiddenEntries)) warnOfLoss(property, 'collection');
+  for (const property of values)
+    if (orUndefined(() => hasInnerCollection(property.value))) warnOfLoss(property, 'collection');
+}
+
+function hasInnerCollection(value: Fields): boolean {
+  const objects = [value];
+  for (const object of objects) {
+    if (typeof object['toJSON'] === 'function') continue;
+    if (hasHiddenEntries(object)) return true;
+    for (const part of Array.isArray(object) ? object : Object.values(object)) if (isObject(part)) objects.push(part);
   }
+  return false;
 }
 
 function hasHiddenEntries(value: unknown): boolean {
@@ -105,15 +109,15 @@ function hasHiddenEntries(value: unknown): boolean {
 }
 
 /** Warns of each validated property that the payload has only as a getter of its class, which JSON leaves out. */
-export function warnOfAccessors(type: Function, fields: Fields): void {
+export function warnOfAccessors(type: Function, fields: Fields, sent: Fields = fields): void {
   if (Reflect.getPrototypeOf(fields) === Object.prototype) return;
   for (const name of validationsOf(type).keys()) {
     if (Object.hasOwn(fields, name) || descriptorOf(fields, name)?.get === undefined) continue;
-    if (isAccessorLost({ type, name }, fields)) warnOfLoss({ type, name }, 'accessor');
+    if (isAccessorLost({ type, name }, fields, sent)) warnOfLoss({ type, name }, 'accessor');
   }
 }
 
-function isAccessorLost({ type, name }: Property, fields: Fields): boolean {
+function isAccessorLost({ type, name }: Property, fields: Fields, sent: Fields): boolean {
   if (Object.hasOwn(fields, DecodingRules.of(type).keyOf(name))) return false;
   const declared = descriptorOf(type.prototype, name);
   // The getter of another class is not called: that of an entity may query its database.
@@ -121,12 +125,7 @@ function isAccessorLost({ type, name }: Property, fields: Fields): boolean {
     return !transformerMetadata().isExcluded(Reflect.getPrototypeOf(fields)!.constructor, name);
   if (declared.set === undefined) return false; // The receiver computes it.
   const value = orUndefined(() => fields[name]);
-  return value !== undefined && !Object.values(fields).includes(value);
-}
-
-function descriptorOf(object: object | null, name: string): PropertyDescriptor | undefined {
-  if (object === null || !(name in object)) return undefined;
-  return Object.getOwnPropertyDescriptor(object, name) ?? descriptorOf(Reflect.getPrototypeOf(object), name);
+  return value !== undefined && !Object.values(sent).includes(value);
 }
 
 function ownKeysOf(type: Function): ReadonlySet<string> {
@@ -134,13 +133,4 @@ function ownKeysOf(type: Function): ReadonlySet<string> {
   if (keys === undefined)
     ownKeys.set(type, (keys = new Set(orUndefined(() => Object.keys(Reflect.construct(type, []))))));
   return keys;
-}
-
-/** A check must not fail a message, although a constructor may need arguments and a getter may throw. */
-function orUndefined<T>(read: () => T): T | undefined {
-  try {
-    return read();
-  } catch {
-    return undefined;
-  }
 }

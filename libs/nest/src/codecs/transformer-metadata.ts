@@ -10,7 +10,7 @@ import {
   type TypeMetadata,
 } from 'class-transformer';
 import { whileOverridden } from '../pipeline/nest-internals.js';
-import { type Fields, isObject } from './fields.js';
+import { type Fields, descriptorOf, isObject, orUndefined } from './fields.js';
 import { validationsOf } from './plain-classes.js';
 
 /** Metadata by class, then by property name. The metadata of the class itself has no property name. */
@@ -62,7 +62,9 @@ export class TransformerMetadata {
       if (value instanceof Set || (value instanceof Map && value.size > 0)) return true;
       if (!isObject(value)) continue;
       for (const { propertyName, options } of this.getTypeMetadatas(Object(value.constructor) as object)) {
-        const items = [value[propertyName]].flat(Infinity).filter(isObject);
+        const declared = descriptorOf(value, propertyName);
+        if (declared?.get !== undefined && declared.set === undefined) continue; // It is computed, not received.
+        const items = [orUndefined(() => value[propertyName])].flat(Infinity).filter(isObject);
         if (items.length > 0 && losesDiscriminator(options)) return true;
         for (const item of items) values.add(item);
       }
