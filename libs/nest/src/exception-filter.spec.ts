@@ -42,6 +42,11 @@ const INTERNAL = { statusCode: 500, message: 'Internal server error' };
 /** What the responder throws, and the status and body of the HTTP response. */
 const CASES: Record<string, [Error, number, unknown]> = {
   missing: [new NotFoundException('no such user'), 404, NOT_FOUND],
+  coded: [
+    new NotFoundException('no such user', { errorCode: 'NO_USER', cause: new Error(SECRET), description: 'Not Found' }),
+    404,
+    { ...NOT_FOUND, errorCode: 'NO_USER' },
+  ],
   invalid: [new BadRequestException(['a', 'b']), 400, { message: ['a', 'b'], error: 'Bad Request', statusCode: 400 }],
   markup: [new HttpException('<b>tea</b>', 418), 418, { statusCode: 418, message: '<b>tea</b>' }],
   redirect: [new HttpException({ to: 'there' }, 302), 500, { to: 'there' }],

@@ -13,10 +13,11 @@ import { CACHING } from './caching.js';
 import { CONFIG } from './config.js';
 import { ENHANCERS } from './enhancers.js';
 import { INJECTION } from './injection.js';
+import { MODULES } from './modules.js';
 import { PARAMETERS } from './parameters.js';
 import { type Decorators, FAILED, type Kind, REJECTED, type Recipe } from './recipe.js';
 
-export const RECIPES = [...PARAMETERS, ...ENHANCERS, ...CACHING, ...INJECTION, ...CONFIG];
+export const RECIPES = [...PARAMETERS, ...ENHANCERS, ...CACHING, ...INJECTION, ...MODULES, ...CONFIG];
 
 export interface Setup {
   readonly isFallback: boolean;
@@ -44,13 +45,15 @@ export async function check(recipe: Recipe, { isFallback, instrument, imports = 
   const warnings: string[] = [];
   const logger = { log() {}, error() {}, warn: (text: string) => warnings.push(text) };
   const silent = { debug() {}, info() {}, warn() {}, error() {} }; // The bus logs each failed run.
-  const root = TrunklineModule.forRoot({ service: 'shop', engine: memory(), globalEnhancers, logger: silent });
+  const options = { service: 'shop', engine: memory(), globalEnhancers, logger: silent };
+  const root = recipe.root?.(options) ?? TrunklineModule.forRoot(options);
   const features = KINDS.map((each) => moduleOf(recipe, each));
   const lazy = recipe.isLazy ? features.splice(1).map(withoutControllers) : [];
   const module = { module: class App {}, imports: [root, ...imports, ...features] };
   const app = await NestFactory.create(module, new ExpressAdapter(), {
     logger,
     abortOnError: false,
+    ...recipe.appOptions,
     ...(instrument && { instrument }),
   });
   try {

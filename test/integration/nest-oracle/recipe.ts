@@ -1,4 +1,13 @@
-import type { Body, ExecutionContext, INestApplication, ModuleMetadata, PipeTransform, Type } from '@nestjs/common';
+import type {
+  Body,
+  DynamicModule,
+  ExecutionContext,
+  INestApplication,
+  ModuleMetadata,
+  NestApplicationOptions,
+  PipeTransform,
+  Type,
+} from '@nestjs/common';
 import type { TrunklineModuleOptions } from 'trunkline';
 
 export type Kind = 'route' | 'call' | 'job';
@@ -28,6 +37,9 @@ export interface Recipe {
   define(decorators: Decorators): Type | ModuleMetadata;
   /** Whether the handlers are providers of lazy modules, each loaded twice after start-up. A route cannot be lazy. */
   readonly isLazy?: boolean;
+  /** Default: `TrunklineModule.forRoot`. */
+  root?(options: TrunklineModuleOptions): DynamicModule;
+  readonly appOptions?: NestApplicationOptions;
   /** Adds global enhancers. */
   configure?(app: INestApplication): unknown;
   /** Default: true. An explicit undefined leaves the option unset. */
