@@ -145,7 +145,7 @@ function ours({ partition, minIsr, active, update }: Case): readonly string[] {
 
 /**
  * Normalises a result: sorts the ELR and treats an ELR that equals the current one as unchanged. It omits the last leader
- * of a partition that has an ISR but no leader, which cannot arise: an inactive broker leaves every ISR.
+ * of a partition that has an ISR but no leader, which cannot arise in a cluster: inactive brokers leave every ISR.
  */
 function normalise(response: readonly string[], { partition }: Case): Readonly<Record<string, string>> {
   const fields = Object.fromEntries(FIELDS.map((name, index) => [name, response[index] ?? '=']));
