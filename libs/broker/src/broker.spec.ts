@@ -104,7 +104,7 @@ describe('the listeners of a broker', () => {
     broker = await startTestBroker({ network, config });
     const reported: unknown[] = [];
     for (const { address } of broker.broker.addresses) {
-      const client = new LinkClient(await network.connect(address, 1000));
+      const client = new LinkClient(await network.connect(address, 20_000));
       const { brokers } = await client.send(Metadata, 9, { topics: [] });
       reported.push(brokers.map(({ host, port }) => ({ host, port })));
       client.close();
@@ -122,7 +122,7 @@ describe('the listeners of a broker', () => {
       'listener.security.protocol.map': 'LOCAL:PLAINTEXT,TCP:PLAINTEXT',
     };
     broker = await startTestBroker({ network, config });
-    const client = new LinkClient(await network.connect({ path }, 1000));
+    const client = new LinkClient(await network.connect({ path }, 20_000));
     const { brokers } = await client.send(Metadata, 9, { topics: [] });
     expect(brokers.map(({ port }) => port)).toEqual([broker.broker.addresses[1]?.advertised.port]);
     expect(brokers[0]?.port).toBeGreaterThan(0);

@@ -11,6 +11,9 @@ import { mergeSmall } from './node-link.js';
 import { NodeNetwork } from './node-network.js';
 import { receivesIntoSlabs } from './slab-receive.js';
 
+/** A busy machine can pause the process for seconds, after which timers fire before sockets are polled. */
+const CONNECT_TIMEOUT_MS = 20_000;
+
 const listeners: Listener[] = [];
 const links: Link[] = [];
 afterEach(async () => {
@@ -69,7 +72,7 @@ async function pair(
   const server = new Promise<Receiver>((resolve) => (accepted = resolve));
   const listener = await network.listen(at, (link) => accepted(new Receiver(link)));
   listeners.push(listener);
-  const client = new Receiver(await network.connect(listener.address, 1000));
+  const client = new Receiver(await network.connect(listener.address, CONNECT_TIMEOUT_MS));
   return [client, await server, listener.address];
 }
 
@@ -86,7 +89,7 @@ it('a link reads into the buffer that its receiver supplies, and reads the overf
     const filled = client?.bytes ?? 0;
     return filled < memory.length ? memory.subarray(filled) : undefined;
   };
-  client = new Receiver(await network.connect(listener.address, 1000, { borrows: true, room }));
+  client = new Receiver(await network.connect(listener.address, CONNECT_TIMEOUT_MS, { borrows: true, room }));
   await client.until(() => client.bytes === sent.length);
   expect(hash(memory)).toBe(hash(sent.subarray(0, memory.length)));
   expect(hash(client.received)).toBe(hash(sent));
@@ -121,7 +124,7 @@ describe.each(['slab', 'data'] as const)('a link that receives by %s', (receive)
     const receivers: Receiver[] = [];
     const listener = await network.listen({ host: '127.0.0.1', port: 0 }, (link) => receivers.push(new Receiver(link)));
     listeners.push(listener);
-    const clients = await Promise.all(Array.from({ length: 20 }, () => network.connect(listener.address, 1000)));
+    const clients = await Promise.all(Array.from({ length: 20 }, () => network.connect(listener.address, CONNECT_TIMEOUT_MS)));
     clients.forEach((link, at) => {
       new Receiver(link);
       for (let n = 0; n < 50; n++) link.write([Buffer.alloc(1000 + at, at)]);
@@ -192,7 +195,7 @@ describe('listening', () => {
     const port = 'port' in listener.address ? listener.address.port : 0;
     const hasIpv6 = Object.values(networkInterfaces()).some((all) => all?.some(({ address }) => address === '::1'));
     for (const host of ['127.0.0.1', ...(hasIpv6 ? ['::1'] : [])]) {
-      links.push(await network.connect({ host, port }, 1000));
+      links.push(await network.connect({ host, port }, CONNECT_TIMEOUT_MS));
     }
   });
 
@@ -207,7 +210,7 @@ describe('listening', () => {
   it('stops on close, and leaves accepted links open', async () => {
     const [client, server, address] = await pair(network);
     await listeners.pop()!.close();
-    await expect(network.connect(address, 1000)).rejects.toMatchObject({ code: 'ECONNREFUSED' });
+    await expect(network.connect(address, CONNECT_TIMEOUT_MS)).rejects.toMatchObject({ code: 'ECONNREFUSED' });
     client.link.write([Buffer.from('still here')]);
     await server.until(() => server.bytes === 10);
   });

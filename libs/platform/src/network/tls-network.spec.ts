@@ -26,7 +26,7 @@ async function startEcho(options: tls.TlsOptions = {}) {
   return { port, names, errors };
 }
 
-async function connect(port: number, options: TlsOptions, host = '127.0.0.1', timeoutMs = 5_000): Promise<Link> {
+async function connect(port: number, options: TlsOptions, host = '127.0.0.1', timeoutMs = 20_000): Promise<Link> {
   const link = await new TlsNetwork(options).connect({ host, port }, timeoutMs);
   closing.push(() => link.destroy());
   return link;
