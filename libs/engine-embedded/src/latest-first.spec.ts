@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { expect, it } from '@jest/globals';
 import { latestFirst } from './latest-first.js';
 
@@ -17,4 +18,11 @@ it('runs the latest callback and its promises first, and newly deferred callback
     ran.push('append');
   });
   expect(ran).toEqual(['append', 'delivery', 'handler', 'acknowledgement', 'next fetch']);
+});
+
+it("does not pass on the writer's async context", async () => {
+  const storage = new AsyncLocalStorage<string>();
+  const defer = latestFirst();
+  const context = new Promise((resolve) => storage.run('a request', defer, () => resolve(storage.getStore())));
+  expect(await context).toBeUndefined();
 });

@@ -1,3 +1,5 @@
+import { isolatedImmediate } from './isolated-immediate.js';
+
 /**
  * Schedules the transfers of in-process links. They run in the next event-loop iteration, most recently written link
  * first, which is the order in which sockets are flushed. A delivery therefore arrives before the acknowledgement of
@@ -18,6 +20,6 @@ export function latestFirst(): (run: () => void) => void {
   };
   return (run) => {
     next.push(run);
-    setImmediate(runOne);
+    isolatedImmediate(runOne);
   };
 }

@@ -1,6 +1,7 @@
 import { IN_PROCESS_HOST, inProcessLinks } from '@trunkline/broker';
 import type { Address, Link, Listener, Network } from '@trunkline/kernel';
 import { ClusterLink, NodeNetwork, nodeClock } from '@trunkline/platform';
+import { isolatedImmediate } from '../isolated-immediate.js';
 
 type Accept = (link: Link) => void;
 
@@ -119,7 +120,7 @@ export class ClusterNetwork {
       await new Promise<void>((resolve) => void nodeClock.after(timeoutMs, resolve));
       throw systemError('ETIMEDOUT', key);
     }
-    const [ours, theirs] = inProcessLinks(IN_PROCESS_HOST, key, setImmediate);
+    const [ours, theirs] = inProcessLinks(IN_PROCESS_HOST, key, isolatedImmediate);
     const opened = from === EXTERNAL ? ours : this.#track(ours, from, listening.node);
     listening.accept(this.#track(theirs, listening.node, from));
     return opened;

@@ -5,7 +5,7 @@ import { withIsolatedContext } from '@trunkline/platform';
 import { asTrunklineError } from '../errors.js';
 import { frameWithSizeLimitFix } from '../size-limit.js';
 
-/** A socket keeps the async context in which it was opened, and an in-process link that of its writer. */
+/** A socket keeps the async context in which it was opened. */
 const isolated = withIsolatedContext((run: () => void) => run());
 
 /** The links of an engine to the brokers that route calls. */
