@@ -276,5 +276,6 @@ describe('commits', () => {
     script.next();
     script.queue.close(new KafkaError('CLOSED', 'closed'));
     expect(script.settled).toEqual(['first CLOSED']);
+    expect(script.queue.waitsFor([A0])).toBe(false);
   });
 });

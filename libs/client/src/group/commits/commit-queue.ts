@@ -191,6 +191,7 @@ export class CommitQueue {
   /** Rejects every pending commit with this error. */
   close(error: KafkaError): void {
     this.#values.clear();
+    this.#sent = undefined;
     for (const waiting of this.#waiting.splice(0)) waiting.settle(error);
   }
 
