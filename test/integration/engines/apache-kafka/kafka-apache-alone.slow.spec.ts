@@ -111,6 +111,7 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'Apache Kafka a
         return { name: contract.name, afterMs, waitedMs: performance.now() - sinceMs };
       }),
     );
-    expect((await Promise.all(sends)).filter(({ waitedMs }) => waitedMs < 4_990)).toEqual([]);
+    // Sends share the creation of a new topic, so their deadlines are accurate to 100 ms.
+    expect((await Promise.all(sends)).filter(({ waitedMs }) => waitedMs < 4_900)).toEqual([]);
   });
 });
