@@ -1,5 +1,6 @@
 import type { ConnectionOptions } from 'node:tls';
 import { backoffDelayMs } from '@trunkline/kernel';
+import { withIsolatedContext } from '@trunkline/platform';
 import type { Cluster, Redis, RedisOptions as ClientOptions } from 'ioredis';
 import { withNodeErrors } from './handshake.js';
 import { ioredis } from './ioredis.js';
@@ -65,6 +66,8 @@ export function createClient(
     // By default ioredis connects to the resolved address, which a certificate for a host name does not match.
     ...(tls !== undefined && { dnsLookup: (host, resolved): void => resolved(null, host) }),
   });
+  // A node connects on its first command. Its socket would keep that sender's async context, and with it a handler.
+  cluster.on('+node', (node: Redis) => (node.connect = withIsolatedContext(node.connect.bind(node))));
   return withNodeErrors(cluster);
 }
 
