@@ -213,7 +213,8 @@ const withFixture = (check) => async () => {
 };
 
 function checkCoverage() {
-  covered.add('in-flight'); // bench.mjs runs these through their suites.
+  // bench.mjs runs these through their suites.
+  for (const role of ['in-flight', 'everyday', 'mock-network.mjs']) covered.add(role);
   const missing = readdirSync(new URL('../bench/roles/', import.meta.url)).filter((file) => !covered.has(file));
   assert.ok(missing.length === 0, `test/smoke/roles.mjs did not run ${missing.join(', ')}`);
 }
