@@ -81,10 +81,13 @@ export class BrokerLeases implements LeaseMember<BrokerLease> {
     const { count } = request;
     const isNormalLimited = this.#hasPreferredJobs();
     const share = count / (PREFERRED_PER_NORMAL + 1);
+    // A faster broker of the preferred jobs would end every claim, so overdue normal jobs get one to themselves.
+    const isOverdue = this.#normalCredit > 1 + share;
     this.#normalCredit = Math.min(this.#normalCredit, 1 + share);
     this.#normalTurns = Math.max(0, Math.min(count, Math.floor(this.#normalCredit + share)));
-    const reserved = this.#normal.some((channel) => this.#consumer.hasAvailable(channel)) ? this.#normalTurns : 0;
-    this.#demand(this.#preferred, isNormalLimited ? count - reserved : count, request);
+    const hasNormalJobs = this.#normal.some((channel) => this.#consumer.hasAvailable(channel));
+    const reserved = isOverdue ? count : this.#normalTurns;
+    this.#demand(this.#preferred, isNormalLimited && hasNormalJobs ? count - reserved : count, request);
     this.#demand(this.#normal, isNormalLimited ? this.#normalTurns : count, request);
     const waitMs = isNormalLimited ? PRIORITY_CHECK_MS : this.leaseMs * CLAIM_SHARE;
     return new Promise((resolve) => {

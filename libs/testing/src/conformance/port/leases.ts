@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
 import {
   type BusEngine,
@@ -106,15 +107,19 @@ function describeSharing(kit: Kit): void {
     const queue = await leaseQueue(kit);
     const [high, seen] = [kit.name('high'), [] as string[]];
     await queue.engine.ensure([{ channel: high, partitions: 1, isWork: true }]);
-    await queue.publish(numbered(40, 'normal '));
-    await queue.publish(numbered(40, 'high '), high);
-    await queue.join(into(seen), { channels: [queue.channel, high], preferred: [high], concurrency: 1 });
-    await atLeast(80, seen);
+    await queue.publish(numbered(160, 'normal '));
+    await queue.publish(numbered(160, 'high '), high);
+    const deliver: Deliver = async (delivery) => {
+      seen.push(valueOf(delivery));
+      await sleep(2); // Otherwise a single claim could take all jobs of a channel.
+    };
+    await queue.join(deliver, { channels: [queue.channel, high], preferred: [high], concurrency: 1 });
+    await atLeast(320, seen);
     // The channels may have different brokers, so the first claim of either can arrive first.
     const firstHigh = seen.findIndex((value) => value.startsWith('high'));
-    const normals = seen.slice(firstHigh, firstHigh + 32).filter((value) => value.startsWith('normal')).length;
-    expect(normals).toBeGreaterThanOrEqual(2);
-    expect(normals).toBeLessThanOrEqual(8);
+    const normals = seen.slice(firstHigh, firstHigh + 128).filter((value) => value.startsWith('normal')).length;
+    expect(normals).toBeGreaterThanOrEqual(8);
+    expect(normals).toBeLessThanOrEqual(32);
   });
 
   it('starts a new group at the end with from: latest', async () => {
