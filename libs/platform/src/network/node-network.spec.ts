@@ -124,7 +124,9 @@ describe.each(['slab', 'data'] as const)('a link that receives by %s', (receive)
     const receivers: Receiver[] = [];
     const listener = await network.listen({ host: '127.0.0.1', port: 0 }, (link) => receivers.push(new Receiver(link)));
     listeners.push(listener);
-    const clients = await Promise.all(Array.from({ length: 20 }, () => network.connect(listener.address, CONNECT_TIMEOUT_MS)));
+    const clients = await Promise.all(
+      Array.from({ length: 20 }, () => network.connect(listener.address, CONNECT_TIMEOUT_MS)),
+    );
     clients.forEach((link, at) => {
       new Receiver(link);
       for (let n = 0; n < 50; n++) link.write([Buffer.alloc(1000 + at, at)]);
