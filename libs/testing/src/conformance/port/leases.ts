@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
 import {
   type BusEngine,
@@ -111,7 +110,8 @@ function describeSharing(kit: Kit): void {
     await queue.publish(numbered(160, 'high '), high);
     const deliver: Deliver = async (delivery) => {
       seen.push(valueOf(delivery));
-      await sleep(2); // Otherwise a single claim could take all jobs of a channel.
+      // With instant jobs, a single claim could take a whole channel.
+      await new Promise((resolve) => setTimeout(resolve, 2));
     };
     await queue.join(deliver, { channels: [queue.channel, high], preferred: [high], concurrency: 1 });
     await atLeast(320, seen);
