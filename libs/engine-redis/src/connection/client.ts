@@ -1,6 +1,6 @@
 import type { ConnectionOptions } from 'node:tls';
 import { backoffDelayMs } from '@trunkline/kernel';
-import { withIsolatedContext } from '@trunkline/platform';
+import { untraced, withIsolatedContext } from '@trunkline/platform';
 import type { Cluster, Redis, RedisOptions as ClientOptions } from 'ioredis';
 import { withNodeErrors } from './handshake.js';
 import { ioredis } from './ioredis.js';
@@ -67,7 +67,10 @@ export function createClient(
     ...(tls !== undefined && { dnsLookup: (host, resolved): void => resolved(null, host) }),
   });
   // A node connects on its first command. Its socket would keep that sender's async context, and with it a handler.
-  cluster.on('+node', (node: Redis) => (node.connect = withIsolatedContext(node.connect.bind(node))));
+  cluster.on('+node', (node: Redis) => {
+    const connect = node.connect.bind(node);
+    node.connect = withIsolatedContext((callback) => untraced(() => connect(callback)));
+  });
   return withNodeErrors(cluster);
 }
 
