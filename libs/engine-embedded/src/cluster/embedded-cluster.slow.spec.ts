@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import type { BusEngine, Delivery } from '@trunkline/bus/engine';
 import { kafka } from '@trunkline/engine-kafka';
-import { fromUtf8, utf8 } from '@trunkline/kernel';
+import { fromUtf8, silentLogger, utf8 } from '@trunkline/kernel';
 import { freePorts } from '@trunkline/testing';
 import { embedded } from '../embedded.js';
 import { EmbeddedCluster } from './embedded-cluster.js';
@@ -55,6 +55,13 @@ const startEngine = async (cluster: EmbeddedCluster): Promise<BusEngine> => {
 };
 
 describe('an in-process cluster', () => {
+  it('does not warn of its internal listeners, which have no socket', async () => {
+    const warnings: string[] = [];
+    const logger = { ...silentLogger, warn: (text: string) => void warnings.push(text) };
+    open(await EmbeddedCluster.start({ nodes: 3, memory: true, logger }));
+    expect(warnings.filter((text) => text.includes('listener'))).toEqual([]);
+  });
+
   it('starts and stops with its engine, and keeps three replicas', async () => {
     const engine = open(embedded({ nodes: 3, memory: true }));
     expect(() => engine.cluster).toThrow(/\[CLOSED\]/);

@@ -4,6 +4,8 @@ import { parseListenerSetting } from '../../config/listener-setting-names.js';
 import { ListenerSettings } from '../listener-settings.js';
 
 const LOOPBACK = /^(localhost|127(\.\d+){3}|::1)$/i;
+/** The host of a listener between the nodes of an embedded cluster, which has no socket. */
+const IN_PROCESS_NODE = /^node-\d+\.in-process$/;
 /** The host of an `http:` URL. */
 const UNENCRYPTED_HOST = /^http:\/\/(?:\[([^\]]+)\]|([^:/?#]+))/i;
 
@@ -11,7 +13,7 @@ const UNENCRYPTED_HOST = /^http:\/\/(?:\[([^\]]+)\]|([^:/?#]+))/i;
 export function listenerWarnings(config: BrokerConfig): readonly string[] {
   const warnings: string[] = [];
   for (const { name, address } of config.listeners) {
-    if ('path' in address || LOOPBACK.test(address.host)) continue;
+    if ('path' in address || LOOPBACK.test(address.host) || IN_PROCESS_NODE.test(address.host)) continue;
     const settings = new ListenerSettings(config, name);
     const where = `listener ${name} on ${address.host || 'all interfaces'}`;
     const readable = settings.list('sasl.enabled.mechanisms').filter((mechanism) => !mechanism.startsWith('SCRAM'));
