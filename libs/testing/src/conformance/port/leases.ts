@@ -109,7 +109,7 @@ function describeSharing(kit: Kit): void {
     await queue.publish(numbered(160, 'normal '));
     await queue.publish(numbered(160, 'high '), high);
     const deliver: Deliver = async (delivery) => {
-      seen.push(valueOf(delivery));
+      seen.push(valueOf(delivery)!);
       // With instant jobs, a single claim could take a whole channel.
       await new Promise((resolve) => setTimeout(resolve, 2));
     };
