@@ -49,8 +49,7 @@ export const CALLS = [
   {
     name: 'a broker does not tell a call router of a closed connection',
     source: 'a request whose responder dies goes to another',
-    foundBy: 'calls',
-    stride: 2,
+    foundBy: 'test/wire/calls.slow.spec.ts',
     changes: [{ file: SESSION, find: 'route.router.disconnect(this, nowMs);', replace: '' }],
   },
   {

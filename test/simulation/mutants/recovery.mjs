@@ -106,7 +106,7 @@ export const RECOVERY = [
   {
     name: 'reads trust the base offset of a batch',
     source: 'the checksum of a batch does not cover its base offset',
-    foundBy: 'system',
+    foundBy: 'libs/log/src/compaction/compaction.spec.ts',
     changes: [
       {
         file: 'libs/log/src/segment/segment-read.ts',

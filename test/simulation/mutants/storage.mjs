@@ -61,7 +61,7 @@ export const STORAGE = [
   {
     name: 'starts a segment before the padding of the previous one is trimmed',
     source: 'only the last segment ends in zeros',
-    foundBy: 'broker',
+    foundBy: 'libs/log/src/segment/padding.spec.ts',
     changes: [
       {
         file: 'libs/log/src/segment/segment-chain.ts',

@@ -190,8 +190,9 @@ describeUnless(whyLeftOut('redis-server'), 'a link to the routers on Redis', () 
         await until('all requests arrive', () => responder.delivered().length === total);
       });
       const replies = await bodiesPublishedIn(async () => {
+        const expected = caller.ofKind('reply').length + count;
         for (const id of ids) responder.reply(id, body);
-        await until('all replies arrive', () => caller.ofKind('reply').length === total);
+        await until('all replies arrive', () => caller.ofKind('reply').length === expected);
       });
       return { requests, replies };
     };
@@ -199,6 +200,13 @@ describeUnless(whyLeftOut('redis-server'), 'a link to the routers on Redis', () 
     const many = await exchange('many', 800);
     expect(many.requests).toBeLessThanOrEqual(128);
     expect(many.replies).toBeLessThanOrEqual(128);
+
+    // Each caller stays within its own limit, so only the responder's limit applies.
+    const other = await connect('other', { url: server.url });
+    const total = responder.delivered().length + 128;
+    for (const id of numbered('held', 128)) other.request(id);
+    await until('the responder holds the requests of the other caller', () => responder.delivered().length === total);
+    expect((await exchange('beside', 100)).requests).toBeLessThan(10);
   });
 
   it.each(['requests', 'replies'])(

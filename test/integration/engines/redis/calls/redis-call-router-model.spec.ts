@@ -285,6 +285,26 @@ describeUnless(whyLeftOut('redis-server'), 'the router of a call on Redis', () =
     await server.close();
   });
 
+  it('gives no request to an idle responder that has just crashed', async () => {
+    const call = 'crash';
+    const routers = new Routers(call, commands, subscriber, new Set());
+    await routers.connect('caller');
+    for (const id of ['a', 'b']) {
+      await routers.connect(id);
+      await routers.send(routers.processes.get(id)!, [
+        { kind: 'attach', call, slots: 4, state: 'active', running: [], isResumed: false },
+      ]);
+    }
+    routers.nowMs += 10_000;
+    await routers.send(routers.processes.get('caller')!, []);
+    const request = { kind: 'request', call, key: null, remainingMs: 1_000, parent: '', isResent: false } as const;
+    await routers.kill(
+      'a',
+      ['first', 'second'].map((id) => ({ ...request, id, body: utf8(id) })),
+    );
+    expect(routers.processes.get('b')!.held).toEqual(['first', 'second']);
+  });
+
   it(
     'sends the same frames as CallRouter, and keeps nothing of finished requests',
     async () => {
