@@ -1,7 +1,7 @@
 // An HTTP application with the usual packages. test/package/http-app.slow.spec.ts runs it.
 import { MikroOrmModule } from '@mikro-orm/nestjs';
 import { PostgreSqlDriver } from '@mikro-orm/postgresql';
-import { Module, ValidationPipe } from '@nestjs/common';
+import { ClassSerializerInterceptor, Module, ValidationPipe } from '@nestjs/common';
 import { APP_GUARD, APP_INTERCEPTOR, NestFactory } from '@nestjs/core';
 import { JwtModule } from '@nestjs/jwt';
 import { ThrottlerGuard, ThrottlerModule } from '@nestjs/throttler';
@@ -48,6 +48,7 @@ async function createOutbox(bus: Bus, database: DataSource): Promise<PostgresOut
     { provide: APP_GUARD, useClass: ThrottlerGuard },
     { provide: APP_INTERCEPTOR, useClass: EnvelopeInterceptor },
     { provide: APP_INTERCEPTOR, useClass: TimeoutInterceptor },
+    { provide: APP_INTERCEPTOR, useClass: ClassSerializerInterceptor },
     { provide: PostgresOutbox, inject: [Bus, DataSource], useFactory: createOutbox },
     OrderHandlers,
     FailingHandlers,
