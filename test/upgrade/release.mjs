@@ -16,6 +16,7 @@ export const FOURTH_RELEASE = '6f0c5a58';
 export const FIFTH_RELEASE = '317fc5c8';
 export const SIXTH_RELEASE = '4269eeb3';
 export const SEVENTH_RELEASE = 'b346cae1';
+export const EIGHTH_RELEASE = '1da9cb60';
 export const REPOSITORY = fileURLToPath(new URL('../..', import.meta.url));
 
 /** The reason why `commit` cannot be read, as in a shallow clone; undefined if it can. */

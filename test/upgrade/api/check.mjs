@@ -9,6 +9,7 @@ import {
   REPOSITORY,
   SECOND_RELEASE,
   SEVENTH_RELEASE,
+  EIGHTH_RELEASE,
   SIXTH_RELEASE,
   SourceTree,
   THIRD_RELEASE,
@@ -76,6 +77,7 @@ async function checkReleases() {
     FIFTH_RELEASE,
     SIXTH_RELEASE,
     SEVENTH_RELEASE,
+    EIGHTH_RELEASE,
   ].flatMap((commit) => breakingChanges(readSnapshot(commit), graph).map((line) => `${commit}: ${line}`));
   const tree = SourceTree.current();
   try {
@@ -87,6 +89,7 @@ async function checkReleases() {
       FIFTH_RELEASE,
       SIXTH_RELEASE,
       SEVENTH_RELEASE,
+      EIGHTH_RELEASE,
     ].flatMap((commit) =>
       missingItems(readSnapshot(`${commit}-programs`), programs).map((line) => `${commit}: ${line}`),
     );

@@ -4,6 +4,7 @@ import {
   FIFTH_RELEASE,
   FOURTH_RELEASE,
   SEVENTH_RELEASE,
+  EIGHTH_RELEASE,
   SIXTH_RELEASE,
   THIRD_RELEASE,
   whyUnavailable,
@@ -16,7 +17,7 @@ import { KINDS, Traffic } from './traffic.mjs';
 const QUEUES = ['plain', 'tracked'];
 const VERSIONS = ['old', 'new'];
 
-for (const release of [THIRD_RELEASE, FOURTH_RELEASE, FIFTH_RELEASE, SIXTH_RELEASE, SEVENTH_RELEASE]) {
+for (const release of [THIRD_RELEASE, FOURTH_RELEASE, FIFTH_RELEASE, SIXTH_RELEASE, SEVENTH_RELEASE, EIGHTH_RELEASE]) {
   describeUnless(whyUnavailable(release), `${release} and the current version share the job store`, () =>
     describeDeploy(release),
   );
