@@ -16,7 +16,7 @@ export { dto } from './codecs/dto.js';
 export { proto } from './codecs/proto.js';
 export { nestLogger } from './module/nest-logger.js';
 export type { BusSelector } from './decorators/handler-metadata.js';
-export type { MetricsRegistry } from './metrics/prometheus.js';
+export type { MetricsRegistry } from './metrics/registries.js';
 export type { GlobalEnhancers } from './pipeline/globals-option.js';
 export type { HandlerSettings } from './discovery/handler-settings.js';
 export type { AsyncApiPage, ModuleExtras, TrunklineModuleOptions } from './module/module-options.js';

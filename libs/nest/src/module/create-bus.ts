@@ -3,7 +3,8 @@ import { combineObservers } from '@trunkline/bus/engine';
 import type { Logger } from '@trunkline/kernel';
 import { nodeClock, nodeRandom, nodeVersionFault } from '@trunkline/platform';
 import { drainMsOf } from './drain-option.js';
-import { exposeMetrics, registryFor } from '../metrics/prometheus.js';
+import { exposeMetrics } from '../metrics/prometheus.js';
+import { registriesFor } from '../metrics/registries.js';
 import type { TrunklineModuleOptions } from './module-options.js';
 import { nestLogger } from './nest-logger.js';
 import { sharedEngine } from './shared-engine.js';
@@ -23,8 +24,7 @@ export function createBus(options: TrunklineModuleOptions): Bus {
   const all: BusOptions = { ...rest, engine: sharedEngine(rest.engine), clock, random, logger };
   const api = openTelemetry(traces);
   const bus = new Bus(api === undefined ? all : withTracing(all, logger, new BusTracer(api, all.engine)));
-  const registry = registryFor(metrics);
-  if (registry !== undefined) exposeMetrics(registry, bus);
+  exposeMetrics(registriesFor(metrics), bus);
   return bus;
 }
 

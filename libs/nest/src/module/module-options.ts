@@ -3,7 +3,7 @@ import type { BusOptions } from '@trunkline/bus';
 import type { Clock, Random } from '@trunkline/kernel';
 import type { GlobalEnhancers } from '../pipeline/globals-option.js';
 import type { HandlerSettings } from '../discovery/handler-settings.js';
-import type { MetricsRegistry } from '../metrics/prometheus.js';
+import type { MetricsRegistry } from '../metrics/registries.js';
 
 /** Options for `TrunklineModule.forRoot`: those of the bus, with defaults for the clock and the random source. */
 export interface TrunklineModuleOptions extends Omit<BusOptions, 'clock' | 'random'> {
@@ -25,8 +25,8 @@ export interface TrunklineModuleOptions extends Omit<BusOptions, 'clock' | 'rand
    */
   readonly traces?: boolean;
   /**
-   * The Prometheus registry for the bus's metrics. `true` selects prom-client's default registry, and `false` turns
-   * metrics off. Default: the default registry if prom-client is installed.
+   * The Prometheus registry for the bus's metrics. `true` selects the default registry of `prom-client` or
+   * `@prometheus-io/client`, and `false` turns metrics off. Default: the default registry of each that is installed.
    */
   readonly metrics?: boolean | MetricsRegistry;
   /**

@@ -2,7 +2,7 @@ import type { LimitOptions } from '@trunkline/bus';
 import type { AnyEngine } from '@trunkline/bus/engine';
 import type { Clock, Random } from '@trunkline/kernel';
 import { misuse } from '../errors.js';
-import type { MetricsRegistry } from '../metrics/prometheus.js';
+import type { MetricsRegistry } from '../metrics/registries.js';
 import type { TrunklineModuleOptions } from '../module/module-options.js';
 import { checkNeedsReplaces } from './replaces/replaced-transport.js';
 import type { PartitionEncoding } from './reply-to.js';
