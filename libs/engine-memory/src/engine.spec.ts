@@ -88,15 +88,18 @@ describe('the memory engine', () => {
     ]);
   });
 
-  it('copies messages, so the sender may reuse its buffers', async () => {
+  it.each([
+    ['Uint8Array', () => Uint8Array.from(utf8('before'))],
+    ['Buffer', () => Buffer.from('before')],
+  ])('copies a %s, so the sender may reuse it, and keeps its class', async (_, create) => {
     const { engine, read } = await setUp();
-    const value = utf8('before');
-    await engine.publish([{ channel: 'c', value, headers: new Map() }]);
-    value.fill(0);
-    const seen: string[] = [];
-    await read(async (delivery) => void seen.push(text(delivery)));
+    const bytes = create();
+    await engine.publish([{ channel: 'c', key: bytes, value: bytes, headers: new Map([['name', bytes]]) }]);
+    bytes.fill(0);
+    const seen: unknown[] = [];
+    await read(async ({ key, value, headers }) => void seen.push({ key, value, header: headers.get('name') }));
     await tick();
-    expect(seen).toEqual(['before']);
+    expect(seen).toStrictEqual([{ key: create(), value: create(), header: create() }]);
   });
 
   it('reports which messages it rejected, and stores the others', async () => {

@@ -1,4 +1,4 @@
-import type { Delivery, OutgoingMessage } from '@trunkline/bus/engine';
+import { type Delivery, type OutgoingMessage, copyDelivery } from '@trunkline/bus/engine';
 import type { JobAdmission } from '@trunkline/jobs';
 import { KeyIndex, sizeOf } from './compaction.js';
 
@@ -81,16 +81,16 @@ export class MemoryPartition {
 
   /** Stores a copy, so the sender may reuse its buffers. */
   append(message: OutgoingMessage, timestampMs: number): void {
-    const stored: Delivery = {
+    const stored = copyDelivery({
       channel: this.channel,
       partition: this.index,
       offset: this.endOffset,
-      key: message.key?.slice() ?? null,
-      value: message.value?.slice() ?? null,
-      headers: new Map([...message.headers].map(([name, value]) => [name, value.slice()])),
+      key: message.key ?? null,
+      value: message.value,
+      headers: new Map(message.headers),
       timestampMs,
       attempt: 1,
-    };
+    });
     this.#messages.push(stored);
     this.#endOffset += 1;
     this.#bytes += sizeOf(message);
