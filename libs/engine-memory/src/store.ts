@@ -52,7 +52,7 @@ export class MemoryStore {
   readonly #groups = new Map<string, MemoryGroup>();
   readonly #partitions: number;
   readonly #limits: PartitionLimits;
-  /** The expiry time of each dedupe ID, in ms since 1970. */
+  /** The expiry time of each key's dedupe IDs, in ms since 1970. */
   readonly #ids = new Map<string, number>();
   #roundRobin = 0;
 
@@ -207,11 +207,12 @@ export class MemoryStore {
     return pool;
   }
 
-  #isFirst({ dedupe }: OutgoingMessage, nowMs: number): boolean {
+  #isFirst({ key, dedupe }: OutgoingMessage, nowMs: number): boolean {
     if (dedupe === undefined) return true;
-    if ((this.#ids.get(dedupe.id) ?? 0) > nowMs) return false;
-    this.#ids.delete(dedupe.id);
-    this.#ids.set(dedupe.id, nowMs + dedupe.windowMs);
+    const id = `${key === undefined ? '-' : Buffer.from(key).toString('base64')} ${dedupe.id}`;
+    if ((this.#ids.get(id) ?? 0) > nowMs) return false;
+    this.#ids.delete(id);
+    this.#ids.set(id, nowMs + dedupe.windowMs);
     const [oldest] = this.#ids.keys();
     if (this.#ids.size > MAX_DEDUPE_IDS && oldest !== undefined) this.#ids.delete(oldest);
     return true;

@@ -1,4 +1,4 @@
-import type { Dedupe, Delivery } from '@trunkline/bus/engine';
+import type { Delivery } from '@trunkline/bus/engine';
 import { FIXED_FIELDS, type Position } from './delivery.js';
 import { type Packable, packValues, ValueReader } from './message-pack.js';
 
@@ -8,7 +8,7 @@ import { type Packable, packValues, ValueReader } from './message-pack.js';
  *
  * It is a MessagePack array that starts with six values: the batch number, the sender, the retention in ms, the
  * database, the number of messages if the batch is pushed (else 0), and the keys of a pushed batch. Each message then
- * has its field count, its due time, its dedupe window and ID, pairs of a field number and a field, and 0. Most headers
+ * has its field count, its due time, its dedupe window and IDs, pairs of a field number and a field, and 0. Most headers
  * repeat, so a message lists only the fields that differ from those of the previous message.
  */
 
@@ -31,7 +31,8 @@ export interface BatchMessage {
   /** The result of `fieldsOf`. */
   readonly fields: readonly (string | Uint8Array)[];
   readonly notBeforeMs: number;
-  readonly dedupe: Dedupe | undefined;
+  /** The result of `dedupeArgument`. */
+  readonly dedupe: string;
 }
 
 export function encodeBatch(
@@ -42,8 +43,7 @@ export function encodeBatch(
   values.push(isPushed ? batch.length : 0, isPushed ? packKeys(batch) : '');
   let previous: BatchMessage['fields'] = [];
   for (const { fields, notBeforeMs, dedupe } of batch) {
-    values.push(fields.length, notBeforeMs === 0 ? '' : String(notBeforeMs));
-    values.push(dedupe === undefined ? '' : `${dedupe.windowMs} ${dedupe.id}`);
+    values.push(fields.length, notBeforeMs === 0 ? '' : String(notBeforeMs), dedupe);
     for (let at = 0; at < fields.length; at++) {
       const field = fields[at]!;
       // A handler may change its payload in place, so deliveries share only headers.

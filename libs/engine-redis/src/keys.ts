@@ -23,7 +23,7 @@ const MAX_NAME_LENGTH = 100;
  * tl:{orders/3}:end                  string  the offset of the next message
  * tl:{orders/3}:groups               set     the names of the stream's groups, which outlive the stream
  * tl:{orders/3}:due                  zset    delayed messages, scored by their due time
- * tl:{orders/3}:ids                  zset    dedupe IDs, scored by their expiry time
+ * tl:{orders/3}:ids                  zset    dedupe IDs, scored by their expiry time; see dedupe-windows.ts
  * tl:{orders/3}:latest               hash    compacted channels: each key's latest entry, and how far that is known
  * tl:{orders/3}:tombstones           zset    compacted channels: deleted keys, scored by when their values were removed
  * tl:{orders/3}:lease:billing        hash    the group's owner, fencing number and progress past the position

@@ -11,6 +11,7 @@ import { alignedClock } from '@trunkline/kernel';
 import { JOB_HEADER } from '@trunkline/jobs';
 import type { ChannelConfig } from './channels.js';
 import { CURRENT_MARK } from './connection/release-mark.js';
+import { dedupeArgument } from './dedupe-windows.js';
 import { FIXED_FIELDS, fieldsOf } from './delivery.js';
 import type { Evictor } from './evictor.js';
 import type { PartitionKeys } from './keys.js';
@@ -121,7 +122,7 @@ export class Publisher {
     writer.send({
       fields,
       notBeforeMs: message.notBeforeMs ?? 0,
-      dedupe: message.dedupe,
+      dedupe: dedupeArgument(message),
       onAdmission: message.onAdmission,
       bytes,
       isCallCopy: isCallCopy(message),

@@ -63,13 +63,6 @@ local function restore_groups(log, names, seq)
   if redis.call('EXISTS', log) == 1 then return end
   for _, name in ipairs(redis.call('SMEMBERS', names)) do set_position(log, name, seq) end
 end
--- Records a dedupe ID, and returns whether it is new within its window.
-local function is_first(ids, now, id, window)
-  redis.call('ZREMRANGEBYSCORE', ids, '-inf', text(now))
-  if redis.call('ZADD', ids, 'NX', text(now + window), id) == 0 then return false end
-  if redis.call('PTTL', ids) < tonumber(window) then redis.call('PEXPIRE', ids, window) end
-  return true
-end
 -- An idle stream expires with its last message, unless it has delayed messages. Retention '0' is for jobs, which stay
 -- until they are done.
 local function expire(log, due, retention)

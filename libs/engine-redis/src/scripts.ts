@@ -1,4 +1,5 @@
 import { PUSH_MARKER } from './batch-codec.js';
+import { OPEN_WINDOW } from './dedupe-windows.js';
 import { LEASED, script, senderScript, workerScript } from './script.js';
 
 /** The fields of a channel's hash, in reply order. */
@@ -58,12 +59,12 @@ local now, seq = ${hooks.time ?? 'now_ms()'}, ${hooks.lastSeq ?? 'end_of(KEYS[2]
 local before, delayed_count, at, size, time = seq, 0, 7, #args, '-' .. text(now)
 local fields = { nil, nil, nil, nil, nil, nil, nil, nil } -- Growing a table is slow.
 while at <= size do
-  local count, due_ms, dedupe, window, id = args[at], args[at + 1], args[at + 2]
+  local count, due_ms, dedupe, is_duplicate, scoped_id, id = args[at], args[at + 1], args[at + 2]
   at = at + 3
   while args[at] > 0 do fields[args[at]], at = args[at + 1], at + 2 end
   at = at + 1
-  if dedupe ~= '' then window, id = string.match(dedupe, '^(%d+) (.*)$') end
-  if id and not is_first(KEYS[5], now, id, window) then -- A duplicate.
+  if dedupe ~= '' then ${OPEN_WINDOW} end
+  if is_duplicate then
     ${hooks.afterDuplicate ?? ''}
   elseif due_ms ~= '' and tonumber(due_ms) > now then
     delayed_count = delayed_count + 1

@@ -60,7 +60,7 @@ export class JobAppender {
 
 /** Whether it makes no difference when the job is indexed. */
 function isPlain({ fields, notBeforeMs, dedupe }: BatchMessage): boolean {
-  if (fields[2] === 'key' || notBeforeMs !== 0 || dedupe !== undefined) return false;
+  if (fields[2] === 'key' || notBeforeMs !== 0 || dedupe !== '') return false;
   for (let at = FIXED_FIELDS; at < fields.length; at += 2) if (NOT_PLAIN.has(fields[at])) return false;
   return true;
 }

@@ -37,8 +37,8 @@ const APPEND_HOOKS: AppendHooks = {
   lastSeq: 'appending.known_end() or end_of(KEYS[2])',
   repeatedResult: 'appending.repeated_result(args[1])',
   beforeWriting: `${REQUIRE_PREVIOUS}if not appending.prepare_append() then return 1 end`,
-  afterEntry: 'appending.note_entry(seq, id, fields, count)',
-  afterDuplicate: 'appending.note_skipped(seq, id)',
+  afterEntry: 'appending.note_entry(seq, scoped_id, id, fields, count)',
+  afterDuplicate: 'appending.note_skipped(seq, scoped_id)',
   afterDelaying: 'appending.note_skipped(seq, false)',
   beforeNotifying:
     'local message = appending.index_appended(args[1], before, seq) if seq > before then notification = message end',

@@ -26,7 +26,7 @@ export interface OutgoingMessage {
   readonly partition?: number;
   /** The earliest time of delivery, in milliseconds since the epoch. Only for engines with `nativeDelay`. */
   readonly notBeforeMs?: number;
-  /** The message is dropped if one with this id was accepted within the window. Only for engines with `dedupes`. */
+  /** It is dropped if a message with its key and this id was accepted within the window. Needs `dedupes`. */
   readonly dedupe?: Dedupe;
   /**
    * A copy of a message that the engine has stored before, such as a dead letter. `maxMessageBytes` does not apply to it,

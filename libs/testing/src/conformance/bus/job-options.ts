@@ -15,6 +15,36 @@ function fail(): never {
 export function describeJobOptions(kit: Kit): void {
   describe('numeric priorities', () => describePriorities(kit));
   describe('retry options', () => describeRetries(kit));
+  describe('dedupeMs', () => describeDedupeScope(kit));
+}
+
+function describeDedupeScope(kit: Kit): void {
+  const once = { dedupeId: 'monday', dedupeMs: 60_000 };
+
+  for (const store of ['job', 'log-based']) {
+    it(`drops only the repeats of the same key, on the ${store} store`, async () => {
+      const jobs = queue(kit.name('jobs'), json<string>(), { partitions: 1, concurrency: 1 });
+      const bus = await (store === 'job' ? started(kit, 'shop') : logBasedBus(kit));
+      const keys = [{ key: 'ada' }, { key: 'bob' }, {}, { key: Uint8Array.of(0xfe) }, { key: Uint8Array.of(0xff) }];
+      const send = (round: string) =>
+        Promise.all(keys.map((key, at) => bus.enqueue(jobs, `${round} ${at}`, { ...once, ...key })));
+      await Promise.all([send('first'), send('concurrent')]);
+      await send('later');
+      const stored: string[] = [];
+      for await (const { payload } of bus.history(jobs)) stored.push(payload);
+      expect(stored.toSorted()).toEqual(keys.map((_, at) => `first ${at}`));
+    });
+  }
+
+  it('has a window for each key', async () => {
+    const jobs = queue(kit.name('jobs'), json<string>(), { tracked: true });
+    const bus = await started(kit, 'shop');
+    const send = async (key: string, dedupeMs: number) =>
+      (await bus.enqueue(jobs, key, { ...once, key, dedupeMs })).created;
+    const first = { long: await send('long', 60_000), short: await send('short', 50) };
+    await until('the short window has passed', async () => (await send('short', 50)) === true, WAIT_MS);
+    expect({ first, repeat: await send('long', 50) }).toEqual({ first: { long: true, short: true }, repeat: false });
+  });
 }
 
 function describePriorities(kit: Kit): void {

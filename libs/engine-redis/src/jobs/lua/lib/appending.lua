@@ -18,16 +18,16 @@ local is_indexing, outcome = false, ''
 local read_job, discards
 -- The result of `late_indexing.check`.
 local late_after, must_notify
--- The dedupe ids by seq, and for each message that got no entry, the seq before it and its dedupe id.
+-- The scoped and plain dedupe ids by seq, and for each message that got no entry, the seq before it and its scoped id.
 local dedupe_ids, skipped = {}, {}
 
-local function note_entry(seq, dedupe_id, fields, count)
-  if dedupe_id then dedupe_ids[seq] = dedupe_id end
+local function note_entry(seq, scoped_id, plain_id, fields, count)
+  if scoped_id then dedupe_ids[seq] = { scoped = scoped_id, plain = plain_id } end
   if is_indexing then read_job(seq, now, fields, count) end
 end
 
-local function note_skipped(seq, dedupe_id)
-  skipped[#skipped + 1], skipped[#skipped + 2] = seq, dedupe_id
+local function note_skipped(seq, scoped_id)
+  skipped[#skipped + 1], skipped[#skipped + 2] = seq, scoped_id
 end
 
 -- The last seq, if `prepare_append` has read it. A corrupt one reads as 0 there.
@@ -71,8 +71,8 @@ local function describe_outcome(before, last)
     if seq > before then letters[#letters + 1] = is_indexing and (discards[seq] or 'a') or 'u' end
     if is_indexing and discards[seq] == 'f' and dedupe_ids[seq] then
       -- The sender may try again.
-      redis.call('ZREM', KEYS[5], dedupe_ids[seq])
-      refused[dedupe_ids[seq]] = true
+      redis.call('ZREM', KEYS[5], dedupe_ids[seq].scoped, dedupe_ids[seq].plain)
+      refused[dedupe_ids[seq].scoped] = true
     end
     while skipped[at] == seq do
       local id = skipped[at + 1]

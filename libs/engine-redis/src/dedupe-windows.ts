@@ -1,0 +1,40 @@
+import { createHash } from 'node:crypto';
+import type { OutgoingMessage } from '@trunkline/bus/engine';
+
+/*
+ * A partition's `ids` has two members for a window of `dedupeMs`, both scored by their expiry time:
+ *
+ * - The scoped ID is a hash of the key and the ID. It decides whether a message is a duplicate.
+ * - The plain ID is all that senders up to 0.7.0 check and write. Later senders write it for them, and mark it as
+ *   theirs with a score that ends in .5. An unmarked one does not say which key it was for, so it holds for every key.
+ */
+
+/** 132 bits in base64url. */
+const HASH_LENGTH = 22;
+
+/** A message's window and IDs as the append takes them, or an empty string if it has none. */
+export function dedupeArgument({ key, dedupe }: OutgoingMessage): string {
+  if (dedupe === undefined) return '';
+  // The spaces that mark a priority stay outside the hash, so that a move to the job store can add one to stored IDs.
+  const id = dedupe.id.replace(/^ +/, '');
+  const hash = createHash('sha256').update(`${key?.byteLength ?? -1} ${id}`);
+  if (key !== undefined) hash.update(key);
+  return `${dedupe.windowMs} ${hash.digest('base64url').slice(0, HASH_LENGTH)} ${dedupe.id}`;
+}
+
+/**
+ * Lua that opens the window of the argument `dedupe`, unless the message is a duplicate. It sets `is_duplicate`,
+ * `scoped_id` and `id`. KEYS[5] is the partition's `ids`.
+ */
+export const OPEN_WINDOW = `
+local window, hash
+window, hash, id = string.match(dedupe, '^(%d+) (%S+) (.*)$')
+scoped_id = string.match(id, '^ *') .. hash
+redis.call('ZREMRANGEBYSCORE', KEYS[5], '-inf', text(now))
+local plain_expiry = redis.call('ZSCORE', KEYS[5], id)
+local is_unmarked = plain_expiry and tonumber(plain_expiry) % 1 == 0
+is_duplicate = is_unmarked or redis.call('ZADD', KEYS[5], 'NX', text(now + window), scoped_id) == 0
+if not is_duplicate then
+  redis.call('ZADD', KEYS[5], 'GT', text(now + window - 1) .. '.5', id)
+  if redis.call('PTTL', KEYS[5]) < tonumber(window) then redis.call('PEXPIRE', KEYS[5], window) end
+end`;
