@@ -193,6 +193,19 @@ describe('npm start', () => {
     expect(Object.keys(document.paths)).toContain(service === 'EMAIL' ? '/orders' : '/query');
   });
 
+  it.each(['QUERY', 'INBOX'])(
+    'links the page of %s to the others, and to the console without its token',
+    async (service) => {
+      const login = new URL(/^console +(\S+)$/m.exec(demo.lines.join('\n'))![1]!);
+      const page = await (await fetch(url(service, '/'))).text();
+      const [header = ''] = /<header.*<\/header>/s.exec(page) ?? [];
+      const links = [...header.matchAll(/href="(.+?)"/g)].map(([, link]) => link);
+      expect(links).toEqual([url('EMAIL', '/'), url('INBOX', '/'), url('QUERY', '/'), `${login.origin}/`]);
+      expect(header).toContain(`href="${url(service, '/')}" aria-current="page"`);
+      expect(page).not.toContain(login.searchParams.get('token'));
+    },
+  );
+
   // Opening the console adds dead letters, so this follows the test that counts them.
   it('shows the flow of a query job across both services in the console', async () => {
     const login = new URL(/^console +(\S+)$/m.exec(demo.lines.join('\n'))![1]!);

@@ -2,7 +2,7 @@ import { Bus } from '@trunkline/bus';
 import { type Route, consoleRoutes, startConsoleServer } from '@trunkline/console';
 import { kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom, stderrLogger } from '@trunkline/platform';
-import { DEFAULT_CONSOLE_PORT, type DemoConfig } from './config.js';
+import type { DemoConfig } from './config.js';
 
 export interface DemoConsole {
   readonly loginUrl: string;
@@ -10,7 +10,7 @@ export interface DemoConsole {
 }
 
 /** Serves the console for the demo's broker. `onFirstUse` is called when a screen is first opened. */
-export async function startConsole(config: DemoConfig, onFirstUse: () => void): Promise<DemoConsole> {
+export async function startConsole(config: DemoConfig, port: number, onFirstUse: () => void): Promise<DemoConsole> {
   const target = `${config.host}:${config.brokerPort}`;
   const engine = kafka({ brokers: [target] });
   const bus = new Bus({ service: 'console', engine, clock: nodeClock, random: nodeRandom, announcements: false });
@@ -29,7 +29,7 @@ export async function startConsole(config: DemoConfig, onFirstUse: () => void): 
     engine,
     target,
     host: config.host,
-    port: config.consolePort ?? DEFAULT_CONSOLE_PORT,
+    port,
     mayChangePort: config.consolePort === undefined,
     logger: stderrLogger(),
     routes: (context) => consoleRoutes(context).map(reportingUse),

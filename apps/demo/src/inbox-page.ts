@@ -1,7 +1,7 @@
 import type { Mail, MailAttachment } from './mail.js';
 
 /** Renders the inbox as an HTML page without scripts, newest e-mail first. */
-export function inboxPage(mails: readonly Mail[]): string {
+export function inboxPage(mails: readonly Mail[], header: string): string {
   const shown = mails.toReversed().map(
     (mail) => `<article>
   <h2>${escapeHtml(mail.subject)}</h2>
@@ -15,14 +15,16 @@ export function inboxPage(mails: readonly Mail[]): string {
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <title>Inbox (${mails.length})</title>
 <style>
-  :root { color-scheme: light dark; background: Canvas; }
-  body { font: 16px/1.5 system-ui, sans-serif; max-width: 46rem; margin: 2rem auto; padding: 0 1rem; }
-  article { border: 1px solid #8c97a580; border-radius: 6px; padding: 0.5rem 1rem; margin: 1rem 0; }
+  :root { color-scheme: light dark; color: light-dark(#191d27, #e7eaf0); background: light-dark(#f6f7f9, #0e1015); }
+  body { font: 16px/1.5 system-ui, sans-serif; margin: 0; }
+  main { max-width: 46rem; margin: 1.5rem auto; padding: 0 1rem; overflow-wrap: anywhere; }
+  article { background: light-dark(#ffffff, #161920); border: 1px solid light-dark(#e3e6ec, #282d39); border-radius: 6px; padding: 0.5rem 1rem; margin: 1rem 0; }
   h2 { font-size: 1.1rem; margin: 0.3rem 0; }
   .meta { opacity: 0.75; font-size: 0.9rem; margin: 0; }
   time { white-space: nowrap; }
-  pre { white-space: pre-wrap; overflow-wrap: anywhere; }
+  pre { white-space: pre-wrap; }
 </style>
+${header}
 <main>
 <h1>Inbox: ${mails.length} ${mails.length === 1 ? 'e-mail' : 'e-mails'}</h1>
 <p>These e-mails were received over SMTP. Reload to see new ones, or get them as JSON from <a href="/mails">/mails</a>.</p>

@@ -36,7 +36,7 @@ export class Inbox {
   readonly #waiters = new Set<() => void>();
   readonly #rejectionCounts = new Map<string, number>();
 
-  private constructor() {
+  private constructor(private readonly header: string) {
     this.#smtp = new SMTPServer({
       authOptional: true,
       disabledCommands: ['STARTTLS', 'AUTH'],
@@ -55,9 +55,9 @@ export class Inbox {
     this.#http = createServer((request, response) => this.#handleHttp(request, response));
   }
 
-  /** Listens for HTTP on `httpPort` and for SMTP on `smtpPort`. Port 0 selects a free port. */
-  static async start(host: string, httpPort: number, smtpPort: number): Promise<Inbox> {
-    const inbox = new Inbox();
+  /** Listens for HTTP on `httpPort` and for SMTP on `smtpPort`. Port 0 selects a free port. `header` is HTML. */
+  static async start(host: string, httpPort: number, smtpPort: number, header = ''): Promise<Inbox> {
+    const inbox = new Inbox(header);
     await new Promise<void>((resolve, reject) => {
       inbox.#http.once('error', reject).listen(httpPort, host, resolve);
     });
@@ -152,7 +152,7 @@ export class Inbox {
       pathname === '/mails'
         ? [200, 'application/json', JSON.stringify(this.#mails)]
         : pathname === '/'
-          ? [200, 'text/html', inboxPage(this.#mails)]
+          ? [200, 'text/html', inboxPage(this.#mails, this.header)]
           : [404, 'text/plain', 'not found; try / or /mails\n'];
     response.writeHead(status, {
       'content-type': `${type}; charset=utf-8`,

@@ -3,10 +3,11 @@ import { setTimeout } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { asError } from '@trunkline/kernel';
 import { shellHints } from '@trunkline/platform';
-import { type DemoConfig, demoConfig } from './config.js';
+import { DEFAULT_CONSOLE_PORT, type DemoConfig, demoConfig } from './config.js';
 import type { DemoConsole } from './console.js';
 import { Inbox } from './inbox.js';
-import { unavailablePorts } from './ports.js';
+import { type PageLinks, pageHeader } from './page-header.js';
+import { reservePort, unavailablePorts } from './ports.js';
 import { Service } from './service.js';
 import { tour } from './tour.js';
 import { Traffic } from './traffic.js';
@@ -55,7 +56,17 @@ async function start(config: DemoConfig): Promise<void> {
     { service: 'the console', variable: 'CONSOLE_PORT', port: consolePort ?? 0 },
   ]);
   if (problems.length > 0) throw new Error(problems.join('\n'));
-  inbox = await Inbox.start(host, inboxPort, 0);
+  // Another service may have been given the console's default port.
+  const isDefaultTaken = [brokerPort, emailPort, queryPort, inboxPort].includes(DEFAULT_CONSOLE_PORT);
+  const reserved = await reservePort(host, consolePort ?? (isDefaultTaken ? 0 : DEFAULT_CONSOLE_PORT));
+  const url = (port: number): string => `http://${host}:${port}/`;
+  const links: PageLinks = {
+    'E-mails': url(emailPort),
+    Inbox: url(inboxPort),
+    Queries: url(queryPort),
+    Console: url(reserved.port),
+  };
+  inbox = await Inbox.start(host, inboxPort, 0, pageHeader(links, 'Inbox'));
   const brokers = { TRUNKLINE_BROKERS: `${host}:${brokerPort}` };
   const broker = new Service(
     'broker',
@@ -68,12 +79,14 @@ async function start(config: DemoConfig): Promise<void> {
     SMTP_URL: `smtp://${host}:${inbox.smtpPort}`,
     EMAIL_PORT: String(emailPort),
     EMAIL_DATA_DIR: join(dataDir, 'email'),
+    DEMO_HEADER: pageHeader(links, 'E-mails'),
   };
   const email = new Service('email', join(apps, 'email/dist/main.js'), [], { ...brokers, ...emailEnv }, onServiceExit);
   const queryEnv = {
     QUERY_PORT: String(queryPort),
     QUERY_DATA_DIR: join(dataDir, 'query'),
     QUERY_ROWS: String(config.queryRows),
+    DEMO_HEADER: pageHeader(links, 'Queries'),
   };
   const query = new Service('query', join(apps, 'query/dist/main.js'), [], { ...brokers, ...queryEnv }, onServiceExit);
   services.push(broker, email, query);
@@ -82,7 +95,8 @@ async function start(config: DemoConfig): Promise<void> {
   log(`broker, email and query are up (${Math.round(performance.now() - startedMs)} ms)`);
   await tour(config, inbox, log);
   traffic = config.hasTraffic ? new Traffic(config) : undefined;
-  webConsole = await startConsole(config, () => traffic?.placeFailingOrders());
+  await reserved.release();
+  webConsole = await startConsole(config, reserved.port, () => traffic?.placeFailingOrders());
   traffic?.start();
   printUsage(config, webConsole.loginUrl);
 }

@@ -1,4 +1,5 @@
-import { createServer } from 'node:net';
+import { once } from 'node:events';
+import { type AddressInfo, createServer } from 'node:net';
 
 /** A port that the demo needs, and the environment variable that overrides it. */
 export interface RequiredPort {
@@ -19,6 +20,16 @@ export async function unavailablePorts(host: string, ports: readonly RequiredPor
     );
   }
   return problems;
+}
+
+/** Holds `preferred`, or else a free port, so that pages can link to a server before it starts. */
+export async function reservePort(
+  host: string,
+  preferred: number,
+): Promise<{ port: number; release(): Promise<void> }> {
+  const server = createServer((socket) => socket.destroy());
+  await once(server.listen(preferred, host), 'listening').catch(() => once(server.listen(0, host), 'listening'));
+  return { port: (server.address() as AddressInfo).port, release: () => server[Symbol.asyncDispose]() };
 }
 
 function tryToListen(host: string, port: number): Promise<string | undefined> {

@@ -19,6 +19,8 @@ export interface QueryConfig {
   readonly filesEncoding: string | undefined;
   /** The number of rows in the generated table. */
   readonly rows: number;
+  /** The HTML that the demo puts at the top of the page. */
+  readonly pageHeader: string;
   readonly limits: QueryLimits;
 }
 
@@ -73,6 +75,7 @@ const Environment = z.object({
   QUERY_ROWS_MAX: integer.min(1).max(1_000_000_000).default(DEFAULT_LIMITS.maxStreamRows),
   QUERY_TIME_MS_MAX: integer.min(1).max(600_000).default(DEFAULT_LIMITS.timeoutMs),
   QUERY_JOB_TIME_MS_MAX: integer.min(1).max(3_600_000).default(DEFAULT_LIMITS.jobTimeoutMs),
+  DEMO_HEADER: z.string().default(''),
 });
 
 /** Reads the settings from the environment. An empty variable counts as unset, and the error names each invalid one. */
@@ -92,6 +95,7 @@ export function queryConfig(environment: Readonly<Record<string, string | undefi
     filesDir: settings.QUERY_FILES,
     filesEncoding: settings.QUERY_FILES_ENCODING,
     rows: settings.QUERY_ROWS,
+    pageHeader: settings.DEMO_HEADER,
     limits: {
       ...DEFAULT_LIMITS,
       timeoutMs: settings.QUERY_TIME_MS_MAX,

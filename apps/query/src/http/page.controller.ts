@@ -1,6 +1,8 @@
 import { readFileSync } from 'node:fs';
-import { Controller, Get, Header } from '@nestjs/common';
+import { Controller, Get, Header, Inject } from '@nestjs/common';
 import { ApiExcludeController } from '@nestjs/swagger';
+import { QUERY_CONFIG } from '../config.js';
+import type { QueryConfig } from '../config.js';
 
 const file = (name: string): string => readFileSync(new URL(`../../page/${name}`, import.meta.url), 'utf8');
 
@@ -11,6 +13,8 @@ export class PageController {
   readonly #page = file('index.html');
   readonly #script = file('page.js');
 
+  constructor(@Inject(QUERY_CONFIG) private readonly config: QueryConfig) {}
+
   @Get()
   @Header('content-type', 'text/html; charset=utf-8')
   @Header(
@@ -18,7 +22,7 @@ export class PageController {
     "default-src 'none'; style-src 'unsafe-inline'; script-src 'self'; connect-src 'self'",
   )
   page(): string {
-    return this.#page;
+    return this.#page.replace('<!-- header -->', () => this.config.pageHeader);
   }
 
   @Get('page.js')
