@@ -46,6 +46,12 @@ describe('a prune on a full volume', () => {
     expect(await backups.list()).toEqual([await backups.verify({ id: 3 })]);
   });
 
+  it('keeps several backups', async () => {
+    const { path, backups } = await setUp();
+    expect(await full(path('backups')).prune({ keep: 2 })).toMatchObject({ keptIds: [2, 3], deletedIds: [1] });
+    for (const id of [2, 3]) expect(await backups.verify({ id })).toMatchObject({ id });
+  });
+
   it('yields to a running backup, and then finishes', async () => {
     const { path, backups, broker, files } = await setUp();
     const prune = () => full(path('backups')).prune({ keep: 1 });

@@ -1,7 +1,7 @@
 // The cases that have no counterpart on a route. The others are in test/integration/nest-oracle.
 import 'reflect-metadata';
 import { afterEach, expect, it } from '@jest/globals';
-import { Body, Param, Post, type Type as Class, ValidationPipe, createParamDecorator } from '@nestjs/common';
+import { Body, Param, Post, type Type as Class, UsePipes, ValidationPipe, createParamDecorator } from '@nestjs/common';
 import { APP_PIPE } from '@nestjs/core';
 import { Payload as NestPayload } from '@nestjs/microservices';
 import { Test, type TestingModule } from '@nestjs/testing';
@@ -114,4 +114,16 @@ it("prefers Trunkline's decorator on a parameter that has two", async () => {
     }
   }
   expect(await (await start(Orders)).request(Call, {}, { headers: { tenant: 'acme' } })).toEqual(['acme', 'call']);
+});
+
+it("runs the shared pipes before a parameter's own, as on a route", async () => {
+  const append = (suffix: string) => ({ transform: (value: string) => `${value} ${suffix}` });
+  class Orders {
+    @RespondToCall
+    @UsePipes(append('shared'))
+    handle(@NestPayload(append('own')) payload: string) {
+      return payload;
+    }
+  }
+  expect(await (await start(Orders)).request(Call, 'sent')).toBe('sent shared own');
 });

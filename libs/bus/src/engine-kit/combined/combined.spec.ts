@@ -272,3 +272,28 @@ it('rejects invalid options', () => {
   expect(() => combined({ topics, rest: topics })).toThrow('the same engine');
   expect(() => combined({ topics, rest: both() })).toThrow('cannot be a combined engine');
 });
+
+it.each([
+  ['ENGINE_UNAVAILABLE', 1],
+  ['TIMED_OUT', 1],
+  ['ENGINE_REFUSED', 3],
+] as const)('a job that fails with %s in an outage of the other server runs %i time(s)', async (code, expectedRuns) => {
+  let outage: string | undefined;
+  const inner = part('topics');
+  const topics = wrapEngine(inner, { capabilities: { ...inner.capabilities, whyUnreachable: () => outage } });
+  const bus = create({ engine: combined({ topics, rest: part('rest') }) });
+  let runs = 0;
+  const run = () => {
+    runs += 1;
+    if (outage !== undefined) throw new Error('export failed', { cause: new TrunklineError(code, 'orders') });
+  };
+  bus.work(Export, run, { retry: { attempts: 3 } });
+  await bus.start();
+  outage = 'connection refused';
+  await bus.enqueue(Export, 'a');
+  await world.pass(20_000);
+  expect(runs).toBe(expectedRuns);
+  outage = undefined;
+  await world.pass(5_000);
+  expect(runs).toBe(Math.min(expectedRuns + 1, 3));
+});

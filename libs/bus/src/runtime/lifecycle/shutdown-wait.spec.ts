@@ -5,6 +5,7 @@ import type { Bus } from '../../bus.js';
 import { text } from '../../core/contracts/codec.js';
 import { call, queue, topic } from '../../core/contracts/contract.js';
 import { CallFailed } from '../../core/errors/error.js';
+import type { SendInterceptor } from '../../core/interceptor.js';
 import type { Message } from '../../core/messages/message.js';
 
 const [Print, Signed] = [queue('print', text(), { retry: { attempts: 1 } }), topic('signed', text())];
@@ -153,4 +154,24 @@ it.each([
   await world.pass(50);
   await Promise.all([bus.drain(), sent, world.pass(10_000)]);
   expect(logger.lines).toMatchObject(expected.map((message) => ({ level: 'info', message })));
+});
+
+const Export = queue('export', text(), { tracked: true });
+
+it.each([
+  ['an event', (bus: Bus) => bus.publish(Signed, 'a')],
+  ['a job', (bus: Bus) => bus.enqueue(Print, 'a')],
+  ['a tracked job', (bus: Bus) => bus.enqueue(Export, 'a')],
+])('a shutdown waits for %s that is still in a send interceptor', async (_name, send) => {
+  const slow: SendInterceptor = (next) => (exchange) => sleep(world.clock, 3_000).then(() => next(exchange));
+  const [sender, receiver] = [world.bus('shop', { sendInterceptors: [slow] }), world.bus('office')];
+  const received: string[] = [];
+  const record = (value: string) => void received.push(value);
+  receiver.subscribe(Signed, record);
+  for (const jobs of [Print, Export]) receiver.work(jobs, record);
+  await Promise.all([sender.start(), receiver.start()]);
+  const sending = send(sender).then(() => 'sent', String);
+  await world.pass(50);
+  await Promise.all([sender.drain(), world.pass(10_000)]);
+  expect({ outcome: await sending, received }).toEqual({ outcome: 'sent', received: ['a'] });
 });
