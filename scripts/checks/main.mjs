@@ -3,6 +3,7 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
+import { changedSpecs, partsForChanges } from './changed-specs.mjs';
 import { acquireLock } from './lock.mjs';
 import { GATE, NIGHTLY, PARTS, RELEASE } from './parts.mjs';
 import { extendPath, install } from './programs.mjs';
@@ -24,7 +25,7 @@ const USAGE = `Usage: npm run parts -- [OPTION...] NAME...
 NAME is a part, or one of these sets:
 
 gate: ${namesOf(GATE).join(', ')}
-release: the gate, and ${namesOf(RELEASE.filter((part) => !GATE.includes(part))).join(', ')}
+release: the gate, the specs that have changed since the last release, and ${namesOf(RELEASE.filter((part) => !GATE.includes(part))).join(', ')}
 nightly: ${namesOf(NIGHTLY).join(', ')}
 all: gate and nightly`;
 
@@ -44,6 +45,7 @@ function optionsOrExit() {
       if (found === undefined) throw new Error(`unknown part "${name}"`);
       return found;
     });
+    if (positionals.includes('release')) parts.push(...partsForChanges(changedSpecs()));
     return { ...values, parts: [...new Set(parts)] };
   } catch (error) {
     console.error(`${error.message}\n\n${USAGE}`);

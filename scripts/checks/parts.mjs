@@ -8,6 +8,7 @@
  * @property {string} [project] The Jest project that the command runs.
  * @property {string[]} [specs] Globs that select files of the project, which are appended to the command. A file belongs
  *   to the first part that matches it. Default: the command runs the whole project.
+ * @property {string[]} [files] The files to run, instead of all that `specs` selects.
  * @property {number} [timeoutMinutes] Default: 60.
  */
 

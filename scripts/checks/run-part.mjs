@@ -24,7 +24,7 @@ export async function runPart(part, logPath, interrupted) {
   writeFileSync(logPath, '');
   const missing = programs.filter(isMissing).map(describeMissing);
   if (missing.length > 0) return outcomeOf(missing.join('\n'), 'did not run; --install installs its programs');
-  const files = specs && specFilesOf(part);
+  const files = part.files ?? (specs && specFilesOf(part));
   if (files?.length === 0) return outcomeOf('', `no spec file matches ${specs.join(', ')}`);
 
   const script = `${STOP_WITH_RUNNER}; ${command}`;

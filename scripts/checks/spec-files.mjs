@@ -9,9 +9,14 @@ const filesByProject = new Map();
 export function specFilesOf({ name, project }) {
   if (project === undefined) return [];
   if (!filesByProject.has(project)) filesByProject.set(project, listProject(project));
-  const siblings = PARTS.filter((part) => part.project === project);
-  const ownerOf = (file) => siblings.find(({ specs }) => specs?.some((glob) => matchesGlob(file, glob)) ?? true);
-  return filesByProject.get(project).filter((file) => ownerOf(file)?.name === name);
+  return filesByProject.get(project).filter((file) => ownerOf(file, project)?.name === name);
+}
+
+/** The part that runs a file of a project. @type {(file: string, project: string) => import('./parts.mjs').Part | undefined} */
+export function ownerOf(file, project) {
+  return PARTS.find(
+    (part) => part.project === project && (part.specs?.some((glob) => matchesGlob(file, glob)) ?? true),
+  );
 }
 
 /** @type {(project: string) => string[]} */

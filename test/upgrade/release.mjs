@@ -8,15 +8,10 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import { transformFile } from '@swc/core';
 import { build } from 'esbuild';
 import { JOBS_MODULE, embedLua } from '../../scripts/embed-lua.mjs';
+import { FIRST_RELEASE } from './commits.mjs';
 
-export const FIRST_RELEASE = '90d6716';
-export const SECOND_RELEASE = '73c9e56a';
-export const THIRD_RELEASE = '4f906778';
-export const FOURTH_RELEASE = '6f0c5a58';
-export const FIFTH_RELEASE = '317fc5c8';
-export const SIXTH_RELEASE = '4269eeb3';
-export const SEVENTH_RELEASE = 'b346cae1';
-export const EIGHTH_RELEASE = '1da9cb60';
+export * from './commits.mjs';
+
 export const REPOSITORY = fileURLToPath(new URL('../..', import.meta.url));
 
 /** The reason why `commit` cannot be read, as in a shallow clone; undefined if it can. */
