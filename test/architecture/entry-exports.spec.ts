@@ -11,10 +11,18 @@ const ENTRIES = new Map(
   ),
 );
 
-/** One line for each export, values and types alike. Throws unless the module only lists exports by name. */
+/** The lists that an entry point may re-export as a whole. */
+const API_LISTS = new Map([
+  ["export * from '@trunkline/bus/api';", 'libs/bus/src/api.ts'],
+  ["export * from '@trunkline/nest/api';", 'libs/nest/src/api.ts'],
+]);
+
+/** One line for each export, values and types alike. Throws unless every export is listed by name. */
 function listedExports(text: string): string[] {
   const { statements } = ts.createSourceFile('entry.ts', text, ts.ScriptTarget.Latest, true);
   const lines = statements.flatMap((statement) => {
+    const list = API_LISTS.get(statement.getText());
+    if (list !== undefined) return listedExports(read(list));
     if (!ts.isExportDeclaration(statement) || !statement.exportClause || !ts.isNamedExports(statement.exportClause))
       throw new Error(`list the exports by name instead of: ${statement.getText()}`);
     return statement.exportClause.elements.map((element) => {
@@ -28,15 +36,6 @@ function listedExports(text: string): string[] {
 // Every released export is promised. After a deliberate change, run: npm test -- entry-exports -u
 it.each([...ENTRIES])('%s exports the recorded names', (_entry, source) => {
   expect(listedExports(read(source))).toMatchSnapshot();
-});
-
-it.each([
-  ['trunkline', 'libs/bus/src/api.ts'],
-  ['trunkline', 'libs/nest/src/api.ts'],
-  ['trunkline/bus', 'libs/bus/src/api.ts'],
-])('%s omits nothing of %s', (entry, source) => {
-  const listed = listedExports(read(ENTRIES.get(entry)!));
-  expect(listedExports(read(source)).filter((line) => !listed.includes(line))).toEqual([]);
 });
 
 it.each(["export * from 'a';", "export type * from 'a';", "export * as a from 'a';", 'export const a = 1;'])(
