@@ -55,7 +55,7 @@ async function rejectEntryPoint(path: string): Promise<void> {
   throw new UsageError(
     `${path} would start the application; pass the file of its root module, such as app.module.js. ` +
       `If the build has only main.js, as in a Nest monorepo, run "npx nest build ${app} --tsc --builder tsc", ` +
-      `which writes that file to dist/apps/${app}/apps/${app}/src. See docs/gateway.md`,
+      `which writes that file to dist/apps/${app}/apps/${app}/src. See node_modules/trunkline/docs/gateway.md`,
   );
 }
 

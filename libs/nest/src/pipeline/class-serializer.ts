@@ -49,7 +49,8 @@ export function warnOfSkippedSerializers(serializers: readonly Function[], label
     const base = type.name === baseNameOf(type) ? '' : `, a ${baseNameOf(type)},`;
     new Logger('Trunkline').warn(
       `The global ${type.name}${base} does not run on ${listOf(labels)}, so their ${riskWithout(type)}. ` +
-        `To run it, ${listAdvice(serializers)}. Any list, even an empty one, turns off this warning. See docs/nest.md`,
+        `To run it, ${listAdvice(serializers)}. Any list, even an empty one, turns off this warning. ` +
+        'See node_modules/trunkline/docs/nest.md',
     );
   }
 }
@@ -58,7 +59,8 @@ export function warnOfMissingSerializers(serializers: readonly Function[], label
   for (const type of serializers) {
     new Logger('Trunkline').warn(
       `globalEnhancers lists ${type.name}, but the application has not registered it. It does not run on ${listOf(labels)}, ` +
-        `so their ${riskWithout(type)}. Register it as an APP_INTERCEPTOR, or remove it from the list. See docs/nest.md`,
+        `so their ${riskWithout(type)}. Register it as an APP_INTERCEPTOR, or remove it from the list. ` +
+        'See node_modules/trunkline/docs/nest.md',
     );
   }
 }

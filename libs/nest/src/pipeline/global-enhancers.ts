@@ -97,7 +97,7 @@ export class SelectedGlobals {
     new Logger('Trunkline').warn(
       `These global enhancers also run on message handlers: ${names.join(', ')}. ` +
         `If they were written for HTTP, ${remedy}. ` +
-        'To keep them, set globalEnhancers: true. See docs/existing-app.md',
+        'To keep them, set globalEnhancers: true. See node_modules/trunkline/docs/existing-app.md',
     );
   }
 

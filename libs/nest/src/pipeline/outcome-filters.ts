@@ -39,7 +39,7 @@ export function filterRunner(label: string): RunFilters {
         new Logger('Trunkline').warn(
           `An exception filter of ${label} failed, so the handler's own error is used: ${String(thrown)}. ` +
             `In the filter, rethrow the error when host.getType() is 'trunkline'. ` +
-            'To report every failure to an error tracker, see docs/existing-app.md',
+            'To report every failure to an error tracker, see node_modules/trunkline/docs/existing-app.md',
         );
       }
       hasWarned = true;

@@ -61,7 +61,8 @@ export class ReversedOutcomeLog {
     const remedy = kind === 'filter' ? 'rethrow the error when host' : 'skip it when context';
     new Logger('Trunkline').warn(
       `The global ${kind} ${name} turned ${change}. If it was written for HTTP, ${remedy}.getType() is ` +
-        `'${this.contextType}'. If this is intended, set globalEnhancers: { ${kind}s: true }. See docs/existing-app.md`,
+        `'${this.contextType}'. If this is intended, set globalEnhancers: { ${kind}s: true }. ` +
+        'See node_modules/trunkline/docs/existing-app.md',
     );
   }
 }

@@ -16,6 +16,8 @@ export function nativeOf<T>(engine: BusEngine, type: ClassOf<T> | undefined): un
     throw new TrunklineError('UNSUPPORTED', detail);
   }
   if (type === undefined || client instanceof type) return client;
-  const detail = `native: the client of the ${engine.name} engine is not a ${type.name}; see docs/engines.md for its type`;
+  const detail =
+    `native: the client of the ${engine.name} engine is not a ${type.name}; ` +
+    'see node_modules/trunkline/docs/engines.md for its type';
   throw new TrunklineError('MISUSE', detail);
 }
