@@ -1,8 +1,16 @@
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { Application, Converter } from 'typedoc';
+import { Application, Comment, CommentTag, Converter } from 'typedoc';
 import { embedLua } from '../embed-lua.mjs';
 import { SITE } from './folders.mjs';
+
+const EVERYDAY_GROUP = 'Everyday names';
+const EVERYDAY_NAMES = new Set([
+  ...['TrunklineModule', 'Bus', 'Message', 'TrunklineHealthIndicator'],
+  ...['topic', 'queue', 'call', 'json', 'dto', 'schema'],
+  ...['Subscribe', 'Work', 'Respond', 'Schedule', 'cron', 'every'],
+  ...['exponential', 'Reject', 'RetryLater', 'TrunklineError'],
+]);
 
 /** The import specifier of each public entry point, by its source file. @returns {Map<string, string>} */
 function entryPoints() {
@@ -33,12 +41,21 @@ export async function buildApiReference(folder) {
     disableSources: true,
     excludeExternals: true,
     excludeInternal: true,
+    useFirstParagraphOfCommentAsSummary: true,
+    groupOrder: [EVERYDAY_GROUP, '*'],
     validation: { notExported: false },
     logLevel: 'Warn',
   });
   app.converter.on(Converter.EVENT_CREATE_DECLARATION, (context, reflection) => {
     if (reflection.parent !== context.project) return;
     reflection.name = specifiers.get(resolve(context.getSymbolFromReflection(reflection).declarations[0].fileName));
+  });
+  app.converter.on(Converter.EVENT_RESOLVE_BEGIN, ({ project }) => {
+    const { children } = project.getChildByName(['trunkline']);
+    for (const reflection of children.filter(({ name }) => EVERYDAY_NAMES.has(name))) {
+      const comment = reflection.comment ?? reflection.signatures?.[0].comment ?? (reflection.comment = new Comment());
+      comment.blockTags.push(new CommentTag('@group', [{ kind: 'text', text: EVERYDAY_GROUP }]));
+    }
   });
   const project = await app.convert();
   if (project !== undefined) {

@@ -8,6 +8,8 @@ import { FILES, entriesOf, pageOf, resolveLink } from './links.mjs';
 
 /** Source files would crowd the manual out of the search results. */
 const NOT_SEARCHED = '---\nsearch: false\naside: false\n---\n';
+/** The reference's tables need the width of the outline. */
+const WIDE = '---\naside: false\n---\n\n';
 
 export const MANUAL = [...FILES].filter((file) => /^docs\/.*\.md$/.test(file));
 
@@ -38,7 +40,8 @@ export function writePages() {
 
 /** @type {(path: string) => string} */
 function markdownOf(path) {
-  if (FILES.has(path) && path.endsWith('.md')) return readFileSync(path, 'utf8');
+  const frontMatter = path.startsWith('docs/reference/') ? WIDE : '';
+  if (FILES.has(path) && path.endsWith('.md')) return frontMatter + readFileSync(path, 'utf8');
   return `${NOT_SEARCHED}\n# \`${path}\`\n\n${FILES.has(path) ? showFile(path) : listFolder(path)}\n`;
 }
 

@@ -108,6 +108,25 @@ void test('braces in a page stay text', async () => {
   assert.match(await page.locator('main').textContent(), /\{\{column\}\}/);
 });
 
+void test('the tables of a reference page fit a desktop', async () => {
+  await open('docs/reference/options.md');
+  await screenshot('reference');
+  const widths = await page.locator('main table').evaluateAll((all) => all.map((t) => t.scrollWidth - t.clientWidth));
+  assert.deepEqual(widths.filter(Boolean), []);
+});
+
+void test('the API page of trunkline begins with the everyday names and their summaries', async () => {
+  await open('README.md');
+  await page.getByRole('link', { name: 'API', exact: true }).click();
+  await page.locator('.tsd-member-summary-name').getByRole('link', { name: 'trunkline', exact: true }).click();
+  await page.getByRole('heading', { level: 1, name: 'Module trunkline' }).waitFor();
+  await screenshot('api-module');
+  const first = page.locator('.tsd-member-group').first();
+  assert.equal(await first.locator('h2').textContent(), 'Everyday names');
+  assert.equal(await first.locator('.tsd-member-summary-name').count(), 20);
+  assert.match(await first.locator('.tsd-member-summary-name:has-text("queue") + dd').textContent(), /queue/i);
+});
+
 void test('the API reference lists every entry point, and its search finds a method', async () => {
   await open('README.md');
   await page.getByRole('link', { name: 'API', exact: true }).click();
