@@ -1,6 +1,13 @@
 // The examples of docs/concepts.md.
+import type { Codec } from 'trunkline';
 import { Bus, json, nodeClock, nodeRandom, queue, stderrLogger } from 'trunkline/bus';
 import { memory } from 'trunkline/memory';
+
+export const formData: Codec<URLSearchParams> = {
+  contentType: 'application/x-www-form-urlencoded',
+  encode: (fields) => Buffer.from(fields.toString()),
+  decode: (bytes) => new URLSearchParams(Buffer.from(bytes).toString()),
+};
 
 export async function startWithoutNest(sendEmail: (to: string) => void) {
   const SendEmail = queue('email.send', json<{ to: string }>());
