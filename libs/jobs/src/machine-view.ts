@@ -58,11 +58,12 @@ export class MachineView {
     return kindNumbers(this.table, kinds).some((kind) => this.table.ready.has(kind));
   }
 
-  /** Whether another job of its key follows the job of this lease. */
+  /** Whether another job of its key, of any priority, waits for the job of this lease. */
   hasSuccessor(token: number): boolean {
-    const { leases, keys } = this.table;
+    const { leases, keys, rows } = this.table;
     const slot = leases.get(token)?.slot;
-    return slot !== undefined && keys.next(slot) !== NONE && keys.next(slot) !== slot;
+    if (slot === undefined || keys.next(slot) === NONE) return false;
+    return keys.next(slot) !== keys.first(rows.key[slot]!) || keys.rivalsOf(slot).length > 0;
   }
 
   lookup(id: string): MachineJob | undefined {

@@ -104,7 +104,8 @@ function leaseOperationOf(call: JobCall, queue: QueueEndpoint): Operation | unde
       return {};
     };
   }
-  if (renew !== null) return (jobs, now) => jobs.renew(renew, now);
+  if (renew !== null)
+    return (jobs, now) => ({ ...jobs.renew(renew, now), blocking: renew.filter((token) => jobs.hasSuccessor(token)) });
   if (progress !== null) {
     return (jobs) => {
       call.charge('producer_byte_rate', progress.json.length);

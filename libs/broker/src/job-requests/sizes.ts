@@ -27,7 +27,7 @@ export function callBytes(call: DecodedJobCall): number {
 export function resultBytes(all: CallResult): number {
   const { records, leases = [], jobs = [], lost = [], revoked = [], admissions, tenants, sets, outputs, updates } = all;
   let bytes = (records?.length ?? 0) + 8 * (lost.length + revoked.length) + (admissions?.length ?? 0);
-  bytes += 16 * (all.stats?.keyTimes?.length ?? 0);
+  bytes += 16 * (all.stats?.keyTimes?.length ?? 0) + 8 * (all.blocking?.length ?? 0);
   for (const { id, kind, resume } of leases)
     bytes += LEASE_BYTES + (id?.length ?? 0) + kind.length + (resume?.checkpoint?.length ?? 0);
   for (const { name } of tenants ?? sets ?? []) bytes += ELEMENT_BYTES + name.length;

@@ -37,6 +37,7 @@ export function jobOperations(
       return machine.emit(token, index + repeated, stored).admission;
     },
     hasAvailable: machine.hasAvailable.bind(machine),
+    hasSuccessor: machine.hasSuccessor.bind(machine),
     claim: machine.claim.bind(machine),
     renew: machine.renew.bind(machine),
     undoClaim: machine.undoClaim.bind(machine),

@@ -92,6 +92,7 @@ type UnchangedOperation =
   | 'unfinishedCount'
   | 'nextOffset'
   | 'hasAvailable'
+  | 'hasSuccessor'
   | 'claim'
   | 'renew'
   | 'undoClaim'

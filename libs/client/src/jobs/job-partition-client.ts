@@ -254,7 +254,7 @@ export class JobPartitionClient implements TopicPartition {
   }
 
   /** Gives up after half a lease time, so that the caller learns of an outage before the leases end. */
-  async renew(tokens: readonly number[]): Promise<JobRenewal> {
+  async renew(tokens: readonly number[]): Promise<JobRenewal & { readonly blocking?: readonly number[] }> {
     const { batchSizeMax } = JOB_LIMITS;
     const { leaseMs, timeoutMs } = this.client.options;
     const calls: Promise<DecodedJobResult>[] = [];
@@ -264,7 +264,9 @@ export class JobPartitionClient implements TopicPartition {
       calls.push(this.#request({ renew }, options));
     }
     const results = await Promise.all(calls);
-    return { lost: results.flatMap(({ lost }) => lost), revoked: results.flatMap(({ revoked }) => revoked) };
+    const all = (field: 'lost' | 'revoked' | 'blocking'): number[] => results.flatMap((result) => result[field]);
+    const blocking = all('blocking');
+    return { lost: all('lost'), revoked: all('revoked'), ...(blocking.length > 0 && { blocking }) };
   }
 
   async progress(token: number, json: string): Promise<void> {

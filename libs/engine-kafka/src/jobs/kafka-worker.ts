@@ -80,16 +80,26 @@ export class KafkaWorker implements JobWorker {
   async renew(leases: readonly LeaseReference[]): ReturnType<JobWorker['renew']> {
     const renewals = this.#byPartition(leases).map(async ([client, own]) => {
       const tokens = own.map(({ token }) => token);
-      const { lost, revoked } = await client.renew(tokens).catch((reason: unknown) => {
+      const {
+        lost,
+        revoked,
+        blocking = [],
+      } = await client.renew(tokens).catch((reason: unknown) => {
         // Rejecting would also end the leases of the other partitions.
-        if (own.length < leases.length && this.#isCutOff(client.partition)) return { lost: tokens, revoked: [] };
+        if (own.length < leases.length && this.#isCutOff(client.partition))
+          return { lost: tokens, revoked: [], blocking: [] };
         throw reason;
       });
       const reference = (token: number): LeaseReference => ({ partition: client.partition, token });
-      return { lost: lost.map(reference), revoked: revoked.map(reference) };
+      return { lost: lost.map(reference), revoked: revoked.map(reference), blocking: blocking.map(reference) };
     });
     const all = await Promise.all(renewals).catch(rethrow);
-    return { lost: all.flatMap(({ lost }) => lost), revoked: all.flatMap(({ revoked }) => revoked) };
+    const blocking = all.flatMap((each) => each.blocking);
+    return {
+      lost: all.flatMap(({ lost }) => lost),
+      revoked: all.flatMap(({ revoked }) => revoked),
+      ...(blocking.length > 0 && { blocking }),
+    };
   }
 
   progress({ partition, token }: LeaseReference, progress: string): Promise<void> {

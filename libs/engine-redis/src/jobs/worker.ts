@@ -152,9 +152,10 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
     });
   }
 
-  async renew(leases: readonly LeaseReference[]): Promise<{ lost: LeaseReference[]; revoked: LeaseReference[] }> {
+  async renew(leases: readonly LeaseReference[]): ReturnType<JobWorker['renew']> {
     const lost: LeaseReference[] = [];
     const revoked: LeaseReference[] = [];
+    const blocking: LeaseReference[] = [];
     await this.#inSteps(leases, async (partition, step) => {
       const tokens = step.map(({ token }) => integerOf(token));
       const reader = await partition.request('renew', [this.leaseMs, this.graceMs, ...tokens]);
@@ -162,8 +163,9 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
       reader.count();
       lost.push(...readList(reader, readLease));
       revoked.push(...readList(reader, readLease));
+      blocking.push(...readList(reader, readLease));
     });
-    return { lost, revoked };
+    return { lost, revoked, ...(blocking.length > 0 && { blocking }) };
   }
 
   async progress({ partition, token }: LeaseReference, progress: string): Promise<void> {

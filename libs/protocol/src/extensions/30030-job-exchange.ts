@@ -157,7 +157,7 @@ const operations = {
       }),
     ),
   ),
-  /** Returns `lost` and `revoked`. */
+  /** Returns `lost`, `revoked` and `blocking`. */
   renew: optional(array(float64)),
   progress: optional(struct({ token: float64, json: string })),
   /**
@@ -335,6 +335,8 @@ const result = struct({
   isAdmin: tagged(0, bool),
   /** By state. */
   counts: tagged(1, array(float64)),
+  /** The renewed tokens for which another job of their key waits. Empty from a broker of an earlier release. */
+  blocking: tagged(2, array(float64)),
 });
 
 const response = struct({

@@ -267,7 +267,10 @@ export interface JobWorker {
   ): Promise<{ readonly jobs: readonly ClaimedJob[]; readonly sinceMs: number }>;
   /** Applies settlements in order, skips those whose lease has ended, and resolves once they are durable. */
   settle(settlements: readonly (JobSettlement & LeaseReference)[]): Promise<void>;
-  renew(leases: readonly LeaseReference[]): Promise<Record<keyof JobRenewal, readonly LeaseReference[]>>;
+  /** For stall reports without `hasSuccessor`, `blocking` lists the leases for which another job of their key waits. */
+  renew(
+    leases: readonly LeaseReference[],
+  ): Promise<Record<keyof JobRenewal, readonly LeaseReference[]> & { readonly blocking?: readonly LeaseReference[] }>;
   /** Stores JSON. It has no effect after the lease has ended. */
   progress(lease: LeaseReference, progress: string): Promise<void>;
   /**

@@ -8,6 +8,7 @@ import { describeJobOutcomes } from './job-outcomes.js';
 import { describeJobPacing } from './job-pacing.js';
 import { describeJobReads } from './job-reads.js';
 import { describeJobSets } from './job-sets.js';
+import { describeKeyStalls } from './key-stalls.js';
 import { describeLongJobs } from './long-jobs.js';
 import { describeStoredRepairs } from './stored-repairs.js';
 import { describeStoredSchedules } from './stored-schedules.js';
@@ -25,6 +26,7 @@ export function describeJobFeatures(kit: Kit): void {
     describeJobOutcomes(kit);
     describeJobSets(kit);
     describeLongJobs(kit);
+    describeKeyStalls(kit);
     describeTenants(kit);
     describeStoredSchedules(kit);
     describeChangedContracts(kit);

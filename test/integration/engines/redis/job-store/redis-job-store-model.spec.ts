@@ -239,8 +239,15 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
       const tokensOf = (some: readonly { token: number }[]) => some.map(({ token }) => token);
       const renewal = await worker.renew(leases);
       return [
-        { lost: tokensOf(renewal.lost), revoked: tokensOf(renewal.revoked) },
-        machine.renew(tokensOf(leases), now()),
+        {
+          lost: tokensOf(renewal.lost),
+          revoked: tokensOf(renewal.revoked),
+          blocking: tokensOf(renewal.blocking ?? []),
+        },
+        {
+          ...machine.renew(tokensOf(leases), now()),
+          blocking: tokensOf(leases).filter((token) => machine.hasSuccessor(token)),
+        },
       ];
     },
     async progress() {

@@ -152,6 +152,8 @@ export class JobLeases implements LeaseSource<LeasedJob> {
     const sentMs = this.deps.clock.monotonicMs();
     const renewal = await this.deps.worker.renew(leases.map(({ partition, token }) => ({ partition, token })));
     for (const { partition, token } of renewal.revoked) this.#revoke(this.#held.find(partition, token));
+    const blocking = new Set(renewal.blocking?.map(({ partition, token }) => this.#held.find(partition, token)));
+    for (const lease of leases) lease.hasSuccessor = blocking.has(lease);
     if (renewal.lost.length > 0) await this.#finishClaim();
     const lost = renewal.lost.flatMap(({ partition, token }) => this.#held.find(partition, token) ?? []);
     for (const lease of leases) lease.renewedMs = sentMs;
@@ -181,7 +183,7 @@ export class JobLeases implements LeaseSource<LeasedJob> {
   }
 
   hasSuccessor(lease: LeasedJob): boolean {
-    return this.deps.worker.hasSuccessor?.(lease) === true;
+    return this.deps.worker.hasSuccessor?.(lease) ?? lease.hasSuccessor;
   }
 
   revoke(partition: number, token: number): void {

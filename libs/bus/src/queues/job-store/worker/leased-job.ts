@@ -29,6 +29,8 @@ export class LeasedJob implements Lease, LeaseReference {
   /** When its claim or its latest confirmed renewal was sent, on the monotonic clock. */
   renewedMs: number;
   isSettling = false;
+  /** Another job of its key was waiting in the store at its latest renewal. */
+  hasSuccessor = false;
   /** It must go back to the store without starting. */
   isWithheld = false;
   /** The least delay of its release. */

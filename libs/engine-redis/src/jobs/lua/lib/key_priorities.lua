@@ -43,6 +43,14 @@ local function rivals_of(name)
   return lists, is_leased
 end
 
+-- Unlike `rivals_of`, it changes nothing.
+local function has_rival(name)
+  for _, rival in ipairs(rival_names(name)) do
+    if ordering.has_list(rival) then return true end
+  end
+  return false
+end
+
 local function is_blocked(job)
   local extra = records.extra_of(job)
   return extra.blocked_until and extra.blocked_until == extra.postponed_until
@@ -132,4 +140,11 @@ local function prefetch(names)
   storage.prefetch_fields(fields)
 end
 
-return { rivals_of = rivals_of, open = open, close = close, contest = contest, prefetch = prefetch }
+return {
+  rivals_of = rivals_of,
+  has_rival = has_rival,
+  open = open,
+  close = close,
+  contest = contest,
+  prefetch = prefetch,
+}

@@ -1,6 +1,8 @@
 -- Extends leases, and revives expired ones.
--- Arguments: lease ms, grace ms, then the tokens. Result: { the tokens that have ended, those that are revoked }.
+-- Arguments: lease ms, grace ms, then the tokens.
+-- Result: { the tokens that have ended, those that are revoked, those for which another job of their key waits }.
 local lease_pages = require('lib.lease_pages')
+local ordering = require('lib.ordering')
 local request = require('lib.request')
 local spans = require('lib.spans')
 local states = require('lib.states')
@@ -8,8 +10,20 @@ local states = require('lib.states')
 local args = request.args
 local now = require('lib.storage').now
 
+-- It follows `hasSuccessor` in libs/jobs.
+local function has_successor(seq, stored)
+  if stored.next > 0 then return true end
+  -- A revoked job has left the list of its key, which its lease still closes.
+  if stored.state >= states.COMPLETED and stored.key ~= '' and ordering.key_list(stored.key).first > 0 then
+    return true
+  end
+  local priorities = ordering.priorities()
+  local key = priorities and spans.view_job(seq).key or ''
+  return key ~= '' and priorities.has_rival(key)
+end
+
 return request.respond(function()
-  local lost, revoked, terms = {}, {}, {}
+  local lost, revoked, blocking, terms = {}, {}, {}, {}
   for at = 3, #args do
     local token = args[at]
     local seq = lease_pages.leased_seq(token) or require('lib.late_leases').resume(token)
@@ -18,10 +32,12 @@ return request.respond(function()
       if terms[lease_pages.WORKER] ~= worker then terms = { now + args[1], now + args[2], worker } end
       lease_pages.put_leases(token, 1, seq, terms)
       lease_pages.extend(token, ends_at)
-      if spans.find_stored(seq).state >= states.COMPLETED then revoked[#revoked + 1] = token end
+      local stored = spans.find_stored(seq)
+      if stored.state >= states.COMPLETED then revoked[#revoked + 1] = token end
+      if has_successor(seq, stored) then blocking[#blocking + 1] = token end
     else
       lost[#lost + 1] = token
     end
   end
-  return { lost, revoked }
+  return { lost, revoked, blocking }
 end, true)
