@@ -10,6 +10,7 @@ import * as compaction from './scenarios/compaction.mjs';
 import * as consumerGroups from './scenarios/consumer-groups.mjs';
 import * as cordon from './scenarios/cordon.mjs';
 import * as decommission from './scenarios/decommission.mjs';
+import * as dedupeKeys from './scenarios/dedupe-keys.mjs';
 import * as earlyOutput from './scenarios/early-output.mjs';
 import * as eventKinds from './scenarios/event-kinds.mjs';
 import * as expiredJobs from './scenarios/expired-jobs.mjs';
@@ -134,4 +135,5 @@ export const VERSIONS = {
   v20: { stores: { postgres: { outboxStore } } },
   v21: { stores: { 'single-node': { logEpochs } } },
   v22: { stores: { redis: { routerSnapshot } } },
+  v23: { stores: { redis: { dedupeKeys } } },
 };
