@@ -22,6 +22,15 @@ afterEach(() => void jest.restoreAllMocks());
 const named = () => warnings.map((text) => /drops data of \w*\.(\w+),/.exec(text)?.[1] ?? text);
 const sent = async (type: Class, payload: object = new type()) => dto(type).decode(dto(type).encode(payload));
 
+class Payment {
+  @Allow() amount = 5;
+}
+class Card extends Payment {
+  @IsString() last4 = '4242';
+}
+const oneOf = (value: Class) =>
+  Type(() => Payment, { discriminator: { property: 'type', subTypes: [{ name: 'card', value }] } });
+
 describe('generated classes', () => {
   const LEAVES = ['text', 'renamed', 'date', 'free-form', 'undecorated', 'untyped'] as const;
   const NESTED = ['object', 'array', 'set', 'map', 'subtype', 'subtypes', 'kept subtype'] as const;
@@ -127,6 +136,54 @@ describe('generated classes', () => {
     expect(await received(Order, order, [pipe])).toEqual([order, order, order]);
   });
 
+  describe('with a value that a pipe would lose', () => {
+    class Address {
+      @Allow() since!: Date;
+    }
+    class Voucher {
+      @Allow() code = 'SPRING';
+      @Allow() endsAt!: Date;
+    }
+    class Order {
+      @Allow() dueAt!: Date;
+      @Allow() count!: number;
+      @Allow() address!: Address;
+      @Allow() notes!: object[];
+      @Allow() @Type(() => Address) stops?: Set<Address>;
+      @Allow() @Type(() => Address) saved?: Map<string, Address>;
+      @Allow() @oneOf(Voucher) payments?: object[];
+    }
+    const create = <T extends object>(type: new () => T, fields: object): T => Object.assign(new type(), fields);
+    const date = new Date(7);
+    const transformOptions = { enableImplicitConversion: true };
+    const VALUES: Record<string, (since: unknown) => object> = {
+      subtype: (endsAt) => ({ payments: [create(Voucher, { endsAt })] }),
+      Set: (since) => ({ stops: new Set([create(Address, { since })]) }),
+      Map: (since) => ({ saved: new Map([['home', create(Address, { since })]]) }),
+    };
+    const order = (kind: string, at: unknown, count: unknown, address: object = { since: at }) =>
+      create(Order, { dueAt: at, count, address, notes: [{ text: 'a' }], ...VALUES[kind]!(at) });
+
+    it.each(Object.keys(VALUES))('keep a %s, and the implicit conversion of the other values', async (kind) => {
+      const expected = order(kind, date, 2, create(Address, { since: date }));
+      for (const options of [
+        [{ transform: true }],
+        [{ whitelist: true }],
+        [{ transform: true }, { transform: true }],
+      ]) {
+        const pipes = options.map((each) => new ValidationPipe({ ...each, transformOptions }));
+        expect(await received(Order, order(kind, date, '2'), pipes)).toStrictEqual([expected, expected, expected]);
+      }
+      expect(warnings).toEqual([]);
+    });
+
+    it.each([{ transform: true }, { transformOptions }])('are not converted by a pipe with %j', async (options) => {
+      const expected = order('subtype', date.toISOString(), '2');
+      const payloads = await received(Order, order('subtype', date, '2'), [new ValidationPipe(options)]);
+      expect(payloads).toStrictEqual([expected, expected, expected]);
+    });
+  });
+
   it('arrive although a getter with a @Type throws', async () => {
     const compute = jest.fn((): Card => {
       throw new Error('there is no card');
@@ -164,15 +221,6 @@ describe('generated classes', () => {
     await fc.assert(property, { seed: Number(process.env['SEED'] ?? 1), numRuns: Number(process.env['RUNS'] ?? 25) });
   });
 });
-
-class Payment {
-  @Allow() amount = 5;
-}
-class Card extends Payment {
-  @IsString() last4 = '4242';
-}
-const oneOf = (value: Class) =>
-  Type(() => Payment, { discriminator: { property: 'type', subTypes: [{ name: 'card', value }] } });
 
 it("does not warn of a newer sender's field, or of one that is excluded, unset or not removed", async () => {
   class Note {

@@ -39,20 +39,27 @@ export class TransformerMetadata {
    * Undefined if it would alter no instance of the class.
    */
   rewriteTest(target: object): ((instance: unknown) => boolean) | undefined {
+    const rewrite = this.rewriteOf(target);
+    if (rewrite === 'repeats-transforms') return () => true;
+    return rewrite && ((instance): boolean => this.#hasCollectionOrSubtype(instance));
+  }
+
+  /** How `plainToInstance` would alter the decoded instances of a class. Undefined if it would alter none. */
+  rewriteOf(target: object): 'repeats-transforms' | 'may-lose-values' | undefined {
     let mayLoseValues = false;
     const classes = new Set(classChain(target));
     for (const type of classes) {
       const isRenamed = this.getExposedMetadatas(type).some(({ options }) => options.name !== undefined);
-      if (isRenamed || this.#transforms.has(type)) return () => true;
+      if (isRenamed || this.#transforms.has(type)) return 'repeats-transforms';
       for (const { typeFunction, reflectedType, options } of this.#types.get(type)?.values() ?? []) {
-        if (typeFunction?.length > 0) return () => true; // The nested class depends on the payload.
+        if (typeFunction?.length > 0) return 'repeats-transforms'; // The nested class depends on the payload.
         mayLoseValues ||= reflectedType === Map || reflectedType === Set || losesDiscriminator(options);
         const subTypes = options?.discriminator?.subTypes.map(({ value }) => value) ?? [];
         const nested: unknown[] = [typeFunction?.() ?? reflectedType, ...subTypes];
         for (const each of nested.filter((one) => typeof one === 'function').flatMap(classChain)) classes.add(each);
       }
     }
-    return mayLoseValues ? (instance): boolean => this.#hasCollectionOrSubtype(instance) : undefined;
+    return mayLoseValues ? 'may-lose-values' : undefined;
   }
 
   /** `plainToInstance` turns a `Set` into an array, and loses the values of a `Map` and the class of a subtype. */

@@ -1,6 +1,8 @@
 import type { ExternalContextCreator } from '@nestjs/core';
 import { CONTEXT, DEFAULT_KINDS } from '../decorators/parameter-decorators.js';
 import type { DiscoveredHandler } from '../discovery/explorer.js';
+import { withImplicitConversion } from './implicit-conversion.js';
+import type { PipedHandler } from './transformed-payload.js';
 
 /** A handler parameter as Nest describes it. `type` is a number for Trunkline's decorators and a string for custom ones. */
 export interface NestParameter {
@@ -18,12 +20,16 @@ type FillArguments = (args: unknown[], ...given: unknown[]) => unknown;
 export type CreatePipes = (shared: readonly unknown[], parameters: readonly NestParameter[]) => FillArguments | null;
 
 /** Returns the replacement of Nest's `createPipesFn` for one handler. */
-export function parameterPipes(contexts: ExternalContextCreator, handler: DiscoveredHandler): CreatePipes {
+export function parameterPipes(contexts: ExternalContextCreator, handler: PipedHandler): CreatePipes {
   const original = contexts.createPipesFn.bind(contexts) as CreatePipes;
   return (shared, parameters) => {
-    // The shared pipes skip the message, as they skip `@Req()` on a route.
-    const withShared = (each: NestParameter): NestParameter =>
-      each.type === CONTEXT ? each : { ...each, pipes: [...shared, ...each.pipes] };
+    const withShared = (each: NestParameter): NestParameter => {
+      // The shared pipes skip the message, as they skip `@Req()` on a route.
+      if (each.type === CONTEXT) return each;
+      const pipes = [...shared, ...each.pipes];
+      const isConverted = handler.convertedParameters?.includes(each.index) === true;
+      return { ...each, pipes: isConverted ? pipes.flatMap(withImplicitConversion) : pipes };
+    };
     if (!parameters.some(isCustom)) return original([], parameters.map(withShared));
     return async (args, ...given) => {
       const extracted = await Promise.all(parameters.map((each) => extract(each, given, handler)));

@@ -12,6 +12,8 @@ import { whileOverridden } from './nest-internals.js';
 export interface PipedHandler extends DiscoveredHandler {
   /** The parameter types that pipes see. Default: the declared ones. */
   readonly parameterTypes?: readonly unknown[];
+  /** The indexes of the parameters whose type is hidden from pipes, but that still get their implicit conversion. */
+  readonly convertedParameters?: readonly number[];
 }
 
 /**
@@ -32,8 +34,8 @@ export function withoutSecondTransform(
   if (metadata.kind === 'schedule' || typeof type !== 'function') return typed;
   const isRewritten = decodesTo(metadata.contract, type) && transformerMetadata().rewriteTest(type);
   if (!isRewritten) return typed;
-  const parameterTypes = types.with(index, Object);
-  const untyped = withDecodedFields({ ...handler, parameterTypes }, parameterTypes, build);
+  const hidden = withHiddenType(handler, types, index);
+  const untyped = withDecodedFields(hidden, hidden.parameterTypes, build);
   return (payload, message) => {
     const isDecoded = decodesTo(receiverOf(metadata.contract, message, bus), type, message);
     return (isDecoded && isRewritten(payload) ? untyped : typed)(payload, message);
@@ -52,12 +54,19 @@ function withDecodedFields(
   const typed = withDecodedFields(handler, types, build, others);
   const isRewritten = typeof type === 'function' && transformerMetadata().rewriteTest(type);
   if (!isRewritten) return typed;
-  const parameterTypes = types.with(field.index, Object);
-  const untyped = withDecodedFields({ ...handler, parameterTypes }, parameterTypes, build, others);
+  const hidden = withHiddenType(handler, types, field.index);
+  const untyped = withDecodedFields(hidden, hidden.parameterTypes, build, others);
   return (payload, message) => {
     const value: unknown = Reflect.get(Object(payload), field.data!);
     return (value instanceof type && isRewritten(value) ? untyped : typed)(payload, message);
   };
+}
+
+/** A class whose other instances pass through the pipes keeps their conversion, so that all arrive with the same types. */
+function withHiddenType(handler: PipedHandler, types: readonly unknown[], index: number): Required<PipedHandler> {
+  const isConverted = transformerMetadata().rewriteOf(Object(types[index])) === 'may-lose-values';
+  const convertedParameters = [...(handler.convertedParameters ?? []), ...(isConverted ? [index] : [])];
+  return { ...handler, parameterTypes: types.with(index, Object), convertedParameters };
 }
 
 /** Runs `create`, which must be synchronous. The method's own metadata is unchanged: it may also be an HTTP route. */
