@@ -107,7 +107,7 @@ export class Connection {
       await Promise.race([this.client.connect(), expired]);
       if (this.#lastError === NOT_CONNECTED) this.#lastError = this.#describe(new Error(timedOut));
     } catch (reason) {
-      this.#lastError ??= describeError(reason);
+      if (this.#lastError === undefined || this.#lastError === NOT_CONNECTED) this.#lastError = describeError(reason);
     } finally {
       timer.cancel();
     }

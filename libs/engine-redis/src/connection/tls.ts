@@ -20,6 +20,38 @@ const NEVER_ABORTED = Object.assign(new AbortController().signal, { addEventList
 export function tlsSetting(given: ConnectionOptions | boolean | undefined, url: string | undefined): TlsSetting {
   if (given === undefined && url?.startsWith('rediss:') !== true) return undefined;
   if (given !== undefined && !given) return false;
+  return rereadWhenCopied(() => socketOptions(given, url));
+}
+
+/**
+ * ioredis copies the options for each connection, which starts by listing their keys. They are read again at that moment,
+ * so that a renewed certificate applies. If a getter throws, as it may while a file is replaced, the previous ones apply.
+ */
+function rereadWhenCopied(read: () => ConnectionOptions): ConnectionOptions {
+  const options: ConnectionOptions = {};
+  const update = (): void => {
+    const current = read();
+    for (const name of Object.keys(options)) Reflect.deleteProperty(options, name);
+    Object.assign(options, current);
+  };
+  try {
+    update(); // ioredis reads `profile` without a copy.
+  } catch {
+    // The files may be written before the first connection, which reports the error otherwise.
+  }
+  return new Proxy(options, {
+    ownKeys: () => {
+      try {
+        update();
+      } catch (reason) {
+        if (Object.keys(options).length === 0) throw reason;
+      }
+      return Object.keys(options);
+    },
+  });
+}
+
+function socketOptions(given: ConnectionOptions | true | undefined, url: string | undefined): ConnectionOptions {
   const options = typeof given === 'object' ? { ...given } : {};
   for (const name of ['ca', 'cert', 'key'] as const)
     if (name in options) Reflect.set(options, name, withLineBreaks(options[name]));

@@ -3,17 +3,18 @@ import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
 import { createServer } from 'node:tls';
 import { describe, expect, it } from '@jest/globals';
-import type { RedisOptions } from '@trunkline/engine-redis';
+import { type RedisOptions, redis } from '@trunkline/engine-redis';
 import { TestAuthority, describeUnless, freePort, startSentinelProcess, until, whyLeftOut } from '@trunkline/testing';
 import { scratchFiles } from '../../../wire/authentication-fixture.js';
-import { RedisFixture } from '../redis-fixture.js';
+import { RedisFixture, publish } from '../redis-fixture.js';
 
 const fixture = new RedisFixture();
 const file = scratchFiles();
 const authority = new TestAuthority();
 const ca = authority.certificate;
 const [own, expired] = [authority.issue('CN=redis'), authority.issue('CN=redis', -60_000)];
-const caFile = file('ca.pem', ca);
+const nextAuthority = new TestAuthority('CN=Next authority');
+const caFile = file('ca.pem', ca + nextAuthority.certificate);
 const FILES = {
   'tls-cert-file': file('own.pem', own.cert),
   'tls-key-file': file('key.pem', own.key),
@@ -129,6 +130,49 @@ describeUnless(whyLeftOut('redis-server'), 'TLS to Redis', () => {
       expect(JSON.parse(stdout)).toEqual(failures.map(([, remedy]) => expect.stringMatching(remedy)));
     },
     60_000,
+  );
+
+  it.each([
+    ['one server', securedRedis],
+    ['a cluster', securedCluster],
+    ['Sentinel', securedSentinel],
+  ])(
+    'reads the client certificate again for each connection to %s',
+    async (_, start) => {
+      const { server, address } = await start();
+      let identity: typeof own | undefined;
+      const read = (name: 'cert' | 'key'): string => {
+        if (identity === undefined) throw new Error('the file is missing');
+        return identity[name];
+      };
+      const withGetters = {
+        ca,
+        get cert() {
+          return read('cert');
+        },
+        get key() {
+          return read('key');
+        },
+      };
+      const assigned = { ca };
+      const engines = [withGetters, assigned].map((tls) => redis({ ...address, tls, partitions: 1 }));
+      for (const engine of engines) fixture.defer(() => engine.close());
+      await expect(engines[0]!.start({ failsFast: true })).rejects.toMatchObject({ code: 'ENGINE_UNAVAILABLE' });
+      const reconnectAndSend = async (): Promise<void> => {
+        server.cli('client', 'kill', 'type', 'normal');
+        for (const engine of engines) await publish(engine, 'orders', ['sent']);
+      };
+
+      Object.assign(assigned, (identity = own));
+      for (const engine of engines) await engine.start().then(() => engine.ensure([{ channel: 'orders' }]));
+      identity = undefined; // The files are being replaced.
+      await reconnectAndSend();
+      Object.assign(assigned, (identity = nextAuthority.issue('CN=shop')));
+      server.cli('config', 'set', 'tls-ca-cert-file', file('next.pem', nextAuthority.certificate));
+      await reconnectAndSend();
+      expect(server.cli('xlen', 'tl:{orders/0}:log').trim()).toBe('4');
+    },
+    90_000,
   );
 
   it('explains a path in ca and a missing tls, and accepts \\n for line breaks', async () => {
