@@ -20,7 +20,7 @@ export const KNOWN_BEFORE_START: Partial<EngineCapabilities> = {
 
 /** All capabilities of the inner Kafka engine, except those that do not hold for a broker in this process. */
 export function embeddedCapabilities(inner: EngineCapabilities, options: EmbeddedOptions): EngineCapabilities {
-  const { durable: _durable, retriableStart: _retriableStart, ...forwarded } = inner;
+  const { durable: _durable, retriableStart: _retriableStart, asBuffer: _asBuffer, ...forwarded } = inner;
   const { plan: _plan, ...admin } = inner.admin ?? {};
   const emptyGroupMs = EMPTY_GROUP_MS['nodes' in options ? 'several' : 'alone'];
   const isDurable = (options.memory ?? false) === false;

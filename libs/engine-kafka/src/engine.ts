@@ -33,6 +33,7 @@ import {
 } from '@trunkline/client';
 import { type Link, type Logger, silentLogger } from '@trunkline/kernel';
 import {
+  asBuffer,
   compression,
   crc32c,
   nodeClock,
@@ -259,6 +260,7 @@ export class KafkaEngine extends EngineWithAliases implements BusEngine {
       setUpTimeouts: { connectMs: settings.connectTimeoutMs, deliveryMs: settings.deliveryTimeoutMs },
       insertsDeliveries: true,
       runtime: nodeRuntime,
+      asBuffer,
       shutdownStarted: () => this.#running?.outages.shutdownStarted(),
       whyUnreachable: () => this.#running?.outages.whyUnreachable,
       admin: {

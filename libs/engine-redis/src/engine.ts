@@ -20,7 +20,7 @@ import {
   warnAboutShortLeases,
 } from '@trunkline/bus/engine';
 import { type Logger, silentLogger, workersGroup } from '@trunkline/kernel';
-import { nodeRuntime, withIsolatedContext, warnAboutIgnoredSsl } from '@trunkline/platform';
+import { asBuffer, nodeRuntime, withIsolatedContext, warnAboutIgnoredSsl } from '@trunkline/platform';
 import type { Cluster, Redis } from 'ioredis';
 import { COPY_BYTES_PER_SECOND } from './calls/copies.js';
 import { RedisCallLink } from './calls/link.js';
@@ -82,6 +82,7 @@ interface Running {
   readonly permits: Permits;
   readonly routers: RouterServers;
   readonly outages: OutageLog;
+  readonly strays: StrayConnections;
 }
 
 /**

@@ -3,6 +3,7 @@ export * from './process/cls-namespaces.js';
 export * from './process/untraced.js';
 export * from './process/end-with-parent.js';
 export * from './process/env-number.js';
+export * from './as-buffer.js';
 export * from './node-checksum.js';
 export * from './node-clock.js';
 export * from './compression/node-compression.js';

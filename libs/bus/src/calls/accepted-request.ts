@@ -23,7 +23,7 @@ const ID_BYTES_MAX = 128;
 /** Caps the timer for a deadline header, which is untrusted. */
 const DEADLINE_MS_MAX = 86_400_000;
 
-interface AcceptDependencies extends Pick<BusContext, 'clock' | 'logger'> {
+interface AcceptDependencies extends Pick<BusContext, 'clock' | 'logger' | 'asBuffer'> {
   readonly cancellations: CancellationListener;
 }
 
@@ -38,7 +38,7 @@ export interface AcceptedRequest {
 
 /** Parses a request. Returns undefined if it is a recorded copy, has expired, was cancelled, or has no valid reply address. */
 export function acceptRequest(
-  { clock, logger, cancellations }: AcceptDependencies,
+  { clock, logger, cancellations, asBuffer }: AcceptDependencies,
   consumer: HandlerConsumer,
   call: string,
   delivery: Delivery,
@@ -62,7 +62,9 @@ export function acceptRequest(
     consumer.counters.expired += 1;
     return undefined;
   }
-  return { id, idBytes, to, message: new DeliveredMessage(delivery) };
+  const message = new DeliveredMessage(delivery);
+  message.asBuffer = asBuffer;
+  return { id, idBytes, to, message };
 }
 
 /** Logs and counts a request that is about to run, if a responder has had it before. */

@@ -33,7 +33,7 @@ import { setUpCall } from './call-set-up.js';
 
 export interface CallerDependencies extends Pick<
   BusContext,
-  'engine' | 'clock' | 'logger' | 'limits' | 'claims' | 'uniqueId'
+  'engine' | 'clock' | 'logger' | 'limits' | 'claims' | 'asBuffer' | 'uniqueId'
 > {
   readonly setUps: SetUpWaits;
   readonly channels: Channels;

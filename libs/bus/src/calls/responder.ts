@@ -43,7 +43,7 @@ import { UnacknowledgedReplies } from './unacknowledged-replies.js';
 export const REQUEST_CONCURRENCY = 64;
 
 export interface ResponderDependencies
-  extends ConsumerDependencies, Pick<BusContext, 'limits' | 'claims' | 'interceptors' | 'observer'> {
+  extends ConsumerDependencies, Pick<BusContext, 'limits' | 'claims' | 'asBuffer' | 'interceptors' | 'observer'> {
   readonly encoder: PayloadEncoder;
   readonly validator: SendValidator | undefined;
   readonly batcher: SendBatcher;

@@ -29,6 +29,8 @@ export interface BusContext {
   readonly limits: Required<BusLimits>;
   readonly lookAhead: LookAheadBudget;
   readonly claims: ClaimCheck | undefined;
+  /** The engine's capability. It is needed for each message, and a wrapper rebuilds its capabilities at each access. */
+  readonly asBuffer: BusEngine['capabilities']['asBuffer'];
   readonly interceptors: readonly Interceptor[];
   readonly sendInterceptors: readonly SendInterceptor[];
   readonly observer: BusObserver | undefined;
@@ -63,6 +65,7 @@ export function createContext(options: BusOptions): BusContext {
     limits,
     lookAhead: lookAheadBudget(clock, limits.maxLookAheadBytes),
     claims: options.claims,
+    asBuffer: engine.capabilities.asBuffer,
     interceptors: options.interceptors ?? [],
     sendInterceptors: options.sendInterceptors ?? [],
     observer: options.observer && combineObservers([options.observer], options.logger ?? silentLogger),

@@ -1,5 +1,6 @@
 import { createRequire } from 'node:module';
 import { asError, concatBytes } from '@trunkline/kernel';
+import { asBuffer } from '../as-buffer.js';
 import { lz4BlockDecompress, lz4BlockLength } from './lz4-block.js';
 import { blockCountMax, NotValid, TooLarge } from './errors.js';
 import { xxhash32 } from './xxhash32.js';
@@ -134,8 +135,4 @@ function uint32LittleEndian(value: number): Uint8Array {
   const bytes = new Uint8Array(4);
   new DataView(bytes.buffer).setUint32(0, value, true);
   return bytes;
-}
-
-function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

@@ -23,7 +23,7 @@ import { CREDIT_MAX, HEARTBEAT_MS } from './stream-frames.js';
 
 export interface StreamResponseDependencies extends Pick<
   BusContext,
-  'clock' | 'logger' | 'limits' | 'claims' | 'uniqueId'
+  'clock' | 'logger' | 'limits' | 'claims' | 'asBuffer' | 'uniqueId'
 > {
   readonly encoder: PayloadEncoder;
   readonly validator: SendValidator | undefined;

@@ -108,7 +108,10 @@ export function text(): Codec<string> {
   return { contentType: 'text/plain', encode: toText, decode: strictText, jsonSchema: () => ({ type: 'string' }) };
 }
 
-/** Passes bytes through unchanged, whatever their content type. */
+/**
+ * Passes bytes through unchanged, whatever their content type. `kafka()` and `redis()` deliver a `Buffer`. Other engines
+ * may deliver a plain `Uint8Array`, whose `toString()` lists numbers, so read text with `Buffer.from(payload).toString()`.
+ */
 export function bytes(): Codec<Uint8Array> {
   const identity = (value: Uint8Array): Uint8Array => value;
   return { contentType: 'application/octet-stream', encode: identity, decode: identity, accepts: () => true };

@@ -1,7 +1,7 @@
 import { fromUtf8 } from '@trunkline/kernel';
 import { type ClaimCheck, ticketOf } from '../messages/claims.js';
 import { type Codec, type PayloadOrigin, acceptsContentType, isPromise } from './codec.js';
-import type { Delivery } from '../engine.js';
+import type { Delivery, EngineCapabilities } from '../engine.js';
 import { TrunklineError } from '../errors/error.js';
 import { HEADER, headerProblem } from '../messages/headers.js';
 import type { BusLimits } from '../options/limits.js';
@@ -12,6 +12,7 @@ import { errorMessage } from '../errors/thrown-value.js';
 export interface DecoderSettings {
   readonly limits: BusLimits;
   readonly claims: ClaimCheck | undefined;
+  readonly asBuffer: EngineCapabilities['asBuffer'];
 }
 
 /**
@@ -37,10 +38,13 @@ export function decodePayload<T>(
     const detail = `content-type is ${contentType.slice(0, 100)}, but the contract expects ${codec.contentType}`;
     throw new TrunklineError('DECODE_FAILED', `${channel}: ${detail}`);
   }
+  const { asBuffer } = settings;
   const ticket = ticketOf(headers, channel);
   if (ticket !== undefined) {
     if (settings.claims !== undefined)
-      return settings.claims.get(ticket).then((stored) => decoded(codec, stored, channel, origin));
+      return settings.claims
+        .get(ticket)
+        .then((stored) => decoded(codec, asBuffer?.(stored) ?? stored, channel, origin));
     const detail = 'the payload is in a claim store, but this bus has none; set the same claims option as its sender';
     throw new TrunklineError('DECODE_FAILED', `${channel}: ${detail}`);
   }
@@ -50,7 +54,7 @@ export function decodePayload<T>(
       `${channel}: the message has no value, and the contract does not allow tombstones`,
     );
   const isUndefined = equalsAscii(value, 'null') && headers.has(HEADER.isUndefined);
-  return decoded(codec, value, channel, origin, isUndefined);
+  return decoded(codec, asBuffer?.(value) ?? value, channel, origin, isUndefined);
 }
 
 function decoded<T>(

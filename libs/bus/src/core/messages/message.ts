@@ -1,6 +1,6 @@
 import { type Placed, fromUtf8 } from '@trunkline/kernel';
 import { withCurrentNames } from '../../compat/aliases/renamed-fields.js';
-import type { Delivery, MessageHeaders } from '../engine.js';
+import type { Delivery, EngineCapabilities, MessageHeaders } from '../engine.js';
 import type { TrunklineError } from '../errors/error.js';
 import { nameInHeaders } from '../jobs/job-names.js';
 import { notTracked } from '../options/tracking-options.js';
@@ -149,6 +149,8 @@ export class DeliveredMessage implements Message, Placed {
   declare duplicateCheck?: { readonly isDuplicate: boolean; readonly hasOwnKey: boolean };
   /** What its handler threw, if a framework replaces that with a response. */
   declare maskedError?: unknown;
+  /** The engine's capability of that name. */
+  declare asBuffer?: EngineCapabilities['asBuffer'];
   /** See `InnerSignal`. */
   declare inner?: { readonly signal: AbortSignal };
   /** Reports to its consumer that the run has outlasted its interceptors, until `ended` resolves. */
@@ -190,7 +192,8 @@ export class DeliveredMessage implements Message, Placed {
   }
 
   get keyBytes(): Uint8Array | null {
-    return this.delivery.key;
+    const { key } = this.delivery;
+    return key && (this.asBuffer?.(key) ?? key);
   }
 
   get id(): string {
@@ -251,7 +254,8 @@ export class DeliveredMessage implements Message, Placed {
   }
 
   get raw(): Uint8Array | null {
-    return this.delivery.value;
+    const { value } = this.delivery;
+    return value && (this.asBuffer?.(value) ?? value);
   }
 
   get signal(): AbortSignal {
@@ -378,6 +382,7 @@ export class DeliveredMessage implements Message, Placed {
     copy.#original = this.original;
     copy.parts = this.parts;
     copy.topic = this.topic;
+    copy.asBuffer = this.asBuffer;
     copy.#job = this.#job;
     return copy;
   }

@@ -17,7 +17,7 @@ const OF_REST = [
 ] as const;
 const OF_TOPICS = ['insertsDeliveries', 'groupNotes', 'createsExternalChannels'] as const;
 const OF_BOTH = ['durable', 'multiProcess', 'createsChannels', 'retriableStart', 'runtime'] as const;
-const OF_EITHER = ['transactions', 'negotiates'] as const;
+const OF_EITHER = ['transactions', 'negotiates', 'asBuffer'] as const;
 
 /** What the engines can do together. The bus checks sizes and transactions against a channel's own engine as well. */
 export function combinedCapabilities(combination: EngineCombination, roles: ChannelRoles): EngineCapabilities {

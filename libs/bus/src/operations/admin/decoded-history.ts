@@ -32,7 +32,7 @@ export interface PastMessage<T> {
   readonly message: Message;
 }
 
-interface HistoryDependencies extends Pick<BusContext, 'engine' | 'clock' | 'limits' | 'claims'> {
+interface HistoryDependencies extends Pick<BusContext, 'engine' | 'clock' | 'limits' | 'claims' | 'asBuffer'> {
   readonly channels: Channels;
   readonly stores: StoreSelector;
 }
@@ -75,6 +75,7 @@ export async function* decodedHistory<T, In>(
       const codec = codecOf(contract, kind) as Codec<T, never>;
       const payload = isTombstone ? (null as T) : await decodePayload(codec, delivery, deps);
       const message = new DeliveredMessage(delivery);
+      message.asBuffer = deps.asBuffer;
       if (contract.kind === 'topic') message.topic = contract;
       yield { payload, message };
     }

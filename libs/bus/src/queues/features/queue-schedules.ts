@@ -25,7 +25,10 @@ import { sendUntraced } from '../../pipeline/telemetry/untraced.js';
 
 const CONCURRENT_READS = 20;
 
-export interface ScheduleDependencies extends Pick<BusContext, 'engine' | 'clock' | 'random' | 'limits' | 'claims'> {
+export interface ScheduleDependencies extends Pick<
+  BusContext,
+  'engine' | 'clock' | 'random' | 'limits' | 'claims' | 'asBuffer'
+> {
   readonly batcher: SendBatcher;
   readonly prepared: PreparedMessages;
 }

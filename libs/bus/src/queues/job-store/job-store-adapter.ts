@@ -45,7 +45,7 @@ import { tickRecord } from './schedules/declared-ticks.js';
 
 export interface JobStoreAdapterDependencies extends Pick<
   BusContext,
-  'engine' | 'clock' | 'logger' | 'limits' | 'claims' | 'uniqueId'
+  'engine' | 'clock' | 'logger' | 'limits' | 'claims' | 'asBuffer' | 'uniqueId'
 > {
   readonly failures: FailureRecords;
   readonly sender: Sender;

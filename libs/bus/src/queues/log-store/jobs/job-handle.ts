@@ -19,7 +19,7 @@ import type { JobListener, StateReader } from './state-reader.js';
 import { NO_HEADERS, type StateWriter } from './state-writer.js';
 import type { AnyTrackedQueue, JobStatus, JobStatusOptions } from '../../job-types.js';
 
-export interface JobHandleDependencies extends Pick<BusContext, 'clock' | 'limits' | 'claims'> {
+export interface JobHandleDependencies extends Pick<BusContext, 'clock' | 'limits' | 'claims' | 'asBuffer'> {
   readonly queue: AnyTrackedQueue;
   readonly reader: StateReader;
   readonly writer: StateWriter;

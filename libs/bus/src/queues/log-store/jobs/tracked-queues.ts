@@ -33,7 +33,7 @@ import { StateWriter } from './state-writer.js';
 import type { AnyTrackedQueue, EnqueuedJob, JobFilter } from '../../job-types.js';
 
 export interface TrackingDependencies
-  extends JobSenderDependencies, Pick<BusContext, 'engine' | 'clock' | 'random' | 'claims' | 'uniqueId'> {
+  extends JobSenderDependencies, Pick<BusContext, 'engine' | 'clock' | 'random' | 'claims' | 'asBuffer' | 'uniqueId'> {
   readonly channels: Channels;
   readonly failures: FailureRecords;
   readonly sender: Sender;
@@ -90,13 +90,16 @@ export class TrackedQueues {
   }
 
   job(queue: AnyTrackedQueue, id: string): JobOperations {
-    const { clock, limits, claims, failures } = this.deps;
+    const { clock, limits, claims, asBuffer, failures } = this.deps;
     const correctionOf = (payload: unknown): Correction => payloadCorrection(this.deps, queue, payload);
-    return new LoggedJob({ clock, limits, claims, failures, queue, correctionOf, ...this.#stateOf(queue) }, id);
+    return new LoggedJob(
+      { clock, limits, claims, asBuffer, failures, queue, correctionOf, ...this.#stateOf(queue) },
+      id,
+    );
   }
 
   jobs(queue: AnyTrackedQueue): JobsOperations {
-    const { clock, limits, claims } = this.deps;
+    const { clock, limits, claims, asBuffer } = this.deps;
     const { reader, writer } = this.#stateOf(queue);
     const rejectFilter = (operation: string, filter: JobFilter): void => {
       const field = filterField(filter);
@@ -115,7 +118,7 @@ export class TrackedQueues {
         await reader.commit();
         const page = (order === 'id' ? listJobs : listJobsByAge)(reader.table, options, clock.nowMs());
         const ids = page.jobs.map(({ id }) => id);
-        return { ...page, jobs: await readStatuses({ clock, limits, claims, queue, reader }, ids, payload) };
+        return { ...page, jobs: await readStatuses({ clock, limits, claims, asBuffer, queue, reader }, ids, payload) };
       },
       async purge(options = {}) {
         if (purgedStates(options).length < PURGEABLE_STATES.length) throw needsJobStore(queue.name, 'purge by state');
