@@ -57,6 +57,7 @@ import { checkPermissions, requireWrite } from './connection/permissions.js';
 import { Permits, permitGraceMs } from './permits.js';
 import { Publisher } from './publisher.js';
 import { RedisSubscription } from './subscription.js';
+import { StrayConnections } from './connection/stray-connections.js';
 import { ServerCheck } from './connection/server-check.js';
 import { SharedInterval } from './shared-interval.js';
 import { Trimmer } from './trimmer.js';
@@ -150,6 +151,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
       setUpTimeouts: { connectMs: this.#settings.connectTimeoutMs, deliveryMs: this.#settings.deliveryTimeoutMs },
       insertsDeliveries: true,
       runtime: nodeRuntime,
+      asBuffer,
       shutdownStarted: () => this.#running?.outages.shutdownStarted(),
       whyFull: () => this.#running?.publisher.whyFull,
       whyUnreachable: () => this.#running?.context.writes.whyUnreachable ?? this.#running?.context.reads.whyUnreachable,
@@ -255,6 +257,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
       if (signal?.aborted !== true) throw reason;
     });
     running.routers.close();
+    running.strays.close();
     closeAll(running.context);
     running.outages.close();
   }
@@ -317,8 +320,8 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
       this.#abortStart = undefined;
     }
     reads.client.on('ready', () => void channels.restore());
-    // These only listen, so they cannot notice that their server was demoted.
-    for (const listener of [notifications, presence]) reads.onFailover(() => listener.reconnect());
+    const strays = new StrayConnections(context);
+    strays.start();
     for (const connection of [writes, reads]) serverCheck.watch(connection);
     context.trimmer.start();
     channels.start();
@@ -331,6 +334,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
       permits: new Permits(context),
       context,
       outages,
+      strays,
       jobs,
       publisher,
       bestEffort,

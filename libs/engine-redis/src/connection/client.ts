@@ -1,5 +1,5 @@
 import type { ConnectionOptions } from 'node:tls';
-import { backoffDelayMs } from '@trunkline/kernel';
+import { type Clock, backoffDelayMs } from '@trunkline/kernel';
 import { untraced, withIsolatedContext } from '@trunkline/platform';
 import type { Cluster, Redis, RedisOptions as ClientOptions } from 'ioredis';
 import { withNodeErrors } from './handshake.js';
@@ -10,6 +10,8 @@ import type { RedisSettings } from '../options.js';
 export const RETRY_BACKOFF = { initialMs: 20, maxMs: 1_000 } as const;
 /** How often a Redis that is loading its data is asked whether it has finished. */
 const LOADING_CHECK_MS = 250;
+/** The backoff starts over once no server has rejected a write as a replica for this long. */
+const DEMOTION_MEMORY_MS = 5_000;
 
 /** Creates an ioredis client that is not connected yet, reconnects by itself, and never resends a command. */
 export function createClient(
@@ -38,11 +40,9 @@ export function createClient(
     ...shared,
     lazyConnect: true,
     enableOfflineQueue: false,
-    retryStrategy: backoffMs,
+    ...reconnectOptions(settings.clock),
     // If the connection fails again while ioredis resubscribes, nothing handles the rejection, and the process exits.
     autoResubscribe: false,
-    // A failover has demoted this server. A new connection finds the new primary.
-    reconnectOnError: ({ message }: Error): boolean => message.startsWith('READONLY'),
   } satisfies ClientOptions;
   if (url !== undefined) return new Redis(withCredentials(url, settings), single);
   if (sentinel !== undefined) {
@@ -72,6 +72,28 @@ export function createClient(
     node.connect = withIsolatedContext((callback) => untraced(() => connect(callback)));
   });
   return withNodeErrors(cluster);
+}
+
+/** Also leaves a server that a failover has demoted. Until its address has moved, each new connection finds it again. */
+function reconnectOptions(clock: Clock): Pick<ClientOptions, 'retryStrategy' | 'reconnectOnError'> {
+  let demotions = 0;
+  let isDemoted = false;
+  let demotedAtMs = -Infinity;
+  return {
+    reconnectOnError: ({ message }) => {
+      if (!message.startsWith('READONLY')) return false;
+      if (clock.monotonicMs() - demotedAtMs > DEMOTION_MEMORY_MS) demotions = 0;
+      demotedAtMs = clock.monotonicMs();
+      isDemoted = true;
+      return true;
+    },
+    // ioredis counts only the attempts since it was last connected.
+    retryStrategy: (attempts) => {
+      const earlier = isDemoted ? demotions++ : 0;
+      isDemoted = false;
+      return backoffMs(attempts + earlier);
+    },
+  };
 }
 
 function backoffMs(attempts: number): number {

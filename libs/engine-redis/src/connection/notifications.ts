@@ -98,6 +98,12 @@ export class Notifications {
     return stop;
   }
 
+  /** Runs `use` while it is subscribed to a pub/sub channel of no other use. Rejects if the connection is lost meanwhile. */
+  async whileSubscribed<T>(name: string, use: () => Promise<T>): Promise<T> {
+    await this.#send('subscribe', name);
+    return await use().finally(() => this.#send('unsubscribe', name));
+  }
+
   /** It does not fail on a full Redis, which only workers can drain. */
   async #subscribe(name: string): Promise<void> {
     try {
