@@ -275,6 +275,10 @@ describe('health and metrics', () => {
     expect(metrics).toMatch(/^trunkline_transactions_committed_total 0$/m);
     expect(metrics).toMatch(/^kafka_server_replicamanager_partitionswithlatetransactionscount 0$/m);
     expect(metrics).toContain('kafka_network_requestmetrics_requests_total{request="ApiVersions"} 1');
+    const latency = 'kafka_network_requestmetrics_totaltimems';
+    expect(metrics!.toString().match(/^# TYPE \w+totaltimems.*/gm)).toEqual([`# TYPE ${latency} histogram`]);
+    expect(metrics).toContain(`${latency}_bucket{request="ApiVersions",le="+Inf"} 1\n`);
+    expect(metrics).toContain(`${latency}_count{request="ApiVersions"} 1\n`);
     expect(metrics).toContain('kafka_server_socket_server_metrics_connection_count 1');
     expect(metrics).toContain('kafka_server_replicamanager_underreplicatedpartitions 0');
     expect(metrics).toContain('kafka_controller_kafkacontroller_activecontrollercount 1');

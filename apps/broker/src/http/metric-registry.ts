@@ -3,6 +3,14 @@ import { Counter, Gauge, Registry, collectDefaultMetrics } from 'prom-client';
 /** Reports the current value of each series of a metric. A series that it leaves out disappears. */
 type Collect = (set: (labels: Record<string, string>, value: number) => void) => void;
 
+/** The observations of one series of a histogram. */
+interface HistogramReading {
+  readonly labels: Record<string, string>;
+  /** One count for each bound, and a last one for larger values. */
+  readonly counts: readonly number[];
+  readonly sum: number;
+}
+
 /** Metrics whose values are read on each scrape, and those of the Node process. */
 export class MetricRegistry {
   readonly #registry = new Registry();
@@ -41,6 +49,27 @@ export class MetricRegistry {
         this.reset();
         collect((labels, value) => this.set(labels, value));
       },
+    });
+  }
+
+  /** The library's `Histogram` accepts only single observations, but its registry accepts any object with `get`. */
+  histogram(name: string, help: string, bounds: readonly number[], read: () => readonly HistogramReading[]): void {
+    const samplesOf = ({ labels, counts, sum }: HistogramReading): object[] => {
+      let total = 0;
+      const buckets = counts.map((count, at) => {
+        total += count;
+        return { metricName: `${name}_bucket`, labels: { ...labels, le: String(bounds[at] ?? '+Inf') }, value: total };
+      });
+      return [
+        ...buckets,
+        { metricName: `${name}_sum`, labels, value: sum },
+        { metricName: `${name}_count`, labels, value: total },
+      ];
+    };
+    const registry: { registerMetric(metric: object): void } = this.#registry;
+    registry.registerMetric({
+      name,
+      get: async () => ({ name, help, type: 'histogram', values: read().flatMap(samplesOf) }),
     });
   }
 

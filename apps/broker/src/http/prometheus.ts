@@ -78,22 +78,14 @@ export class Prometheus {
     each(`${requests}_errors_total`, 'Requests whose handler threw an error', (api) => api.failures);
     each(`${requests}_requestbytes_total`, 'Bytes of requests', (api) => api.requestBytes);
     each(`${requests}_responsebytes_total`, 'Bytes of responses', (api) => api.responseBytes);
-    each(`${requests}_totaltimems_sum`, 'Milliseconds from request to response, including waits', (api) => api.totalMs);
-    each(`${requests}_totaltimems_count`, 'Completed requests', (api) => sum(api.requestsByMs));
-    this.#registry.labelledCounter(
-      `${requests}_totaltimems_bucket`,
-      'Completed requests by duration',
-      ['request', 'le'],
-      (set) => {
-        for (const [request, api] of metrics.apis) {
-          if (api.requests === 0) continue;
-          let below = 0;
-          api.requestsByMs.forEach((count, at) => {
-            below += count;
-            set({ request, le: String(metrics.requestMsBounds[at] ?? '+Inf') }, below);
-          });
-        }
-      },
+    this.#registry.histogram(
+      `${requests}_totaltimems`,
+      'Milliseconds from request to response, including waits',
+      metrics.requestMsBounds,
+      () =>
+        [...metrics.apis].flatMap(([request, api]) =>
+          api.requests === 0 ? [] : { labels: { request }, counts: api.requestsByMs, sum: api.totalMs },
+        ),
     );
   }
 
@@ -400,8 +392,4 @@ export class Prometheus {
   ): void {
     for (const [name, help, read] of rows) this.#registry.gauge(`${prefix}_${name}`, help, () => read(this.#stats));
   }
-}
-
-function sum(counts: readonly number[]): number {
-  return counts.reduce((total, count) => total + count, 0);
 }
