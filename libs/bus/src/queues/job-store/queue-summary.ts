@@ -4,7 +4,7 @@ import { OTHERS_FROM } from '../../engine-kit/job-positions.js';
 import { schedulesChannel } from '../store-selector.js';
 
 const AVAILABLE_STATES = ['waiting', 'running', 'retrying'] as const;
-/** Manual runs, retries and skipped ticks may be newer than the regular tick that ran last. */
+/** Manual runs, retries and skipped ticks may be newer than the regular tick that finished last. */
 const RECENT_TICKS = 20;
 const PAGES_MAX = 10;
 
@@ -83,7 +83,7 @@ export async function summarizeSchedules(stored: EngineQueue): Promise<ScheduleS
         delayed: delayed.length,
         nextDueAtMs: earliest(delayed.map(({ dueAtMs }) => dueAtMs)),
         workers: Math.ceil(workers / names.length),
-        lastAtMs: Math.max(0, ...recent.map(({ startedAtMs }) => startedAtMs)) || undefined,
+        lastAtMs: Math.max(0, ...[...recent, ...own].map(({ startedAtMs }) => startedAtMs)) || undefined,
       };
     }),
   );

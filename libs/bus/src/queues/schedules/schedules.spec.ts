@@ -1,9 +1,11 @@
 import { describe, expect, it } from '@jest/globals';
+import { MemoryEngine } from '@trunkline/engine-memory';
 import { BusWorld, RecordingLogger } from '@trunkline/testing';
 import { json } from '../../core/contracts/codec.js';
 import { queue } from '../../core/contracts/contract.js';
 import type { Interceptor, SendInterceptor } from '../../core/interceptor.js';
 import { fixed } from '../../core/options/retry.js';
+import { summarizeSchedules } from '../job-store/queue-summary.js';
 import { type Recurrence, every } from './recurrence.js';
 
 const MINUTE_MS = 60_000;
@@ -332,4 +334,20 @@ describe.each([
     bus.schedule('report', every(MINUTE_MS), () => {});
     expect(() => bus.schedule('report', every(MINUTE_MS), () => {})).toThrow('registered twice');
   });
+});
+
+it('lists the start of a hung run as the last one, however many times it has skipped', async () => {
+  const harness = new BusWorld();
+  const engine = new MemoryEngine({ store: harness.store, clock: harness.clock, jobStore: true });
+  const bus = harness.bus('reports', { engine });
+  const hung = Promise.withResolvers<void>();
+  bus.schedule('minutely', every(MINUTE_MS), () => hung.promise);
+  await bus.start();
+  const firstMs = every(MINUTE_MS).next(harness.clock.nowMs())!;
+  await harness.pass(30 * MINUTE_MS);
+  const [summary] = await summarizeSchedules((await engine.capabilities.jobs!.find('reports.tl-schedules'))!);
+  hung.resolve();
+  await harness.close();
+  expect(summary!.lastAtMs).toBeGreaterThanOrEqual(firstMs);
+  expect(summary!.lastAtMs).toBeLessThan(firstMs + MINUTE_MS);
 });
