@@ -3,6 +3,7 @@ export { groupOfRedriveChannel, redriveRecordKey } from './pipeline/redrives/rec
 export { busTopics } from './operations/admin/bus-topics.js';
 export { DEFAULT_MAX_REDRIVES, failedJobsOf } from './operations/admin/dead-letter-box.js';
 export { type MayStream, StreamedReply } from './calls/streamed-reply.js';
+export { idOf as messageIdOf } from './core/messages/message-ids.js';
 export { isInternalName } from './topics/topic-pattern.js';
 export { JobInspector, type InspectedJob } from './queues/log-store/jobs/job-inspector.js';
 export { JobOperator } from './queues/log-store/jobs/job-operator.js';

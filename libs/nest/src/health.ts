@@ -102,7 +102,7 @@ export class TrunklineHealthIndicator {
 }
 
 /** Returns why a bus is unhealthy, or undefined if it is healthy. */
-function problemOf(
+export function problemOf(
   { status, state, lanes, inbox, reason: busReason, outboxWaitingMs = 0 }: BusHealth,
   { stalledAfterMs = defaultLimitMs }: HealthOptions,
 ): string | undefined {

@@ -14,6 +14,8 @@ export interface Exchange {
   readonly channel: string;
   /** The full name of the handler's group. Absent for a broadcast handler. */
   readonly group?: string | undefined;
+  /** @internal The declared kind of the job or event, if it has one. */
+  readonly kindName?: string | undefined;
   readonly payload: unknown;
   readonly message: Message;
   /** Using it counts as a use of `message.signal`. Passing it on to `next` does not. */
@@ -38,6 +40,8 @@ export type SendKind = 'publish' | 'enqueue' | 'request' | 'requestStream' | 'up
 export interface SendExchange {
   readonly kind: SendKind;
   readonly channel: string;
+  /** @internal The declared kind of the job or event, if it has one. */
+  readonly kindName?: string | undefined;
   readonly payload: unknown;
   /** An interceptor may add headers, such as `traceparent`. Names that start with `tl-` are reserved. */
   readonly headers: Map<string, Uint8Array>;

@@ -136,6 +136,8 @@ it.each([
   ['succeeded must be a non-negative number', withOutcomes({ succeeded: -1 })],
   ['counts must be one longer', withOutcomes({ counts: [1] })],
   ['boundsMs must be increasing', withOutcomes({ boundsMs: [100, 10] })],
+  ['boundsMs must be increasing', withOutcomes({ longer: { boundsMs: [50], counts: [0, 0] } })],
+  ['counts must be one longer', withOutcomes({ longer: { boundsMs: [500], counts: [] } })],
   ['levels deep', { contracts: [{ ...ORDERS, payload: { contentType: '', jsonSchema: deepSchema } }] }],
   ['at most 10000 contracts', { handlers: Array.from({ length: 6 }, () => readerOfMany()) }],
 ])('ignores an invalid announcement and says why: %s', async (reason, value) => {

@@ -13,7 +13,7 @@ export interface OutcomeCounts {
 export class OutcomeSum {
   succeeded = 0;
   readonly failed = new Map<string, number>();
-  /** The bounds of the first histogram that was added. */
+  /** The bounds of the added histogram with the most buckets. */
   boundsMs: readonly number[] = [];
   counts: number[] = [];
   sumMs = 0;
@@ -43,20 +43,18 @@ export class OutcomeSum {
     return this.succeeded + this.failures;
   }
 
-  /** Adds `share` of `other`. A bucket with other bounds is counted in the bucket that holds its upper bound. */
+  /** Adds `share` of `other`. */
   add(other: OutcomeSum, share = 1): this {
-    if (this.counts.length === 0) {
+    if (other.counts.length > this.counts.length) {
+      const own = { boundsMs: this.boundsMs, counts: this.counts };
       this.boundsMs = other.boundsMs;
       this.counts = other.counts.map(() => 0);
+      this.#addBuckets(own, 1);
     }
     this.succeeded += other.succeeded * share;
     this.sumMs += other.sumMs * share;
     for (const [type, count] of other.failed) this.#addFailures(type, count * share);
-    let at = 0;
-    other.counts.forEach((count, index) => {
-      while ((this.boundsMs[at] ?? Infinity) < (other.boundsMs[index] ?? Infinity)) at++;
-      this.counts[at]! += count * share;
-    });
+    this.#addBuckets(other, share);
     return this;
   }
 
@@ -73,6 +71,21 @@ export class OutcomeSum {
     return this.boundsMs.at(-1);
   }
 
+  /**
+   * A bucket with other bounds is counted in the one that holds its upper bound. The last bucket has none, and goes into
+   * the first one above its lower bound: a duration above 10 s from an earlier release must not read as over an hour.
+   */
+  #addBuckets({ boundsMs, counts }: Pick<OutcomeSum, 'boundsMs' | 'counts'>, share: number): void {
+    let at = 0;
+    counts.forEach((count, index) => {
+      const upperMs = boundsMs[index];
+      const isBelow = (boundMs: number): boolean =>
+        upperMs === undefined ? boundMs <= (boundsMs.at(-1) ?? 0) : boundMs < upperMs;
+      while (isBelow(this.boundsMs[at] ?? Infinity)) at++;
+      this.counts[at]! += count * share;
+    });
+  }
+
   #addFailures(type: string, count: number): void {
     if (count <= 0) return;
     const key = this.failed.has(type) || this.failed.size < ERROR_TYPES_MAX ? type : '_OTHER';
@@ -80,10 +93,11 @@ export class OutcomeSum {
   }
 }
 
+/** A process adds buckets with its first long duration. */
 function isContinuation(earlier: AnnouncedOutcomes, later: AnnouncedOutcomes): boolean {
   return (
     later.succeeded >= earlier.succeeded &&
-    later.counts.length === earlier.counts.length &&
+    later.counts.length >= earlier.counts.length &&
     later.counts.every((count, index) => count >= (earlier.counts[index] ?? 0))
   );
 }

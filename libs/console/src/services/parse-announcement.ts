@@ -164,11 +164,13 @@ function send(value: unknown): AnnouncedSend {
   };
 }
 
+/** Returns one histogram, with the buckets of `longer` in place of the last count. */
 function outcomes(value: unknown, field: string): AnnouncedOutcomes {
   const fields = object(value, field);
-  const boundsMs = list(fields['boundsMs'], 'boundsMs', number, FIELDS_MAX);
-  const counts = list(fields['counts'], 'counts', number);
-  if (counts.length !== boundsMs.length + 1) throw invalid('counts', 'one longer than boundsMs');
+  const first = histogram(value, field);
+  const { longer } = optional(fields, 'longer', histogram);
+  const boundsMs = [...first.boundsMs, ...(longer?.boundsMs ?? [])];
+  const counts = longer === undefined ? first.counts : [...first.counts.slice(0, -1), ...longer.counts];
   if (boundsMs.some((bound, index) => bound <= (boundsMs[index - 1] ?? 0))) throw invalid('boundsMs', 'increasing');
   return {
     succeeded: number(fields['succeeded'], 'succeeded'),
@@ -177,6 +179,14 @@ function outcomes(value: unknown, field: string): AnnouncedOutcomes {
     counts,
     sumMs: number(fields['sumMs'], 'sumMs'),
   };
+}
+
+function histogram(value: unknown, field: string): Pick<AnnouncedOutcomes, 'boundsMs' | 'counts'> {
+  const fields = object(value, field);
+  const boundsMs = list(fields['boundsMs'], 'boundsMs', number, FIELDS_MAX);
+  const counts = list(fields['counts'], 'counts', number);
+  if (counts.length !== boundsMs.length + 1) throw invalid('counts', 'one longer than boundsMs');
+  return { boundsMs, counts };
 }
 
 function settings(value: unknown): AnnouncedSettings {

@@ -1,7 +1,8 @@
 import { type Backlog, type BusMetrics, DURATION_BOUNDS_S, type HandlerMetrics, type Outcomes } from '@trunkline/bus';
+import { problemOf } from '../health.js';
 import { OPERATIONS, systemOf } from '../traces/attributes.js';
 
-/** Label values are names of contracts, groups and errors, never the content of a message. */
+/** Label values are names of contracts, declared kinds, groups and errors, never the content of a message. */
 export type Labels = Readonly<Record<string, string>>;
 
 /** One line of a scrape. For a histogram, `suffix` is appended to the metric's name. */
@@ -11,19 +12,25 @@ export interface Sample {
   readonly suffix?: '_bucket' | '_sum' | '_count';
 }
 
+/** How samples with equal labels are merged, both within a process and across the workers of `node:cluster`. */
+export type Aggregator = 'sum' | 'min' | 'max';
+
 /** The definition of a Prometheus metric. */
 export interface MetricDefinition {
   readonly name: string;
   readonly help: string;
   readonly type: 'counter' | 'gauge' | 'histogram';
+  /** Default: `sum`. Ages and values that all processes share need `max`, and flags the worst value. */
+  readonly aggregator?: Aggregator;
   readonly read: (metrics: BusMetrics) => readonly Sample[] | Promise<readonly Sample[]>;
 }
 
 type ReadTimings = (metrics: BusMetrics) => readonly (readonly [labels: Labels, outcomes: Outcomes])[];
 
 const sending: ReadTimings = ({ sends }) =>
-  sends.map(({ kind, channel, outcomes }) => [labelsOf(OPERATIONS[kind], channel), outcomes]);
-const handling: ReadTimings = ({ handlers }) => handlers.map((handler) => [labelsOfHandler(handler), handler.outcomes]);
+  sends.flatMap((send) => byKind(labelsOf(OPERATIONS[send.kind], send.channel), send));
+const handling: ReadTimings = ({ handlers }) =>
+  handlers.flatMap((handler) => byKind(labelsOfHandler(handler), handler));
 
 /**
  * The names follow OpenTelemetry's semantic conventions for messaging (1.45) in Prometheus spelling. Metrics that the
@@ -97,6 +104,7 @@ export const METRICS: readonly MetricDefinition[] = [
     name: 'trunkline_group_lag_messages',
     help: 'Messages that a group has not acknowledged; every process of the group reports the same value',
     type: 'gauge',
+    aggregator: 'max',
     read: readLags,
   },
   queueMetric('trunkline_queue_backlog_jobs', 'Jobs that are waiting, running or retrying', ({ jobs }) => jobs),
@@ -105,30 +113,56 @@ export const METRICS: readonly MetricDefinition[] = [
     'How long the oldest waiting job has waited',
     ({ oldestWaitingMs }) => (oldestWaitingMs === undefined ? undefined : oldestWaitingMs / 1_000),
   ),
-  handlerMetric('gauge', 'trunkline_handler_up', '1 if the handler is consuming or paused, otherwise 0', ({ state }) =>
-    Number(state === 'running' || state === 'paused'),
+  {
+    name: 'trunkline_up',
+    help: '1 while the health check is up, otherwise 0; absent while the bus is closing',
+    type: 'gauge',
+    aggregator: 'min',
+    read: ({ health }) =>
+      health.state === 'draining' ? [] : [{ labels: {}, value: Number(problemOf(health, {}) === undefined) }],
+  },
+  handlerMetric(
+    'gauge',
+    'trunkline_handler_up',
+    '1 if the handler is consuming or paused, otherwise 0',
+    ({ state }) => Number(state === 'running' || state === 'paused'),
+    'min',
+  ),
+  handlerMetric(
+    'gauge',
+    'trunkline_handler_paused',
+    '1 if the handler or its group is paused, otherwise 0',
+    ({ state }) => Number(state === 'paused'),
+    'max',
   ),
   handlerMetric(
     'gauge',
     'trunkline_handler_stalled_seconds',
     'How long a running handler has blocked other messages',
     ({ stalledMs }) => stalledMs / 1_000,
+    'max',
   ),
   handlerMetric(
     'gauge',
     'trunkline_handler_breaker_open',
     "1 if the handler's circuit breaker is open or half-open, otherwise 0",
     ({ breaker }) => (breaker === undefined ? undefined : Number(breaker !== 'closed')),
+    'max',
   ),
   {
     name: 'trunkline_outbox_oldest_waiting_seconds',
     help: 'How long this process has seen the oldest row of its outbox waiting',
     type: 'gauge',
+    aggregator: 'max',
     read: ({ health: { outboxWaitingMs } }) =>
       outboxWaitingMs === undefined ? [] : [{ labels: {}, value: outboxWaitingMs / 1_000 }],
   },
-  busMetric('gauge', 'trunkline_server_full', '1 while a full server rejects sends, otherwise 0', (health) =>
-    Number(health.isServerFull === true),
+  busMetric(
+    'gauge',
+    'trunkline_server_full',
+    '1 while a full server rejects sends, otherwise 0',
+    (health) => Number(health.isServerFull === true),
+    'max',
   ),
   busMetric(
     'gauge',
@@ -164,13 +198,14 @@ function handlerMetric(
   name: string,
   help: string,
   valueOf: (health: HandlerMetrics['health']) => number | undefined,
+  aggregator: Aggregator = 'sum',
 ): MetricDefinition {
   const read: MetricDefinition['read'] = ({ handlers }) =>
     handlers.flatMap((handler) => {
       const value = valueOf(handler.health);
       return value === undefined ? [] : [{ labels: labelsOfHandler(handler), value }];
     });
-  return { name, help, type, read };
+  return { name, help, type, aggregator, read };
 }
 
 async function readLags({ handlers, disabledHandlerLags }: BusMetrics): Promise<Sample[]> {
@@ -181,13 +216,10 @@ async function readLags({ handlers, disabledHandlerLags }: BusMetrics): Promise<
   const own = lags.flatMap((value, at) =>
     value === undefined ? [] : { labels: labelsOfHandler(handlers[at]!), value },
   );
-  // `bus.subscribe` can join the group of a disabled handler, and a scrape must not repeat a series.
-  const others = disabled
-    .filter(({ group }) => !handlers.some(({ health }) => health.group === group))
-    .map(({ channel, group, lag }) => ({
-      labels: { ...labelsOf('process', channel), messaging_consumer_group_name: group },
-      value: lag,
-    }));
+  const others = disabled.map(({ channel, group, lag }) => ({
+    labels: { ...labelsOf('process', channel), messaging_consumer_group_name: group },
+    value: lag,
+  }));
   return [...own, ...others];
 }
 
@@ -199,7 +231,7 @@ function queueMetric(name: string, help: string, valueOf: (backlog: Backlog) => 
       return value === undefined ? [] : [{ labels: { messaging_destination_name: channel }, value }];
     });
   };
-  return { name, help: `${help}; every process reports the same value`, type: 'gauge', read };
+  return { name, help: `${help}; every process reports the same value`, type: 'gauge', aggregator: 'max', read };
 }
 
 function busMetric(
@@ -207,8 +239,18 @@ function busMetric(
   name: string,
   help: string,
   value: (health: BusMetrics['health']) => number,
+  aggregator: Aggregator = 'sum',
 ): MetricDefinition {
-  return { name, help, type, read: ({ health }) => [{ labels: {}, value: value(health) }] };
+  return { name, help, type, aggregator, read: ({ health }) => [{ labels: {}, value: value(health) }] };
+}
+
+/** The jobs and events of a declared kind get the additional label `trunkline_kind`. */
+function byKind(
+  labels: Labels,
+  { outcomes, kindOutcomes }: Pick<HandlerMetrics, 'outcomes' | 'kindOutcomes'>,
+): ReturnType<ReadTimings> {
+  if (kindOutcomes === undefined || kindOutcomes.size === 0) return [[labels, outcomes]];
+  return Array.from(kindOutcomes, ([kind, own]) => [kind === '' ? labels : { ...labels, trunkline_kind: kind }, own]);
 }
 
 /** Pairs each histogram with its labels. Failures get the additional label `error_type`. */

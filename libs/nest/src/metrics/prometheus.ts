@@ -1,5 +1,5 @@
 import type { Bus } from '@trunkline/bus';
-import { METRICS, type MetricDefinition, commonLabels } from './definitions.js';
+import { type Aggregator, METRICS, type MetricDefinition, type Sample, commonLabels } from './definitions.js';
 import type { MetricsRegistry } from './registries.js';
 
 /**
@@ -22,7 +22,7 @@ export function exposeMetrics(registries: readonly MetricsRegistry[], bus: Bus):
 class ExposedMetric {
   readonly help: string;
   readonly type: MetricDefinition['type'];
-  readonly aggregator = 'sum';
+  readonly aggregator: Aggregator;
   /** Not `readonly`, because prom-client removes the suffix `_total` for OpenMetrics. */
   name: string;
   readonly #buses = new Set<Bus>();
@@ -31,6 +31,7 @@ class ExposedMetric {
     this.name = definition.name;
     this.help = definition.help;
     this.type = definition.type;
+    this.aggregator = definition.aggregator ?? 'sum';
   }
 
   add(bus: Bus): void {
@@ -41,23 +42,44 @@ class ExposedMetric {
   async get(): Promise<unknown> {
     const { name, help, type, aggregator } = this;
     forgetClosed(this.#buses);
-    const values = await Promise.all([...this.#buses].map((bus) => this.#valuesOf(bus)));
-    return { name, help, type, aggregator, values: values.flat() };
+    const samples = await Promise.all([...this.#buses].map((bus) => this.#samplesOf(bus)));
+    const values = mergeEqualSeries(samples.flat(), aggregator).map(({ labels, value, suffix }) => ({
+      labels,
+      value,
+      ...(suffix !== undefined && { metricName: `${name}${suffix}` }),
+    }));
+    return { name, help, type, aggregator, values };
   }
 
   /** The counters belong to the bus, so the registry's `resetMetrics` does not reset them. */
   reset(): void {}
 
-  async #valuesOf(bus: Bus): Promise<object[]> {
+  async #samplesOf(bus: Bus): Promise<Sample[]> {
     const metrics = bus.metrics();
     const common = commonLabels(metrics);
     const samples = await this.definition.read(metrics);
-    return samples.map(({ labels, value, suffix }) => ({
-      labels: { ...common, ...labels },
-      value,
-      ...(suffix !== undefined && { metricName: `${this.name}${suffix}` }),
-    }));
+    return samples.map((sample) => ({ ...sample, labels: { ...common, ...sample.labels } }));
   }
+}
+
+const AGGREGATE: Readonly<Record<Aggregator, (a: number, b: number) => number>> = {
+  sum: (a, b) => a + b,
+  min: Math.min,
+  max: Math.max,
+};
+
+/** Prometheus drops a repeated series. Two broadcast handlers of a topic have equal labels, and so may two buses. */
+function mergeEqualSeries(samples: readonly Sample[], aggregator: Aggregator): Sample[] {
+  const merged = new Map<string, Sample>();
+  for (const sample of samples) {
+    const series = JSON.stringify([sample.suffix, sample.labels]);
+    const earlier = merged.get(series);
+    merged.set(
+      series,
+      earlier === undefined ? sample : { ...sample, value: AGGREGATE[aggregator](earlier.value, sample.value) },
+    );
+  }
+  return [...merged.values()];
 }
 
 function forgetClosed(buses: Set<Bus>): void {

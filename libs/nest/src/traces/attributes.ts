@@ -1,5 +1,14 @@
 import type { Attributes } from '@opentelemetry/api';
-import type { BusEngine, Delivery, HandlerKind, Message, SendKind } from '@trunkline/bus';
+import {
+  type BusEngine,
+  type Delivery,
+  type HandlerKind,
+  type Message,
+  type SendKind,
+  headerText,
+} from '@trunkline/bus';
+import { messageIdOf } from '@trunkline/bus/internal';
+import { fromUtf8 } from '@trunkline/kernel';
 
 /**
  * Attribute names from OpenTelemetry's semantic conventions for messaging (1.45). Those that start with `trunkline.`
@@ -17,6 +26,10 @@ export const ATTRIBUTE = {
   batchSize: 'messaging.batch.message_count',
   kafkaOffset: 'kafka.offset',
   errorType: 'error.type',
+  /** The declared kind of a job or event. */
+  kind: 'trunkline.kind',
+  /** The id of a tracked job. */
+  jobId: 'trunkline.job_id',
   /** The delivery attempt. It is omitted for the first one. */
   attempt: 'trunkline.attempt',
   /** Why a message runs again although no attempt failed. */
@@ -50,11 +63,19 @@ export function systemByChannel(engine: BusEngine): (channel: string) => string 
   return (channel) => systemOf((combination?.engines[combination.roleOf(channel) ?? 'topics'] ?? engine).name);
 }
 
-/** The attributes for a message's partition, offset and attempt. */
+/** The attributes for a message's partition, offset and attempt. A routed call is not stored, and has no position. */
 export function positionAttributes(system: string, { partition, offset, attempt }: Delivery | Message): Attributes {
   return {
-    [ATTRIBUTE.partition]: String(partition),
-    ...(system === 'kafka' && { [ATTRIBUTE.kafkaOffset]: offset }),
+    ...(partition >= 0 && { [ATTRIBUTE.partition]: String(partition) }),
+    ...(partition >= 0 && system === 'kafka' && { [ATTRIBUTE.kafkaOffset]: offset }),
     ...(attempt > 1 && { [ATTRIBUTE.attempt]: attempt }),
   };
+}
+
+/** The attributes that identify a message and, on a tracked queue, its job. */
+export function idAttributes(
+  message: (Delivery | Message) & { readonly id?: string; readonly jobId?: string },
+): Attributes {
+  const { id = fromUtf8(messageIdOf(message)), jobId = headerText(message.headers, 'tl-job-id') } = message;
+  return { [ATTRIBUTE.messageId]: id, ...(jobId !== undefined && { [ATTRIBUTE.jobId]: jobId }) };
 }

@@ -223,6 +223,47 @@ describe('with an SDK', () => {
     expect(new Set(spans.getFinishedSpans().map((span) => span.spanContext().traceId)).size).toBe(1);
   });
 
+  it.each([
+    ['a given id', { id: 'job-42' }, true],
+    ['a generated id', {}, true],
+    ['a generated id on the log-based store, which has no kinds', {}, false],
+  ])('every span of a job has its kind and its ids: %s', async (_, options, jobStore) => {
+    await start(undefined, memory({ jobStore }));
+    const Media = queue('media', json<number>(), { tracked: true, retry: { attempts: 2, backoff: fixed(1) } });
+    const Resize = jobStore ? Media.jobKind('resize', json<number>()) : Media;
+    bus.work(Resize, () => Promise.reject(new TypeError('too large')));
+    const { id } = await bus.enqueue(Resize, 1, options);
+    const names = ['enqueue media', 'process media', 'retry media', 'dead_letter media'];
+    const all = await ended(...names);
+    const attributes = {
+      ...(jobStore && { 'trunkline.kind': 'resize' }),
+      'trunkline.job_id': id,
+      'messaging.message.id': String(all['enqueue media']!.attributes[ATTRIBUTE.messageId]),
+    };
+    expect(names.map((name) => ({ name, attributes: all[name]!.attributes }))).toMatchObject(
+      names.map((name) => ({ name, attributes })),
+    );
+  });
+
+  it('the spans of an event and of its batch have its declared kind', async () => {
+    await start();
+    const Orders = topic('orders', json<number>(), { kindHeader: 'type' });
+    const Paid = Orders.eventKind('paid', json<number>());
+    bus.subscribe(Paid, () => {}, { batch: { size: 1, waitMs: 1 } });
+    await bus.publish(Paid, 1);
+    const ofOrders = () => spans.getFinishedSpans().filter(({ name }) => name.endsWith(' orders'));
+    await until('the send, the message and the batch', () => ofOrders().length === 3);
+    expect(ofOrders().map(({ attributes }) => attributes[ATTRIBUTE.kind])).toEqual(['paid', 'paid', 'paid']);
+  });
+
+  it('the span of a routed call has no partition', async () => {
+    await start();
+    const Where = call('where', { request: json<null>(), reply: json<number>() });
+    await bus.respond(Where, (_, { partition }) => partition).ready();
+    await until('a routed call', async () => (spans.reset(), (await bus.request(Where, null)) === -1));
+    expect(Object.keys((await ended('respond where'))['respond where']!.attributes)).not.toContain(ATTRIBUTE.partition);
+  });
+
   it('a batch has its own trace, with a link to each of its messages', async () => {
     await start();
     await Promise.all([bus.publish(Note, 'a'), bus.publish(Note, 'b')]);

@@ -16,7 +16,7 @@ import {
 import { type AnyEngine, adaptEngine } from '@trunkline/bus/engine';
 import { utf8 } from '@trunkline/kernel';
 import { SUPPRESS_TRACING } from '@trunkline/platform';
-import { ATTRIBUTE, OPERATIONS, positionAttributes, systemByChannel } from './attributes.js';
+import { ATTRIBUTE, OPERATIONS, idAttributes, positionAttributes, systemByChannel } from './attributes.js';
 import { MessageTrace } from './message-trace.js';
 import { type OpenTelemetry, TRACER } from './open-telemetry.js';
 import { TracedStream, isIterable } from './traced-stream.js';
@@ -50,14 +50,14 @@ export class BusTracer implements BusObserver {
   /** Wraps every send. The span of a request lasts until its response arrives. */
   readonly sending: SendInterceptor = (next) => async (exchange) => {
     const { trace, context, propagation, SpanKind } = this.api;
-    const { kind, channel, headers } = exchange;
+    const { kind, headers } = exchange;
     const isCall = OPERATIONS[kind] === 'request';
     const active = context.active();
     if (active.getValue(SUPPRESS_TRACING) === true) return await next(exchange); // Sentry would still propagate a trace.
     // If no span is active, the parent comes from the headers, which carry the trace of the message's `cause`.
     const parent = trace.getSpan(active) === undefined ? propagation.extract(active, headers, READ) : active;
     const spanKind = isCall ? SpanKind.CLIENT : SpanKind.PRODUCER;
-    const span = this.#start(OPERATIONS[kind], 'send', { channel }, spanKind, parent);
+    const span = this.#start(OPERATIONS[kind], 'send', exchange, spanKind, parent);
     const spanContext = trace.setSpan(parent, span);
     if (trace.isSpanContextValid(span.spanContext())) {
       for (const name of propagation.fields()) headers.delete(name);
@@ -83,11 +83,7 @@ export class BusTracer implements BusObserver {
     // The active context has what `observer.runInContext` has added, such as Sentry's scope.
     const parent = this.api.propagation.extract(context.active(), message.headers, READ);
     const spanKind = isCall ? SpanKind.SERVER : SpanKind.CONSUMER;
-    const attributes = {
-      [ATTRIBUTE.messageId]: message.id,
-      ...positionAttributes(this.#systemOf(message.channel), message),
-    };
-    const span = this.#start(OPERATIONS[kind], 'process', exchange, spanKind, parent, attributes);
+    const span = this.#start(OPERATIONS[kind], 'process', exchange, spanKind, parent, this.#attributesOf(message));
     this.messageTrace.setSpan(span);
     const spanContext = trace.setSpan(parent, span);
     const endSpan = (reason?: unknown): void => {
@@ -128,7 +124,7 @@ export class BusTracer implements BusObserver {
 
   repeated(by: HandledBy, delivery: Delivery, reason: string): void {
     const attributes = {
-      ...positionAttributes(this.#systemOf(delivery.channel), delivery),
+      ...this.#attributesOf(delivery),
       [ATTRIBUTE.repeatReason]: reason,
     };
     this.#start(
@@ -162,7 +158,7 @@ export class BusTracer implements BusObserver {
   /** Records a retry or a dead letter as an instantaneous span in the message's trace. */
   #settled(operation: string, by: HandledBy, delivery: Delivery, reason: unknown, extra: Attributes): void {
     const attributes = {
-      ...positionAttributes(this.#systemOf(delivery.channel), delivery),
+      ...this.#attributesOf(delivery),
       [ATTRIBUTE.errorType]: errorType(reason),
       ...extra,
     };
@@ -173,7 +169,7 @@ export class BusTracer implements BusObserver {
   #start(
     operation: string,
     operationType: string,
-    { channel, group }: Pick<Exchange, 'channel' | 'group'>,
+    { channel, group, kindName }: Pick<Exchange, 'channel' | 'group' | 'kindName'>,
     kind: number,
     parent: Context,
     extra: Attributes = {},
@@ -185,11 +181,16 @@ export class BusTracer implements BusObserver {
       [ATTRIBUTE.operation]: operation,
       [ATTRIBUTE.operationType]: operationType,
       ...(group !== undefined && { [ATTRIBUTE.group]: group }),
+      ...(kindName !== undefined && { [ATTRIBUTE.kind]: kindName }),
       ...extra,
     };
     // Without `root`, Sentry puts all spans without a parent into one trace for the process.
     const root = operationType !== 'send' && this.api.trace.getSpan(parent) === undefined;
     return this.#tracer.startSpan(`${operation} ${channel}`, { kind, attributes, links, root }, parent);
+  }
+
+  #attributesOf(message: Delivery | Message): Attributes {
+    return { ...idAttributes(message), ...positionAttributes(this.#systemOf(message.channel), message) };
   }
 
   #contextOf(headers: MessageHeaders): Context {
@@ -198,7 +199,7 @@ export class BusTracer implements BusObserver {
 
   #linkTo(message: Message): Link[] {
     const context = this.api.trace.getSpanContext(this.#contextOf(message.headers));
-    return context === undefined ? [] : [{ context, attributes: { [ATTRIBUTE.messageId]: message.id } }];
+    return context === undefined ? [] : [{ context, attributes: idAttributes(message) }];
   }
 
   #fail(span: Span, reason: unknown): void {
@@ -212,9 +213,11 @@ export class BusTracer implements BusObserver {
 /** The ids that the bus added to the headers during the send. */
 function idsOf({ headers }: SendExchange): Attributes {
   const id = headerText(headers, 'ce_id');
+  const jobId = headerText(headers, 'tl-job-id');
   const conversation = headerText(headers, 'tl-correlation-id');
   return {
     ...(id !== undefined && { [ATTRIBUTE.messageId]: id }),
+    ...(jobId !== undefined && { [ATTRIBUTE.jobId]: jobId }),
     ...(conversation !== undefined && { [ATTRIBUTE.conversationId]: conversation }),
   };
 }

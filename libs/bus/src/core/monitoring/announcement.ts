@@ -93,5 +93,10 @@ export interface AnnouncedOutcomes {
   readonly boundsMs: readonly number[];
   /** One count for each bound, and a last one for longer durations. */
   readonly counts: readonly number[];
+  /**
+   * Divides the last count into further buckets, once it is above 0. Extending `counts` instead would enlarge every
+   * announcement, and a console of an earlier release takes a change of its length for a restart.
+   */
+  readonly longer?: Pick<AnnouncedOutcomes, 'boundsMs' | 'counts'>;
   readonly sumMs: number;
 }

@@ -5,10 +5,11 @@ import type { SendKind } from '../interceptor.js';
 import { errorName, propertyOf } from '../errors/thrown-value.js';
 
 /**
- * The upper bounds in seconds of the buckets of {@link Durations}, as OpenTelemetry's messaging conventions recommend.
+ * The upper bounds in seconds of the buckets of {@link Durations}. Those up to 10 are the ones that OpenTelemetry's
+ * messaging conventions recommend.
  */
 export const DURATION_BOUNDS_S: readonly number[] = [
-  0.005, 0.01, 0.025, 0.05, 0.075, 0.1, 0.25, 0.5, 0.75, 1, 2.5, 5, 7.5, 10,
+  0.005, 0.01, 0.025, 0.05, 0.075, 0.1, 0.25, 0.5, 0.75, 1, 2.5, 5, 7.5, 10, 30, 60, 120, 300, 600, 1_800, 3_600,
 ];
 const BOUNDS_MS = DURATION_BOUNDS_S.map((seconds) => seconds * 1_000);
 /** These divide the first bucket, in which most calls end. */
@@ -37,6 +38,14 @@ export class Durations {
   /** Like `counts`, with several buckets below 5 ms. */
   detailedCounts(): number[] {
     return [...this.#fineCounts, ...this.counts.slice(1)];
+  }
+
+  /** @internal Takes over the values of another histogram. */
+  assign(other: Durations): this {
+    Object.assign(this.counts, other.counts);
+    Object.assign(this.#fineCounts, other.#fineCounts);
+    this.sumMs = other.sumMs;
+    return this;
   }
 }
 
@@ -86,6 +95,8 @@ export interface SendMetrics {
   readonly channel: string;
   /** The time until the engine stored the message or, for a request, until the reply arrived. */
   readonly outcomes: Outcomes;
+  /** The same for each kind of job or event. The empty name stands for those without a kind. Empty if none has one. */
+  readonly kindOutcomes?: ReadonlyMap<string, Outcomes>;
 }
 
 /** The activity of one handler since this process started. */
@@ -93,6 +104,8 @@ export interface HandlerMetrics {
   readonly health: HandlerHealth;
   /** The duration of each attempt. For a batch it includes the wait for other messages; for a stream, all its items. */
   readonly outcomes: Outcomes;
+  /** The same for the handler of each kind. The empty name stands for the handler without a kind. Empty without kinds. */
+  readonly kindOutcomes?: ReadonlyMap<string, Outcomes>;
   /** Queries the engine for the group's unacknowledged messages. Undefined if that is unknown. Never rejects. */
   readonly lag: () => Promise<number | undefined>;
 }

@@ -12,6 +12,8 @@ export interface HandledBy {
   readonly channel: string;
   /** The full name of the group. Absent for a broadcast handler. */
   readonly group?: string | undefined;
+  /** @internal The kind that the handler is declared for. Absent without one, and before a message has been routed. */
+  readonly kindName?: string | undefined;
 }
 
 /** One attempt of a worker, subscriber or schedule at a message. */

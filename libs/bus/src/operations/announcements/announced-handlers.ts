@@ -6,6 +6,10 @@ import { DETAILED_BOUNDS_MS, type Outcomes } from '../../core/monitoring/metrics
 import { reportedText } from '../../pipeline/telemetry/reported-text.js';
 import { definedSettings } from './announced-contracts.js';
 
+/** The bounds of every announced histogram. `AnnouncedOutcomes.longer` has the others. */
+const BOUNDS_MS = DETAILED_BOUNDS_MS.filter((boundMs) => boundMs <= 10_000);
+const LONGER_BOUNDS_MS = DETAILED_BOUNDS_MS.slice(BOUNDS_MS.length);
+
 /** Describes the handlers of a service. The description of an idle handler is built only once. */
 export class HandlerDescriptions {
   readonly #latest = new WeakMap<HandlerConsumer, { readonly inputs: string; readonly handler: AnnouncedHandler }>();
@@ -13,7 +17,8 @@ export class HandlerDescriptions {
   constructor(private readonly service: string) {}
 
   of(consumer: HandlerConsumer, health: HandlerHealth, nowMs: number): AnnouncedHandler {
-    const { recurrence, concurrency, outcomes } = consumer;
+    const { recurrence, concurrency } = consumer;
+    const outcomes = consumer.outcomes.total;
     const nextAtMs = recurrence?.next(nowMs);
     const kinds = consumer.spec.source?.kinds?.names;
     // Everything in a description that can change.
@@ -40,7 +45,9 @@ function announcedHandler(
     when: recurrence.text,
     ...(nextAtMs !== undefined && { nextAtMs }),
   };
-  const kindAttempts = [...consumer.kindOutcomes].map(([kind, outcomes]) => ({ kind, ...countsOf(outcomes) }));
+  const kindAttempts = [...consumer.outcomes.kinds]
+    .map(([kind, outcomes]) => ({ kind, ...countsOf(outcomes) }))
+    .filter(({ succeeded, failed }) => succeeded > 0 || Object.keys(failed).length > 0);
   return {
     ...health,
     ...(health.reason !== undefined && { reason: reportedText(health.reason) }),
@@ -49,7 +56,7 @@ function announcedHandler(
     ...(spec.source?.kinds !== undefined && { jobKinds: spec.source.kinds.names }),
     settings: definedSettings({ concurrency, order, transactional, table: isTable, ...spec.settings }),
     ...(schedule !== undefined && { schedule }),
-    attempts: announcedOutcomes(consumer.outcomes),
+    attempts: announcedOutcomes(consumer.outcomes.total),
     ...(kindAttempts.length > 0 && { kindAttempts }),
   };
 }
@@ -58,10 +65,13 @@ function announcedHandler(
 export function announcedOutcomes(outcomes: Outcomes): AnnouncedOutcomes {
   const all = [outcomes.succeeded, ...outcomes.failed.values()];
   const histograms = all.map((durations) => durations.detailedCounts());
+  const merged = histograms[0]!.map((_, bucket) => sum(histograms.map((counts) => counts[bucket]!)));
+  const longer = merged.slice(BOUNDS_MS.length);
   return {
     ...countsOf(outcomes),
-    boundsMs: DETAILED_BOUNDS_MS,
-    counts: histograms[0]!.map((_, bucket) => sum(histograms.map((counts) => counts[bucket]!))),
+    boundsMs: BOUNDS_MS,
+    counts: [...merged.slice(0, BOUNDS_MS.length), sum(longer)],
+    ...(sum(longer) > 0 && { longer: { boundsMs: LONGER_BOUNDS_MS, counts: longer } }),
     sumMs: Math.round(sum(all.map(({ sumMs }) => sumMs)) * 1_000) / 1_000,
   };
 }

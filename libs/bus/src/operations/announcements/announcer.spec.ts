@@ -72,6 +72,25 @@ describe('announcements', () => {
     expect(bus.metrics().handlers[1]!.outcomes.succeeded.counts.slice(0, 3)).toEqual([2, 1, 0]);
   });
 
+  it('divide the durations above 10 s once there is one, and keep the length of their counts', async () => {
+    const bus = createBus({ announcements: true });
+    bus.subscribe(Orders, (ms) => new Promise<void>((resolve) => world.clock.after(ms, resolve)));
+    await bus.start();
+    await world.pass(1_000);
+    for (const ms of [9_000, 45_000]) await bus.publish(Orders, ms);
+    await world.pass(80_000);
+    const [first, last] = [0, -1].map((at) => announced().at(at)!.handlers[0]!.attempts);
+    expect(first).not.toHaveProperty('longer');
+    expect({ boundsMs: last!.boundsMs, lastCounts: last!.counts.slice(-2), longer: last!.longer }).toEqual({
+      boundsMs: first!.boundsMs,
+      lastCounts: [1, 1],
+      longer: {
+        boundsMs: [30, 60, 120, 300, 600, 1_800, 3_600].map((s) => s * 1_000),
+        counts: [0, 1, 0, 0, 0, 0, 0, 0],
+      },
+    });
+  });
+
   it('follow each change of a handler that was idle', async () => {
     const bus = createBus({ announcements: true });
     const handler = bus.subscribe(Orders, () => {});

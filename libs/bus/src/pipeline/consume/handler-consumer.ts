@@ -13,7 +13,8 @@ import type { RegisteredHandler } from '../../core/options/handler-options.js';
 import type { HandlerHealth } from '../../core/monitoring/health.js';
 import { positionOf } from '../../core/messages/log-position.js';
 import type { DeliveredMessage } from '../../core/messages/message.js';
-import { type HandlerMetrics, Outcomes } from '../../core/monitoring/metrics.js';
+import type { HandlerMetrics } from '../../core/monitoring/metrics.js';
+import { OutcomesByKind } from '../../core/monitoring/outcomes-by-kind.js';
 import { DEFAULT_DRAIN_MS, SHUTDOWN_WAIT_MS } from '../../core/options/run-times.js';
 import { Start, type StartPolicy } from '../../core/lifetime/start.js';
 import { subscribeTo, waitAtMost } from '../../core/waiting.js';
@@ -82,9 +83,7 @@ export class HandlerConsumer implements RegisteredHandler {
   readonly journal: Journal | undefined;
   readonly counters: HandlerCounters = { handled: 0, retried: 0, repeated: 0, deadLettered: 0, expired: 0 };
   /** The durations and outcomes of its handler. */
-  readonly outcomes: Outcomes;
-  /** The same for each kind of job or event, once one has run. The empty name stands for the messages without a kind. */
-  readonly kindOutcomes = new Map<string, Outcomes>();
+  readonly outcomes: OutcomesByKind;
   readonly failureLog: FailureLog;
   readonly blockers: Blockers;
   readonly #running = new AbortableMessages(this, (message, reason) => {
@@ -120,7 +119,7 @@ export class HandlerConsumer implements RegisteredHandler {
     this.#requests = spec.control && new HeldRequests();
     this.journal = deps.journal;
     this.#isRuntimeUntested = deps.engine.capabilities.runtime?.isUntested === true;
-    this.outcomes = new Outcomes(deps.clock);
+    this.outcomes = new OutcomesByKind(deps.clock);
     this.losses = new HandlerLosses(deps, this);
     this.duplicates = new SkippedDuplicates(deps.logger, this);
     this.blockers = new Blockers(deps.clock);
@@ -255,17 +254,9 @@ export class HandlerConsumer implements RegisteredHandler {
     else this.#closeListeners.push(listener);
   }
 
-  /** Records the end of an attempt at a job or event, by the handler of `kind`. `reason` is its error. */
-  attempted(kind: string, startedMs: number, reason?: unknown): void {
-    this.outcomes.add(startedMs, reason);
-    if (kind === '' && this.kindOutcomes.size === 0) return;
-    if (!this.kindOutcomes.has(kind)) this.kindOutcomes.set(kind, new Outcomes(this.deps.clock));
-    this.kindOutcomes.get(kind)!.add(startedMs, reason);
-  }
-
   /** Records the end of a responder's attempt in the metrics and the journal. `reason` is its error. */
   responded(message: DeliveredMessage, startedMs: number, reason?: unknown): void {
-    this.outcomes.add(startedMs, reason);
+    this.outcomes.add('', startedMs, reason);
     this.journal?.responded(this, message, startedMs, reason);
   }
 
@@ -376,7 +367,7 @@ export class HandlerConsumer implements RegisteredHandler {
   metrics(): HandlerMetrics {
     const lag = async (): Promise<number | undefined> =>
       this.#subscription && (await lagOfConsumer(this.deps, this.spec));
-    return { health: this.health(), outcomes: this.outcomes, lag };
+    return { health: this.health(), outcomes: this.outcomes.total, kindOutcomes: this.outcomes.kinds, lag };
   }
 
   readonly #onPartitionLost = (channel: string, partition: number): void =>

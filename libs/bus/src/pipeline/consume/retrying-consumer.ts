@@ -2,7 +2,6 @@ import { channelsOf, highChannel } from '../../core/channels.js';
 import { keepsJobPayloads } from '../../core/messages/claims.js';
 import type { Codec } from '../../core/contracts/codec.js';
 import { type Contract, isTracked } from '../../core/contracts/contract.js';
-import { isEventKind } from '../../core/contracts/event-kinds.js';
 import { hasCallers, skippingOthers } from '../../core/contracts/mixed-channels.js';
 import { deadLetterSpec } from '../../core/dead-letter-channels.js';
 import { lacksFeature } from '../../compat/aliases/missing-features.js';
@@ -95,6 +94,7 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
     const further = prepareHandler(deps, name, by, definition, lease);
     lease.include(`${kind} ${labelOf(definition.contract)}`, runTimesOf(kind, definition).leaseMs);
     consumer.blockers.watch(further.timeout?.problem);
+    consumer.outcomes.declare(kindNameOf(definition.contract));
     return pipelineOf(further);
   };
   const pipeline: DeliveryRouter = spec.route?.(pipelineOf(first), addHandler) ?? pipelineOf(first);
@@ -145,6 +145,7 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
   consumer.blockers.watch(() => commits()?.problem());
   consumer.onClose(() => [limits, breaker, redrives, commits()].forEach((each) => each?.close()));
   consumer.breaker = breaker;
+  consumer.outcomes.declare(kindNameOf(first.contract));
   return consumer;
 }
 
@@ -185,7 +186,7 @@ function createPipeline(
 ): DeliveryPipeline {
   return new DeliveryPipeline(deps, {
     ...shared,
-    kindName: isEventKind(contract) ? contract.kindName : handledKind(contract),
+    by: withKind(shared.by, contract),
     topic: contract.kind === 'topic' ? contract : undefined,
     codec,
     retry,
@@ -229,6 +230,11 @@ function runTimesOf(kind: HandlerKind, { contract, options }: HandlerDefinition)
   return { ...(contract.kind === 'queue' && checkedRunTimes(subject, contract)), ...checkedRunTimes(subject, options) };
 }
 
+function withKind(by: HandledBy, contract: HandlerDefinition['contract']): HandledBy {
+  const kindName = kindNameOf(contract);
+  return kindName === '' ? by : { ...by, kindName };
+}
+
 /** Applies the options that belong to one handler. */
 function prepareHandler(
   deps: RetryingConsumerDependencies,
@@ -240,7 +246,7 @@ function prepareHandler(
   const { contract, codec, retry, options } = definition;
   const interceptors = [...(options.interceptors ?? []), ...dedupeInterceptors(deps, name, options, lease)];
   const timeoutMs = options.timeoutMs ?? (contract.kind === 'queue' ? contract.timeoutMs : undefined);
-  const observer = new HandlerObserver(deps, by);
+  const observer = new HandlerObserver(deps, withKind(by, contract));
   const timeout = HandlerTimeout.of(name, timeoutMs, deps.clock, observer);
   const handler = singleMessageHandler(deps, name, observer, definition, timeout);
   return {

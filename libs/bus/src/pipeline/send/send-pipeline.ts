@@ -1,9 +1,11 @@
 import type { BusContext } from '../../core/context.js';
 import type { Contract } from '../../core/contracts/contract.js';
+import { kindNameOf } from '../../core/contracts/job-kinds.js';
 import { dropStackFrames } from '../../core/errors/error.js';
 import { addUserHeaders, copyTraceContext } from '../../core/messages/headers.js';
 import { type SendKind, type SendNext, compose } from '../../core/interceptor.js';
-import { type SendMetrics, Outcomes } from '../../core/monitoring/metrics.js';
+import type { SendMetrics } from '../../core/monitoring/metrics.js';
+import { OutcomesByKind } from '../../core/monitoring/outcomes-by-kind.js';
 import type {
   SendOptions,
   EnqueueOptions,
@@ -68,9 +70,14 @@ interface SendPipelineDependencies extends Pick<BusContext, 'clock' | 'logger' |
   readonly validator: SendValidator | undefined;
 }
 
+interface SentContract {
+  readonly kind: SendKind;
+  readonly outcomes: OutcomesByKind;
+}
+
 /** The steps that every kind of send shares: the caller's headers, interceptors, validation and metrics. */
 export class SendPipeline {
-  readonly #metrics = new Map<string, SendMetrics>();
+  readonly #metrics = new Map<string, SentContract>();
   readonly #unknownOptions: UnknownOptionLog<SendKind>;
 
   constructor(private readonly deps: SendPipelineDependencies) {
@@ -79,7 +86,12 @@ export class SendPipeline {
 
   /** One entry for each contract that was sent to. */
   get metrics(): readonly SendMetrics[] {
-    return [...this.#metrics.values()];
+    return Array.from(this.#metrics, ([channel, { kind, outcomes }]) => ({
+      kind,
+      channel,
+      outcomes: outcomes.total,
+      kindOutcomes: outcomes.kinds,
+    }));
   }
 
   /** Runs the send interceptors, then the validator, then `innermost`. Throws or rejects. */
@@ -100,26 +112,27 @@ export class SendPipeline {
     const inner = validator?.before(contract, innermost) ?? innermost;
     const send = sendInterceptors.length === 0 ? inner : compose(sendInterceptors, inner);
     const { outcomes } = this.#metrics.get(contract.name) ?? this.#addMetrics(kind, contract.name);
+    const kindName = kindNameOf(contract);
     const startedMs = clock.monotonicMs();
     const failed = (reason: unknown): void => {
       dropStackFrames(reason);
-      outcomes.add(startedMs, reason);
+      outcomes.add(kindName, startedMs, reason);
     };
     let sending: Promise<unknown>;
     try {
-      const exchange = { kind, channel: contract.name, payload, headers, options };
+      const exchange = { kind, channel: contract.name, kindName: kindName || undefined, payload, headers, options };
       sending = codecs.mustWait(contract) ? codecs.after(contract, () => send(exchange)) : send(exchange);
     } catch (reason) {
       failed(reason);
       throw reason;
     }
     // The caller gets the original promise, so that timing does not delay it.
-    sending.then(() => outcomes.add(startedMs), failed);
+    sending.then(() => outcomes.add(kindName, startedMs), failed);
     return sending;
   }
 
-  #addMetrics(kind: SendKind, channel: string): SendMetrics {
-    const metrics = { kind, channel, outcomes: new Outcomes(this.deps.clock) };
+  #addMetrics(kind: SendKind, channel: string): SentContract {
+    const metrics = { kind, outcomes: new OutcomesByKind(this.deps.clock) };
     this.#metrics.set(channel, metrics);
     return metrics;
   }

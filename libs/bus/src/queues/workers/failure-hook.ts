@@ -97,11 +97,11 @@ export class FailureHook {
       if (verdict === 'pending') throw new RetryLater(UNSETTLED_DELAY_MS, 'the job is not recorded as failed yet');
       const payload = await this.#decode(failure);
       if (failure.payloadError === undefined || !this.#skipsUndecodable) await this.#handle(payload, failure);
-      consumer.outcomes.add(startedMs);
+      consumer.outcomes.add('', startedMs);
       consumer.counters.handled += 1;
     } catch (thrown) {
       const reason = caught(thrown);
-      consumer.outcomes.add(startedMs, reason);
+      consumer.outcomes.add('', startedMs, reason);
       this.#failed(failure, reason);
     } finally {
       consumer.untrack(failure);

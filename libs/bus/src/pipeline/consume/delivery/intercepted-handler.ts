@@ -73,6 +73,7 @@ class FirstExchange implements Exchange {
   readonly kind: HandlerKind;
   readonly channel: string;
   readonly group: string | undefined;
+  readonly kindName: string | undefined;
   declare readonly signal: AbortSignal;
 
   constructor(
@@ -83,6 +84,7 @@ class FirstExchange implements Exchange {
     this.kind = by.kind;
     this.channel = by.channel;
     this.group = by.group;
+    this.kindName = by.kindName;
     Object.defineProperty(this, 'signal', LAZY_SIGNAL);
   }
 }
