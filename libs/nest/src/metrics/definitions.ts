@@ -99,6 +99,12 @@ export const METRICS: readonly MetricDefinition[] = [
     'Scheduled times skipped because the previous run was still in progress',
     ({ skipped }) => skipped,
   ),
+  handlerMetric(
+    'counter',
+    'trunkline_requests_rejected_total',
+    'Requests that a responder rejected as invalid or with a declared error',
+    ({ name, rejected = 0 }) => (name.startsWith('respond') ? rejected : undefined),
+  ),
   handlerMetric('gauge', 'trunkline_messages_in_flight', 'Messages being handled', ({ inFlight }) => inFlight),
   {
     name: 'trunkline_group_lag_messages',

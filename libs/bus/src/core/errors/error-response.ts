@@ -1,5 +1,5 @@
 import { isPromise } from '../contracts/codec.js';
-import { CallFailed, RemoteError, TrunklineError } from './error.js';
+import { CallFailed, Reject, RemoteError, TrunklineError } from './error.js';
 
 /** A registered symbol, because the error may come from another copy of the library. */
 const INVALID_REQUEST = Symbol.for('trunkline.invalidRequest');
@@ -49,6 +49,13 @@ export function errorResponseOf(reason: unknown): CallFailed['response'] {
   if (reason instanceof TrunklineError && Reflect.get(reason, INVALID_REQUEST) === 'received') return { status: 400 };
   if (reason instanceof RemoteError) return isInvalidRequest(reason) ? undefined : reason.remote;
   return reason instanceof CallFailed ? reason.response : undefined;
+}
+
+/** Whether a responder's error says that the request was wrong, rather than that the responder has failed. */
+export function isRejection(reason: unknown): boolean {
+  const status = errorResponseOf(reason)?.status;
+  if (isErrorStatus(status)) return status < 500;
+  return reason instanceof Reject || (reason instanceof CallFailed && reason.code !== 'HANDLER_FAILED');
 }
 
 export function isErrorStatus(status: number | undefined): status is number {

@@ -30,6 +30,8 @@ export interface Announcement {
   readonly sends: readonly AnnouncedSend[];
   readonly pendingRequests: number;
   readonly lateReplies: number;
+  /** As in `BusHealth`. Absent below a second, so that an idle relay does not change the announcement. */
+  readonly outboxWaitingMs?: number;
   /** How many items were left out to bound the size. A contract may also be listed without its schemas. */
   readonly omitted?: { readonly handlers: number; readonly sends: number; readonly contracts: number };
   /** The journal entries that were over the rate limit or could not be written. Absent without a journal. */

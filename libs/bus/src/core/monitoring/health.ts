@@ -40,6 +40,11 @@ export interface HandlerHealth {
   readonly missed?: number;
   /** Dead letters that expired unresolved. One process of the group counts each. Absent if there are none. */
   readonly expiredDeadLetters?: number;
+  /**
+   * For a responder: the requests that it rejected with a 4xx status, a `Reject`, or a declared error without a status.
+   * They count as failed attempts too. Absent if there are none.
+   */
+  readonly rejected?: number;
   /** For a schedule: the times that were skipped because the previous run was still in progress. */
   readonly skipped?: number;
   /** For a worker with kinds: those that it handles. The empty name stands for the jobs without a kind. */

@@ -19,6 +19,7 @@ import { AnnouncementPacer } from './announcement-pacer.js';
 /** The time from a successful start to the first announcement. A process that ends sooner announces nothing. */
 const FIRST_DELAY_MS = 500;
 const CONTRACTS_INTERVAL_MS = 30_000;
+const OUTBOX_WAIT_MIN_MS = 1_000;
 
 interface AnnouncerDependencies extends BusContext {
   readonly telemetry: TelemetrySettings;
@@ -111,6 +112,7 @@ export class Announcer {
     const { service, instance, engine, clock, telemetry, sendPipeline, journal } = this.deps;
     const { runtime } = engine.capabilities;
     const health = this.bus.health();
+    const { outboxWaitingMs = 0 } = health;
     const sentAtMs = clock.nowMs();
     const reason = health.status === 'up' || this.#isClosed ? undefined : reasonOf(health);
     return {
@@ -135,6 +137,7 @@ export class Announcer {
       })),
       pendingRequests: health.pendingRequests,
       lateReplies: health.lateReplies,
+      ...(outboxWaitingMs >= OUTBOX_WAIT_MIN_MS && { outboxWaitingMs: Math.round(outboxWaitingMs) }),
       ...(journal !== undefined && { droppedJournalEntries: journal.dropped }),
     };
   }

@@ -30,6 +30,7 @@ import type { ConsumerSpec } from './consumer-spec.js';
 import { FailureLog } from './health/failure-log.js';
 import { HandlerLosses } from './health/handler-losses.js';
 import { HeldRequests } from './held-requests.js';
+import { isRejection } from '../../core/errors/error-response.js';
 import { HungRuns } from './health/hung-runs.js';
 import type { KindBreakers } from './limits/kind-breakers.js';
 import { NewGroupWarning } from './health/new-group-warning.js';
@@ -93,6 +94,7 @@ export class HandlerConsumer implements RegisteredHandler {
   readonly #requests: HeldRequests | undefined;
   readonly #isRuntimeUntested: boolean;
   readonly #hung: HungRuns;
+  #rejected = 0;
   readonly #newGroup: NewGroupWarning | undefined;
   readonly #closeListeners: (() => void)[] = [];
   readonly #subscribedListeners: ((subscription: Subscription) => void)[] = [];
@@ -257,6 +259,7 @@ export class HandlerConsumer implements RegisteredHandler {
   /** Records the end of a responder's attempt in the metrics and the journal. `reason` is its error. */
   responded(message: DeliveredMessage, startedMs: number, reason?: unknown): void {
     this.outcomes.add('', startedMs, reason);
+    if (reason !== undefined && isRejection(reason)) this.#rejected += 1;
     this.journal?.responded(this, message, startedMs, reason);
   }
 
@@ -359,6 +362,7 @@ export class HandlerConsumer implements RegisteredHandler {
       ...(jobKinds.some((kind) => kind !== '') && { jobKinds }),
       ...this.counters,
       ...(this.duplicates.count > 0 && { duplicates: this.duplicates.count }),
+      ...(this.#rejected > 0 && { rejected: this.#rejected }),
       ...this.skippedRuns?.health(),
       ...this.eventKinds?.health(),
     });
