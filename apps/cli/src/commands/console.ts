@@ -8,6 +8,11 @@ export function addConsole(program: Command): void {
     .description('serve the web console until Ctrl-C, and print a link that logs in')
     .option('-p, --port <number>', 'port to listen on, 0 for any free port', integer(0, 65_535), CONSOLE_PORT)
     .option('--host <address>', 'address to listen on', address, '127.0.0.1')
+    .option(
+      '--metrics-port <number>',
+      'also serve /metrics for Prometheus on this port, without a token',
+      integer(0, 65_535),
+    )
     .option('--allowed-host <name>', 'a host name that browsers use, besides localhost; repeatable', collect)
     .option('--read-only', 'reject every action')
     .option('--redact <names...>', 'never show the values of these payload fields and headers')

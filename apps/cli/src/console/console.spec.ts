@@ -42,6 +42,17 @@ it.each(['file', 'environment'])('prints one line with a link, and takes its tok
   expect(await command.interrupt()).toMatchObject({ code: 0, stdout, stderr: '' });
 });
 
+it('serves only the metrics on --metrics-port, without a token, until it is interrupted', async () => {
+  const command = cli.start(['console', '--port', '0', '--metrics-port', '0', '--output', 'json']);
+  const { metricsUrl } = await until('it is ready', () => JSON.parse(command.stdout()));
+  const response = await fetch(metricsUrl);
+  expect(response.headers.get('content-type')).toContain('text/plain');
+  expect(await response.text()).toMatch(/^trunkline_console_up [01]$/m);
+  expect((await fetch(new URL('/api/overview', metricsUrl))).status).toBe(404);
+  expect(await command.interrupt()).toMatchObject({ code: 0, stderr: expect.stringContaining(metricsUrl) });
+  await expect(fetch(metricsUrl)).rejects.toThrow('fetch failed');
+});
+
 it.each([
   ['', 'is empty'],
   ['short\n', 'has 5 characters'],
@@ -62,6 +73,7 @@ it('explains invalid options', async () => {
   const failure = async (flags: string[], env = {}) =>
     (await cli.run(['console', '-p', '0', ...flags], { env })).stderr;
   expect(await failure(['--port', devLink().port])).toContain('is in use; choose another with --port');
+  expect(await failure(['--metrics-port', devLink().port])).toContain('choose another with --metrics-port');
   expect(await failure([], { TRUNKLINE_CONSOLE_TOKEN: 'short' })).toContain(
     'TRUNKLINE_CONSOLE_TOKEN: the token has 5 characters',
   );

@@ -1,14 +1,16 @@
 import { once } from 'node:events';
 import { type ConsoleServer, type ConsoleServerOptions, startConsoleServer } from '@trunkline/console';
 import { stderrLogger } from '@trunkline/platform';
-import { CliError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 import { withoutCredentials } from '../core/target.js';
+import { serveMetrics } from './metrics-server.js';
+import { portError } from './port.js';
 import { tokenFromEnvironment, tokenFromFile } from './token.js';
 
 export interface ConsoleOptions {
   readonly port: number;
   readonly host: string;
+  readonly metricsPort?: number;
   readonly allowedHost?: readonly string[];
   readonly readOnly?: boolean;
   readonly redact?: readonly string[];
@@ -18,12 +20,14 @@ export interface ConsoleOptions {
 
 export async function serveConsole(session: Session, options: ConsoleOptions): Promise<void> {
   const { shutdown, print, signal } = session;
-  const { port, host, allowedHost: allowedHosts, readOnly, tokenFile, sharedTopicPrefix } = options;
+  const { port, host, metricsPort, allowedHost: allowedHosts, readOnly, tokenFile, sharedTopicPrefix } = options;
   shutdown.interruptedCode = 0; // Ctrl-C is the normal way to stop.
   const token = tokenFile === undefined ? undefined : await tokenFromFile(tokenFile);
   const { brokers } = await session.target();
+  const bus = await session.bus();
+  const metrics = metricsPort === undefined ? undefined : await serveMetrics(session, host, metricsPort);
   const { loginUrl } = await listen(session, '--port', {
-    bus: await session.bus(),
+    bus,
     engine: await session.engine(),
     target: brokers.map((broker) => withoutCredentials(broker).replace(/\?.*/, '')).join(', '),
     allowedHostsOption: '--allowed-host',
@@ -34,8 +38,11 @@ export async function serveConsole(session: Session, options: ConsoleOptions): P
     token,
     host,
     port,
+    registries: metrics === undefined ? [] : [metrics.registry],
   });
-  print.result({ url: loginUrl }, () => `ready ${loginUrl}`);
+  const metricsUrl = metrics && `http://${new URL(loginUrl).hostname}:${metrics.port}/metrics`;
+  if (metricsUrl !== undefined) print.note(`metrics ${metricsUrl}`);
+  print.result({ url: loginUrl, metricsUrl }, () => `ready ${loginUrl}`);
   if (!signal.aborted) await once(signal, 'abort');
 }
 
@@ -52,8 +59,6 @@ export async function listen(
     session.shutdown.addCleanup(() => server.close());
     return server;
   } catch (reason) {
-    if ((reason as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw reason;
-    const advice = `choose another with ${portOption}, or any free port with ${portOption} 0`;
-    throw new CliError(`port ${options.port} is in use; ${advice}`, { cause: reason });
+    throw portError(reason, options.port, portOption);
   }
 }

@@ -1,7 +1,7 @@
 import { HttpError } from '../core/route.js';
 import { type CatalogEntry, consumerCount } from '../sampling/catalog.js';
 import { perSecond, reportedSteps, writeRate } from '../sampling/rates.js';
-import { type Sample, oncePerSample } from '../sampling/sample.js';
+import { type Sample, oncePerSample, uncheckedTopology } from '../sampling/sample.js';
 import { totalRate } from '../services/directory.js';
 import type { OutcomeSum } from '../services/outcomes.js';
 import { HISTORY_MS, STEP_MS } from '../services/rate-history.js';
@@ -15,7 +15,7 @@ export const callList = oncePerSample((sample): CallList => {
   return {
     windowMs: windowMs(sample),
     calls: calls.map((call) => summaryOf(sample, call, steps)),
-    unchecked: sample.unchecked.filter(({ area }) => area !== 'Queues' && area !== 'Dead letters'),
+    unchecked: uncheckedTopology(sample),
   };
 });
 

@@ -40,7 +40,7 @@ export class BrokerMonitor {
     const { clock, signal } = this.context;
     let failures = 0;
     while (!signal.aborted && (this.#listeners.size > 0 || clock.monotonicMs() - this.#usedAtMs < IDLE_MS)) {
-      const failure = await this.#probe();
+      const failure = await probeServers(this.context);
       failures = failure === undefined ? 0 : failures + 1;
       if (failures > 0 && failures < FAILURES_MAX) continue;
       const outage = failure === undefined ? null : { sinceMs: this.#outage?.sinceMs ?? clock.nowMs(), ...failure };
@@ -52,28 +52,28 @@ export class BrokerMonitor {
     this.#firstResult = undefined;
     hasResult();
   }
+}
 
-  /** Resolves with the reason if the broker does not respond. */
-  async #probe(): Promise<Omit<Outage, 'sinceMs'> | undefined> {
-    const engines = enginesOf(this.context.engine);
-    const failures = engines.map(async (engine) => {
-      const reason = await this.#probeEngine(engine);
-      return reason === undefined ? undefined : { reason, ...(engines.length > 1 && { engine: engine.name }) };
-    });
-    return (await Promise.all(failures)).find((failure) => failure !== undefined);
-  }
+/** Probes each server once, and resolves with the reason if one does not respond. Never rejects. */
+export async function probeServers(context: ConsoleContext): Promise<Omit<Outage, 'sinceMs'> | undefined> {
+  const engines = enginesOf(context.engine);
+  const failures = engines.map(async (engine) => {
+    const reason = await probeEngine(context, engine);
+    return reason === undefined ? undefined : { reason, ...(engines.length > 1 && { engine: engine.name }) };
+  });
+  return (await Promise.all(failures)).find((failure) => failure !== undefined);
+}
 
-  #probeEngine(engine: BusEngine): Promise<string | undefined> {
-    return new Promise((resolve) => {
-      const timer = this.context.clock.after(PROBE_TIMEOUT_MS, () => resolve('the broker did not respond in time'));
-      void ping(engine, this.context.signal)
-        .then(
-          () => resolve(undefined),
-          (reason: unknown) => resolve(asError(reason).message),
-        )
-        .finally(() => timer.cancel());
-    });
-  }
+function probeEngine({ clock, signal }: ConsoleContext, engine: BusEngine): Promise<string | undefined> {
+  return new Promise((resolve) => {
+    const timer = clock.after(PROBE_TIMEOUT_MS, () => resolve('the broker did not respond in time'));
+    void ping(engine, signal)
+      .then(
+        () => resolve(undefined),
+        (reason: unknown) => resolve(asError(reason).message),
+      )
+      .finally(() => timer.cancel());
+  });
 }
 
 /** Sends a request that needs no rights. `native` throws while the engine is not connected. */

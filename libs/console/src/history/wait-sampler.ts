@@ -42,7 +42,7 @@ function recordWaits(directory: ServiceDirectory, backlogs: readonly Backlog[], 
 }
 
 /** Only for a queue of the job store is it known which jobs wait. Otherwise the oldest unfinished one counts. */
-function longestWaitMs(stats: Backlog, running: number, atMs: number): number | undefined {
+export function longestWaitMs(stats: Backlog, running: number, atMs: number): number | undefined {
   const { unfinished, isStored, oldestWaiting, oldestAtMs } = stats;
   if (unfinished === undefined) return undefined;
   if (isStored === true && !stats.name.endsWith(SCHEDULE_SUFFIX)) return atMs - (oldestWaiting?.sinceMs ?? atMs);

@@ -1,7 +1,9 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { MetricsRegistry } from '@trunkline/nest';
 import type { ConsoleContext } from '../core/context.js';
 import { type ConsoleSource, createContext } from '../core/create-context.js';
 import { HttpError, type Route } from '../core/route.js';
+import { exposeMetrics } from '../metrics/registry.js';
 import { consoleRoutes } from '../routes.js';
 import { SiteCheck, TokenCheck } from './access.js';
 import { Api } from './api.js';
@@ -42,6 +44,8 @@ export interface HandlerOptions extends ConsoleSource {
   readonly routes?: (context: ConsoleContext) => readonly Route[];
   /** Default: the page that is shipped with the package. */
   readonly pageDirectory?: string | undefined;
+  /** The Prometheus registries that get the console's metrics until it closes. */
+  readonly registries?: readonly MetricsRegistry[];
 }
 
 /** Serves the console's page and API on any Node HTTP server. */
@@ -60,6 +64,7 @@ export class ConsoleHandler {
     this.#sites = new SiteCheck(options.allowedHosts ?? [], options.allowedHostsOption ?? 'allowedHosts');
     this.#api = new Api(this.#context, { target, isReadOnly: readOnly, createRoutes: routes });
     this.#page = new PageFiles(options.pageDirectory);
+    exposeMetrics(options.registries ?? [], this.#context);
   }
 
   /**

@@ -15,6 +15,7 @@ import { QueueStatistics, type WorkerActivity, queueNames } from './queue-statis
 import { type ClusterState, type LogRange, type Source, isOffline, isUnderReplicated } from './source.js';
 import { withStoredGroups } from './stored-groups.js';
 import { type StoredEntry, type StoredQueues, loadStoredQueues } from './stored-queues.js';
+import { type SubscriberState, SubscriberStatistics } from './subscriber-statistics.js';
 
 const CHANNEL_NAME = /^[a-zA-Z0-9._-]{1,249}$/;
 /** The topics whose offsets the statistics need, whether or not a group reads them. */
@@ -36,12 +37,17 @@ export class Inventory {
   readonly #deadLetters: Cached<readonly DeadLetterCount[]>;
   readonly #stored: Cached<StoredQueues>;
   readonly #queues: Cached<QueueList>;
+  readonly #subscribers: Cached<SubscriberState>;
 
-  /** `announcedQueues` gives the queues that running processes use, and `activityOf` what their workers report. */
+  /**
+   * `announcedQueues` gives the queues that running processes use, `activityOf` what their workers report, and
+   * `announcedGroups` the groups of their subscribers.
+   */
   constructor(
     private readonly context: ConsoleContext,
     private readonly announcedQueues: () => Promise<readonly DeclaredQueue[]> = () => Promise.resolve([]),
     activityOf: (queue: string) => WorkerActivity = () => ({}),
+    announcedGroups: () => ReadonlySet<string | undefined> = () => new Set(),
   ) {
     const { clock, signal } = context;
     const { combination } = context.engine.capabilities;
@@ -55,6 +61,11 @@ export class Inventory {
     const statistics = new QueueStatistics(context, this.source, activityOf);
     this.#cluster = new Cached(clock, () => this.#loadCluster());
     this.#deadLetters = new Cached(clock, async () => await counter.count(await this.cluster(), signal));
+    const subscribers = new SubscriberStatistics(context, this.source);
+    this.#subscribers = new Cached(clock, async () => {
+      const state = await this.cluster();
+      return await subscribers.compute(state, await this.queueNames(state), announcedGroups());
+    });
     this.#stored = new Cached(clock, async () => {
       const state = await this.cluster();
       return await loadStoredQueues(context, state, await this.queueNames(state));
@@ -106,6 +117,10 @@ export class Inventory {
     return this.#queues.get();
   }
 
+  subscribers(): Promise<SubscriberState> {
+    return this.#subscribers.get();
+  }
+
   async queueNames(state: ClusterState): Promise<ReadonlySet<string>> {
     return queueNames(state, await this.#declaredQueues());
   }
@@ -137,7 +152,8 @@ export class Inventory {
 
   /** Makes the next calls load again. Call it after a change, and before a decision that needs the current state. */
   invalidate(): void {
-    for (const cache of [this.#cluster, this.#deadLetters, this.#stored, this.#queues]) cache.invalidate();
+    for (const cache of [this.#cluster, this.#deadLetters, this.#stored, this.#queues, this.#subscribers])
+      cache.invalidate();
   }
 
   async #loadCluster(): Promise<ClusterState> {

@@ -1,6 +1,6 @@
 import { type Catalog, type CatalogEntry, consumerCount, isNeverRead } from '../sampling/catalog.js';
 import { writeRate } from '../sampling/rates.js';
-import { type Sample, oncePerSample } from '../sampling/sample.js';
+import { type Sample, oncePerSample, uncheckedTopology } from '../sampling/sample.js';
 import { totalRate } from '../services/directory.js';
 import { leastHealthy } from '../services/handler-state.js';
 import { type KnownService, recentServices } from '../services/service-status.js';
@@ -37,7 +37,7 @@ export const serviceMap = oncePerSample((sample): ServiceMap => {
     ...[...contracts].map((contract) => contractNode(sample, contract)),
     ...groups.values(),
   ];
-  const unchecked = sample.unchecked.filter(({ area }) => area !== 'Queues' && area !== 'Dead letters');
+  const unchecked = uncheckedTopology(sample);
   return { nodes: nodes.sort(byId), edges: edges.sort(byId), unchecked };
 });
 

@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { OnModuleDestroy, OnModuleInit } from '@nestjs/common';
 import type { ApplicationConfig, HttpAdapterHost, ModuleRef } from '@nestjs/core';
 import type { Bus } from '@trunkline/bus';
-import { busToken, nestLogger } from '@trunkline/nest';
+import { busToken, nestLogger, registriesFor } from '@trunkline/nest';
 import { randomToken } from '../http/access.js';
 import { ConsoleHandler } from '../http/handler.js';
 import { developmentToken } from './development-token.js';
@@ -30,8 +30,10 @@ export class MountedConsole implements OnModuleInit, OnModuleDestroy {
 
   /** Nest has just bound the routes to the global guards, so a guard that is added later does not count. */
   onModuleInit(): void {
-    if (!this.http.httpAdapter) return; // The same modules may also run as a worker without an HTTP server.
-    const { readOnly, redact, allowedHosts, pageDirectory } = this.options;
+    const { readOnly, redact, allowedHosts, pageDirectory, metrics = false } = this.options;
+    // The same modules may also run as a worker without an HTTP server. Its handler gets no request.
+    const isServed = Boolean(this.http.httpAdapter);
+    if (!isServed && metrics === false) return;
     const bus = this.modules.get<Bus>(busToken(this.options.bus), { strict: false });
     if (typeof bus?.connection?.sharedTopicPrefix !== 'string') return; // A test has replaced the bus with a mock.
     this.#handler = new ConsoleHandler({
@@ -39,7 +41,8 @@ export class MountedConsole implements OnModuleInit, OnModuleDestroy {
       bus: bus.withoutChannelNames(),
       logger: this.#logger,
       target: `${bus.service} on ${bus.connection.engine.name}`,
-      token: this.#token(bus.service),
+      token: isServed ? this.#token(bus.service) : randomToken(),
+      registries: registriesFor(metrics),
       readOnly,
       redact,
       allowedHosts,

@@ -1,4 +1,5 @@
 import { type CanActivate, ConfigurableModuleBuilder, type Type } from '@nestjs/common';
+import type { MetricsRegistry } from '@trunkline/nest';
 
 /** Options for `TrunklineConsoleModule.forRoot`, and the result of the factory of `forRootAsync`. */
 export interface TrunklineConsoleOptions {
@@ -16,6 +17,11 @@ export interface TrunklineConsoleOptions {
   readonly allowedHosts?: readonly string[] | undefined;
   /** The names of payload fields and headers whose values never leave the server, such as `['password']`. */
   readonly redact?: readonly string[] | undefined;
+  /**
+   * Exports the problems, lags and backlogs of all services: `true` to the default Prometheus registry, or to the given
+   * one. It adds no route. Default: false.
+   */
+  readonly metrics?: boolean | MetricsRegistry | undefined;
   /** The `name` of the bus to show. Default: the unnamed bus. */
   readonly bus?: string | undefined;
   /** A copy of the package's `dist/console-page`, for an application that bundles its dependencies. */

@@ -18,14 +18,19 @@ export type ProblemKind =
   | 'handler-not-consuming'
   | 'handler-stalled'
   | 'handler-failing'
+  | 'handler-rejecting'
   | 'handler-paused'
+  | 'messages-missed'
+  | 'outbox-stalled'
   | 'group-kinds-differ'
   | 'service-down'
   | 'service-silent'
   | 'group-without-members'
+  | 'subscriber-behind'
   | 'queue-without-workers'
   | 'old-waiting-job'
   | 'new-dead-letters'
+  | 'old-dead-letters'
   | 'under-replicated-partitions'
   | 'offline-partitions'
   | 'call-failing'
@@ -36,6 +41,12 @@ export interface Problem {
   readonly id: string;
   readonly kind: ProblemKind;
   readonly severity: 'critical' | 'warning';
+  /** The name of the affected group, queue, call or service. A handler without a group is named by its contract. */
+  readonly subject: string;
+  /** The service that has reported it, if one has. */
+  readonly service?: string;
+  /** Present if a pause explains it. */
+  readonly isPaused?: true;
   readonly title: string;
   readonly detail: string;
   /** `href` is relative to the console's root. */

@@ -1,8 +1,10 @@
+import { workersGroup } from '@trunkline/kernel';
 import type { CallSummary } from '../calls/api-types.js';
 import type { PartitionView } from '../cluster/api-types.js';
 import { isOffline, isUnderReplicated } from '../inventory/source.js';
 import type { Sample } from '../sampling/sample.js';
 import type { Problem, QueueSummary } from './api-types.js';
+import { pauseOf } from './pauses.js';
 import { counted, duration, href, someOf } from './wording.js';
 
 /** A queue is behind if jobs are waiting and its oldest one is older than this. */
@@ -10,14 +12,10 @@ const OLD_JOB_MS = 60_000;
 /** Unresolved dead letters are new until the latest is this old. */
 const NEW_DEAD_LETTER_MS = 86_400_000;
 
-export function queueProblems({
-  name,
-  workers,
-  waiting = 0,
-  oldestWaitingMs = 0,
-  waitReason,
-}: QueueSummary): readonly Problem[] {
+export function queueProblems(sample: Sample, queue: QueueSummary): readonly Problem[] {
+  const { name, workers, waiting = 0, oldestWaitingMs = 0, waitReason } = queue;
   const action = { label: 'Open the queue', href: `/queues/${encodeURIComponent(name)}` };
+  const common = { subject: name, action, ...pauseOf(sample, name, workersGroup(name)) };
   const backlog = `${counted(waiting, 'job')} ${waiting === 1 ? 'is' : 'are'} waiting`;
   if (workers === 0) {
     const detail =
@@ -32,67 +30,57 @@ export function queueProblems({
         severity,
         title: `The queue ${name} has no workers`,
         detail,
-        action,
+        ...common,
       },
     ];
   }
   if (waiting === 0 || oldestWaitingMs < OLD_JOB_MS) return [];
   const title = `The oldest job in ${name} is ${duration(oldestWaitingMs)} old`;
   const detail = waitReason === undefined ? `${backlog}.` : `${waitReason} In all, ${backlog}.`;
-  return [{ id: `old ${name}`, kind: 'old-waiting-job', severity: 'warning', title, detail, action }];
+  const tenant = sample.queues?.queues.find((each) => each.name === name)?.oldestWaiting?.tenant;
+  const pause = tenant?.settings.isPaused === true && { isPaused: true as const };
+  return [{ id: `old ${name}`, kind: 'old-waiting-job', severity: 'warning', title, detail, ...common, ...pause }];
 }
 
 export function scheduleProblems({ queues }: Sample): readonly Problem[] {
   return (queues?.schedules ?? [])
     .filter(({ workers, unfinished = 0 }) => workers === 0 && unfinished > 0)
-    .map(({ name, title }) => ({
+    .map(({ name, title, isPaused }) => ({
       id: `workers ${name}`,
       kind: 'queue-without-workers',
-      severity: 'warning',
+      severity: 'critical',
+      subject: name,
+      ...(isPaused && { isPaused }),
       title: `The schedule ${title} has no workers`,
       detail: 'A run is due, and no process is running the schedule.',
       action: { label: 'Open the schedules', href: '/queues' },
     }));
 }
 
-export function callProblems({ name, responders, perSecond = 0 }: CallSummary): readonly Problem[] {
+export function callProblems({ name, responders, perSecond = 0, outcomes }: CallSummary): readonly Problem[] {
   if (responders !== 0) return [];
+  // The current rate of a rare call is zero between its requests.
+  const isCalled = perSecond > 0 || (outcomes?.unanswered ?? 0) + (outcomes?.timeouts ?? 0) > 0;
   return [
     {
       id: `responders ${name}`,
       kind: 'call-without-responders',
-      severity: perSecond > 0 ? 'critical' : 'warning',
+      severity: isCalled ? 'critical' : 'warning',
+      subject: name,
       title: `The call ${name} has no responders`,
-      detail:
-        perSecond > 0 ? 'It is being called, and its requests fail.' : 'Requests will fail until a responder starts.',
+      detail: isCalled ? 'It is being called, and its requests fail.' : 'Requests will fail until a responder starts.',
       action: { label: 'Open the call', href: `/calls/${encodeURIComponent(name)}` },
     },
   ];
 }
 
-/** Groups that have unread messages and no members: stopped subscribers, or other clients. */
-export function groupProblems({ catalog }: Sample): readonly Problem[] {
-  const topics = [...catalog.values()].filter(({ kind, isInternal }) => kind === 'topic' && !isInternal);
-  return topics.flatMap(({ name, readers }) =>
-    [...readers.values()]
-      .filter(({ members, lag }) => members === 0 && lag > 0)
-      .map(({ group, lag }): Problem => ({
-        id: `members ${name} ${group}`,
-        kind: 'group-without-members',
-        severity: 'warning',
-        title: `The group ${group} is not consuming`,
-        detail: `It has no members, and is ${counted(lag, 'message')} behind in ${name}.`,
-        action: { label: 'Open the group', href: href('/cluster', { tab: 'groups', group }) },
-      })),
-  );
-}
-
 export function deadLetterProblems({ deadLetters = [], takenAtMs }: Sample): readonly Problem[] {
   return deadLetters
-    .filter(({ open, newestAtMs = takenAtMs }) => open > 0 && takenAtMs - newestAtMs < NEW_DEAD_LETTER_MS)
+    .filter(({ open }) => open > 0)
     .map(({ group, open, isEstimate, newestAtMs }) => ({
       id: `dead ${group}`,
-      kind: 'new-dead-letters',
+      kind: takenAtMs - (newestAtMs ?? takenAtMs) < NEW_DEAD_LETTER_MS ? 'new-dead-letters' : 'old-dead-letters',
+      subject: group,
       severity: 'warning',
       title: `${isEstimate ? 'About ' : ''}${counted(open, 'dead letter')} in ${group}`,
       detail:
@@ -121,6 +109,7 @@ export function partitionProblems({ cluster }: Sample): readonly Problem[] {
       {
         id: state,
         kind: `${state}-partitions`,
+        subject: 'cluster',
         severity: state === 'offline' ? 'critical' : 'warning',
         title: `${counted(affected.length, 'partition')} ${affected.length === 1 ? 'is' : 'are'} ${state}`,
         detail: `In ${someOf([...new Set(affected)].sort())}.${cause}`,

@@ -4,8 +4,9 @@ import { sum } from '../inventory/source.js';
 import { type CatalogEntry, consumerCount } from '../sampling/catalog.js';
 import type { Sample } from '../sampling/sample.js';
 import type { KnownHandler } from '../services/directory.js';
+import { handlerSubject } from '../services/handler-state.js';
 import type { OutcomeCounts } from '../services/outcomes.js';
-import { kindSeries } from '../services/process-record.js';
+import { kindSeries, rejectedSeries } from '../services/process-record.js';
 import { HISTORY_MS, type RateHistory } from '../services/rate-history.js';
 import type { Problem } from './api-types.js';
 import { counted, duration, href, someOf } from './wording.js';
@@ -19,16 +20,21 @@ const WINDOW_ATTEMPTS_MIN = 10;
 
 type Finding = Pick<Problem, 'severity' | 'detail'>;
 
-/** What is counted, and the error type that stands for a cancellation instead of a failure. */
+/** What is counted. */
 interface Unit {
   readonly noun: string;
-  readonly cancellation?: string;
+  /** The error types that are not failures, such as that of a cancellation. */
+  readonly ignored?: readonly string[];
+  /** Whether the requests that a responder has rejected are failures. */
+  readonly countsRejections?: boolean;
 }
 
-const CANCELLABLE_REQUEST: Unit = { noun: 'request', cancellation: 'ABORTED' };
+const CANCELLABLE_REQUEST: Unit = { noun: 'request', ignored: ['ABORTED'] };
+/** A caller cannot tell a rejection from a failure, so errors are left to a responder that announces them. */
+const UNANSWERED_REQUEST: Unit = { noun: 'request', ignored: ['ABORTED', 'REMOTE', 'INVALID_PAYLOAD'] };
 const UNITS: Readonly<Record<AnnouncedHandler['kind'], Unit>> = {
   subscribe: { noun: 'attempt' },
-  work: { noun: 'attempt', cancellation: 'JOB_CANCELLED' },
+  work: { noun: 'attempt', ignored: ['JOB_CANCELLED'] },
   respond: CANCELLABLE_REQUEST,
   respondStream: CANCELLABLE_REQUEST,
   respondUpload: CANCELLABLE_REQUEST,
@@ -40,7 +46,7 @@ export function failureProblems(sample: Sample): readonly Problem[] {
   const explained = new Set<string>();
   for (const instances of groupBy(sample.directory.handlers(), ({ series }) => series).values()) {
     const found = handlerProblems(sample, instances);
-    if (found.length > 0) explained.add(instances[0]!.handler.channel);
+    if (found.some(({ kind }) => kind === 'handler-failing')) explained.add(instances[0]!.handler.channel);
     problems.push(...found);
   }
   const calls = [...sample.catalog.values()].filter(({ kind, name }) => kind === 'call' && !explained.has(name));
@@ -52,14 +58,22 @@ export function failureProblems(sample: Sample): readonly Problem[] {
 function handlerProblems({ directory, takenAtMs }: Sample, instances: readonly KnownHandler[]): readonly Problem[] {
   const { service, handler, series } = instances[0]!;
   const unit = UNITS[handler.kind];
+  const common = { subject: handlerSubject(handler), service, action: open(instances[0]!) };
   const problemIn = (history: RateHistory, key: string, suffix = ''): readonly Problem[] => {
     const finding = inHistory(history, takenAtMs, [key], unit) ?? inInstances(instances, key, unit);
     if (finding === undefined) return [];
     const title = `The handler "${handler.name}" of ${service} is failing${suffix}`;
-    return [{ id: `failing ${key}`, kind: 'handler-failing', title, ...finding, action: open(instances[0]!) }];
+    return [{ id: `failing ${key}`, kind: 'handler-failing', title, ...finding, ...common }];
   };
   const overall = problemIn(directory.history, series);
   if (overall.length > 0) return overall;
+  const rejections = inHistory(directory.history, takenAtMs, [series], { ...unit, countsRejections: true });
+  if (rejections !== undefined) {
+    const title = `The handler "${handler.name}" of ${service} rejects many requests`;
+    return [
+      { id: `rejecting ${series}`, kind: 'handler-rejecting', title, ...rejections, severity: 'warning', ...common },
+    ];
+  }
   const kinds = new Set(instances.flatMap((each) => each.handler.kindAttempts ?? []).map(({ kind }) => kind));
   return [...kinds].flatMap((kind) => {
     const messages = kind === '' ? 'messages without a kind' : `the kind "${kind}"`;
@@ -70,22 +84,25 @@ function handlerProblems({ directory, takenAtMs }: Sample, instances: readonly K
 /** Only callers see the requests that time out or are shed. A call without responders has a problem of its own. */
 function callerProblem(sample: Sample, call: Readonly<CatalogEntry>): readonly Problem[] {
   const { name, sendSeries } = call;
-  const finding = inHistory(sample.directory.history, sample.takenAtMs, [...sendSeries.keys()], CANCELLABLE_REQUEST);
+  const unit = call.handlers.length > 0 ? UNANSWERED_REQUEST : CANCELLABLE_REQUEST;
+  const finding = inHistory(sample.directory.history, sample.takenAtMs, [...sendSeries.keys()], unit);
   if (finding === undefined || consumerCount(call) === 0) return [];
   const title = `The call ${name} is failing`;
-  return [{ id: `failing ${name}`, kind: 'call-failing', title, ...finding, action: openCall(name) }];
+  return [{ id: `failing ${name}`, kind: 'call-failing', subject: name, title, ...finding, action: openCall(name) }];
 }
 
 function inHistory(history: RateHistory, nowMs: number, series: readonly string[], unit: Unit): Finding | undefined {
   const since = (windowMs: number): OutcomeCounts => history.since(series, nowMs - windowMs);
   const windowMs = since(WINDOW_MS).total >= WINDOW_ATTEMPTS_MIN ? WINDOW_MS : HISTORY_MS;
-  return judge(since(windowMs), unit, `in the last ${duration(windowMs)}`);
+  const rejected = history.since(series.map(rejectedSeries), nowMs - windowMs).total;
+  return judge(since(windowMs), rejected, unit, `in the last ${duration(windowMs)}`);
 }
 
 /** The successes of other instances, or those just before an incident, can hide failures in the history. */
 function inInstances(instances: readonly KnownHandler[], series: string, unit: Unit): Finding | undefined {
   const findings = instances.flatMap(
-    ({ latest, instance }) => judge(latest(series), unit, `just now in ${instance}`) ?? [],
+    ({ latest, instance }) =>
+      judge(latest(series), latest(rejectedSeries(series)).total, unit, `just now in ${instance}`) ?? [],
   );
   const [first] = findings;
   if (first === undefined) return undefined;
@@ -95,9 +112,10 @@ function inInstances(instances: readonly KnownHandler[], series: string, unit: U
   };
 }
 
-function judge({ total, failed }: OutcomeCounts, { noun, cancellation }: Unit, when: string): Finding | undefined {
-  const errors = [...failed].filter(([type]) => type !== cancellation).sort((left, right) => right[1] - left[1]);
-  const failures = Math.round(sum(errors.map(([, count]) => count)));
+function judge({ total, failed }: OutcomeCounts, rejected: number, unit: Unit, when: string): Finding | undefined {
+  const { noun, ignored = [], countsRejections = false } = unit;
+  const errors = [...failed].filter(([type]) => !ignored.includes(type)).sort((left, right) => right[1] - left[1]);
+  const failures = Math.round(sum(errors.map(([, count]) => count)) - (countsRejections ? 0 : rejected));
   const share = failures / Math.round(total);
   if (failures < FAILURES_MIN || share < SHARE.warning) return undefined;
   const types = someOf(errors.map(([type]) => (type === '_OTHER' ? 'other errors' : type)));

@@ -10,12 +10,12 @@ import type { Overview, QueueSummary, TopicSummary } from './api-types.js';
 import {
   callProblems,
   deadLetterProblems,
-  groupProblems,
   partitionProblems,
   queueProblems,
   scheduleProblems,
 } from './engine-problems.js';
 import { failureProblems } from './failure-problems.js';
+import { groupProblems } from './group-problems.js';
 import { serviceProblems } from './service-problems.js';
 
 export const overview = oncePerSample((sample): Overview => {
@@ -33,7 +33,7 @@ export const overview = oncePerSample((sample): Overview => {
   const problems = [
     ...partitionProblems(sample),
     ...serviceProblems(sample).toSorted((left, right) => (left.id < right.id ? -1 : 1)),
-    ...queues.flatMap(queueProblems),
+    ...queues.flatMap((queue) => queueProblems(sample, queue)),
     ...calls.flatMap(callProblems),
     ...failureProblems(sample),
     ...deadLetterProblems(sample),

@@ -1,12 +1,17 @@
 import { groupBy } from '@trunkline/kernel';
+import { sum } from '../inventory/source.js';
 import type { Sample } from '../sampling/sample.js';
-import type { KnownHandler } from '../services/directory.js';
-import { leastHealthy } from '../services/handler-state.js';
+import type { KnownHandler, KnownProcess } from '../services/directory.js';
+import { handlerSubject, leastHealthy } from '../services/handler-state.js';
+import { handlerSeries } from '../services/process-record.js';
 import { type KnownService, recentServices } from '../services/service-status.js';
 import type { Problem } from './api-types.js';
 import { counted, duration, href } from './wording.js';
 
 const NAMED_KINDS_MAX = 5;
+const OUTBOX_STALLED_MS = 30_000;
+/** The count of missed messages lasts as long as its process, but this part of the handler's notice only for a day. */
+const MISSED_NOTICE = /(^|; )missed \d/;
 
 /** The problems that the announcements reveal. */
 export function serviceProblems({ directory, takenAtMs }: Sample): readonly Problem[] {
@@ -19,6 +24,8 @@ export function serviceProblems({ directory, takenAtMs }: Sample): readonly Prob
     ...handlers.flatMap(handlerProblem),
     ...[...groupBy(handlers.flat(), ({ handler }) => handler.group).values()].flatMap(kindsProblem),
     ...services.flatMap((each) => serviceProblem(each, explained, takenAtMs)),
+    ...services.flatMap(outboxProblem),
+    ...missedProblems([...directory.departed(), ...directory.processes()]),
   ];
 }
 
@@ -26,23 +33,24 @@ function handlerProblem(instances: readonly KnownHandler[]): readonly Problem[] 
   const { state, service, series, handler } = leastHealthy(instances)!;
   const affected = instances.filter((each) => each.state === state).length;
   const where = `In ${affected} of ${counted(instances.length, 'instance')} of ${service}`;
-  const subject = `The handler "${handler.name}"`;
-  const common = { id: `${state} ${series}`, action: inspect(service) };
+  const name = `The handler "${handler.name}"`;
+  const common = { id: `${state} ${series}`, subject: handlerSubject(handler), service, action: inspect(service) };
   if (state === 'failed') {
     const detail = `${where}: ${handler.reason ?? `its state is "${handler.state}"`}`;
     return [
-      { ...common, kind: 'handler-not-consuming', severity: 'critical', title: `${subject} is not consuming`, detail },
+      { ...common, kind: 'handler-not-consuming', severity: 'critical', title: `${name} is not consuming`, detail },
     ];
   }
   if (state === 'stalled') {
     const detail = `${where}, one message has blocked others for ${duration(handler.stalledMs)}.`;
-    return [{ ...common, kind: 'handler-stalled', severity: 'critical', title: `${subject} is stalled`, detail }];
+    return [{ ...common, kind: 'handler-stalled', severity: 'critical', title: `${name} is stalled`, detail }];
   }
   if (state !== 'paused') return [];
   const detail = `${where}. Its messages wait until it is resumed.`;
   const queue = { label: 'Open the queue', href: `/queues/${encodeURIComponent(handler.channel)}` };
   const action = handler.kind === 'work' && handler.schedule === undefined ? queue : common.action;
-  return [{ ...common, kind: 'handler-paused', severity: 'warning', title: `${subject} is paused`, detail, action }];
+  const title = `${name} is paused`;
+  return [{ ...common, kind: 'handler-paused', severity: 'warning', isPaused: true, title, detail, action }];
 }
 
 /** An instance cannot pass an event to another one that has its handler. */
@@ -59,9 +67,8 @@ function kindsProblem(members: readonly KnownHandler[]): readonly Problem[] {
   const more = different.length > names.length ? ` and ${different.length - names.length} more` : '';
   const title = `The instances of ${group} handle different kinds`;
   const detail = `Only some of its ${members.length} instances have a handler for ${names.join(', ')}${more}. The others hold those events, unless they subscribe to the topic itself. They may skip them if they run Trunkline 0.4.0 or cannot read the announcements.`;
-  return [
-    { id: `kinds ${group}`, kind: 'group-kinds-differ', severity: 'warning', title, detail, action: inspect(service) },
-  ];
+  const common = { id: `kinds ${group}`, subject: group, service, action: inspect(service) };
+  return [{ ...common, kind: 'group-kinds-differ', severity: 'warning', title, detail }];
 }
 
 /** `explained` holds the instances that are down because of a handler. */
@@ -70,7 +77,7 @@ function serviceProblem(
   explained: ReadonlySet<string>,
   nowMs: number,
 ): readonly Problem[] {
-  const common = { id: `${status} ${name}`, action: inspect(name) };
+  const common = { id: `${status} ${name}`, subject: name, service: name, action: inspect(name) };
   if (status === 'silent') {
     const silence = duration(nowMs - departed.at(-1)!.seenAtMs);
     const detail = `Its last announcement was ${silence} ago, and it did not shut down gracefully.`;
@@ -84,6 +91,37 @@ function serviceProblem(
   if (down.length === 0) return [];
   const detail = `In ${down.length} of ${counted(live.length, 'instance')}: ${down[0]?.reason ?? 'no reason was given'}`;
   return [{ ...common, kind: 'service-down', severity: 'critical', title: `The service ${name} is down`, detail }];
+}
+
+function outboxProblem({ name, live }: KnownService): readonly Problem[] {
+  const waitingMs = Math.max(...live.map(({ announcement }) => announcement.outboxWaitingMs ?? 0));
+  if (waitingMs < OUTBOX_STALLED_MS) return [];
+  const common = { id: `outbox ${name}`, subject: name, service: name, action: inspect(name) };
+  const detail = `Its relay has not advanced past the oldest row for ${duration(waitingMs)}.`;
+  return [
+    { ...common, kind: 'outbox-stalled', severity: 'critical', title: `The outbox of ${name} is stalled`, detail },
+  ];
+}
+
+/** A process that has stopped counts too, because its successor knows nothing of the loss. */
+function missedProblems(processes: readonly KnownProcess[]): readonly Problem[] {
+  const losses = processes.flatMap(({ announcement: { service, handlers } }) =>
+    handlers.filter(({ notice = '' }) => MISSED_NOTICE.test(notice)).map((handler) => ({ service, handler })),
+  );
+  return [...groupBy(losses, ({ service, handler }) => handlerSeries(service, handler))].map(([series, instances]) => {
+    const { service, handler } = instances[0]!;
+    const missed = sum(instances.map((each) => each.handler.missed ?? 0));
+    return {
+      id: `missed ${series}`,
+      kind: 'messages-missed',
+      severity: 'critical',
+      subject: handlerSubject(handler),
+      service,
+      title: `The handler "${handler.name}" of ${service} has missed ${counted(missed, 'message')}`,
+      detail: 'They were deleted before it read them, or its position was lost. Its log names the offsets.',
+      action: inspect(service),
+    };
+  });
 }
 
 function inspect(service: string): Problem['action'] {

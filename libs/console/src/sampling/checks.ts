@@ -2,6 +2,7 @@ import { type Clock, sleep } from '@trunkline/kernel';
 import type { DeadLetterCount } from '../dead-letters/api-types.js';
 import type { Inventory } from '../inventory/inventory.js';
 import type { ClusterState } from '../inventory/source.js';
+import type { SubscriberState } from '../inventory/subscriber-statistics.js';
 import type { QueueList } from '../queues/api-types.js';
 import type { UncheckedArea } from '../services/api-types.js';
 import type { ServiceDirectory } from '../services/directory.js';
@@ -16,11 +17,18 @@ import type { Sample } from './sample.js';
  */
 const OFFSETS_AFTER_MS = 1_000;
 
+/** `listed` resolves once the channels are known, and `done` after all checks. */
+interface Progress {
+  readonly listed: Promise<unknown>;
+  readonly done: Promise<unknown>;
+}
+
 /** The checks that the overview, the map and the calls are computed from. */
 export class Checks {
   readonly #cluster: Probe<ClusterState>;
   readonly #queues: Probe<QueueList>;
   readonly #deadLetters: Probe<readonly DeadLetterCount[]>;
+  readonly #subscribers: Probe<SubscriberState>;
   readonly #offsets: Probe<void>;
   readonly #offsetRates = new OffsetRates();
 
@@ -32,27 +40,36 @@ export class Checks {
     this.#cluster = new Probe(clock);
     this.#queues = new Probe(clock);
     this.#deadLetters = new Probe(clock);
+    this.#subscribers = new Probe(clock);
     this.#offsets = new Probe(clock);
   }
 
-  /** Runs the checks that are due. `listed` resolves once the channels are known, and `done` after all checks. */
-  refresh(): { readonly listed: Promise<unknown>; readonly done: Promise<unknown> } {
+  /** Runs the checks that are due. */
+  refresh(): Progress {
+    const progress = this.refreshWithoutRates();
+    void progress.done
+      .then(() => sleep(this.clock, OFFSETS_AFTER_MS))
+      .then(() => this.#offsets.refresh(() => this.#measureOffsets()));
+    return progress;
+  }
+
+  /** Runs only the checks that problems depend on. */
+  refreshWithoutRates(): Progress {
     const { directory, inventory } = this;
     const listed = Promise.all([directory.ready(), this.#cluster.refresh(() => inventory.cluster())]);
     const done = Promise.all([
       listed,
       this.#queues.refresh(() => inventory.queues()),
       this.#deadLetters.refresh(() => inventory.deadLetters()),
+      this.#subscribers.refresh(() => directory.ready().then(() => inventory.subscribers())),
     ]);
-    void done
-      .then(() => sleep(this.clock, OFFSETS_AFTER_MS))
-      .then(() => this.#offsets.refresh(() => this.#measureOffsets()));
     return { listed, done };
   }
 
   sample(): Sample {
     const { directory } = this;
     const [cluster, queues, deadLetters] = [this.#cluster.reading, this.#queues.reading, this.#deadLetters.reading];
+    const subscribers = this.#subscribers.reading;
     const offsetsError = this.#offsets.reading.error;
     return {
       takenAtMs: this.clock.nowMs(),
@@ -62,12 +79,15 @@ export class Checks {
       cluster: cluster.value,
       queues: queues.value,
       deadLetters: deadLetters.value,
+      subscribers: subscribers.value,
       unchecked: [
         ...uncheckedHandlers(directory),
         ...unlessRead('Topics and groups', cluster),
         ...uncheckedGroups(cluster.value),
         ...unlessRead('Queues', queues),
+        ...uncheckedQueues(queues.value),
         ...unlessRead('Dead letters', deadLetters),
+        ...(cluster.value === undefined ? [] : unlessRead('Subscribers', subscribers)),
         ...(offsetsError === undefined ? [] : [{ area: 'Rates of topics', reason: offsetsError }]),
       ],
     };
@@ -94,6 +114,11 @@ function uncheckedHandlers(directory: ServiceDirectory): readonly UncheckedArea[
   const omission = partial && `${partial.service} has more handlers than fit in an announcement`;
   const reason = status.reason ?? directory.ignoredReason ?? silence ?? omission;
   return reason === undefined ? [] : [{ area, reason }];
+}
+
+function uncheckedQueues({ queues = [], schedules = [] }: Partial<QueueList> = {}): readonly UncheckedArea[] {
+  const failed = [...queues, ...schedules].find(({ groupError }) => groupError !== undefined);
+  return failed === undefined ? [] : [{ area: 'Queues', reason: `${failed.name}: ${failed.groupError}` }];
 }
 
 function uncheckedGroups(cluster: ClusterState | undefined): readonly UncheckedArea[] {

@@ -1,7 +1,7 @@
 import { type Clock, asError } from '@trunkline/kernel';
 
 /** A check that has run for this long counts as failed, although it may still complete. */
-const OVERDUE_MS = 6_000;
+export const OVERDUE_MS = 6_000;
 /** An older result is not shown, for example to the first viewer after a break. */
 const RESULT_AGE_MAX_MS = 30_000;
 /** A check waits this many times its last duration before it runs again, which bounds the load on the server. */

@@ -1,5 +1,6 @@
 import type { DeadLetterCount } from '../dead-letters/api-types.js';
 import type { ClusterState } from '../inventory/source.js';
+import type { SubscriberState } from '../inventory/subscriber-statistics.js';
 import type { QueueList } from '../queues/api-types.js';
 import type { UncheckedArea } from '../services/api-types.js';
 import type { ServiceDirectory } from '../services/directory.js';
@@ -15,7 +16,13 @@ export interface Sample {
   readonly cluster: ClusterState | undefined;
   readonly queues: QueueList | undefined;
   readonly deadLetters: readonly DeadLetterCount[] | undefined;
+  readonly subscribers: SubscriberState | undefined;
   readonly unchecked: readonly UncheckedArea[];
+}
+
+/** The unchecked areas that matter to the map and the calls. */
+export function uncheckedTopology({ unchecked }: Sample): readonly UncheckedArea[] {
+  return unchecked.filter(({ area }) => !['Queues', 'Dead letters', 'Subscribers'].includes(area));
 }
 
 /** Computes a view once for each sample, however many viewers receive it. */

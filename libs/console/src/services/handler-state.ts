@@ -14,6 +14,11 @@ export function handlerState({ state, stalledMs }: AnnouncedHandler, uptimeMs: n
   return state === 'closed' ? 'inactive' : state;
 }
 
+/** The name under which problems and metrics report a handler. A broadcast handler has no group. */
+export function handlerSubject({ group, channel }: AnnouncedHandler): string {
+  return group ?? channel;
+}
+
 /** By the process's own clock, at its last announcement. */
 export function uptimeMs({ startedAtMs, sentAtMs }: Announcement): number {
   return Math.max(0, sentAtMs - startedAtMs);

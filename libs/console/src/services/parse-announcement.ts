@@ -53,6 +53,7 @@ export function parseAnnouncement(bytes: Uint8Array): Announcement {
     sends: list(fields['sends'], 'sends', send),
     pendingRequests: number(fields['pendingRequests'], 'pendingRequests'),
     lateReplies: number(fields['lateReplies'], 'lateReplies'),
+    ...optional(fields, 'outboxWaitingMs', number),
     ...optional(fields, 'omitted', omitted),
     ...optional(fields, 'droppedJournalEntries', number),
   };
@@ -130,6 +131,8 @@ function handler(value: unknown): AnnouncedHandler {
     retried: number(fields['retried'], 'retried'),
     deadLettered: number(fields['deadLettered'], 'deadLettered'),
     expired: number(fields['expired'], 'expired'),
+    ...optional(fields, 'missed', number),
+    ...optional(fields, 'rejected', number),
     settings: settings(fields['settings']),
     ...optional(fields, 'schedule', schedule),
     attempts: outcomes(fields['attempts'], 'attempts'),

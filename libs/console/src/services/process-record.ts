@@ -60,6 +60,11 @@ export function kindSeries(series: string, kind: string): string {
   return JSON.stringify(['kind', series, kind]);
 }
 
+/** The requests that a responder has rejected, within the series of its handler. */
+export function rejectedSeries(series: string): string {
+  return JSON.stringify(['rejected', series]);
+}
+
 /** What the console knows about one process. */
 export class ProcessRecord {
   /** The last contracts that it announced. */
@@ -153,6 +158,7 @@ export class ProcessRecord {
     };
     record(history, readingsOf);
     record(kindHistory, kindReadingsOf);
+    record(history, rejectedReadingsOf);
     // The moment between a start and its first announcement is too short for a rate.
     if (previous !== undefined) this.#intervals = [...this.#intervals, { durationMs, counts }].slice(-RATE_INTERVALS);
   }
@@ -172,6 +178,15 @@ function kindReadingsOf({ service, handlers }: Announcement): readonly Reading[]
       outcomes: { ...counts, ...NO_DURATIONS },
     })),
   );
+}
+
+function rejectedReadingsOf({ service, handlers }: Announcement): readonly Reading[] {
+  return handlers
+    .filter(({ rejected }) => rejected !== undefined)
+    .map(({ rejected = 0, ...handler }) => ({
+      series: rejectedSeries(handlerSeries(service, handler)),
+      outcomes: { succeeded: rejected, failed: {}, ...NO_DURATIONS },
+    }));
 }
 
 /** What each series measures. Workers measure a queue, callers a call, and responders a streaming call. */

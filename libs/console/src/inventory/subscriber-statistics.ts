@@ -1,0 +1,68 @@
+import { sharedChannels } from '@trunkline/bus/engine';
+import { groupBy } from '@trunkline/kernel';
+import type { GroupView } from '../cluster/api-types.js';
+import type { ConsoleContext } from '../core/context.js';
+import { GroupControls } from './group-controls.js';
+import { earliest } from './queue-statistics.js';
+import { type ClusterState, type LogRange, type Source, storedRanges } from './source.js';
+import { Timestamps } from './timestamps.js';
+
+export interface SubscriberState {
+  readonly pausedGroups: ReadonlySet<string>;
+  /** By group and topic: when the oldest unfinished message was written. Only groups with members and a lag are listed. */
+  readonly oldestAtMs: ReadonlyMap<string, ReadonlyMap<string, number | undefined>>;
+}
+
+/** Finds out how far the subscribers are behind in time. A subscriber without a lag costs no request. */
+export class SubscriberStatistics {
+  readonly #controls: GroupControls;
+  /** A lookup reads each partition at one position, so the nth group that lags in a partition uses the nth of these. */
+  readonly #lookups: Timestamps[] = [];
+
+  constructor(
+    private readonly context: Pick<ConsoleContext, 'sharedTopicPrefix' | 'signal'>,
+    private readonly source: Source,
+  ) {
+    this.#controls = new GroupControls(source, sharedChannels(context.sharedTopicPrefix).pauses.channel);
+  }
+
+  async compute(
+    state: ClusterState,
+    queues: ReadonlySet<string>,
+    announced: ReadonlySet<string | undefined>,
+  ): Promise<SubscriberState> {
+    const { signal } = this.context;
+    // A shared cluster also has the groups of other clients, whose topics the console may not be allowed to read.
+    const isSubscriber = ({ channel, group }: GroupRange): boolean =>
+      state.topics.get(channel)?.isInternal === false &&
+      !queues.has(channel.replace(/\.high$/, '')) &&
+      (announced.has(group) || (group.startsWith(`${channel}.`) && group !== `${channel}.responders`));
+    const ranges = [...state.groups.values()].flatMap((group) => unfinished(state, group)).filter(isSubscriber);
+    const partitions = [...groupBy(ranges, ({ channel, partition }) => `${channel}/${partition}`).values()];
+    const times = new Map<GroupRange, number | undefined>();
+    const load = async (_: unknown, nth: number): Promise<void> => {
+      const own = partitions.flatMap((groups) => groups[nth] ?? []);
+      const timeOf = await (this.#lookups[nth] ??= new Timestamps(this.source)).load(own, signal);
+      for (const range of own) times.set(range, timeOf(range));
+    };
+    const length = partitions.reduce((most, groups) => Math.max(most, groups.length), 0);
+    const [{ paused }] = await Promise.all([this.#controls.load(state, signal), ...Array.from({ length }, load)]);
+    const oldestAtMs = new Map<string, Map<string, number | undefined>>();
+    for (const [{ group, channel }, atMs] of times) {
+      const topics = oldestAtMs.get(group) ?? new Map<string, number | undefined>();
+      oldestAtMs.set(group, topics.set(channel, earliest([topics.get(channel), atMs])));
+    }
+    return { pausedGroups: paused, oldestAtMs };
+  }
+}
+
+type GroupRange = LogRange & { readonly group: string };
+
+/** The stored offsets that a group with members has yet to finish. */
+function unfinished({ topics }: ClusterState, { name, memberCount, partitions }: GroupView): GroupRange[] {
+  if (memberCount === 0) return [];
+  return partitions.flatMap(({ topic, partition, position, lag }) => {
+    const stored = lag > 0 && storedRanges(topics.get(topic)).find((range) => range.partition === partition);
+    return stored ? { ...stored, start: Math.max(stored.start, position), group: name } : [];
+  });
+}

@@ -1,0 +1,129 @@
+import { longestWaitMs } from '../history/wait-sampler.js';
+import { overview } from '../overview/overview.js';
+import type { QueueStats } from '../queues/api-types.js';
+import type { Sample } from '../sampling/sample.js';
+
+/** Label values are names of contracts, groups and services, never the content of a message or an error. */
+export type Labels = Readonly<Record<string, string>>;
+
+export interface Series {
+  readonly labels: Labels;
+  readonly value: number;
+}
+
+/** What one round of checks has found. */
+export interface Findings {
+  /** Undefined while the engine has never connected. */
+  readonly sample: Sample | undefined;
+  /** The name of an engine whose server does not respond. */
+  readonly unreachable: string | undefined;
+}
+
+export interface Gauge {
+  readonly name: string;
+  readonly help: string;
+  readonly read: (findings: Findings) => readonly Series[];
+}
+
+/** A value that could not be read is left out, and `trunkline_problem` reports the check that failed. */
+export const GAUGES: readonly Gauge[] = [
+  { name: 'trunkline_problem', help: '1 for each problem that the console has found', read: problems },
+  {
+    name: 'trunkline_console_up',
+    help: '1 if the server has responded and every check has run, otherwise 0',
+    read: ({ sample, unreachable }) => [
+      { labels: {}, value: Number(unreachable === undefined && sample?.unchecked.length === 0) },
+    ],
+  },
+  gauge('group_lag_messages', 'Messages of a topic that a group has not finished', ({ catalog }) =>
+    [...catalog.values()]
+      .filter(({ kind, isInternal }) => kind === 'topic' && !isInternal)
+      .flatMap(({ name, readers }) =>
+        [...readers.values()]
+          .filter(({ members }) => members !== undefined)
+          .map(({ group, lag }) => ({ labels: { ...destination(name), ...consumerGroup(group) }, value: lag })),
+      ),
+  ),
+  gauge('group_members', 'Members of a group of subscribers, workers or responders', (sample) =>
+    [...membersByGroup(sample)].flatMap(([group, members]) => known(consumerGroup(group), members)),
+  ),
+  gauge('open_dead_letters', 'Dead letters of a group that were neither redriven nor discarded', openDeadLetters),
+  gauge('queue_backlog_jobs', 'Jobs that are waiting, running or retrying', (sample) =>
+    queuesOf(sample).flatMap(({ name, unfinished }) => known(destination(name), unfinished)),
+  ),
+  gauge('queue_oldest_waiting_seconds', 'How long the oldest waiting job has waited', (sample) =>
+    queuesOf(sample).flatMap((queue) => {
+      const waitMs = longestWaitMs(queue, queue.running ?? 0, sample.takenAtMs);
+      return known(destination(queue.name), waitMs && Math.max(0, waitMs) / 1_000);
+    }),
+  ),
+  gauge('handler_stalled_seconds', 'How long a stalled handler has blocked other messages', ({ directory }) =>
+    directory
+      .handlers()
+      .filter(({ state }) => state === 'stalled')
+      .map(({ service, handler: { channel, group, stalledMs } }) => ({
+        labels: { service_name: service, ...destination(channel), ...(group !== undefined && consumerGroup(group)) },
+        value: stalledMs / 1_000,
+      })),
+  ),
+];
+
+function problems({ sample, unreachable }: Findings): readonly Series[] {
+  const found = (sample === undefined ? [] : overview(sample).problems).map(
+    ({ kind, severity, subject, service, isPaused }): Labels => ({
+      kind,
+      severity,
+      subject,
+      ...(service !== undefined && { service_name: service }),
+      ...(isPaused && { paused: 'true' }),
+    }),
+  );
+  const blind: readonly Labels[] =
+    unreachable === undefined
+      ? (sample?.unchecked ?? [{ area: 'Topics and groups' }]).map(({ area }) => ({
+          kind: 'check-failed',
+          severity: 'warning',
+          subject: area,
+        }))
+      : [{ kind: 'server-unreachable', severity: 'critical', subject: unreachable }];
+  return [...blind, ...found].map((labels) => ({ labels, value: 1 }));
+}
+
+/** A group that has no dead letters gets a zero, so that a chart shows when the last one was resolved. */
+function openDeadLetters(sample: Sample): readonly Series[] {
+  if (sample.deadLetters === undefined) return [];
+  const counts = new Map([...membersByGroup(sample).keys()].map((group) => [group, 0]));
+  for (const { group, open } of sample.deadLetters) counts.set(group, open);
+  return [...counts].map(([group, value]) => ({ labels: consumerGroup(group), value }));
+}
+
+function membersByGroup(sample: Sample): ReadonlyMap<string, number | undefined> {
+  const readers = [...sample.catalog.values()].flatMap((entry) =>
+    entry.isInternal ? [] : [...entry.readers.values()],
+  );
+  return new Map([
+    ...readers.map(({ group, members }) => [group, members] as const),
+    ...queuesOf(sample).map(({ group, workers }) => [group, workers] as const),
+  ]);
+}
+
+function queuesOf({ queues }: Sample): readonly QueueStats[] {
+  return queues === undefined ? [] : [...queues.queues, ...queues.schedules];
+}
+
+/** The prefix keeps these apart from a service's own metrics, which may be in the same registry. */
+function gauge(name: string, help: string, read: (sample: Sample) => readonly Series[]): Gauge {
+  return { name: `trunkline_console_${name}`, help, read: ({ sample }) => (sample === undefined ? [] : read(sample)) };
+}
+
+function known(labels: Labels, value: number | undefined): readonly Series[] {
+  return value === undefined ? [] : [{ labels, value }];
+}
+
+function destination(name: string): Labels {
+  return { messaging_destination_name: name };
+}
+
+function consumerGroup(name: string): Labels {
+  return { messaging_consumer_group_name: name };
+}

@@ -1,0 +1,33 @@
+import { sum } from '../inventory/source.js';
+import type { CatalogEntry, Reader } from '../sampling/catalog.js';
+import type { Sample } from '../sampling/sample.js';
+import type { Problem } from './api-types.js';
+import { pauseOf } from './pauses.js';
+import { counted, duration, href } from './wording.js';
+
+/** A subscriber is behind if messages are waiting and its oldest unfinished one is older than this. */
+const BEHIND_MS = 60_000;
+
+/** The groups of topics that have stopped or are behind. */
+export function groupProblems(sample: Sample): readonly Problem[] {
+  const topics = [...sample.catalog.values()].filter(({ kind, isInternal }) => kind === 'topic' && !isInternal);
+  return topics.flatMap((topic) => [...topic.readers.values()].flatMap((reader) => problemOf(sample, topic, reader)));
+}
+
+function problemOf(sample: Sample, { name, handlers }: Readonly<CatalogEntry>, reader: Reader): readonly Problem[] {
+  const { group, members, lag } = reader;
+  if (lag === 0) return [];
+  const action = { label: 'Open the group', href: href('/cluster', { tab: 'groups', group }) };
+  const common = { severity: 'warning', subject: group, action, ...pauseOf(sample, name, group) } as const;
+  const behind = `${counted(lag, 'message')} behind in ${name}`;
+  if (members === 0) {
+    const [title, detail] = [`The group ${group} is not consuming`, `It has no members, and is ${behind}.`];
+    return [{ id: `members ${name} ${group}`, kind: 'group-without-members', title, detail, ...common }];
+  }
+  const running = sum(handlers.map(({ handler }) => (handler.group === group ? handler.inFlight : 0)));
+  const ageMs = sample.takenAtMs - (sample.subscribers?.oldestAtMs.get(group)?.get(name) ?? Infinity);
+  if (lag <= running || ageMs < BEHIND_MS) return [];
+  const title = `The subscriber ${group} is ${duration(ageMs)} behind`;
+  const detail = `It is ${behind}. Retention deletes messages even if it has not read them.`;
+  return [{ id: `behind ${name} ${group}`, kind: 'subscriber-behind', title, detail, ...common }];
+}

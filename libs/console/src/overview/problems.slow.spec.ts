@@ -1,0 +1,135 @@
+import { afterEach, expect, it } from '@jest/globals';
+import { CallFailed, Reject, type Topic, call, callError, json, queue, topic } from '@trunkline/bus';
+import { MemoryStore, memory } from '@trunkline/engine-memory';
+import { nodeClock } from '@trunkline/platform';
+import { announce, announcedHandler, announcement } from '../../test/announcements.js';
+import type { TestConsole } from '../../test/console-client.js';
+import { Resources, WAIT_MS, eventually } from '../../test/overview-scenario.js';
+import type { Overview } from './api-types.js';
+
+const resources = new Resources();
+afterEach(() => resources.close());
+
+const value = json<number>();
+
+/** Waits until the overview has run every check and lists exactly these, as `severity kind subject`. */
+function expectProblems(server: TestConsole, expected: readonly string[]): Promise<void> {
+  return eventually<Overview>(server, '/overview', ({ problems, unchecked }) => {
+    const listed = problems.map(({ severity, kind, subject, isPaused }) =>
+      [severity, kind, subject, ...(isPaused ? ['paused'] : [])].join(' '),
+    );
+    expect({ listed: listed.toSorted(), unchecked }).toEqual({ listed: expected.toSorted(), unchecked: [] });
+  });
+}
+
+/** A service whose engine's clock can be set back, and a console whose clock is ahead. */
+async function start(aheadMs: number) {
+  const store = new MemoryStore();
+  const clock = { ...nodeClock, behindMs: 0, nowMs: (): number => Date.now() - clock.behindMs };
+  const service = resources.service('billing', memory({ store, clock }));
+  let finish = () => {};
+  const hang = new Promise<void>((resolve) => (finish = resolve));
+  resources.add({ close: async () => finish() });
+  const openConsole = () => resources.console(memory({ store }), () => Date.now() + aheadMs);
+  return { service, clock, hang: () => hang, openConsole };
+}
+
+it(
+  'reports each subscriber that is over a minute behind, but not one long message or a recent lag',
+  async () => {
+    const { service, clock, hang, openConsole } = await start(0);
+    const named = (name: string) => topic(name, value, { partitions: 1 });
+    const [Orders, Single, Recent] = [named('orders'), named('single'), named('recent')];
+    service.subscribe(Orders, hang, { group: 'stuck' });
+    service.subscribe(Orders, (number) => (number < 2 ? undefined : hang()), { group: 'further' });
+    service.subscribe(Orders, hang, { group: 'held' });
+    service.subscribe(Orders, () => {}, { group: 'current' });
+    service.subscribe(Single, hang);
+    service.subscribe(Recent, hang);
+    await service.start();
+    await service.group(Orders, 'billing.held').pause();
+    const send = (contract: Topic<number>, ...numbers: number[]) =>
+      Promise.all(numbers.map((number) => service.publish(contract, number, { key: 'ada' })));
+    clock.behindMs = 90_000;
+    await Promise.all([send(Orders, 0, 1), send(Single, 1)]);
+    clock.behindMs = 0;
+    await Promise.all([send(Orders, 2, 3), send(Recent, 1, 2)]);
+    await expectProblems(await openConsole(), [
+      'warning subscriber-behind orders.billing.stuck',
+      'warning subscriber-behind orders.billing.held paused',
+      'warning handler-paused orders.billing.held paused',
+    ]);
+  },
+  2 * WAIT_MS,
+);
+
+it(
+  'still reports dead letters after a day, and marks what a pause explains',
+  async () => {
+    const { service, openConsole } = await start(2 * 86_400_000);
+    const [Invoices, Exports, Orders] = [queue('invoices', value), queue('exports', value), topic('orders', value)];
+    service.work(Invoices, () => Promise.reject(new Reject('no account')));
+    const stopped = [service.work(Exports, () => {}), service.subscribe(Orders, () => {})];
+    await service.start();
+    await Promise.all([service.group(Exports).pause(), service.group(Orders).pause()]);
+    await Promise.all(stopped.map((handler) => handler.close()));
+    await Promise.all([service.enqueue(Invoices, 1), service.enqueue(Exports, 1), service.publish(Orders, 1)]);
+    await expectProblems(await openConsole(), [
+      'warning old-dead-letters invoices.workers',
+      'critical queue-without-workers exports paused',
+      'warning group-without-members orders.billing paused',
+    ]);
+  },
+  2 * WAIT_MS,
+);
+
+it(
+  'tells a responder that rejects requests from one that fails',
+  async () => {
+    const { service, openConsole } = await start(0);
+    const errors = {
+      declared: callError('NO_FUNDS')(),
+      invalid: new CallFailed('BAD_REQUEST', 'no', undefined, { status: 400 }),
+      rejected: new Reject('no'),
+      thrown: new Error('no'),
+      unavailable: new CallFailed('UNAVAILABLE', 'no', undefined, { status: 503 }),
+    };
+    const calls = Object.entries(errors).map(([name, error]) => {
+      const contract = call(name, { request: value, reply: value });
+      service.respond(contract, () => Promise.reject(error));
+      return contract;
+    });
+    await service.start();
+    const server = await openConsole();
+    for (let count = 0; count < 10; count++) await Promise.allSettled(calls.map((each) => service.request(each, 1)));
+    await expectProblems(server, [
+      ...['declared', 'invalid', 'rejected'].map((name) => `warning handler-rejecting ${name}.responders`),
+      ...['thrown', 'unavailable'].map((name) => `critical handler-failing ${name}.responders`),
+    ]);
+  },
+  2 * WAIT_MS,
+);
+
+it('reports a stalled outbox, and the messages missed in the last day, also by a process that has stopped', async () => {
+  const server = await resources.console(memory());
+  const live = { intervalMs: 60_000 };
+  const losing = (channel: string, notice?: string) => ({
+    ...live,
+    handlers: [announcedHandler(channel, { missed: 10, ...(notice !== undefined && { notice }) })],
+  });
+  await announce(
+    server.engine,
+    announcement('shop', { ...live, outboxWaitingMs: 45_000 }),
+    announcement('shop', { ...live, instance: 'idle' }),
+    announcement('busy', { ...live, outboxWaitingMs: 5_000 }),
+    announcement('billing', losing('orders', 'a run is slow; missed 10 messages')),
+    announcement('audit', losing('logins', 'missed 10 messages')),
+    announcement('audit', { status: 'closed' }),
+    announcement('earlier', losing('users')),
+  );
+  await expectProblems(server, [
+    'critical outbox-stalled shop',
+    'critical messages-missed orders',
+    'critical messages-missed logins',
+  ]);
+});

@@ -1,0 +1,40 @@
+import type { ConsoleContext } from '../core/context.js';
+import { Inventory } from '../inventory/inventory.js';
+import { ServiceDirectory, totalRate } from '../services/directory.js';
+
+/** What the processes announce, and what the engine holds. */
+export interface Sources {
+  readonly directory: ServiceDirectory;
+  readonly inventory: Inventory;
+}
+
+const created = new WeakMap<ConsoleContext, Sources>();
+
+/** The routes and the metrics of a console share these. Throws while the engine is not connected. */
+export function sourcesOf(context: ConsoleContext): Sources {
+  const sources = created.get(context) ?? createSources(context);
+  created.set(context, sources);
+  return sources;
+}
+
+function createSources(context: ConsoleContext): Sources {
+  const directory = new ServiceDirectory(context);
+  const inventory = new Inventory(
+    context,
+    async () => {
+      await directory.ready();
+      const queues = [...directory.contracts().values()].filter(({ kind }) => kind === 'queue');
+      return queues.map(({ name, settings }) => [name, settings['tracked'] === true]);
+    },
+    (queue) => {
+      const workers = directory.handlers(queue);
+      const attempts = totalRate(workers);
+      return {
+        running: workers.reduce((sum, { handler }) => sum + handler.inFlight, 0),
+        finishedPerSecond: attempts && Math.max(0, attempts.perSecond - attempts.failedPerSecond),
+      };
+    },
+    () => new Set(directory.handlers().flatMap(({ handler }) => (handler.kind === 'subscribe' ? handler.group : []))),
+  );
+  return { directory, inventory };
+}
