@@ -1,14 +1,12 @@
 // Fragments of larger applications that the docs show. They are kept here so that they are compiled.
-import { ClassSerializerInterceptor, Controller, Get, Header, type INestApplication } from '@nestjs/common';
+import { ClassSerializerInterceptor, type INestApplication } from '@nestjs/common';
 import { ClientsModule } from '@nestjs/microservices';
-import { HealthCheck, HealthCheckService } from '@nestjs/terminus';
 import { claimCheck, folder } from 'trunkline/claims';
 import { kafka } from 'trunkline/kafka';
-import { Bus, type BusEngine, TrunklineHealthIndicator, TrunklineModule } from 'trunkline';
+import { Bus, type BusEngine, TrunklineModule } from 'trunkline';
 import { json, topic } from 'trunkline';
 import { TrunklineClient, TrunklineServer } from 'trunkline/transport';
 import { PostgresOutbox } from 'trunkline/postgres';
-import { register } from 'prom-client';
 import { DataSource } from 'typeorm';
 
 interface Order {
@@ -49,35 +47,6 @@ const outbox = {
   useFactory: (bus: Bus, db: DataSource) => new PostgresOutbox({ bus, transaction: (run) => db.transaction(run) }),
 };
 export const providers = [outbox];
-
-@Controller()
-export class HealthController {
-  constructor(
-    private readonly health: HealthCheckService,
-    private readonly trunkline: TrunklineHealthIndicator,
-  ) {}
-
-  @Get('ready')
-  @HealthCheck()
-  ready() {
-    return this.health.check([() => this.trunkline.checkReadiness('bus')]);
-  }
-
-  @Get('health')
-  @HealthCheck()
-  check() {
-    return this.health.check([() => this.trunkline.check('bus', { stalledAfterMs: 60_000 })]);
-  }
-}
-
-@Controller('metrics')
-export class MetricsController {
-  @Get()
-  @Header('content-type', register.contentType)
-  metrics() {
-    return register.metrics();
-  }
-}
 
 export async function withControllers(app: INestApplication, engine: BusEngine, brokers: readonly string[]) {
   app.connectMicroservice({ strategy: new TrunklineServer({ service: 'billing', engine: kafka({ brokers }) }) });

@@ -46,12 +46,14 @@ describe('the contents', () => {
 
   it('are the build, the programs and the docs', () => {
     const allowed =
-      /^(dist\/(esm|cjs|console-page)\/|dist\/THIRD-PARTY-LICENSES\.md$|apps\/(cli|broker)\/(bin\/|README)|apps\/broker\/(deploy\/|Dockerfile$)|docs\/|package\.json$|[A-Z]+(\.md)?$)/;
+      /^(dist\/(esm|cjs|console-page)\/|dist\/THIRD-PARTY-LICENSES\.md$|apps\/(cli|broker)\/(bin\/|README)|apps\/(broker|console)\/deploy\/|apps\/broker\/Dockerfile$|docs\/|package\.json$|[A-Z]+(\.md)?$)/;
     expect(shipped.filter((path) => !allowed.test(path))).toEqual([]);
   });
 
   it("include the deployment files and MirrorMaker's settings", () => {
-    const files = readdirSync('apps/broker/deploy').map((name) => `apps/broker/deploy/${name}`);
+    const files = ['apps/broker/deploy', 'apps/console/deploy'].flatMap((folder) =>
+      readdirSync(folder).map((name) => `${folder}/${name}`),
+    );
     expect(files).toContain('apps/broker/deploy/mirror-maker.properties');
     expect([...files, 'apps/broker/Dockerfile'].filter((path) => !shipped.includes(path))).toEqual([]);
   });
