@@ -1,4 +1,5 @@
-// Counts what a metered Redis bills for an idle app: its bytes, and its commands with and without an unopened console.
+// Counts what a metered Redis bills for an idle app: its bytes, and its commands without a console, with an unopened one, and
+// with one that is scraped.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Logger } from '@nestjs/common';
 import { ServerRedis } from '@nestjs/microservices';
@@ -7,6 +8,7 @@ import { startConsoleServer } from '@trunkline/console';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { Queue, Worker } from 'bullmq';
 import { Redis } from 'ioredis';
+import { Registry } from 'prom-client';
 import { createBus, createEngine } from '../lib/create-bus.mjs';
 import { scaled } from '../lib/measure.mjs';
 import { hasRedis, startRedis } from '../lib/servers.mjs';
@@ -23,6 +25,9 @@ const YEARLY = '0 3 1 6 *';
 const SETTLE_MS = 28_000;
 /** A multiple of the periods of announcements, their contracts and the console's samples. */
 const IDLE_MS = 80_000;
+const SCRAPE_MS = 15_000;
+/** Also a multiple of the two scrapes that share a sample. */
+const SCRAPED_MS = 120_000;
 
 const handle = async () => {};
 
@@ -47,8 +52,8 @@ async function startPeerApp({ port, own }) {
   await new Promise((resolve, reject) => void transport.listen((error) => (error ? reject(error) : resolve())));
 }
 
-async function serveConsole({ own }, bus) {
-  own(await startConsoleServer({ bus, engine: bus.connection.engine, port: 0 }));
+async function serveConsole({ own }, bus, registries = []) {
+  own(await startConsoleServer({ bus, engine: bus.connection.engine, port: 0, registries }));
 }
 
 async function startWithMountedConsole(site) {
@@ -56,14 +61,21 @@ async function startWithMountedConsole(site) {
 }
 
 /** The console has a bus and connections of its own, as `trunkline console` does. */
-async function startWithSeparateConsole(site) {
+async function startWithSeparateConsole(site, registries) {
   await startApp(site);
   const engine = createEngine({ system: 'redis', port: site.port });
   const bus = site.own(
     new Bus({ service: 'console', engine, clock: nodeClock, random: nodeRandom, announcements: false }),
   );
   await bus.start();
-  await serveConsole(site, bus);
+  await serveConsole(site, bus, registries);
+}
+
+async function startWithScrapedConsole(site) {
+  const registry = new Registry();
+  await startWithSeparateConsole(site, [registry]);
+  const timer = setInterval(() => void registry.metrics(), SCRAPE_MS);
+  site.own({ close: () => clearInterval(timer) });
 }
 
 async function countKilobytes(client, durationMs) {
@@ -83,14 +95,14 @@ async function countCommands(client, durationMs) {
   return commands;
 }
 
-async function perMinute(count, start, options) {
+async function perMinute(count, start, options, measuredMs = IDLE_MS) {
   const server = await startRedis();
   const client = new Redis({ host: '127.0.0.1', port: server.port });
   const owned = [];
   try {
     await start({ port: server.port, own: (closable) => owned[owned.push(closable) - 1] });
     await sleep(scaled(SETTLE_MS, options));
-    const durationMs = scaled(IDLE_MS, options, 6_000);
+    const durationMs = scaled(measuredMs, options, 6_000);
     return ((await count(client, durationMs)) * 60_000) / durationMs;
   } finally {
     for (const closable of owned.toReversed()) await closable.close();
@@ -102,11 +114,12 @@ async function perMinute(count, start, options) {
 /** The measurements mostly wait, so they are taken once and concurrently, each on its own Redis. */
 export async function meteredRedisSuite(report, _runs, options) {
   if (!hasRedis()) return console.log('left out: redis-server is missing (apt-get install redis-server)');
-  const [ours, theirs, none, separate, mounted] = await Promise.all([
+  const [ours, theirs, none, separate, mounted, scraped] = await Promise.all([
     ...[startApp, startPeerApp].map((start) => perMinute(countKilobytes, start, options)),
     ...[startApp, startWithSeparateConsole, startWithMountedConsole].map((start) =>
       perMinute(countCommands, start, options),
     ),
+    perMinute(countCommands, startWithScrapedConsole, options, SCRAPED_MS),
   ]);
   report.add({
     name: 'redis, traffic of an idle app',
@@ -125,4 +138,12 @@ export async function meteredRedisSuite(report, _runs, options) {
       yardstick: none,
       goal: { atMost: 1.5, aim: 1.1 },
     });
+  report.add({
+    name: 'redis, commands of an idle app with a separate console that is scraped every 15 s',
+    unit: '/min',
+    ours: scraped,
+    yardstickName: 'an unopened separate console',
+    yardstick: separate,
+    goal: { aim: 2 },
+  });
 }
