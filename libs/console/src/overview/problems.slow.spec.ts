@@ -2,9 +2,11 @@ import { afterEach, expect, it } from '@jest/globals';
 import { CallFailed, Reject, type Topic, call, callError, json, queue, topic } from '@trunkline/bus';
 import { MemoryStore, memory } from '@trunkline/engine-memory';
 import { nodeClock } from '@trunkline/platform';
+import { until } from '@trunkline/testing';
 import { announce, announcedHandler, announcement } from '../../test/announcements.js';
 import type { TestConsole } from '../../test/console-client.js';
 import { Resources, WAIT_MS, eventually } from '../../test/overview-scenario.js';
+import type { ServiceMap } from '../map/api-types.js';
 import type { Overview } from './api-types.js';
 
 const resources = new Resources();
@@ -106,6 +108,27 @@ it(
       ...['declared', 'invalid', 'rejected'].map((name) => `warning handler-rejecting ${name}.responders`),
       ...['thrown', 'unavailable'].map((name) => `critical handler-failing ${name}.responders`),
     ]);
+  },
+  2 * WAIT_MS,
+);
+
+it(
+  'reports no problem for an instance that waits for its job during a shutdown',
+  async () => {
+    const { service, hang, openConsole } = await start(0);
+    const Reports = queue('reports', value);
+    service.work(Reports, hang);
+    await service.start();
+    await service.enqueue(Reports, 1);
+    await until('the job runs', () => service.health().lanes[0]!.inFlight === 1);
+    void service.drain(WAIT_MS);
+    const server = await openConsole();
+    await eventually<ServiceMap>(server, '/map', ({ nodes }) => {
+      expect(nodes.find(({ name }) => name === 'billing')).toMatchObject({ status: 'down' });
+    });
+    await eventually<Overview>(server, '/overview', ({ problems }) => {
+      expect(problems.filter(({ severity }) => severity === 'critical')).toEqual([]);
+    });
   },
   2 * WAIT_MS,
 );

@@ -9,6 +9,8 @@ import type { Problem } from './api-types.js';
 import { counted, duration, href } from './wording.js';
 
 const NAMED_KINDS_MAX = 5;
+/** The reason that a process announces during a graceful shutdown, which may last as long as its longest job. */
+const DRAINING = 'the bus is draining';
 const OUTBOX_STALLED_MS = 30_000;
 /** The count of missed messages lasts as long as its process, but this part of the handler's notice only for a day. */
 const MISSED_NOTICE = /(^|; )missed \d/;
@@ -87,7 +89,7 @@ function serviceProblem(
   }
   const down = live
     .map((each) => each.announcement)
-    .filter((each) => each.status === 'down' && !explained.has(each.instance));
+    .filter((each) => each.status === 'down' && each.reason !== DRAINING && !explained.has(each.instance));
   if (down.length === 0) return [];
   const detail = `In ${down.length} of ${counted(live.length, 'instance')}: ${down[0]?.reason ?? 'no reason was given'}`;
   return [{ ...common, kind: 'service-down', severity: 'critical', title: `The service ${name} is down`, detail }];

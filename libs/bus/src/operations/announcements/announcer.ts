@@ -161,7 +161,8 @@ export class Announcer {
 }
 
 function reasonOf({ reason, state, lanes, inbox }: BusHealth): string {
-  if (reason !== undefined) return reason;
+  // Consoles recognize a graceful shutdown by the reason `the bus is draining`.
+  if (reason !== undefined && state !== 'draining') return reason;
   if (state !== 'running') return `the bus is ${state}`;
   const stuck = lanes.find((handler) => handler.state !== 'running' && handler.state !== 'paused');
   if (stuck !== undefined) return `${stuck.name}: ${stuck.reason ?? stuck.state}`;
