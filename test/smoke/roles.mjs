@@ -100,6 +100,13 @@ async function library(fixture) {
     const { role } = await fixture.start('round-trips.mjs', { port: (await fixture.broker()).port, pattern });
     assertPositive(await role.request({ sendMs: 20 }), 'perSecond');
   }
+  const scraped = await fixture.start('scraped-round-trips.mjs', {
+    port,
+    pattern: 'queue',
+    kind: 'resize',
+    prefix: 'scraped',
+  });
+  assertPositive(await scraped.role.request({ sendMs: 20 }), 'perSecond');
 }
 
 async function calls(fixture) {

@@ -14,9 +14,9 @@ const WARM_UP_ROUNDS = 6;
 export const ROUNDS_PER_RUN = 5;
 
 /** Resolves with each site's rate in each round. */
-export async function alternate(sites, load, rounds, sendMs) {
+export async function alternate(sites, { program = 'round-trips.mjs', ...load }, rounds, sendMs) {
   const sides = [];
-  for (const site of sites) sides.push({ ...(await site.start('round-trips.mjs', load)), rates: [] });
+  for (const site of sites) sides.push({ ...(await site.start(program, load)), rates: [] });
   for (let round = 0; round < WARM_UP_ROUNDS + rounds; round++) {
     for (const { role, rates } of round % 2 === 0 ? sides : sides.toReversed())
       rates.push((await role.request({ sendMs })).perSecond);

@@ -1,52 +1,5 @@
-// One process that sends and handles empty events, jobs or calls with default settings, for as long as its parent asks.
-import { call, json, queue, topic } from '@trunkline/bus';
+// One process that sends and handles empty events, jobs or calls on a plain bus.
 import { createBus } from '../lib/create-bus.mjs';
-import { args, nowMs, sendToParent, timeOperations } from '../lib/measure.mjs';
+import { serveRounds } from '../lib/round-trip-role.mjs';
 
-/** More than any round sends. */
-const MAX_SENDS = 1_000_000;
-
-const { pattern, inFlight = 64, keys = 0, tracked = false, prefix = 'bench', ...address } = args();
-const payload = { id: 1, p: 'x'.repeat(80) };
-const bus = createBus(address);
-let unhandled = 0;
-let onDrained;
-
-function handle() {
-  if (--unhandled === 0) onDrained?.();
-  return 1;
-}
-
-/** Each registers the handler, and returns a function that sends one message. */
-const PATTERNS = {
-  topic() {
-    const contract = topic(`${prefix}.event`, json());
-    bus.subscribe(contract, handle);
-    return (options) => bus.publish(contract, payload, options);
-  },
-  queue() {
-    const contract = queue(`${prefix}.job`, json(), tracked ? { tracked, result: json() } : {});
-    bus.work(contract, handle, { concurrency: 50 });
-    return (options) => bus.enqueue(contract, payload, options);
-  },
-  call() {
-    const contract = call(`${prefix}.echo`, { request: json(), reply: json() });
-    bus.respond(contract, handle);
-    return () => bus.request(contract, payload);
-  },
-};
-const send = PATTERNS[pattern]();
-await bus.start();
-
-function sendOne(index) {
-  unhandled += 1;
-  return send(keys > 0 ? { key: `k${index % keys}` } : {});
-}
-
-process.on('message', async ({ sendMs }) => {
-  const startedMs = nowMs();
-  const { count } = await timeOperations(MAX_SENDS, inFlight, sendOne, sendMs);
-  if (unhandled > 0) await new Promise((resolve) => (onDrained = resolve));
-  sendToParent({ perSecond: (count / (nowMs() - startedMs)) * 1e3 });
-});
-sendToParent('up');
+await serveRounds(createBus);

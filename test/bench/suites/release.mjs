@@ -1,16 +1,19 @@
 // The throughput of events, jobs and calls against the last release. Each version has a server and a process of its own.
-import { SEVENTH_RELEASE } from '../../upgrade/release.mjs';
+import { EIGHTH_RELEASE } from '../../upgrade/release.mjs';
 import { RELEASE_GOAL as GOAL } from '../lib/goals.mjs';
 import { jobSystems } from '../lib/job-systems.mjs';
 import { median, scaled } from '../lib/measure.mjs';
 import { LOADS, ROUNDS_PER_RUN, SEND_MS, alternate, logRatios } from '../lib/round-trips.mjs';
 
-const LAST_RELEASE = SEVENTH_RELEASE;
+const LAST_RELEASE = EIGHTH_RELEASE;
+const WITH_METRICS = { ...LOADS.jobs, inFlight: 200, program: 'scraped-round-trips.mjs' };
 const RELEASE_LOADS = {
   ...LOADS,
   'events, 1 in flight': { ...LOADS.events, inFlight: 1 },
   'events, 200 in flight': { ...LOADS.events, inFlight: 200 },
   'tracked jobs, 1 in flight': { ...LOADS['tracked jobs'], inFlight: 1 },
+  'jobs with metrics, 200 in flight': WITH_METRICS,
+  'jobs of a kind with metrics, 200 in flight': { ...WITH_METRICS, kind: 'resize' },
 };
 
 export async function releaseSuite(report, runs, options) {
