@@ -1,6 +1,6 @@
 import multipart from '@fastify/multipart';
 import { type DynamicModule, Inject, Module, type NestModule } from '@nestjs/common';
-import { APP_INTERCEPTOR, HttpAdapterHost } from '@nestjs/core';
+import { APP_INTERCEPTOR, APP_PIPE, HttpAdapterHost } from '@nestjs/core';
 import type { FastifyAdapter } from '@nestjs/platform-fastify';
 import { claimCheck } from 'trunkline/claims';
 import { embedded } from 'trunkline/embedded';
@@ -18,6 +18,7 @@ import { HealthController } from './http/health.controller.js';
 import { allowLargeBodies } from './http/large-bodies.js';
 import { LiveController } from './http/live.controller.js';
 import { MetricsController } from './http/metrics.controller.js';
+import { NestingLimit } from './http/nesting-limit.js';
 import { NewslettersController } from './http/newsletters.controller.js';
 import { OrdersController } from './http/orders.controller.js';
 import { ShipmentsController } from './http/shipments.controller.js';
@@ -33,6 +34,7 @@ import { LiveStatusReader } from './mail/live-status.js';
 import { Newsletters } from './mail/newsletters.js';
 import { Notifications } from './mail/notifications.js';
 import { Smtp } from './mail/smtp.js';
+import { SmtpPool } from './mail/smtp-pool.js';
 import { Templates } from './mail/templates.js';
 import { LinkSecret } from './recipients/link-secret.js';
 import { SuppressionList } from './recipients/suppressions.js';
@@ -69,7 +71,9 @@ export class AppModule implements NestModule {
       ],
       providers: [
         { provide: APP_INTERCEPTOR, useClass: TracedRequests },
-        { provide: Smtp, useFactory: () => new Smtp(config.smtpUrl, config.from, config.concurrency) },
+        { provide: APP_PIPE, useClass: NestingLimit },
+        { provide: SmtpPool, useFactory: () => new SmtpPool(config.smtpUrl) },
+        Smtp,
         { provide: EMAIL_CONFIG, useValue: config },
         LinkSecret,
         {

@@ -15,7 +15,7 @@ export interface EmailConfig {
   readonly redisUrl: string | undefined;
   /** The data directory of the embedded broker. */
   readonly dataDir: string;
-  /** The SMTP server: `smtp://user:password@host:port`. */
+  /** The SMTP server: `smtp://user:password@host:port`, with nodemailer's options as its query. */
   readonly smtpUrl: string;
   /** The sender of every e-mail. */
   readonly from: string;
@@ -35,12 +35,21 @@ export interface EmailConfig {
   readonly secret: string | undefined;
   /** The token that `POST /bounces?token=` requires. If empty, no token is required. */
   readonly bouncesToken: string;
+  /** The HTML with which the demo links its pages. It is empty if the service runs alone. */
+  readonly pageHeader: string;
 }
 
 /** Nest's token for the {@link EmailConfig}. */
 export const EMAIL_CONFIG = Symbol('EmailConfig');
 
 const integer = z.coerce.number().int();
+
+/** An unencoded `/`, `?` or `#` in the password would turn the rest of the URL into a path, a query or a fragment. */
+function isSmtpUrl(text: string): boolean {
+  if (!/^smtps?:\/\/[^/?#]+\/?(\?[^@=#]*(=[^#]*)?)?$/.test(text) || !URL.canParse(text)) return false;
+  const { username, password } = new URL(text);
+  return !/%(?![\da-f]{2})/i.test(`${username}:${password}`);
+}
 
 const Environment = z.object({
   EMAIL_HOST: z.string().default('127.0.0.1'),
@@ -51,7 +60,10 @@ const Environment = z.object({
   EMAIL_DATA_DIR: z.string().default('.trunkline/email'),
   SMTP_URL: z
     .string()
-    .regex(/^smtps?:\/\/[^/]+$/, 'expected smtp://host:port or smtps://user:password@host:port')
+    .refine(
+      isSmtpUrl,
+      'expected smtp://host:port or smtps://user:password@host:port; percent-encode / ? # and % in the password, as %2F %3F %23 and %25',
+    )
     .default('smtp://127.0.0.1:1025'),
   EMAIL_FROM: z.string().default('Trunkline Shop <shop@example.com>'),
   EMAIL_CONCURRENCY: integer.min(1).max(1_000).default(10),
@@ -61,6 +73,7 @@ const Environment = z.object({
   EMAIL_TEMPLATES: z.string().default(fileURLToPath(new URL('../templates', import.meta.url))),
   EMAIL_SECRET: z.string().optional(),
   EMAIL_BOUNCES_TOKEN: z.string().default(''),
+  DEMO_HEADER: z.string().default(''),
 });
 
 /** Reads the settings from the environment. An empty variable counts as unset, and the error names each invalid one. */
@@ -85,5 +98,6 @@ export function emailConfig(environment: Readonly<Record<string, string | undefi
     publicUrl: settings.EMAIL_PUBLIC_URL ?? `http://${host.includes(':') ? `[${host}]` : host}:${port}`,
     secret: settings.EMAIL_SECRET,
     bouncesToken: settings.EMAIL_BOUNCES_TOKEN,
+    pageHeader: settings.DEMO_HEADER,
   };
 }

@@ -4,7 +4,6 @@ import {
   ArrayMaxSize,
   ArrayMinSize,
   IsArray,
-  IsEmail,
   IsInt,
   IsNumber,
   IsOptional,
@@ -16,6 +15,7 @@ import {
   MinLength,
   ValidateNested,
 } from 'class-validator';
+import { IsAddress } from './address.js';
 
 /** A line of an order. */
 export class OrderItem {
@@ -41,7 +41,7 @@ export class OrderItem {
 /** The fields that the request and the event share. */
 export class OrderDetails {
   @ApiProperty({ example: 'ada@example.com' })
-  @IsEmail()
+  @IsAddress()
   @MaxLength(254)
   email!: string;
 

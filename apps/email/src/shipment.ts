@@ -1,5 +1,6 @@
 import { ApiProperty } from '@nestjs/swagger';
-import { IsEmail, Length, Matches, MaxLength } from 'class-validator';
+import { Length, Matches, MaxLength } from 'class-validator';
+import { IsAddress } from './address.js';
 
 /** The fields that every event of `shipments` has. */
 export class Shipment {
@@ -10,7 +11,7 @@ export class Shipment {
   orderId!: string;
 
   @ApiProperty({ example: 'ada@example.com' })
-  @IsEmail()
+  @IsAddress()
   @MaxLength(254)
   email!: string;
 }

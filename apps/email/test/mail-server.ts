@@ -1,5 +1,5 @@
 import { type ParsedMail, simpleParser } from 'mailparser';
-import { SMTPServer } from 'smtp-server';
+import { SMTPServer, type SMTPServerOptions, type SMTPServerSession } from 'smtp-server';
 
 /** An SMTP server for tests that stores accepted e-mails and replies with configured errors. */
 export class MailServer {
@@ -8,28 +8,48 @@ export class MailServer {
   readonly rejections = new Map<string, string>();
   /** The reply to every command of a kind, while it is set: `535 5.7.8 bad credentials`. */
   readonly failures = new Map<'CONNECT' | 'AUTH' | 'MAIL FROM' | 'DATA', string>();
-  readonly #server = new SMTPServer({
-    authOptional: true,
-    disabledCommands: ['STARTTLS'],
-    disableReverseLookup: true,
-    closeTimeout: 200,
-    onConnect: (_session, done) => done(errorOf(this.failures.get('CONNECT'))),
-    onAuth: ({ username }, _session, done) => done(errorOf(this.failures.get('AUTH')), { user: username }),
-    onMailFrom: (_address, _session, done) => done(errorOf(this.failures.get('MAIL FROM'))),
-    onRcptTo: ({ address }, _session, done) => done(errorOf(this.rejections.get(address))),
-    onData: (stream, _session, done) => {
-      const receive = async (): Promise<void> => {
-        const mail = await simpleParser(stream);
-        const error = errorOf(this.failures.get('DATA'));
-        if (error === null) this.mails.push(mail);
-        done(error);
-      };
-      void receive();
-    },
-  });
+  /** One for each connection. */
+  readonly sessions: SMTPServerSession[] = [];
+  /** The reply to every recipient once a connection has delivered this many e-mails. */
+  connectionLimit = { mails: Infinity, reply: '' };
+  /** The final reply waits for this, although the e-mail is already in `mails`. */
+  beforeReply: Promise<unknown> = Promise.resolve();
+  readonly #server: SMTPServer;
 
-  static async start(): Promise<MailServer> {
-    const server = new MailServer();
+  private constructor(options: SMTPServerOptions) {
+    const delivered = new Map<string, number>();
+    this.#server = new SMTPServer({
+      authOptional: true,
+      disabledCommands: ['STARTTLS'],
+      disableReverseLookup: true,
+      closeTimeout: 200,
+      onConnect: (session, done) => {
+        this.sessions.push(session);
+        done(errorOf(this.failures.get('CONNECT')));
+      },
+      onAuth: ({ username }, _session, done) => done(errorOf(this.failures.get('AUTH')), { user: username }),
+      onMailFrom: (_address, _session, done) => done(errorOf(this.failures.get('MAIL FROM'))),
+      onRcptTo: ({ address }, { id }, done) => {
+        const { mails, reply } = this.connectionLimit;
+        done(errorOf((delivered.get(id) ?? 0) < mails ? this.rejections.get(address) : reply));
+      },
+      onData: (stream, { id }, done) => {
+        const receive = async (): Promise<void> => {
+          const mail = await simpleParser(stream);
+          const error = errorOf(this.failures.get('DATA'));
+          if (error === null) this.mails.push(mail);
+          delivered.set(id, (delivered.get(id) ?? 0) + 1);
+          await this.beforeReply;
+          done(error);
+        };
+        void receive();
+      },
+      ...options,
+    });
+  }
+
+  static async start(options: SMTPServerOptions = {}): Promise<MailServer> {
+    const server = new MailServer(options);
     server.#server.on('error', () => {}); // A client disconnected.
     await new Promise<void>((listening) => server.#server.listen(0, '127.0.0.1', listening));
     return server;

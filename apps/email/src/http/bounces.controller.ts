@@ -17,10 +17,11 @@ import {
   ApiPropertyOptional,
   ApiTags,
 } from '@nestjs/swagger';
-import { isEmail } from 'class-validator';
+import { isValidAddress } from '../address.js';
 import { EMAIL_CONFIG } from '../config.js';
 import type { EmailConfig } from '../config.js';
 import { SuppressionReason } from '../gen/trunkline/email/v1/email_pb.js';
+import { namesOtherCause } from '../mail/smtp-replies.js';
 import { SuppressionList } from '../recipients/suppressions.js';
 import { throwUnavailable } from './unavailable.js';
 
@@ -38,7 +39,10 @@ export class MailEvent {
   })
   type?: string;
 
-  @ApiPropertyOptional({ example: '550 5.1.1 no such mailbox' })
+  @ApiPropertyOptional({
+    example: '550 5.1.1 no such mailbox',
+    description: 'A bounce for a full mailbox, a limit or a policy does not suppress the address',
+  })
   reason?: string;
 }
 
@@ -80,7 +84,7 @@ export class BouncesController {
 
   async #apply({ email, event, type, reason = '' }: MailEvent): Promise<void> {
     const detail = `the provider reported ${event}${reason === '' ? '' : `: ${reason}`}`;
-    if (event === 'bounce' && type !== 'blocked') {
+    if (event === 'bounce' && type !== 'blocked' && !namesOtherCause(reason)) {
       await this.suppressions.add(email, SuppressionReason.BOUNCED, detail);
     } else if (event === 'spamreport' || event === 'unsubscribe') {
       await this.suppressions.add(email, SuppressionReason.UNSUBSCRIBED, detail);
@@ -91,8 +95,7 @@ export class BouncesController {
 /** Undefined for a malformed event. Unknown fields are ignored, and a reason is only descriptive, so it is never an error. */
 function parseEvent(item: unknown): MailEvent | undefined {
   const { email, event, type, reason } = Object(item) as Partial<Record<keyof MailEvent, unknown>>;
-  // isEmail throws on an unpaired surrogate.
-  if (typeof email !== 'string' || /\p{Surrogate}/u.test(email) || !isEmail(email)) return undefined;
+  if (!isValidAddress(email)) return undefined;
   const bounceType = type ?? '';
   if (typeof event !== 'string' || typeof bounceType !== 'string') return undefined;
   return {

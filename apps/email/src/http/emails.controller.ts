@@ -10,7 +10,8 @@ import {
   ApiPropertyOptional,
   ApiTags,
 } from '@nestjs/swagger';
-import { IsEmail, IsOptional, IsString, Matches, MaxLength, MinLength } from 'class-validator';
+import { IsOptional, IsString, Matches, MaxLength, MinLength } from 'class-validator';
+import { IsAddress } from '../address.js';
 import { EMAIL_CONFIG } from '../config.js';
 import type { EmailConfig } from '../config.js';
 import { SendEmailSchema } from '../gen/trunkline/email/v1/email_pb.js';
@@ -30,7 +31,7 @@ export class SendEmailRequest extends WithAttachments {
   id?: string;
 
   @ApiProperty({ example: 'ada@example.com' })
-  @IsEmail()
+  @IsAddress()
   @MaxLength(254)
   to!: string;
 

@@ -2,6 +2,7 @@ import { Controller, Get, HttpCode, ServiceUnavailableException } from '@nestjs/
 import { ApiExcludeController } from '@nestjs/swagger';
 import { Bus, TrunklineHealthIndicator } from 'trunkline';
 import { Deferrals } from '../mail/deferrals.js';
+import { SmtpPool } from '../mail/smtp-pool.js';
 
 /** `live` and `serving` are the liveness and readiness probes. `ready` also covers the handlers, so it suits alerts. */
 @ApiExcludeController()
@@ -11,6 +12,7 @@ export class HealthController {
     private readonly bus: Bus,
     private readonly indicator: TrunklineHealthIndicator,
     private readonly deferrals: Deferrals,
+    private readonly smtp: SmtpPool,
   ) {}
 
   @Get('live')
@@ -29,7 +31,7 @@ export class HealthController {
   @Get('ready')
   ready(): unknown {
     const health = this.bus.health();
-    const reason = this.deferrals.problem;
+    const reason = this.smtp.problem ?? this.deferrals.problem;
     if (health.status === 'up') return reason === undefined ? health : { ...health, status: 'degraded', reason };
     const [problem, ...others] = health.lanes.filter(({ state }) => state !== 'running' && state !== 'paused');
     const isOnlyProblem = others.length === 0 && health.state === 'running' && health.reason === undefined;

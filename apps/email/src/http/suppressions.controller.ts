@@ -1,6 +1,7 @@
 import { Controller, Delete, Get, HttpCode, Query } from '@nestjs/common';
 import { ApiOkResponse, ApiOperation, ApiProperty, ApiTags } from '@nestjs/swagger';
-import { IsEmail, IsIn } from 'class-validator';
+import { IsIn } from 'class-validator';
+import { IsAddress } from '../address.js';
 import { SuppressionReason } from '../gen/trunkline/email/v1/email_pb.js';
 import { SuppressionList } from '../recipients/suppressions.js';
 import { throwUnavailable } from './unavailable.js';
@@ -10,7 +11,7 @@ const REASONS = ['UNSUBSCRIBED', 'BOUNCED'] as const;
 
 export class SuppressedAddress {
   @ApiProperty({ example: 'ada@example.com' })
-  @IsEmail()
+  @IsAddress()
   address!: string;
 
   @ApiProperty({ enum: REASONS })

@@ -2,8 +2,8 @@ import { Injectable } from '@nestjs/common';
 import { type Message, Reject, RetryLater } from 'trunkline';
 
 const MAX_DELAY_MS = 900_000;
-/** Three days. */
-const MAX_AGE_MS = 259_200_000;
+/** How long a deferral or an outage is waited out: five days (RFC 5321, section 4.5.4.1). */
+export const GIVE_UP_MS = 432_000_000;
 /** Shorter deferrals are routine, and do not affect health. */
 const REPORTED_ATTEMPT = 4;
 
@@ -20,8 +20,8 @@ export class Deferrals {
   /** Returns the error for the handler to throw. */
   defer({ attempt, timestampMs }: Message, reply: string): Error {
     const isRepeated = attempt >= REPORTED_ATTEMPT;
-    if (isRepeated && Date.now() - timestampMs > MAX_AGE_MS)
-      return new Reject(`SMTP ${reply} (deferred for three days)`);
+    if (isRepeated && Date.now() - timestampMs > GIVE_UP_MS)
+      return new Reject(`SMTP ${reply} (deferred for five days)`);
     const delayMs = Math.min(1_000 * 2 ** (attempt - 1), MAX_DELAY_MS);
     const untilMs = Date.now() + delayMs;
     if (isRepeated && untilMs > this.#latest.untilMs) this.#latest = { reply, untilMs };

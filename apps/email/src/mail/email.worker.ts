@@ -1,5 +1,6 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { create } from '@bufbuild/protobuf';
-import { Injectable, type OnApplicationShutdown } from '@nestjs/common';
+import { Injectable, Logger } from '@nestjs/common';
 import { Bus, type JobMessage, Reject, RetryLater, TrunklineError, Work } from 'trunkline';
 import { EmailSent, SendEmail } from '../contracts.js';
 import {
@@ -9,14 +10,14 @@ import {
 } from '../gen/trunkline/email/v1/email_pb.js';
 import { SuppressionList } from '../recipients/suppressions.js';
 import { Attachments } from './attachments.js';
-import { Deferrals } from './deferrals.js';
+import { Deferrals, GIVE_UP_MS } from './deferrals.js';
 import { jobIdOf } from './email-queue.js';
-import { Smtp, SmtpError } from './smtp.js';
+import { Smtp } from './smtp.js';
+import { SmtpError } from './smtp-error.js';
 
-/** How long an SMTP outage uses no attempts: three days. */
-const MAX_OUTAGE_MS = 259_200_000;
 /** The retry delay while the attachment store is unavailable. */
 const STORE_RETRY_MS = 10_000;
+const PUBLISH_RETRY_MS = 1_000;
 
 /** The progress of an e-mail's job. It names the e-mail in lists, because a finished job has no payload. */
 export interface EmailLabel {
@@ -26,7 +27,9 @@ export interface EmailLabel {
 
 /** Sends queued e-mails over SMTP. The module's `handlers` option adds the configured concurrency and rate. */
 @Injectable()
-export class EmailWorker implements OnApplicationShutdown {
+export class EmailWorker {
+  readonly #logger = new Logger('EmailWorker');
+
   constructor(
     private readonly bus: Bus,
     private readonly smtp: Smtp,
@@ -35,11 +38,14 @@ export class EmailWorker implements OnApplicationShutdown {
     private readonly deferrals: Deferrals,
   ) {}
 
-  /** The job of a suppressed e-mail is cancelled, so that only sent e-mails count as completed. */
+  /**
+   * The job of a suppressed e-mail is cancelled, so that only sent e-mails count as completed. The handler ignores its
+   * signal, because an e-mail that is aborted in flight may arrive twice.
+   */
   @Work(SendEmail, {
     order: 'key',
     idempotent: { ttlMs: 86_400_000, key: (_, job) => jobIdOf(job as SendEmailJob) },
-    breaker: { failures: 3, maxOutageMs: MAX_OUTAGE_MS },
+    breaker: { failures: 3, maxOutageMs: GIVE_UP_MS },
   })
   async handle(job: SendEmailJob, message: JobMessage): Promise<void> {
     // Truncated, so that the label fits in the progress even if JSON escapes every character.
@@ -62,8 +68,7 @@ export class EmailWorker implements OnApplicationShutdown {
   async send(job: SendEmailJob): Promise<void> {
     try {
       const messageId = await this.attachments.withFiles(job.attachments, (files) => this.smtp.send(job, files));
-      const sent = create(EmailSentSchema, { id: job.id, to: job.to, messageId, sentAtMs: BigInt(Date.now()) });
-      await this.bus.publish(EmailSent, sent, { key: job.to.toLowerCase() });
+      await this.#announce(job, messageId);
     } catch (reason) {
       if (reason instanceof SmtpError && reason.isPermanent) return await this.#reject(job, reason);
       if (!(reason instanceof TrunklineError)) throw reason;
@@ -74,12 +79,26 @@ export class EmailWorker implements OnApplicationShutdown {
     await this.attachments.remove(job.attachments);
   }
 
+  /** Never rejects, because a failed job would send the e-mail again. It waits out an outage of the broker instead. */
+  async #announce({ id, to }: SendEmailJob, messageId: string): Promise<void> {
+    const sent = create(EmailSentSchema, { id, to, messageId, sentAtMs: BigInt(Date.now()) });
+    for (;;) {
+      try {
+        await this.bus.publish(EmailSent, sent, { key: to.toLowerCase() });
+        return;
+      } catch (reason) {
+        if (!(reason instanceof TrunklineError && reason.retriable)) {
+          return this.#logger.error(
+            `e-mail ${id} was sent, but ${EmailSent.name} was not published: ${String(reason)}`,
+          );
+        }
+        await sleep(PUBLISH_RETRY_MS);
+      }
+    }
+  }
+
   async #reject({ to }: SendEmailJob, { scope, message }: SmtpError): Promise<never> {
     if (scope === 'recipient') await this.suppressions.add(to, SuppressionReason.BOUNCED, message);
     throw new Reject(`SMTP ${message}`);
-  }
-
-  onApplicationShutdown(): void {
-    this.smtp.close();
   }
 }

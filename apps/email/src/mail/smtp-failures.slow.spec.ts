@@ -1,13 +1,14 @@
 import 'reflect-metadata';
 import { FastifyAdapter, type NestFastifyApplication } from '@nestjs/platform-fastify';
 import { Test } from '@nestjs/testing';
-import { afterEach, beforeEach, expect, it } from '@jest/globals';
+import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
+import { Bus, TrunklineError } from 'trunkline';
 import { type TestBus, createTestBus } from 'trunkline/testing';
 import { until } from '@trunkline/testing';
 import { MailServer } from '../../test/mail-server.js';
 import { AppModule } from '../app.module.js';
 import { emailConfig } from '../config.js';
-import { SendEmail } from '../contracts.js';
+import { EmailSent, SendEmail } from '../contracts.js';
 import { LiveStatusReader } from './live-status.js';
 
 const ADDRESS = 'sender.relay@a.example';
@@ -53,6 +54,8 @@ it.each<[Command, string]>([
   ['RCPT TO', '550 Sender verify failed'],
   ['RCPT TO', '530 authentication required'],
   ['DATA', '550 5.4.5 daily sending limit exceeded'],
+  ['DATA', '554 5.2.0 STOREDRV.Submission.Exception:SubmissionQuotaExceededException'],
+  ['RCPT TO', '550 Sending limit exceeded'],
 ])('%s rejected with "%s" is an outage: e-mails wait in order, and health gives the reason', async (command, text) => {
   reply(command, text);
   await send('first');
@@ -81,6 +84,7 @@ it.each<[Command, string, number]>([
   ['RCPT TO', '552 5.2.2 mailbox full', 0],
   ['RCPT TO', '552 5.2.3 message too long for this mailbox', 0],
   ['RCPT TO', '550 relay not permitted', 0],
+  ['RCPT TO', '550 Administrative prohibition', 0],
   ['RCPT TO', '503 bad sequence of commands', 0],
   ['MAIL FROM', '552 5.3.4 message too big', 0],
   ['DATA', '552 5.2.3 message too long', 0],
@@ -117,3 +121,26 @@ it.each(['451 4.7.1 try again later', '450 4.2.0 greylisted', '421 4.7.0 too man
     });
   },
 );
+
+it.each([
+  ['ENGINE_UNAVAILABLE', 1],
+  ['INVALID_PAYLOAD', 0],
+] as const)('sends an e-mail once although publishing its event fails with %s', async (code, events) => {
+  jest.spyOn(app.get(Bus), 'publish').mockRejectedValueOnce(new TrunklineError(code, 'failed'));
+  await send('first');
+  await until('its job has completed', async () => {
+    await bus.time.advance(1_000);
+    return (await app.get(LiveStatusReader).read()).sent === 1;
+  });
+  expect(server.subjects(ADDRESS)).toEqual(['first']);
+  expect(await Array.fromAsync(app.get(Bus).history(EmailSent))).toHaveLength(events);
+});
+
+it("suppresses no address for a provider's bounce that names another cause", async () => {
+  const reasons = ['552 5.2.2 mailbox full', '550 5.7.1 rejected', 'Daily limit exceeded', '550 5.1.1 unknown'];
+  const payload = reasons.map((reason, index) => ({ email: `reader-${index}@a.example`, event: 'bounce', reason }));
+  await app.inject({ method: 'POST', url: '/bounces', payload });
+  await bus.idle();
+  await until('one is suppressed', suppressed);
+  expect((await app.inject('/suppressions')).json().newest).toMatchObject([{ address: 'reader-3@a.example' }]);
+});

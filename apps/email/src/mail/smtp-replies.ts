@@ -1,47 +1,77 @@
 /**
  * What a failed SMTP exchange is about.
  *
- * - `connection`: the server sent no reply, or is closing the connection.
- * - `account`: the server rejects this client, its login, its sender address or its quota, so every e-mail would fail.
- * - `recipient`: the address does not accept e-mail.
+ * - `connection`: the server sent no reply, or is closing the connection, or TLS has failed.
+ * - `account`: the server rejects this client, its login or its sender address, or limits it. Every e-mail would fail.
+ * - `recipient`: the mailbox is unknown or disabled.
  * - `message`: this e-mail only.
  */
 export type FailureScope = 'connection' | 'account' | 'recipient' | 'message';
 
 const MESSAGE_COMMANDS = ['MAIL FROM', 'RCPT TO', 'DATA'];
 /** Authentication is required or has failed (RFC 4954). */
-const LOGIN_CODES = [454, 530, 534, 535, 538];
-/** Reply codes that can mean an unknown mailbox (RFC 5321), or a domain that takes no mail (RFC 7504). */
-const MAILBOX_CODES = [550, 551, 553, 556];
+const LOGIN_CODES = [530, 534, 535, 538];
 
 // Subject and detail of enhanced status codes (RFC 3463).
-/** A bad sender address, a full or stopped system, a sending limit. */
+/** A bad sender address, or a full, stopped or congested system. */
 const ACCOUNT_STATUSES = ['1.7', '1.8', '3.1', '3.2', '4.5'];
-/** A bad, moved or disabled recipient address. A full mailbox (2.2) is temporary and is not among them. */
-const RECIPIENT_STATUSES = ['1.0', '1.1', '1.2', '1.3', '1.4', '1.6', '1.10', '2.1'];
+/** An unknown, moved or disabled mailbox, or a domain that takes no mail (RFC 7505). */
+const MAILBOX_STATUSES = ['1.1', '1.6', '1.10', '2.1'];
+/** These name no cause, so the text decides. */
+const VAGUE_STATUSES = ['', '0.0', '1.0', '2.0', '3.0', '5.0'];
 /** The size of the message, or a non-ASCII address. A server may report both in reply to MAIL FROM. */
 const MESSAGE_STATUSES = ['2.3', '3.4', '6.7'];
+const FULL_MAILBOX_STATUS = '2.2';
 
-/** Postfix and Exim report a bad sender in reply to RCPT TO, often with a status that does not say so. */
-const SENDER_TEXT = /\bsender (address rejected|verify failed)/i;
-const POLICY_TEXT = /relay|sender|auth|spam|block|blacklist|policy|denied|limit|quota/i;
+// Many servers send no status, or a misleading one. The patterns apply to the reply's text in lower case.
+/** Postfix and Exim report a rejected client, greeting or sender only in reply to RCPT TO, and Exchange after DATA. */
+const SENDER_TEXT =
+  /\bsender (address rejected|verify failed|unknown)|unknown sender|(helo command|client host) rejected|sendasdenied|auth(entication)? (is )?required|must authenticate/;
+/** The words of Exchange, GMX and Zoho for a limited account. */
+const PROVIDER_LIMIT_TEXT = /(submission|shutoff)quota|outboundspam|failure sending mail|unusual sending activity/;
+const LIMIT_TEXT = /limit|quota|exceed|too many|throttl|\brate\b/;
+/** A limit with these words is one of a recipient, a domain or a single message. */
+const NARROW_LIMIT_TEXT =
+  /receiv|incoming|mailbox|inbox|storage|size|length|\bhops?\b|recipient('s| is| has| thread| rate| quota| over)|(for|to) (this |that |the )?(domain|recipient|destination)\b/;
+const SENDING_TEXT = /\bsend(ing|er)\b|outgoing|outbound|relay|\byour?\b|daily|hourly|per (minute|hour|day|month)/;
+const RATE_TEXT = /\brate|throttl|too many (messages|e?-?mails|recipients)|(message|account) limit/;
+const UNKNOWN_MAILBOX_TEXT =
+  /\b(no such|unknown|invalid|not a valid|non-?existent) (local )?(user|mailbox|recipient|account)|no mailbox here|(user|mailbox|recipient|account|address)( is| was| has been)? (unknown|not found|disabled|deactivated|does(n't| not) exist)/;
+const OTHER_CAUSE_TEXT =
+  /limit|quota|too many|\brate\b|\bfull\b|temporar|try again|spam|block|blacklist|policy|reputation|relay(ing)? (access )?(denied|not)/;
 
-/** Classifies an error reply by its code, its enhanced status and the command that it responds to. */
+/** Classifies an error reply by its code, its enhanced status, its text and the command that it responds to. */
 export function scopeOf(replyCode: number, reply: string, command: string | undefined): FailureScope {
   // Servers also throttle one domain with 421. If the server is really stopping, the next connection fails.
   if (replyCode === 421 && command !== 'RCPT TO') return 'connection';
   if (!MESSAGE_COMMANDS.includes(command ?? '') || LOGIN_CODES.includes(replyCode)) return 'account';
-  const status = /^\d{3}[ -]#?[45]\.(\d{1,3}\.\d{1,3})\b/.exec(reply)?.[1] ?? '';
-  const text = reply
-    .split(/\s+/)
-    .filter((word) => !word.includes('@'))
-    .join(' ');
-  if (ACCOUNT_STATUSES.includes(status) || SENDER_TEXT.test(text)) return 'account';
-  if (replyCode === 552 || MESSAGE_STATUSES.includes(status)) return 'message';
-  if (command === 'MAIL FROM') return 'account';
-  if (command !== 'RCPT TO' || replyCode < 500) return 'message';
-  // A policy rejection (5.7.x) is about the sender. Treating it as a bounce would let a blocked network suppress everyone.
-  const isAboutAddress =
-    status === '' ? MAILBOX_CODES.includes(replyCode) && !POLICY_TEXT.test(text) : RECIPIENT_STATUSES.includes(status);
-  return isAboutAddress ? 'recipient' : 'message';
+  const { status, text } = parse(reply);
+  if (SENDER_TEXT.test(text) || PROVIDER_LIMIT_TEXT.test(text)) return 'account';
+  if (MESSAGE_STATUSES.includes(status)) return 'message';
+  const isLimit = LIMIT_TEXT.test(text);
+  const isNarrow = status === FULL_MAILBOX_STATUS || (isLimit && NARROW_LIMIT_TEXT.test(text));
+  if (command === 'MAIL FROM') return replyCode === 552 && /size|large|big/.test(text) ? 'message' : 'account';
+  if (isNarrow) return 'message';
+  // A rate that names nobody may be one domain's. If the reply is temporary, a deferral is right in both cases.
+  const isAccountLimit = isLimit && (SENDING_TEXT.test(text) || (replyCode >= 500 && RATE_TEXT.test(text)));
+  if (isAccountLimit || ACCOUNT_STATUSES.includes(status)) return 'account';
+  if (command !== 'RCPT TO' || replyCode < 500 || namesOtherCause(reply)) return 'message';
+  // RFC 5321 also uses 550 for policy rejections, so the code alone proves nothing. 556 is a domain without mail.
+  const isUnknown = VAGUE_STATUSES.includes(status) && (replyCode === 556 || UNKNOWN_MAILBOX_TEXT.test(text));
+  return isUnknown || MAILBOX_STATUSES.includes(status) ? 'recipient' : 'message';
+}
+
+/** Whether a rejection says that it is temporary, or is due to a policy, a limit or the message. Its mailbox may be good. */
+export function namesOtherCause(reply: string): boolean {
+  const { isTemporary, status, text } = parse(reply);
+  const isOtherStatus = status.startsWith('7.') || [FULL_MAILBOX_STATUS, ...MESSAGE_STATUSES].includes(status);
+  return isTemporary || isOtherStatus || OTHER_CAUSE_TEXT.test(text);
+}
+
+/** qmail puts the status at the end, as `(#5.7.1)`. The text leaves out addresses and links, which may contain any word. */
+function parse(reply: string): { isTemporary: boolean; status: string; text: string } {
+  const [, statusClass, status = ''] = /(?:^\d{3}[ -]|#)([45])\.(\d{1,3}\.\d{1,3})\b/.exec(reply) ?? [];
+  const words = reply.replaceAll(/^\d{3}[ -]([45]\.\d+\.\d+)?/gm, '').split(/\s+/);
+  const text = words.filter((word) => !/@|:\/\//.test(word)).join(' ');
+  return { isTemporary: statusClass === '4', status, text: text.toLowerCase() };
 }

@@ -1,0 +1,20 @@
+import { expect, it } from '@jest/globals';
+import { emailConfig } from './config.js';
+
+it.each(['se/cret', '12/cret', '12?cret', '12#cret', 'se%cret'])(
+  'says how to write the SMTP password %s, and does not print it',
+  (password) => {
+    const read = () => emailConfig({ SMTP_URL: `smtps://shop:${password}@mail.example.com:465` });
+    expect(read).toThrow(/percent-encode[^]*SMTP_URL/);
+    expect(read).not.toThrow('cret');
+  },
+);
+
+it.each([
+  'smtp://[::1]:25',
+  'smtps://shop@example.com:se%2Fcret@mail.example.com',
+  'smtp://mail.example.com/?requireTLS=true',
+  'smtp://mail.example.com?proxy=http://shop:secret@proxy.example.com/',
+])('accepts the SMTP_URL %s', (url) => {
+  expect(emailConfig({ SMTP_URL: url }).smtpUrl).toBe(url);
+});
