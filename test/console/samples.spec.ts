@@ -1,5 +1,6 @@
 import { text } from 'node:stream/consumers';
 import { expect, it } from '@jest/globals';
+import type { Page } from 'playwright-core';
 import { until } from '@trunkline/testing';
 import { accessibilityViolations } from './accessibility.js';
 import { MARKUP, PHONE, demo, fetchJson, newPage, screenshot } from './harness.js';
@@ -20,23 +21,45 @@ it('shows a newsletter in the inbox, and unsubscribes through its link', async (
   await page.getByRole('heading', { name: 'Unsubscribed' }).waitFor();
 });
 
-it('uploads a list, shows its bad rows as text, and cancels the newsletter', async () => {
+/** Opens the e-mail page, and fills in its form with a list in Windows-1252. */
+async function fillList(id: string, lines: readonly string[]): Promise<Page> {
   const page = await newPage(demo.emailUrl);
   await page.goto(demo.emailUrl);
-  await page.getByText('Send a newsletter to your own list').click();
-  const rows = Array.from({ length: 1_000 }, (_, index) => `reader-${index}@list.example;Zoë`);
-  const buffer = Buffer.from(['Email;Name', `x${MARKUP};Eve`, ...rows].join('\r\n'), 'latin1');
+  const buffer = Buffer.from(lines.join('\r\n'), 'latin1');
   await page.getByLabel('CSV file').setInputFiles({ name: 'readers.csv', mimeType: 'text/csv', buffer });
   await page.getByLabel('Encoding').fill('windows-1252');
-  await page.getByLabel('one e-mail per reader').fill('uploaded');
-  await page.getByLabel('Subject').fill('News for {{name}}');
+  await page.getByLabel('one e-mail per reader').fill(id);
+  await page.getByLabel('Subject').fill(`News for {{name}} ${MARKUP}`);
+  return page;
+}
+
+it('uploads a list, shows its bad rows as text, and cancels the newsletter after a reload', async () => {
+  const rows = Array.from({ length: 5_000 }, (_, index) => `reader-${index}@list.example;Zoë`);
+  const page = await fillList('uploaded', ['Email;Name', `x${MARKUP};Eve`, ...rows]);
   await page.getByRole('button', { name: 'Send', exact: true }).click();
-  await page.getByText('News for Zoë').first().waitFor();
-  await page.getByRole('button', { name: 'Cancel newsletter' }).click();
-  await page.getByText('1000 accepted, 1 rejected').waitFor();
-  await page.getByText(/Cancelled: \d+ sent, 0 waiting/).waitFor();
+  await page.getByText('New e-mails: 5,000. Rows: 5,000 accepted, 1 rejected').waitFor();
   expect(await page.locator('#badRows').innerText()).toMatch(/line 2[^]*<img/);
+  await page.getByText('News for Zoë').first().waitFor();
+  await page.getByRole('progressbar', { name: 'Progress of uploaded' }).waitFor();
   await screenshot(page, 'email-sample');
+  await page.reload();
+  await page.getByRole('button', { name: 'Cancel uploaded' }).click();
+  await page.getByText(/Cancelled: [\d,]+ sent, 0 waiting/).waitFor();
+});
+
+it('previews a list on a phone without queueing it, and says when a newsletter reuses an id', async () => {
+  const page = await fillList('twice', ['Email;Name;Status', 'a@twice.example;Al;cleaned', 'b@twice.example;Zoë;']);
+  await page.setViewportSize(PHONE);
+  await page.getByRole('button', { name: 'Preview' }).click();
+  await page.getByText('Rows: 1 accepted, 1 unsubscribed (read from Status)').waitFor();
+  expect(await page.locator('#mail').innerText()).toContain(`To: b@twice.example\nSubject: News for Zoë ${MARKUP}`);
+  expect((await fetch(`${demo.emailUrl}/newsletters/twice`)).status).toBe(404);
+  expect(await page.locator('html').evaluate((root) => root.scrollWidth)).toBe(PHONE.width);
+  await screenshot(page, 'email-preview');
+  for (const result of ['New e-mails: 1.', '1 e-mail was skipped as repeated']) {
+    await page.getByRole('button', { name: 'Send', exact: true }).click();
+    await page.getByText(result).waitFor();
+  }
 });
 
 it.each([

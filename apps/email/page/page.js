@@ -1,49 +1,9 @@
 // Shows the status that the service pushes over /live. The two lists are fetched again when they change.
-const byId = (id) => document.getElementById(id);
+import { byId, element, fill, number, onClick, request, row, timeElement } from './helpers.js';
+import { showNewsletters } from './newsletters.js';
+
 const LABELS = { RETRIED: 'retrying', SENT: 'sent', DIED: 'failed', LEFT_OUT: 'left out' };
 let lastStatus = {};
-
-function element(name, text, className = '') {
-  const node = document.createElement(name);
-  node.textContent = text;
-  node.className = className;
-  return node;
-}
-
-function row(tag, className, title, last, detail) {
-  const node = document.createElement('li');
-  node.append(element('span', tag, `tag ${className}`), element('span', title), last);
-  if (detail) node.append(element('small', detail));
-  return node;
-}
-
-const timeElement = (ms) => element('time', new Date(ms).toLocaleTimeString('en-GB'));
-
-function fill(id, rows, empty) {
-  byId(id).replaceChildren(...(rows.length > 0 ? rows : [element('li', empty, 'meta')]));
-}
-
-async function request(path, method = 'GET', body) {
-  const json = { headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) };
-  const response = await fetch(path, { method, ...(body instanceof FormData ? { body } : body && json) });
-  if (response.ok) return response.status === 204 ? undefined : response.json();
-  const { message } = await response.json().catch(() => ({}));
-  throw new Error([message ?? `${path} failed with status ${response.status}`].flat().join('; '));
-}
-
-/** Runs an action when the button is clicked, and shows its error if it fails. */
-function onClick(button, run) {
-  button.addEventListener('click', async () => {
-    button.disabled = true;
-    const error = await run().then(
-      () => '',
-      ({ message }) => message,
-    );
-    byId('error').textContent = `Request failed: ${error}`;
-    byId('error').hidden = error === '';
-    button.disabled = false;
-  });
-}
 
 async function showDeadLetters() {
   const { count, newest } = await request('/dead-letters');
@@ -66,48 +26,20 @@ async function showSuppressions() {
   fill('list', rows, 'No address has bounced or unsubscribed.');
 }
 
-const newsletterPath = () => `/newsletters/${encodeURIComponent(byId('newsletterId').value)}`;
-
-/** Shows the newsletter whose id is in the form, so that it can also be cancelled after a reload. */
-async function showNewsletter() {
-  const status = byId('newsletterId').value === '' ? undefined : await request(newsletterPath()).catch(() => {});
-  byId('cancel').hidden = status === undefined || status.isFinished;
-  byId('progress').textContent =
-    status === undefined
-      ? ''
-      : `${status.isCancelled ? 'Cancelled: ' : ''}${status.sent} sent, ${status.waiting} waiting, ${status.failed} failed, ${status.suppressed} left out`;
-}
-
-async function uploadList() {
-  if (!byId('upload').reportValidity()) return;
-  for (const id of ['warnings', 'badRows']) byId(id).replaceChildren();
-  byId('uploaded').textContent = 'Uploading …';
-  const { accepted, unsubscribed, rejected, errors, warnings } = await request(
-    '/newsletters/csv',
-    'POST',
-    new FormData(byId('upload')),
-  ).finally(() => (byId('uploaded').textContent = ''));
-  const shown = rejected > errors.length ? ` The first ${errors.length} are listed.` : '';
-  const leftOut = unsubscribed > 0 ? `, ${unsubscribed} unsubscribed` : '';
-  byId('uploaded').textContent = `Rows: ${accepted} accepted, ${rejected} rejected${leftOut}.${shown}`;
-  byId('warnings').replaceChildren(...warnings.map((warning) => row('warning', 'RETRIED', warning, '')));
-  byId('badRows').append(...errors.map(({ line, reason }) => row(`line ${line}`, 'DIED', reason, '')));
-}
-
 function setStatus(text, className = '') {
   Object.assign(byId('state'), { textContent: text, className });
 }
 
 function show(status) {
   for (const name of ['waiting', 'sent', 'retried', 'died', 'leftOut']) {
-    byId(name).textContent = status[name].toLocaleString('en');
+    byId(name).textContent = number(status[name]);
   }
   setStatus('Order confirmations and newsletters. This page updates live.');
   byId('outage').hidden = status.awaySinceMs === null;
   byId('outage').textContent =
     `The mail server has not accepted e-mails since ${new Date(status.awaySinceMs).toLocaleTimeString('en-GB')}. E-mails stay in the queue and use no retry attempts.`;
   const rows = status.steps.map(({ step, to, others, subject, detail, atMs }) => {
-    const recipients = others > 0 ? `${to} and ${others.toLocaleString('en')} more` : to;
+    const recipients = others > 0 ? `${to} and ${number(others)} more` : to;
     return row(
       LABELS[step] ?? step,
       step,
@@ -117,7 +49,7 @@ function show(status) {
     );
   });
   fill('steps', rows, 'Nothing yet. Place an order.');
-  void showNewsletter();
+  void showNewsletters();
   const previous = lastStatus;
   lastStatus = status;
   if (previous.died !== status.died) showDeadLetters().catch(invalidateLists);
@@ -145,8 +77,6 @@ onClick(byId('news'), () => {
     recipients,
   });
 });
-onClick(byId('send'), uploadList);
-onClick(byId('cancel'), () => request(newsletterPath(), 'DELETE'));
 onClick(byId('redrive'), async () => {
   await request('/dead-letters/redrive', 'POST');
   await showDeadLetters();

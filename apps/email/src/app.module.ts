@@ -33,6 +33,7 @@ import { EmailQueue, domainOf } from './mail/email-queue.js';
 import { LiveStatusReader } from './mail/live-status.js';
 import { Newsletters } from './mail/newsletters.js';
 import { Notifications } from './mail/notifications.js';
+import { RecentNewsletters } from './mail/recent-newsletters.js';
 import { Smtp } from './mail/smtp.js';
 import { SmtpPool } from './mail/smtp-pool.js';
 import { Templates } from './mail/templates.js';
@@ -92,6 +93,7 @@ export class AppModule implements NestModule {
         Notifications,
         { provide: EmailQueue, useClass: UpgradedEmailQueue },
         { provide: Newsletters, useClass: UpgradedNewsletters },
+        RecentNewsletters,
         Deferrals,
         LiveStatusReader,
       ],

@@ -38,6 +38,12 @@ export const SendEmail = queue('email.send', proto(SendEmailSchema), {
   retry: { attempts: 8, backoff: exponential(1_000, 60_000) },
 });
 
+/** A newsletter is about to be queued, or has got further readers. The key is the newsletter's id. */
+export const NewsletterStarted = topic('email.newsletters', json<{ id: string; subject: string }>(), {
+  partitions: 1,
+  retentionMs: WEEK_MS,
+});
+
 /** The job that follows the last e-mail of a newsletter. */
 export const ReportNewsletter = queue('email.newsletter-reports', proto(NewsletterFinishedSchema));
 

@@ -35,9 +35,9 @@ export class UpgradedEmailQueue extends EmailQueue implements OnModuleInit {
   }
 
   /** The jobs from before the queue's move to the job store have no `dedupeMs`. */
-  protected override async enqueue(email: Email, placement: TrackedEnqueueOptions): Promise<void> {
+  protected override async enqueue(email: Email, placement: TrackedEnqueueOptions): Promise<boolean> {
     const job = this.#wasLogBased ? await this.bus.job(SendEmail, jobIdOf(email)).status() : undefined;
-    if (job === undefined) await super.enqueue(email, placement);
+    return job === undefined && (await super.enqueue(email, placement));
   }
 
   async #addUnlessSent(email: Email): Promise<void> {

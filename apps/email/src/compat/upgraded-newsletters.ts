@@ -23,18 +23,24 @@ export class UpgradedNewsletters extends Newsletters implements OnModuleInit {
       this.bus.work(ExpandNewsletter, (batch) => this.#expand(batch), { order: 'key', concurrency: 4 });
   }
 
-  protected override async queueBatch(batch: NewsletterBatch): Promise<void> {
+  protected override async queueBatch(batch: NewsletterBatch): Promise<number> {
     if (!this.#isUpgraded) return await super.queueBatch(batch);
+    const { length: newCount } = await this.#newEmails(batch);
     const { id } = await this.bus.enqueue(ExpandNewsletter, batch, { key: batch.newsletter.id });
-    if ((await this.bus.job(ExpandNewsletter, id).result()) === 'queued') return;
+    if ((await this.bus.job(ExpandNewsletter, id).result()) === 'queued') return newCount;
     throw new NewsletterClosed(
       `the job store has forgotten who received newsletter ${batch.newsletter.id}; send to the remaining readers with another id`,
     );
   }
 
-  async #expand({ newsletter, readers, hasSet, isRepeat }: NewsletterBatch): Promise<BatchOutcome> {
+  async #newEmails({ newsletter, readers }: NewsletterBatch): Promise<Email[]> {
     const emails = readers.map(({ to, fields }) => this.composer.newsletter(newsletter, to, fields));
-    const unknown = (await Promise.all(emails.map((email) => this.#unlessQueued(email, newsletter.id)))).flat();
+    return (await Promise.all(emails.map((email) => this.#unlessQueued(email, newsletter.id)))).flat();
+  }
+
+  async #expand(batch: NewsletterBatch): Promise<BatchOutcome> {
+    const { newsletter, hasSet, isRepeat } = batch;
+    const unknown = await this.#newEmails(batch);
     if (isRepeat && unknown.length > 0 && (await this.#hasForgottenJobs(newsletter.id))) return 'forgotten';
     const enqueues = unknown.map(async (email) => {
       const key = email.to.toLowerCase();

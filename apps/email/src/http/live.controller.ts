@@ -1,19 +1,29 @@
 import { readFileSync } from 'node:fs';
-import { Controller, Get, Header, type MessageEvent, Sse } from '@nestjs/common';
+import { Controller, Get, Header, Inject, type MessageEvent, Req, Sse } from '@nestjs/common';
 import { ApiExcludeController } from '@nestjs/swagger';
+import type { FastifyRequest } from 'fastify';
 import { type Observable, map } from 'rxjs';
+import { EMAIL_CONFIG } from '../config.js';
+import type { EmailConfig } from '../config.js';
 import { LiveStatusReader } from '../mail/live-status.js';
 
-const file = (name: string): string => readFileSync(new URL(`../../page/${name}`, import.meta.url), 'utf8');
+const SCRIPTS = ['/page.js', '/newsletters.js', '/helpers.js'];
+
+const file = (path: string): string => readFileSync(new URL(`../../page${path}`, import.meta.url), 'utf8');
 
 /** Serves the live status page at `/` and its event stream. */
 @ApiExcludeController()
 @Controller()
 export class LiveController {
-  readonly #page = file('index.html');
-  readonly #script = file('page.js');
+  readonly #page: string;
+  readonly #scripts = new Map(SCRIPTS.map((path) => [path, file(path)]));
 
-  constructor(private readonly status: LiveStatusReader) {}
+  constructor(
+    private readonly status: LiveStatusReader,
+    @Inject(EMAIL_CONFIG) { pageHeader }: EmailConfig,
+  ) {
+    this.#page = file('/index.html').replace('<!-- header -->', () => pageHeader);
+  }
 
   @Get()
   @Header('content-type', 'text/html; charset=utf-8')
@@ -25,10 +35,10 @@ export class LiveController {
     return this.#page;
   }
 
-  @Get('page.js')
+  @Get(SCRIPTS)
   @Header('content-type', 'text/javascript; charset=utf-8')
-  script(): string {
-    return this.#script;
+  script(@Req() { routeOptions }: FastifyRequest): string | undefined {
+    return this.#scripts.get(routeOptions.url ?? '');
   }
 
   @Sse('live')

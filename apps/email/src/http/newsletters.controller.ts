@@ -21,13 +21,17 @@ import { placeholdersOf } from '../lists/placeholders.js';
 import { InvalidList } from '../lists/list-layout.js';
 import { ReaderList } from '../lists/reader-list.js';
 import { Attachments } from '../mail/attachments.js';
+import { EmailComposer } from '../mail/email-composer.js';
 import { NewsletterClosed, Newsletters } from '../mail/newsletters.js';
+import { RecentNewsletters } from '../mail/recent-newsletters.js';
 import { UnsubscribeLinks } from '../recipients/unsubscribe-links.js';
 import { decodeAttachments } from './attachments.dto.js';
 import { receiveList } from './list-upload.js';
 import {
   ID_PATTERN,
   ListAccepted,
+  ListPreview,
+  ListedNewsletter,
   NewsletterAccepted,
   NewsletterStatusDto,
   SendNewsletter,
@@ -40,6 +44,8 @@ import { throwUnavailable } from './unavailable.js';
 export class NewslettersController {
   constructor(
     private readonly newsletters: Newsletters,
+    private readonly recent: RecentNewsletters,
+    private readonly composer: EmailComposer,
     private readonly attachments: Attachments,
     private readonly links: UnsubscribeLinks,
     @Inject(EMAIL_CONFIG) private readonly config: EmailConfig,
@@ -54,8 +60,13 @@ export class NewslettersController {
     const files = decodeAttachments(newsletter, this.config.maxAttachmentBytes);
     const attachments = await this.attachments.store(files, true).catch(throwUnavailable);
     const readers = recipients.map((to) => ({ to }));
-    await this.newsletters.send({ id, subject, text, attachments }, readers, reportTo ?? '').catch(throwHttpError);
-    return { id, warnings: this.links.warnings };
+    const content = { id, subject, text, attachments };
+    const queued = await this.newsletters.send(content, readers, reportTo ?? '').catch(throwHttpError);
+    return {
+      id,
+      queued,
+      warnings: [...(await this.#skipWarnings(id, readers.length - queued)), ...this.links.warnings],
+    };
   }
 
   @Post('csv')
@@ -68,8 +79,38 @@ export class NewslettersController {
     const { form, path } = await receiveList(request);
     const { id = randomUUID(), subject, text, reportTo = '', encoding } = form;
     const list = new ReaderList(path, [subject, text].flatMap(placeholdersOf), encoding);
-    await this.newsletters.send({ id, subject, text }, list, reportTo).catch(throwHttpError);
-    return { id, ...list.report, warnings: [...list.warnings, ...this.links.warnings] };
+    const queued = await this.newsletters.send({ id, subject, text }, list, reportTo).catch(throwHttpError);
+    const skipped = await this.#skipWarnings(id, list.report.accepted - queued);
+    return { id, queued, ...list.report, warnings: [...skipped, ...list.warnings, ...this.links.warnings] };
+  }
+
+  @Post('preview')
+  @HttpCode(200)
+  @ApiOperation({ summary: "Counts the rows of a CSV list and renders its first reader's e-mail, but queues nothing" })
+  @ApiConsumes('multipart/form-data')
+  @ApiBody({ type: UploadNewsletter })
+  @ApiOkResponse({ type: ListPreview })
+  async preview(@Req() request: FastifyRequest): Promise<ListPreview> {
+    const { form, path } = await receiveList(request);
+    const { id = randomUUID(), subject, text, encoding } = form;
+    const list = new ReaderList(path, [subject, text].flatMap(placeholdersOf), encoding);
+    const { to, fields } = await list.check().catch(throwHttpError);
+    const email = this.composer.newsletter({ id, subject, text }, to, fields);
+    const earlier = await this.newsletters.statusIfKnown(id).catch(throwUnavailable);
+    const consequence = earlier?.isCancelled === true ? 'was cancelled' : 'exists, and its readers will be skipped';
+    const reuse = earlier === undefined ? [] : [`newsletter ${id} ${consequence}; give a new newsletter another id`];
+    return {
+      email: { to, subject: email.subject, text: email.text },
+      ...list.report,
+      warnings: [...reuse, ...list.warnings, ...this.links.warnings],
+    };
+  }
+
+  @Get()
+  @ApiOperation({ summary: 'Lists the newest newsletters of the last week, and older unfinished ones' })
+  @ApiOkResponse({ type: [ListedNewsletter] })
+  list(): Promise<ListedNewsletter[]> {
+    return this.recent.list().catch(throwUnavailable);
   }
 
   @Delete(':id')
@@ -88,6 +129,14 @@ export class NewslettersController {
     const status = ID_PATTERN.test(id) ? await this.newsletters.status(id).catch(throwUnavailable) : undefined;
     if (status === undefined) throw new NotFoundException(`newsletter ${id} not found; its counts are kept for a week`);
     return status;
+  }
+
+  async #skipWarnings(id: string, count: number): Promise<string[]> {
+    if (count === 0) return [];
+    const skipped = count === 1 ? '1 e-mail was skipped' : `${count} e-mails were skipped`;
+    const status = await this.newsletters.statusIfKnown(id).catch(throwUnavailable);
+    if (status?.isCancelled === true) return [`${skipped}, because newsletter ${id} was cancelled`];
+    return [`${skipped} as repeated: each address gets one e-mail with the id ${id}; give a new newsletter another id`];
   }
 }
 

@@ -1,9 +1,8 @@
 import { TextDecoder } from 'node:util';
-import { ApiProperty, ApiPropertyOptional, PickType } from '@nestjs/swagger';
+import { ApiProperty, ApiPropertyOptional, OmitType, PickType } from '@nestjs/swagger';
 import {
   ArrayMaxSize,
   ArrayMinSize,
-  IsEmail,
   IsOptional,
   IsString,
   Matches,
@@ -11,8 +10,10 @@ import {
   MinLength,
   ValidateBy,
 } from 'class-validator';
+import { IsAddress } from '../address.js';
 import type { RowError } from '../lists/reader-list.js';
 import type { NewsletterStatus } from '../mail/newsletters.js';
+import type { RecentNewsletter } from '../mail/recent-newsletters.js';
 import { WithAttachments } from './attachments.dto.js';
 
 export const ID_PATTERN = /^[A-Za-z0-9._-]{1,100}$/;
@@ -40,12 +41,12 @@ export class SendNewsletter extends WithAttachments {
   @ApiProperty({ example: ['ada@example.com'], description: '1 to 1,000 addresses' })
   @ArrayMinSize(1)
   @ArrayMaxSize(1_000)
-  @IsEmail({}, { each: true })
+  @IsAddress({ each: true })
   recipients!: string[];
 
   @ApiPropertyOptional({ example: 'editor@example.com', description: 'Receives a report after the last e-mail' })
   @IsOptional()
-  @IsEmail()
+  @IsAddress()
   @MaxLength(254)
   reportTo?: string;
 }
@@ -54,6 +55,9 @@ export class SendNewsletter extends WithAttachments {
 export class NewsletterAccepted {
   @ApiProperty({ example: 'spring-2027' })
   id!: string;
+
+  @ApiProperty({ description: 'The new e-mails. An address that already has one with this id gets no other.' })
+  queued!: number;
 
   @ApiProperty({ type: [String], description: 'Likely mistakes that did not stop the newsletter' })
   warnings!: string[];
@@ -82,6 +86,9 @@ export class ListAccepted extends NewsletterAccepted {
   @ApiProperty({ description: 'The rows whose address the list marks as unsubscribed' })
   unsubscribed!: number;
 
+  @ApiProperty({ type: [String], example: ['Status'], description: 'The columns that mark a row as unsubscribed' })
+  optOutColumns!: string[];
+
   @ApiProperty({ description: 'The bad rows' })
   rejected!: number;
 
@@ -91,6 +98,16 @@ export class ListAccepted extends NewsletterAccepted {
     example: [{ line: 7, reason: '"ada" is not an e-mail address' }],
   })
   errors!: RowError[];
+}
+
+/** The response to `POST /newsletters/preview`. */
+export class ListPreview extends OmitType(ListAccepted, ['id', 'queued']) {
+  @ApiProperty({
+    type: Object,
+    description: "The first reader's e-mail, as plain text",
+    example: { to: 'ada@example.com', subject: 'New bells', text: 'Dear Ada, they ring.' },
+  })
+  email!: { to: string; subject: string; text: string };
 }
 
 /** The response to `GET /newsletters/ID`. */
@@ -112,6 +129,18 @@ export class NewsletterStatusDto implements NewsletterStatus {
 
   @ApiPropertyOptional({ description: 'Present if the newsletter was cancelled' })
   isCancelled?: boolean;
+}
+
+/** An item of `GET /newsletters`. */
+export class ListedNewsletter extends NewsletterStatusDto implements RecentNewsletter {
+  @ApiProperty({ example: 'spring-2027' })
+  id!: string;
+
+  @ApiProperty({ example: 'New bells' })
+  subject!: string;
+
+  @ApiProperty({ description: 'When it last got new readers, as a Unix timestamp in milliseconds' })
+  startedAtMs!: number;
 }
 
 function isEncoding(label: string): boolean {

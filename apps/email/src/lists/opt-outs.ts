@@ -3,18 +3,25 @@ import { columnKey } from './placeholders.js';
 const NO = /^(no?|f|false|0+|off|☐|nein|falsch|non|faux|falso|n[ãa]o|nee|nej|nie)$/;
 const EMPTY = /^(|null|none|na[nt]?|never)$/;
 const OPTED_OUT =
-  /^(unsub|no[nt]subscribed|neversubscribed|opt(ed)?out|donot(e?mail|contact)|cleaned|bounced|complained|suppressed|bl[ao]cklisted|abgemeldet|d[ée]sabonn|d[ée]sinscri)/;
+  /^(unsub|no[nt]subscribed|neversubscribed|opt(ed)?out|donot(e?mail|contact|allow|send)|cleaned|bounced|complained|suppressed|bl[ao]cklisted|abgemeldet|d[ée]sabonn|d[ée]sinscri)/;
+/** In a status, these may describe an order as well as a subscription. */
+const DOUBTFUL = /^(cancell?ed|inactive|disabled|unconfirmed)$/;
+const STATUS_COLUMN = /statu[st]|state|subscri/;
 /** Such a column is about another channel, or has a value for every reader. */
 const UNRELATED_COLUMN = /sms|phone|call|fax|whatsapp|tracking|(url|link|token|code|key|hash|id)$/;
 
 /** By the name of a column, the test for a value that opts out. The first match applies. */
 const RULES: readonly (readonly [RegExp, (value: string) => boolean])[] = [
   [
-    /unsub|opt(ed)?out|donot(e?mail|contact)|suppressed|bl[ao]cklisted|abgemeldet|d[ée]sabonn|d[ée]sinscri/,
-    (value) => !NO.test(value) && !EMPTY.test(value) && !/^(subscribed|active|opt(ed)?in)$/.test(value),
+    /unsub|opt(ed)?out|donot(e?mail|contact|(allow|send)?(bulk)?email)|e?mails?disabled|disabled?e?mail|suppressed|bl[ao]cklisted|abgemeldet|d[ée]sabonn|d[ée]sinscri/,
+    (value) => !NO.test(value) && !EMPTY.test(value) && !/^(subscribed|active|opt(ed)?in|allow(ed)?)$/.test(value),
   ],
   [
     /^(is|accepts|gdpr|e?mail|marketing|newsletter)*(subscri(be[dr]?|ption)(to(e?mails?|newsletter))?|opt(ed)?in|consent|newsletter|marketing(e?mails?)?)$/,
+    (value) => NO.test(value) || OPTED_OUT.test(value),
+  ],
+  [
+    /^(e?mails?(enabled|allowed)|(allow|can|okto|receives?)(bulk)?emails?)$/,
     (value) => NO.test(value) || OPTED_OUT.test(value),
   ],
   [/statu[st]|state|subscri|consent|marketing|^(tags?|labels?|notes?|)$/, (value) => OPTED_OUT.test(value)],
@@ -22,23 +29,33 @@ const RULES: readonly (readonly [RegExp, (value: string) => boolean])[] = [
   [/^/, (value) => /^(unsubscribed|opt(ed)?out|donot(e?mail|contact))$/.test(value)],
 ];
 
-/** Returns the test for a row that is marked as unsubscribed, or undefined if no column can mark one. */
-export function optOutTest(
-  names: readonly string[],
-  addressIndex: number,
-): ((cells: readonly string[]) => boolean) | undefined {
-  const columns = names.map(wordOf).flatMap((name, index) => {
-    const optsOut = RULES.find(([pattern]) => pattern.test(name))?.[1];
-    return optsOut === undefined || index === addressIndex || UNRELATED_COLUMN.test(name) ? [] : [{ index, optsOut }];
+export interface OptOutColumn {
+  readonly name: string;
+  readonly index: number;
+  /** Whether the cell marks its row as unsubscribed. */
+  optsOut(cell: string): boolean;
+  /** Whether the cell may mean that, but may also mean something else. */
+  isDoubtful(cell: string): boolean;
+}
+
+/** The columns that can mark a row as unsubscribed. */
+export function optOutColumns(names: readonly string[], addressIndex: number): OptOutColumn[] {
+  return names.flatMap((name, index) => {
+    const word = wordOf(name);
+    const test = RULES.find(([pattern]) => pattern.test(word))?.[1];
+    if (test === undefined || index === addressIndex || UNRELATED_COLUMN.test(word)) return [];
+    const isStatus = STATUS_COLUMN.test(word);
+    return {
+      name: name || `column ${index + 1}`,
+      index,
+      optsOut: (cell: string) =>
+        cell
+          .split(/[,;]|:::/)
+          .map(wordOf)
+          .some(test),
+      isDoubtful: (cell: string) => isStatus && DOUBTFUL.test(wordOf(cell)),
+    };
   });
-  if (columns.length === 0) return undefined;
-  return (cells) =>
-    columns.some(({ index, optsOut }) =>
-      (cells[index] ?? '')
-        .split(/[,;]|:::/)
-        .map(wordOf)
-        .some(optsOut),
-    );
 }
 
 function wordOf(text: string): string {

@@ -110,9 +110,32 @@ it.each([
   ['GDPR consent', '☑', '☐'],
   ['unsubscribed_at', 'NaT', '2024-01-02'],
   ['Unsubscribed', 'nee', 'ja'],
+  ['email_disabled', 'false', 'true'],
+  ['Do not allow Bulk Emails', 'Allow', 'Do Not Allow'],
+  ['donotbulkemail', '0', '1'],
+  ['Send Marketing Materials', 'Send', 'Do Not Send'],
+  ['Can email', 'yes', 'no'],
 ])('leaves out every row of an address that the column %s marks', async (name, stays, leaves) => {
   const list = `email,${name}\nB@a.example,${stays}\na@a.example,${stays}\nb@a.example,${leaves}`;
-  expect(await read(list, 'Hi')).toMatchObject({ readers: ['a@a.example Hi'], unsubscribed: 2, rejected: 0 });
+  expect(await read(list, 'Hi')).toMatchObject({
+    readers: ['a@a.example Hi'],
+    unsubscribed: 2,
+    optOutColumns: [name],
+    rejected: 0,
+  });
+});
+
+it('names every column from which it has read an opt-out, and no other', async () => {
+  const list = 'email,Status,Opt out,Tags\na@a.example,active,no,\nb@a.example,cleaned,no,opted out';
+  expect((await read(list, 'Hi')).optOutColumns).toEqual(['Status', 'Tags']);
+});
+
+it('keeps a reader whose status may describe an order, with a warning', async () => {
+  const list = 'email,Status,Note\na@a.example,active,cancelled\nb@a.example,Cancelled,\nc@a.example,canceled,';
+  expect(await read(list, 'Hi')).toMatchObject({
+    accepted: 3,
+    warnings: [expect.stringMatching(/^line 3: "Cancelled" in the column "Status".*rows like it: 2/)],
+  });
 });
 
 it('takes no other column for such a mark', async () => {
@@ -121,7 +144,8 @@ it('takes no other column for such a mark', async () => {
 });
 
 it('takes a "no" in a column about something else for no such mark', async () => {
-  const list = 'email,Paid subscription,Works in marketing,Photo consent\na@a.example,no,no,no';
+  const list =
+    'email,Paid subscription,Works in marketing,Photo consent,Do not allow Mails\na@a.example,no,no,no,Do Not Allow';
   expect((await read(list, 'Hi')).readers).toEqual(['a@a.example Hi']);
 });
 

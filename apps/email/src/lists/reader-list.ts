@@ -3,7 +3,7 @@ import type { Reader } from '../mail/email-composer.js';
 import { addressIn } from './addresses.js';
 import { type CsvRow, csvRows } from './csv-rows.js';
 import { InvalidList, type ListLayout, listLayout } from './list-layout.js';
-import { optOutTest } from './opt-outs.js';
+import { type OptOutColumn, optOutColumns } from './opt-outs.js';
 import { type Placeholder, columnKey } from './placeholders.js';
 import { textLines } from './text-lines.js';
 import { looksLikeWindows1252 } from './western-text.js';
@@ -27,7 +27,13 @@ interface Column extends Placeholder {
 
 /** Streams the readers of a CSV file, and collects its bad rows. It throws {@link InvalidList} only before the first reader. */
 export class ReaderList implements AsyncIterable<Reader> {
-  readonly report = { accepted: 0, unsubscribed: 0, rejected: 0, errors: [] as RowError[] };
+  readonly report = {
+    accepted: 0,
+    unsubscribed: 0,
+    optOutColumns: [] as string[],
+    rejected: 0,
+    errors: [] as RowError[],
+  };
   readonly warnings = new Set<string>();
 
   constructor(
@@ -42,7 +48,9 @@ export class ReaderList implements AsyncIterable<Reader> {
       layout,
       this.placeholders.map((placeholder) => this.#columnOf(placeholder, layout)),
     );
-    const unsubscribed = await this.#readUnsubscribed(layout);
+    const marks = optOutColumns(layout.names, layout.addressIndex);
+    const unsubscribed = await this.#readUnsubscribed(layout, marks);
+    const doubtful = new Map<OptOutColumn, { count: number; line: number; value: string }>();
     for await (const { line, cells } of this.#rows(layout)) {
       if (cells?.every((cell) => cell === '') === true) continue;
       const reader = toReader(cells);
@@ -50,14 +58,32 @@ export class ReaderList implements AsyncIterable<Reader> {
       else if (typeof reader === 'string') this.#reject({ line, reason: reader });
       else {
         this.report.accepted += 1;
+        for (const column of marks) {
+          const value = cells?.[column.index] ?? '';
+          if (!column.isDoubtful(value)) continue;
+          const first = doubtful.get(column) ?? { count: 0, line, value };
+          doubtful.set(column, { ...first, count: first.count + 1 });
+        }
         yield reader;
       }
+    }
+    for (const [{ name }, { count, line, value }] of doubtful) {
+      this.warnings.add(
+        `line ${line}: "${value}" in the column "${name}" does not count as an opt-out (rows like it: ${count}); if it is one, replace it with "unsubscribed"`,
+      );
     }
     if (this.report.accepted > 0) return;
     const { unsubscribed: marked, errors } = this.report;
     const problem = marked > 0 ? 'every valid row of the list is marked as unsubscribed' : 'the list has no valid row';
     const [first] = errors;
     throw new InvalidList(first ? `${problem}; line ${first.line}: ${first.reason}` : problem);
+  }
+
+  /** Reads the whole list for its report, and resolves with the first reader. */
+  async check(): Promise<Reader> {
+    let first: Reader | undefined;
+    for await (const reader of this) first ??= reader;
+    return first!; // A list without a reader has thrown.
   }
 
   async #readLayout(): Promise<ListLayout> {
@@ -71,11 +97,18 @@ export class ReaderList implements AsyncIterable<Reader> {
   }
 
   /** A separate pass, because an address can also have an earlier row without the mark. */
-  async #readUnsubscribed(layout: ListLayout): Promise<ReadonlySet<string>> {
+  async #readUnsubscribed(layout: ListLayout, columns: readonly OptOutColumn[]): Promise<ReadonlySet<string>> {
     const addresses = new Set<string>();
-    const optsOut = optOutTest(layout.names, layout.addressIndex);
-    if (optsOut === undefined) return addresses;
-    for await (const { cells = [] } of this.#rows(layout)) if (optsOut(cells)) addresses.add(addressKey(cells, layout));
+    if (columns.length === 0) return addresses;
+    const used = new Set<OptOutColumn>();
+    for await (const { cells = [] } of this.#rows(layout)) {
+      for (const column of columns) {
+        if (!column.optsOut(cells[column.index] ?? '')) continue;
+        used.add(column);
+        addresses.add(addressKey(cells, layout));
+      }
+    }
+    this.report.optOutColumns = columns.filter((column) => used.has(column)).map(({ name }) => name);
     addresses.delete('');
     return addresses;
   }

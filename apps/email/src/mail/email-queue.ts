@@ -14,20 +14,22 @@ export class EmailQueue {
     await this.enqueue(email, { priority: 'high' });
   }
 
-  /** Domains take turns as tenants, so a slow one cannot occupy every connection. Both need the job store. */
-  async addToNewsletter(email: Email, set: string | undefined): Promise<void> {
-    await this.enqueue(email, set === undefined ? {} : { set, tenant: domainOf(email.to) });
+  /**
+   * Resolves with false for a repeat. Domains take turns as tenants, so a slow one cannot occupy every connection. Sets
+   * and tenants need the job store.
+   */
+  addToNewsletter(email: Email, set: string | undefined): Promise<boolean> {
+    return this.enqueue(email, set === undefined ? {} : { set, tenant: domainOf(email.to) });
   }
 
-  protected async enqueue(email: Email, placement: TrackedEnqueueOptions): Promise<void> {
+  protected async enqueue(email: Email, placement: TrackedEnqueueOptions): Promise<boolean> {
     const id = jobIdOf(email);
     const options = { ...placement, id, key: email.to.toLowerCase() };
-    if (await this.bus.supports(SendEmail, 'dedupeMs')) {
-      await this.bus.enqueue(SendEmail, email, { ...options, dedupeId: id, dedupeMs: WEEK_MS });
-    } else if ((await this.bus.job(SendEmail, id).status()) === undefined) {
-      // If two processes pass this lookup together, the worker's `idempotent` skips the second job.
-      await this.bus.enqueue(SendEmail, email, options);
-    }
+    const once = (await this.bus.supports(SendEmail, 'dedupeMs')) && { dedupeId: id, dedupeMs: WEEK_MS };
+    // If two processes pass this lookup together, the worker's `idempotent` skips the second job.
+    if (once === false && (await this.bus.job(SendEmail, id).status()) !== undefined) return false;
+    const { created = true } = await this.bus.enqueue(SendEmail, email, { ...options, ...once });
+    return created;
   }
 }
 

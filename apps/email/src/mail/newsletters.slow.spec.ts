@@ -18,6 +18,8 @@ import { QueryFinishedSchema } from '../gen/trunkline/query/v1/query_pb.js';
 import { SuppressionList } from '../recipients/suppressions.js';
 import { LiveStatusReader } from './live-status.js';
 
+const PUBLIC = { EMAIL_PUBLIC_URL: 'https://news.example.com' };
+
 let server: MailServer;
 let app: NestFastifyApplication;
 
@@ -44,6 +46,16 @@ afterEach(async () => {
 const post = (url: string, payload: object) => app.inject({ method: 'POST', url, payload });
 const newsletter = (recipients: string[], more = {}) =>
   post('/newsletters', { id: 'n-1', subject: 'Bells', text: 'Ding.', recipients, ...more });
+async function upload(url: string, list: string, fields = {}) {
+  const form = new FormData();
+  form.set('list', new Blob([list]));
+  for (const [name, value] of Object.entries({ id: 'n-1', subject: 'For {{name}}', text: 'Ding.', ...fields })) {
+    form.set(name, value);
+  }
+  const body = new Response(form);
+  const request = { headers: Object.fromEntries(body.headers), payload: Buffer.from(await body.arrayBuffer()) };
+  return await app.inject({ method: 'POST', url, ...request });
+}
 const live = () => app.get(LiveStatusReader).read();
 
 describe('on the job store', () => {
@@ -91,18 +103,56 @@ describe('on the job store', () => {
   it('a list is personalized, and its fields stay text', async () => {
     await start(true);
     const name = '<b>$& {{email}} <%= 1 %> =?utf-8?Q?x?=';
-    const form = new FormData();
-    form.set('list', new Blob([`email;name\nnobody;Bob\nada@a.example;"${name}\r\nBcc: eve@a.example"`]));
-    form.set('subject', 'For {{name}}');
-    form.set('text', 'Dear {{name}},\n\nDing.');
-    const body = new Response(form);
-    const request = { headers: Object.fromEntries(body.headers), payload: Buffer.from(await body.arrayBuffer()) };
-    const response = await app.inject({ method: 'POST', url: '/newsletters/csv', ...request });
+    const list = `email;name\nnobody;Bob\nada@a.example;"${name}\r\nBcc: eve@a.example"`;
+    const response = await upload('/newsletters/csv', list, { text: 'Dear {{name}},\n\nDing.' });
     expect(response.json()).toMatchObject({ accepted: 1, rejected: 1, errors: [{ line: 2 }] });
     const { subject, text, html, bcc } = await until('it is sent', () => server.mails[0]);
     expect({ subject, bcc }).toEqual({ subject: `For ${name} Bcc: eve@a.example`, bcc: undefined });
     expect(text).toContain(`Dear ${name}`);
     expect(html).toMatch(/<p>Dear &lt;b&gt;\$&amp; \{\{email.*<p>Ding/s);
+  });
+
+  it("a preview has the first reader's e-mail and the counts, and queues nothing", async () => {
+    await start(true, PUBLIC);
+    const list = 'email,name,Opt out\nleft@a.example,Lee,yes\nnobody,No,\nada@a.example,Ada,\nbob@a.example,Bob,';
+    const preview = async (text = list) => (await upload('/newsletters/preview', text)).json();
+    expect(await preview()).toEqual({
+      email: { to: 'ada@a.example', subject: 'For Ada', text: expect.stringContaining('Ding.') },
+      accepted: 2,
+      unsubscribed: 1,
+      optOutColumns: ['Opt out'],
+      rejected: 1,
+      errors: [{ line: 3, reason: expect.any(String) }],
+      warnings: [],
+    });
+    expect(await preview('email,name\nnobody,No')).toMatchObject({ statusCode: 400 });
+    expect((await app.inject('/newsletters')).json()).toEqual([]);
+    expect((await upload('/newsletters/csv', list)).json()).toMatchObject({ queued: 2, optOutColumns: ['Opt out'] });
+    expect((await preview()).warnings).toEqual([expect.stringContaining('n-1 exists')]);
+    expect((await upload('/newsletters/csv', list)).json()).toMatchObject({
+      accepted: 2,
+      queued: 0,
+      warnings: [expect.stringContaining('2 e-mails were skipped')],
+    });
+  });
+
+  it('the newest newsletters are listed, and so is an older one that is unfinished', async () => {
+    await start(true);
+    server.rejections.set('late@a.example', '451 4.7.1 greylisted');
+    await newsletter(['late@a.example'], { id: 'slow' });
+    const ids = Array.from({ length: 12 }, (_, index) => `n-${index}`);
+    for (const id of ids) await newsletter(['ada@a.example'], { id, subject: `Issue ${id}` });
+    await newsletter(['ada@a.example'], { id: 'n-11', subject: 'Never sent' });
+    await newsletter(['bob@a.example'], { id: 'n-0', subject: 'Continued' });
+    await until('the others are sent', async () => (await live()).sent === 13);
+    expect((await app.inject('/newsletters')).json()).toMatchObject([
+      { id: 'n-0', subject: 'Continued', sent: 2 },
+      ...ids
+        .slice(3)
+        .toReversed()
+        .map((id) => ({ id, subject: `Issue ${id}`, sent: 1, isFinished: true })),
+      { id: 'slow', waiting: 1, isFinished: false },
+    ]);
   });
 
   it('a cancelled newsletter stops, is reported, and cannot be continued', async () => {
@@ -201,6 +251,40 @@ describe('on the job store', () => {
   });
 });
 
+it.each([
+  ['the job store', true, false],
+  ['the log-based store', false, false],
+  ['the queues of 0.3.0', true, true],
+])('with %s, a response counts the new e-mails, and warns of repeats', async (_, jobStore, isUpgraded) => {
+  await start(jobStore, PUBLIC, isUpgraded);
+  expect((await newsletter(['ada@a.example', 'bob@a.example'])).json()).toEqual({ id: 'n-1', queued: 2, warnings: [] });
+  expect((await newsletter(['ADA@a.example', 'bob@a.example', 'cy@a.example', 'cy@a.example'])).json()).toEqual({
+    id: 'n-1',
+    queued: 1,
+    warnings: [expect.stringContaining('3 e-mails were skipped as repeated')],
+  });
+});
+
+it('rejects a lone surrogate in an address, and deeply nested JSON, as bad requests', async () => {
+  await start(true);
+  const address = 'a\ud800@a.example';
+  const content = { subject: 'Hi', text: 'Hi.' };
+  const bodies = {
+    '/emails': { ...content, to: address },
+    '/newsletters': { ...content, recipients: [address], reportTo: address },
+    '/orders': { email: address, name: 'Ada', items: [{ product: 'bell', quantity: 1, price: 2 }] },
+    '/shipments/dispatched': { orderId: '1', email: address, trackingCode: 'T' },
+  };
+  const nested = `{"text":${'['.repeat(50_000)}${']'.repeat(50_000)}}`;
+  const headers = { 'content-type': 'application/json' };
+  for (const [url, body] of Object.entries(bodies)) {
+    expect((await post(url, body)).json().message).toContainEqual(expect.stringContaining('must be an email'));
+    const response = await app.inject({ method: 'POST', url, headers, payload: nested });
+    expect(response.json()).toMatchObject({ statusCode: 400, message: expect.stringContaining('nested') });
+  }
+  expect((await app.inject({ method: 'POST', url: '/bounces', headers, payload: `[${nested}]` })).statusCode).toBe(204);
+});
+
 it('on an engine that cannot drop duplicates, a repeated request still sends one e-mail', async () => {
   const engine = embedded({ memory: true, client: { jobStore: false } });
   await start(engine);
@@ -218,5 +302,8 @@ it('on the log-based store, a newsletter is sent without a set, and a report is 
   expect((await newsletter(['ada@a.example'])).statusCode).toBe(202);
   await until('it is sent', async () => (await live()).sent === 1);
   expect(await live()).toMatchObject({ waiting: 0, steps: [{ step: 'SENT', to: 'ada@a.example', subject: 'Bells' }] });
-  expect((await app.inject('/newsletters/n-1')).json()).toMatchObject({ statusCode: 503, code: 'UNSUPPORTED' });
+  for (const url of ['/newsletters/n-1', '/newsletters']) {
+    expect((await app.inject(url)).json()).toMatchObject({ statusCode: 503, code: 'UNSUPPORTED' });
+  }
+  expect((await upload('/newsletters/preview', 'email,name\nada@a.example,Ada')).json()).toMatchObject({ accepted: 1 });
 });

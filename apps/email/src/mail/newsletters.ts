@@ -1,7 +1,7 @@
 import { create } from '@bufbuild/protobuf';
 import { Injectable } from '@nestjs/common';
 import { Bus, Work } from 'trunkline';
-import { ReportNewsletter, SendEmail } from '../contracts.js';
+import { NewsletterStarted, ReportNewsletter, SendEmail } from '../contracts.js';
 import { type NewsletterFinished, NewsletterFinishedSchema } from '../gen/trunkline/email/v1/email_pb.js';
 import { EmailComposer, type Newsletter, type NewsletterCounts, type Reader } from './email-composer.js';
 import { EmailQueue } from './email-queue.js';
@@ -36,24 +36,39 @@ export class Newsletters {
     private readonly emails: EmailQueue,
   ) {}
 
-  /** @throws {TrunklineError} `UNSUPPORTED`, before anything is queued, for a report on the log-based store. */
+  /**
+   * Resolves with the number of new e-mails.
+   *
+   * @throws {TrunklineError} `UNSUPPORTED`, before anything is queued, for a report on the log-based store.
+   */
   async send(
     newsletter: Newsletter,
     readers: AsyncIterable<Reader> | Iterable<Reader>,
     reportTo: string,
-  ): Promise<void> {
+  ): Promise<number> {
     const { id, subject } = newsletter;
     const hasSet = reportTo !== '' || (await this.bus.supports(SendEmail, 'jobStore'));
     const earlier = hasSet ? await this.status(id) : undefined;
     if (earlier?.isCancelled === true) {
       throw new NewsletterClosed(`newsletter ${id} was cancelled; use another id`);
     }
+    const announce = (): Promise<unknown> => this.bus.publish(NewsletterStarted, { id, subject }, { key: id });
+    // A new newsletter is announced first, so that no e-mail is ever queued for one that is not listed.
+    if (hasSet && earlier === undefined) await announce();
+    let queued = 0;
     for await (const batch of inBatches(readers)) {
-      await this.queueBatch({ newsletter, readers: batch, hasSet, isRepeat: earlier !== undefined });
+      const added = await this.queueBatch({ newsletter, readers: batch, hasSet, isRepeat: earlier !== undefined });
+      if (earlier !== undefined && queued === 0 && added > 0) await announce();
+      queued += added;
     }
-    if (!hasSet) return;
     const payload = create(NewsletterFinishedSchema, { id, subject, reportTo });
-    await this.bus.jobSet(SendEmail, id).seal({ queue: ReportNewsletter, payload });
+    if (hasSet) await this.bus.jobSet(SendEmail, id).seal({ queue: ReportNewsletter, payload });
+    return queued;
+  }
+
+  /** Like {@link status}, but also undefined on the log-based store. */
+  async statusIfKnown(id: string): Promise<NewsletterStatus | undefined> {
+    return (await this.bus.supports(SendEmail, 'jobStore')) ? await this.status(id) : undefined;
   }
 
   async cancel(id: string): Promise<void> {
@@ -76,9 +91,12 @@ export class Newsletters {
     if (status !== undefined) await this.emails.add(this.composer.newsletterReport(newsletter, status));
   }
 
-  protected async queueBatch({ newsletter, readers, hasSet }: NewsletterBatch): Promise<void> {
+  /** Resolves with the number of new e-mails. */
+  protected async queueBatch({ newsletter, readers, hasSet }: NewsletterBatch): Promise<number> {
     const emails = readers.map(({ to, fields }) => this.composer.newsletter(newsletter, to, fields));
-    await Promise.all(emails.map((email) => this.emails.addToNewsletter(email, hasSet ? newsletter.id : undefined)));
+    const set = hasSet ? newsletter.id : undefined;
+    const areNew = await Promise.all(emails.map((email) => this.emails.addToNewsletter(email, set)));
+    return areNew.filter(Boolean).length;
   }
 }
 

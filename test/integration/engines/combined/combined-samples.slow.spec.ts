@@ -150,7 +150,10 @@ describeUnless(missing, 'the samples on Apache Kafka and Redis', () => {
     for (const [name, value] of Object.entries({ id: 'n-2', subject: 'Dear {{name}}', text: 'Hi' }))
       form.set(name, value);
     form.set('list', new Blob(['email,name\ndi@example.com,Di\nlate@example.org,Lee\n']), 'readers.csv');
-    expect(await email.json('POST /newsletters/csv', form)).toMatchObject({ accepted: 2 });
+    expect(await email.json('POST /newsletters/preview', form)).toMatchObject({ email: { subject: 'Dear Di' } });
+    expect(await email.json('POST /newsletters/csv', form)).toMatchObject({ accepted: 2, queued: 2 });
+    expect(await email.json('POST /newsletters/csv', form)).toMatchObject({ accepted: 2, queued: 0 });
+    expect(await email.json('GET /newsletters')).toMatchObject([{ id: 'n-2', isFinished: false }, { id: 'n-1' }]);
     expect(await received('di@example.com')).toEqual(['Dear Di']);
     expect(await email.json('DELETE /newsletters/n-2')).toMatchObject({ isCancelled: true });
   });

@@ -1,0 +1,43 @@
+import { Injectable } from '@nestjs/common';
+import { Bus } from 'trunkline';
+import { NewsletterStarted, SendEmail } from '../contracts.js';
+import { type NewsletterStatus, Newsletters } from './newsletters.js';
+
+/** This many are listed even if they have finished. */
+const MAX_NEWEST = 10;
+/** Each one costs a request to the job store. */
+const MAX_LOOKUPS = 100;
+
+export interface RecentNewsletter extends NewsletterStatus {
+  readonly id: string;
+  readonly subject: string;
+  readonly startedAtMs: number;
+}
+
+/** Lists newsletters by time. The job store has their counts, but neither their subjects nor their order. */
+@Injectable()
+export class RecentNewsletters {
+  constructor(
+    private readonly bus: Bus,
+    private readonly newsletters: Newsletters,
+  ) {
+    bus.declare([NewsletterStarted]);
+  }
+
+  /** Newest first. Older ones stay while they are unfinished, so that they can be cancelled. */
+  async list(): Promise<RecentNewsletter[]> {
+    // Rejects without the job store, where an empty list would claim that nothing was sent.
+    await this.bus.jobs(SendEmail).sets({ limit: 1 });
+    const started = new Map<string, Omit<RecentNewsletter, keyof NewsletterStatus>>();
+    for await (const { payload, message } of this.bus.history(NewsletterStarted)) {
+      started.delete(payload.id);
+      started.set(payload.id, { ...payload, startedAtMs: message.timestampMs });
+    }
+    const lookups = [...started.values()].slice(-MAX_LOOKUPS).map(async (newsletter) => {
+      const status = await this.newsletters.status(newsletter.id);
+      return status === undefined ? [] : [{ ...newsletter, ...status }];
+    });
+    const newestFirst = (await Promise.all(lookups)).flat().toReversed();
+    return newestFirst.filter(({ isFinished }, index) => index < MAX_NEWEST || !isFinished);
+  }
+}
