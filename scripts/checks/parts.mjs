@@ -113,6 +113,7 @@ const BEFORE_RELEASE = [
     specs: ['test/conformance/client/{producer,consumer,cluster-tls,cluster-sasl,admin-security}.*'],
   },
   { name: 'deployment', ...e2e(), specs: ['test/e2e/deployment/**', 'test/e2e/backup/embedded.*'] },
+  { name: 'postfix', ...e2e('postfix'), specs: ['test/e2e/postfix.*'] },
   { name: 'upgrade', ...upgrade, specs: ['test/upgrade/**'] },
   { name: 'released', command: withKafka('npm run test:released'), programs: ['redis-server', ...KAFKA] },
   { name: 'console', project: 'console', command: 'npm run test:console', programs: ['chromium', 'redis-server'] },

@@ -8,6 +8,7 @@ import { postgresFolder } from '../../libs/testing/src/postgres-folder.ts';
 /**
  * @typedef {object} Program
  * @property {string} [apt] Its Debian packages.
+ * @property {string} [debconf] A line for `debconf-set-selections`, which replaces a default of the package.
  * @property {string} [conda] Its package on conda-forge, if Debian 12 has none.
  * @property {() => boolean} [isInstalled] Default: whether its name is on the PATH.
  */
@@ -35,6 +36,8 @@ const PROGRAMS = {
   'nats-server': { apt: 'nats-server' },
   nft: { apt: 'nftables' },
   pgbouncer: { apt: 'pgbouncer' },
+  // By default, the package would configure and start a mail service for the machine.
+  postfix: { apt: 'postfix', debconf: 'postfix postfix/main_mailer_type select No configuration' },
   postgresql: { apt: 'postgresql', isInstalled: () => postgresFolder() !== undefined },
   pyflakes3: { apt: 'pyflakes3' },
   // The package installs into Debian's python3, which may not be the first one on the PATH.
@@ -84,7 +87,11 @@ export function install(names) {
   const missing = [...new Set(names)].filter(isMissing).map((name) => PROGRAMS[name]);
   const packages = missing.flatMap(({ apt }) => apt?.split(' ') ?? []);
   if (packages.length > 0) {
-    const aptGet = [...(process.getuid?.() === 0 ? [] : ['sudo']), 'env', 'DEBIAN_FRONTEND=noninteractive', 'apt-get'];
+    const asRoot = process.getuid?.() === 0 ? [] : ['sudo'];
+    const aptGet = [...asRoot, 'env', 'DEBIAN_FRONTEND=noninteractive', 'apt-get'];
+    for (const { debconf } of missing) {
+      if (debconf) run(...asRoot, 'sh', '-c', 'echo "$0" | debconf-set-selections', debconf);
+    }
     run(...aptGet, '-qq', 'update');
     run(...aptGet, '-qq', '-o', 'DPkg::Lock::Timeout=300', 'install', '--no-install-recommends', ...packages);
   }

@@ -193,7 +193,7 @@ describe('npm start', () => {
     expect(Object.keys(document.paths)).toContain(service === 'EMAIL' ? '/orders' : '/query');
   });
 
-  it.each(['QUERY', 'INBOX'])(
+  it.each(['EMAIL', 'QUERY', 'INBOX'])(
     'links the page of %s to the others, and to the console without its token',
     async (service) => {
       const login = new URL(/^console +(\S+)$/m.exec(demo.lines.join('\n'))![1]!);
