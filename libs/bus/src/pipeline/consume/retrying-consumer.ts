@@ -85,9 +85,7 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
   const running = (): RunningMessages => consumer.running;
   const limits = new HandlerLimits(deps, { name, contract, mode, group, options, shared: spec.limits, running, lease });
   const breaker = createBreaker(deps, name, options, () => [consumer, pipeline]);
-  const payloadQueue = kind === 'work' && keepsJobPayloads(deps) ? contract.name : undefined;
-  const deadLetters = new DeadLetterWriter(deps, group, deadLetterSpec(group), payloadQueue);
-  const shared = { by, limits, deadLetters, expiries: kind === 'work' ? new ExpiryNotices(deps, group) : undefined };
+  const shared = { by, limits, ...failureWriters(deps, spec) };
   const pipelineOf = (prepared: PreparedHandler): DeliveryPipeline =>
     createPipeline(deps, shared, prepared, breaker?.ofKind(handledKind(prepared.contract)), source);
   const addHandler = (definition: HandlerDefinition): DeliveryPipeline => {
@@ -147,6 +145,15 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
   consumer.breaker = breaker;
   consumer.outcomes.declare(kindNameOf(first.contract));
   return consumer;
+}
+
+function failureWriters(
+  deps: RetryingConsumerDependencies,
+  { kind, contract, group }: ConsumerDefinition,
+): Pick<PipelineOptions, 'deadLetters' | 'expiries'> {
+  const payloadQueue = kind === 'work' && keepsJobPayloads(deps) ? contract.name : undefined;
+  const deadLetters = new DeadLetterWriter(deps, group, deadLetterSpec(group), payloadQueue);
+  return { deadLetters, expiries: kind === 'work' ? new ExpiryNotices(deps, group) : undefined };
 }
 
 function withRedrives(deliver: Deliver): Deliver {
