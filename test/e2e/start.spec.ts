@@ -1,14 +1,16 @@
-import { spawn } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type TestProcess, freePort, startProcess, until } from '@trunkline/testing';
 
 const DEMO = 'apps/demo/dist/main.js';
+const CLI = 'apps/cli/bin/trunkline.js';
 
 interface Mail {
   readonly to: string;
@@ -60,6 +62,7 @@ describe('npm start', () => {
     expect(output).toMatch(/large result -> streamed call query.rows: [\d,]+ rows/);
     expect(output).toContain('job query.jobs -> event query.finished -> job email.send -> SMTP');
     expect(output).toContain('curl');
+    expect(output).not.toMatch(/^warning/m);
   });
 
   it('sends a confirmation before most of a newsletter, and then reports on the newsletter', async () => {
@@ -231,6 +234,23 @@ describe('npm start', () => {
     }
     demo = await startProcess(DEMO, [], environment);
     expect(demo.lines.join('\n')).toMatch(/order tour-\w+/);
+    expect(demo.lines.join('\n')).not.toMatch(/^warning/m);
+  });
+
+  it('warns of the steps that a paused queue blocks, and starts the console', async () => {
+    const brokers = `127.0.0.1:${environment['TRUNKLINE_PORT']}`;
+    await promisify(execFile)(process.execPath, [CLI, 'queues', 'pause', 'email.send', '--brokers', brokers], {
+      env: { ...process.env, NODE_OPTIONS: '' },
+    });
+    await demo.stop();
+    demo = await startProcess(DEMO, [], environment);
+    expect(demo.lines.filter((line) => line.startsWith('warning'))).toEqual([
+      'warning: the order of the tour failed: email.send is paused; resume it in the console',
+      'warning: the query job of the tour failed: email.send is paused; resume it in the console',
+    ]);
+    const output = demo.lines.join('\n');
+    expect(output).toContain('call query.run: 7 countries');
+    expect((await fetch(new URL(/^console +(\S+)$/m.exec(output)![1]!).origin)).status).toBe(200);
   });
 
   it('names a port that is in use and how to choose another', async () => {

@@ -88,7 +88,9 @@ export class Inbox {
       this.#waiters.add(check);
       signal.addEventListener('abort', () => {
         this.#waiters.delete(check);
-        reject(new Error('timed out waiting for the e-mail'));
+        reject(
+          new Error('the e-mail did not arrive; its address may be suppressed, or earlier e-mails may be waiting'),
+        );
       });
       check();
     });

@@ -93,7 +93,8 @@ async function start(config: DemoConfig): Promise<void> {
   const { startConsole } = await import('./console.js'); // Loaded while the services start.
   await Promise.all(services.map(({ ready }) => ready));
   log(`broker, email and query are up (${Math.round(performance.now() - startedMs)} ms)`);
-  await tour(config, inbox, log);
+  await tour(config, inbox, (line) => void (stopping || log(line)));
+  if (stopping) return;
   traffic = config.hasTraffic ? new Traffic(config) : undefined;
   await reserved.release();
   webConsole = await startConsole(config, reserved.port, () => traffic?.placeFailingOrders());

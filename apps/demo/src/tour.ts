@@ -1,18 +1,53 @@
+import type { BusHealth, HandlerHealth } from '@trunkline/bus';
+import { asError } from '@trunkline/kernel';
 import type { DemoConfig } from './config.js';
 import type { Inbox } from './inbox.js';
 
 /** The time limit for one step of the tour. */
 const STEP_TIMEOUT_MS = 20_000;
+const HEALTH_TIMEOUT_MS = 5_000;
 
-/** Sends an order, a query, a streamed query and a query job through the running services, and logs the result of each. */
-export async function tour(config: DemoConfig, inbox: Inbox, log: (line: string) => void): Promise<void> {
-  await placeOrder(config, inbox, log);
-  await runQuery(config, log);
-  await streamQuery(config, log);
-  await mailQuery(config, inbox, log);
+type Log = (line: string) => void;
+
+/** Each step with the channels that it needs. */
+const STEPS = [
+  { name: 'the order', run: placeOrder, channels: ['orders.placed', 'email.send'] },
+  { name: 'the query', run: runQuery, channels: ['query.run'] },
+  { name: 'the streamed query', run: streamQuery, channels: ['query.rows'] },
+  { name: 'the query job', run: mailQuery, channels: ['query.jobs', 'query.finished', 'email.send'] },
+];
+
+/**
+ * Sends an order, a query, a streamed query and a query job through the running services, and logs the result of each.
+ * A step that fails is a warning, because the user may need the console to fix its cause.
+ */
+export async function tour(config: DemoConfig, inbox: Inbox, log: Log): Promise<void> {
+  for (const { name, run, channels } of STEPS) {
+    try {
+      const paused = (await handlersOf(config, channels)).find(({ state }) => state === 'paused');
+      if (paused !== undefined) throw new Error(`${paused.channel} is paused; resume it in the console`);
+      await run(config, log, inbox);
+    } catch (reason) {
+      const problems = (await handlersOf(config, channels)).flatMap(({ channel, state, reason }) =>
+        state === 'running' || state === 'paused' ? [] : [`${channel}: ${reason ?? state}`],
+      );
+      log(`warning: ${name} of the tour failed: ${[asError(reason).message, ...problems].join('; ')}`);
+    }
+  }
 }
 
-async function placeOrder(config: DemoConfig, inbox: Inbox, log: (line: string) => void): Promise<void> {
+/** The health of the channels' handlers, in the services that respond. */
+async function handlersOf(config: DemoConfig, channels: readonly string[]): Promise<HandlerHealth[]> {
+  const read = async (port: number): Promise<readonly HandlerHealth[]> => {
+    const signal = AbortSignal.timeout(HEALTH_TIMEOUT_MS);
+    const response = await fetch(`http://${config.host}:${port}/health/ready`, { signal });
+    return ((await response.json()) as Partial<BusHealth>).lanes ?? [];
+  };
+  const services = await Promise.all([config.emailPort, config.queryPort].map((port) => read(port).catch(() => [])));
+  return services.flat().filter(({ channel }) => channels.includes(channel));
+}
+
+async function placeOrder(config: DemoConfig, log: Log, inbox: Inbox): Promise<void> {
   const startedMs = performance.now();
   const id = `tour-${Date.now().toString(36)}`;
   const email = 'ada@example.com';
@@ -33,7 +68,7 @@ async function placeOrder(config: DemoConfig, inbox: Inbox, log: (line: string) 
   log(`order ${id} -> event orders.placed -> job email.send -> SMTP: "${mail.subject}" to ${mail.to} (${tookMs} ms)`);
 }
 
-async function runQuery(config: DemoConfig, log: (line: string) => void): Promise<void> {
+async function runQuery(config: DemoConfig, log: Log): Promise<void> {
   const startedMs = performance.now();
   const sql = 'SELECT country, count(*) AS orders FROM orders GROUP BY 1 ORDER BY 2 DESC';
   const response = await fetch(queryUrl(config, sql), { signal: AbortSignal.timeout(STEP_TIMEOUT_MS) });
@@ -47,7 +82,7 @@ async function runQuery(config: DemoConfig, log: (line: string) => void): Promis
   );
 }
 
-async function streamQuery(config: DemoConfig, log: (line: string) => void): Promise<void> {
+async function streamQuery(config: DemoConfig, log: Log): Promise<void> {
   const startedMs = performance.now();
   const sql = "SELECT order_id, placed_at, amount FROM orders WHERE country = 'JP'";
   const response = await fetch(`${queryUrl(config, sql)}&stream=true`, {
@@ -62,7 +97,7 @@ async function streamQuery(config: DemoConfig, log: (line: string) => void): Pro
   log(`large result -> streamed call query.rows: ${rows.toLocaleString('en')} rows (${tookMs} ms)`);
 }
 
-async function mailQuery(config: DemoConfig, inbox: Inbox, log: (line: string) => void): Promise<void> {
+async function mailQuery(config: DemoConfig, log: Log, inbox: Inbox): Promise<void> {
   const startedMs = performance.now();
   const sql = 'SELECT product, sum(quantity) AS sold FROM orders GROUP BY 1 ORDER BY 2 DESC';
   const response = await fetch(`http://${config.host}:${config.queryPort}/queries`, {
