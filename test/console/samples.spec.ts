@@ -98,6 +98,19 @@ it.each([1360, 600, PHONE.width, 320])('shows the whole example query at a width
   await screenshot(page, `query-${width}`);
 });
 
+it('shows intervals as SQL writes them', async () => {
+  const page = await newPage(demo.queryUrl);
+  await page.goto(demo.queryUrl);
+  const intervals = ['1 year 2 months 3 days 04:05:06.5', '-100:00:10', '1 day', '00:00:00'];
+  const sql = `SELECT ${intervals.map((interval) => `INTERVAL '${interval}'`).join(', ')}`;
+  await page.getByLabel('SQL').fill(sql);
+  await page.getByRole('button', { name: 'Run' }).click();
+  const job = page.getByRole('listitem').filter({ hasText: sql });
+  await job.getByRole('button', { name: 'Rows' }).click();
+  await job.getByRole('table').waitFor();
+  expect(await job.locator('td').allInnerTexts()).toEqual(intervals);
+});
+
 it('runs a query on Enter, and starts a new line on Shift+Enter', async () => {
   const page = await newPage(demo.queryUrl);
   await page.goto(demo.queryUrl);

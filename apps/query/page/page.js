@@ -60,8 +60,20 @@ async function firstLines(path) {
     .map((line) => JSON.parse(line));
 }
 
-function cellText(cell) {
+/** Writes an interval as SQL does, such as `1 month 2 days 03:04:05.5`. */
+function intervalText({ months, days, micros }) {
+  const counted = (count, unit) => (count === 0 ? '' : `${count} ${unit}${Math.abs(count) === 1 ? '' : 's'}`);
+  const date = [counted(Math.trunc(months / 12), 'year'), counted(months % 12, 'month'), counted(days, 'day')];
+  const total = BigInt(micros.replace('-', ''));
+  const clock = [total / 3_600_000_000n, (total / 60_000_000n) % 60n, (total / 1_000_000n) % 60n];
+  const fraction = `.${String(total % 1_000_000n).padStart(6, '0')}`.replace(/\.?0*$/, '');
+  const time = `${micros.startsWith('-') ? '-' : ''}${clock.map((part) => String(part).padStart(2, '0')).join(':')}${fraction}`;
+  return [...date, total === 0n ? '' : time].filter(Boolean).join(' ') || time;
+}
+
+function cellText(cell, type) {
   if (cell === null) return '';
+  if (type === 'INTERVAL') return intervalText(cell);
   return typeof cell === 'object' ? JSON.stringify(cell) : String(cell);
 }
 
@@ -69,12 +81,13 @@ async function tableOf(path) {
   const [columns, ...rows] = await firstLines(path);
   const line = (cells, name) => {
     const node = document.createElement('tr');
-    node.append(...cells.map((cell) => element(name, cellText(cell))));
+    node.append(...cells.map((cell) => element(name, cell)));
     return node;
   };
   const table = document.createElement('table');
   const headings = columns.map(({ name }) => name);
-  table.append(line(headings, 'th'), ...rows.map((cells) => line(cells, 'td')));
+  const texts = rows.map((cells) => cells.map((cell, index) => cellText(cell, columns[index].type)));
+  table.append(line(headings, 'th'), ...texts.map((cells) => line(cells, 'td')));
   const scrollBox = element('div', '', 'rows');
   scrollBox.tabIndex = 0; // Lets the keyboard scroll it.
   scrollBox.append(table);

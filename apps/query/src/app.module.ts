@@ -1,14 +1,11 @@
 import { join } from 'node:path';
-import { type DynamicModule, Logger, Module } from '@nestjs/common';
+import { type DynamicModule, Module } from '@nestjs/common';
 import { embedded } from 'trunkline/embedded';
 import { kafka } from 'trunkline/kafka';
 import { redis } from 'trunkline/redis';
 import { TrunklineModule, combined } from 'trunkline';
 import { EarlierQueries, UpgradedJobStore } from './compat/index.js';
 import { QUERY_CONFIG, type QueryConfig } from './config.js';
-import { QueryDatabase } from './data/database.js';
-import { ordersTable } from './data/orders-table.js';
-import { folderTables } from './files/folder-tables.js';
 import { HealthController } from './http/health.controller.js';
 import { MetricsController } from './http/metrics.controller.js';
 import { PageController } from './http/page.controller.js';
@@ -20,6 +17,7 @@ import { QueryNotifier } from './jobs/query-notifier.js';
 import { QueryResults } from './jobs/query-results.js';
 import { QueryRunner } from './jobs/query-runner.js';
 import { QueryWorker } from './jobs/query.worker.js';
+import { DatabaseProcess } from './process/database-process.js';
 import { QueryResponder } from './query.responder.js';
 
 @Module({})
@@ -43,7 +41,7 @@ export class AppModule {
       ],
       providers: [
         { provide: QUERY_CONFIG, useValue: config },
-        { provide: QueryDatabase, useFactory: () => openDatabase(config) },
+        { provide: DatabaseProcess, useFactory: () => DatabaseProcess.start(config) },
         QueryResponder,
         EarlierQueries,
         { provide: QueryJobStore, useClass: UpgradedJobStore },
@@ -54,14 +52,4 @@ export class AppModule {
       ],
     };
   }
-}
-
-/** A file named `orders` replaces the generated table. */
-async function openDatabase(config: QueryConfig): Promise<QueryDatabase> {
-  const files = await folderTables(config);
-  const hasOrders = Object.keys(files).some((name) => name.toLowerCase() === 'orders');
-  const tables = hasOrders ? files : { ...files, orders: await ordersTable(config.dataDir, config.rows) };
-  const database = await QueryDatabase.open(tables, config.limits);
-  for (const { error } of database.tables) if (error !== undefined) Logger.warn(error, 'QUERY_FILES');
-  return database;
 }

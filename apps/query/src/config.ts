@@ -11,7 +11,7 @@ export interface QueryConfig {
   readonly brokers: readonly string[];
   /** If set, only the topics are on the brokers, and everything else is on this Redis. */
   readonly redisUrl: string | undefined;
-  /** The directory for the Parquet files and for the embedded broker's logs. */
+  /** The directory for the Parquet files, temporary files and the embedded broker's logs. */
   readonly dataDir: string;
   /** The folder whose CSV and Parquet files are tables. */
   readonly filesDir: string | undefined;
@@ -42,9 +42,14 @@ export interface QueryLimits {
   readonly jobTimeoutMs: number;
   /** The JSON size of a job's result, which is stored until it expires. A job's output is limited to 256 MiB. */
   readonly maxJobBytes: number;
-  /** DuckDB's memory limit. */
+  /** DuckDB's memory limit. The queries of a process share it, and the next one. */
   readonly maxMemoryBytes: number;
+  /** The size of DuckDB's temporary files. */
+  readonly maxSpillBytes: number;
 }
+
+const MB = 1024 * 1024;
+const GB = 1024 * MB;
 
 export const DEFAULT_LIMITS: QueryLimits = {
   maxSqlLength: 10_000,
@@ -55,10 +60,16 @@ export const DEFAULT_LIMITS: QueryLimits = {
   maxStreamBytes: 1_000_000_000,
   jobTimeoutMs: 120_000,
   maxJobBytes: 250_000_000,
-  maxMemoryBytes: 512 * 1024 * 1024,
+  maxMemoryBytes: 512 * MB,
+  maxSpillBytes: 20 * GB,
 };
 
 const integer = z.coerce.number().int();
+const size = z
+  .string()
+  .trim()
+  .regex(/^\d{1,6}(\.\d+)? ?[MG]i?B$/i, 'expected a size such as 512MB or 2GB')
+  .transform((text) => Math.round(Number.parseFloat(text) * (/g/i.test(text) ? GB : MB)));
 
 const Environment = z.object({
   QUERY_HOST: z.string().default('127.0.0.1'),
@@ -75,6 +86,10 @@ const Environment = z.object({
   QUERY_ROWS_MAX: integer.min(1).max(1_000_000_000).default(DEFAULT_LIMITS.maxStreamRows),
   QUERY_TIME_MS_MAX: integer.min(1).max(600_000).default(DEFAULT_LIMITS.timeoutMs),
   QUERY_JOB_TIME_MS_MAX: integer.min(1).max(3_600_000).default(DEFAULT_LIMITS.jobTimeoutMs),
+  QUERY_MEMORY_MAX: size
+    .refine((bytes) => bytes >= 16 * MB, 'expected at least 16MB')
+    .default(DEFAULT_LIMITS.maxMemoryBytes),
+  QUERY_SPILL_MAX: size.default(DEFAULT_LIMITS.maxSpillBytes),
   DEMO_HEADER: z.string().default(''),
 });
 
@@ -101,6 +116,8 @@ export function queryConfig(environment: Readonly<Record<string, string | undefi
       timeoutMs: settings.QUERY_TIME_MS_MAX,
       jobTimeoutMs: settings.QUERY_JOB_TIME_MS_MAX,
       maxStreamRows: settings.QUERY_ROWS_MAX,
+      maxMemoryBytes: settings.QUERY_MEMORY_MAX,
+      maxSpillBytes: settings.QUERY_SPILL_MAX,
     },
   };
 }

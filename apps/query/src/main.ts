@@ -5,7 +5,10 @@ import { FastifyAdapter, type NestFastifyApplication } from '@nestjs/platform-fa
 import { DocumentBuilder, SwaggerModule } from '@nestjs/swagger';
 import { AppModule } from './app.module.js';
 import { queryConfig } from './config.js';
-import { ORDERS_COLUMNS } from './data/orders-table.js';
+import { FlatBodyPipe } from './http/flat-body.pipe.js';
+
+const ORDERS_COLUMNS =
+  'order_id BIGINT, placed_at TIMESTAMP, customer_id BIGINT, country VARCHAR, product VARCHAR, quantity INTEGER, amount DOUBLE';
 
 async function start(): Promise<void> {
   const config = queryConfig(process.env);
@@ -13,7 +16,10 @@ async function start(): Promise<void> {
     logger: ['warn', 'error', 'fatal'],
     abortOnError: false,
   });
-  app.useGlobalPipes(new ValidationPipe({ transform: true, whitelist: true, forbidNonWhitelisted: true }));
+  app.useGlobalPipes(
+    new FlatBodyPipe(),
+    new ValidationPipe({ transform: true, whitelist: true, forbidNonWhitelisted: true }),
+  );
   // curl sends this content type by default, even for a JSON body.
   app.useBodyParser('application/x-www-form-urlencoded', {}, (_request, _body, done) =>
     done(new UnsupportedMediaTypeException("send JSON, with the header 'content-type: application/json'")),

@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, copyFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
@@ -9,12 +9,16 @@ import { QueryError } from './query-error.js';
 
 describe('the query database', () => {
   const dir = mkdtempSync(join(tmpdir(), 'trunkline-query-'));
+  const spill = join(dir, 'spill');
   let database: QueryDatabase;
   const never = new AbortController().signal;
 
   beforeAll(async () => {
     const orders = await ordersTable(dir, 200_000);
-    database = await QueryDatabase.open({ orders }, DEFAULT_LIMITS);
+    database = await QueryDatabase.open({ orders }, DEFAULT_LIMITS, dir);
+    mkdirSync(spill);
+    copyFileSync(orders, join(spill, 'rows.parquet'));
+    writeFileSync(join(spill, 'rows.csv'), 'secret\n1\n');
   });
   afterAll(() => {
     database.close();
@@ -57,6 +61,7 @@ describe('the query database', () => {
     ['creating a table', 'CREATE TABLE t AS SELECT 1', /CREATE statement/],
     ['dropping a view', 'DROP VIEW orders', /DROP statement/],
     ['two statements', 'SELECT 1; SELECT 2', /2 statements/],
+    ['a PIVOT without its values', 'PIVOT orders ON product USING sum(amount)', /ON product IN \(/],
     ['a syntax error', 'SELEC 1', /syntax error/],
     ['an empty query', '  ', /empty/],
     ['an oversized query', `SELECT '${'x'.repeat(10_000)}'`, /the limit is 10,?000/],
@@ -90,11 +95,33 @@ describe('the query database', () => {
     ['FROM range(2), unnest([1, 2]) AS u, GENERATE_SERIES(1, 2)', 8],
     ["SELECT 'FROM enable_logging()', 1e400, 1e308 * 1.0 AS enable_logging -- checkpoint()", 1],
     ['DESCRIBE orders', 7],
+    ["PIVOT orders ON product IN ('anvil', 'bell') USING sum(amount) GROUP BY country", 7],
+    ['WITH "in/out" AS (SELECT 1) FROM "in/out", memory.main.orders LIMIT 1', 1],
     ["PRAGMA table_info('orders');", 7],
     ['SHOW TABLES', 1],
     ["FROM information_schema.tables WHERE table_name = 'orders'", 1],
   ])('allows %s', async (sql, rowCount) => {
     expect(await all(sql)).toHaveLength(rowCount);
+  });
+
+  it.each([
+    "FROM 'SPILL/rows.csv'",
+    'FROM "SPILL/rows".csv',
+    "DESCRIBE 'SPILL/*.csv'",
+    "SUMMARIZE 'SPILL/rows.csv'",
+    "SELECT (FROM 'SPILL/rows.csv')",
+    "PIVOT 'SPILL/rows.csv' ON secret IN (1)",
+    "FROM Read_Parquet('SPILL/rows.parquet')",
+    "FROM parquet_scan(['SPILL/../orders-200000.parquet', 'SPILL/rows.parquet'])",
+    "FROM parquet_schema(current_setting('temp_directory') || '/rows.parquet')",
+    "FROM (SELECT 'SPILL/rows.parquet' AS path), parquet_metadata(path)",
+  ])('does not let %s read its temporary directory', async (sql) => {
+    expect((await errorOf(sql.replaceAll('SPILL', spill))).message).toMatch(/Cannot access file|computed path/);
+  });
+
+  it('lets a query name the file of a table', async () => {
+    const file = join(dir, 'orders-200000.parquet');
+    expect(await all(`FROM '${file}', parquet_schema(['${file}']) LIMIT 1`)).toHaveLength(1);
   });
 
   it('reports a failure after the first rows', async () => {

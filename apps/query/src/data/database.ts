@@ -9,8 +9,10 @@ import {
 } from '@duckdb/node-api';
 import type { QueryLimits } from '../config.js';
 import { type ColumnWarning, readWarnings, warningsFor } from './column-warnings.js';
+import { assertOnlyTableFiles } from './file-policy.js';
 import { QueryError } from './query-error.js';
 import { QueryWatchdog } from './query-watchdog.js';
+import { resourceSettings } from './resource-limits.js';
 import { parseAllowed } from './sql-policy.js';
 import { sqlName, sqlString } from './sql-text.js';
 
@@ -32,10 +34,10 @@ export interface ResultColumn {
 }
 
 /** A running query. `rows` yields batches as DuckDB produces them, up to about 2,048 rows each. */
-export interface RunningQuery {
+export interface RunningQuery<Row = readonly Json[]> {
   readonly columns: readonly ResultColumn[];
   readonly warnings: string[];
-  readonly rows: AsyncGenerator<readonly (readonly Json[])[], void, undefined>;
+  readonly rows: AsyncGenerator<readonly Row[], void, undefined>;
 }
 
 /**
@@ -43,7 +45,7 @@ export interface RunningQuery {
  *
  * A query cannot write, access other files or the network, load extensions or change settings. External access is
  * disabled except for the table files, the configuration is locked, and only a single SELECT with allowed functions
- * runs. Memory and threads are limited, and a query that exceeds its time limit is interrupted.
+ * runs. Memory, disk and threads are limited, and a query that exceeds its time limit is interrupted.
  */
 export class QueryDatabase {
   readonly #instance: DuckDBInstance;
@@ -53,30 +55,24 @@ export class QueryDatabase {
     instance: DuckDBInstance,
     limits: QueryLimits,
     readonly tables: readonly TableInfo[],
+    private readonly files: readonly string[],
   ) {
     this.#instance = instance;
     this.#limits = limits;
   }
 
-  /** Opens an in-memory database with one view per table. */
-  static async open(tables: Tables, limits: QueryLimits): Promise<QueryDatabase> {
-    const instance = await DuckDBInstance.create(':memory:', {
-      threads: '2',
-      memory_limit: `${Math.floor(limits.maxMemoryBytes / 1_000_000)}MB`,
-      temp_directory: '', // Queries could read the files in it.
-      enable_external_file_cache: 'false',
-    });
+  /** Opens an in-memory database with one view per table. Large queries spill into `workDir`. */
+  static async open(tables: Tables, limits: QueryLimits, workDir?: string): Promise<QueryDatabase> {
+    const instance = await DuckDBInstance.create(':memory:', { threads: '2', ...resourceSettings(limits, workDir) });
     const connection = await instance.connect();
     const views: TableInfo[] = [];
     for (const [name, file] of Object.entries(tables)) views.push(await createView(connection, name, file));
-    const paths = Object.values(tables)
-      .filter((file) => typeof file === 'string')
-      .map(sqlString);
-    await connection.run(`SET allowed_paths = [${paths.join(', ')}]`);
+    const files = Object.values(tables).filter((file) => typeof file === 'string');
+    await connection.run(`SET allowed_paths = [${files.map(sqlString).join(', ')}]`);
     await connection.run('SET enable_external_access = false');
     await connection.run('SET lock_configuration = true');
     connection.closeSync();
-    return new QueryDatabase(instance, limits, views);
+    return new QueryDatabase(instance, limits, views, files);
   }
 
   /**
@@ -112,9 +108,15 @@ export class QueryDatabase {
     }
     const statements = await connection.extractStatements(sql);
     if (statements.count !== 1) {
-      throw new QueryError('QUERY_REFUSED', `the query has ${statements.count} statements: send one SELECT statement`);
+      // DuckDB adds a statement that creates a type for the values of a PIVOT.
+      const message = /\bpivot(_wider)?\b/i.test(sql)
+        ? "send one SELECT statement, and list the values of each PIVOT, as in ON product IN ('anvil', 'bell')"
+        : `the query has ${statements.count} statements: send one SELECT statement`;
+      throw new QueryError('QUERY_REFUSED', message);
     }
-    const warnings = warningsFor(await parseAllowed(connection, sql), this.tables);
+    const nodes = await parseAllowed(connection, sql);
+    assertOnlyTableFiles(nodes, this.files);
+    const warnings = warningsFor(nodes, this.tables);
     const statement = await statements.prepare(0).catch((reason: Error) => {
       const missing = /Table with name (.*) does not exist/.exec(reason.message)?.[1]?.toLowerCase();
       const error = this.tables.find(({ name }) => name.toLowerCase() === missing)?.error;
@@ -140,7 +142,9 @@ async function* rowsOf(result: DuckDBResult, connection: DuckDBConnection, watch
     }
     // A stream that fails or is interrupted ends like a complete one. The binding does not expose the error's text.
     if (result.returnType === ResultReturnType.INVALID) {
-      throw new Error(`the query failed after ${rowCount} rows; check it for invalid casts, overflows and memory use`);
+      throw new Error(
+        `the query failed after ${rowCount} rows; check it for invalid casts and overflows, or raise QUERY_MEMORY_MAX and QUERY_SPILL_MAX`,
+      );
     }
   } catch (reason) {
     throw watchdog.toQueryError(reason);

@@ -3,21 +3,17 @@ import { join } from 'node:path';
 import { DuckDBInstance } from '@duckdb/node-api';
 import { sqlString } from './sql-text.js';
 
-/** The columns of the generated table, for the API documentation. */
-export const ORDERS_COLUMNS =
-  'order_id BIGINT, placed_at TIMESTAMP, customer_id BIGINT, country VARCHAR, product VARCHAR, quantity INTEGER, amount DOUBLE';
-
 /**
  * Generates `orders-<rows>.parquet` in `dir` if it does not exist, and returns its path.
  *
  * Values are derived from hashes of the row number, so every machine gets the same table. A row takes about 20 bytes on
  * disk. The file is written under a temporary name and renamed, so a partial file is never used.
  */
-export async function ordersTable(dir: string, rows: number): Promise<string> {
+export async function ordersTable(dir: string, rows: number, workDir = dir): Promise<string> {
   mkdirSync(dir, { recursive: true });
   const path = join(dir, `orders-${rows}.parquet`);
   if (existsSync(path)) return path;
-  const temporaryPath = `${path}.${process.pid}.tmp`;
+  const temporaryPath = join(workDir, `orders-${rows}.${process.pid}.tmp`);
   const instance = await DuckDBInstance.create(':memory:');
   try {
     const connection = await instance.connect();

@@ -10,8 +10,14 @@ export class QueryError extends Error {
 }
 
 /**
- * `QUERY_REFUSED` means an invalid statement, `QUERY_CANCELLED` that the caller stopped waiting, and the others an
- * exceeded limit.
+ * `QUERY_REFUSED` means an invalid statement, `QUERY_CANCELLED` that the caller stopped waiting, `OVERLOADED` that
+ * the query has not run, and the others an exceeded limit.
  */
-export const QUERY_ERROR_CODES = ['QUERY_REFUSED', 'QUERY_TIMED_OUT', 'QUERY_TOO_LARGE', 'QUERY_CANCELLED'] as const;
+export const QUERY_ERROR_CODES = [
+  'QUERY_REFUSED',
+  'QUERY_TIMED_OUT',
+  'QUERY_TOO_LARGE',
+  'QUERY_CANCELLED',
+  'OVERLOADED',
+] as const;
 export type QueryErrorCode = (typeof QUERY_ERROR_CODES)[number];

@@ -1,5 +1,6 @@
 import type { DuckDBConnection } from '@duckdb/node-api';
 import { QueryError } from './query-error.js';
+import { exceededLimit } from './resource-limits.js';
 
 /** Rows earn time, because concurrent downloads slow each other down. The row limit bounds the total. */
 const ALLOWANCE_PER_ROW_MS = 0.2;
@@ -46,9 +47,12 @@ export class QueryWatchdog {
 
   toQueryError(reason: unknown): QueryError {
     if (reason instanceof QueryError) return reason;
-    return (
-      this.#stopReason ?? new QueryError('QUERY_REFUSED', reason instanceof Error ? reason.message : String(reason))
-    );
+    if (this.#stopReason !== undefined) return this.#stopReason;
+    const message = reason instanceof Error ? reason.message : String(reason);
+    const exceeded = exceededLimit(message);
+    return exceeded === undefined
+      ? new QueryError('QUERY_REFUSED', message)
+      : new QueryError('QUERY_TOO_LARGE', exceeded);
   }
 
   end(): void {

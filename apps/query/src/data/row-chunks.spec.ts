@@ -1,12 +1,12 @@
 import { describe, expect, it } from '@jest/globals';
 import { CHUNK_LIMITS, type EncodedRows, takeRows, chunkRows } from './row-chunks.js';
 
-type Rows = (readonly [number, string])[];
+type Rows = string[];
 
 /** Yields batches of the given sizes, as a database would. */
 async function* batches(sizes: readonly number[], text = ''): AsyncGenerator<Rows, void, undefined> {
   let id = 0;
-  for (const size of sizes) yield Array.from({ length: size }, () => [id++, text] as const);
+  for (const size of sizes) yield Array.from({ length: size }, () => JSON.stringify([id++, text]));
 }
 
 async function all(chunks: AsyncIterable<EncodedRows>): Promise<EncodedRows[]> {
@@ -50,10 +50,10 @@ describe('chunkRows', () => {
   it('does not hold rows back while the query searches for more', async () => {
     let found: (() => void) | undefined;
     async function* slow(): AsyncGenerator<Rows, void, undefined> {
-      yield [[0, '']];
-      yield [[1, '']];
+      yield ['[0,""]'];
+      yield ['[1,""]'];
       await new Promise<void>((resolve) => (found = resolve));
-      yield [[2, '']];
+      yield ['[2,""]'];
     }
     const chunks = chunkRows(slow());
     expect(read((await chunks.next()).value as EncodedRows)).toEqual([[0, '']]);
@@ -69,7 +69,7 @@ describe('chunkRows', () => {
       try {
         for (;;) {
           read += 2_048;
-          yield Array.from({ length: 2_048 }, (_, id) => [id, ''] as const);
+          yield Array.from({ length: 2_048 }, (_, id) => JSON.stringify([id, '']));
         }
       } finally {
         ended = true;
@@ -85,7 +85,7 @@ describe('chunkRows', () => {
 
   it('propagates a query error', async () => {
     async function* failing(): AsyncGenerator<Rows, void, undefined> {
-      yield [[0, '']];
+      yield ['[0,""]'];
       throw new Error('disk failure');
     }
     const chunks = chunkRows(failing());

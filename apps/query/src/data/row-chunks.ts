@@ -1,4 +1,3 @@
-import type { Json } from '@duckdb/node-api';
 import { QueryError } from './query-error.js';
 
 /** The limits for grouping rows into chunks. */
@@ -28,14 +27,14 @@ export interface EncodedRows {
 const TIMED_OUT = Symbol('late');
 
 /**
- * Regroups the database's batches, which have anything from a few rows to thousands, into chunks of similar size.
+ * Regroups the database's batches, which have from a few JSON rows to thousands, into chunks of similar size.
  * Otherwise a selective filter would produce many tiny messages, and wide rows would produce oversized ones.
  *
  * The first batch is yielded immediately, and a partial chunk is yielded if the query is slow to produce more. Nothing
  * is read beyond the requested chunk. Throws QUERY_TOO_LARGE for a row that does not fit in a message.
  */
 export async function* chunkRows(
-  rows: AsyncIterator<readonly (readonly Json[])[], void, undefined>,
+  rows: AsyncIterator<readonly string[], void, undefined>,
   limits: ChunkLimits = CHUNK_LIMITS,
 ): AsyncGenerator<EncodedRows, void, undefined> {
   const chunk = new Chunk(limits);
@@ -46,8 +45,7 @@ export async function* chunkRows(
       if (chunk.rowCount > 0 && (await waitAtMost(nextBatch, limits.lingerMs)) === TIMED_OUT) yield chunk.take();
       const batch = await nextBatch;
       if (batch.done === true) break;
-      for (const row of batch.value) {
-        const text = JSON.stringify(row);
+      for (const text of batch.value) {
         if (chunk.isFullWith(text)) yield chunk.take();
         chunk.add(text);
       }
@@ -63,8 +61,8 @@ export async function* chunkRows(
 /** Yields the first `maxRows` rows, and does not read the rest. */
 export async function* takeRows(
   maxRows: number,
-  rows: AsyncIterable<readonly (readonly Json[])[]>,
-): AsyncGenerator<readonly (readonly Json[])[], void, undefined> {
+  rows: AsyncIterable<readonly string[]>,
+): AsyncGenerator<readonly string[], void, undefined> {
   let remaining = maxRows;
   for await (const batch of rows) {
     yield batch.length > remaining ? batch.slice(0, remaining) : batch;
@@ -79,8 +77,8 @@ export async function* takeRows(
  */
 export async function* limitRows(
   maxRows: number,
-  rows: AsyncIterable<readonly (readonly Json[])[]>,
-): AsyncGenerator<readonly (readonly Json[])[], void, undefined> {
+  rows: AsyncIterable<readonly string[]>,
+): AsyncGenerator<readonly string[], void, undefined> {
   let count = 0;
   for await (const batch of rows) {
     count += batch.length;

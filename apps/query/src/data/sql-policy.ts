@@ -1,9 +1,11 @@
 import type { DuckDBConnection } from '@duckdb/node-api';
 import { QueryError } from './query-error.js';
 
+export const FILE_READERS: readonly string[] = ['read_parquet', 'parquet_scan', 'parquet_schema', 'parquet_metadata'];
+
 /**
  * Table functions that only read. Others change the whole instance although its configuration is locked (`enable_logging`),
- * or run SQL from a string that is not checked here (`query`). The Parquet readers are limited by `allowed_paths`.
+ * or run SQL from a string that is not checked here (`query`). `file-policy.ts` limits the Parquet readers.
  */
 const TABLE_FUNCTIONS: ReadonlySet<string> = new Set([
   'range',
@@ -13,10 +15,7 @@ const TABLE_FUNCTIONS: ReadonlySet<string> = new Set([
   'repeat_row',
   'json_each',
   'json_tree',
-  'read_parquet',
-  'parquet_scan',
-  'parquet_schema',
-  'parquet_metadata',
+  ...FILE_READERS,
   'duckdb_columns',
   'duckdb_functions',
   'duckdb_keywords',
@@ -79,11 +78,11 @@ function parseTree(json: string): unknown {
   return JSON.parse(json.replaceAll(/("value":)-?Infinity/g, '$1null'));
 }
 
-function functionName(node: unknown): string {
+export function functionName(node: unknown): string {
   const name = field(node, 'function_name');
   return typeof name === 'string' ? name.toLowerCase() : '';
 }
 
-function field(node: unknown, name: string): unknown {
+export function field(node: unknown, name: string): unknown {
   return Reflect.get(Object(node) as object, name);
 }

@@ -25,6 +25,7 @@ it.each<[string, unknown[]]>([
   ['1.234.567|1.234', [1234567n, 1234n]],
   ['NA|10| n/a |.|+9', [null, 10n, null, null, 9n]],
   ['1.10|2.25', [1.1, 2.25]],
+  ['1,50|2,05', [1.5, 2.05]],
 ])('reads %s as numbers', async (cells, values) => {
   expect(await read(cells)).toEqual({ values });
 });
@@ -53,6 +54,11 @@ it.each([
   ['192.168.100.200', '"192.'],
 ])('keeps %s as text, with a warning', async (cells, cause) => {
   expect(await read(cells)).toEqual({ values: cells.split('|'), warning: expect.stringContaining(cause) });
+});
+
+it('warns that quoted numbers with a comma may be choices', async () => {
+  expect(await read('4|1,3|2,10')).toEqual({ values: [4, 1.3, 2.1], warning: expect.stringContaining('"1,3"') });
+  expect((await read('4|1, 3|2, 10')).values).toEqual(['4', '1, 3', '2, 10']);
 });
 
 it('keeps versions apart, or warns that it cannot recognize them', async () => {

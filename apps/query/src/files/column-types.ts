@@ -35,7 +35,9 @@ export async function typedColumn(
       const example = await column.find(column.matches(/.*[.,].*/));
       return asText(column, `${example} could have decimals or a thousands separator`);
     }
-    return type === 'DOUBLE' ? await decimalsOrVersions(column, sql) : { sql };
+    if (type !== 'DOUBLE') return { sql };
+    const warning = delimiter === ',' ? await choicesWarning(column) : undefined;
+    return warning === undefined ? await decimalsOrVersions(column, sql) : { sql, warning };
   }
   return await unconverted(column);
 }
@@ -44,6 +46,13 @@ export async function typedColumn(
 async function isAmbiguous(column: TextColumn, delimiter: string): Promise<boolean> {
   if (await column.has(`NOT ${column.matches(GROUPED_INTEGER)}`)) return false;
   return delimiter !== ',' || (await column.has(column.matches(/.*,.*/)));
+}
+
+/** Where commas separate the fields, a quoted "1,3" may be two choices of a survey. "1,03" and "-1,3" are numbers. */
+async function choicesWarning(column: TextColumn): Promise<string | undefined> {
+  if (await column.has(`NOT ${column.matches(/\d+(,(0|[1-9]\d*))?/)}`)) return undefined;
+  const example = await column.find(column.matches(/.*,.*/));
+  return `is read as numbers with a decimal comma, such as ${example}; if these are lists, put a space after each comma`;
 }
 
 /** As a number, the version 1.10 would equal 1.1. Prices have such zeros too, but then all have two decimals. */

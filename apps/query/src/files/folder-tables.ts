@@ -5,6 +5,7 @@ import { join, parse, resolve } from 'node:path';
 import { type DuckDBConnection, DuckDBInstance } from '@duckdb/node-api';
 import type { QueryConfig } from '../config.js';
 import type { Tables } from '../data/database.js';
+import { exceededLimit, resourceSettings } from '../data/resource-limits.js';
 import { detectEncoding } from './file-text.js';
 import { importCsv } from './import-csv.js';
 
@@ -12,10 +13,10 @@ import { importCsv } from './import-csv.js';
 const DATA_FILE = /^[^.~].*\.(csv|tsv|parquet)$/i;
 const WORKBOOK = /^[^.~].*\.(xls[xmb]?|ods|numbers)$/i;
 /** Raise it when the rules for CSV files change, so that unchanged files are converted again. */
-const RULES_VERSION = 3;
+const RULES_VERSION = 4;
 
 /** Returns a table for each data file of the configured folder. A file that cannot be read does not affect the others. */
-export async function folderTables(config: QueryConfig): Promise<Tables> {
+export async function folderTables(config: QueryConfig, workDir?: string): Promise<Tables> {
   if (config.filesDir === undefined) return {};
   const entries = await readdir(config.filesDir, { withFileTypes: true }).catch((cause: Error) => {
     throw new Error(`the folder QUERY_FILES cannot be read: ${cause.message}`, { cause });
@@ -23,14 +24,16 @@ export async function folderTables(config: QueryConfig): Promise<Tables> {
   const files = entries.filter(({ name }) => DATA_FILE.test(name));
   const instance = await DuckDBInstance.create(':memory:', {
     threads: '1',
-    memory_limit: `${config.limits.maxMemoryBytes}B`,
-    temp_directory: '',
-    enable_external_file_cache: 'false',
+    ...resourceSettings(config.limits, workDir),
+    // One thread keeps the order anyway, and `ROW_GROUP_SIZE_BYTES` requires this.
+    preserve_insertion_order: 'false',
   });
   const connection = await instance.connect();
+  // Each column's type takes several queries, and a wide file has a large footer.
+  await connection.run('SET parquet_metadata_cache = true');
   const tables = new Map<string, string | Error>();
   for (const file of files) {
-    const table = await parquetOf(connection, file, config).catch((cause: Error) => unreadable(file, cause));
+    const table = await parquetOf(connection, file, config, workDir).catch((cause: Error) => unreadable(file, cause));
     tables.set(tableName(file, files), table);
   }
   connection.closeSync();
@@ -56,7 +59,8 @@ function tableName(file: Dirent, files: readonly Dirent[]): string {
 async function parquetOf(
   connection: DuckDBConnection,
   file: Dirent,
-  { dataDir, filesEncoding }: QueryConfig,
+  { dataDir, filesEncoding, limits }: QueryConfig,
+  workDir: string | undefined,
 ): Promise<string> {
   if (!file.isFile()) throw new Error('not a regular file; links and folders are not followed');
   const path = resolve(file.parentPath, file.name);
@@ -71,13 +75,18 @@ async function parquetOf(
   const version = JSON.stringify([size, mtimeMs, ctimeMs, filesEncoding, RULES_VERSION]);
   const importedVersion = await readFile(`${target}.version`, 'utf8').catch(() => '');
   if (version === importedVersion && existsSync(target)) return target;
-  await importCsv(connection, path, await detectEncoding(path, filesEncoding), target);
+  await importCsv(connection, path, await detectEncoding(path, filesEncoding), target, {
+    workDir: workDir ?? directory,
+    maxMemoryBytes: limits.maxMemoryBytes,
+  });
   await writeFile(`${target}.version`, version);
   return target;
 }
 
 /** Omits DuckDB's advice, which is about options that the service does not have. */
 function unreadable({ name }: Dirent, cause: Error): Error {
-  const reason = cause.message.replace(/\s*Possible (fixes|solution).*/is, '').replaceAll(/\n+/g, '; ');
+  const reason =
+    exceededLimit(cause.message) ??
+    cause.message.replace(/\s*Possible (fixes|solution).*/is, '').replaceAll(/\n+/g, '; ');
   return new Error(`${name} cannot be read: ${reason}`, { cause });
 }

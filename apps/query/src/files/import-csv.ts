@@ -10,6 +10,11 @@ import { fileText } from './file-text.js';
 import { totalsWarnings } from './totals-row.js';
 
 const SAMPLE_LENGTH = 262_144;
+/** DuckDB's default. */
+const MAX_GROUP_ROWS = 122_880;
+/** The memory that is allowed for each value of a row group, and for each of its bytes. */
+const MEMORY_PER_VALUE = 256;
+const MEMORY_PER_BYTE = 16;
 
 /** Converts a CSV file to Parquet, in steps that each stream from one file to the next. */
 export async function importCsv(
@@ -17,8 +22,9 @@ export async function importCsv(
   path: string,
   encoding: string,
   target: string,
+  { workDir, maxMemoryBytes }: { readonly workDir: string; readonly maxMemoryBytes: number },
 ): Promise<void> {
-  const scratch = await mkdtemp(`${target}.`);
+  const scratch = await mkdtemp(join(workDir, 'import-'));
   const [utf8, untyped, typed] = [
     join(scratch, 'utf8.csv'),
     join(scratch, 'untyped.parquet'),
@@ -26,8 +32,9 @@ export async function importCsv(
   ];
   try {
     const layout = csvLayout(await readSample(path, encoding));
+    const rowGroups = rowGroupOptions(layout.names.length, maxMemoryBytes);
     await writeFile(utf8, emptyBlankLines(fileText(path, encoding), layout.delimiter));
-    await connection.run(`COPY (${selectText(utf8, layout)}) TO ${sqlString(untyped)}`);
+    await connection.run(`COPY (${selectText(utf8, layout)}) TO ${sqlString(untyped)} (${rowGroups})`);
     const columns: string[] = [];
     const warnings: string[] = [];
     const totals = await totalsWarnings(connection, sqlString(untyped), layout.names);
@@ -41,14 +48,20 @@ export async function importCsv(
       columns.push(`${sql} AS ${sqlName(name)}`);
       if (warning !== undefined) warnings.push(`${sqlString(WARNING_KEY + name)}: ${sqlString(warning)}`);
     }
-    const options = warnings.length === 0 ? '' : `(KV_METADATA {${warnings.join(', ')}})`;
+    const options = warnings.length === 0 ? rowGroups : `${rowGroups}, KV_METADATA {${warnings.join(', ')}}`;
     await connection.run(
-      `COPY (SELECT ${columns.join(', ')} FROM ${sqlString(untyped)}) TO ${sqlString(typed)} ${options}`,
+      `COPY (SELECT ${columns.join(', ')} FROM ${sqlString(untyped)}) TO ${sqlString(typed)} (${options})`,
     );
     await rename(typed, target);
   } finally {
     await rm(scratch, { recursive: true, force: true });
   }
+}
+
+/** DuckDB holds a row group in memory, with a dictionary for each column that it sizes by the number of rows. */
+function rowGroupOptions(columnCount: number, maxMemoryBytes: number): string {
+  const rows = Math.min(MAX_GROUP_ROWS, Math.ceil(maxMemoryBytes / MEMORY_PER_VALUE / columnCount));
+  return `ROW_GROUP_SIZE ${rows}, ROW_GROUP_SIZE_BYTES ${Math.ceil(maxMemoryBytes / MEMORY_PER_BYTE)}`;
 }
 
 async function readSample(path: string, encoding: string): Promise<string> {

@@ -73,6 +73,7 @@ const STATUS: Readonly<Record<string, number>> = {
   QUERY_TOO_LARGE: 400,
   QUERY_TIMED_OUT: 408,
   QUERY_CANCELLED: 499,
+  OVERLOADED: 503,
 };
 
 /** Converts a bus error to an HTTP exception. Other errors are returned unchanged. */

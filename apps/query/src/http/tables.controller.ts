@@ -1,11 +1,12 @@
 import { Controller, Get } from '@nestjs/common';
 import { ApiOperation, ApiTags } from '@nestjs/swagger';
-import { QueryDatabase, type TableInfo } from '../data/database.js';
+import type { TableInfo } from '../data/database.js';
+import { DatabaseProcess } from '../process/database-process.js';
 
 @ApiTags('query')
 @Controller('tables')
 export class TablesController {
-  constructor(private readonly database: QueryDatabase) {}
+  constructor(private readonly database: DatabaseProcess) {}
 
   @Get()
   @ApiOperation({ summary: 'Lists the tables with their columns, or with the reason why their file cannot be read' })

@@ -2,10 +2,10 @@ import { create } from '@bufbuild/protobuf';
 import { Inject, Injectable } from '@nestjs/common';
 import { QUERY_CONFIG } from '../config.js';
 import type { QueryConfig } from '../config.js';
-import { QueryDatabase } from '../data/database.js';
 import { QueryError } from '../data/query-error.js';
 import { CHUNK_LIMITS, type ChunkLimits, chunkRows, limitRows } from '../data/row-chunks.js';
 import { type QueryPage, QueryPageSchema } from '../gen/trunkline/query/v1/query_pb.js';
+import { DatabaseProcess } from '../process/database-process.js';
 
 /** Pages are larger than stream chunks, because each page is stored before the next is sent. */
 const PAGE_LIMITS: ChunkLimits = { ...CHUNK_LIMITS, maxChunkBytes: 200_000, maxChunkRows: 8_192 };
@@ -14,7 +14,7 @@ const PAGE_LIMITS: ChunkLimits = { ...CHUNK_LIMITS, maxChunkBytes: 200_000, maxC
 @Injectable()
 export class QueryRunner {
   constructor(
-    private readonly database: QueryDatabase,
+    private readonly database: DatabaseProcess,
     @Inject(QUERY_CONFIG) private readonly config: QueryConfig,
   ) {}
 
