@@ -33,6 +33,7 @@ import { releaseSuite } from './release.mjs';
 import { replicaWaitSuite } from './replica-wait.mjs';
 import { skippedKindSuite } from './skipped-kind.mjs';
 import { smallContainerSuite } from './small-container.mjs';
+import { largeQueriesSuite } from './sample-queries.mjs';
 import { emailSampleSuite, querySampleSuite } from './samples.mjs';
 import { aclsSuite, tlsSuite } from './security.mjs';
 import { startUpSuite } from './start-up.mjs';
@@ -127,6 +128,7 @@ export const suites = {
   'store-stalls': storeStallsSuite,
   'store-list': storeListSuite,
   'sample-query': querySampleSuite,
+  'sample-query-large': largeQueriesSuite,
   'sample-email': emailSampleSuite,
   telemetry: telemetrySuite,
   outbox: outboxSuite,

@@ -16,8 +16,14 @@ import { DEFAULT_FLUSH, freePort, serve, startBroker, tempDirectory } from '../l
 const HEAP_LIMITS = ['--max-old-space-size=160', '--max-semi-space-size=16'];
 const LEVEL = { atMost: 1.5 };
 
-const peakMb = ({ pid }) => Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))[1]) / 1024;
 const json = async (url, options) => (await fetch(url, options)).json();
+
+/** Adds the peaks of its children, because the query service runs DuckDB in one. */
+function peakMb({ pid }) {
+  const own = Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))[1]) / 1024;
+  const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').match(/\d+/g) ?? [];
+  return children.reduce((sum, child) => sum + peakMb({ pid: child }), own);
+}
 
 /** `fetch` waits for at most five minutes, which a busy machine can exceed. */
 async function upload(url, form) {
@@ -28,7 +34,7 @@ async function upload(url, form) {
 }
 
 /** Returns the peak of each process. With `isEmbedded`, the sample runs as a user starts it, without V8 flags. */
-async function measure(app, isEmbedded, dir, settings, load) {
+export async function measureSample(app, isEmbedded, dir, settings, load) {
   const broker = isEmbedded ? undefined : await startBroker(DEFAULT_FLUSH);
   const port = await freePort();
   const prefix = app.toUpperCase();
@@ -73,7 +79,7 @@ async function sendNewsletter(readers, isEmbedded) {
   smtp.on('error', () => {}); // A client disconnected.
   await once(smtp.listen(0, '127.0.0.1'), 'listening');
   const settings = { SMTP_URL: `smtp://127.0.0.1:${smtp.server.address().port}`, EMAIL_CONCURRENCY: 100 };
-  return await measure('email', isEmbedded, tempDirectory('email'), settings, async (url) => {
+  return await measureSample('email', isEmbedded, tempDirectory('email'), settings, async (url) => {
     const rows = Array.from({ length: readers }, (_, index) => `reader-${index}@d${index % 50}.example;Zoë ${index}`);
     const body = new FormData();
     body.set('subject', 'News');
@@ -95,7 +101,7 @@ async function exportOrders(rows, isEmbedded) {
   await connection.run(`COPY (FROM '${await ordersTable(join(dir, 'data'), rows)}') TO '${dir}/orders.csv'`);
   connection.closeSync();
   instance.closeSync();
-  return await measure('query', isEmbedded, dir, { QUERY_FILES: dir }, async (url) => {
+  return await measureSample('query', isEmbedded, dir, { QUERY_FILES: dir }, async (url) => {
     const body = JSON.stringify({ sql: 'SELECT * FROM orders' });
     const { id } = await json(`${url}/queries`, {
       method: 'POST',
