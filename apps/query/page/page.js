@@ -108,7 +108,11 @@ class JobEntry {
   }
 
   show({ step, rows, tookMs, worker, caller, error, warnings = [] }) {
-    const details = [`${rows.toLocaleString('en')} rows`, `${(tookMs / 1_000).toFixed(1)} s`, `caller ${caller}`];
+    const details = [
+      rows === 1 ? '1 row' : `${rows.toLocaleString('en')} rows`,
+      `${(tookMs / 1_000).toFixed(1)} s`,
+      `caller ${caller}`,
+    ];
     if (worker !== '') details.push(`worker ${worker}`);
     this.#details.textContent = error === '' ? details.join(' · ') : error;
     if (step === this.#step) return;
