@@ -1,7 +1,7 @@
 import {
   type DuckDBConnection,
   type DuckDBDataChunk,
-  DuckDBInstance,
+  type DuckDBInstance,
   type DuckDBResult,
   type Json,
   JsonDuckDBValueConverter,
@@ -12,7 +12,7 @@ import { type ColumnWarning, readWarnings, warningsFor } from './column-warnings
 import { assertOnlyTableFiles } from './file-policy.js';
 import { QueryError } from './query-error.js';
 import { QueryWatchdog } from './query-watchdog.js';
-import { resourceSettings } from './resource-limits.js';
+import { limitedInstance } from './resource-limits.js';
 import { parseAllowed } from './sql-policy.js';
 import { sqlName, sqlString } from './sql-text.js';
 
@@ -63,7 +63,7 @@ export class QueryDatabase {
 
   /** Opens an in-memory database with one view per table. Large queries spill into `workDir`. */
   static async open(tables: Tables, limits: QueryLimits, workDir?: string): Promise<QueryDatabase> {
-    const instance = await DuckDBInstance.create(':memory:', { threads: '2', ...resourceSettings(limits, workDir) });
+    const instance = await limitedInstance(limits, workDir, { threads: '2' });
     const connection = await instance.connect();
     const views: TableInfo[] = [];
     for (const [name, file] of Object.entries(tables)) views.push(await createView(connection, name, file));

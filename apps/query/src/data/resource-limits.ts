@@ -1,14 +1,24 @@
 import { join } from 'node:path';
+import { DuckDBInstance } from '@duckdb/node-api';
 import type { QueryLimits } from '../config.js';
 
-/** DuckDB's settings for memory and disk. Without `workDir`, it does not spill. */
-export function resourceSettings(limits: QueryLimits, workDir: string | undefined): Record<string, string> {
-  return {
+/** Creates an in-memory database within the limits of memory and disk. Without `workDir`, it does not spill. */
+export async function limitedInstance(
+  limits: QueryLimits,
+  workDir: string | undefined,
+  settings: Readonly<Record<string, string>>,
+): Promise<DuckDBInstance> {
+  const instance = await DuckDBInstance.create(':memory:', {
+    ...settings,
     memory_limit: `${limits.maxMemoryBytes}B`,
     temp_directory: workDir === undefined ? '' : join(workDir, 'spill'),
-    max_temp_directory_size: `${limits.maxSpillBytes}B`,
     enable_external_file_cache: 'false',
-  };
+  });
+  const connection = await instance.connect();
+  // DuckDB accepts this as an option of `create` too, but then does not enforce it.
+  await connection.run(`SET max_temp_directory_size = '${limits.maxSpillBytes}B'`);
+  connection.closeSync();
+  return instance;
 }
 
 /** If DuckDB's error is about one of these limits, returns a message with the variable instead of DuckDB's setting. */

@@ -2,10 +2,10 @@ import { createHash } from 'node:crypto';
 import { type Dirent, existsSync } from 'node:fs';
 import { mkdir, readFile, readdir, stat, writeFile } from 'node:fs/promises';
 import { join, parse, resolve } from 'node:path';
-import { type DuckDBConnection, DuckDBInstance } from '@duckdb/node-api';
+import type { DuckDBConnection } from '@duckdb/node-api';
 import type { QueryConfig } from '../config.js';
 import type { Tables } from '../data/database.js';
-import { exceededLimit, resourceSettings } from '../data/resource-limits.js';
+import { exceededLimit, limitedInstance } from '../data/resource-limits.js';
 import { detectEncoding } from './file-text.js';
 import { importCsv } from './import-csv.js';
 
@@ -22,9 +22,8 @@ export async function folderTables(config: QueryConfig, workDir?: string): Promi
     throw new Error(`the folder QUERY_FILES cannot be read: ${cause.message}`, { cause });
   });
   const files = entries.filter(({ name }) => DATA_FILE.test(name));
-  const instance = await DuckDBInstance.create(':memory:', {
+  const instance = await limitedInstance(config.limits, workDir, {
     threads: '1',
-    ...resourceSettings(config.limits, workDir),
     // One thread keeps the order anyway, and `ROW_GROUP_SIZE_BYTES` requires this.
     preserve_insertion_order: 'false',
   });
