@@ -6,11 +6,12 @@ import {
   type SettingsSource,
   brokerConfig,
   listenerSettingOfVariable,
+  memoryDefaults,
   nearestName,
   originOf,
   settingNames,
 } from '@trunkline/broker';
-import type { LogLevel } from '@trunkline/platform';
+import { type LogLevel, totalMemoryBytes } from '@trunkline/platform';
 import { APP_SETTINGS } from './app-settings.js';
 import { DATA_DIR_VARIABLE, dataDirFromEnvironment } from './data-dir.js';
 import { type ClusterIdentity, clusterIdentity } from './environment/cluster-identity.js';
@@ -82,7 +83,7 @@ export function readSettings(flags: FlagValues, environment: NodeJS.ProcessEnv):
   const brokerSources = sources.map((source) => takeAppSettings(source, own, problems));
   let broker: BrokerConfig | undefined;
   try {
-    broker = brokerConfig(brokerSources, hostname());
+    broker = brokerConfig([memoryDefaults(totalMemoryBytes()), ...brokerSources], hostname());
   } catch (error) {
     if (!(error instanceof ConfigFault)) throw error;
     problems.push(...error.problems);

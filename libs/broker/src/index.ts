@@ -5,6 +5,7 @@ export type { AdvertisedAddress, ListenerConfig } from './config/listeners.js';
 export { listenerSettingOfVariable } from './config/listener-setting-names.js';
 export { deriveScramCredential } from './security/authentication/scram-credentials.js';
 export type { HostResources } from './config/resource-limits.js';
+export { AMPLE_MEMORY_BYTES, memoryDefaults } from './config/memory-defaults.js';
 export { isSettingName } from './config/merge-settings.js';
 export { type GrownDirectory, growDirectory } from './quorum/grow-directory.js';
 export type { VoterFormat } from './quorum/format-voter.js';

@@ -10,6 +10,7 @@ import { meterOf } from './quotas/request-meter.js';
 import { verifyOwnDirectoryId, watchQuorum, startAutoJoin } from './node/quorum-lifecycle.js';
 import { Authentication } from './security/authentication/authentication.js';
 import { type BoundListener, bindListeners, endPointsOf } from './server/bind-listeners.js';
+import { largestFrameBytes } from './server/load-shedding.js';
 import { MemoryBudget } from './server/memory-budget.js';
 import { Router } from './server/router.js';
 import { Server } from './server/server.js';
@@ -63,6 +64,7 @@ export async function startBroker(options: StartOptions, closeStack: CloseStack)
     logger,
     responses: components.fetches.memory,
     scheduler: components.scheduler,
+    frameBytesMax: () => largestFrameBytes(components.metadata.image, config),
     socketsMax: options.resources?.sockets,
     quotas,
     relays: components.relays,

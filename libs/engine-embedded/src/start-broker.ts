@@ -1,7 +1,15 @@
 import { TrunklineError } from '@trunkline/bus/engine';
-import { Broker, type BrokerOptions, ConfigFault, StartFault, brokerConfig } from '@trunkline/broker';
+import { Broker, type BrokerOptions, ConfigFault, StartFault, brokerConfig, memoryDefaults } from '@trunkline/broker';
 import { asError, type Disk } from '@trunkline/kernel';
-import { compression, crc32c, loadNodeSecurity, nodeRandom, NodeDisk, processLimits } from '@trunkline/platform';
+import {
+  compression,
+  crc32c,
+  loadNodeSecurity,
+  nodeRandom,
+  NodeDisk,
+  processLimits,
+  totalMemoryBytes,
+} from '@trunkline/platform';
 import { latestFirst } from './latest-first.js';
 import { MemoryDisk } from './memory-disk.js';
 
@@ -17,7 +25,7 @@ export async function startBroker(
   environment: BrokerEnvironment,
 ): Promise<Broker> {
   try {
-    const config = brokerConfig([{ origin: 'embedded', values }]);
+    const config = brokerConfig([memoryDefaults(totalMemoryBytes()), { origin: 'embedded', values }]);
     const resources = { heapBytes: processLimits().heapBytes };
     return await Broker.start({
       ...environment,

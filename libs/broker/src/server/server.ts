@@ -36,6 +36,8 @@ export interface ServerOptions {
   /** The budget of unread responses. Fetches check it before they read. */
   readonly responses: MemoryBudget;
   readonly scheduler: Scheduler;
+  /** The size of a request or response with the largest message that any topic allows. Default: 0. */
+  readonly frameBytesMax?: () => number;
   /** Connections over sockets that the process has descriptors for. Default: no limit but `max.connections`. */
   readonly socketsMax?: number | undefined;
   /** The quotas by IP address. Default: none. */
@@ -53,6 +55,7 @@ export class Server implements ConnectionHost {
   readonly budget: MemoryBudget;
   readonly responses: MemoryBudget;
   readonly scheduler: Scheduler;
+  readonly #frameBytesMax: () => number;
   readonly #socketsMax: number;
   readonly #quotas: ServerOptions['quotas'];
   readonly #relays: ServerOptions['relays'];
@@ -84,6 +87,7 @@ export class Server implements ConnectionHost {
     this.budget = new MemoryBudget(options.limits.queuedRequestBytesMax);
     this.responses = options.responses;
     this.scheduler = options.scheduler;
+    this.#frameBytesMax = options.frameBytesMax ?? (() => 0);
     this.#socketsMax = options.socketsMax ?? Infinity;
     this.#quotas = options.quotas;
     this.#relays = options.relays;
@@ -257,8 +261,10 @@ export class Server implements ConnectionHost {
   /** Unsent responses are tolerated up to twice their budget: consumers that only read when they poll fill it. */
   #shedLoad(nowMs: number): void {
     const shed = (budget: MemoryBudget, kind: keyof HoardedBytes, toleratedShare: number, what: string): void => {
+      const frameBytesMax = kind === 'heap' ? (): number => 0 : this.#frameBytesMax;
       const bytesOf = (connection: Connection): number => connection.hoardedBytes(nowMs)[kind];
-      for (const connection of hoarders(budget, this.#connections.keys(), bytesOf, budget.bytesMax * toleratedShare)) {
+      const toleratedBytes = budget.bytesMax * toleratedShare;
+      for (const connection of hoarders(budget, this.#connections.keys(), bytesOf, toleratedBytes, frameBytesMax)) {
         connection.drop('memory', `it holds ${bytesOf(connection)} bytes of ${what}`);
       }
     };

@@ -63,7 +63,7 @@ const LIMITS: readonly ConfigDefinition[] = [
     'queued.max.request.bytes',
     'LONG',
     '268435456',
-    'Bytes of requests in memory before reading pauses; -1: no limit.',
+    'Bytes of requests in memory before reading pauses; -1: no limit. The default is lower with under 1 GB of memory.',
     {
       check: atLeast(-1),
     },
@@ -72,7 +72,7 @@ const LIMITS: readonly ConfigDefinition[] = [
     'trunkline.queued.max.response.bytes',
     'LONG',
     '268435456',
-    'Bytes of unsent responses above which fetch responses are truncated; -1: no limit.',
+    'Bytes of unsent responses above which fetch responses are truncated; -1: no limit. The default is lower with under 1 GB of memory.',
     {
       check: atLeast(-1),
     },
@@ -158,7 +158,13 @@ const LIMITS: readonly ConfigDefinition[] = [
     },
   ),
   define('request.timeout.ms', 'INT', '30000', 'Timeout of the broker’s internal requests.', { check: atLeast(1) }),
-  define('fetch.max.bytes', 'INT', '57671680', 'Maximum size of a fetch response.', { check: atLeast(1024) }),
+  define(
+    'fetch.max.bytes',
+    'INT',
+    '57671680',
+    'Maximum size of a fetch response. The default is lower with under 1 GB of memory.',
+    { check: atLeast(1024) },
+  ),
   define('max.incremental.fetch.session.cache.slots', 'INT', '1000', 'Maximum number of cached fetch sessions.', {
     check: atLeast(0),
   }),

@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { totalmem } from 'node:os';
 import { getHeapStatistics } from 'node:v8';
 
 /** The largest young generation that V8 adds to `--max-old-space-size` in the heap limit that it reports. */
@@ -20,8 +21,13 @@ export function processLimits(): ProcessLimits {
 
 /** The smaller of the limits of this process's heap and of its container. */
 export function memoryLimitBytes(): number {
+  return Math.min(heapLimit(), totalMemoryBytes());
+}
+
+/** The memory of this process's container or machine. */
+export function totalMemoryBytes(): number {
   // Without a container limit, Node reports 0, undefined or a huge number, depending on its version.
-  return Math.min(heapLimit(), process.constrainedMemory() || Infinity);
+  return Math.min(totalmem(), process.constrainedMemory() || Infinity);
 }
 
 function heapLimit(): number {
