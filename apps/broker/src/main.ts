@@ -22,8 +22,8 @@ import { ShutdownSignals, exitOnSignals } from './signals.js';
 // Nothing heavy is imported above: the Kafka listener is up before commander, pino or prom-client would be loaded.
 
 /**
- * Errors that are printed without a stack trace. They are matched by name because lazily loaded modules have their own
- * classes.
+ * Errors that are printed without a stack trace, as are those of the file system. They are matched by name because
+ * lazily loaded modules have their own classes.
  */
 const OPERATOR_ERRORS = new Set(['StartFault', 'ConfigFault', 'TextFileError']);
 
@@ -41,7 +41,7 @@ export function main(): void {
   command(args)
     .finally(() => clearInterval(keepAlive))
     .catch((error: unknown) => {
-      const plain = error instanceof Error && OPERATOR_ERRORS.has(error.name);
+      const plain = error instanceof Error && (OPERATOR_ERRORS.has(error.name) || 'path' in error);
       const text = error instanceof Error ? (plain ? error.message : (error.stack ?? error.message)) : String(error);
       process.stderr.write(`trunkline-broker: ${text}\n`);
       process.exit(1);

@@ -10,7 +10,7 @@ import {
   type RestoreOptions,
   loadBackups,
 } from '@trunkline/broker';
-import { NodeDisk, compression, crc32c, nodeClock, nodeRandom } from '@trunkline/platform';
+import { NodeDisk, compression, crc32c, nodeClock, nodeRandom, offlineDisk } from '@trunkline/platform';
 
 /**
  * The backups of one broker in a folder or S3. Its methods reject with an error named `BackupError`, or with the error
@@ -54,7 +54,8 @@ export class Backups {
    * records that retention deletes minutes after the broker's start, unless `keepExpired` is set.
    */
   async restore(options: RestoreOptions): Promise<BackupSummary & { readonly expiredTopics: readonly string[] }> {
-    return (await loadBackups()).restoreBackup(this.#deps, options);
+    const disk = offlineDisk([options.dataDir], (message) => process.emitWarning(message));
+    return (await loadBackups()).restoreBackup({ ...this.#deps, disk }, options);
   }
 
   /** Deletes all but the newest backups, and the data that only they needed. */

@@ -9,6 +9,7 @@ export * from './node-clock.js';
 export * from './compression/node-compression.js';
 export * from './disk/busy-files.js';
 export * from './disk/node-disk.js';
+export * from './disk/offline-disk.js';
 export * from './testing/node-life.js';
 export * from './node-logger.js';
 export * from './network/node-network.js';

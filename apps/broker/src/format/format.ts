@@ -6,7 +6,8 @@ import {
   readMetaProperties,
   writeBootstrapRecords,
 } from '@trunkline/metadata';
-import { NodeDisk, crc32c, nodeRandom } from '@trunkline/platform';
+import { crc32c, nodeRandom } from '@trunkline/platform';
+import { diskOf } from '../command-disk.js';
 import { parseScramOption } from './scram-option.js';
 
 /** The identity to write to a data directory. */
@@ -47,7 +48,7 @@ export async function formatNode(options: FormatOptions): Promise<MetaProperties
   const directoryId = join ? nodeRandom.uuid() : firstDirectoryId(clusterId, id);
   const properties = { clusterId, nodeId: id, directoryId };
   try {
-    const disk = new NodeDisk();
+    const disk = diskOf([dataDir]);
     // The users come first, so that an interrupted run cannot leave a formatted directory without them.
     if (users.length > 0 && !(await isFormatted(dataDir))) await writeBootstrapRecords(disk, dataDir, users, crc32c);
     await formatDirectory(disk, dataDir, properties);
@@ -60,15 +61,19 @@ export async function formatNode(options: FormatOptions): Promise<MetaProperties
 
 /** Whether a directory has been formatted. Creates it if it is missing. */
 export async function isFormatted(dataDir: string): Promise<boolean> {
-  const disk = new NodeDisk();
-  await disk.makeDir(dataDir);
-  return (await readMetaProperties(disk, dataDir)) !== undefined;
+  return (await identityOf(dataDir)) !== undefined;
 }
 
 /** Whether a directory has been formatted for this node of this cluster. */
 export async function isFormattedAs(node: Pick<FormatOptions, 'dataDir' | 'clusterId' | 'nodeId'>): Promise<boolean> {
-  const found = (await isFormatted(node.dataDir)) ? await readMetaProperties(new NodeDisk(), node.dataDir) : undefined;
+  const found = await identityOf(node.dataDir);
   return found?.clusterId === node.clusterId && found.nodeId === node.nodeId;
+}
+
+async function identityOf(dataDir: string): Promise<MetaProperties | undefined> {
+  const disk = diskOf([dataDir]);
+  await disk.makeDir(dataDir);
+  return readMetaProperties(disk, dataDir);
 }
 
 const NODE_ID_MAX = 2 ** 31 - 1;

@@ -1,6 +1,7 @@
 import { type GrownDirectory, growDirectory } from '@trunkline/broker';
-import { NodeDisk, crc32c, nodeClock, stderrLogger } from '@trunkline/platform';
+import { crc32c, nodeClock, stderrLogger } from '@trunkline/platform';
 import { Command } from 'commander';
+import { diskOf } from '../command-disk.js';
 
 const HELP = `
 Keeps all topics, offsets, jobs and transactions in place. Afterwards the directory starts only as a cluster node,
@@ -22,7 +23,7 @@ export async function runGrowCommand(args: readonly string[]): Promise<void> {
     .option('--dry-run', 'only check the directory')
     .addHelpText('after', HELP)
     .action(async (dataDir: string, { dryRun = false }: { readonly dryRun?: boolean }) => {
-      const ports = { disk: new NodeDisk(), clock: nodeClock, crc32c, logger: stderrLogger('warn') };
+      const ports = { disk: diskOf([dataDir]), clock: nodeClock, crc32c, logger: stderrLogger('warn') };
       const onProgress = (step: string): void => void process.stderr.write(`${step}\n`);
       process.stdout.write(describe(dataDir, await growDirectory({ dataDir, dryRun, onProgress, ...ports }), dryRun));
     });

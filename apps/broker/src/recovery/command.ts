@@ -2,8 +2,9 @@ import { resolve } from 'node:path';
 import { createInterface } from 'node:readline/promises';
 import { type RebuildReport, StartFault, loadRecovery } from '@trunkline/broker';
 import { ApiError } from '@trunkline/kernel';
-import { NodeDisk, NodeNetwork, crc32c, nodeClock, nodeRandom } from '@trunkline/platform';
+import { NodeNetwork, crc32c, nodeClock, nodeRandom } from '@trunkline/platform';
 import { Command, InvalidArgumentError, Option } from 'commander';
+import { diskOf } from '../command-disk.js';
 import { configuredDirs } from '../inspect/check-command.js';
 import { describeNextSteps, describeRebuild } from './report.js';
 
@@ -46,7 +47,7 @@ export async function runRecoverCommand(args: readonly string[]): Promise<void> 
 
 async function recover(dirs: readonly string[], options: RecoverOptions): Promise<void> {
   const { joinRebuiltQuorum, rebuildQuorum } = await loadRecovery();
-  const deps = { disk: new NodeDisk(), network: new NodeNetwork(), clock: nodeClock, random: nodeRandom, crc32c };
+  const deps = { disk: diskOf(dirs), network: new NodeNetwork(), clock: nodeClock, random: nodeRandom, crc32c };
   const { join, survivors: survivorIds = [] } = options;
   process.stderr.write('reading the metadata log\n');
   if (join !== undefined) {

@@ -10,8 +10,6 @@ export class StartFault extends Error {
 
 const DIRECTORY_ERRORS: Readonly<Record<string, string>> = {
   ELOCKED: 'it is locked by another process; stop that process, or choose another directory with --data-dir (log.dirs)',
-  EACCES: 'permission denied; change its owner or mode, or choose another directory with --data-dir (log.dirs)',
-  EPERM: 'permission denied; change its owner or mode, or choose another directory with --data-dir (log.dirs)',
   EROFS: 'it is on a read-only volume; choose another directory with --data-dir (log.dirs)',
   ENOSPC: 'its volume is full; free some space, or choose another directory with --data-dir (log.dirs)',
   EDQUOT: 'its disk quota is exceeded; free some space, or choose another directory with --data-dir (log.dirs)',
@@ -24,11 +22,19 @@ const DIRECTORY_ERRORS: Readonly<Record<string, string>> = {
 
 /** Explains why a data directory could not be opened. */
 export function directoryError(dir: string, reason: unknown): StartFault {
-  const response = DIRECTORY_ERRORS[systemCode(reason) ?? ''];
+  const response = permissionError(dir, reason) ?? DIRECTORY_ERRORS[systemCode(reason) ?? ''];
   if (response !== undefined)
     return new StartFault(`the data directory ${dir} cannot be used: ${response}`, { cause: reason });
   const why = reason instanceof ApiError ? reason.detail : String(reason);
   return new StartFault(`the data directory ${dir} cannot be used: ${why}`, { cause: reason });
+}
+
+function permissionError(dir: string, reason: unknown): string | undefined {
+  if (!['EACCES', 'EPERM'].includes(systemCode(reason) ?? '')) return undefined;
+  const { path = dir } = reason as { readonly path?: string };
+  const advice =
+    "give the broker's user the directory and all its files, or choose another directory with --data-dir (log.dirs)";
+  return `permission denied for ${path}; ${advice}`;
 }
 
 /** The node's directory belongs to cluster `own`, but the configured voters belong to another cluster. */

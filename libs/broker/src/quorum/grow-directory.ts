@@ -38,6 +38,7 @@ export async function growDirectory(options: GrowDirectoryOptions): Promise<Grow
     throw new StartFault(`${dataDir} holds no broker's metadata; name the directory that contains ${METADATA_DIR}`);
   }
   const lock = await disk.lock(`${dataDir}/${LOCK_NAME}`).catch((cause: unknown) => {
+    if (systemCode(cause) !== 'ELOCKED') throw directoryError(dataDir, cause);
     throw new StartFault(`cannot lock ${dataDir}; stop the broker or application that uses it`, { cause });
   });
   try {

@@ -1,4 +1,4 @@
-import { existsSync, realpathSync, writeFileSync } from 'node:fs';
+import { accessSync, constants, existsSync, realpathSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { asError, systemCode } from '@trunkline/kernel';
 import { flockOnOpen, flockWithCommand, HAS_FLOCK_ON_OPEN } from './flock.js';
@@ -30,10 +30,14 @@ export async function takeLock(path: string): Promise<HeldLock> {
   return { release };
 }
 
+/** A second file, because closing any descriptor of `file` would drop the record lock that SQLite holds on it. */
+export function flockFileOf(file: string): string {
+  return `${file}.flock`;
+}
+
 async function* locksOn(file: string): AsyncGenerator<HeldLock> {
   const sqlite = loadSqlite();
-  // A second file, because closing any descriptor of `file` would drop the record lock that SQLite holds on it.
-  const flockFile = `${file}.flock`;
+  const flockFile = flockFileOf(file);
 
   try {
     yield await portableLock(file, flockFile);
@@ -66,7 +70,7 @@ async function portableLock(file: string, flockFile: string): Promise<HeldLock> 
 
 /** Fails with the file system's own error (EACCES, EROFS, ENOSPC), which says more than SQLite's. */
 function createIfMissing(file: string): void {
-  if (existsSync(file)) return;
+  if (existsSync(file)) return accessSync(file, constants.R_OK);
   try {
     writeFileSync(file, '', { flag: 'wx' });
   } catch (error) {
