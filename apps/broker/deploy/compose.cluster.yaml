@@ -1,4 +1,4 @@
-# Three nodes without authentication. Clients on this machine use localhost:19092, localhost:29092 and localhost:39092,
+# Three nodes without authentication. Clients on this machine use 127.0.0.1:19092, 127.0.0.1:29092 and 127.0.0.1:39092,
 # and other services use kafka-1:9092, kafka-2:9092 and kafka-3:9092.
 name: trunkline-cluster
 
@@ -36,7 +36,7 @@ services:
     environment:
       <<: *settings
       KAFKA_NODE_ID: 1
-      KAFKA_ADVERTISED_LISTENERS: INTERNAL://kafka-1:9092,HOST://localhost:19092
+      KAFKA_ADVERTISED_LISTENERS: INTERNAL://kafka-1:9092,HOST://127.0.0.1:19092
 
   kafka-2:
     <<: *node
@@ -49,7 +49,7 @@ services:
     environment:
       <<: *settings
       KAFKA_NODE_ID: 2
-      KAFKA_ADVERTISED_LISTENERS: INTERNAL://kafka-2:9092,HOST://localhost:29092
+      KAFKA_ADVERTISED_LISTENERS: INTERNAL://kafka-2:9092,HOST://127.0.0.1:29092
 
   kafka-3:
     <<: *node
@@ -62,7 +62,7 @@ services:
     environment:
       <<: *settings
       KAFKA_NODE_ID: 3
-      KAFKA_ADVERTISED_LISTENERS: INTERNAL://kafka-3:9092,HOST://localhost:39092
+      KAFKA_ADVERTISED_LISTENERS: INTERNAL://kafka-3:9092,HOST://127.0.0.1:39092
 
 volumes:
   data-1:

@@ -1,4 +1,4 @@
-# One node without authentication. Clients on this machine use localhost:9092, and other services use kafka:19092.
+# One node without authentication. Clients on this machine use 127.0.0.1:9092, and other services use kafka:19092.
 name: trunkline
 services:
   kafka:
@@ -19,7 +19,7 @@ services:
       - data:/var/lib/kafka/data
     environment:
       KAFKA_LISTENERS: INTERNAL://:19092,HOST://:9092
-      KAFKA_ADVERTISED_LISTENERS: INTERNAL://kafka:19092,HOST://localhost:9092
+      KAFKA_ADVERTISED_LISTENERS: INTERNAL://kafka:19092,HOST://127.0.0.1:9092
       KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: INTERNAL:PLAINTEXT,HOST:PLAINTEXT
 volumes:
   data:

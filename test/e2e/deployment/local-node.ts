@@ -106,7 +106,7 @@ export async function localNodes(dir: string, containers: Containers, base = ima
     };
     rewrite('KAFKA_LISTENERS', /(\w+):\/\/[^,]+/g, (_, name) => `${name}://${local(`${index}/${name}`)}`);
     rewrite('KAFKA_ADVERTISED_LISTENERS', /(\w+):\/\/([^,]+)/g, (_, name, address) => {
-      return `${name}://${local(address.startsWith('localhost:') ? `${index}/${name}` : address)}`;
+      return `${name}://${local(/^(localhost|127\.0\.0\.1):/.test(address) ? `${index}/${name}` : address)}`;
     });
     rewrite('KAFKA_CONTROLLER_QUORUM_VOTERS', /@([^,]+)/g, (_, address) => `@${local(address)}`);
     rewrite('KAFKA_LOG_DIRS', /^/, () => root);

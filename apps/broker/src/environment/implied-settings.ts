@@ -11,15 +11,18 @@ export function mountedFile(): string | undefined {
   return existsSync(MOUNTED_FILE) ? MOUNTED_FILE : undefined;
 }
 
-/** The defaults of the image: data in the volume, and ports that can be reached from outside the container. */
+/**
+ * The defaults of the image: data in the volume, and ports that can be reached from outside the container. An empty host
+ * covers IPv4 and IPv6. `localhost` is not advertised, because it also means `::1`, where the port is rarely published.
+ */
 export function containerDefaults(sources: readonly SettingsSource[]): SettingsSource {
   const values = new Map([
     ['log.dirs', process.cwd()],
-    ['http.listener', '0.0.0.0:9644'],
+    ['http.listener', ':9644'],
   ]);
   if (lastSetting(sources, 'listeners') === undefined) {
     values.set('listeners', 'PLAINTEXT://:9092');
-    values.set('advertised.listeners', 'PLAINTEXT://localhost:9092');
+    values.set('advertised.listeners', 'PLAINTEXT://127.0.0.1:9092');
   }
   return { origin: 'the image', values };
 }
@@ -34,7 +37,7 @@ export function withKafkaListenerDefaults(sources: readonly SettingsSource[]): r
   const { origin, value } = configured;
   const values = new Map<string, string>();
   if (origin === 'KAFKA_ADVERTISED_LISTENERS') {
-    values.set('listeners', value.replace(/:\/\/(\[[^\]]*\]|[^:,]*):/g, '://0.0.0.0:'));
+    values.set('listeners', value.replace(/:\/\/(\[[^\]]*\]|[^:,]*):/g, '://:'));
   }
   // Kafka's default is PLAINTEXT. Ours is the first listener, which is often the controller's in these environments.
   if (/(^|,)\s*PLAINTEXT:/i.test(value) && lastSetting(sources, 'security.inter.broker.protocol') === undefined) {

@@ -101,7 +101,7 @@ describe('KAFKA_* variables', () => {
 
   it("get Kafka's defaults for listeners", () => {
     expect(values({ KAFKA_ADVERTISED_LISTENERS: 'PLAINTEXT://a:1,SSL://[::1]:2' })['listeners']).toBe(
-      'PLAINTEXT://0.0.0.0:1,SSL://0.0.0.0:2',
+      'PLAINTEXT://:1,SSL://:2',
     );
     const controller = { KAFKA_CONTROLLER_LISTENER_NAMES: 'CONTROLLER', KAFKA_CONTROLLER_QUORUM_VOTERS: '1@a:1' };
     const combined = read({ ...controller, KAFKA_LISTENERS: 'CONTROLLER://:1,PLAINTEXT://:2' });
@@ -123,8 +123,8 @@ describe('KAFKA_* variables', () => {
 describe('the defaults of the image', () => {
   it('apply only where nothing else is set', () => {
     const { broker, http } = read({ TRUNKLINE_IN_CONTAINER: 'true' });
-    expect([broker.dataDir, http]).toEqual([process.cwd(), { host: '0.0.0.0', port: 9644, explicit: true }]);
-    expect(broker.listeners).toMatchObject([{ address: { host: '' }, advertised: { host: 'localhost', port: 9092 } }]);
+    expect([broker.dataDir, http]).toEqual([process.cwd(), { host: '', port: 9644, explicit: true }]);
+    expect(broker.listeners).toMatchObject([{ address: { host: '' }, advertised: { host: '127.0.0.1', port: 9092 } }]);
     const set = read({ TRUNKLINE_IN_CONTAINER: 'true', KAFKA_LOG_DIRS: '/k', KAFKA_LISTENERS: 'PLAINTEXT://a:1' });
     expect([set.broker.dataDir, set.broker.listeners[0]?.advertised.host, set.warnings]).toEqual(['/k', 'a', []]);
   });

@@ -34,7 +34,10 @@ export async function serveHttp(
   server.removeAllListeners('error');
   server.on('error', (error) => logger.warn(`http: ${error.message}`));
   const bound = server.address();
-  if (bound !== null && typeof bound !== 'string') logger.info(`health and metrics on http://${host}:${bound.port}`);
+  if (bound !== null && typeof bound !== 'string') {
+    const shown = host === '' ? bound.address : host;
+    logger.info(`health and metrics on http://${shown.includes(':') ? `[${shown}]` : shown}:${bound.port}`);
+  }
   return {
     close: () =>
       new Promise((resolve) => {
