@@ -134,13 +134,16 @@ spec:
             - name: http
               containerPort: 9644
           # Readiness is a few seconds old, and does not show that a partition has no other replica. This check does.
+          # It cannot succeed while the whole cluster stops, so the file stop-cluster turns it off.
           lifecycle:
             preStop:
               exec:
                 command:
                   - sh
                   - -c
-                  - exec trunkline cluster safe-to-stop "$KAFKA_NODE_ID" --wait 10m --brokers 127.0.0.1:9092
+                  - >-
+                    test -e /dev/shm/stop-cluster ||
+                    exec trunkline cluster safe-to-stop "$KAFKA_NODE_ID" --wait 10m --brokers 127.0.0.1:9092
           # The HTTP port opens after recovery, which can take minutes after a crash.
           startupProbe:
             httpGet:

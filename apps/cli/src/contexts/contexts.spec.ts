@@ -30,3 +30,10 @@ it('reads a CA file in UTF-16, and rejects one that is not PEM', async () => {
   writeFileSync(file, raw);
   await expect(readCertificates(file)).rejects.toThrow('contains no PEM certificate');
 });
+
+it('names the alternatives if the context file cannot be written', async () => {
+  const env = { XDG_CONFIG_HOME: join(dir, 'not-a-directory') };
+  writeFileSync(env.XDG_CONFIG_HOME, '');
+  const { stderr } = await startCommand(['context', 'set', 'live', '--brokers', 'a:1'], { env }).result;
+  expect(stderr).toMatch(/cannot write .*config\.json: .*XDG_CONFIG_HOME.*--command-config/);
+});

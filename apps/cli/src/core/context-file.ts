@@ -1,6 +1,7 @@
 import { chmod, mkdir, rename, rm, writeFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { asError } from '@trunkline/kernel';
 import { TextFileError, parseJsonText, readTextFile, retryWhileBusy } from '@trunkline/platform';
 import { CliError } from './errors.js';
 import { isRecord } from './json.js';
@@ -72,6 +73,13 @@ function contextProblem(context: unknown): string | undefined {
 
 /** Writes a temporary file and renames it, so that the file is never readable by anyone but its owner. */
 export async function writeContexts(path: string, contexts: Contexts): Promise<void> {
+  await replacePrivately(path, contexts).catch((cause: unknown) => {
+    const advice = 'set XDG_CONFIG_HOME to a writable directory, or use --command-config instead of a context';
+    throw new CliError(`cannot write ${path}: ${asError(cause).message}; ${advice}`, { cause });
+  });
+}
+
+async function replacePrivately(path: string, contexts: Contexts): Promise<void> {
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });
   const temporaryPath = `${path}.${process.pid}`;
   try {
