@@ -66,6 +66,15 @@ const installedPackage = {
   testMatch: testMatchOf('package'),
 };
 
+// `npm run test:platforms`: the image and the deployment files, on the platforms that test/platforms/README.md describes.
+const platforms = {
+  ...base,
+  maxWorkers: 1,
+  testTimeout: 600_000,
+  globalSetup: '<rootDir>/test/platforms/setup.mjs',
+  testMatch: testMatchOf('platforms'),
+};
+
 // `npm run test:upgrade`: the released API, the released data formats, and released processes beside current ones.
 // Needs redis-server, PostgreSQL and the git history; a test that lacks one of them is skipped with the reason.
 const upgrade = {
@@ -105,6 +114,7 @@ export const PROJECTS = {
   e2e,
   console: browser,
   package: installedPackage,
+  platforms,
   windows,
   upgrade,
   types,

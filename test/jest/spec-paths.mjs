@@ -12,6 +12,7 @@ const PATHS = {
   e2e: `test/e2e/**/${SPEC}`,
   console: `test/console/**/${SPEC}`,
   package: `test/package/**/${SPEC}`,
+  platforms: `test/platforms/**/${SPEC}`,
   streams: `test/streams/**/${SPEC}`,
   types: `test/types/**/${SPEC}`,
   upgrade: `test/upgrade/**/${SPEC}`,
