@@ -53,7 +53,7 @@ async function exitCodesOf(pods: readonly string[], stop: () => Promise<unknown>
 /** Moves the clients' listener to SASL_SSL, and gives the hook its login as the manual says. */
 async function secure(): Promise<(pod: PodSpec) => void> {
   const file = (name: string) => join(dir, name);
-  const names = `DNS:kafka,DNS:*.kafka-nodes.${RUN_NAME}.svc`;
+  const names = `DNS:*.kafka-nodes.${RUN_NAME}.svc`;
   await sh(`openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=kafka -addext 'subjectAltName=${names}' \
     -keyout ${file('node.pem')} -out ${file('ca.pem')}; cat ${file('ca.pem')} >>${file('node.pem')}`);
   const login = ['security.protocol=SASL_SSL', 'sasl.mechanism=PLAIN', 'sasl.username=hook', 'sasl.password=secret'];
@@ -123,7 +123,7 @@ describeUnless(whyNoKubernetes(), 'under Kubernetes', () => {
   });
 
   it("the manual's stop ends each broker with code 0 within two minutes, and the cluster starts again", async () => {
-    await trunkline('topics create single --replication-factor 1');
+    await trunkline('topics create single --replicas 1');
     const stop = () => sh(documented('stop-cluster'), { env, signal: AbortSignal.timeout(120_000) });
     expect(await exitCodesOf(PODS, stop)).toEqual({ 'kafka-0': '0', 'kafka-1': '0', 'kafka-2': '0' });
     expect(await run('kubectl get pods -o name')).toBe('');
@@ -135,8 +135,8 @@ describeUnless(whyNoKubernetes(), 'under Kubernetes', () => {
   it("under TLS and SASL, the manual's hook keeps a pod running until nothing depends on it", async () => {
     await run(documented('stop-cluster'));
     await apply(await secure());
-    const admin = (args: string) => trunkline(`${documentedLogin()} ${args}`);
-    await admin('topics create unreplicated --partitions 3 --replication-factor 1');
+    const admin = (args: string) => run(`kubectl exec kafka-0 -- sh -c 'trunkline ${documentedLogin()} ${args}'`);
+    await admin('topics create unreplicated --partitions 3 --replicas 1');
     const processes = () => run('kubectl exec kafka-2 -- sh -c "cat /proc/[0-9]*/cmdline"').catch(() => '');
     const codes = await exitCodesOf(['kafka-2'], async () => {
       await run('kubectl delete pod kafka-2 --wait=false');

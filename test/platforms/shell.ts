@@ -16,7 +16,8 @@ export interface ShellOptions {
 export function sh(script: string, { input = '', env, signal }: ShellOptions = {}): Promise<string> {
   const options = { env: { ...childEnvironment(), ...env }, signal, timeout: 480_000, maxBuffer: 2 ** 26 };
   return new Promise((resolve, reject) => {
-    const child = execFile('bash', ['-e', '-o', 'pipefail', '-c', script], options, (error, stdout) => {
+    // Bash reads ~/.bashrc if its stdin is a socket, as here, and that file may export another KUBECONFIG.
+    const child = execFile('bash', ['--norc', '-e', '-o', 'pipefail', '-c', script], options, (error, stdout) => {
       if (error) reject(new Error(`${error.message}\n${stdout}`));
       else resolve(stdout.trim());
     });

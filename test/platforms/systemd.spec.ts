@@ -70,6 +70,6 @@ describeUnless(whyNoSystemd(), 'the systemd unit', () => {
     await machine(`systemctl stop trunkline-broker; find ${DATA} -mindepth 1 -delete
       trunkline-broker format --data-dir ${DATA} --cluster-id shop --node-id 1`);
     await restartWith('KAFKA_NODE_ID=1', 'KAFKA_CONTROLLER_QUORUM_VOTERS=1@127.0.0.1:9092');
-    expect(await machine('trunkline cluster describe')).toContain('shop');
+    expect(await machine('trunkline cluster describe --output json')).toContain('"shop"');
   });
 });
