@@ -34,6 +34,7 @@ jobs:
     timeout-minutes: 135
     env:
       PART: ${{ matrix.part }}
+      TRUNKLINE_TEST_DOCKER_HOST: unix:///var/run/docker.sock
       # Without root, these skip the tests that drop packets, fill a volume or cut its power.
       AS_ROOT: ${{ matrix.part == 'cluster-network' || matrix.part == 'cluster-faults' || matrix.part == 'power-cuts' }}
     steps:

@@ -21,7 +21,8 @@ export const whyNoKubernetes = () =>
  * @returns {Record<string, string | undefined>}
  */
 export function childEnvironment() {
-  const IMPLICIT = /^(NODE_OPTIONS|BASH_ENV|DOCKER_CONTEXT|BUILDX_BUILDER|COMPOSE_\w+|KUBERNETES_\w+|TRUNKLINE_BROKERS)$/;
+  const IMPLICIT =
+    /^(NODE_OPTIONS|BASH_ENV|DOCKER_CONTEXT|BUILDX_BUILDER|COMPOSE_\w+|KUBERNETES_\w+|TRUNKLINE_BROKERS)$/;
   const inherited = Object.fromEntries(Object.entries(process.env).filter(([name]) => !IMPLICIT.test(name)));
   return { ...inherited, DOCKER_HOST: process.env[DOCKER], KUBECONFIG: devNull };
 }
