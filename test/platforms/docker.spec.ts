@@ -25,7 +25,9 @@ async function startContainer(name: string, args: string): Promise<void> {
 
 async function startBroker(args: string): Promise<void> {
   await startContainer(BROKER, args);
-  await until('it is healthy', async () => (await inspect(BROKER, '.State.Health.Status')) === 'healthy', 180_000);
+  const health = () => inspect(BROKER, '.State.Health.Status');
+  await until('it has started or failed', async () => (await health()) !== 'starting', 180_000);
+  if ((await health()) !== 'healthy') throw new Error(await sh(`docker logs ${BROKER} 2>&1`));
 }
 
 /** Sends and reads with kcat, which also tries `::1` for `localhost`, and with the address in the manual's Node code. */

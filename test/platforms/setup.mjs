@@ -13,7 +13,8 @@ export default function buildImage() {
   docker(['version']);
   pack();
   const dir = dirname(process.env.TRUNKLINE_TARBALL);
-  execFileSync('tar', ['-xzf', process.env.TRUNKLINE_TARBALL, '-C', dir]);
+  // With -m, the files get the current time. npm gives all the same one, and BuildKit then misses changes of equal size.
+  execFileSync('tar', ['-xzmf', process.env.TRUNKLINE_TARBALL, '-C', dir]);
   const image = `trunkline-broker:test-${Date.now()}`;
   docker(['build', '-f', 'apps/broker/Dockerfile', '-t', image, '.'], join(dir, 'package'));
   process.once('exit', () => docker(['rmi', '--force', image]));
