@@ -1,21 +1,33 @@
 // The libs load packages lazily with `createRequire(import.meta.url)('name')`. webpack and rspack follow that form.
-// esbuild follows only a plain `require`, so an app's bundle would lack those packages.
+// esbuild follows only a plain `require`, and file tracers also a variable that holds the result of `createRequire`.
 
-const LAZY_REQUIRE = /createRequire\(import\.meta\.url\)\("([^"]+)"\)/g;
+const LAZY_REQUIRE = /createRequire\(import\.meta\.url\)\((?:"([^"]+)"|(`[^`]+`))\)/g;
 
 /**
  * Adds a plain `require` as the fallback of each lazy load. In an ES module, only a bundler defines it. If that cannot
  * find the package either, it fails as the first attempt did. No line moves, so the source map stays valid.
  *
  * @param {string} code An ES module.
- * @param {readonly string[]} nativeAddons Left alone, because they cannot be bundled.
+ * @param {readonly string[]} nativeAddons They cannot be bundled, and neither can a package whose name is computed.
  * @returns {string}
  */
 export function withBundlerFallbacks(code, nativeAddons) {
-  return code.replaceAll(LAZY_REQUIRE, (load, name) => {
-    if (nativeAddons.includes(name)) return load;
+  return code.replaceAll(LAZY_REQUIRE, (load, name, computedName) => {
+    if (name === undefined || nativeAddons.includes(name)) return unbundledLoad(computedName ?? `"${name}"`);
     const isUnavailable = `typeof require === "undefined" || String(second).includes('require of "${name}"')`;
     const fallback = `try { return require("${name}"); } catch (second) { throw ${isUnavailable} ? first : second; }`;
     return `(() => { try { return ${load}; } catch (first) { ${fallback} } })()`;
   });
+}
+
+/**
+ * webpack and rspack drop the second branch before they look at it, and use Node's `require` in the first. File tracers
+ * follow the second.
+ *
+ * @param {string} name An expression.
+ * @returns {string}
+ */
+function unbundledLoad(name) {
+  const inNode = `const load = createRequire(import.meta.url); return load(${name});`;
+  return `(() => { if (typeof __webpack_require__ === "function") { return __non_webpack_require__(${name}); } else { ${inNode} } })()`;
 }
