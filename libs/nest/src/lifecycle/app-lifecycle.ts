@@ -68,6 +68,7 @@ export class AppLifecycle {
     this.#connected ??= this.#startUpStep(async () => {
       this.#findBinders();
       if (this.#stubs.length > 0) new Logger('Trunkline').log(STUB_NOTICE);
+      [...this.#binders, ...this.#stubs][0]?.hooks.onStarting(this.#modules.all());
       for (const { startupGate } of this.#servers) startupGate.initStarted();
       for (const { bus } of this.#binders) bus.handlerControl.hold();
       this.#bindNewHandlers();

@@ -1,5 +1,6 @@
 import type { Bus, Message } from '@trunkline/bus';
-import type { DiscoveredHandler } from '../discovery/explorer.js';
+import type { AnyEngine } from '@trunkline/bus/engine';
+import type { DiscoveredHandler, HostModule } from '../discovery/explorer.js';
 import type { TrunklineModuleOptions } from './module-options.js';
 
 /**
@@ -18,6 +19,8 @@ export interface TestHooks {
    * Wraps a handler inside the bus's interceptors, so that it does not see duplicates that `idempotent` has skipped.
    */
   wrapHandler(run: RunHandler, discovered: DiscoveredHandler): RunHandler;
+  /** Called once for the application, before its buses start. */
+  onStarting(modules: readonly HostModule[]): void;
   /** Called when the application starts closing. */
   onClosing(): void;
 }
@@ -29,5 +32,9 @@ export const NO_HOOKS: TestHooks = {
   mapOptions: (given) => given,
   onBusCreated: () => {},
   wrapHandler: (run) => run,
+  onStarting: () => {},
   onClosing: () => {},
 };
+
+/** The engine of each `TrunklineClient`. Importing that class would load `@nestjs/microservices`, which is optional. */
+export const clientEngines = new WeakMap<object, AnyEngine>();

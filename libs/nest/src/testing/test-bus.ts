@@ -29,6 +29,7 @@ import { TEST_HOOKS, type TestHooks } from '../module/test-hooks.js';
 import { Chaos } from './chaos.js';
 import { ActivityTracker } from './activity-tracker.js';
 import { AwaitedRetries } from './awaited-retries.js';
+import { warnOfOutsideClients, warnWithoutBus } from './outside-clients.js';
 import { type ProductionServers, withCapabilitiesOf } from './production-capabilities.js';
 import { type SentMessage, SentMessages } from './sent-messages.js';
 import { Spies } from './spies.js';
@@ -87,6 +88,7 @@ export class TestBus {
   readonly engine: AdaptedEngine;
   /** The engine as it was given, by which `sharedEngine` counts its users. */
   readonly #source: AnyEngine;
+  readonly #ownEngines: readonly AnyEngine[];
   readonly #spies = new Spies();
   readonly #chaos: Chaos;
   readonly #random: SeededRandom;
@@ -101,9 +103,11 @@ export class TestBus {
     readonly clock: Clock,
     seed: number,
     private readonly logger: Logger = silentLogger,
+    unrestricted: AnyEngine = engine,
   ) {
     this.engine = adaptEngine(engine);
     this.#source = engine;
+    this.#ownEngines = [this.engine, engine, unrestricted];
     this.#random = new SeededRandom(seed);
     this.#activity = new ActivityTracker(clock, clock instanceof VirtualClock);
     this.#chaos = new Chaos(new SeededRandom(seed), clock);
@@ -126,7 +130,9 @@ export class TestBus {
    * Several applications in one test behave like several services on one broker.
    */
   override<Builder>(builder: Overridable<Builder>): Builder {
-    return builder.overrideProvider(TEST_HOOKS).useValue(this.#createHooks());
+    const overridden = builder.overrideProvider(TEST_HOOKS).useValue(this.#createHooks());
+    warnWithoutBus(overridden, this.#ownEngines);
+    return overridden;
   }
 
   /**
@@ -235,6 +241,7 @@ export class TestBus {
       mapOptions: (given) => this.#options(given, createEngine()),
       onBusCreated: (bus) => void this.#buses.push(bus),
       wrapHandler: (run, found) => this.#spies.handler(run, found),
+      onStarting: (modules) => warnOfOutsideClients(modules, this.#ownEngines),
       onClosing: () => void this.#time?.advanceWhile(() => open > 0),
     };
   }
@@ -293,5 +300,5 @@ export async function createTestBus(options: TestBusOptions = {}): Promise<TestB
   const { memory } = await import('@trunkline/engine-memory');
   const full = engine ?? memory({ clock });
   const limited = capabilities === undefined ? full : withCapabilitiesOf(capabilities, full, () => memory({ clock }));
-  return new TestBus(limited, clock, seed, logger);
+  return new TestBus(limited, clock, seed, logger, full);
 }

@@ -8,6 +8,7 @@ import { nodeClock } from '@trunkline/platform';
 import { Observable, type Subscription, from } from 'rxjs';
 import { closingApplication, shutdownElapsedMs } from '../lifecycle/shutdown-start.js';
 import { nestLogger } from '../module/nest-logger.js';
+import { clientEngines } from '../module/test-hooks.js';
 import { type TrunklineClientOptions, checkClientOptions } from './client-options.js';
 import { ConnectionStatus } from './connection-status.js';
 import { FailedEmitLog } from './failed-emit-log.js';
@@ -60,6 +61,7 @@ export class TrunklineClient extends ClientProxy {
     super();
     checkClientOptions(options);
     this.#options = options;
+    clientEngines.set(this, options.engine);
     this.#failedEmits = new FailedEmitLog(options.logger ?? nestLogger(), options.clock ?? nodeClock);
     this.#connection = new ConnectionStatus(options, (status) => this._status$?.next(status)); // Nest 10 has no status.
     this.#records = this.#createRecordClient();

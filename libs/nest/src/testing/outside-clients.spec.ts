@@ -1,0 +1,42 @@
+import 'reflect-metadata';
+import { expect, it } from '@jest/globals';
+import { ClientsModule } from '@nestjs/microservices';
+import { Test } from '@nestjs/testing';
+import type { AnyEngine } from '@trunkline/bus/engine';
+import { memory } from '@trunkline/engine-memory';
+import { TrunklineModule } from '../index.js';
+import { TrunklineClient } from '../transport/index.js';
+import { type TestBus, createTestBus } from './index.js';
+
+/** No test connects to it, so only its name matters. */
+const server = () => Object.assign(memory(), { name: 'redis' });
+
+async function warningsOf(bus: TestBus, engine: AnyEngine, buses: readonly string[] = ['default']): Promise<unknown[]> {
+  const lines: unknown[] = [];
+  const imports = [
+    ...buses.map((name) => TrunklineModule.forRoot({ name, service: name, engine })),
+    ClientsModule.register([{ name: 'MAILER', customClass: TrunklineClient, options: { service: 'users', engine } }]),
+  ];
+  const builder = Test.createTestingModule({ imports, providers: [{ provide: 'ALIAS', useExisting: 'MAILER' }] });
+  // Like the default logger of a testing module, this one shows only errors.
+  builder.setLogger({ log: () => {}, warn: () => {}, error: (line) => lines.push(line) });
+  const app = await bus.override(builder).compile();
+  await app.init();
+  await app.close();
+  return lines;
+}
+
+it.each([[['default']], [['default', 'audit']], [[]]])(
+  'warns once of a client on a server, with the buses %j',
+  async (buses) => {
+    expect(await warningsOf(await createTestBus(), server(), buses)).toEqual([
+      expect.stringMatching(/test bus.*'MAILER'.*real redis server.*overrideProvider\('MAILER'\).*engine: bus\.engine/),
+    ]);
+  },
+);
+
+it("accepts a client on the test's engine, or in memory", async () => {
+  const engine = server();
+  const bus = await createTestBus({ engine, capabilities: 'apache-kafka' });
+  for (const own of [engine, bus.engine, memory()]) expect(await warningsOf(bus, own, [])).toEqual([]);
+});
