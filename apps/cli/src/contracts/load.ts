@@ -13,8 +13,7 @@ const MAX_DEPTH = 3;
 export async function loadContracts(paths: readonly string[]): Promise<ReadonlyMap<string, Contract>> {
   const contracts = new Map<string, Contract>();
   for (const path of paths) {
-    const exported = exportsOf(await loadModule(path, 'contracts'), MAX_DEPTH);
-    const found = exported.map(([, value]) => value).filter(isContract);
+    const found = contractsIn(await loadModule(path, 'contracts'));
     if (found.length === 0) throw new CliError(`${path} exports no contract: no topic(...), queue(...) or call(...)`);
     for (const contract of found) contracts.set(contract.name, contract);
   }
@@ -50,6 +49,30 @@ function exportsOf(exported: unknown, depth: number): readonly (readonly [name: 
   if (depth === 0 || typeof exported !== 'object' || exported === null) return [];
   const nested = 'default' in exported ? exportsOf(exported.default, depth - 1) : [];
   return [...Object.entries(exported), ...nested];
+}
+
+/**
+ * Searches the exports, and the plain objects, arrays, maps and static fields in them. Other instances, such as a
+ * database client, are not searched. A direct export takes precedence over a nested contract of the same name.
+ */
+function contractsIn(exported: unknown): Contract[] {
+  const values = new Set<unknown>(exportsOf(exported, MAX_DEPTH).map(([, value]) => value));
+  const direct = [...values].filter(isContract);
+  for (const value of values) if (!isContract(value)) for (const member of membersOf(value)) values.add(member);
+  const nested = [...values].filter(isContract).filter(({ name }) => !direct.some((other) => other.name === name));
+  return [...direct, ...nested];
+}
+
+function membersOf(value: unknown): readonly unknown[] {
+  if (value instanceof Map || value instanceof Set) return [...value.values()];
+  if (typeof value !== 'function' && (typeof value !== 'object' || value === null)) return [];
+  const prototype = Reflect.getPrototypeOf(value);
+  const isPlain = prototype === null || Reflect.getPrototypeOf(prototype) === null;
+  if (!isPlain && !Array.isArray(value) && typeof value !== 'function') return [];
+  // A compiler turns `export * as orders` into getters. Other getters may throw or create objects without end.
+  const readsGetters = '__esModule' in value || Reflect.get(value, Symbol.toStringTag) === 'Module';
+  if (readsGetters) return Object.values(value);
+  return Object.keys(value).map((key): unknown => Reflect.getOwnPropertyDescriptor(value, key)?.value);
 }
 
 /** Checks the shape, because the module may use its own copy of the library. */
