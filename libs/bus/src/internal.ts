@@ -37,3 +37,6 @@ export { listJobsFrom } from './queues/job-store/job-list.js';
 export { writeReplayMark } from './pipeline/consume/replay-marks.js';
 export { replayWarnings } from './operations/admin/replay-warnings.js';
 export { subscriberGroup } from './operations/admin/subscriber-group.js';
+export { KEYWORD, isSchema, mapSubschemas, tolerating, undescribed } from './core/contracts/json-schema.js';
+export { compareDocuments, describeGaps } from './operations/async-api/changes.js';
+export { referenced } from './operations/async-api/payload-schemas.js';

@@ -46,3 +46,43 @@ describe('asyncapi --diff', () => {
     expect(result).toMatchObject({ code: 2, stderr: expect.stringContaining(message) });
   });
 });
+
+describe('asyncapi', () => {
+  it('finds contracts inside objects, arrays, static fields and namespaces', async () => {
+    const nested = save(
+      'nested.mjs',
+      `export * as more from './both.mjs';
+       export const contracts = { orders: { Made: ${contract('made')} }, all: [${contract('listed')}], get broken() { throw 1; } };
+       contracts.self = contracts;
+       export class Events { static Held = ${contract('held')}; }
+       export const client = new (class { last = ${contract('unrelated')}; })();`,
+    );
+    const { channels } = JSON.parse((await asyncapi(nested)).stdout);
+    expect(Object.keys(channels)).toEqual(['held', 'listed', 'made', 'paid', 'placed']);
+  });
+
+  describe('with a field that has no schema', () => {
+    const properties = { lines: { items: { $ref: '#/definitions/line' } } };
+    const line = { properties: { at: { 'x-trunkline-undescribed': 'z.date() has no JSON Schema' } } };
+    const payload = JSON.stringify({ type: 'object', properties, definitions: { line } });
+    const codec = `{ contentType: 'application/json', jsonSchema: () => (${payload}) }`;
+    const dated = save('dated.mjs', `export const A = { kind: 'topic', name: 'placed', codec: ${codec} };`);
+    const gap = 'placed: payload.lines[].at is not fully described: z.date() has no JSON Schema';
+
+    it('names the field', async () => {
+      expect(await asyncapi(dated)).toMatchObject({ code: 0, stderr: `warning: ${gap}\n` });
+    });
+
+    it('names what it cannot compare with an unmarked document, and makes no such allowance for a marked one', async () => {
+      const marked = (await asyncapi(one)).stdout;
+      const unmarked = JSON.stringify({ ...JSON.parse(marked), 'x-trunkline-schema-version': undefined });
+      const { code, stdout } = await asyncapi(dated, '--diff', save('unmarked.json', unmarked), '--output', 'json');
+      expect({ code, ...JSON.parse(stdout) }).toEqual({
+        code: 0,
+        breaking: [],
+        warnings: [gap, expect.stringMatching(/^placed: payload was not compared/), expect.stringContaining('--out')],
+      });
+      expect(await asyncapi(dated, '--diff', save('marked.json', marked))).toMatchObject({ code: 1 });
+    });
+  });
+});

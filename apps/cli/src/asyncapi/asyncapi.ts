@@ -1,5 +1,6 @@
 import { stat, writeFile } from 'node:fs/promises';
-import { type AsyncApiDocument, asyncApi, breakingChanges } from '@trunkline/bus';
+import { type AsyncApiDocument, asyncApi } from '@trunkline/bus';
+import { compareDocuments, describeGaps } from '@trunkline/bus/internal';
 import { TextFileError, readJsonFile } from '@trunkline/platform';
 import { loadContracts } from '../contracts/load.js';
 import { CliError, UsageError } from '../core/errors.js';
@@ -28,18 +29,21 @@ export async function asyncapi({ print }: Session, modules: string[], flags: Asy
   for (const warning of application?.warnings ?? []) print.note(`warning: ${escapeControls(warning)}`);
   const groups = application && groupsOf(application);
   const text = `${JSON.stringify({ ...document, [GROUPS_FIELD]: groups }, null, 2)}\n`;
+  const gaps = describeGaps(document);
   if (diff === undefined) {
+    for (const gap of gaps) print.note(`warning: ${escapeControls(gap)}`);
     if (out === undefined) return await print.write(text);
     await writeFile(out, text);
     return print.note(`${out}: ${contracts.length} contracts`);
   }
-  const { changes, warnings } = await changesSince(diff, document, groups);
+  const { changes, warnings: omissions } = await changesSince(diff, document, groups);
+  const warnings = [...gaps, ...omissions];
   // Replacing the baseline after a failed check would make the next run pass.
   const keepsBaseline = changes.length > 0 && out !== undefined && (await isSameFile(out, diff));
   if (out !== undefined && !keepsBaseline) await writeFile(out, text);
   for (const warning of warnings) print.note(`warning: ${escapeControls(warning)}`);
   print.result({ breaking: changes, ...(warnings.length > 0 && { warnings }) }, () =>
-    changes.length === 0 ? 'No breaking changes.' : changes.join('\n'),
+    changes.length === 0 ? 'No breaking changes.' : changes.map((change) => escapeControls(change)).join('\n'),
   );
   if (changes.length === 0) return;
   const advice = keepsBaseline ? '; the file was not changed. To accept the changes, run again without --diff' : '';
@@ -62,7 +66,9 @@ async function changesSince(
   if ((before === undefined) !== (groups === undefined))
     warnings.push(`the handlers were not compared; pass --app both when you write ${path} and when you compare it`);
   try {
-    return { changes: breakingChanges(baseline as unknown as AsyncApiDocument, document), warnings };
+    const { breaking, uncompared } = compareDocuments(baseline as unknown as AsyncApiDocument, document);
+    if (uncompared.length > 0) uncompared.push(`to compare these from now on, write ${path} again with --out`);
+    return { changes: breaking, warnings: [...warnings, ...uncompared] };
   } catch (reason) {
     // The comparison relies on the structure of generated channels and operations.
     throw reason instanceof TypeError ? invalid : reason;

@@ -1,7 +1,9 @@
 import 'reflect-metadata';
 import { describe, expect, it } from '@jest/globals';
-import { Type } from 'class-transformer';
-import { IsArray, IsEmail, IsIn, IsInt, IsOptional, IsString, Max, ValidateNested } from 'class-validator';
+import { describeGaps } from '@trunkline/bus/internal';
+import { Transform, Type } from 'class-transformer';
+import { IsArray, IsEmail, IsIn, IsInt, IsOptional, IsString, Max, MinDate, ValidateNested } from 'class-validator';
+import { JSONSchema } from 'class-validator-jsonschema';
 import { z } from 'zod';
 import {
   type Contract,
@@ -17,6 +19,7 @@ import {
   text,
   topic,
 } from '../index.js';
+import { pageOf } from './page.js';
 
 class Line {
   @IsString() product!: string;
@@ -49,13 +52,15 @@ describe('the AsyncAPI document', () => {
       properties: { product: { type: 'string' }, count: { type: 'integer', maximum: 100 } },
       required: ['product', 'count'],
     };
+    const tolerated = (type: string) => ({ type, 'x-trunkline-tolerated': true });
+    const item = { ...line, type: undefined, anyOf: [{ type: 'object' }, tolerated('array')] };
     expect(channels['orders.placed']?.messages['message']?.payload).toEqual({
       type: 'object',
       properties: {
         customer: { type: 'string', format: 'email' },
         from: { type: 'string', enum: ['web', 'shop'] },
-        note: { type: 'string' },
-        lines: { type: 'array', items: line },
+        note: { anyOf: [{ type: 'string' }, tolerated('null')] },
+        lines: { type: 'array', items: item },
       },
       required: ['customer', 'from', 'lines'],
     });
@@ -63,6 +68,65 @@ describe('the AsyncAPI document', () => {
     expect(channels['lines.import']?.messages['part']?.payload).toEqual(line);
     expect(channels['email.send']?.messages['message']?.payload).toMatchObject({ required: ['to'] });
   });
+});
+
+describe('a field that cannot be described', () => {
+  it('loses only its own schema, and is named', () => {
+    const parcel = z.object({ id: z.string(), stops: z.array(z.object({ at: z.coerce.date() })), size: z.custom() });
+    const document = documentOf([topic('parcels', schema(parcel))]);
+    expect(document.channels['parcels']?.messages['message']?.payload).toMatchObject({
+      properties: { id: { type: 'string' } },
+    });
+    expect(describeGaps(document)).toEqual([
+      'parcels: payload.stops[].at is not fully described: z.coerce.date() converts other values',
+      'parcels: payload.size is not fully described: z.custom() has no JSON Schema',
+    ]);
+  });
+
+  it('does not stop the description of its class', () => {
+    class Sender {
+      @IsIn([null, 'web']) from!: string | null;
+      @MinDate(() => new Date()) at!: Date;
+      @Transform(({ value }) => String(value)) @IsString() name!: string;
+    }
+    const document = documentOf([topic('senders', dto(Sender))]);
+    expect(document.channels['senders']?.messages['message']?.payload).toMatchObject({
+      properties: { from: { enum: [null, 'web'] }, at: { anyOf: [{ format: 'date' }, { format: 'date-time' }] } },
+    });
+    expect(describeGaps(document).map((gap) => gap.split(' ')[1])).toEqual(['payload.name']);
+  });
+});
+
+it('classes of one name have their own schemas, with the additions of @JSONSchema', () => {
+  const [first, second] = ['a', 'b'].map((name) => {
+    class Same {}
+    for (const decorate of [IsString(), JSONSchema({ description: name })]) decorate(Same.prototype, name);
+    return dto(Same).jsonSchema?.()['properties'];
+  });
+  expect([first, second]).toEqual([
+    { a: { type: 'string', description: 'a' } },
+    { b: { type: 'string', description: 'b' } },
+  ]);
+});
+
+it('the page lists the fields of named and recursive schemas', () => {
+  const money = z.object({ cents: z.int() }).meta({ id: 'Money' });
+  const folder: z.ZodType = z.object({
+    price: money.optional(),
+    at: z.coerce.date(),
+    children: z.array(z.lazy(() => folder)),
+  });
+  const rows = [
+    ...pageOf(documentOf([topic('folders', schema(folder))]), '').matchAll(
+      /<tr><td><code>(.*?)<\/code><\/td><td><code>(.*?)</g,
+    ),
+  ];
+  expect(rows.map(([, path, type]) => `${path} ${type}`)).toEqual([
+    'price object',
+    'price.cents integer',
+    'at string',
+    'children object[]',
+  ]);
 });
 
 describe('errors that a call declares', () => {
@@ -128,6 +192,32 @@ describe('a newer document', () => {
     expect(changes(job, { type: 'integer', minimum: 2 }, { type: 'integer', minimum: 1 })).toEqual([]);
     expect(changes(job, { enum: ['x', 'y'] }, { enum: ['x'] })).toHaveLength(1);
     expect(changes(job, { type: 'array', items: a }, { type: 'array', items: b })).toHaveLength(1);
+  });
+
+  it('follows references that lead to each other, and reports a shared definition wherever it is used', () => {
+    const tree = (id: JsonSchema): JsonSchema => ({
+      ...object({ left: { $ref: '#/definitions/a' }, right: { $ref: '#/definitions/b' } }),
+      definitions: { a: object({ b: { $ref: '#/definitions/b' }, id }), b: object({ a: { $ref: '#/definitions/a' } }) },
+    });
+    const paths = changes(job, tree(a), tree(b)).map((change) => change.split(' ')[1]);
+    expect(paths).toEqual(['payload.left.id', 'payload.right.a.id']);
+  });
+
+  it('compares the keys and values of a map, and closed objects', () => {
+    const map = (additionalProperties: unknown, maxLength = 9) => ({
+      type: 'object',
+      additionalProperties,
+      propertyNames: { maxLength },
+    });
+    expect([
+      changes(job, map(a), map(b)),
+      changes(job, map(a), map(a, 3)),
+      changes(job, object({ a }), { ...object({ a }), additionalProperties: false }),
+    ]).toEqual([
+      ['jobs: payload.* must be integer now; older messages may be rejected'],
+      ['jobs: payload has a key that is limited to maxLength 3 now; older messages may be rejected'],
+      ['jobs: payload.* is not allowed now; older messages may be rejected'],
+    ]);
   });
 
   it('breaks readers when a required property becomes optional or is removed', () => {

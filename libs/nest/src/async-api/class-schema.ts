@@ -1,46 +1,48 @@
-import { createRequire } from 'node:module';
-import type { Type } from '@nestjs/common';
 import type { JsonSchema } from '@trunkline/bus';
+import { KEYWORD, undescribed } from '@trunkline/bus/internal';
+import { DecodingRules } from '../codecs/decoding-rules.js';
+import { orUndefined } from '../codecs/fields.js';
+import { isPlainClass, validationsOf } from '../codecs/plain-classes.js';
 import { transformerMetadata } from '../codecs/transformer-metadata.js';
+import { fieldSchema } from './field-schema.js';
+import { withSchemaDecorators } from './validator-schemas.js';
 
-/** A class that is nested deeper than this, or inside itself, is described as any object. */
-const DEPTH_MAX = 16;
-const DEFINITIONS = '#/definitions/';
-
-/**
- * Converts the class-validator decorators of a class to one JSON Schema. Classes are identified by name, so names must
- * be unique.
- */
-export function schemaOfClass(type: Type<object>): JsonSchema {
-  // Loaded lazily, because only AsyncAPI documents need it.
-  const load = createRequire(import.meta.url);
-  const { validationMetadatasToSchemas } = load(
-    'class-validator-jsonschema',
-  ) as typeof import('class-validator-jsonschema');
-  type Storage = NonNullable<
-    NonNullable<Parameters<typeof validationMetadatasToSchemas>[0]>['classTransformerMetadataStorage']
-  >;
-  const schemas: Readonly<Record<string, unknown>> = validationMetadatasToSchemas({
-    classTransformerMetadataStorage: transformerMetadata() as unknown as Storage,
-    refPointerPrefix: DEFINITIONS,
-  });
-  return (inlineReferences(schemas[type.name], schemas, []) ?? { type: 'object' }) as JsonSchema;
+/** Converts the decorators of a class to one JSON Schema. Nested classes are inlined, unless they contain themselves. */
+export function schemaOfClass(root: Function): JsonSchema {
+  /** A class has no schema while it is being described. */
+  const schemas = new Map<Function, JsonSchema | undefined>();
+  const recursive = new Map<Function, string>();
+  const describe = (type: Function): JsonSchema => {
+    if (!schemas.has(type)) schemas.set(type, undefined).set(type, objectSchema(type, describe));
+    else if (type === root) return { $ref: '#' };
+    else if (schemas.get(type) === undefined && !recursive.has(type))
+      recursive.set(type, `${type.name.replaceAll(/\W/g, '')}-${recursive.size + 1}`); // Names need not be unique.
+    return recursive.has(type) ? { $ref: `#/definitions/${recursive.get(type)}` } : schemas.get(type)!;
+  };
+  const schema = describe(root);
+  if (recursive.size === 0) return schema;
+  return {
+    ...schema,
+    definitions: Object.fromEntries([...recursive].map(([type, name]) => [name, schemas.get(type)])),
+  };
 }
 
-function inlineReferences(
-  node: unknown,
-  schemas: Readonly<Record<string, unknown>>,
-  ancestors: readonly string[],
-): unknown {
-  if (Array.isArray(node)) return node.map((item) => inlineReferences(item, schemas, ancestors));
-  if (typeof node !== 'object' || node === null) return node;
-  const { $ref } = node as { $ref?: unknown };
-  if (typeof $ref === 'string' && $ref.startsWith(DEFINITIONS)) {
-    const name = $ref.slice(DEFINITIONS.length);
-    if (ancestors.includes(name) || ancestors.length >= DEPTH_MAX) return { type: 'object' };
-    return inlineReferences(schemas[name], schemas, [...ancestors, name]) ?? { type: 'object' };
-  }
-  return Object.fromEntries(
-    Object.entries(node).map(([key, value]) => [key, inlineReferences(value, schemas, ancestors)]),
-  );
+function objectSchema(type: Function, describe: (type: Function) => JsonSchema): JsonSchema {
+  if (isPlainClass(type)) return { type: 'object', ...undescribed(`${type.name} has no class-validator decorator`) };
+  const instance = orUndefined(() => Reflect.construct(type, []) as object) ?? {};
+  const fields = [...validationsOf(type).keys()]
+    .filter((property) => transformerMetadata().findExcludeMetadata(type, property) === undefined)
+    .map((property) => ({
+      key: DecodingRules.of(type).keyOf(property),
+      ...fieldSchema(type, instance, property, describe),
+    }));
+  const required = fields.filter(({ presence }) => presence === 'required').map(({ key }) => key);
+  const omissible = fields.filter(({ presence }) => presence === 'default' || presence === 'unchecked');
+  return {
+    ...(required.length > 0 && { required }),
+    ...(omissible.length > 0 && {
+      [KEYWORD.omissible]: Object.fromEntries(omissible.map(({ key, presence }) => [key, presence])),
+    }),
+    ...withSchemaDecorators(type, new Map(fields.map(({ key, schema }) => [key, schema]))),
+  };
 }

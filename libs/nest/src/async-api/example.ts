@@ -1,4 +1,5 @@
 import type { JsonSchema } from '@trunkline/bus';
+import { isSchema } from '@trunkline/bus/internal';
 
 const EXAMPLES_BY_FORMAT: Readonly<Record<string, string>> = {
   email: 'ada@example.com',
@@ -53,10 +54,6 @@ export function exampleOf(schema: JsonSchema): unknown {
 export function alternatives({ anyOf, oneOf }: JsonSchema): readonly JsonSchema[] {
   const all: unknown = anyOf ?? oneOf;
   return Array.isArray(all) ? all.filter(isSchema) : [];
-}
-
-export function isSchema(value: unknown): value is JsonSchema {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
 function firstType({ type, properties }: JsonSchema): unknown {

@@ -1,5 +1,6 @@
 import type { JsonSchema } from '@trunkline/bus';
-import { alternatives, isSchema } from './example.js';
+import { isSchema } from '@trunkline/bus/internal';
+import { alternatives } from './example.js';
 
 /** One row of a payload's description. */
 export interface Field {

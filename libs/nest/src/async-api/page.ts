@@ -1,4 +1,5 @@
 import type { AsyncApiDocument, AsyncApiMessage, AsyncApiOperation } from '@trunkline/bus';
+import { declaredSchema } from './declared-schema.js';
 import { exampleOf } from './example.js';
 import { fieldsOf } from './fields.js';
 import { type Markup, markup } from './markup.js';
@@ -69,8 +70,9 @@ ${errors.length === 0 ? '' : markup`<h3>Errors</h3><ul>${errors}</ul>`}
 }
 
 function message(title: string, { contentType, payload }: AsyncApiMessage): Markup {
-  const fields = fieldsOf(payload);
-  const example = exampleOf(payload);
+  const declared = declaredSchema(payload);
+  const fields = fieldsOf(declared);
+  const example = exampleOf(declared);
   const rows = fields.map(
     ({ path, type, isRequired, rules }) =>
       markup`<tr><td><code>${path === '' ? '(payload)' : path}</code></td><td><code>${type}</code></td><td>${isRequired ? 'yes' : 'no'}</td><td>${rules}</td></tr>`,

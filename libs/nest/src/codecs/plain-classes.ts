@@ -1,6 +1,6 @@
 import type { MetadataStorage } from 'class-validator';
 
-type Validation = ReturnType<MetadataStorage['getTargetValidationMetadatas']>[number];
+export type Validation = ReturnType<MetadataStorage['getTargetValidationMetadatas']>[number];
 
 const results = new WeakMap<Function, ReadonlyMap<string, readonly Validation[]>>();
 

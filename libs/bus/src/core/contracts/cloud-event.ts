@@ -1,6 +1,7 @@
 import { fromBase64, toBase64, utf8 } from '@trunkline/kernel';
 import { typeName, wrongType } from '../options/input-types.js';
 import { type Codec, acceptsContentType, invalidPayload, isJsonType, isPromise, json, text } from './codec.js';
+import { KEYWORD } from './json-schema.js';
 
 /** An event in the JSON format of CloudEvents 1.0. Further properties are its extension attributes. */
 export interface CloudEvent<T> {
@@ -102,6 +103,7 @@ function envelopeSchema({ contentType, jsonSchema }: Codec<unknown, never>): Att
   return {
     type: 'object',
     properties: { specversion: { const: '1.0' }, ...attributes, data },
-    required: ['specversion', ...REQUIRED],
+    required: REQUIRED,
+    [KEYWORD.omissible]: { specversion: 'default' },
   };
 }

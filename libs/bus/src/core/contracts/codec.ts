@@ -2,6 +2,8 @@ import type { StandardSchemaV1 } from '@standard-schema/spec';
 import { utf8 } from '@trunkline/kernel';
 import { TrunklineError, type TrunklineErrorOptions } from '../errors/error.js';
 import { typeName } from '../options/input-types.js';
+import type { JsonSchema } from './json-schema.js';
+import { standardJsonSchema } from './standard-json-schema.js';
 
 /**
  * Converts values to bytes and back. `T` is the type that a handler receives. `In` is the type that a sender passes,
@@ -86,7 +88,7 @@ export interface JsonMapping {
   readonly fromJson: (text: string) => Uint8Array;
 }
 
-export type JsonSchema = Readonly<Record<string, unknown>>;
+export type { JsonSchema };
 
 /**
  * JSON in UTF-8. A leading byte order mark is skipped; bytes that are not UTF-8 are a decoding error.
@@ -143,20 +145,6 @@ export function schema<Schema extends StandardSchemaV1>(
     decodeUndefined: () => validate(undefined),
     jsonSchema: () => standardJsonSchema(standard),
   };
-}
-
-/**
- * Uses Standard JSON Schema, which zod and others implement. Returns the empty schema if there is none, or no JSON
- * form.
- */
-function standardJsonSchema(standard: StandardSchemaV1): JsonSchema {
-  const { jsonSchema } = standard['~standard'] as { jsonSchema?: { input(options: { target: string }): JsonSchema } };
-  try {
-    const { $schema: _, ...document } = jsonSchema?.input({ target: 'draft-07' }) ?? {};
-    return document;
-  } catch {
-    return {};
-  }
 }
 
 /** One validation problem of a payload. `path` is dotted, and empty for the root. */

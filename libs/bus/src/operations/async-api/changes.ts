@@ -1,6 +1,16 @@
-import type { JsonSchema } from '../../core/contracts/codec.js';
-import type { AsyncApiDocument } from './document.js';
+import { type JsonSchema, KEYWORD } from '../../core/contracts/json-schema.js';
+import { type AsyncApiDocument, type AsyncApiMessage, SCHEMA_VERSION_FIELD } from './document.js';
+import { undescribedFields } from './payload-schemas.js';
 import { schemaMismatches } from './schema-mismatches.js';
+import { type Shape, keywordOf } from './schema-shapes.js';
+
+/** The result of comparing two documents, one sentence each. */
+export interface DocumentChanges {
+  readonly breaking: string[];
+  readonly uncompared: string[];
+}
+
+const UNCOMPARED = 'was not compared, because the release that wrote the old document described it incompletely';
 
 /**
  * Lists the changes that break services built against the old document, one sentence each. New handlers must be able to
@@ -8,43 +18,97 @@ import { schemaMismatches } from './schema-mismatches.js';
  * and errors are compatible: a caller has to expect undeclared errors anyway.
  */
 export function breakingChanges(before: AsyncApiDocument, after: AsyncApiDocument): string[] {
-  const removed = Object.keys(before.operations)
-    .filter((id) => after.operations[id] === undefined)
-    .map((id) => `${id}: the operation was removed`);
-  const channels = Object.entries(before.channels).flatMap(([name, { messages }]) => {
-    const current = after.channels[name];
-    if (current === undefined) return [`${name}: the channel was removed`];
-    return Object.entries(messages).flatMap(([id, previous]) => {
-      const next = current.messages[id];
-      const isKind = id.startsWith('kind.');
-      const named = isKind ? `the kind ${JSON.stringify(previous.name)}` : `the error ${previous.name}`;
-      if (next === undefined) return [`${name}: ${previous.name === undefined ? `its ${id}` : named} was removed`];
-      const subject = isKind ? `${name}, ${named}` : name;
-      if (next.contentType !== previous.contentType) {
-        return [`${subject}: its content type changed from ${previous.contentType} to ${next.contentType}`];
-      }
-      return changesOf(before, name, previous.payload, next.payload).map((change) => `${subject}: ${change}`);
-    });
-  });
-  return [...removed, ...channels];
+  return compareDocuments(before, after).breaking;
 }
 
-function changesOf(
+/** Like {@link breakingChanges}, but also lists what it had to leave out. */
+export function compareDocuments(before: AsyncApiDocument, after: AsyncApiDocument): DocumentChanges {
+  const breaking = Object.keys(before.operations)
+    .filter((id) => after.operations[id] === undefined)
+    .map((id) => `${id}: the operation was removed`);
+  const uncompared = new Set<string>();
+  for (const [name, { messages }] of Object.entries(before.channels)) {
+    const current = after.channels[name];
+    if (current === undefined) {
+      breaking.push(`${name}: the channel was removed`);
+      continue;
+    }
+    for (const [id, previous] of Object.entries(messages)) {
+      const next = current.messages[id];
+      const subject = subjectOf(name, id, previous);
+      if (next === undefined) breaking.push(`${name}: ${describeMessage(id, previous)} was removed`);
+      else if (next.contentType !== previous.contentType)
+        breaking.push(`${subject}: its content type changed from ${previous.contentType} to ${next.contentType}`);
+      else {
+        for (const [path, change] of payloadChanges(before, name, previous.payload, next.payload)) {
+          if (change === undefined) uncompared.add(`${subject}: payload${path} ${UNCOMPARED}`);
+          else breaking.push(`${subject}: payload${path} ${change}`);
+        }
+      }
+    }
+  }
+  return { breaking, uncompared: [...uncompared] };
+}
+
+/** Names each field whose changes a comparison may miss, one sentence each. */
+export function describeGaps({ channels }: AsyncApiDocument): string[] {
+  return Object.entries(channels).flatMap(([name, { messages }]) =>
+    Object.entries(messages).flatMap(([id, message]) =>
+      undescribedFields(message.payload).map(
+        ([path, reason]) => `${subjectOf(name, id, message)}: ${path} is not fully described: ${reason}`,
+      ),
+    ),
+  );
+}
+
+function subjectOf(channel: string, id: string, message: AsyncApiMessage): string {
+  return id.startsWith('kind.') ? `${channel}, ${describeMessage(id, message)}` : channel;
+}
+
+function describeMessage(id: string, { name }: AsyncApiMessage): string {
+  if (name === undefined) return `its ${id}`;
+  return id.startsWith('kind.') ? `the kind ${JSON.stringify(name)}` : `the error ${name}`;
+}
+
+/** A change is undefined where the schemas could not be compared. */
+function payloadChanges(
   document: AsyncApiDocument,
   name: string,
   previous: JsonSchema,
   next: JsonSchema,
-): readonly string[] {
+): readonly (readonly [path: string, change: string | undefined])[] {
   const isTopic = document.operations[`publish.${name}`] !== undefined;
   const isReply = document.channels[name]?.address === null;
-  const written = isReply
-    ? []
-    : schemaMismatches(previous, next).map(
-        ({ path, requirement }) => `${path} ${requirement} now; older messages may be rejected`,
-      );
-  const read = isTopic || isReply ? schemaMismatches(next, previous) : [];
+  const isIncomparable = (older: readonly Shape[], newer: readonly Shape[]): boolean =>
+    document[SCHEMA_VERSION_FIELD] === undefined && wasDescribedDifferently(previous, older, newer);
+  const written = isReply ? [] : schemaMismatches(previous, next, { includesTolerated: true, isIncomparable });
+  // Stored messages may hold anything that the old codec accepted. New senders pass what their contract declares.
+  const reversed = {
+    includesTolerated: false,
+    isIncomparable: (newer: readonly Shape[], older: readonly Shape[]) => isIncomparable(older, newer),
+  };
+  const read = isTopic || isReply ? schemaMismatches(next, previous, reversed) : [];
   return [
-    ...written,
-    ...read.map(({ path, requirement }) => `${path} ${requirement} by older readers; newer messages may be rejected`),
+    ...written.map(
+      ({ path, requirement }) => [path, requirement && `${requirement} now; older messages may be rejected`] as const,
+    ),
+    ...read.map(
+      ({ path, requirement }) =>
+        [path, requirement && `${requirement} by older readers; newer messages may be rejected`] as const,
+    ),
   ];
+}
+
+/**
+ * Up to 0.7.0, one field without a JSON form emptied a whole zod schema, also as the data of a CloudEvent. A class was
+ * any object if it was recursive, deeply nested or only inherited its rules, and some decorators gave a wrong type.
+ */
+function wasDescribedDifferently(payload: JsonSchema, older: readonly Shape[], newer: readonly Shape[]): boolean {
+  if (newer.some((shape) => keywordOf(shape, KEYWORD.revised).length > 0)) return true;
+  const [schema] = older[0]?.parts ?? [];
+  const text = JSON.stringify(schema);
+  if (text === '{"type":"object"}') return newer.some((shape) => keywordOf(shape, 'properties').length > 0);
+  const { specversion, data } = (payload['properties'] ?? {}) as JsonSchema;
+  const isWhole = schema === payload || (specversion !== undefined && schema === data);
+  return text === '{}' && isWhole && newer.some(({ parts }) => JSON.stringify(parts) !== '[{}]');
 }

@@ -4,6 +4,9 @@ import { type Contract, type DeclaredError, isCall } from '../../core/contracts/
 import { HEADER } from '../../core/messages/headers.js';
 import { withoutKind } from '../../core/contracts/job-kinds.js';
 import { definedKinds } from '../../core/contracts/kinds.js';
+import { embedded } from './payload-schemas.js';
+
+export const SCHEMA_VERSION_FIELD = 'x-trunkline-schema-version';
 
 /** Options of {@link asyncApi}. */
 export interface AsyncApiOptions {
@@ -22,6 +25,8 @@ export interface AsyncApiOptions {
 /** An AsyncAPI 3 document: plain JSON. */
 export interface AsyncApiDocument {
   readonly asyncapi: string;
+  /** How the payloads were described. Documents of 0.7.0 and earlier have none. */
+  readonly 'x-trunkline-schema-version'?: number;
   readonly info: { readonly title: string; readonly version: string; readonly description?: string };
   readonly channels: Readonly<Record<string, AsyncApiChannel>>;
   readonly operations: Readonly<Record<string, AsyncApiOperation>>;
@@ -83,8 +88,9 @@ export function asyncApi({ title, version, description, contracts, handled = [] 
       ...kindMessages(contract),
       ...(contract.kind === 'upload' && { part: messageOf(contract.part, true) }),
     };
-    channels[name] = { address: name, description: DESCRIPTIONS[kind], messages };
-    if (reply !== undefined) channels[replyTo(name)] = { address: null, messages: repliesOf(contract, reply) };
+    channels[name] = { address: name, description: DESCRIPTIONS[kind], messages: placedIn(name, messages) };
+    if (reply !== undefined)
+      channels[replyTo(name)] = { address: null, messages: placedIn(replyTo(name), repliesOf(contract, reply)) };
     operations[`${OPERATIONS[kind]}.${name}`] = {
       action: handled.includes(name) ? 'receive' : 'send',
       channel: { $ref: `#/channels/${name}` },
@@ -98,7 +104,15 @@ export function asyncApi({ title, version, description, contracts, handled = [] 
     };
   }
   const info = { title, version, ...(description !== undefined && { description }) };
-  return { asyncapi: '3.0.0', info, channels, operations };
+  return { asyncapi: '3.0.0', [SCHEMA_VERSION_FIELD]: 1, info, channels, operations };
+}
+
+function placedIn(channel: string, messages: AsyncApiChannel['messages']): AsyncApiChannel['messages'] {
+  const placed = Object.entries(messages).map(([id, message]) => {
+    const payload = embedded(message.payload, `#/channels/${channel}/messages/${id}/payload`);
+    return [id, { ...message, payload }] as const;
+  });
+  return Object.fromEntries(placed);
 }
 
 /** The channel name for a call's replies. A contract's name cannot end in `.inbox`, so it cannot collide. */

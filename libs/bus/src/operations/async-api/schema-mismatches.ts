@@ -1,97 +1,187 @@
-import type { JsonSchema } from '../../core/contracts/codec.js';
+import { type JsonSchema, KEYWORD } from '../../core/contracts/json-schema.js';
+import { referenced } from './payload-schemas.js';
+import {
+  type Schemas,
+  type Shape,
+  asSchemas,
+  itemOf,
+  keywordOf,
+  namesIn,
+  otherPropertiesOf,
+  propertyOf,
+  shapesOf,
+  typeOfJson,
+} from './schema-shapes.js';
+import { numbersOf, unmetLimits } from './unmet-limits.js';
 
 /** One reason why a value that the writer's schema allows fails the reader's schema. */
 export interface SchemaMismatch {
-  /** A dotted path; `payload` for the root. */
+  /** The path below the payload, such as `.lines[].count`. */
   readonly path: string;
-  /** What the reader requires, such as `is required`. */
-  readonly requirement: string;
+  /** What the reader requires, such as `is required`. Undefined if the schemas could not be compared there. */
+  readonly requirement: string | undefined;
 }
 
-/** Numeric bounds. With 1, the reader's bound must not be higher than the writer's; with -1, it must not be lower. */
-const BOUNDS = {
-  minimum: 1,
-  exclusiveMinimum: 1,
-  minLength: 1,
-  minItems: 1,
-  maximum: -1,
-  exclusiveMaximum: -1,
-  maxLength: -1,
-  maxItems: -1,
-} as const;
+export interface ComparisonOptions {
+  /** Whether the writer may also have sent what its codec only tolerates. */
+  readonly includesTolerated: boolean;
+  /** Tells the places to leave out. */
+  readonly isIncomparable: (writer: readonly Shape[], reader: readonly Shape[]) => boolean;
+}
 
-/** Keywords that are compared literally: the reader's must equal the writer's or be absent. */
-const EXACT_KEYWORDS = [
-  'format',
-  'pattern',
-  'const',
-  'not',
-  'allOf',
-  'anyOf',
-  'oneOf',
-  'multipleOf',
-  'uniqueItems',
-] as const;
-
-const DEPTH_MAX = 32;
+/** A definition that is used in many places can have more paths than anyone could read. */
+const MISMATCHES_MAX = 1_000;
+const ONE_OF = 'must be one of';
+const STRING: JsonSchema = { type: 'string' };
 
 /** Lists what the reader rejects among the values that the writer may produce. Empty if it accepts them all. */
 export function schemaMismatches(
   writer: JsonSchema,
   reader: JsonSchema,
-  path = 'payload',
-  depth = 0,
+  options: ComparisonOptions,
 ): readonly SchemaMismatch[] {
-  if (depth > DEPTH_MAX) return [];
-  const found: SchemaMismatch[] = [];
-  const report = (requirement: string, at = path): void => void found.push({ path: at, requirement });
-  const types = listOf(reader['type']);
-  const writerTypes = listOf(writer['type']);
-  const isAccepted = (type: unknown): boolean =>
-    types.includes(type) || (type === 'integer' && types.includes('number'));
-  if (types.length > 0 && (writerTypes.length === 0 || !writerTypes.every(isAccepted)))
-    report(`must be ${types.join(' or ')}`);
-  const values = reader['enum'];
-  if (Array.isArray(values) && !(Array.isArray(writer['enum']) && writer['enum'].every((one) => values.includes(one))))
-    report(`must be one of ${values.join(', ')}`);
-  for (const [name, sign] of Object.entries(BOUNDS)) {
-    const limit = reader[name];
-    const writerLimit = writer[name];
-    if (typeof limit === 'number' && !(typeof writerLimit === 'number' && sign * writerLimit >= sign * limit)) {
-      report(`is limited to ${name} ${limit}`);
+  return new Comparison(writer, reader, options).compare([writer], [reader]);
+}
+
+class Comparison {
+  readonly #ids = new Map<JsonSchema, number>();
+  readonly #results = new Map<string, readonly SchemaMismatch[]>();
+
+  constructor(
+    private readonly writerPayload: JsonSchema,
+    private readonly readerPayload: JsonSchema,
+    private readonly options: ComparisonOptions,
+  ) {}
+
+  /** A pair that contains itself is assumed to match there, because its mismatches are found the first time. */
+  compare(writer: Schemas, reader: Schemas): readonly SchemaMismatch[] {
+    if (reader.length === 0) return [];
+    const key = `${this.#keyOf(this.writerPayload, writer)} ${this.#keyOf(this.readerPayload, reader)}`;
+    const known = this.#results.get(key);
+    if (known !== undefined) return known;
+    const start = this.#results.size;
+    this.#results.set(key, []);
+    const all = this.#compareShapes(shapesOf(this.writerPayload, writer), shapesOf(this.readerPayload, reader));
+    const found = [...new Map(all.map((one) => [`${one.path} ${one.requirement}`, one])).values()];
+    if (found.some(isRejection)) {
+      // The matches that were found meanwhile may rest on that assumption.
+      for (const [inner, result] of [...this.#results].slice(start))
+        if (!result.some(isRejection)) this.#results.delete(inner);
     }
+    this.#results.set(key, found.slice(0, MISMATCHES_MAX));
+    return this.#results.get(key)!;
   }
-  for (const name of EXACT_KEYWORDS) {
-    if (reader[name] !== undefined && JSON.stringify(reader[name]) !== JSON.stringify(writer[name]))
-      report(`is constrained with a different ${name}`);
+
+  /** All plain references to one definition have the same key. */
+  #keyOf(payload: JsonSchema, schemas: Schemas): string {
+    const ids = schemas.map((schema) => {
+      const { $ref, ...siblings } = schema;
+      const target =
+        (typeof $ref === 'string' && Object.keys(siblings).length === 0 && referenced(payload, $ref)) || schema;
+      if (!this.#ids.has(target)) this.#ids.set(target, this.#ids.size);
+      return this.#ids.get(target);
+    });
+    return ids.join();
   }
-  const given = listOf(writer['required']);
-  for (const name of listOf(reader['required']))
-    if (!given.includes(name)) report('is required', `${path}.${String(name)}`);
-  const [known, sent] = [childrenOf(reader['properties']), childrenOf(writer['properties'])];
-  for (const [name, child] of sent) {
-    const wanted = known.get(name);
-    if (wanted !== undefined) found.push(...schemaMismatches(child, wanted, `${path}.${name}`, depth + 1));
-    else if (reader['additionalProperties'] === false) report('is not allowed', `${path}.${name}`);
+
+  #compareShapes(writers: readonly Shape[], readers: readonly Shape[]): readonly SchemaMismatch[] {
+    if (this.options.isIncomparable(writers, readers)) return [{ path: '', requirement: undefined }];
+    const declared = readers.filter(({ isTolerated }) => !isTolerated);
+    const sent = writers.filter(({ isTolerated }) => !isTolerated || this.options.includesTolerated);
+    return sent.flatMap((writer) =>
+      writer.types.flatMap((type) => {
+        const allowed = writer.isTolerated || type === 'null' ? readers : declared;
+        const candidates = allowed.filter(({ types }) => types.includes(type));
+        if (candidates.length === 0) return [{ path: '', requirement: typeRequirement(declared) }];
+        const values = writer.values?.filter((json) => typeOfJson(json) === type) ?? [undefined];
+        return values.flatMap((json) => this.#closest(writer, candidates, type, json));
+      }),
+    );
   }
-  const [items, itemsSent] = [reader['items'], writer['items']];
-  if (isSchema(items))
-    found.push(...schemaMismatches(isSchema(itemsSent) ? itemsSent : {}, items, `${path}[]`, depth + 1));
-  return found;
+
+  /** The mismatches with the alternative of the reader that comes closest. */
+  #closest(
+    writer: Shape,
+    readers: readonly Shape[],
+    type: string,
+    json: string | undefined,
+  ): readonly SchemaMismatch[] {
+    const candidates = readers.filter(({ values }) => values === undefined || values.includes(json ?? ''));
+    if (candidates.length === 0) {
+      const listed = readers.flatMap(({ values = [] }) => values.map((value) => value.replace(/^"(.*)"$/, '$1')));
+      return [{ path: '', requirement: `${ONE_OF} ${listed.join(', ')}` }];
+    }
+    const results = candidates.map((reader) => [
+      ...unmetLimits(writer, reader, type, json).map((requirement) => ({ path: '', requirement })),
+      ...(type === 'object' ? [...this.#missing(writer, reader), ...this.#properties(writer, reader)] : []),
+      ...(type === 'array' ? this.#items(writer, reader) : []),
+    ]);
+    return results.reduce((best, result) => (distance(result) < distance(best) ? result : best));
+  }
+
+  #missing(writer: Shape, reader: Shape): readonly SchemaMismatch[] {
+    const always = keywordOf(writer, 'required').flat();
+    const declared = [...always, ...namesIn(writer, KEYWORD.omissible)];
+    const given = this.options.includesTolerated ? always : declared;
+    const unchecked = namesIn(reader, KEYWORD.omissible).filter((name) =>
+      keywordOf(reader, KEYWORD.omissible).some((reasons) => (reasons as JsonSchema)[name] === 'unchecked'),
+    );
+    const required = keywordOf(reader, 'required').flat();
+    return [
+      ...required.filter((name) => !given.includes(name)),
+      ...unchecked.filter((name) => !declared.includes(name)),
+    ].map((name) => ({ path: `.${String(name)}`, requirement: 'is required' }));
+  }
+
+  /** A writer that lists its properties and says nothing of others is taken to send no others. */
+  #properties(writer: Shape, reader: Shape): readonly SchemaMismatch[] {
+    const listed = namesIn(writer, 'properties');
+    const others = otherPropertiesOf(writer);
+    const names = others.length > 0 ? new Set([...listed, ...namesIn(reader, 'properties')]) : listed;
+    const found = [...names].flatMap((name) =>
+      this.#at(`.${name}`, propertyOf(writer, name), propertyOf(reader, name)),
+    );
+    const wantedKeys = asSchemas(keywordOf(reader, 'propertyNames'));
+    found.push(...this.#at(' has a key that', [{ enum: listed }], wantedKeys));
+    const isListed = others.length === 0 && keywordOf(writer, 'properties').length > 0;
+    const becomesStrict = this.options.includesTolerated && keywordOf(reader, 'additionalProperties').includes(false);
+    const patterns = [...namesIn(writer, 'patternProperties'), ...namesIn(reader, 'patternProperties')];
+    if (isListed && !becomesStrict && patterns.length === 0) return found;
+    for (const pattern of [undefined, ...patterns])
+      found.push(...this.#at('.*', otherPropertiesOf(writer, pattern), otherPropertiesOf(reader, pattern)));
+    const keys = [STRING, ...asSchemas(keywordOf(writer, 'propertyNames'))];
+    return [...found, ...this.#at(' has a key that', keys, wantedKeys)];
+  }
+
+  #items(writer: Shape, reader: Shape): readonly SchemaMismatch[] {
+    const tuples = [writer, reader].flatMap((shape) => keywordOf(shape, 'items').filter(Array.isArray));
+    const fixed = Math.max(0, ...tuples.map(({ length }) => length));
+    const length = Math.min(fixed + 1, ...numbersOf(writer, 'maxItems'));
+    return Array.from({ length }, (_, index) =>
+      this.#at(index < fixed ? `[${index}]` : '[]', itemOf(writer, index), itemOf(reader, index)),
+    ).flat();
+  }
+
+  #at(step: string, writer: Schemas, reader: Schemas): readonly SchemaMismatch[] {
+    return this.compare(writer, reader).map(({ path, requirement }) => ({ path: step + path, requirement }));
+  }
 }
 
-function listOf(value: unknown): readonly unknown[] {
-  return value === undefined ? [] : Array.isArray(value) ? value : [value];
+function isRejection({ requirement }: SchemaMismatch): boolean {
+  return requirement !== undefined;
 }
 
-function childrenOf(properties: unknown): ReadonlyMap<string, JsonSchema> {
-  return new Map(
-    isSchema(properties)
-      ? Object.entries(properties).filter((entry): entry is [string, JsonSchema] => isSchema(entry[1]))
-      : [],
-  );
+function typeRequirement(readers: readonly Shape[]): string {
+  const types = new Set(readers.flatMap((reader) => reader.types));
+  if (types.has('number')) types.delete('integer');
+  return types.size === 0 ? 'is not allowed' : `must be ${[...types].join(' or ')}`;
 }
 
-function isSchema(value: unknown): value is JsonSchema {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
+/** A mismatch in a direct property, above all in a discriminator, suggests that another alternative is meant. */
+function distance(mismatches: readonly SchemaMismatch[]): number {
+  const weights = mismatches.filter(isRejection).map(({ path, requirement }) => {
+    if (!/^\.[^.[]*$/.test(path)) return 1 / MISMATCHES_MAX;
+    return requirement!.startsWith(ONE_OF) ? MISMATCHES_MAX : requirement === 'is required' ? 2 : 1;
+  });
+  return weights.reduce((sum, weight) => sum + weight, 0);
 }

@@ -1,0 +1,47 @@
+import { type JsonSchema, KEYWORD, isSchema, mapSubschemas, undescribed } from '../../core/contracts/json-schema.js';
+
+const PAYLOAD_LOCATION = /^#(\/channels\/[^/]+\/messages\/[^/]+\/payload)?/;
+
+/** Copies a self-contained schema for this location in a document, from whose root its references then start. */
+export function embedded(payload: JsonSchema, location: string): JsonSchema {
+  const moved = (schema: JsonSchema): JsonSchema => {
+    const { $id: _, id: _draft4, ...rest } = schema; // An id would change the base of the references.
+    const { $ref } = rest;
+    if (typeof $ref !== 'string') return mapSubschemas(rest, moved);
+    if (referenced(payload, $ref) === undefined) return undescribed(`the reference ${$ref} leads outside its schema`);
+    return { ...mapSubschemas(rest, moved), $ref: location + $ref.slice(1) };
+  };
+  return moved(payload);
+}
+
+/** The part of a payload's schema that a reference names. It may start at the payload or at the document. */
+export function referenced(payload: JsonSchema, $ref: string): JsonSchema | undefined {
+  const [start, ...steps] = $ref.replace(PAYLOAD_LOCATION, '#').split('/');
+  let found: unknown = start === '#' ? payload : undefined;
+  for (const step of steps) {
+    const key = step.replaceAll('~1', '/').replaceAll('~0', '~');
+    const parent = Object(found) as JsonSchema;
+    found = parent[key] ?? parent[key.replace(/%[0-7][\da-f]/gi, decodeURIComponent)];
+  }
+  return isSchema(found) ? found : undefined;
+}
+
+/** The fields of a payload that its schema does not describe, each with the reason. */
+export function undescribedFields(payload: JsonSchema): readonly (readonly [path: string, reason: string])[] {
+  const found: [string, string][] = [];
+  const visited = new Set<JsonSchema>();
+  const visit = (schema: JsonSchema, path: string): JsonSchema => {
+    if (visited.has(schema)) return schema;
+    visited.add(schema);
+    const { $ref, [KEYWORD.undescribed]: reason } = schema;
+    if (typeof reason === 'string') found.push([path, reason]);
+    if (typeof $ref === 'string') visit(referenced(payload, $ref) ?? {}, path);
+    return mapSubschemas(schema, (child, keyword, name) => {
+      if (keyword === 'definitions' || keyword === '$defs') return child;
+      if (/items$/i.test(keyword)) return visit(child, `${path}[]`);
+      return visit(child, /properties$/i.test(keyword) ? `${path}.${name ?? '*'}` : path);
+    });
+  };
+  visit(payload, 'payload');
+  return found;
+}

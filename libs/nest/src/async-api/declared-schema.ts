@@ -1,0 +1,23 @@
+import type { JsonSchema } from '@trunkline/bus';
+import { KEYWORD, mapSubschemas, referenced } from '@trunkline/bus/internal';
+
+/** Definitions that refer to each other would otherwise be listed in every possible order. */
+const REFERENCE_DEPTH_MAX = 4;
+
+/** A payload's schema as a reader wants it: with its references inlined, and without what the codec only tolerates. */
+export function declaredSchema(payload: JsonSchema): JsonSchema {
+  const simplified = (schema: JsonSchema, ancestors: readonly JsonSchema[]): JsonSchema => {
+    const { $ref, definitions: _, ...own } = schema;
+    if (typeof $ref === 'string') {
+      const target = referenced(payload, $ref) ?? {};
+      const isCut = ancestors.includes(target) || ancestors.length > REFERENCE_DEPTH_MAX;
+      const inlined = isCut ? { type: target['type'] } : simplified(target, [...ancestors, target]);
+      return { ...simplified(own, ancestors), ...inlined };
+    }
+    const mapped = mapSubschemas(own, (child) => simplified(child, ancestors));
+    const { anyOf, allOf, ...rest } = mapped as { anyOf?: JsonSchema[]; allOf?: JsonSchema[] };
+    if (anyOf?.[1]?.[KEYWORD.tolerated] === true) return { ...rest, ...anyOf[0] };
+    return allOf?.length === 1 && anyOf === undefined ? { ...allOf[0], ...rest } : mapped;
+  };
+  return simplified(payload, [payload]);
+}

@@ -1,0 +1,130 @@
+import type { JsonSchema } from '@trunkline/bus';
+import { KEYWORD, tolerating, undescribed } from '@trunkline/bus/internal';
+import type { TypeMetadata } from 'class-transformer';
+import { DecodingRules } from '../codecs/decoding-rules.js';
+import { descriptorOf, orUndefined } from '../codecs/fields.js';
+import { type Validation, validationsOf } from '../codecs/plain-classes.js';
+import { transformerMetadata } from '../codecs/transformer-metadata.js';
+import { rulesOf, withTolerated } from './validator-schemas.js';
+
+export interface FieldSchema {
+  readonly schema: JsonSchema;
+  /** The last two are as in {@link KEYWORD.omissible}. */
+  readonly presence: 'required' | 'optional' | 'default' | 'unchecked';
+}
+
+type DescribeClass = (type: Function) => JsonSchema;
+
+const CONVERTED: ReadonlySet<unknown> = new Set([String, Number, Boolean, Date, Buffer]);
+const REVISED = { [KEYWORD.revised]: true };
+
+/** Describes what `dto` accepts for one property of a class. `instance` has the defaults of the class. */
+export function fieldSchema(type: Function, instance: object, property: string, describe: DescribeClass): FieldSchema {
+  const validations = validationsOf(type).get(property)!;
+  const decoding = DecodingRules.of(type);
+  const key = decoding.keyOf(property);
+  const { schema: checked, isTyped } = checkedSchema(type, property, validations, describe);
+  // Earlier releases looked up the class of a renamed property under its new name, and found none.
+  const dependsOnClass = !isTyped || validations.some((one) => one.each || one.type === 'nestedValidation');
+  const isRevised = (key !== property && dependsOnClass) || dropsInheritedRules(type, property);
+  const declared = isRevised ? { ...checked, ...REVISED } : checked;
+
+  const has = (...names: string[]): boolean => validations.some(({ name = '' }) => names.includes(name));
+  const isConditional = validations.some((one) => one.type === 'conditionalValidation' && one.name !== 'isOptional');
+  const hasConditionalRule = validations.some((one) => Reflect.get(one, 'validateIf') !== undefined);
+  const isComputed = descriptorOf(instance, property)?.get !== undefined || !decoding.reads(key);
+  const isTransformed = decoding.transformsOf(property).length > 0;
+  const target = nestedClassOf(transformerMetadata().findTypeMetadata(type, property));
+  let tolerated: JsonSchema | undefined;
+  if (isConditional || hasConditionalRule) tolerated = undescribed('it is validated only under a condition');
+  else if (isComputed || isTransformed) tolerated = undescribed('a @Transform or an accessor supplies its value');
+  else if (target === Date && !validations.some(({ each }) => each))
+    tolerated = { type: ['string', 'number', 'boolean'] };
+  else if (CONVERTED.has(target)) tolerated = undescribed(`@Type(() => ${target!.name}) converts other values`);
+  const value = withTolerated(declared, tolerated);
+  const schema = has('isOptional') ? tolerating(value, { type: 'null' }) : value;
+
+  // An exposed key is assigned even if it is absent, which runs its transforms and overwrites its default.
+  const isExposed = decoding.exposedKeys.includes(key);
+  if (isConditional || has('isOptional', 'isEmpty')) return { schema, presence: 'optional' };
+  if (isComputed || (!isExposed && Reflect.get(instance, property) !== undefined))
+    return { schema, presence: 'default' };
+  const rejectsAbsence = (isTyped || has('isDefined', 'isNotEmpty')) && !hasConditionalRule;
+  return { schema, presence: rejectsAbsence && !(isExposed && isTransformed) ? 'required' : 'unchecked' };
+}
+
+/** class-validator applies `each` and `@ValidateNested` to a single value as well as to the elements of a collection. */
+function checkedSchema(
+  type: Function,
+  property: string,
+  validations: readonly Validation[],
+  describe: DescribeClass,
+): { readonly schema: JsonSchema; readonly isTyped: boolean } {
+  const designType: unknown = Reflect.getMetadata?.('design:type', type.prototype, property);
+  const metadata = transformerMetadata().findTypeMetadata(type, property);
+  const nested = validations.find((one) => one.type === 'nestedValidation');
+  const rules = validations.filter((one) => !['nestedValidation', 'conditionalValidation'].includes(one.type));
+  const ofElements = rules.filter(({ each }) => each);
+  const whole = rulesOf(
+    rules.filter(({ each }) => !each),
+    designType,
+  );
+  const own = { schema: withTolerated(whole.schema, whole.tolerated), isTyped: whole.isTyped };
+  if (nested === undefined && ofElements.length === 0) return own;
+
+  const elements = rulesOf(ofElements, designType);
+  const single = nested ? nestedSchema(metadata, describe) : withTolerated(elements.schema, elements.tolerated);
+  const item = nested ? orType(single, 'array') : single;
+  const isTyped = whole.isTyped || elements.isTyped;
+  if (metadata?.reflectedType === Map) {
+    const map = { type: 'object', additionalProperties: item, ...(nested?.each === false && REVISED) };
+    return { schema: tolerating(map, { not: { type: 'object' } }), isTyped };
+  }
+  const mayBeList =
+    designType === Array || designType === Set || !nested || (nested.each && designType !== nestedClassOf(metadata));
+  if (whole.isTyped ? whole.schema['type'] === 'array' : mayBeList) {
+    const list = { ...whole.schema, type: 'array', items: item, ...(nested && !nested.each && REVISED) };
+    if (whole.isTyped) return { schema: withTolerated(list, whole.tolerated), isTyped };
+    return { schema: nested ? orType(list, 'object') : tolerating(list, single), isTyped };
+  }
+  const isPlainUse = nested?.each !== true && ofElements.length === 0;
+  const value = { ...(nested ? single : own.schema), ...(!isPlainUse && REVISED) };
+  return { schema: whole.isTyped ? value : orType(value, 'array'), isTyped };
+}
+
+function nestedSchema(metadata: TypeMetadata | undefined, describe: DescribeClass): JsonSchema {
+  const { property = '', subTypes = [] } = metadata?.options?.discriminator ?? {};
+  const variants = subTypes.map(({ name, value }) => {
+    const schema = describe(value) as { properties?: object; required?: string[] };
+    const required = [...new Set([property, ...(schema.required ?? [])])];
+    return { ...schema, properties: { ...schema.properties, [property]: { const: name } }, required };
+  });
+  if (variants.length > 0) return tolerating({ anyOf: variants, ...REVISED }, { type: 'object' });
+  const target = nestedClassOf(metadata);
+  if (target !== undefined && target !== Object) return describe(target);
+  return { type: 'object', ...undescribed('no @Type names one class for it'), ...REVISED };
+}
+
+/** Undefined if the class depends on the payload. */
+function nestedClassOf(metadata: TypeMetadata | undefined): Function | undefined {
+  if (metadata === undefined || metadata.typeFunction?.length > 0) return undefined;
+  return orUndefined(() => transformerMetadata().nestedClass(metadata, {}, undefined));
+}
+
+/** The keywords of one type do not apply to another, so they stay where tools look for them. */
+function orType(schema: JsonSchema, other: string): JsonSchema {
+  const { type, ...rest } = schema;
+  return type === undefined
+    ? tolerating(schema, { type: other })
+    : { ...rest, ...tolerating({ type }, { type: other }) };
+}
+
+/** Any validator in a subclass replaces all those that its base classes have for that property. */
+function dropsInheritedRules(type: Function, property: string): boolean {
+  const base = Reflect.getPrototypeOf(type);
+  if (typeof base !== 'function' || base === Function.prototype) return false;
+  const own = validationsOf(type).get(property)!;
+  return own.some(({ target }) => target === type)
+    ? validationsOf(base).has(property)
+    : dropsInheritedRules(base, property);
+}

@@ -1,0 +1,125 @@
+import { createRequire } from 'node:module';
+import { isDeepStrictEqual } from 'node:util';
+import type { JsonSchema } from '@trunkline/bus';
+import { KEYWORD, tolerating, undescribed } from '@trunkline/bus/internal';
+import { orUndefined } from '../codecs/fields.js';
+import type { Validation } from '../codecs/plain-classes.js';
+
+type Converters = Readonly<Record<string, (validation: Validation) => JsonSchema>>;
+
+/** The library's schemas for these reject valid values, or are no valid schemas. */
+const CORRECTIONS: Converters = {
+  isNotEmpty: () => ({ minLength: 1 }),
+  isEmpty: () => ({ enum: ['', null] }),
+  isEnum: ({ constraints }) => enumOf(Object.values(constraints[0] as object)),
+  isIn: ({ constraints }) => enumOf(Array.from(constraints[0] as Iterable<unknown>)),
+  contains: ({ constraints }) => ({ type: 'string', pattern: literalPattern(constraints[0]) }),
+  notContains: ({ constraints }) => ({ type: 'string', not: { pattern: literalPattern(constraints[0]) } }),
+  minDate: dateLimit,
+  maxDate: dateLimit,
+};
+
+/** These accept more values of their type than the library's pattern, format or limit does. */
+const INEXACT = new Set([
+  ...['isDateString', 'isIso8601', 'isNumberString', 'isBooleanString', 'isUrl', 'isIp'],
+  ...['isAlpha', 'isAlphanumeric', 'isHexColor', 'isHexadecimal', 'isMongoId', 'isSurrogatePair'],
+  ...['isDivisibleBy', 'arrayUnique'],
+]);
+
+const PRIMITIVES = new Map<unknown, string>([
+  [String, 'string'],
+  [Number, 'number'],
+  [Boolean, 'boolean'],
+]);
+
+export interface ValueRules {
+  readonly schema: JsonSchema;
+  /** The other values that the validators accept, if there are any. */
+  readonly tolerated: JsonSchema | undefined;
+  /** Whether a validator checks the type, and so rejects a missing value. */
+  readonly isTyped: boolean;
+}
+
+/** What the validators of one value say. If none checks the type, the type of the property is taken as declared. */
+export function rulesOf(validations: readonly Validation[], designType: unknown): ValueRules {
+  const primitive = PRIMITIVES.get(designType);
+  let isUnchecked = validations.some(({ name }) => name === 'isNotEmpty');
+  const customValidation = (): JsonSchema => ((isUnchecked = true), {});
+  // The last type wins, and the limits of a number have the type `number`.
+  const sorted = validations.toSorted((left, right) => Number(left.name === 'isInt') - Number(right.name === 'isInt'));
+  const checked = convert(sorted, { ...CORRECTIONS, customValidation });
+  const isTyped = ['type', 'enum', 'oneOf'].some((keyword) => keyword in checked);
+  const declared = isUnchecked && !isTyped && primitive !== undefined ? { ...checked, type: primitive } : checked;
+  const guess = (): JsonSchema => (primitive === undefined ? (designType ? { $ref: '' } : {}) : { type: primitive });
+  const isRevised = !isDeepStrictEqual(
+    declared,
+    orUndefined(() => convert(validations, { customValidation: guess })),
+  );
+  // A validator that does not check formats finds a date in both alternatives.
+  const { oneOf, ...rest } = declared;
+  const schema = {
+    ...rest,
+    ...(oneOf !== undefined && { anyOf: oneOf }),
+    ...(isRevised && { [KEYWORD.revised]: true }),
+  };
+  if (isUnchecked && !isTyped) return { schema, isTyped, tolerated: undescribed('no known decorator checks its type') };
+  return { schema, isTyped, tolerated: validations.some(isInexact) ? { type: rest['type'] ?? 'string' } : undefined };
+}
+
+export function withTolerated(schema: JsonSchema, tolerated: JsonSchema | undefined): JsonSchema {
+  return tolerated === undefined ? schema : tolerating(schema, tolerated);
+}
+
+/** The schema of an object with these properties, with the additions of the class's `@JSONSchema` decorators. */
+export function withSchemaDecorators(target: Function, properties: ReadonlyMap<string, JsonSchema>): JsonSchema {
+  const fields = [...properties.keys()].map((propertyName) => ({
+    type: 'conditionalValidation',
+    target,
+    propertyName,
+  }));
+  const conditionalValidation = ({ propertyName }: Validation): JsonSchema => properties.get(propertyName)!;
+  return convertClass(fields, { conditionalValidation }) ?? { type: 'object' };
+}
+
+function isInexact({ name = '', constraints }: Validation): boolean {
+  return INEXACT.has(name) || (name === 'matches' && /[ims]/.test((constraints[0] as Partial<RegExp>).flags ?? ''));
+}
+
+/** The library fails if the limit is a function. */
+function dateLimit(validation: Validation): JsonSchema {
+  return convert([validation.constraints[0] instanceof Date ? validation : { ...validation, name: 'isDate' }], {});
+}
+
+function literalPattern(text: unknown): string {
+  return String(text).replaceAll(/[\\^$.*+?()[\]{}|]/g, '\\$&');
+}
+
+function enumOf(all: readonly unknown[]): JsonSchema {
+  const values = [...new Set(all)].filter((value) => value === null || PRIMITIVES.has(Object(value).constructor));
+  if (values.length === 0 || all.includes(undefined)) return {};
+  const type = typeof values[0];
+  return { ...(type !== 'object' && values.every((value) => typeof value === type) && { type }), enum: values };
+}
+
+function convert(validations: readonly Validation[], converters: Converters): JsonSchema {
+  const ofValue = validations.map((one) => ({
+    ...one,
+    type: one.name ?? one.type,
+    target: Object,
+    propertyName: 'value',
+    each: false,
+  }));
+  const properties = convertClass(ofValue, converters)?.['properties'] as Record<string, JsonSchema> | undefined;
+  // The library leaves a keyword undefined if it does not understand a constraint.
+  return JSON.parse(JSON.stringify(properties?.['value'] ?? {})) as JsonSchema;
+}
+
+function convertClass(validations: readonly object[], converters: Converters): JsonSchema | undefined {
+  // Loaded lazily, because only AsyncAPI documents and announcements need it.
+  const load = createRequire(import.meta.url);
+  const library = load('class-validator-jsonschema') as typeof import('class-validator-jsonschema');
+  const schemas = library.validationMetadataArrayToSchemas(validations as Validation[], {
+    additionalConverters: converters,
+  });
+  return Object.values(schemas)[0] as JsonSchema | undefined;
+}
