@@ -11,8 +11,15 @@ const ENTRIES = Object.keys(manifest.exports)
 const ADDONS = Object.keys(manifest.optionalDependencies).toSorted();
 /** Nest loads these only for features that the app does not use. Its CLI makes webpack skip them. */
 const UNUSED_BY_NEST = [
-  ...['@nestjs/platform-express', '@nestjs/websockets', '@grpc/grpc-js', '@grpc/proto-loader'],
-  ...['kafkajs', 'mqtt', 'nats', 'amqplib', 'amqp-connection-manager'],
+  '@nestjs/platform-express',
+  '@nestjs/websockets',
+  '@grpc/grpc-js',
+  '@grpc/proto-loader',
+  'kafkajs',
+  'mqtt',
+  'nats',
+  'amqplib',
+  'amqp-connection-manager',
 ];
 
 /** Sends a record in each format that has an addon, validates a DTO, and prints what it has loaded. */

@@ -26,11 +26,11 @@ export interface Recipe {
 
 /** The values that each field is tried with. `undefined` leaves it out. */
 export const VALUES: readonly unknown[] = [
-  ...[undefined, null, true, false, 0, 1, 2, 2.5, -1, 7, 2 ** 60],
-  ...['', 'a', 'abc', 'ABC', ' abc ', 'abcdef', '1', '1.5', '0xff', '2+1', 'ada@example.com'],
-  ...['2030-01-31', '2030-01-31T12:00:00Z', '6f1c0f5e-3b0a-4d5e-9c1e-2f6a7b8c9d0e'],
-  ...[[], ['a'], ['a', 'b'], ['a', 1], [1], [{ a: 1 }], [{ a: 1 }, { a: 1 }], [[{ a: 1 }]], {}, { a: 1 }, { b: 1 }],
-];
+  [undefined, null, true, false, 0, 1, 2, 2.5, -1, 7, 2 ** 60],
+  ['', 'a', 'abc', 'ABC', ' abc ', 'abcdef', '1', '1.5', '0xff', '2+1', 'ada@example.com'],
+  ['2030-01-31', '2030-01-31T12:00:00Z', '6f1c0f5e-3b0a-4d5e-9c1e-2f6a7b8c9d0e'],
+  [[], ['a'], ['a', 'b'], ['a', 1], [1], [{ a: 1 }], [{ a: 1 }, { a: 1 }], [[{ a: 1 }]], {}, { a: 1 }, { b: 1 }],
+].flat();
 
 export function fieldNames<Type>({ exact, lenient }: Family<Type>): string[] {
   return [...Object.keys(exact), ...Object.keys(lenient)];

@@ -5,6 +5,7 @@ import { KEYWORD, tolerating, undescribed } from '@trunkline/bus/internal';
 import { orUndefined } from '../codecs/fields.js';
 import type { Validation } from '../codecs/plain-classes.js';
 
+type Rule = Pick<Validation, 'name' | 'type' | 'constraints'>;
 type Converters = Readonly<Record<string, (validation: Validation) => JsonSchema>>;
 
 /** The library's schemas for these reject valid values, or are no valid schemas. */
@@ -21,9 +22,20 @@ const CORRECTIONS: Converters = {
 
 /** These accept more values of their type than the library's pattern, format or limit does. */
 const INEXACT = new Set([
-  ...['isDateString', 'isIso8601', 'isNumberString', 'isBooleanString', 'isUrl', 'isIp'],
-  ...['isAlpha', 'isAlphanumeric', 'isHexColor', 'isHexadecimal', 'isMongoId', 'isSurrogatePair'],
-  ...['isDivisibleBy', 'arrayUnique'],
+  'isDateString',
+  'isIso8601',
+  'isNumberString',
+  'isBooleanString',
+  'isUrl',
+  'isIp',
+  'isAlpha',
+  'isAlphanumeric',
+  'isHexColor',
+  'isHexadecimal',
+  'isMongoId',
+  'isSurrogatePair',
+  'isDivisibleBy',
+  'arrayUnique',
 ]);
 
 const PRIMITIVES = new Map<unknown, string>([
@@ -86,7 +98,7 @@ function isInexact({ name = '', constraints }: Validation): boolean {
 }
 
 /** The library fails if the limit is a function. */
-function dateLimit(validation: Validation): JsonSchema {
+function dateLimit(validation: Rule): JsonSchema {
   return convert([validation.constraints[0] instanceof Date ? validation : { ...validation, name: 'isDate' }], {});
 }
 
@@ -101,7 +113,7 @@ function enumOf(all: readonly unknown[]): JsonSchema {
   return { ...(type !== 'object' && values.every((value) => typeof value === type) && { type }), enum: values };
 }
 
-function convert(validations: readonly Validation[], converters: Converters): JsonSchema {
+function convert(validations: readonly Rule[], converters: Converters): JsonSchema {
   const ofValue = validations.map((one) => ({
     ...one,
     type: one.name ?? one.type,

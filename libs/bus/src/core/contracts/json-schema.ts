@@ -13,8 +13,18 @@ export const KEYWORD = {
 } as const;
 
 const SCHEMA_KEYWORDS = new Set([
-  ...['items', 'additionalItems', 'contains', 'additionalProperties', 'propertyNames'],
-  ...['allOf', 'anyOf', 'oneOf', 'not', 'if', 'then', 'else'],
+  'items',
+  'additionalItems',
+  'contains',
+  'additionalProperties',
+  'propertyNames',
+  'allOf',
+  'anyOf',
+  'oneOf',
+  'not',
+  'if',
+  'then',
+  'else',
 ]);
 const SCHEMA_MAP_KEYWORDS = new Set(['properties', 'patternProperties', 'dependencies', 'definitions', '$defs']);
 
