@@ -41,6 +41,8 @@ interface Slot {
   /** Absent while the call is being prepared. */
   step: Step | undefined;
   isWaiting: boolean;
+  /** How many unrelated calls must have started before it. They are in no list, but may have its key. */
+  unrelatedBefore: number;
 }
 
 /**
@@ -55,6 +57,8 @@ export class CallOrder {
   readonly #keys = new KeyedLists<Slot>();
   /** The calls that start at the end of this tick. */
   #deferred = 0;
+  /** Running totals of the unrelated calls among them. */
+  readonly #unrelated = { deferred: 0, started: 0 };
   #pending = 0;
   #pendingBytes = 0;
   readonly #idle = new IdleWaiter(() => this.#pending === 0);
@@ -135,7 +139,14 @@ export class CallOrder {
   }
 
   #append(call: JobCall): Slot {
-    const slot: Slot = { call, idNode: undefined, keyNode: undefined, step: undefined, isWaiting: true };
+    const slot: Slot = {
+      call,
+      idNode: undefined,
+      keyNode: undefined,
+      step: undefined,
+      isWaiting: true,
+      unrelatedBefore: 0,
+    };
     const key = keyText(call.key);
     slot.idNode = this.#ids.append(call.id, slot);
     if (key !== undefined) slot.keyNode = this.#keys.append(key, slot);
@@ -157,14 +168,23 @@ export class CallOrder {
         this.#startReady([slot]);
         if (slot.isWaiting) step.timer = this.deps.clock.after(WAIT_MS_MAX, () => this.#timedOut(slot, step));
       };
-      if (slot.call.ifExists === undefined) start();
-      else this.#defer(start); // Lets the enqueues of one tick merge.
+      if (slot.call.ifExists === undefined) return start();
+      slot.unrelatedBefore = this.#unrelated.deferred;
+      this.#defer(start); // Lets the enqueues of one tick merge.
     });
   }
 
   /** It must not overtake a deferred call, because a partition keeps the order of all its jobs. */
-  readonly #runUnrelated: InOrder = (action) =>
-    this.#deferred === 0 ? action() : new Promise((resolve) => this.#defer(() => resolve(settled(action))));
+  readonly #runUnrelated: InOrder = (action) => {
+    if (this.#deferred === 0) return action();
+    this.#unrelated.deferred += 1;
+    return new Promise((resolve) =>
+      this.#defer(() => {
+        this.#unrelated.started += 1;
+        resolve(settled(action));
+      }),
+    );
+  };
 
   #defer(start: () => void): void {
     this.#deferred += 1;
@@ -188,17 +208,22 @@ export class CallOrder {
   /** Starts those of `candidates` that nothing precedes, and then the calls that were waiting for their keys. */
   #startReady(candidates: (Slot | undefined)[]): void {
     for (const first of candidates) {
-      if (first === undefined || first.idNode?.previous !== undefined || !isReady(first)) continue;
+      if (first === undefined || first.idNode?.previous !== undefined || !this.#isReady(first)) continue;
       const group = [first];
       candidates.push(this.#stopWaiting(first));
       let next = isMergeable(first) ? first.idNode?.next?.value : undefined;
-      for (; next !== undefined && isMergeable(next) && isReady(next); next = next.idNode?.next?.value) {
+      for (; next !== undefined && isMergeable(next) && this.#isReady(next); next = next.idNode?.next?.value) {
         if (next.call.set !== first.call.set) break;
         group.push(next);
         candidates.push(this.#stopWaiting(next));
       }
       void this.#runGroup(group);
     }
+  }
+
+  #isReady({ isWaiting, step, keyNode, unrelatedBefore }: Slot): boolean {
+    const isFirstOfKey = keyNode === undefined || (!keyNode.previous && unrelatedBefore <= this.#unrelated.started);
+    return isWaiting && step !== undefined && isFirstOfKey;
   }
 
   async #runGroup(group: readonly Slot[]): Promise<void> {
@@ -246,10 +271,6 @@ function isMergeable({ call }: Slot): boolean {
 function mergedOutcome({ call }: Slot, position: number, sent: unknown): boolean | undefined {
   if (call.ifExists === 'replace') return sent !== false;
   return position === 0 ? undefined : false;
-}
-
-function isReady({ isWaiting, step, keyNode }: Slot): boolean {
-  return isWaiting && step !== undefined && keyNode?.previous === undefined;
 }
 
 /** Turns a synchronous error into a rejection. */

@@ -218,6 +218,22 @@ function describeIds(kit: Kit): void {
     expect(await Promise.all(['saved', 'restored'].map((id) => bus.job(reports, id).result()))).toEqual(['new', 'new']);
   });
 
+  it('keep the order of a key that a repeated id moves to in one tick', async () => {
+    const reports = trackedQueue(kit);
+    const bus = await started(kit, 'worker');
+    await bus.backlog(reports);
+    const reminder = { id: 'reminder', ifExists: 'replace' } as const;
+    await Promise.all([
+      bus.enqueue(reports, 'first reminder', { ...reminder, key: 'ada' }),
+      bus.enqueue(reports, 'open', { key: 'bob' }),
+      bus.enqueue(reports, 'reminder', { ...reminder, key: 'bob' }),
+      bus.enqueue(reports, 'close', { key: 'bob' }),
+    ]);
+    const inputs: string[] = [];
+    bus.work(reports, (input) => `${inputs.push(input)}`);
+    expect(await atLeast(3, inputs)).toEqual(['open', 'reminder', 'close']);
+  });
+
   it('have their signal aborted when another process cancels them', async () => {
     const reports = trackedQueue(kit);
     const [api, worker] = await Promise.all([started(kit, 'api'), started(kit, 'worker')]);
