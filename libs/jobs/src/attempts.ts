@@ -19,6 +19,11 @@ export function countStart(table: JobTable, slot: number, nowMs: number): Detail
   return details;
 }
 
+/** For a lease whose job has not started after all. */
+export function uncountStart(details: Details): void {
+  if (--details.starts === 0) details.startedAtMs = 0;
+}
+
 /** A job that has never started needs details only for the failed attempts that it was imported with. */
 export function resetUnstarted(table: JobTable, slot: number, details: Details): void {
   if (details.failedAttempts === undefined) return table.dropDetails(slot);

@@ -1,4 +1,4 @@
-import { countStart, recordFailureDetails, recordRetry, resetUnstarted } from './attempts.js';
+import { countStart, recordFailureDetails, recordRetry, resetUnstarted, uncountStart } from './attempts.js';
 import { truncated } from './job-history.js';
 import { allocateRow, importOutcome } from './new-rows.js';
 import { type MachineJob, describeJob } from './queries.js';
@@ -218,7 +218,10 @@ export class Transitions {
         details.result = settlement.result;
         return this.finish(slot, COMPLETED, nowMs);
       case 'fail':
-        if (settlement.error.code === 'EXPIRED') this.#refundRate(lease, nowMs);
+        if (settlement.error.code === 'EXPIRED') {
+          this.#refundRate(lease, nowMs);
+          uncountStart(details);
+        }
         details.error = truncated(settlement.error);
         recordFailureDetails(this.table, slot, settlement);
         return this.finish(slot, FAILED, nowMs);
@@ -308,8 +311,7 @@ export class Transitions {
   /** The job has not started after all. If a purge has passed it as running, it is cancelled, and this returns false. */
   #undoStart({ slot, token, isPurged }: Lease, nowMs: number): boolean {
     const { rows, counters } = this.table;
-    const details = rows.detailsOf(slot);
-    if (--details.starts === 0) details.startedAtMs = 0;
+    uncountStart(rows.detailsOf(slot));
     if ((token > counters.purgedToken && !isPurged) || rows.idAt[slot] === 0 || rows.isInternal(slot)) return true;
     this.finish(slot, CANCELLED, nowMs);
     return false;

@@ -325,8 +325,10 @@ export class QueueModel {
       if (job.state === 'waiting') job.starts += 1;
       const failure = 'error' in settlement && job.id !== undefined ? settlement : undefined;
       Object.assign(job, { stack: failure?.stack, maxAttempts: failure?.maxAttempts ?? job.maxAttempts });
-      if (settlement.kind === 'fail' && settlement.error.code === 'EXPIRED')
+      if (settlement.kind === 'fail' && settlement.error.code === 'EXPIRED') {
         this.tenants.refund(job.tenant, Math.floor(settlement.token / 1_000));
+        job.starts -= 1;
+      }
       if (settlement.kind === 'repeat' && job.isInternal) {
         Object.assign(job, { state: 'delayed', dueMs: settlement.dueAtMs, order: ++this.#sequence, turn: 0 });
         Object.assign(job, { starts: 0, attempt: 1, crashes: 0, checkpoint: undefined, expired: [], minLeaseMs: 0 });

@@ -31,6 +31,7 @@ local function set_details(job, stack, max_attempts)
 end
 
 local function fail(job, code, message, stack, max_attempts)
+  if code == 'EXPIRED' then leases.undo_start(job) end
   set_details(job, stack, max_attempts)
   records.set_extra(job, 'error', { code, message })
   transitions.finish(job, states.FAILED)
