@@ -79,7 +79,7 @@ async function copy(
     const outcome = { imported: [], alreadyImported: known.jobs, rejected: [] };
     return importReport({ ...options.plan, priorities: new Map(known.priorities) }, outcome, known.left);
   }
-  const { jobs, left } = await source.snapshot(Date.now());
+  const { jobs, left, unreadPriorities } = await source.snapshot(Date.now());
   await log.load(signal);
   const fixed = new Map([...(isAgain ? [] : log.priorities), ...options.plan.priorities]);
   const priorities = mapPriorities(new Set(jobs.map(({ priority }) => priority)), levels, fixed);
@@ -89,6 +89,14 @@ async function copy(
   const { outcome } = importer;
   if (levels === 1 && priorities.size > 1 && outcome.imported.length > 0)
     warn(`${queue} is not known to have priorities, so all jobs get one level, in the order of their priorities`);
+  if (unreadPriorities > 0 && outcome.imported.length > 0)
+    warn(
+      `${source.label} has ${unreadPriorities} waiting jobs with a priority of Bull; they keep their order, but not their priority`,
+    );
+  for (const { id } of outcome.imported.filter(({ hasSuccessor }) => hasSuccessor))
+    warn(
+      `job ${JSON.stringify(id)} of ${source.label} has a successor from keepLastIfActive, which is not imported; enqueue it again`,
+    );
   if (version !== undefined && outcome.rejected.length === 0) {
     await log
       .saveCheckpoint({ version, jobs: jobs.length, left, priorities: [...priorities] })

@@ -25,6 +25,8 @@ export interface SourceJob {
   readonly attemptsMade: number;
   readonly attempts: unknown;
   readonly backoff: unknown;
+  /** With `keepLastIfActive`, BullMQ holds a later job that it would add when this one has finished. */
+  readonly hasSuccessor: boolean;
 }
 
 /** How many jobs, or schedulers, an import does not copy. */
@@ -42,6 +44,8 @@ export interface SourceSnapshot {
   /** The available jobs in the order in which BullMQ would start them, and then the others by due time. */
   readonly jobs: readonly SourceJob[];
   readonly left: LeftCounts;
+  /** How many waiting jobs have a priority that is not read, because Bull has stored it in its own way. */
+  readonly unreadPriorities: number;
 }
 
 interface Entry {
@@ -85,7 +89,7 @@ export class BullMqSource {
   }
 
   async snapshot(nowMs: number): Promise<SourceSnapshot> {
-    const { entries, counts } = await this.#read(() => this.#index());
+    const { entries, counts, unreadPriorities } = await this.#read(() => this.#index());
     const jobs: SourceJob[] = [];
     const left = { ...counts, repeatableJobs: 0 };
     for (let at = 0; at < entries.length; at += CONCURRENT_READS) {
@@ -97,7 +101,7 @@ export class BullMqSource {
     }
     const isLater = ({ dueAtMs = 0 }: SourceJob): boolean => dueAtMs > nowMs;
     const available = jobs.filter((job) => !isLater(job)).sort((a, b) => a.priority - b.priority);
-    return { jobs: [...available, ...jobs.filter(isLater)], left };
+    return { jobs: [...available, ...jobs.filter(isLater)], left, unreadPriorities };
   }
 
   /** The JSON of each job, or null for one that has finished, or was removed or replaced, since the snapshot. */
@@ -133,7 +137,7 @@ export class BullMqSource {
   }
 
   /** One transaction, so that a job that changes its state is seen exactly once. */
-  async #index(): Promise<{ entries: Entry[]; counts: Omit<LeftCounts, 'repeatableJobs'> }> {
+  async #index(): Promise<{ entries: Entry[]; counts: Omit<LeftCounts, 'repeatableJobs'>; unreadPriorities: number }> {
     const key = (suffix: string): string => this.#key(suffix);
     const replies = await this.client
       .multi()
@@ -146,6 +150,7 @@ export class BullMqSource {
       .zcard(key('completed'))
       .zcard(key('waiting-children'))
       .zcard(key('repeat'))
+      .zcard(key('priority'))
       .exec();
     const values = replies!.map(([error, value]) => {
       if (error !== null) throw error;
@@ -166,7 +171,11 @@ export class BullMqSource {
       ...scored(prioritized).map(({ id, score }) => ({ id, priority: Math.floor(score / PRIORITY_SCORE_FACTOR) })),
       ...scored(delayed).map(({ id, score }) => ({ id, dueAtMs: Math.floor(score / DELAY_SCORE_FACTOR) })),
     ];
-    return { entries, counts: { active, failed, completed, flowJobs, schedulers } };
+    return {
+      entries,
+      counts: { active, failed, completed, flowJobs, schedulers },
+      unreadPriorities: values[9] as number,
+    };
   }
 
   /** Undefined for an id whose job was removed. */
@@ -184,11 +193,12 @@ export class BullMqSource {
         'atm',
         'attemptsMade',
         'finishedOn',
+        'deid',
       ),
       this.client.hstrlen(key, 'data'),
       this.client.exists(['dependencies', 'processed', 'failed', 'unsuccessful'].map((each) => `${key}:${each}`)),
     ]);
-    const [name, timestamp, ownPriority, opts, parentKey, scheduler, made, madeBefore5, finishedOn] = fields;
+    const [name, timestamp, ownPriority, opts, parentKey, scheduler, made, madeBefore5, finishedOn, dedupeId] = fields;
     if (dataBytes === 0) return undefined;
     const { repeat, attempts, backoff } = parseOptions(opts);
     if (parentKey || childKeys > 0) return 'flowJobs';
@@ -204,6 +214,7 @@ export class BullMqSource {
       attemptsMade: count(made ?? madeBefore5),
       attempts,
       backoff,
+      hasSuccessor: Boolean(dedupeId) && (await this.client.exists(this.#key(`dn:${dedupeId}`))) === 1,
     };
   }
 

@@ -275,6 +275,38 @@ function imports(startServer: () => ReturnType<typeof startBroker>, isBroker: bo
     expect((await listed(Stalled)).map(({ payload }) => payload)).toEqual(['interrupted', 'next']);
   });
 
+  it('reports the keepLastIfActive successor of a job whose worker has crashed', async () => {
+    const source = bull('synced');
+    const once = (id: string) => ({ deduplication: { id, keepLastIfActive: true } });
+    await source.add('job', 'first', once('shop'));
+    const worker = new Worker('synced', null, { ...options(), lockDuration: 50, skipStalledCheck: true });
+    await worker.getNextJob('a');
+    await source.add('job', 'successor', once('shop'));
+    await source.add('job', 'alone', once('other shop'));
+    await worker.close(true);
+    await until('its lock has expired', async () => (await client.exists('bull:synced:1:lock')) === 0, WAIT_MS);
+    const { stderr } = await run('synced');
+    expect(stderr.match(/job \S+ of \S+ has a successor/g)).toEqual(['job "1" of bull:synced has a successor']);
+    expect(stderr).not.toContain('priority of Bull');
+  });
+
+  it("reports that Bull's waiting jobs lose their priorities", async () => {
+    // Bull inserts such a job into the list of waiting jobs, and also into a sorted set.
+    await client.set('bull:legacy:id', 2);
+    await client.hset('bull:legacy:1', { name: '__default__', data: '"usual"', opts: '{}', timestamp: 1, priority: 0 });
+    await client.hset('bull:legacy:2', {
+      name: '__default__',
+      data: '"urgent"',
+      opts: '{}',
+      timestamp: 2,
+      priority: 1,
+    });
+    await client.lpush('bull:legacy:wait', '2', '1');
+    await client.zadd('bull:legacy:priority', 1, '2');
+    expect((await run('legacy')).stderr).toContain('bull:legacy has 1 waiting jobs with a priority of Bull');
+    expect((await listed(tracked('legacy'))).map(({ payload }) => payload)).toEqual(['urgent', 'usual']);
+  });
+
   it('importBullMq does nothing on a new installation, and rejects invalid options', async () => {
     const Fresh = tracked('fresh');
     const importWith = (more: object) => importBullMq(app, Fresh, { from: old.url, ...more });
