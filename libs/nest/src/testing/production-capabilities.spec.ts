@@ -2,6 +2,7 @@ import 'reflect-metadata';
 import { Test, type TestingModule } from '@nestjs/testing';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import type { Contract } from '@trunkline/bus';
+import { embedded } from '@trunkline/engine-embedded';
 import { memory } from '@trunkline/engine-memory';
 import { silentLogger } from '@trunkline/kernel';
 import { Bus, TrunklineError, TrunklineModule, call, json, queue, topic } from '../index.js';
@@ -111,4 +112,42 @@ it('has the message size of a production engine', async () => {
 
 it.each(['kafka', null, { topics: 'redis' }])('rejects the capabilities %j', async (capabilities) => {
   await expect(createTestBus({ capabilities } as never)).rejects.toThrow('capabilities must be one of trunkline,');
+});
+
+describe.each([
+  ["the capabilities of Trunkline's broker", () => ({ capabilities: 'trunkline' }) as const],
+  ['a real broker', () => ({ engine: embedded({ memory: true }) })],
+])('with %s', (_, options) => {
+  async function startBus(): Promise<Bus> {
+    const imports = [TrunklineModule.forRoot({ service: 'app', engine: memory() })];
+    app = await (await createTestBus(options())).override(Test.createTestingModule({ imports })).compile();
+    await app.init();
+    return app.get(Bus);
+  }
+
+  it("rejects a dedupeMs above the queue's retention, and no other send", async () => {
+    const bus = await startBus();
+    const Digests = queue('digests', json());
+    const Invoices = queue('invoices', json(), { retentionMs: 31 * DAY_MS });
+    const days = (count: number) => ({ dedupeId: `${count}`, dedupeMs: count * DAY_MS });
+    const sends = [
+      bus.enqueue(Digests, 1, days(30)),
+      bus.enqueue(Digests, 2, days(7)),
+      bus.enqueue(Invoices, 3, days(30)),
+    ];
+    const outcomes = await Promise.all(sends.map((send) => send.then(() => 'sent', String)));
+    expect(outcomes).toEqual(
+      matching(/ENGINE_REFUSED.*dedupeMs \(2592000000\) exceeds retention.ms/, /^sent$/, /^sent$/),
+    );
+    expect(await bus.backlog(Digests)).toMatchObject({ jobs: 1 });
+  });
+
+  it('rejects a name that differs from another only in . and _', async () => {
+    const bus = await startBus();
+    await bus.publish(topic('a.b', json()), 1);
+    const collision = /ENGINE_REFUSED.*a_b collides with a.b/;
+    await expect(bus.publish(topic('a_b', json()), 1)).rejects.toThrow(collision);
+    await bus.enqueue(queue('mail.a.b', json()), 1);
+    await expect(bus.enqueue(queue('mail.a_b', json()), 1)).rejects.toThrow(/ENGINE_REFUSED.*collides/);
+  });
 });

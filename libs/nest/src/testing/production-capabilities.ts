@@ -1,5 +1,6 @@
 import { type BusEngine, TrunklineError, combined } from '@trunkline/bus';
 import { type AnyEngine, type EngineCapabilities, adaptEngine, wrapEngine } from '@trunkline/bus/engine';
+import { BROKER_RETENTION_MS, withBrokerRules } from './broker-rules.js';
 
 type Server = 'trunkline' | 'apache-kafka' | 'redis';
 
@@ -8,8 +9,7 @@ export type ProductionServers = Server | { readonly topics: Server; readonly res
 
 /** The default of `kafka()` and `redis()`. */
 const MAX_MESSAGE_BYTES = 1_048_576;
-const KAFKA_RETENTION_MS = 604_800_000;
-const APACHE_KAFKA = { sessionMs: 45_000, retentionMs: () => Promise.resolve(KAFKA_RETENTION_MS) };
+const APACHE_KAFKA = { sessionMs: 45_000, retentionMs: () => Promise.resolve(BROKER_RETENTION_MS) };
 
 const MISSING: Readonly<Record<Server, readonly (keyof EngineCapabilities)[]>> = {
   trunkline: [],
@@ -35,7 +35,9 @@ function restricted(given: AnyEngine, server: Server): BusEngine {
       `createTestBus: capabilities must be ${expected}, got ${JSON.stringify(server)}`,
     );
   }
-  const engine = adaptEngine(given);
+  // A real broker applies its own settings.
+  const engine =
+    server !== 'redis' && given.name === 'memory' ? withBrokerRules(adaptEngine(given)) : adaptEngine(given);
   const isApache = server === 'apache-kafka';
   return wrapEngine(engine, {
     name: `${engine.name} (as ${server})`,
