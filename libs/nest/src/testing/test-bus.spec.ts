@@ -112,6 +112,14 @@ describe('a test bus in memory', () => {
     expect(shop.log.slice(1)).toEqual(['an hour has passed', 'an hour has passed']);
   });
 
+  it('starts the batches that are filling when a test waits for it to be idle', async () => {
+    const beforeMs = bus.time.nowMs();
+    await Promise.all(Array.from({ length: 12 }, (_, number) => app.get(Bus).enqueue(Gather, number)));
+    await bus.idle();
+    expect(shop.log).toEqual(['gathered 0 1 2 3 4 5 6 7 8 9', 'gathered 10 11']);
+    expect(bus.time.nowMs()).toBe(beforeMs);
+  });
+
   it('is idle while jobs wait for their rate limit, and runs them when they are due', async () => {
     await Promise.all(Array.from({ length: 10 }, (_, page) => app.get(Bus).enqueue(Print, page)));
     await bus.idle();

@@ -21,6 +21,7 @@ import {
   kindNameOf,
   messageKind,
 } from '@trunkline/bus/engine';
+import { flushBatches } from '@trunkline/bus/internal';
 import { type Clock, type Logger, silentLogger } from '@trunkline/kernel';
 import { SeededRandom, VirtualClock, nodeClock } from '@trunkline/platform';
 import type { TrunklineModuleOptions } from '../module/module-options.js';
@@ -42,6 +43,8 @@ import { type WaitOptions, timeoutOf } from './wait-options.js';
 const STORE_POLL_MS = 5;
 /** The last query before `idle` times out gets this long, so that the error names the rows and not the database. */
 const OUTBOX_QUERY_MIN_MS = 500;
+/** After this many polls without activity, no further message is expected for a batch. A real engine gets about 100 ms. */
+const FLUSH_POLLS = { virtualTime: 10, realTime: 150 };
 
 export interface TestBusOptions {
   /**
@@ -138,7 +141,7 @@ export class TestBus {
   /**
    * Resolves when all resulting work is done: nothing is being sent, delivered or handled, no request is open, no outbox has
    * committed rows, and no retry is due. With virtual time, it ignores work that waits for the clock; with real time, it waits for retries. It
-   * never waits for delayed jobs or paused handlers.
+   * never waits for delayed jobs or paused handlers. It starts the batches that are still filling.
    *
    * @throws {TrunklineError} `TIMED_OUT`, listing the unfinished work, after `timeoutMs` (default: 4,000) of real time.
    * @example
@@ -149,8 +152,13 @@ export class TestBus {
     const timeoutMs = timeoutOf(options);
     const untilMs = performance.now() + timeoutMs;
     const isLate = (): boolean => performance.now() > untilMs;
+    const flushPolls = this.#time === undefined ? FLUSH_POLLS.realTime : FLUSH_POLLS.virtualTime;
     let stored: readonly string[] = [];
-    while (await this.#activity.waitUntilIdle(() => this.#describePending().length === 0, isLate)) {
+    const onBusy = (polls: number): boolean => {
+      if (polls > 0 && polls % flushPolls === 0) this.#flushBatches();
+      return isLate();
+    };
+    while (await this.#activity.waitUntilIdle(() => this.#describePending().length === 0, onBusy)) {
       const { events } = this.#activity;
       await this.#time?.stepWhile(() => !isLate() && this.#activity.awaitsPermits);
       stored = [...(await this.#describeOutboxes(untilMs)), ...(await this.#activity.describeStoredJobs())];
@@ -217,6 +225,10 @@ export class TestBus {
       finished.abort(),
     );
     return lines.flatMap((line) => line ?? []);
+  }
+
+  #flushBatches(): void {
+    for (const bus of this.#buses) for (const { name } of bus.health().lanes) flushBatches(bus.handler(name));
   }
 
   #describePending(): readonly string[] {

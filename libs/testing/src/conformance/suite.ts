@@ -7,6 +7,7 @@ import { describeBusReplies } from './bus/replies.js';
 import { describeBacklog } from './bus/backlog.js';
 import { describeBusDeadLetters } from './bus/dead-letters.js';
 import { describeBusDelays } from './bus/delays.js';
+import { describeBatches } from './bus/batches.js';
 import { describeBusHandling } from './bus/handlers.js';
 import { describeBusOptions } from './bus/options.js';
 import { describeClosedHistory } from './bus/closed-history.js';
@@ -91,6 +92,7 @@ export function describeEngine(name: string, tested: EngineUnderTest): void {
     if (tested.features.replay) describeCircuitBreaker(kit);
     if (tested.features.replay) describeGroupLimits(kit);
     if (tested.features.replay) describeBusHandling(kit);
+    if (tested.features.replay) describeBatches(kit);
     if (tested.features.replay) describeBusDeadLetters(kit);
     if (tested.features.replay) describeRedrivenEvents(kit);
     if (tested.features.replay) describeEventKinds(kit);
@@ -157,6 +159,7 @@ function describeQueues(kit: Kit): void {
   describeCircuitBreaker(kit);
   describeGroupLimits(kit);
   describeBusHandling(kit);
+  describeBatches(kit);
   describeBusDeadLetters(kit);
   describeTrackedJobs(kit);
   describeJobRepairs(kit);

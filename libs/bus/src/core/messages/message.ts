@@ -139,6 +139,10 @@ export class DeliveredMessage implements Message, Placed {
   topic: KindSource | undefined;
   /** A shutdown has stopped waiting for it. Its signal may have been aborted earlier, for another reason. */
   isPastDrain = false;
+  /** It has joined a batch that has not started. */
+  awaitsBatch = false;
+  /** When it expires, on the monotonic clock. */
+  expiresAtMs = Infinity;
   /** A caller waits for it, so a shutdown does not abort it early. */
   isRequest = false;
   /** See `Runtime.isUntested`. */

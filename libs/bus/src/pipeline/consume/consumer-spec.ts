@@ -12,6 +12,7 @@ import type { GroupRedrives } from '../redrives/group-redrives.js';
 import type { SourceChoice } from './delivery-source.js';
 import type { HandlerLimits } from './limits/handler-limits.js';
 import type { SharedLease } from './limits/shared-lease.js';
+import type { BatchScheduler } from './delivery/batch-scheduler.js';
 import type { HandlerObserver } from './delivery/handler-observer.js';
 
 /** Describes the subscription of a consumer. Do not build it with spreads, in which a misspelt key compiles. */
@@ -41,6 +42,8 @@ export interface ConsumerSpec {
   readonly hasCallers?: boolean;
   /** For a subscriber or worker. Its `capacity` replaces `concurrency`. */
   readonly limits?: HandlerLimits;
+  /** For a handler with the option `batch`. */
+  readonly batches?: BatchScheduler | undefined;
   /** A limit that it shares with other handlers. */
   readonly slots?: { readonly stalledMs: number } | undefined;
   readonly lease?: SharedLease;

@@ -21,6 +21,8 @@ export interface DeliveryTracker {
   run(message: DeliveredMessage, handle: () => unknown): Promise<boolean>;
   /** Whether the store confirms that this process still has the job. Never rejects. */
   holds?(delivery: Delivery): Promise<boolean>;
+  /** Whether the job must not start, although `run` has been called. */
+  withholds?(delivery: Delivery): boolean;
   /** Never rejects. */
   retrying(delivery: Delivery, reason: unknown, maxAttempts: number, delayMs: number): Promise<void>;
   /** The time that decides whether a job has expired. Never rejects. Default: that of this process. */

@@ -208,6 +208,7 @@ export class HandlerConsumer implements RegisteredHandler {
     const before = JSON.stringify(this.#capacity);
     this.spec.limits.apply(limits);
     if (JSON.stringify(this.#capacity) !== before) this.#resize();
+    this.spec.batches?.refresh();
   }
 
   /** The concurrency in effect. */
@@ -222,6 +223,11 @@ export class HandlerConsumer implements RegisteredHandler {
   setBreakerPaused(isPaused: boolean): void {
     this.#isBreakerPaused = isPaused;
     this.#applyPause();
+  }
+
+  /** Whether no batch may start. A half-open breaker also pauses the subscription, but its probe must run. */
+  get holdsBatches(): boolean {
+    return this.#paused || this.#isGroupPaused || (this.#isBreakerPaused && this.breaker?.state === 'open');
   }
 
   /** Whether it is subscribed, paused, and has nothing running. */
@@ -300,6 +306,7 @@ export class HandlerConsumer implements RegisteredHandler {
   }
 
   async close(deadlineMs = DEFAULT_DRAIN_MS): Promise<void> {
+    if (deadlineMs === 0) this.spec.batches?.giveBackAll(); // A batch that started now would be repeated.
     this.#stopping?.drain.endWithin(deadlineMs);
     if (this.#closed) return await this.#stopping?.closed;
     this.#markClosed();
@@ -406,6 +413,7 @@ export class HandlerConsumer implements RegisteredHandler {
   #applyPause(): void {
     if (this.#mustPause()) this.#subscription?.pause();
     else this.#subscription?.resume();
+    this.spec.batches?.refresh();
   }
 
   async #subscribe(signal: AbortSignal): Promise<void> {

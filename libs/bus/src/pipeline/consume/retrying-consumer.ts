@@ -15,7 +15,7 @@ import type { HandlerRetryPolicy } from '../../core/options/retry.js';
 import { type RunTimes, checkedRunTimes } from '../../core/options/run-times.js';
 import type { GroupRedrives } from '../redrives/group-redrives.js';
 import { RedrivenEvent } from '../redrives/redriven-event.js';
-import { BatchCollector } from './delivery/batches.js';
+import { type BatchLimits, BatchScheduler } from './delivery/batch-scheduler.js';
 import { breakerPolicy } from './limits/breaker-policy.js';
 import type { CircuitBreaker } from './limits/circuit-breaker.js';
 import type { RunningMessages } from './limits/concurrency-limiter.js';
@@ -81,7 +81,8 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
   const order = checkedOrder(deps, name, spec);
   const by = { kind, channel: contract.name, group: mode.kind === 'group' ? group : undefined };
   const lease = new SharedLease(runTimesOf(kind, spec).leaseMs, defaultLeaseOf(deps.engine, contract.name));
-  const first = prepareHandler(deps, name, by, spec, lease);
+  const batches = createBatches(deps, name, spec, () => [consumer, limits]);
+  const first = prepareHandler(deps, name, by, spec, { lease, batches });
   const running = (): RunningMessages => consumer.running;
   const limits = new HandlerLimits(deps, { name, contract, mode, group, options, shared: spec.limits, running, lease });
   const breaker = createBreaker(deps, name, options, () => [consumer, pipeline]);
@@ -89,7 +90,7 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
   const pipelineOf = (prepared: PreparedHandler): DeliveryPipeline =>
     createPipeline(deps, shared, prepared, breaker?.ofKind(handledKind(prepared.contract)), source);
   const addHandler = (definition: HandlerDefinition): DeliveryPipeline => {
-    const further = prepareHandler(deps, name, by, definition, lease);
+    const further = prepareHandler(deps, name, by, definition, { lease, batches });
     lease.include(`${kind} ${labelOf(definition.contract)}`, runTimesOf(kind, definition).leaseMs);
     consumer.blockers.watch(further.timeout?.problem);
     consumer.outcomes.declare(kindNameOf(definition.contract));
@@ -112,6 +113,7 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
       order,
       concurrency: limits.capacity.concurrency,
       limits,
+      batches,
       slots: SharedSlots.of(options),
       lease,
       preferred: contract.kind === 'queue' && contract.priorities ? [highChannel(contract.name)] : undefined,
@@ -141,7 +143,7 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
   );
   for (const each of [first.timeout, limits, redrives]) consumer.blockers.watch(each?.problem);
   consumer.blockers.watch(() => commits()?.problem());
-  consumer.onClose(() => [limits, breaker, redrives, commits()].forEach((each) => each?.close()));
+  consumer.onClose(() => [limits, batches, breaker, redrives, commits()].forEach((each) => each?.close()));
   consumer.breaker = breaker;
   consumer.outcomes.declare(kindNameOf(first.contract));
   return consumer;
@@ -225,6 +227,21 @@ function createBreaker(
   return policy && new KindBreakers(policy, { clock, random, logger, handlerName, setPaused });
 }
 
+function createBatches(
+  { clock }: PipelineDependencies,
+  handlerName: string,
+  { options: { batch }, source }: ConsumerDefinition,
+  targets: () => readonly [HandlerConsumer, HandlerLimits],
+): BatchScheduler | undefined {
+  const limits: BatchLimits = {
+    concurrency: () => targets()[1].concurrency,
+    isPaused: () => targets()[0].holdsBatches,
+    isWithheld: ({ delivery }) => source?.current?.tracker?.withholds?.(delivery) === true,
+    acquire: (message, waitMs) => targets()[1].acquireStart(message, waitMs),
+  };
+  return batch === undefined ? undefined : new BatchScheduler(handlerName, batch, limits, clock);
+}
+
 interface PreparedHandler extends Pick<HandlerDefinition, 'contract' | 'codec' | 'retry' | 'handler'> {
   readonly interceptors: readonly Interceptor[];
   readonly timeoutMs: number | undefined;
@@ -248,14 +265,14 @@ function prepareHandler(
   name: string,
   by: HandledBy,
   definition: HandlerDefinition,
-  lease: SharedLease,
+  { lease, batches }: { readonly lease: SharedLease; readonly batches: BatchScheduler | undefined },
 ): PreparedHandler {
   const { contract, codec, retry, options } = definition;
   const interceptors = [...(options.interceptors ?? []), ...dedupeInterceptors(deps, name, options, lease)];
   const timeoutMs = options.timeoutMs ?? (contract.kind === 'queue' ? contract.timeoutMs : undefined);
   const observer = new HandlerObserver(deps, withKind(by, contract));
   const timeout = HandlerTimeout.of(name, timeoutMs, deps.clock, observer);
-  const handler = singleMessageHandler(deps, name, observer, definition, timeout);
+  const handler = singleMessageHandler(deps, batches, observer, definition.handler, timeout);
   return {
     contract,
     codec,
@@ -297,23 +314,18 @@ function checkTransactional(name: string, order: DeliveryOrder, { mode, options 
 /** The handler of one message. For a batch handler, it adds the message to a batch. */
 function singleMessageHandler(
   deps: RetryingConsumerDependencies,
-  name: string,
+  batches: BatchScheduler | undefined,
   observer: HandlerObserver,
-  { handler, options }: HandlerDefinition,
+  handler: Handler,
   timeout: HandlerTimeout | undefined,
 ): Handler {
-  const { batch } = options;
-  if (batch === undefined) return timeout?.wrap(handler) ?? handler;
+  if (batches === undefined) return timeout?.wrap(handler) ?? handler;
   const batchHandler: BatchHandler<never> = (payloads, messages) =>
     deps.flowIds.inBatch(messages, () => (handler as BatchHandler<never>)(payloads, messages));
   const timed = timeout?.wrapBatch(batchHandler) ?? batchHandler;
-  const batches = new BatchCollector(
-    name,
-    batch,
-    (payloads, messages) => observer.runBatch(messages, async () => await timed(payloads, messages)),
-    deps.clock,
-  );
-  return (payload, message) => batches.add(payload, message);
+  const observed: BatchHandler<never> = (payloads, messages) =>
+    observer.runBatch(messages, async () => await timed(payloads, messages));
+  return (payload, message) => batches.add(observed, payload, message);
 }
 
 function dedupeInterceptors(

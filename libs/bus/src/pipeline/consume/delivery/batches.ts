@@ -1,8 +1,13 @@
-import type { Clock, Timer } from '@trunkline/kernel';
 import { RetryLater, TrunklineError } from '../../../core/errors/error.js';
-import type { BatchHandler, BatchOptions } from '../../../core/options/handler-options.js';
+import type { BatchHandler } from '../../../core/options/handler-options.js';
 import { InnerSignal } from '../../../core/messages/inner-signal.js';
-import { type Message, abortReason, isAborted, isCutShort } from '../../../core/messages/message.js';
+import {
+  type DeliveredMessage,
+  type Message,
+  abortReason,
+  isAborted,
+  isCutShort,
+} from '../../../core/messages/message.js';
 import { caught, propertyOf } from '../../../core/errors/thrown-value.js';
 
 /**
@@ -21,97 +26,40 @@ export class BatchFailed extends Error {
   }
 }
 
-interface PendingItem {
+/** A delivery that waits for the outcome of its batch. */
+export interface BatchItem {
   readonly payload: unknown;
   readonly message: Message;
+  /** The message that the consumer tracks. Undefined if an interceptor has passed on an object of its own. */
+  readonly original: DeliveredMessage | undefined;
   readonly resolve: () => void;
   readonly reject: (reason: unknown) => void;
 }
 
-/** Collects single deliveries into batches, and settles each delivery with its own outcome. */
-export class BatchCollector {
-  readonly #size: number;
-  readonly #waitMs: number;
-  #waiting: PendingItem[] = [];
-  /** Complete batches that have not started yet. */
-  readonly #due: PendingItem[][] = [];
-  #startNext = (): void => {};
-  #timer: Timer | undefined;
-
-  constructor(
-    handlerName: string,
-    { size, waitMs = 50 }: BatchOptions,
-    readonly handler: BatchHandler<never>,
-    readonly clock: Clock,
-  ) {
-    if (!(Number.isInteger(size) && size >= 1 && size <= 1_000 && waitMs >= 0 && waitMs <= 60_000)) {
-      const given = `got size ${size} and waitMs ${waitMs}`;
-      throw new TrunklineError(
-        'MISUSE',
-        `${handlerName}: batch.size must be an integer from 1 to 1000 and batch.waitMs from 0 to 60000, ${given}`,
-      );
+/** Calls the handler, and settles each delivery with its own outcome. Resolves with false if the handler threw. */
+export async function runBatch(handler: BatchHandler<never>, batch: readonly BatchItem[]): Promise<boolean> {
+  const messages = batch.map(({ message }) => message);
+  let failures: ReadonlyMap<number, unknown> | undefined;
+  try {
+    const payloads = batch.map(({ payload }) => payload);
+    await (handler as BatchHandler<unknown>)(payloads, messages);
+  } catch (thrown) {
+    InnerSignal.noticeInAll(messages);
+    const reason = checkedFailure(caught(thrown), batch.length);
+    if (!(reason instanceof BatchFailed)) {
+      for (const { reject } of batch) reject(reason);
+      return false;
     }
-    this.#size = size;
-    this.#waitMs = waitMs;
-    this.#prepareStart();
+    ({ failures } = reason);
   }
-
-  /** Settles with this message's outcome in its batch. */
-  add(payload: unknown, message: Message): Promise<void> {
-    return new Promise((resolve, reject) => {
-      this.#waiting.push({ payload, message, resolve, reject });
-      if (this.#waiting.length === this.#size) this.#complete();
-      else this.#timer ??= this.clock.after(this.#waitMs, () => this.#complete());
-    });
+  // The handler may have stopped the whole batch on the signal of one message.
+  const interruption = messages.some(isInterrupted) && new RetryLater(0, 'a message of its batch was interrupted');
+  for (const [index, { message, resolve, reject }] of batch.entries()) {
+    if (failures?.has(index) === true) reject(failures.get(index));
+    else if (interruption !== false) reject(isAborted(message) ? message.signal.reason : interruption);
+    else resolve();
   }
-
-  #complete(): void {
-    this.#timer?.cancel();
-    this.#timer = undefined;
-    this.#due.push(this.#waiting);
-    this.#waiting = [];
-    this.#startNext();
-  }
-
-  /**
-   * A promise callback runs in the async context in which it was registered. Each batch starts in one that was registered
-   * before the previous batch ran, so it inherits no context from a message or from another batch.
-   */
-  #prepareStart(): void {
-    void new Promise<void>((resolve) => (this.#startNext = resolve)).then(() => {
-      const batch = this.#due.shift() ?? [];
-      this.#prepareStart();
-      if (this.#due.length > 0) this.#startNext();
-      return this.#run(batch);
-    });
-  }
-
-  async #run(collected: readonly PendingItem[]): Promise<void> {
-    const batch: PendingItem[] = [];
-    for (const item of collected) {
-      if (isAborted(item.message)) item.reject(item.message.signal.reason);
-      else batch.push(item);
-    }
-    if (batch.length === 0) return;
-    const messages = batch.map(({ message }) => message);
-    let failures: ReadonlyMap<number, unknown> | undefined;
-    try {
-      const payloads = batch.map(({ payload }) => payload);
-      await (this.handler as BatchHandler<unknown>)(payloads, messages);
-    } catch (thrown) {
-      InnerSignal.noticeInAll(messages);
-      const reason = checkedFailure(caught(thrown), batch.length);
-      if (!(reason instanceof BatchFailed)) return batch.forEach(({ reject }) => reject(reason));
-      ({ failures } = reason);
-    }
-    // The handler may have stopped the whole batch on the signal of one message.
-    const interruption = messages.some(isInterrupted) && new RetryLater(0, 'a message of its batch was interrupted');
-    for (const [index, { message, resolve, reject }] of batch.entries()) {
-      if (failures?.has(index) === true) reject(failures.get(index));
-      else if (interruption !== false) reject(isAborted(message) ? message.signal.reason : interruption);
-      else resolve();
-    }
-  }
+  return failures === undefined;
 }
 
 /** A cancellation concerns only its own job. */

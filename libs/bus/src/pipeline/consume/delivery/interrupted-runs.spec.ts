@@ -7,7 +7,8 @@ import { queue, topic } from '../../../core/contracts/contract.js';
 import { TrunklineError } from '../../../core/errors/error.js';
 import { DeliveredMessage, type Message } from '../../../core/messages/message.js';
 import { every } from '../../../queues/schedules/recurrence.js';
-import { BatchCollector, BatchFailed } from './batches.js';
+import { BatchScheduler } from './batch-scheduler.js';
+import { BatchFailed } from './batches.js';
 import { MemoryDedupeStore } from './memory-dedupe-store.js';
 
 const Export = queue('export', text());
@@ -95,6 +96,13 @@ describe('a handler that returns after a shutdown has aborted its signal', () =>
   });
 });
 
+/** Collects batches of two. */
+function pairsFor(handler: (jobs: unknown[]) => void) {
+  const limits = { concurrency: () => 1, isPaused: () => false, isWithheld: () => false, acquire: () => 0 };
+  const scheduler = new BatchScheduler('work export', { size: 2 }, limits, new VirtualClock());
+  return { add: (payload: string, message: DeliveredMessage) => scheduler.add(handler, payload, message) };
+}
+
 describe('a batch of which one message is aborted', () => {
   const messageAt = (offset: number) => {
     const position = { channel: 'export', partition: 0, offset };
@@ -111,7 +119,7 @@ describe('a batch of which one message is aborted', () => {
   async function outcomeOfNeighbor(code: 'ABORTED' | 'JOB_CANCELLED') {
     const [first, second] = [messageAt(0), messageAt(1)];
     const handler = () => first.abort(new TrunklineError(code, 'stop'));
-    const batches = new BatchCollector('work export', { size: 2 }, handler, new VirtualClock());
+    const batches = pairsFor(handler);
     const [, neighbor] = await Promise.allSettled([batches.add('a', first), batches.add('b', second)]);
     return neighbor;
   }
@@ -126,7 +134,7 @@ describe('a batch of which one message is aborted', () => {
       first.abort(new TrunklineError('ABORTED', 'the lease was lost'));
       throw new BatchFailed(new Map([[0, first.signal.reason]]));
     };
-    const batches = new BatchCollector('work export', { size: 2 }, handler, new VirtualClock());
+    const batches = pairsFor(handler);
     const [, neighbor] = await Promise.allSettled([batches.add('a', first), batches.add('b', second)]);
     expect(neighbor).toMatchObject({ status: 'rejected', reason: { name: 'RetryLater' } });
   });
@@ -138,7 +146,7 @@ describe('a batch of which one message is aborted', () => {
   it('leaves out a message that was aborted while it waited for the batch', async () => {
     const [first, second] = [messageAt(0), messageAt(1)];
     const seen: unknown[] = [];
-    const batches = new BatchCollector('work export', { size: 2 }, (jobs) => void seen.push(jobs), new VirtualClock());
+    const batches = pairsFor((jobs) => void seen.push(jobs));
     const waiting = batches.add('a', first);
     first.abort(new TrunklineError('ABORTED', 'the lease was lost'));
     const outcomes = await Promise.allSettled([waiting, batches.add('b', second)]);

@@ -82,8 +82,12 @@ export class HungRuns {
       ({ delivery: run }) =>
         run.offset === offset && run.partition === partition && run.channel === channel && run.insertion === insertion,
     );
+    const isTimedOut = (run: DeliveredMessage): boolean => nowMs >= this.#timedOutAtMs(run);
+    // The next batch may wait indefinitely for one that has timed out.
+    const isStuck = (run: DeliveredMessage): boolean =>
+      run.awaitsBatch ? [...this.running].some(isTimedOut) : isTimedOut(run);
     // An abandoned run of the same message may still be there.
-    return runs.length > 0 && runs.every((run) => nowMs >= this.#timedOutAtMs(run));
+    return runs.length > 0 && runs.every(isStuck);
   };
 
   close(): void {
@@ -110,6 +114,7 @@ export class HungRuns {
   }
 
   #hungAtMs(message: DeliveredMessage, nowMs: number): number {
+    if (message.awaitsBatch) return Infinity;
     const hasResponded = remainingWork(message.delivery) !== undefined;
     if (this.#kind === 'request' && !message.isAborted && !hasResponded) return Infinity;
     if (!this.#firstSeenMs.has(message)) this.#firstSeenMs.set(message, nowMs);

@@ -2,6 +2,7 @@ import type { BusContext } from '../../../core/context.js';
 import type { RatePermit, SubscriptionCapacity, SubscriptionOptions } from '../../../core/engine.js';
 import { engineFor, engineOf } from '../../../core/engine-roles.js';
 import { TrunklineError, unsupportedFeature } from '../../../core/errors/error.js';
+import type { Message } from '../../../core/messages/message.js';
 import {
   CONCURRENCY_MAX,
   GLOBAL_CONCURRENCY_MAX,
@@ -73,14 +74,32 @@ export class HandlerLimits {
     return globalConcurrency !== undefined || rate?.global === true ? this.#shared.group : undefined;
   }
 
+  /** How many calls of the handler may run, each with a message or a batch. */
+  get concurrency(): number {
+    const { batch, concurrency: own } = this.handler.options;
+    return this.stored.concurrency ?? own ?? (batch === undefined ? this.deps.limits.concurrency : 1);
+  }
+
   /** A batch handler holds one delivery for each message in the batch. */
   get capacity(): SubscriptionCapacity {
-    const { batch, concurrency: own } = this.handler.options;
-    const given = this.stored.concurrency ?? own;
-    const concurrency = batch === undefined ? (given ?? this.deps.limits.concurrency) : (given ?? 1) * batch.size;
+    const concurrency = this.concurrency * (this.handler.options.batch?.size ?? 1);
     const waitingMax = waitingLimit(this.rate?.limit, this.#globalConcurrency, concurrency);
     const tenants = tenantDefaults({ ...this.handler.options, ...this.stored });
     return { concurrency, ...(waitingMax !== undefined && { waitingMax }), ...(tenants && { tenants }) };
+  }
+
+  /**
+   * Limits the starts of batched messages, which got their permits when they joined a batch. A `waitMs` that spans several
+   * windows asks for the messages of all of them. Returns 0 if the message may start, and otherwise how long it must wait.
+   */
+  acquireStart(message: Message, waitMs: number): number {
+    if (this.rate === undefined) return 0;
+    const { count, perMs } = this.rate.limit;
+    const windows = Math.max(1, Math.ceil(waitMs / perMs));
+    const name = this.rate.nameOf(message) ?? '';
+    const rate = { group: `${this.#shared.group} batches`, name, count: count * windows, perMs: perMs * windows };
+    const { isAcquired, nextMs } = this.#shared.windows.acquire(rate, this.deps.clock.monotonicMs());
+    return isAcquired ? 0 : nextMs;
   }
 
   /** For health: why the waiting messages cannot get permits. */

@@ -117,14 +117,19 @@ export class RateLimiter {
 
   /** A message that was woken has been dropped without a permit, so the next one takes its place. */
   skip(message: Message): void {
-    let name: string;
-    try {
-      name = this.limit.by?.(message) ?? '';
-    } catch {
-      return; // The queue's timer wakes the next one.
-    }
+    const name = this.nameOf(message);
+    if (name === undefined) return; // The queue's timer wakes the next one.
     const queue = this.#queues.get(name);
     if (queue !== undefined) this.#wake(name, queue, 1);
+  }
+
+  /** Undefined if `by` throws. */
+  nameOf(message: Message): string | undefined {
+    try {
+      return this.limit.by?.(message) ?? '';
+    } catch {
+      return undefined;
+    }
   }
 
   /** The limit was replaced or removed, so all waiting messages are redelivered. */

@@ -74,6 +74,7 @@ export class LeaseTracker implements DeliveryTracker {
     const attempt =
       this.#tracked && this.worker && new LeasedAttempt(this.worker.clock, contract, job, message, this.#invalid);
     message.job = attempt;
+    const { hasStarted } = job;
     job.hasStarted = true;
     job.onRevoked = () => {
       message.abort(new TrunklineError('JOB_CANCELLED', `${name}: job "${job.id}" was cancelled or replaced`));
@@ -85,6 +86,7 @@ export class LeaseTracker implements DeliveryTracker {
       if (attempt?.writer !== undefined) await attempt.writer.stored();
     } catch (thrown) {
       const reason = caught(thrown);
+      if (message.awaitsBatch) job.hasStarted = hasStarted;
       if (attempt !== undefined) attempt.hasEnded = true;
       if (reason instanceof SlowTenant) await this.#slow(message.tenant, reason.delayMs);
       // The next attempt continues from the last checkpoint.
@@ -110,6 +112,10 @@ export class LeaseTracker implements DeliveryTracker {
     } catch {
       return false;
     }
+  }
+
+  withholds(delivery: Delivery): boolean {
+    return this.worker?.slowed.withholds(LeasedJob.of(delivery)) === true;
   }
 
   retrying(delivery: Delivery, reason: unknown, maxAttempts: number): Promise<void> {

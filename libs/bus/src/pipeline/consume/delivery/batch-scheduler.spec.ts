@@ -1,0 +1,175 @@
+import { afterEach, beforeEach, expect, it } from '@jest/globals';
+import { silentLogger, sleep } from '@trunkline/kernel';
+import { BusWorld } from '@trunkline/testing';
+import { json } from '../../../core/contracts/codec.js';
+import { queue, topic } from '../../../core/contracts/contract.js';
+import { SlowTenant } from '../../../core/errors/error.js';
+import type { Interceptor } from '../../../core/interceptor.js';
+import { fixed } from '../../../core/options/retry.js';
+
+const Rows = queue('rows', json<number>(), { partitions: 1 });
+const Clicks = topic('clicks', json<number>(), { partitions: 1 });
+const SMALL = { batch: { size: 10, waitMs: 50 }, order: 'none' } as const;
+
+let world: BusWorld;
+let warnings: string[];
+/** The start of each batch, in milliseconds after that of the test, and its payloads. */
+let batches: [number, number[]][];
+let startMs: number;
+
+beforeEach(() => {
+  [world, warnings, batches] = [new BusWorld(), [], []];
+  startMs = world.clock.nowMs();
+});
+afterEach(() => Promise.all([world.close(), world.pass(15_000)]));
+
+function createBus() {
+  const logger = { ...silentLogger, warn: (text: string) => void warnings.push(text), child: () => logger };
+  return world.bus('shop', { logger });
+}
+
+/** A handler that takes `durationMs`. Its first batch then fails with `error`, if that is given. */
+function writer(durationMs: number, error?: Error) {
+  return async (rows: number[]): Promise<void> => {
+    const isFirst = batches.push([world.clock.nowMs() - startMs, rows]) === 1;
+    await sleep(world.clock, durationMs);
+    if (isFirst && error !== undefined) throw error;
+  };
+}
+
+/** Sends the numbers from 0, one in each `intervalMs`. */
+async function trickle(count: number, intervalMs: number, send: (row: number) => Promise<unknown>): Promise<void> {
+  for (let row = 0; row < count; row++) {
+    await send(row);
+    await world.pass(intervalMs);
+  }
+}
+
+const sizes = () => batches.map(([, rows]) => rows.length);
+
+it('fills the batches of a backlog after a small one', async () => {
+  const bus = createBus();
+  // Each message arrives late, as from a remote store.
+  const delayed: Interceptor = (next) => (exchange) => sleep(world.clock, 5).then(() => next(exchange));
+  bus.work(Rows, writer(1_000), { ...SMALL, interceptors: [delayed] });
+  await bus.start();
+  await trickle(1, 100, (row) => bus.enqueue(Rows, row));
+  await trickle(40, 0, (row) => bus.enqueue(Rows, row));
+  await world.pass(10_000);
+  expect(sizes()).toEqual([1, 10, 10, 10, 10]);
+});
+
+it('counts neither timeoutMs nor the time of a hung run while a batch fills', async () => {
+  const bus = createBus();
+  const limited = bus.work(Rows, writer(50_000), { ...SMALL, timeoutMs: 55_000 });
+  const unlimited = bus.subscribe(Clicks, writer(50_000), SMALL);
+  await bus.start();
+  await trickle(2, 100, (row) => Promise.all([bus.enqueue(Rows, row), bus.publish(Clicks, row)]));
+  await world.pass(101_000);
+  expect(batches.map(([atMs]) => atMs)).toEqual([50, 50, 50_050, 50_050]);
+  expect({ limited: limited.health().handled, unlimited: unlimited.health().handled, warnings }).toEqual({
+    limited: 2,
+    unlimited: 2,
+    warnings: [],
+  });
+});
+
+it('shares the concurrency among the kinds of a topic', async () => {
+  const bus = createBus();
+  const kinds = ['left', 'right'].map((name) => Clicks.eventKind(name, json<number>()));
+  for (const kind of kinds) bus.subscribe(kind, writer(1_000), SMALL);
+  await bus.start();
+  await trickle(4, 0, (row) => bus.publish(kinds[row % 2]!, row));
+  await world.pass(3_000);
+  expect(batches).toEqual([
+    [50, [0, 2]],
+    [1_050, [1, 3]],
+  ]);
+});
+
+it('does not wait for waitMs at a shutdown', async () => {
+  const bus = createBus();
+  bus.work(Rows, writer(0), { batch: { size: 10, waitMs: 60_000 } });
+  await bus.start();
+  await trickle(2, 10, (row) => bus.enqueue(Rows, row));
+  await Promise.all([bus.drain(1_000), world.pass(2_000)]);
+  expect(batches).toEqual([[20, [0, 1]]]);
+});
+
+it('starts no batch at a close that would not wait for it', async () => {
+  const [closing, other] = [createBus(), createBus()];
+  closing.work(Rows, writer(1_000), SMALL);
+  await closing.start();
+  await trickle(2, 10, (row) => closing.enqueue(Rows, row));
+  await Promise.all([closing.close(), world.pass(100)]);
+  other.work(Rows, writer(0), SMALL);
+  await other.start();
+  await world.pass(2_000);
+  expect({ rows: batches.map(([, rows]) => rows), warnings }).toEqual({ rows: [[0, 1]], warnings: [] });
+});
+
+it('passes the filling batch of a paused process on, even if an interceptor swallows errors', async () => {
+  const [paused, other] = [createBus(), createBus()];
+  const swallowing: Interceptor = (next) => (exchange) => next(exchange).catch(() => {});
+  const worker = paused.work(Rows, () => {}, { ...SMALL, interceptors: [swallowing] });
+  await paused.start();
+  await trickle(2, 10, (row) => paused.enqueue(Rows, row));
+  worker.pause();
+  other.work(Rows, writer(0), SMALL);
+  await other.start();
+  await world.pass(1_000);
+  expect({ rows: batches.map(([, rows]) => rows), warnings }).toEqual({ rows: [[0, 1]], warnings: [] });
+});
+
+it('keeps the rate for messages that got their permits while a slow batch ran', async () => {
+  const bus = createBus();
+  bus.work(Rows, (rows) => writer(batches.length === 0 ? 4_000 : 0)(rows), {
+    ...SMALL,
+    rate: { count: 2, perMs: 1_000 },
+  });
+  await bus.start();
+  await trickle(8, 0, (row) => bus.enqueue(Rows, row));
+  await world.pass(10_000);
+  expect(batches.map(([atMs, rows]) => [atMs, rows.length])).toEqual([50, 4_050, 5_050, 6_050].map((at) => [at, 2]));
+});
+
+it('lets a batch have the permits of all the windows in its waitMs', async () => {
+  const bus = createBus();
+  bus.work(Rows, writer(0), { batch: { size: 10, waitMs: 2_500 }, rate: { count: 2, perMs: 1_000 } });
+  await bus.start();
+  await trickle(6, 0, (row) => bus.enqueue(Rows, row));
+  await world.pass(10_000);
+  expect(sizes()).toEqual([6]);
+});
+
+it('holds the next batch back while the breaker is open, and runs its probe', async () => {
+  const bus = createBus();
+  const breaker = { failures: 1, backoff: fixed(5_000) };
+  const worker = bus.work(Rows, writer(1_000, new Error('down')), { ...SMALL, breaker });
+  await bus.start();
+  await trickle(3, 100, (row) => bus.enqueue(Rows, row));
+  await world.pass(3_000);
+  expect(sizes()).toEqual([1]);
+  await world.pass(30_000);
+  expect(worker.health()).toMatchObject({ handled: 3, breaker: 'closed' });
+});
+
+it('gives back the jobs of a tenant that the previous batch has slowed', async () => {
+  const bus = createBus();
+  bus.work(Rows, writer(1_000, new SlowTenant(10_000)), SMALL);
+  await bus.start();
+  await trickle(3, 100, (row) => bus.enqueue(Rows, row, { tenant: row < 2 ? 'acme' : 'globex' }));
+  await world.pass(20_000);
+  expect(batches.map(([, rows]) => rows.toSorted((a, b) => a - b))).toEqual([[0], [2], [0, 1]]);
+});
+
+it('lets a partition move although its next batch waits for one that has timed out', async () => {
+  const Views = topic('views', json<number>(), { partitions: 2 });
+  const [stuck, other] = [createBus(), createBus()];
+  stuck.subscribe(Views, () => new Promise<void>(() => {}), { batch: { size: 20 }, order: 'none', timeoutMs: 1_000 });
+  await stuck.start();
+  await trickle(12, 100, (row) => stuck.publish(Views, row, { key: `${row}` }));
+  other.subscribe(Views, writer(0), SMALL);
+  await Promise.all([other.start(), world.pass(30_000)]);
+  expect(batches.length).toBeGreaterThan(0);
+});

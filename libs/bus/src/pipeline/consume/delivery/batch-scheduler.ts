@@ -1,0 +1,180 @@
+import { type Clock, type Timer, sleep } from '@trunkline/kernel';
+import { TrunklineError } from '../../../core/errors/error.js';
+import { DeliveredMessage, type Message, isAborted } from '../../../core/messages/message.js';
+import type { BatchHandler, BatchOptions } from '../../../core/options/handler-options.js';
+import { type BatchItem, runBatch } from './batches.js';
+
+/** How long a batch waits for the messages that the engine could not deliver while the previous one ran. */
+const REFILL_MS = 50;
+
+/** What decides when the batches of a consumer may start. */
+export interface BatchLimits {
+  /** How many batches may run. */
+  concurrency(): number;
+  isPaused(): boolean;
+  /** Whether it has to go back to its store, although the consumer is not paused. */
+  isWithheld(message: DeliveredMessage): boolean;
+  /** Counts the start of a message against the rate and returns 0, or returns how long it has to wait. */
+  acquire(message: Message, waitMs: number): number;
+}
+
+interface Batch {
+  readonly handler: BatchHandler<never>;
+  items: BatchItem[];
+  /** It may start once this is undefined, if a slot is free. */
+  timer: Timer | undefined;
+  /** It has waited for a refill, or must not wait for one. */
+  isRefilled: boolean;
+  ignoresRate: boolean;
+}
+
+/**
+ * Collects the deliveries of a consumer into batches, and starts those that are full or due, oldest first. Until a batch
+ * starts, it keeps filling, and its messages can go back to the engine without using an attempt.
+ */
+export class BatchScheduler {
+  readonly #size: number;
+  readonly #waitMs: number;
+  readonly #waiting: Batch[] = [];
+  #running = 0;
+  /** The messages in running and waiting batches. */
+  #held = 0;
+  #isClosing = false;
+  #wake = (): void => {};
+
+  constructor(
+    private readonly handlerName: string,
+    { size, waitMs = 50 }: BatchOptions,
+    private readonly limits: BatchLimits,
+    private readonly clock: Clock,
+  ) {
+    if (!(Number.isInteger(size) && size >= 1 && size <= 1_000 && waitMs >= 0 && waitMs <= 60_000)) {
+      const given = `got size ${size} and waitMs ${waitMs}`;
+      throw new TrunklineError(
+        'MISUSE',
+        `${handlerName}: batch.size must be an integer from 1 to 1000 and batch.waitMs from 0 to 60000, ${given}`,
+      );
+    }
+    this.#size = size;
+    this.#waitMs = waitMs;
+    this.#awaitWake();
+  }
+
+  /** Settles with this message's outcome. Each kind of event has its own `handler`, and so its own batches. */
+  add(handler: BatchHandler<never>, payload: unknown, message: Message): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const last = this.#waiting.findLast((batch) => batch.handler === handler);
+      const batch = last !== undefined && last.items.length < this.#size ? last : this.#open(handler);
+      const original = message instanceof DeliveredMessage ? message.original : undefined;
+      if (original !== undefined) original.awaitsBatch = true;
+      this.#held += 1;
+      if (batch.items.push({ payload, message, original, resolve, reject }) === this.#size)
+        this.#delay(batch, undefined);
+      else if (this.limits.isPaused()) this.#wake();
+    });
+  }
+
+  /** Call it when a value of its limits has changed. */
+  refresh(): void {
+    this.#wake();
+  }
+
+  /** For the test bus: starts the waiting batches as soon as a slot is free. */
+  flush(): void {
+    for (const batch of this.#waiting) {
+      batch.isRefilled = batch.ignoresRate = true;
+      this.#delay(batch, undefined);
+    }
+  }
+
+  /** No further messages are coming, so batches start as soon as a slot is free. */
+  close(): void {
+    this.#isClosing = true;
+    for (const batch of this.#waiting) this.#delay(batch, undefined);
+  }
+
+  /** Returns the messages of the waiting batches to the engine. */
+  giveBackAll(): void {
+    for (const { timer, items } of this.#waiting.splice(0)) {
+      timer?.cancel();
+      for (const item of items) this.#giveBack(item);
+    }
+  }
+
+  #open(handler: BatchHandler<never>): Batch {
+    const batch: Batch = { handler, items: [], timer: undefined, isRefilled: false, ignoresRate: false };
+    this.#waiting.push(batch);
+    this.#delay(batch, this.#waitMs);
+    return batch;
+  }
+
+  /** Makes a batch due after `delayMs`, or else now. */
+  #delay(batch: Batch, delayMs: number | undefined): void {
+    const isDue = delayMs === undefined || this.#isClosing;
+    batch.timer?.cancel();
+    batch.timer = isDue ? undefined : this.clock.after(delayMs, () => this.#delay(batch, undefined));
+    if (isDue) this.#wake();
+  }
+
+  /**
+   * A promise callback runs in the async context in which it was registered. Each batch starts in one that was registered
+   * before the previous batch ran, so it inherits no context from a message or from another batch.
+   */
+  #awaitWake(): void {
+    void new Promise<void>((resolve) => (this.#wake = resolve)).then(() => {
+      this.#awaitWake();
+      if (this.limits.isPaused()) return this.giveBackAll();
+      const batch = this.#waiting.find(({ timer }) => timer === undefined);
+      if (batch === undefined || this.#running >= this.limits.concurrency()) return;
+      this.#wake();
+      const items = this.#take(batch);
+      if (items.length > 0) void this.#run(batch.handler, items);
+    });
+  }
+
+  /** Removes the messages that start now. Those over the rate stay, because they got their permits too long ago. */
+  #take(batch: Batch): BatchItem[] {
+    const nowMs = this.clock.monotonicMs();
+    const [starting, limited]: [BatchItem[], BatchItem[]] = [[], []];
+    let retryMs = Infinity;
+    for (const item of batch.items) {
+      const { message, original } = item;
+      const isStale = original !== undefined && (original.expiresAtMs <= nowMs || this.limits.isWithheld(original));
+      const mayStart = !isStale && !isAborted(message);
+      const delayMs = mayStart && !batch.ignoresRate ? this.limits.acquire(message, this.#waitMs) : 0;
+      if (!mayStart || (delayMs > 0 && this.#isClosing)) this.#giveBack(item);
+      else (delayMs === 0 ? starting : limited).push(item);
+      if (delayMs > 0) retryMs = Math.min(retryMs, delayMs);
+    }
+    batch.items = limited;
+    if (limited.length > 0) this.#delay(batch, retryMs);
+    else this.#waiting.splice(this.#waiting.indexOf(batch), 1);
+    return starting;
+  }
+
+  async #run(handler: BatchHandler<never>, items: readonly BatchItem[]): Promise<void> {
+    this.#running += 1;
+    for (const { original } of items) if (original !== undefined) original.awaitsBatch = false;
+    // A failure may open the circuit breaker or slow a tenant, which the next batch must see.
+    if (!(await runBatch(handler, items))) await sleep(this.clock, 0);
+    // The engine delivers at most `concurrency` full batches. Under a backlog, a small batch leaves the next one short by
+    // as many messages. Without a refill, small and large batches would then alternate indefinitely.
+    const isSaturated = this.#held >= this.limits.concurrency() * this.#size;
+    for (const batch of this.#waiting) {
+      if (batch.timer !== undefined || batch.isRefilled || batch.items.length === this.#size) continue;
+      batch.isRefilled = true;
+      this.#delay(batch, isSaturated ? Math.min(this.#waitMs, REFILL_MS) : 0);
+    }
+    this.#held -= items.length;
+    this.#running -= 1;
+    this.#wake();
+  }
+
+  /** The abort fails the delivery even if an interceptor swallows the error. */
+  #giveBack({ message, original, reject }: BatchItem): void {
+    const reason = new TrunklineError('ABORTED', `${this.handlerName}: the message left its batch before that started`);
+    if (!isAborted(message)) original?.abort(reason);
+    this.#held -= 1;
+    reject(isAborted(message) ? message.signal.reason : reason);
+  }
+}

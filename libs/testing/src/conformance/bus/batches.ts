@@ -1,0 +1,110 @@
+import { describe, expect, it } from '@jest/globals';
+import { type Bus, type Message, type WorkOptions, fixed, json, queue, topic } from '@trunkline/bus';
+import { sleep } from '@trunkline/kernel';
+import { nodeClock } from '@trunkline/platform';
+import { until } from '../../until.js';
+import { Gate, type Kit, WAIT_MS, atLeast } from '../kit.js';
+
+const WAIT_FOR_OTHERS_MS = 20;
+/** A batch that nothing holds back starts well within this time. */
+const LONG_DUE_MS = 10 * WAIT_FOR_OTHERS_MS;
+
+export function describeBatches(kit: Kit): void {
+  const PATTERNS = {
+    worker: (name: string) => queue(name, json<number>(), { partitions: 1 }),
+    'worker of tracked jobs': (name: string) => queue(name, json<number>(), { partitions: 1, tracked: true }),
+    subscriber: (name: string) => topic(name, json<number>(), { partitions: 1 }),
+  };
+
+  /** Starts a handler whose first batch has the message 0, and runs until `gate` opens. */
+  async function blocked(pattern: keyof typeof PATTERNS, more: WorkOptions = {}) {
+    const contract = PATTERNS[pattern](kit.name('rows'));
+    const bus: Bus = kit.bus('shop');
+    const gate = new Gate();
+    const batches: number[][] = [];
+    const attempts = new Set<number>();
+    const write = async (rows: number[], messages: Message[]): Promise<void> => {
+      for (const { attempt } of messages) attempts.add(attempt);
+      if (batches.push(rows) === 1) await gate.passed;
+    };
+    const batch = { size: 5, waitMs: WAIT_FOR_OTHERS_MS };
+    const options = { batch, order: 'none', retry: { attempts: 1, backoff: fixed(1) }, ...more } as const;
+    const handler =
+      contract.kind === 'topic' ? bus.subscribe(contract, write, options) : bus.work(contract, write, options);
+    const send = (row: number, sendOptions = {}): Promise<unknown> =>
+      contract.kind === 'topic' ? bus.publish(contract, row) : bus.enqueue(contract, row, sendOptions);
+    const filled = async (inFlight: number): Promise<void> => {
+      await until('the next batch is filling', () => handler.health().inFlight === inFlight, WAIT_MS);
+      await sleep(nodeClock, LONG_DUE_MS);
+    };
+    await bus.start();
+    await send(0);
+    await atLeast(1, batches);
+    return { bus, group: bus.group(contract as never), handler, gate, batches, attempts, send, filled };
+  }
+
+  describe.each(Object.keys(PATTERNS) as (keyof typeof PATTERNS)[])('the batches of a %s', (pattern) => {
+    it('run one at a time, while the next keeps filling', async () => {
+      const { gate, batches, send, filled } = await blocked(pattern);
+      for (const row of [1, 2]) {
+        await send(row);
+        await filled(row + 1);
+      }
+      expect(batches).toEqual([[0]]);
+      gate.open();
+      expect(await atLeast(2, batches)).toEqual([[0], [1, 2]]);
+    });
+
+    it('follow a stored concurrency', async () => {
+      const { group, gate, batches, send, filled } = await blocked(pattern);
+      await send(1);
+      await filled(2);
+      expect(batches).toEqual([[0]]);
+      await group.setLimits({ concurrency: 2 });
+      expect(await atLeast(2, batches)).toEqual([[0], [1]]);
+      gate.open();
+    });
+
+    it('do not start during a pause, and use no attempt for it', async () => {
+      const { group, handler, gate, batches, attempts, send, filled } = await blocked(pattern);
+      await send(1);
+      await filled(2);
+      const drained = group.drain({ timeoutMs: WAIT_MS });
+      await until('it is paused', () => handler.health().state === 'paused', WAIT_MS);
+      gate.open();
+      await drained;
+      expect(batches).toEqual([[0]]);
+      await group.resume();
+      expect(await atLeast(2, batches)).toEqual([[0], [1]]);
+      expect(attempts).toEqual(new Set([1]));
+      expect(handler.health()).toMatchObject({ retried: 0, repeated: 0, deadLettered: 0 });
+    });
+
+    it('start at a shutdown as soon as a slot is free', async () => {
+      const { bus, gate, batches, send, filled } = await blocked(pattern);
+      await send(1);
+      await filled(2);
+      const closed = bus.drain(WAIT_MS);
+      await sleep(nodeClock, LONG_DUE_MS);
+      expect(batches).toEqual([[0]]);
+      gate.open();
+      await closed;
+      expect(batches).toEqual([[0], [1]]);
+    });
+
+    if (pattern === 'subscriber') return;
+
+    it('leave out a job that has expired while they were filling', async () => {
+      const { handler, gate, batches, send, filled } = await blocked(pattern);
+      const expiresAt = new Date(Date.now() + 1_500);
+      await Promise.all([send(1, { expiresAt }), send(2)]);
+      await until('the job has expired', () => Date.now() > expiresAt.getTime(), WAIT_MS);
+      await sleep(nodeClock, LONG_DUE_MS);
+      await send(3);
+      await filled(4 - handler.health().expired);
+      gate.open();
+      await until('it is dropped', () => handler.health().expired === 1 && batches.length === 2, WAIT_MS);
+      expect(batches).toEqual([[0], [2, 3]]);
+    });
+  });
+}
