@@ -74,6 +74,7 @@ export const GATE = [
   { name: 'conformance', ...conformance, specs: ['test/conformance/engines/{kafka-trunkline,kafka-apache,redis}.*'] },
   { name: 'lifecycle-sample', ...lifecycle, specs: ['test/conformance/engines/lifecycle-sample.*'] },
   { name: 'programs', ...lifecycle, specs: ['test/conformance/engines/programs.*'] },
+  { name: 'generated', project: 'slow', command: 'npm run test:slow --', specs: ['test/generated/**'] },
   {
     name: 'health',
     project: 'engines',
@@ -106,6 +107,7 @@ const BEFORE_RELEASE = [
   { name: 'example-types', project: 'types', command: 'npm run test:types' },
   { name: 'slow', project: 'slow', command: 'npm run test:slow' },
   { name: 'guarantees', ...conformance, specs: ['test/conformance/engines/guarantees-*'] },
+  { name: 'generated-servers', ...engines('redis-server'), specs: ['test/generated/**'] },
   { name: 'redis-calls', ...engines('redis-server'), specs: ['test/integration/engines/redis/calls/**'] },
   {
     name: 'client-sample',
