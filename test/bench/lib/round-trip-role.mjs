@@ -5,7 +5,7 @@ import { args, nowMs, sendToParent, timeOperations } from './measure.mjs';
 /** More than any round sends. */
 const MAX_SENDS = 1_000_000;
 
-const { pattern, inFlight = 64, keys = 0, tracked = false, kind, prefix = 'bench', ...address } = args();
+const { pattern, inFlight = 64, keys = 0, tracked = false, kind, batchSize, prefix = 'bench', ...address } = args();
 const payload = { id: 1, p: 'x'.repeat(80) };
 let unhandled = 0;
 let onDrained;
@@ -15,17 +15,24 @@ function handle() {
   return 1;
 }
 
+function handleBatch(payloads) {
+  return payloads.map(handle);
+}
+
+/** Only the last batch of a round is not full. */
+const batched = batchSize && [handleBatch, { batch: { size: batchSize, waitMs: 5 }, order: 'none' }];
+
 /** Each registers the handler, and returns a function that sends one message. */
 const PATTERNS = {
   topic(bus) {
     const contract = topic(`${prefix}.event`, json());
-    bus.subscribe(contract, handle);
+    bus.subscribe(contract, ...(batched ?? [handle]));
     return (options) => bus.publish(contract, payload, options);
   },
   queue(bus) {
     const jobs = queue(`${prefix}.job`, json(), tracked ? { tracked, result: json() } : {});
     const contract = kind === undefined ? jobs : jobs.jobKind(kind, json());
-    bus.work(contract, handle, { concurrency: 50 });
+    bus.work(contract, ...(batched ?? [handle, { concurrency: 50 }]));
     return (options) => bus.enqueue(contract, payload, options);
   },
   call(bus) {

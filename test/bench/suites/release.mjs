@@ -14,6 +14,9 @@ const RELEASE_LOADS = {
   'tracked jobs, 1 in flight': { ...LOADS['tracked jobs'], inFlight: 1 },
   'jobs with metrics, 200 in flight': WITH_METRICS,
   'jobs of a kind with metrics, 200 in flight': { ...WITH_METRICS, kind: 'resize' },
+  'batches of events': { ...LOADS.events, inFlight: 1_000, batchSize: 100 },
+  'batches of jobs': { ...LOADS.jobs, inFlight: 1_000, batchSize: 100 },
+  'batches of tracked jobs': { ...LOADS['tracked jobs'], inFlight: 1_000, batchSize: 100 },
 };
 
 export async function releaseSuite(report, runs, options) {
