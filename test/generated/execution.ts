@@ -1,4 +1,4 @@
-import { Bus, type EnqueueOptions, type HandlerGroup, TrunklineError, fixed, json, queue } from '@trunkline/bus';
+import { Bus, type HandlerGroup, type TrackedEnqueueOptions, TrunklineError, fixed, json, queue } from '@trunkline/bus';
 import { type Clock, type Logger, silentLogger } from '@trunkline/kernel';
 import { SeededRandom } from '@trunkline/platform';
 import type { Environment } from './environment.js';
@@ -67,7 +67,7 @@ export class Execution {
     const warn = (text: string, fields?: object): void => {
       this.history.warnings.push(`${text} ${JSON.stringify(fields) ?? ''}`);
     };
-    const logger: Logger = { ...silentLogger, warn, error: warn, child: () => logger };
+    const logger: Logger = { ...silentLogger, warn, error: warn };
     const random = new SeededRandom(this.#buses.length + 1);
     const engine = this.environment.engine();
     const bus = new Bus({ service, engine, clock: this.clock, random, logger, announcements: false });
@@ -214,12 +214,15 @@ export class Execution {
   }
 }
 
-function sendOptionsOf({ options, expiresAtMs }: Job): EnqueueOptions {
+function sendOptionsOf({ options, expiresAtMs }: Job): TrackedEnqueueOptions {
   const { key, priority, delayMs, tenant, set, identity, dedupeId } = options;
   // Only equal jobs are duplicates on every engine.
   const dedupe = dedupeId && { dedupeId: [dedupeId, key, tenant, priority].join('/'), dedupeMs: 600_000 };
   const expiry = expiresAtMs < Infinity && { expiresAt: new Date(expiresAtMs) };
-  return without({ key, priority, delayMs, tenant, set, ...identity, ...dedupe, ...expiry }, {}) as EnqueueOptions;
+  return without(
+    { key, priority, delayMs, tenant, set, ...identity, ...dedupe, ...expiry },
+    {},
+  ) as TrackedEnqueueOptions;
 }
 
 function hasWaiter({ options, admission }: Job): boolean {

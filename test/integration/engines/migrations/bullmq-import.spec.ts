@@ -285,6 +285,7 @@ function imports(startServer: () => ReturnType<typeof startBroker>, isBroker: bo
     await source.add('job', 'alone', once('other shop'));
     await worker.close(true);
     await until('its lock has expired', async () => (await client.exists('bull:synced:1:lock')) === 0, WAIT_MS);
+    await app.enqueue(tracked('synced'), 'existing');
     const { stderr } = await run('synced');
     expect(stderr.match(/job \S+ of \S+ has a successor/g)).toEqual(['job "1" of bull:synced has a successor']);
     expect(stderr).not.toContain('priority of Bull');
@@ -303,8 +304,9 @@ function imports(startServer: () => ReturnType<typeof startBroker>, isBroker: bo
     });
     await client.lpush('bull:legacy:wait', '2', '1');
     await client.zadd('bull:legacy:priority', 1, '2');
+    await app.enqueue(tracked('legacy'), 'existing');
     expect((await run('legacy')).stderr).toContain('bull:legacy has 1 waiting jobs with a priority of Bull');
-    expect((await listed(tracked('legacy'))).map(({ payload }) => payload)).toEqual(['urgent', 'usual']);
+    expect((await listed(tracked('legacy'))).map(({ payload }) => payload)).toEqual(['existing', 'urgent', 'usual']);
   });
 
   it('importBullMq does nothing on a new installation, and rejects invalid options', async () => {

@@ -24,7 +24,7 @@ beforeEach(() => {
 afterEach(() => Promise.all([world.close(), world.pass(15_000)]));
 
 function createBus() {
-  const logger = { ...silentLogger, warn: (text: string) => void warnings.push(text), child: () => logger };
+  const logger = { ...silentLogger, warn: (text: string) => void warnings.push(text) };
   return world.bus('shop', { logger });
 }
 
