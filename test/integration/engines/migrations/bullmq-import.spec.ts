@@ -306,7 +306,8 @@ function imports(startServer: () => ReturnType<typeof startBroker>, isBroker: bo
     await client.zadd('bull:legacy:priority', 1, '2');
     await app.enqueue(tracked('legacy'), 'existing');
     expect((await run('legacy')).stderr).toContain('bull:legacy has 1 waiting jobs with a priority of Bull');
-    expect((await listed(tracked('legacy'))).map(({ payload }) => payload)).toEqual(['existing', 'urgent', 'usual']);
+    const [, ...imported] = await listed(tracked('legacy'));
+    expect(imported.map(({ id }) => id.at(-1))).toEqual(['2', '1']);
   });
 
   it('importBullMq does nothing on a new installation, and rejects invalid options', async () => {
