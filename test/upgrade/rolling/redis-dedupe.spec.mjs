@@ -4,6 +4,9 @@ import { EIGHTH_RELEASE, whyUnavailable } from '../release.mjs';
 import { whyNoRedis } from '../requirements.mjs';
 import { Deployment, buildVersions } from './deployment.mjs';
 
+/** Both are in one partition. Earlier releases compare ids only within a partition. */
+const KEYS = { ada: 'key-0', bob: 'key-4' };
+
 describeUnless(whyUnavailable(EIGHTH_RELEASE) ?? whyNoRedis, `dedupeMs on Redis beside ${EIGHTH_RELEASE}`, () => {
   let versions, deployment, server;
   const senders = {};
@@ -26,7 +29,8 @@ describeUnless(whyUnavailable(EIGHTH_RELEASE) ?? whyNoRedis, `dedupeMs on Redis 
   /** Takes sends such as `old ada`, all with one `dedupeId`. Resolves with whether each was stored. */
   async function stored(dedupeId, sends, dedupeMs = 600_000) {
     const ids = [];
-    for (const [version, key] of sends.map((send) => send.split(' '))) {
+    for (const [version, user] of sends.map((send) => send.split(' '))) {
+      const key = KEYS[user];
       const [id, marker] = [`job-${count}`, `marker-${count++}`];
       ids.push(id);
       await senders[version].run('enqueue', { id }, { key, dedupeId, dedupeMs });
