@@ -222,11 +222,11 @@ groups:
         annotations:
           summary: 'The metrics of the console are missing, so a stopped service raises no alert.'
           runbook_url: node_modules/trunkline/docs/reference/alerts.md#trunklineconsolemissing
-      # A backlog that is shrinking alerts only after an hour.
+      # A backlog that is shrinking alerts only after an hour. One check that fails does not restart the wait.
       - alert: TrunklineFallingBehind
         expr: |
-          trunkline:backlog and trunkline:behind == 1
-          and (deriv(trunkline:backlog[5m]) >= 0 or (min_over_time(trunkline:behind[50m]) == 1 and trunkline:behind offset 50m))
+          last_over_time(trunkline:backlog[2m]) and max_over_time(trunkline:behind[2m]) == 1
+          and (deriv(trunkline:backlog[5m]) >= 0 or (avg_over_time(trunkline:behind[50m]) > 0.95 and trunkline:behind offset 50m))
         for: 10m
         labels:
           severity: warning
@@ -248,9 +248,10 @@ groups:
         annotations:
           summary: '{{ $labels.subject }} has dead letters to redrive or discard.'
           runbook_url: node_modules/trunkline/docs/reference/alerts.md#trunklinedeadletters
+      # A check that keeps failing now and then restarts the waits of other alerts, so it counts too.
       - alert: TrunklineCheckFailed
-        expr: max by (subject) (trunkline_problem{kind="check-failed"})
-        for: 10m
+        expr: max by (subject) (max_over_time(trunkline_problem{kind="check-failed"}[10m]))
+        for: 15m
         labels:
           severity: warning
         annotations:

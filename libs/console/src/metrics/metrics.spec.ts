@@ -101,6 +101,14 @@ it('exports an engine that has not connected yet as unreachable, and recovers', 
   expect(await scrape()).toEqual(['trunkline_console_up 1']);
 });
 
+it('does not export a server as unreachable if only its probe has failed', async () => {
+  const engine = memory();
+  const { scrape } = await startExporter(engine);
+  await announce(engine, announcement('shop'));
+  Object.assign(engine, { native: () => ({ ping: () => Promise.reject(new Error('timed out')) }) });
+  expect(await scrape()).toEqual(['trunkline_console_up 1']);
+});
+
 it('exports each series once for several instances and consoles, and escapes names', async () => {
   const store = new MemoryStore();
   const first = await startExporter(memory({ store }));

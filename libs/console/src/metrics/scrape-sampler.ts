@@ -29,7 +29,9 @@ export class ScrapeSampler {
 
   async #take(): Promise<Scrape> {
     const [outage, sample] = await Promise.all([probeServers(this.context), this.#check()]);
-    const findings = { sample, unreachable: outage && (outage.engine ?? this.context.engine.name) };
+    // A server that has listed its channels is only slow.
+    const isUnreachable = outage !== undefined && sample?.cluster === undefined;
+    const findings = { sample, unreachable: isUnreachable ? (outage.engine ?? this.context.engine.name) : undefined };
     return new Map(GAUGES.map((gauge) => [gauge, gauge.read(findings)]));
   }
 

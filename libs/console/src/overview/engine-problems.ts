@@ -13,9 +13,9 @@ const OLD_JOB_MS = 60_000;
 const NEW_DEAD_LETTER_MS = 86_400_000;
 
 export function queueProblems(sample: Sample, queue: QueueSummary): readonly Problem[] {
-  const { name, workers, waiting = 0, oldestWaitingMs = 0, waitReason } = queue;
+  const { name, workers, waiting = 0, oldestWaitingMs = 0, waitReason, isPaused } = queue;
   const action = { label: 'Open the queue', href: `/queues/${encodeURIComponent(name)}` };
-  const common = { subject: name, action, ...pauseOf(sample, name, workersGroup(name)) };
+  const common = { subject: name, action, ...(isPaused ? { isPaused } : pauseOf(sample, name, workersGroup(name))) };
   const backlog = `${counted(waiting, 'job')} ${waiting === 1 ? 'is' : 'are'} waiting`;
   if (workers === 0) {
     const detail =

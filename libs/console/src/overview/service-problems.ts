@@ -13,7 +13,7 @@ const NAMED_KINDS_MAX = 5;
 const DRAINING = 'the bus is draining';
 const OUTBOX_STALLED_MS = 30_000;
 /** The count of missed messages lasts as long as its process, but this part of the handler's notice only for a day. */
-const MISSED_NOTICE = /(^|; )missed \d/;
+const MISSED_NOTICE = /\bmissed \d+ message/;
 
 /** The problems that the announcements reveal. */
 export function serviceProblems({ directory, takenAtMs }: Sample): readonly Problem[] {
