@@ -1,5 +1,7 @@
 // Counts what a metered Redis bills for an idle app: its bytes, and its commands without a console, with an unopened one, and
 // with one that is scraped.
+import { connect } from 'node:net';
+import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Logger } from '@nestjs/common';
 import { ServerRedis } from '@nestjs/microservices';
@@ -86,12 +88,14 @@ async function countKilobytes(client, durationMs) {
 }
 
 /** A script counts as one command. */
-async function countCommands(client, durationMs) {
-  const monitor = await client.monitor();
+async function countCommands({ options: { host, port } }, durationMs) {
+  // The monitor of ioredis throws if the first command arrives together with the reply to MONITOR.
+  const monitor = connect(port, host);
+  monitor.write('MONITOR\r\n');
   let commands = 0;
-  monitor.on('monitor', (_time, _args, source) => (commands += Number(source !== 'lua')));
+  createInterface(monitor).on('line', (line) => (commands += Number(/^\+[\d.]+ \[\d+ (?!lua\])/.test(line))));
   await sleep(durationMs);
-  monitor.disconnect();
+  monitor.destroy();
   return commands;
 }
 
