@@ -116,6 +116,12 @@ const BEFORE_RELEASE = [
   },
   { name: 'deployment', ...e2e(), specs: ['test/e2e/deployment/**', 'test/e2e/backup/embedded.*'] },
   { name: 'postfix', ...e2e('postfix'), specs: ['test/e2e/postfix.*'] },
+  {
+    name: 'on-call',
+    ...e2e(...STORES, 'prometheus'),
+    command: 'npm run test:e2e -- --maxWorkers=2', // The stages of the two engines mostly wait.
+    specs: ['test/e2e/on-call/**'],
+  },
   { name: 'upgrade', ...upgrade, specs: ['test/upgrade/**'] },
   { name: 'released', command: withKafka('npm run test:released'), programs: ['redis-server', ...KAFKA] },
   { name: 'console', project: 'console', command: 'npm run test:console', programs: ['chromium', 'redis-server'] },

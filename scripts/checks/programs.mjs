@@ -39,6 +39,7 @@ const PROGRAMS = {
   // By default, the package would configure and start a mail service for the machine.
   postfix: { apt: 'postfix', debconf: 'postfix postfix/main_mailer_type select No configuration' },
   postgresql: { apt: 'postgresql', isInstalled: () => postgresFolder() !== undefined },
+  prometheus: { apt: 'prometheus' },
   pyflakes3: { apt: 'pyflakes3' },
   // The package installs into Debian's python3, which may not be the first one on the PATH.
   'python3-confluent-kafka': {

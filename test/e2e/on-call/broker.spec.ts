@@ -1,0 +1,3 @@
+import { testOnCall } from './on-call.js';
+
+testOnCall('broker');
