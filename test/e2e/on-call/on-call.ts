@@ -17,7 +17,7 @@ type Alerts = Record<View, string[]>;
 const requiredBy = ({ alerts, withoutConsole = alerts }: Incident, view: View) =>
   view === 'services' ? withoutConsole : alerts;
 const afterLoss = () => ['MessagesMissed audit.ledger'];
-const inOutage = (view: View) => [view === 'services' ? 'ServiceDown shop' : 'ServerUnreachable <engine>'];
+const inOutage = (view: View) => [view === 'services' ? 'ServiceDown search' : 'ServerUnreachable <engine>'];
 
 /** Resolves with the alerts so far, once the required ones have fired or the time is over. The tests judge them. */
 async function firedAlerts(stage: Stage, required: (view: View) => readonly string[], limitMs: number) {
