@@ -119,7 +119,7 @@ describeUnless(whyNoDocker(), 'under Docker', () => {
 
     const bytes = 20_000_000;
     await sh(`${CLI} -b 127.0.0.1:9092 topics create films --partitions 1 --set max.message.bytes=${bytes + 1_000}`);
-    await sh(`${kcat} -t films -P -X message.max.bytes=${bytes + 1_000}`, { input: 'x'.repeat(bytes) });
+    await sh(`${kcat} -t films -P -X message.max.bytes=${2 * bytes}`, { input: 'x'.repeat(bytes) });
     expect(await sh(`${kcat} -t films -C -e -q -f %S`)).toBe(String(bytes));
     expect(await inspect(BROKER, '.State.Status')).toBe('running');
   });
