@@ -156,6 +156,14 @@ export class Transitions {
    * replaces it, it does not count, and the set is reviewed once that member is in.
    */
   finish(slot: number, state: number, nowMs: number, replacingSet?: string): void {
+    const successor = this.#finishAlone(slot, state, nowMs, replacingSet);
+    if (successor === undefined) return;
+    if (state === CANCELLED) this.finish(successor, CANCELLED, nowMs, replacingSet);
+    else this.#promote(successor, slot, nowMs);
+  }
+
+  /** Returns its successor, which the caller must cancel or promote. */
+  #finishAlone(slot: number, state: number, nowMs: number, replacingSet?: string): number | undefined {
     const { table } = this;
     const { rows, successors } = table;
     const details = rows.details.get(slot);
@@ -179,9 +187,7 @@ export class Transitions {
       if (!isInternal) set.counts[state]! += 1;
       this.review(set, nowMs);
     }
-    if (successor === undefined) return;
-    if (state === CANCELLED) this.finish(successor, CANCELLED, nowMs, replacingSet);
-    else this.#promote(successor, slot, nowMs);
+    return successor;
   }
 
   /** Frees the id of a job in any state for a job of the set `bySet`, without reporting an outcome. */
@@ -313,7 +319,9 @@ export class Transitions {
     const { rows, counters } = this.table;
     uncountStart(rows.detailsOf(slot));
     if ((token > counters.purgedToken && !isPurged) || rows.idAt[slot] === 0 || rows.isInternal(slot)) return true;
-    this.finish(slot, CANCELLED, nowMs);
+    // A successor that the purge has left, or that arrived after it, must still run.
+    const successor = this.#finishAlone(slot, CANCELLED, nowMs);
+    if (successor !== undefined) this.#promote(successor, slot, nowMs);
     return false;
   }
 

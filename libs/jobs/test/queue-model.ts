@@ -365,10 +365,10 @@ export class QueueModel {
   }
 
   #cancelIfPurged(job: ModelJob, isPurged: boolean, nowMs: number): void {
-    if (isPurged && job.id !== undefined) this.#finish(job, 'cancelled', nowMs);
+    if (isPurged && job.id !== undefined) this.#finish(job, 'cancelled', nowMs, undefined, true);
   }
 
-  #finish(job: ModelJob, state: JobState, nowMs: number, replacingSet?: string): void {
+  #finish(job: ModelJob, state: JobState, nowMs: number, replacingSet?: string, keepsSuccessor = false): void {
     Object.assign(job, { state, finishedMs: nowMs, turn: ++this.#sequence, expired: [] });
     job.hasPayload = state === 'failed' || this.retention.keepsPayloads === true;
     if (job.isInternal) job.id = undefined;
@@ -379,7 +379,7 @@ export class QueueModel {
     }
     const successor = this.#successorOf(job);
     if (successor === undefined) return;
-    if (state === 'cancelled') return this.#finish(successor, state, nowMs, replacingSet);
+    if (state === 'cancelled' && !keepsSuccessor) return this.#finish(successor, state, nowMs, replacingSet);
     Object.assign(successor, { id: job.id, state: successor.dueMs ? 'delayed' : 'waiting', order: ++this.#sequence });
     this.#takeId(job, successor, nowMs);
   }

@@ -12,7 +12,7 @@ export const LINKED_MODULES: LinkedModules = {
   'lib.indexing': ['attempts_in', 'extend_span', 'insert_slice', 'add_span', 'index_entries'],
   'lib.late_indexing': [],
   'lib.lease_pages': ['worker_of', 'extend'],
-  'lib.leases': ['undo_start', 'is_purged', 'give_back', 'count_crash'],
+  'lib.leases': ['undo_start', 'is_purged', 'cancel_purged', 'give_back', 'count_crash'],
   'lib.ordering': ['key_name', 'key_list', 'has_list', 'priorities', 'open_key', 'join_key', 'leave_key'],
   'lib.partition': ['report_lost'],
   'lib.pending': [],

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { until } from '../../until.js';
 import type { Kit } from '../kit.js';
-import { ERROR, NO_JOBS, TestQueue, valuesOf } from './test-queue.js';
+import { ERROR, NO_JOBS, TestQueue, leaseOf, valuesOf } from './test-queue.js';
 
 /** What becomes of a record whose id is in use, or whose queue is full. */
 export function describeJobAdmissions(kit: Kit): void {
@@ -63,4 +63,23 @@ export function describeJobAdmissions(kit: Kit): void {
     await worker.settle(first);
     expect(await queue.counts()).toEqual({ ...NO_JOBS, cancelled: 1 });
   });
+
+  it.each(['released', 'marked'])(
+    'keeps a successor that arrives after a purge, if its job is then %s',
+    async (how) => {
+      const queue = await TestQueue.open(kit);
+      const worker = await queue.join();
+      await queue.send('k:purged', { id: 'a' });
+      const leased = await worker.claimOne();
+      expect(await queue.port.purge({ includesDelayed: true })).toBe(0);
+      await queue.send('k:successor', { id: 'a', ifExists: 'after' });
+      if (how === 'marked') expect(await worker.port.mark(leaseOf(leased), 'waiting')).toBe(false);
+      await worker.settle(leased, { kind: 'release', hasStarted: false });
+      expect(await queue.counts()).toEqual({ ...NO_JOBS, waiting: 1 });
+      const next = await worker.claim();
+      expect({ values: valuesOf(next), id: next[0]!.id }).toEqual({ values: ['k:successor'], id: 'a' });
+      await worker.settle(next[0]!);
+      expect(await queue.counts()).toEqual({ ...NO_JOBS, completed: 1 });
+    },
+  );
 }

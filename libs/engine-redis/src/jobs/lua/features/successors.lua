@@ -48,7 +48,7 @@ function successors.finished(job)
   local successor = records.get_stored(job.extra.successor)
   records.set_extra(job, 'successor', nil)
   records.set_extra(successor, 'predecessor', nil)
-  if job.state == states.CANCELLED then
+  if job.state == states.CANCELLED and not job.keeps_successor then
     successor.replaced_by = job.replaced_by
     transitions.finish(successor, states.CANCELLED)
   else

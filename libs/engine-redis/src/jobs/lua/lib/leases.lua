@@ -58,12 +58,18 @@ local function is_purged(job)
   return job.id ~= '' and (job.token > 0 and job.token or job.ended_token) <= purged_token
 end
 
+-- Cancels a job that a purge has passed. A successor that the purge has left, or that arrived after it, must still run.
+local function cancel_purged(job)
+  job.keeps_successor = true
+  transitions.finish(job, states.CANCELLED)
+end
+
 -- Makes a job whose lease has ended available again. It keeps its turn, unless a delay postpones it.
 local function give_back(job, has_started, delay_ms)
   if not has_started then
     undo_start(job)
     if records.extra_of(job).tenant then features.tenants.refund_pick(job) end
-    if is_purged(job) then return transitions.finish(job, states.CANCELLED) end
+    if is_purged(job) then return cancel_purged(job) end
     if job.starts == 0 and not records.extra_of(job).is_restarted then records.set_extra(job, 'progress', nil) end
   end
   records.set_state(job, states.WAITING)
@@ -88,6 +94,7 @@ return {
   undo_start = undo_start,
   end_lease = end_lease,
   is_purged = is_purged,
+  cancel_purged = cancel_purged,
   give_back = give_back,
   count_crash = count_crash,
 }

@@ -7,7 +7,6 @@ local records = require('lib.records')
 local request = require('lib.request')
 local spans = require('lib.spans')
 local states = require('lib.states')
-local transitions = require('lib.transitions')
 
 local args = request.args
 
@@ -22,7 +21,7 @@ return request.respond(function()
   elseif job.state == states.RUNNING then
     leases.undo_start(job)
     if leases.is_purged(job) then
-      transitions.finish(job, states.CANCELLED)
+      leases.cancel_purged(job)
       return 0
     end
     records.set_state(job, states.WAITING)
