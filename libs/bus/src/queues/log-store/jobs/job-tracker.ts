@@ -126,6 +126,7 @@ export class JobTracker implements DeliveryTracker {
     } catch (reason) {
       await attempt.end()?.catch(() => {}); // The next attempt continues from the last checkpoint.
       this.#failedOwners.set(delivery, attempt.owner);
+      if (message.awaitsBatch && message.aborted !== undefined) await this.#leftBatch(attempt, message.aborted);
       if (!isRevoked) throw reason;
     } finally {
       reader.unlisten(id, listener);
@@ -145,6 +146,15 @@ export class JobTracker implements DeliveryTracker {
     if (!reportsCommit(delivery) || !this.#isRevoked(id, enqueueId)) return true;
     await delivery.transaction?.restart(); // It was cancelled while its outcome was being stored.
     return false;
+  }
+
+  /** No operation undoes a `start`. As `running`, the job would escape a purge for as long as its worker is paused. */
+  async #leftBatch({ id, enqueueId, owner }: JobAttempt, reason: unknown): Promise<void> {
+    try {
+      await this.writer.write(['retry', id, enqueueId, owner, jobError(reason)]);
+    } catch {
+      // The next attempt corrects the state, or reports the outage.
+    }
   }
 
   async #complete(attempt: JobAttempt, delivery: Delivery, position: string): Promise<void> {
