@@ -237,7 +237,7 @@ function createBatches(
     concurrency: () => targets()[1].concurrency,
     isPaused: () => targets()[0].holdsBatches,
     isWithheld: ({ delivery }) => source?.current?.tracker?.withholds?.(delivery) === true,
-    acquire: (message, waitMs) => targets()[1].acquireStart(message, waitMs),
+    acquire: (message, waitMs, nowMs) => targets()[1].acquireStart(message, waitMs, nowMs),
   };
   return batch === undefined ? undefined : new BatchScheduler(handlerName, batch, limits, clock);
 }

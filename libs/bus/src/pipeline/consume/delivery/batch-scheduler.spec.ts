@@ -5,6 +5,7 @@ import { json } from '../../../core/contracts/codec.js';
 import { queue, topic } from '../../../core/contracts/contract.js';
 import { SlowTenant } from '../../../core/errors/error.js';
 import type { Interceptor } from '../../../core/interceptor.js';
+import type { Message } from '../../../core/messages/message.js';
 import { fixed } from '../../../core/options/retry.js';
 
 const Rows = queue('rows', json<number>(), { partitions: 1 });
@@ -119,6 +120,36 @@ it('passes the filling batch of a paused process on, even if an interceptor swal
   await other.start();
   await world.pass(1_000);
   expect({ rows: batches.map(([, rows]) => rows), warnings }).toEqual({ rows: [[0, 1]], warnings: [] });
+});
+
+it('uses no attempt for a pause if an interceptor has replaced the message', async () => {
+  const bus = createBus();
+  const replacing: Interceptor = (next) => (exchange) => {
+    const { id, key, signal } = exchange.message;
+    return next({ ...exchange, message: { id, key, signal } as Message });
+  };
+  const retry = { attempts: 1, backoff: fixed(1) };
+  const worker = bus.work(Rows, writer(0), { ...SMALL, retry, interceptors: [replacing] });
+  await bus.start();
+  await trickle(1, 10, (row) => bus.enqueue(Rows, row));
+  worker.pause();
+  await world.pass(100);
+  worker.resume();
+  await world.pass(1_000);
+  expect(worker.health()).toMatchObject({ handled: 1, deadLettered: 0 });
+});
+
+it('does not hold a message back for the rate of another name', async () => {
+  const bus = createBus();
+  const rate = { count: 1, perMs: 10_000, by: ({ key }: Message) => key ?? '' };
+  bus.work(Rows, (rows) => writer(batches.length === 0 ? 9_000 : 0)(rows), { ...SMALL, rate });
+  await bus.start();
+  // Row 1 starts late, so row 2 has its permit long before it may start.
+  await trickle(3, 100, (row) => bus.enqueue(Rows, row, { key: row === 0 ? 'slow' : 'limited' }));
+  await world.pass(11_700);
+  await bus.enqueue(Rows, 3, { key: 'other' });
+  await world.pass(100);
+  expect(batches.map(([, rows]) => rows)).toEqual([[0], [1], [3]]);
 });
 
 it('keeps the rate for messages that got their permits while a slow batch ran', async () => {

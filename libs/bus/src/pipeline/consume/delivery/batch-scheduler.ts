@@ -1,5 +1,5 @@
 import { type Clock, type Timer, sleep } from '@trunkline/kernel';
-import { TrunklineError } from '../../../core/errors/error.js';
+import { RetryLater, TrunklineError } from '../../../core/errors/error.js';
 import { DeliveredMessage, type Message, isAborted } from '../../../core/messages/message.js';
 import type { BatchHandler, BatchOptions } from '../../../core/options/handler-options.js';
 import { type BatchItem, runBatch } from './batches.js';
@@ -15,7 +15,7 @@ export interface BatchLimits {
   /** Whether it has to go back to its store, although the consumer is not paused. */
   isWithheld(message: DeliveredMessage): boolean;
   /** Counts the start of a message against the rate and returns 0, or returns how long it has to wait. */
-  acquire(message: Message, waitMs: number): number;
+  acquire(message: Message, waitMs: number, nowMs: number): number;
 }
 
 interface Batch {
@@ -141,13 +141,14 @@ export class BatchScheduler {
       const { message, original } = item;
       const isStale = original !== undefined && (original.expiresAtMs <= nowMs || this.limits.isWithheld(original));
       const mayStart = !isStale && !isAborted(message);
-      const delayMs = mayStart && !batch.ignoresRate ? this.limits.acquire(message, this.#waitMs) : 0;
+      const delayMs = mayStart && !batch.ignoresRate ? this.limits.acquire(message, this.#waitMs, nowMs) : 0;
       if (!mayStart || (delayMs > 0 && this.#isClosing)) this.#giveBack(item);
       else (delayMs === 0 ? starting : limited).push(item);
       if (delayMs > 0) retryMs = Math.min(retryMs, delayMs);
     }
     batch.items = limited;
-    if (limited.length > 0) this.#delay(batch, retryMs);
+    // A message with another name may join meanwhile, and must not wait for their rate.
+    if (limited.length > 0) this.#delay(batch, Math.min(retryMs, Math.max(this.#waitMs, REFILL_MS)));
     else this.#waiting.splice(this.#waiting.indexOf(batch), 1);
     return starting;
   }
@@ -172,9 +173,10 @@ export class BatchScheduler {
 
   /** The abort fails the delivery even if an interceptor swallows the error. */
   #giveBack({ message, original, reject }: BatchItem): void {
-    const reason = new TrunklineError('ABORTED', `${this.handlerName}: the message left its batch before that started`);
-    if (!isAborted(message)) original?.abort(reason);
+    const detail = `${this.handlerName}: the message left its batch before that started`;
+    if (!isAborted(message)) original?.abort(new TrunklineError('ABORTED', detail));
     this.#held -= 1;
-    reject(isAborted(message) ? message.signal.reason : reason);
+    // An interceptor's own message cannot be aborted, and must not use an attempt either.
+    reject(isAborted(message) ? message.signal.reason : new RetryLater(0, detail));
   }
 }

@@ -91,14 +91,15 @@ export class HandlerLimits {
   /**
    * Limits the starts of batched messages, which got their permits when they joined a batch. A `waitMs` that spans several
    * windows asks for the messages of all of them. Returns 0 if the message may start, and otherwise how long it must wait.
+   * The messages of a batch share one `nowMs`, so that their permits expire together and do not split a later batch.
    */
-  acquireStart(message: Message, waitMs: number): number {
+  acquireStart(message: Message, waitMs: number, nowMs: number): number {
     if (this.rate === undefined) return 0;
     const { count, perMs } = this.rate.limit;
     const windows = Math.max(1, Math.ceil(waitMs / perMs));
     const name = this.rate.nameOf(message) ?? '';
     const rate = { group: `${this.#shared.group} batches`, name, count: count * windows, perMs: perMs * windows };
-    const { isAcquired, nextMs } = this.#shared.windows.acquire(rate, this.deps.clock.monotonicMs());
+    const { isAcquired, nextMs } = this.#shared.windows.acquire(rate, nowMs);
     return isAcquired ? 0 : nextMs;
   }
 
