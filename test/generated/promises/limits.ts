@@ -77,8 +77,11 @@ function mayBeLeasedSinceMs(run: Run): number {
 /** The runs that certainly got their permits in the `perMs` up to that of `run`. `timeOf` is the latest time of a permit. */
 function inWindow(history: History, run: Run, perMs: number, timeOf: (run: Run) => number): Run[] {
   const earliestMs = (other: Run): number => Math.max(timeOf(other) - history.slackMs, mayBeLeasedSinceMs(other));
+  // A later run of the same millisecond may already have a higher rate. Its own window includes this one.
+  const isUpToRun = (other: Run): boolean =>
+    timeOf(other) === timeOf(run) ? !isBefore(run.start, other.start) : timeOf(other) < timeOf(run);
   // The stores count in whole milliseconds.
-  return history.runs.filter((other) => timeOf(other) <= timeOf(run) && earliestMs(other) > timeOf(run) - perMs + 1);
+  return history.runs.filter((other) => isUpToRun(other) && earliestMs(other) > timeOf(run) - perMs + 1);
 }
 
 export function* rateHolds(history: History): Iterable<string> {
