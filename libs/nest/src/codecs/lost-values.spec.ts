@@ -149,6 +149,7 @@ describe('generated classes', () => {
       @Allow() count!: number;
       @Allow() address!: Address;
       @Allow() notes!: object[];
+      @Allow() labels?: Map<string, string>;
       @Allow() @Type(() => Address) stops?: Set<Address>;
       @Allow() @Type(() => Address) saved?: Map<string, Address>;
       @Allow() @oneOf(Voucher) payments?: object[];
@@ -175,6 +176,15 @@ describe('generated classes', () => {
         expect(await received(Order, order(kind, date, '2'), pipes)).toStrictEqual([expected, expected, expected]);
       }
       expect(warnings).toEqual([]);
+    });
+
+    it('convert an object to a Map without a @Type, with and without a subtype', async () => {
+      const pipes = [new ValidationPipe({ transform: true, transformOptions })];
+      for (const fields of [{}, VALUES['subtype']!(date)]) {
+        const expected = create(Order, { ...fields, labels: new Map([['gift', 'yes']]) });
+        const payloads = await received(Order, create(Order, { ...fields, labels: { gift: 'yes' } }), pipes);
+        expect(payloads).toStrictEqual([expected, expected, expected]);
+      }
     });
 
     it.each([{ transform: true }, { transformOptions }])('are not converted by a pipe with %j', async (options) => {

@@ -11,7 +11,7 @@ interface PipeSettings {
 }
 
 /** A conversion to these types does nothing, or destroys the items. */
-const CONTAINERS: ReadonlySet<unknown> = new Set([Object, Array, Set, Map]);
+const CONTAINERS: ReadonlySet<unknown> = new Set([Object, Array, Set]);
 
 /**
  * For a payload that a `ValidationPipe` must skip, because it would lose a subtype, a `Map` or a `Set`. If the pipe has
