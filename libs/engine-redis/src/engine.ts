@@ -154,7 +154,7 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
       asBuffer,
       shutdownStarted: () => this.#running?.outages.shutdownStarted(),
       whyFull: () => this.#running?.publisher.whyFull,
-      whyUnreachable: () => this.#running?.context.writes.whyUnreachable ?? this.#running?.context.reads.whyUnreachable,
+      whyUnreachable: () => this.#running && whyUnreachable(this.#running),
       admin: {
         inspect: () => this.#withContext(inspectChannels),
         workChannels: () => this.#withContext(workChannels),
@@ -320,12 +320,12 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
       this.#abortStart = undefined;
     }
     reads.client.on('ready', () => void channels.restore());
-    const strays = new StrayConnections(context);
+    const outages = new OutageLog(logger, settings.clock);
+    const strays = new StrayConnections(context, outages);
     strays.start();
     for (const connection of [writes, reads]) serverCheck.watch(connection);
     context.trimmer.start();
     channels.start();
-    const outages = new OutageLog(logger, settings.clock);
     for (const connection of [writes, reads, notifications, presence]) connection.reportOutages(outages);
     warnAboutShortLeases(logger, 'leaseMs', settings.blockMs);
     const jobs = new RedisJobStore(context);
@@ -373,6 +373,10 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
       this.#closed.signal.aborted ? 'the engine is closed' : 'the engine is not started',
     );
   }
+}
+
+function whyUnreachable({ context, strays }: Running): string | undefined {
+  return context.writes.whyUnreachable ?? context.reads.whyUnreachable ?? strays.whyUnreachable;
 }
 
 function closeAll({ channels, heartbeat, writes, reads, replicas, notifications, presence }: RedisContext): void {

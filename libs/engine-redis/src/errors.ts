@@ -52,6 +52,11 @@ export function isOutOfMemory(reason: unknown): boolean {
   return asError(reason).message.includes(': OOM ');
 }
 
+/** Whether Redis rejected a write because it is a replica. */
+export function isReplicaError(reason: unknown): boolean {
+  return asError(reason).message.includes(': READONLY ');
+}
+
 /** Whether the ACL of Redis denied a command to a user who is logged in. */
 export function isPermissionError(reason: unknown): boolean {
   return asError(reason).message.includes(': NOPERM ');

@@ -42,6 +42,7 @@ export class Connection {
   #wasReady = false;
   #isClosed = false;
   #isDemoted = false;
+  readonly #failoverListeners: (() => void)[] = [];
 
   constructor(
     private readonly settings: RedisSettings,
@@ -54,6 +55,8 @@ export class Connection {
       this.#obstacle = undefined;
       this.#wasReady = true;
       this.#restartBackoff.reset();
+      if (this.#isDemoted) for (const listener of this.#failoverListeners) listener();
+      this.#isDemoted = false;
     });
     this.client.on('end', () => this.#restart());
     this.client.on('error', (reason: unknown) => {
@@ -118,10 +121,7 @@ export class Connection {
 
   /** Calls `listener` whenever the connection is back after it has left a server that had become a replica. */
   onFailover(listener: () => void): void {
-    this.client.on('ready', () => {
-      if (this.#isDemoted) listener();
-      this.#isDemoted = false;
-    });
+    this.#failoverListeners.push(listener);
   }
 
   /** Reports connection errors and recoveries from now on. In a cluster, each node is reported separately. */

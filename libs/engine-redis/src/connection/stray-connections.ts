@@ -1,7 +1,9 @@
 import { randomUUID } from 'node:crypto';
-import { TrunklineError } from '@trunkline/bus/engine';
+import { type OutageLog, TrunklineError } from '@trunkline/bus/engine';
 import { ExponentialBackoff, type Timer } from '@trunkline/kernel';
 import type { RedisContext } from '../context.js';
+import { isReplicaError } from '../errors.js';
+import type { Connection } from './connection.js';
 import type { Notifications } from './notifications.js';
 
 const CHECK_BACKOFF = { initialMs: 50, maxMs: 2_000 } as const;
@@ -9,6 +11,7 @@ const CHECK_BACKOFF = { initialMs: 50, maxMs: 2_000 } as const;
 const MAX_REPLACEMENTS = { unproven: 2, proven: 10 } as const;
 /** A replica rejects it with `READONLY`, which makes its connection reconnect. */
 const REQUIRE_PRIMARY = '#!lua flags=allow-oom\nreturn 1';
+const NO_PRIMARY = 'its address leads to a replica';
 
 type Dependencies = Pick<
   RedisContext,
@@ -24,6 +27,8 @@ type Dependencies = Pick<
  */
 export class StrayConnections {
   readonly #backoff = new ExponentialBackoff(CHECK_BACKOFF);
+  /** The connections that have left a replica, only to find one again. */
+  readonly #onReplica = new Set<Connection>();
   #timer: Timer | undefined;
   /** Counts the connects. A check that one interrupts proves nothing. */
   #connects = 0;
@@ -32,15 +37,28 @@ export class StrayConnections {
   #isChecking = false;
   #isClosed = false;
 
-  constructor(private readonly deps: Dependencies) {}
+  constructor(
+    private readonly deps: Dependencies,
+    private readonly outages: OutageLog,
+  ) {}
+
+  get whyUnreachable(): string | undefined {
+    return this.#onReplica.size === 0 ? undefined : `${this.#primary} is unreachable: ${NO_PRIMARY}`;
+  }
+
+  get #primary(): string {
+    return `the primary of Redis at ${this.deps.settings.where}`;
+  }
 
   start(): void {
     const { writes, reads, replicas, notifications, presence } = this.deps;
-    for (const subscriber of [notifications, presence]) reads.onFailover(() => subscriber.reconnect());
+    // The check below replaces `presence` only if it must, because other workers may take its absence for a crash.
+    reads.onFailover(() => notifications.reconnect());
     // A cluster has no single primary, and `ReplicaWait` keeps its connections together.
     if (reads.client.isCluster || replicas !== undefined) return;
+    for (const connection of [writes, reads]) connection.onFailover(() => void this.#checkRole(connection));
     // The next request reports an outage.
-    writes.client.on('ready', () => void this.#requirePrimary().catch(() => {}));
+    writes.client.on('ready', () => void requirePrimary(reads).catch(() => {}));
     reads.client.on('ready', () => this.#connected());
     for (const subscriber of [notifications, presence]) subscriber.onReconnect(() => this.#connected());
     this.#connected();
@@ -49,6 +67,16 @@ export class StrayConnections {
   close(): void {
     this.#isClosed = true;
     this.#timer?.cancel();
+  }
+
+  /** On a replica this causes the next reconnect, so the end of the outage is noticed without a send. */
+  async #checkRole(connection: Connection): Promise<void> {
+    const isReplica = await requirePrimary(connection).then(() => false, isReplicaError);
+    if (this.#isClosed) return;
+    if (isReplica) this.#onReplica.add(connection);
+    else this.#onReplica.delete(connection);
+    if (this.#onReplica.size > 0) this.outages.unreachable(this.#primary, NO_PRIMARY);
+    else this.outages.reachable(this.#primary);
   }
 
   #connected(): void {
@@ -81,7 +109,7 @@ export class StrayConnections {
     if (connects !== this.#connects) return false;
     this.#isProven ||= strays.length === 0;
     if (strays.length === 0) return true;
-    await this.#requirePrimary();
+    await requirePrimary(reads);
     if (this.#replacements === MAX_REPLACEMENTS[this.#isProven ? 'proven' : 'unproven']) return true;
     // If new subscribers are invisible too, the address has moved before the old primary was demoted.
     if (this.#replacements > 0 && this.#isProven) reads.reconnect();
@@ -98,8 +126,8 @@ export class StrayConnections {
       return count !== 0;
     });
   }
+}
 
-  #requirePrimary(): Promise<unknown> {
-    return this.deps.reads.command('eval', [REQUIRE_PRIMARY, 0]);
-  }
+function requirePrimary(connection: Connection): Promise<unknown> {
+  return connection.command('eval', [REQUIRE_PRIMARY, 0]);
 }

@@ -113,6 +113,27 @@ describeUnless(whyLeftOut('redis-server'), 'a failover behind one address', () =
     await expectRecovery(deployment);
   });
 
+  it("reports a sender's outage while its address leads to a replica, and the end without a further send", async () => {
+    const [old, next] = [await fixture.server(), await fixture.server()];
+    const endpoint = await endpointOf(old);
+    const sender = fixture.bus({ url: endpoint.url, requestTimeoutMs: 2_000, deliveryTimeoutMs: 4_000 });
+    await sender.start();
+    await sender.publish(Placed, 'before');
+    old.cli('replicaof', '127.0.0.1', String(next.port));
+    await expect(sender.publish(Placed, 'during')).rejects.toMatchObject({ code: 'ENGINE_UNAVAILABLE' });
+    expect(sender.health()).toMatchObject({ status: 'down', reason: expect.stringContaining('leads to a replica') });
+    const [statuses, opened] = [new Set<string>(), endpoint.opened.length];
+    const hasReconnected = (): boolean => {
+      statuses.add(sender.health().status);
+      return endpoint.opened.length > opened + 6;
+    };
+    await until('it has reconnected several times', hasReconnected, RECOVERY_MS);
+    expect([...statuses]).toEqual(['down']);
+    endpoint.targetPort = next.port;
+    await until('it is up', () => sender.health().status === 'up', RECOVERY_MS);
+    expect(fixture.warnings.match(/leads to a replica/g)).toHaveLength(1);
+  });
+
   it('stops reconnecting behind a proxy that reports no subscribers', async () => {
     const proxy = await endpointOf(await fixture.server());
     // It asks for another channel, of the same length.
