@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
-import { Bus, type BusEngine, type Message, bytes, call, queue, topic } from '@trunkline/bus';
+import { Bus, type BusEngine, type Message, bytes, call, combined, queue, topic } from '@trunkline/bus';
 import { claimCheck, folder } from '@trunkline/claims';
 import { embedded } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
@@ -72,6 +72,12 @@ describe('kafka()', () => {
 
   it.each(['none', 'snappy'] as const)('delivers a Buffer at every size, with compression %s', async (compression) => {
     expect(await receivedClasses(kafka({ brokers, compression }))).toEqual(everywhere('Buffer'));
+  });
+
+  it('leaves the class of the other engine of combined() as it is', async () => {
+    const engine = combined({ topics: kafka({ brokers }), rest: embedded({ memory: true }) });
+    const ofTopics = { event: 'Buffer', 'event raw': 'Buffer', 'event key': 'Buffer', history: 'Buffer' };
+    expect(await receivedClasses(engine)).toEqual({ ...everywhere('Uint8Array'), ...ofTopics });
   });
 });
 

@@ -44,7 +44,7 @@ export function decodePayload<T>(
     if (settings.claims !== undefined)
       return settings.claims
         .get(ticket)
-        .then((stored) => decoded(codec, asBuffer?.(stored) ?? stored, channel, origin));
+        .then((stored) => decoded(codec, asBuffer?.(stored, channel) ?? stored, channel, origin));
     const detail = 'the payload is in a claim store, but this bus has none; set the same claims option as its sender';
     throw new TrunklineError('DECODE_FAILED', `${channel}: ${detail}`);
   }
@@ -54,7 +54,7 @@ export function decodePayload<T>(
       `${channel}: the message has no value, and the contract does not allow tombstones`,
     );
   const isUndefined = equalsAscii(value, 'null') && headers.has(HEADER.isUndefined);
-  return decoded(codec, asBuffer?.(value) ?? value, channel, origin, isUndefined);
+  return decoded(codec, asBuffer?.(value, channel) ?? value, channel, origin, isUndefined);
 }
 
 function decoded<T>(

@@ -196,8 +196,8 @@ export class DeliveredMessage implements Message, Placed {
   }
 
   get keyBytes(): Uint8Array | null {
-    const { key } = this.delivery;
-    return key && (this.asBuffer?.(key) ?? key);
+    const { key, channel } = this.delivery;
+    return key && (this.asBuffer?.(key, channel) ?? key);
   }
 
   get id(): string {
@@ -258,8 +258,8 @@ export class DeliveredMessage implements Message, Placed {
   }
 
   get raw(): Uint8Array | null {
-    const { value } = this.delivery;
-    return value && (this.asBuffer?.(value) ?? value);
+    const { value, channel } = this.delivery;
+    return value && (this.asBuffer?.(value, channel) ?? value);
   }
 
   get signal(): AbortSignal {

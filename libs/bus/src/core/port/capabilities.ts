@@ -108,7 +108,7 @@ export interface ServerCapabilities {
    */
   readonly runtime?: Runtime;
   /** @internal Views bytes as a `Buffer`, so that codecs and handlers get the same class however the bytes arrived. */
-  readonly asBuffer?: (bytes: Uint8Array) => Uint8Array;
+  readonly asBuffer?: (bytes: Uint8Array, channel: string) => Uint8Array;
   /** How long it retries a send, if the user has set that. A shutdown then waits at least as long. */
   readonly deliveryTimeoutMs?: number | undefined;
   /** Called when the bus starts to close, so that the engine can log what the shutdown is waiting for. */

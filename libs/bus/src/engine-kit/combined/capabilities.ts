@@ -17,7 +17,7 @@ const OF_REST = [
 ] as const;
 const OF_TOPICS = ['insertsDeliveries', 'groupNotes', 'createsExternalChannels'] as const;
 const OF_BOTH = ['durable', 'multiProcess', 'createsChannels', 'retriableStart', 'runtime'] as const;
-const OF_EITHER = ['transactions', 'negotiates', 'asBuffer'] as const;
+const OF_EITHER = ['transactions', 'negotiates'] as const;
 
 /** What the engines can do together. The bus checks sizes and transactions against a channel's own engine as well. */
 export function combinedCapabilities(combination: EngineCombination, roles: ChannelRoles): EngineCapabilities {
@@ -30,6 +30,7 @@ export function combinedCapabilities(combination: EngineCombination, roles: Chan
       const why = engines[role].capabilities[name]?.();
       return why === undefined ? [] : `${describeRole(engines, role)}: ${why}`;
     });
+  const ofChannel = (channel: string): EngineCapabilities => (roles.roleOf(channel) === 'rest' ? rest : topics);
   const common = OF_BOTH.filter((name) => topics[name] !== undefined);
   return {
     ...pick(topics, [...OF_TOPICS, ...OF_EITHER]),
@@ -42,8 +43,8 @@ export function combinedCapabilities(combination: EngineCombination, roles: Chan
     setUpTimeouts: { connectMs: longer('connectMs'), deliveryMs: longer('deliveryMs') },
     maxMessageBytes: Math.max(topics.maxMessageBytes, rest.maxMessageBytes),
     deliveryTimeoutMs: Math.max(topics.deliveryTimeoutMs ?? 0, rest.deliveryTimeoutMs ?? 0) || undefined,
-    isCutOff: (channel, partition) =>
-      (roles.roleOf(channel) === 'rest' ? rest : topics).isCutOff?.(channel, partition) === true,
+    isCutOff: (channel, partition) => ofChannel(channel).isCutOff?.(channel, partition) === true,
+    asBuffer: (bytes, channel) => ofChannel(channel).asBuffer?.(bytes, channel) ?? bytes,
     shutdownStarted: () => {
       topics.shutdownStarted?.();
       rest.shutdownStarted?.();
