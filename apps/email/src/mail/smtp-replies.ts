@@ -27,13 +27,19 @@ const FULL_MAILBOX_STATUS = '2.2';
 /** Postfix and Exim report a rejected client, greeting or sender only in reply to RCPT TO, and Exchange after DATA. */
 const SENDER_TEXT =
   /\bsender (address rejected|verify failed|unknown)|unknown sender|(helo command|client host) rejected|sendasdenied|auth(entication)? (is )?required|must authenticate/;
+/** A bad sender is reported in the same words as a bad recipient. */
+const BAD_SENDER_TEXT =
+  /\b(sender('s)?|sending|your|from) (e?-?mail )?(account|address|domain|mailbox|user)( is| was| has been)? (unknown|not found|disabled|deactivated|suspended|locked|does(n't| not) exist)|(invalid|no such) sender|outgoing mail.* suspended/;
 /** The words of Exchange, GMX and Zoho for a limited account. */
 const PROVIDER_LIMIT_TEXT = /(submission|shutoff)quota|outboundspam|failure sending mail|unusual sending activity/;
 const LIMIT_TEXT = /limit|quota|exceed|too many|throttl|\brate\b/;
 /** A limit with these words is one of a recipient, a domain or a single message. */
 const NARROW_LIMIT_TEXT =
   /receiv|incoming|mailbox|inbox|storage|size|length|\bhops?\b|recipient('s| is| has| thread| rate| quota| over)|(for|to) (this |that |the )?(domain|recipient|destination)\b/;
-const SENDING_TEXT = /\bsend(ing|er)\b|outgoing|outbound|relay|\byour?\b|daily|hourly|per (minute|hour|day|month)/;
+/** In a permanent reply, the mailbox or domain that has such a limit is the sender's. */
+const SENDING_LIMIT_TEXT = /(sending|outgoing|outbound) (limit|quota)(?!.*\b(recipient|destination)\b)/;
+const SENDING_TEXT =
+  /\bsend(ing|er)\b|outgoing|outbound|relay|\byour?\b(?! (message|e?-?mail)\b(?! (limit|quota|rate)))|daily|hourly|per (minute|hour|day|month)/;
 const RATE_TEXT = /\brate|throttl|too many (messages|e?-?mails|recipients)|(message|account) limit/;
 const UNKNOWN_MAILBOX_TEXT =
   /\b(no such|unknown|invalid|not a valid|non-?existent) (local )?(user|mailbox|recipient|account)|no mailbox here|(user|mailbox|recipient|account|address)( is| was| has been)? (unknown|not found|disabled|deactivated|does(n't| not) exist)/;
@@ -46,7 +52,8 @@ export function scopeOf(replyCode: number, reply: string, command: string | unde
   if (replyCode === 421 && command !== 'RCPT TO') return 'connection';
   if (!MESSAGE_COMMANDS.includes(command ?? '') || LOGIN_CODES.includes(replyCode)) return 'account';
   const { status, text } = parse(reply);
-  if (SENDER_TEXT.test(text) || PROVIDER_LIMIT_TEXT.test(text)) return 'account';
+  if ([SENDER_TEXT, BAD_SENDER_TEXT, PROVIDER_LIMIT_TEXT].some((pattern) => pattern.test(text))) return 'account';
+  if (replyCode >= 500 && SENDING_LIMIT_TEXT.test(text)) return 'account';
   if (MESSAGE_STATUSES.includes(status)) return 'message';
   const isLimit = LIMIT_TEXT.test(text);
   const isNarrow = status === FULL_MAILBOX_STATUS || (isLimit && NARROW_LIMIT_TEXT.test(text));
