@@ -109,7 +109,9 @@ class TextColumn {
     const missing = `(?i:${MISSING.source})`;
     if (!(await raw.has(raw.matches({ source: `${missing}|[\\pZ\u2212].*|.*\\pZ` })))) return raw;
     const text = `trim(replace(${raw.value}, '\u2212', '-'))`;
-    const value = `(CASE WHEN NOT regexp_full_match(${text}, ${sqlString(missing)}) THEN ${text} END)`;
+    // `trim` is slow on long texts, and most values of such a column are clean.
+    const isClean = `NOT ${raw.matches({ source: `${missing}|(?s:\\pZ.*|.*\\pZ|.*\u2212.*)` })}`;
+    const value = `(CASE WHEN ${isClean} THEN ${raw.value} WHEN NOT regexp_full_match(${text}, ${sqlString(missing)}) THEN ${text} END)`;
     return new TextColumn(connection, source, name, value);
   }
 
