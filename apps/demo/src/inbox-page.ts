@@ -1,7 +1,9 @@
 import type { Mail, MailAttachment } from './mail.js';
 
-/** Renders the inbox as an HTML page without scripts, newest e-mail first. */
-export function inboxPage(mails: readonly Mail[], header: string): string {
+/** Renders the inbox as an HTML page without scripts, newest e-mail first. `count` includes the dropped e-mails. */
+export function inboxPage(mails: readonly Mail[], count: number, header: string): string {
+  const total = count.toLocaleString('en');
+  const kept = count > mails.length ? ` The newest ${mails.length.toLocaleString('en')} are kept.` : '';
   const shown = mails.toReversed().map(
     (mail) => `<article>
   <h2>${escapeHtml(mail.subject)}</h2>
@@ -13,7 +15,7 @@ export function inboxPage(mails: readonly Mail[], header: string): string {
 <html lang="en">
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
-<title>Inbox (${mails.length})</title>
+<title>Inbox (${total})</title>
 <style>
   :root { color-scheme: light dark; color: light-dark(#191d27, #e7eaf0); background: light-dark(#f6f7f9, #0e1015); }
   body { font: 16px/1.5 system-ui, sans-serif; margin: 0; }
@@ -26,8 +28,8 @@ export function inboxPage(mails: readonly Mail[], header: string): string {
 </style>
 ${header}
 <main>
-<h1>Inbox: ${mails.length} ${mails.length === 1 ? 'e-mail' : 'e-mails'}</h1>
-<p>These e-mails were received over SMTP. Reload to see new ones, or get them as JSON from <a href="/mails">/mails</a>.</p>
+<h1>Inbox: ${total} ${count === 1 ? 'e-mail' : 'e-mails'}</h1>
+<p>These e-mails were received over SMTP.${kept} Reload to see new ones, or get them as JSON from <a href="/mails">/mails</a>.</p>
 ${shown.join('\n') || '<p>Nothing yet. Place an order.</p>'}
 </main>
 </html>

@@ -35,6 +35,7 @@ export class Inbox {
   readonly #mails: Mail[] = [];
   readonly #waiters = new Set<() => void>();
   readonly #rejectionCounts = new Map<string, number>();
+  #receivedCount = 0;
 
   private constructor(private readonly header: string) {
     this.#smtp = new SMTPServer({
@@ -135,6 +136,7 @@ export class Inbox {
   }
 
   #store(mail: Mail): void {
+    this.#receivedCount += 1;
     this.#mails.push(mail);
     if (this.#mails.length > MAX_MAILS) this.#mails.shift();
     for (const check of this.#waiters) check();
@@ -154,7 +156,7 @@ export class Inbox {
       pathname === '/mails'
         ? [200, 'application/json', JSON.stringify(this.#mails)]
         : pathname === '/'
-          ? [200, 'text/html', inboxPage(this.#mails, this.header)]
+          ? [200, 'text/html', inboxPage(this.#mails, this.#receivedCount, this.header)]
           : [404, 'text/plain', 'not found; try / or /mails\n'];
     response.writeHead(status, {
       'content-type': `${type}; charset=utf-8`,

@@ -90,6 +90,7 @@ async function start(config: DemoConfig): Promise<void> {
   };
   const query = new Service('query', join(apps, 'query/dist/main.js'), [], { ...brokers, ...queryEnv }, onServiceExit);
   services.push(broker, email, query);
+  if (process.env['QUERY_FILES']) log('reading QUERY_FILES; a new CSV file takes a few minutes per GB');
   const { startConsole } = await import('./console.js'); // Loaded while the services start.
   await Promise.all(services.map(({ ready }) => ready));
   log(`broker, email and query are up (${Math.round(performance.now() - startedMs)} ms)`);
