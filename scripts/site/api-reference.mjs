@@ -5,12 +5,14 @@ import { embedLua } from '../embed-lua.mjs';
 import { SITE } from './folders.mjs';
 
 const EVERYDAY_GROUP = 'Everyday names';
-const EVERYDAY_NAMES = new Set([
-  ...['TrunklineModule', 'Bus', 'Message', 'TrunklineHealthIndicator'],
-  ...['topic', 'queue', 'call', 'json', 'dto', 'schema'],
-  ...['Subscribe', 'Work', 'Respond', 'Schedule', 'cron', 'every'],
-  ...['exponential', 'Reject', 'RetryLater', 'TrunklineError'],
-]);
+const EVERYDAY_NAMES = new Set(
+  [
+    ['TrunklineModule', 'Bus', 'Message', 'TrunklineHealthIndicator'],
+    ['topic', 'queue', 'call', 'json', 'dto', 'schema'],
+    ['Subscribe', 'Work', 'Respond', 'Schedule', 'cron', 'every'],
+    ['exponential', 'Reject', 'RetryLater', 'TrunklineError'],
+  ].flat(),
+);
 
 /** The import specifier of each public entry point, by its source file. @returns {Map<string, string>} */
 function entryPoints() {

@@ -163,7 +163,7 @@ it.each([
   ['a job', (bus: Bus) => bus.enqueue(Print, 'a')],
   ['a tracked job', (bus: Bus) => bus.enqueue(Export, 'a')],
 ])('a shutdown waits for %s that is still in a send interceptor', async (_name, send) => {
-  const slow: SendInterceptor = (next) => (exchange) => sleep(world.clock, 3_000).then(() => next(exchange));
+  const slow: SendInterceptor = (next) => async (exchange) => (await sleep(world.clock, 3_000), await next(exchange));
   const [sender, receiver] = [world.bus('shop', { sendInterceptors: [slow] }), world.bus('office')];
   const received: string[] = [];
   const record = (value: string) => void received.push(value);
