@@ -36,5 +36,5 @@ export const NO_HOOKS: TestHooks = {
   onClosing: () => {},
 };
 
-/** The engine of each `TrunklineClient`. Importing that class would load `@nestjs/microservices`, which is optional. */
-export const clientEngines = new WeakMap<object, AnyEngine>();
+/** Each `TrunklineClient`, for the test bus. Importing that class would load `@nestjs/microservices`, which is optional. */
+export const knownClients = new WeakMap<object, { readonly engine: AnyEngine; onConnect?: () => void }>();

@@ -4,14 +4,15 @@ import { ClientsModule } from '@nestjs/microservices';
 import { Test } from '@nestjs/testing';
 import type { AnyEngine } from '@trunkline/bus/engine';
 import { memory } from '@trunkline/engine-memory';
-import { TrunklineModule } from '../index.js';
+import { lastValueFrom } from 'rxjs';
+import { TrunklineModule, combined } from '../index.js';
 import { TrunklineClient } from '../transport/index.js';
 import { type TestBus, createTestBus } from './index.js';
 
-/** No test connects to it, so only its name matters. */
+/** Only its name matters. */
 const server = () => Object.assign(memory(), { name: 'redis' });
 
-async function warningsOf(bus: TestBus, engine: AnyEngine, buses: readonly string[] = ['default']): Promise<unknown[]> {
+async function compile(bus: TestBus, engine: AnyEngine, buses: readonly string[] = ['default']) {
   const lines: unknown[] = [];
   const imports = [
     ...buses.map((name) => TrunklineModule.forRoot({ name, service: name, engine })),
@@ -21,6 +22,11 @@ async function warningsOf(bus: TestBus, engine: AnyEngine, buses: readonly strin
   // Like the default logger of a testing module, this one shows only errors.
   builder.setLogger({ log: () => {}, warn: () => {}, error: (line) => lines.push(line) });
   const app = await bus.override(builder).compile();
+  return { app, client: app.get<TrunklineClient>('MAILER'), lines };
+}
+
+async function warningsOf(bus: TestBus, engine: AnyEngine, buses?: readonly string[]): Promise<unknown[]> {
+  const { app, lines } = await compile(bus, engine, buses);
   await app.init();
   await app.close();
   return lines;
@@ -38,5 +44,15 @@ it.each([[['default']], [['default', 'audit']], [[]]])(
 it("accepts a client on the test's engine, or in memory", async () => {
   const engine = server();
   const bus = await createTestBus({ engine, capabilities: 'apache-kafka' });
-  for (const own of [engine, bus.engine, memory()]) expect(await warningsOf(bus, own, [])).toEqual([]);
+  for (const own of [engine, bus.engine, memory(), combined({ topics: memory(), rest: memory() })])
+    expect(await warningsOf(bus, own, [])).toEqual([]);
+});
+
+it('warns once if a client is used before the application is initialized', async () => {
+  const { app, client, lines } = await compile(await createTestBus(), server());
+  await lastValueFrom(client.emit('user.created', {}));
+  const beforeInit = lines.length;
+  await app.init();
+  await app.close();
+  expect({ beforeInit, atEnd: lines.length }).toEqual({ beforeInit: 1, atEnd: 1 });
 });

@@ -2,19 +2,19 @@ import { type INestApplicationContext, Logger } from '@nestjs/common';
 import { ModulesContainer } from '@nestjs/core';
 import type { AnyEngine } from '@trunkline/bus/engine';
 import type { HostModule } from '../discovery/explorer.js';
-import { TEST_HOOKS, clientEngines } from '../module/test-hooks.js';
+import { TEST_HOOKS, knownClients } from '../module/test-hooks.js';
 
 const ENGINES_WITHOUT_SERVER = ['memory', 'embedded'];
+const warned = new WeakSet<object>();
 
 /** Warns of each `TrunklineClient` provider whose messages leave the test. `own` lists the forms of the test's engine. */
-export function warnOfOutsideClients(modules: Iterable<HostModule>, own: readonly AnyEngine[]): void {
-  const providers = [...modules].flatMap((module) => [...module.providers]);
-  const seen = new Set<unknown>();
-  for (const [token, { instance, isAlias }] of providers) {
-    const engine = clientEngines.get(instance as object);
-    if (engine === undefined || own.includes(engine) || ENGINES_WITHOUT_SERVER.includes(engine.name)) continue;
-    if (isAlias || seen.has(instance)) continue;
-    seen.add(instance);
+export function warnOfOutsideClients(modules: readonly HostModule[], own: readonly AnyEngine[]): void {
+  for (const [token, { instance, isAlias }] of modules.flatMap(({ providers }) => [...providers])) {
+    const engine = knownClients.get(instance as object)?.engine;
+    if (engine === undefined || own.includes(engine) || isAlias || warned.has(instance as object)) continue;
+    // The name of a combined engine joins those of its parts.
+    if (engine.name.split('+').every((part) => ENGINES_WITHOUT_SERVER.includes(part))) continue;
+    warned.add(instance as object);
     const name = typeof token === 'function' ? token.name : typeof token === 'string' ? `'${token}'` : String(token);
     // The logger of a testing module prints only errors.
     new Logger('Trunkline').error(
@@ -25,15 +25,23 @@ export function warnOfOutsideClients(modules: Iterable<HostModule>, own: readonl
   }
 }
 
-/** An application without `TrunklineModule` calls no hook of the test bus, so it is checked when it is compiled. */
-export function warnWithoutBus(builder: unknown, own: readonly AnyEngine[]): void {
+/**
+ * The test bus checks the clients when the buses start. This covers an application without `TrunklineModule`, and a
+ * test that sends without calling `init()`.
+ */
+export function warnBeforeStart(builder: unknown, own: readonly AnyEngine[]): void {
   const compiler = builder as { compile?: (...args: unknown[]) => Promise<INestApplicationContext> };
   const compile = compiler.compile?.bind(compiler);
   if (compile === undefined) return;
   compiler.compile = async (...args) => {
     const application = await compile(...args);
     const modules = [...application.get(ModulesContainer).values()];
-    if (!modules.some(({ providers }) => providers.has(TEST_HOOKS))) warnOfOutsideClients(modules, own);
+    const warn = (): void => warnOfOutsideClients(modules, own);
+    if (!modules.some(({ providers }) => providers.has(TEST_HOOKS))) warn();
+    for (const { instance } of modules.flatMap(({ providers }) => [...providers.values()])) {
+      const client = knownClients.get(instance as object);
+      if (client !== undefined) client.onConnect = warn;
+    }
     return application;
   };
 }

@@ -30,7 +30,7 @@ import { TEST_HOOKS, type TestHooks } from '../module/test-hooks.js';
 import { Chaos } from './chaos.js';
 import { ActivityTracker } from './activity-tracker.js';
 import { AwaitedRetries } from './awaited-retries.js';
-import { warnOfOutsideClients, warnWithoutBus } from './outside-clients.js';
+import { warnBeforeStart, warnOfOutsideClients } from './outside-clients.js';
 import { type ProductionServers, withCapabilitiesOf } from './production-capabilities.js';
 import { type SentMessage, SentMessages } from './sent-messages.js';
 import { Spies } from './spies.js';
@@ -134,7 +134,7 @@ export class TestBus {
    */
   override<Builder>(builder: Overridable<Builder>): Builder {
     const overridden = builder.overrideProvider(TEST_HOOKS).useValue(this.#createHooks());
-    warnWithoutBus(overridden, this.#ownEngines);
+    warnBeforeStart(overridden, this.#ownEngines);
     return overridden;
   }
 

@@ -8,7 +8,7 @@ import { nodeClock } from '@trunkline/platform';
 import { Observable, type Subscription, from } from 'rxjs';
 import { closingApplication, shutdownElapsedMs } from '../lifecycle/shutdown-start.js';
 import { nestLogger } from '../module/nest-logger.js';
-import { clientEngines } from '../module/test-hooks.js';
+import { knownClients } from '../module/test-hooks.js';
 import { type TrunklineClientOptions, checkClientOptions } from './client-options.js';
 import { ConnectionStatus } from './connection-status.js';
 import { FailedEmitLog } from './failed-emit-log.js';
@@ -61,7 +61,7 @@ export class TrunklineClient extends ClientProxy {
     super();
     checkClientOptions(options);
     this.#options = options;
-    clientEngines.set(this, options.engine);
+    knownClients.set(this, { engine: options.engine });
     this.#failedEmits = new FailedEmitLog(options.logger ?? nestLogger(), options.clock ?? nodeClock);
     this.#connection = new ConnectionStatus(options, (status) => this._status$?.next(status)); // Nest 10 has no status.
     this.#records = this.#createRecordClient();
@@ -196,6 +196,7 @@ export class TrunklineClient extends ClientProxy {
   }
 
   async #connect(signal: AbortSignal): Promise<AdaptedEngine> {
+    knownClients.get(this)?.onConnect?.();
     await this.#records.start();
     signal.throwIfAborted();
     if (this.#options.replaces !== undefined) await this.#startBus(signal);
