@@ -3,6 +3,7 @@ import type { Codec } from '../../core/contracts/codec.js';
 import { handlerCodecs, senderCodecs } from '../../core/contracts/contract-codecs.js';
 import { type Contract, isBroadcastCall, isTracked } from '../../core/contracts/contract.js';
 import { eventKindsOf } from '../../core/contracts/event-kinds.js';
+import { type JsonSchema, KEYWORD, mapSubschemas } from '../../core/contracts/json-schema.js';
 
 type AnyCodec = Codec<unknown, never>;
 
@@ -66,12 +67,27 @@ function settingsOf(contract: Contract): AnnouncedSettings {
 function describeCodec(codec: AnyCodec): AnnouncedCodec {
   let description = described.get(codec);
   if (description === undefined) {
-    const jsonSchema = serializable(() => codec.jsonSchema?.());
+    const jsonSchema = serializable(() => codec.jsonSchema && declaredTypes(codec.jsonSchema()));
     const protobuf = serializable(() => codec.protobuf?.());
     description = { contentType: codec.contentType, ...(jsonSchema && { jsonSchema }), ...(protobuf && { protobuf }) };
     described.set(codec, description);
   }
   return description;
+}
+
+/**
+ * The console validates its forms with this schema. Of the values that a codec only tolerates, it keeps `null`. The
+ * others include all values of a converted field, which would leave that field unchecked.
+ */
+function declaredTypes(schema: JsonSchema): JsonSchema {
+  const { [KEYWORD.revised]: _, ...mapped } = mapSubschemas(schema, declaredTypes);
+  const { anyOf, ...rest } = mapped;
+  const [declared, others] = Array.isArray(anyOf) ? (anyOf as JsonSchema[]) : [];
+  if (declared === undefined || others?.[KEYWORD.tolerated] !== true) return mapped;
+  if (others['type'] !== 'null') return { ...declared, ...rest };
+  // A list of types gives one error message, whereas alternatives give three.
+  const isSimple = typeof declared['type'] === 'string' && !['enum', 'not', 'anyOf'].some((key) => key in declared);
+  return isSimple ? { ...declared, type: [declared['type'], 'null'], ...rest } : mapped;
 }
 
 /** A schema library may be unable to express a type in JSON. The contract is then announced without that schema. */
