@@ -109,6 +109,13 @@ it('classes of one name have their own schemas, with the additions of @JSONSchem
   ]);
 });
 
+it('the page prefers what @JSONSchema says of an optional field', () => {
+  class Contact {
+    @JSONSchema({ format: 'idn-email' }) @IsOptional() @IsEmail() address?: string;
+  }
+  expect(pageOf(documentOf([topic('contacts', dto(Contact))]), '')).toContain('<td>idn-email</td>');
+});
+
 it('the page lists the fields of named and recursive schemas', () => {
   const money = z.object({ cents: z.int() }).meta({ id: 'Money' });
   const folder: z.ZodType = z.object({

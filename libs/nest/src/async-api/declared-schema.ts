@@ -16,7 +16,7 @@ export function declaredSchema(payload: JsonSchema): JsonSchema {
     }
     const mapped = mapSubschemas(own, (child) => simplified(child, ancestors));
     const { anyOf, allOf, ...rest } = mapped as { anyOf?: JsonSchema[]; allOf?: JsonSchema[] };
-    if (anyOf?.[1]?.[KEYWORD.tolerated] === true) return { ...rest, ...anyOf[0] };
+    if (anyOf?.[1]?.[KEYWORD.tolerated] === true) return { ...anyOf[0], ...rest };
     return allOf?.length === 1 && anyOf === undefined ? { ...allOf[0], ...rest } : mapped;
   };
   return simplified(payload, [payload]);
