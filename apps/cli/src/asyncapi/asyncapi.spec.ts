@@ -48,17 +48,18 @@ describe('asyncapi --diff', () => {
 });
 
 describe('asyncapi', () => {
-  it('finds contracts inside objects, arrays, static fields and namespaces', async () => {
+  it('finds contracts inside objects, arrays, maps, static fields and namespaces', async () => {
     const nested = save(
       'nested.mjs',
       `export * as more from './both.mjs';
        export const contracts = { orders: { Made: ${contract('made')} }, all: [${contract('listed')}], get broken() { throw 1; } };
        contracts.self = contracts;
+       export const byName = new Map([['mapped', ${contract('mapped')}]]);
        export class Events { static Held = ${contract('held')}; }
        export const client = new (class { last = ${contract('unrelated')}; })();`,
     );
     const { channels } = JSON.parse((await asyncapi(nested)).stdout);
-    expect(Object.keys(channels)).toEqual(['held', 'listed', 'made', 'paid', 'placed']);
+    expect(Object.keys(channels)).toEqual(['held', 'listed', 'made', 'mapped', 'paid', 'placed']);
   });
 
   describe('with a field that has no schema', () => {
