@@ -3,7 +3,9 @@ import { fileURLToPath } from 'node:url';
 import { beforeAll, expect, it } from '@jest/globals';
 import { compareDocuments } from '@trunkline/bus/internal';
 import { EIGHTH_RELEASE } from '../commits.mjs';
-import { SourceTree } from '../release.mjs';
+import { SourceTree, whyUnavailable } from '../release.mjs';
+
+const test = whyUnavailable(EIGHTH_RELEASE) === undefined ? it : it.skip;
 
 /** The documents of 0.7.0 and of the working tree, by the names of their codec, field and wrapper. */
 let older, newer;
@@ -22,14 +24,14 @@ beforeAll(async () => {
   newer = await documentsOf(SourceTree.current());
 });
 
-it('unchanged contracts break nothing against a document of 0.7.0', () => {
+test('unchanged contracts break nothing against a document of 0.7.0', () => {
   const changes = Object.keys(newer).flatMap((name) =>
     compareDocuments(older[name], newer[name]).breaking.map((change) => `${name}: ${change}`),
   );
   expect(changes).toEqual([]);
 });
 
-it('a changed type is reported, or else its place is named', () => {
+test('a changed type is reported, or else its place is named', () => {
   const strings = Object.keys(older).filter((name) => name.split(' ')[1] === 'string');
   const results = strings.map((name) => ({
     name,
@@ -49,7 +51,7 @@ it('a changed type is reported, or else its place is named', () => {
   ]);
 });
 
-it.each([
+test.each([
   ['zod none', 'zod string'],
   ['zod string', 'zod optional'],
   ['zod choice', 'zod fewer'],
@@ -62,7 +64,7 @@ it.each([
   expect(compareDocuments(older[before], newer[after]).breaking).not.toEqual([]);
 });
 
-it('a marked document gets no allowance', () => {
+test('a marked document gets no allowance', () => {
   const marked = { ...older['zod string dated'], 'x-trunkline-schema-version': 1 };
   const { breaking, uncompared } = compareDocuments(marked, newer['zod string dated']);
   expect({ isBreaking: breaking.length > 0, uncompared }).toEqual({ isBreaking: true, uncompared: [] });
