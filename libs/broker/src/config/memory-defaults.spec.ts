@@ -21,6 +21,10 @@ it.each([
   expect(mibOf(memoryBytes)).toEqual(expected);
 });
 
+it.each([4_096, 65_536])('a limit of 1 GB changes no default after it is rounded to pages of %d bytes', (pageBytes) => {
+  expect(memoryDefaults(Math.floor(1e9 / pageBytes) * pageBytes).values.size).toBe(0);
+});
+
 it('a setting overrides the default for the memory', () => {
   const settings = { 'queued.max.request.bytes': '-1', 'fetch.max.bytes': String(55 * MIB) };
   expect(mibOf(256 * MIB, settings)).toEqual([Infinity, 18, 55]);

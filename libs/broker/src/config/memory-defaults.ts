@@ -1,8 +1,8 @@
 import { BROKER_CONFIG_DEFINITIONS } from '@trunkline/metadata';
 import type { SettingsSource } from './merge-settings.js';
 
-/** From this much memory, the settings keep their usual defaults. */
-export const AMPLE_MEMORY_BYTES = 1_000_000_000;
+/** From this much memory, the settings keep their usual defaults: 1 GB, which Linux rounds down to whole pages. */
+export const AMPLE_MEMORY_BYTES = 999_000_000;
 /** Leaves a fetch 1.7 MiB, which is more than the largest batch by default. */
 const SHARE_MIN = 1 / 32;
 const SCALED_SETTINGS = ['queued.max.request.bytes', 'trunkline.queued.max.response.bytes', 'fetch.max.bytes'];
