@@ -68,6 +68,22 @@ describe('a broker with 256 MiB of memory', () => {
     expect(reader.bytesRead).toBeGreaterThan(MESSAGE_BYTES);
   });
 
+  it('does not let a client that froze in the middle of that message block other writers', async () => {
+    const frozen = await RawClient.connect(port);
+    frozen.sendBytes(produceFrame(MESSAGE_BYTES).subarray(0, -1));
+    await sleep(STALL_MS);
+    const other = await RawClient.connect(port);
+    other.sendBytes(produceFrame(4 * MIB));
+    try {
+      await until('the frozen client is disconnected', () => !frozen.open, 25_000);
+      const { responses } = await other.awaitAnswer(HEADER.correlationId, Produce, 8);
+      expect(responses[0]!.partitionResponses[0]!.errorCode).toBe(0);
+    } finally {
+      frozen.close();
+      other.close();
+    }
+  }, 60_000);
+
   it('closes a stalled connection that holds more than any topic allows', async () => {
     const writer = await RawClient.connect(port);
     writer.sendBytes(produceFrame(MESSAGE_BYTES + 4 * MIB).subarray(0, -1));

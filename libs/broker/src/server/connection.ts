@@ -163,6 +163,11 @@ export class Connection {
     return { requests: incomplete + blocked + unsent + (parked?.bytes ?? 0), heap, responses };
   }
 
+  /** Whether the peer has stopped sending in the middle of a request. */
+  isFrozen(nowMs: number): boolean {
+    return this.#reader.isFrozen(nowMs);
+  }
+
   /** Closes the connection immediately. */
   destroy(): void {
     this.#link.destroy();

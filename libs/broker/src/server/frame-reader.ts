@@ -3,6 +3,9 @@ import { FrameAssembler } from '@trunkline/protocol';
 import type { MemoryBudget } from './memory-budget.js';
 import type { ServerLimits } from '../config/server-limits.js';
 
+/** A peer that sends nothing for this long in the middle of a frame is taken to be frozen, not slow. */
+const FROZEN_MS = 10_000;
+
 interface ReaderHost {
   readonly limits: ServerLimits;
   /** The budget of requests that are partly received, queued or being handled. */
@@ -28,6 +31,8 @@ export class FrameReader {
   #paused = false;
   #frameSinceMs: number | undefined;
   #frameSinceBytes = 0;
+  /** When `isFrozen` first saw the current number of buffered bytes. */
+  #progress = { bytes: 0, atMs: 0 };
 
   /** `retry` is called when the budget has space again, and identifies the connection to the budget. */
   constructor(
@@ -84,6 +89,14 @@ export class FrameReader {
     const elapsedMs = nowMs - this.#frameSinceMs - frameGraceMs;
     const receivedBytes = this.#assembler.bufferedBytes - this.#frameSinceBytes;
     return elapsedMs > 0 && receivedBytes * 1000 < elapsedMs * frameBytesPerSecondMin;
+  }
+
+  /** Whether the current frame has stopped arriving. It notices progress only when called, so call it regularly. */
+  isFrozen(nowMs: number): boolean {
+    if (this.#frameSinceMs === undefined || this.#paused) return false;
+    const bytes = this.#assembler.bufferedBytes;
+    if (bytes !== this.#progress.bytes) this.#progress = { bytes, atMs: nowMs };
+    return nowMs - Math.max(this.#progress.atMs, this.#frameSinceMs) >= FROZEN_MS;
   }
 
   /** Returns the buffered bytes to the budget. */

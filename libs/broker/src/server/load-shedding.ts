@@ -20,13 +20,15 @@ export function hoarders<T>(
   connections: Iterable<T>,
   hoardedBytes: (connection: T) => number,
   toleratedBytes: number,
-  frameBytesMax: () => number,
+  frameBytesMax: (connection: T) => number,
 ): T[] {
   if (!budget.isSpent) return [];
   const holders = Array.from(connections, (connection) => ({ connection, bytes: hoardedBytes(connection) }));
   holders.sort((left, right) => right.bytes - left.bytes);
-  const largestBytes = holders[0]?.bytes ?? 0;
-  if (largestBytes > toleratedBytes && largestBytes <= frameBytesMax()) holders.shift();
+  const [largest] = holders;
+  if (largest !== undefined && largest.bytes > toleratedBytes && largest.bytes <= frameBytesMax(largest.connection)) {
+    holders.shift();
+  }
   let total = holders.reduce((sum, { bytes }) => sum + bytes, 0);
   const picked: T[] = [];
   for (const { connection, bytes } of holders) {

@@ -261,7 +261,9 @@ export class Server implements ConnectionHost {
   /** Unsent responses are tolerated up to twice their budget: consumers that only read when they poll fill it. */
   #shedLoad(nowMs: number): void {
     const shed = (budget: MemoryBudget, kind: keyof HoardedBytes, toleratedShare: number, what: string): void => {
-      const frameBytesMax = kind === 'heap' ? (): number => 0 : this.#frameBytesMax;
+      // A frozen peer gets no allowance, because every other request of more than one read waits behind it.
+      const frameBytesMax = (connection: Connection): number =>
+        kind === 'heap' || connection.isFrozen(nowMs) ? 0 : this.#frameBytesMax();
       const bytesOf = (connection: Connection): number => connection.hoardedBytes(nowMs)[kind];
       const toleratedBytes = budget.bytesMax * toleratedShare;
       for (const connection of hoarders(budget, this.#connections.keys(), bytesOf, toleratedBytes, frameBytesMax)) {
