@@ -92,8 +92,7 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
   const addHandler = (definition: HandlerDefinition): DeliveryPipeline => {
     const further = prepareHandler(deps, name, by, definition, { lease, batches });
     lease.include(`${kind} ${labelOf(definition.contract)}`, runTimesOf(kind, definition).leaseMs);
-    consumer.blockers.watch(further.timeout?.problem);
-    consumer.outcomes.declare(kindNameOf(definition.contract));
+    monitorHandler(consumer, further);
     return pipelineOf(further);
   };
   const pipeline: DeliveryRouter = spec.route?.(pipelineOf(first), addHandler) ?? pipelineOf(first);
@@ -141,12 +140,17 @@ export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec:
     },
     skippingOthers(contract, SharedSlots.of(options)?.limitEvents(withRedrives(deliver)) ?? withRedrives(deliver)),
   );
-  for (const each of [first.timeout, limits, redrives]) consumer.blockers.watch(each?.problem);
-  consumer.blockers.watch(() => commits()?.problem());
+  monitorHandler(consumer, first);
+  for (const each of [limits.problem, redrives?.problem, () => commits()?.problem()]) consumer.blockers.watch(each);
   consumer.onClose(() => [limits, batches, breaker, redrives, commits()].forEach((each) => each?.close()));
   consumer.breaker = breaker;
-  consumer.outcomes.declare(kindNameOf(first.contract));
   return consumer;
+}
+
+/** Adds one of its handlers to a consumer's health and metrics. */
+function monitorHandler(consumer: HandlerConsumer, { timeout, contract }: PreparedHandler): void {
+  consumer.blockers.watch(timeout?.problem);
+  consumer.outcomes.declare(kindNameOf(contract));
 }
 
 function failureWriters(

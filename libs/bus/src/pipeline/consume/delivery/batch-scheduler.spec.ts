@@ -51,7 +51,10 @@ const sizes = () => batches.map(([, rows]) => rows.length);
 it('fills the batches of a backlog after a small one', async () => {
   const bus = createBus();
   // Each message arrives late, as from a remote store.
-  const delayed: Interceptor = (next) => (exchange) => sleep(world.clock, 5).then(() => next(exchange));
+  const delayed: Interceptor = (next) => async (exchange) => {
+    await sleep(world.clock, 5);
+    return await next(exchange);
+  };
   bus.work(Rows, writer(1_000), { ...SMALL, interceptors: [delayed] });
   await bus.start();
   await trickle(1, 100, (row) => bus.enqueue(Rows, row));
