@@ -94,6 +94,7 @@ it(
       invalid: new CallFailed('BAD_REQUEST', 'no', undefined, { status: 400 }),
       rejected: new Reject('no'),
       thrown: new Error('no'),
+      timeout: new CallFailed('REQUEST_TIMEOUT', 'no', undefined, { status: 408 }),
       unavailable: new CallFailed('UNAVAILABLE', 'no', undefined, { status: 503 }),
     };
     const calls = Object.entries(errors).map(([name, error]) => {
@@ -106,7 +107,7 @@ it(
     for (let count = 0; count < 10; count++) await Promise.allSettled(calls.map((each) => service.request(each, 1)));
     await expectProblems(server, [
       ...['declared', 'invalid', 'rejected'].map((name) => `warning handler-rejecting ${name}.responders`),
-      ...['thrown', 'unavailable'].map((name) => `critical handler-failing ${name}.responders`),
+      ...['thrown', 'timeout', 'unavailable'].map((name) => `critical handler-failing ${name}.responders`),
     ]);
   },
   2 * WAIT_MS,

@@ -3,6 +3,8 @@ import { CallFailed, Reject, RemoteError, TrunklineError } from './error.js';
 
 /** A registered symbol, because the error may come from another copy of the library. */
 const INVALID_REQUEST = Symbol.for('trunkline.invalidRequest');
+/** A timeout interceptor in Nest responds with this status when the responder itself is too slow. */
+const REQUEST_TIMEOUT = 408;
 
 /** Runs `check`, which decodes a received request or a part of an upload. Its `INVALID_PAYLOAD` gets the status 400. */
 export function checkRequest<T>(check: () => T | Promise<T>): T | Promise<T> {
@@ -54,7 +56,7 @@ export function errorResponseOf(reason: unknown): CallFailed['response'] {
 /** Whether a responder's error says that the request was wrong, rather than that the responder has failed. */
 export function isRejection(reason: unknown): boolean {
   const status = errorResponseOf(reason)?.status;
-  if (isErrorStatus(status)) return status < 500;
+  if (isErrorStatus(status)) return status < 500 && status !== REQUEST_TIMEOUT;
   return reason instanceof Reject || (reason instanceof CallFailed && reason.code !== 'HANDLER_FAILED');
 }
 
