@@ -46,18 +46,19 @@ it('exports the lag, backlog, dead letters and problems of a service that has st
   await billing.close();
   await Promise.all([shop.publish(Orders, 1), shop.publish(Orders, 2), shop.enqueue(Invoices, 'SECRET')]);
   await announce(shop.connection.engine, announcement('mail'));
-  expect(await (await startExporter(memory({ store }))).scrape()).toEqual([
-    'trunkline_problem{kind="queue-without-workers",severity="critical",subject="invoices"} 1',
-    'trunkline_problem{kind="new-dead-letters",severity="warning",subject="invoices.workers"} 1',
-    'trunkline_problem{kind="group-without-members",severity="warning",subject="orders.billing"} 1',
-    'trunkline_console_up 1',
+  // Series are in the order in which their channels were created, which varies.
+  expect((await (await startExporter(memory({ store }))).scrape()).toSorted()).toEqual([
     'trunkline_console_group_lag_messages{messaging_destination_name="orders",messaging_consumer_group_name="orders.billing"} 2',
     'trunkline_console_group_members{messaging_consumer_group_name="invoices.workers"} 0',
     'trunkline_console_group_members{messaging_consumer_group_name="orders.billing"} 0',
-    'trunkline_console_open_dead_letters{messaging_consumer_group_name="orders.billing"} 0',
     'trunkline_console_open_dead_letters{messaging_consumer_group_name="invoices.workers"} 1',
+    'trunkline_console_open_dead_letters{messaging_consumer_group_name="orders.billing"} 0',
     'trunkline_console_queue_backlog_jobs{messaging_destination_name="invoices"} 1',
     expect.stringMatching(/^trunkline_console_queue_oldest_waiting_seconds{messaging_destination_name="invoices"} \d/),
+    'trunkline_console_up 1',
+    'trunkline_problem{kind="group-without-members",severity="warning",subject="orders.billing"} 1',
+    'trunkline_problem{kind="new-dead-letters",severity="warning",subject="invoices.workers"} 1',
+    'trunkline_problem{kind="queue-without-workers",severity="critical",subject="invoices"} 1',
   ]);
 });
 
