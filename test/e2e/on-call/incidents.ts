@@ -113,7 +113,8 @@ export async function stageIncidents(stage: Stage): Promise<() => Promise<void>>
     handler(Work(Invoices)),
     handler(Subscribe(Refunds), () => stage.never),
     handler(Work(Payouts), () => stage.never),
-    handler(Schedule('settle', every(5_000)), () => stage.never),
+    // It counts as a stall for only five minutes, which a slow set-up must not use up.
+    handler(Schedule('settle', every(5_000)), () => stage.isMonitored && stage.never),
     handler(Respond(Tax), fail),
   ];
   await Promise.all([stage.start('billing', billing()), stage.start('billing', billing())]);

@@ -108,7 +108,7 @@ export function testOnCall(engine: Engine): void {
   });
 
   it('has data for every panel, and without a console for all that do not need one', () => {
-    expect(result.panels).toEqual({ both: [], services: ['Problems', 'Members', 'Open dead letters'] });
+    expect(result.panels).toEqual({ both: [], services: ['Problems', 'Health', 'Members', 'Open dead letters'] });
   });
 }
 

@@ -33,8 +33,8 @@ export class Stage {
   metricsUrl!: string;
   /** The service `shop`, which sends everything. */
   shop!: Bus;
+  isMonitored = false;
   #origin!: string;
-  #isMonitored = false;
   /** The index is the path of the instance's metrics. A stopped instance does not respond. */
   readonly #registries: (Registry | undefined)[] = [];
   readonly #cleanups: (() => unknown)[] = [];
@@ -73,7 +73,7 @@ export class Stage {
 
   /** Sends from the start of the monitoring until the stage closes, and ignores the errors. */
   repeat(intervalMs: number, send: () => Promise<unknown>): void {
-    const timer = setInterval(() => void (this.#isMonitored && send().catch(() => {})), intervalMs);
+    const timer = setInterval(() => void (this.isMonitored && send().catch(() => {})), intervalMs);
     void this.never.then(() => clearInterval(timer));
   }
 
@@ -96,7 +96,7 @@ export class Stage {
     };
     const both = await start(console, ...services);
     this.prometheus = { both, console: await start(console), services: await start(...services) };
-    this.#isMonitored = true;
+    this.isMonitored = true;
   }
 
   async overview(): Promise<Overview> {
