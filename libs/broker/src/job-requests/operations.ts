@@ -2,6 +2,7 @@ import { JOB_STATES, type JobCleaning, type JobSettlement, type Now, type Purgea
 import { fromUtf8 } from '@trunkline/kernel';
 import { type DecodedJobCall, FINISHED_JOB_CHANGES, JOB_CHANGES, JOB_OUTPUT_ADMISSIONS } from '@trunkline/protocol';
 import type { JobOperations } from '../jobs/job-partition.js';
+import { blockingLeases } from './blocking-leases.js';
 import { claimJobs } from './claim.js';
 import { disownDrained } from './disown-drained.js';
 import { countsOf, scopeOf, settlementOf } from './encoding.js';
@@ -104,8 +105,7 @@ function leaseOperationOf(call: JobCall, queue: QueueEndpoint): Operation | unde
       return {};
     };
   }
-  if (renew !== null)
-    return (jobs, now) => ({ ...jobs.renew(renew, now), blocking: renew.filter((token) => jobs.hasSuccessor(token)) });
+  if (renew !== null) return (jobs, now) => ({ ...jobs.renew(renew, now), blocking: blockingLeases(jobs, renew) });
   if (progress !== null) {
     return (jobs) => {
       call.charge('producer_byte_rate', progress.json.length);
