@@ -183,3 +183,34 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.instance }} is near its CPU limit.'
+  # These metrics come from your services. service-alerts.yaml replaces these rules, so they are off where it is loaded.
+  # The waits let it start first. A loss is often found at start-up, before the first scrape, which increase() misses.
+  - name: trunkline-services
+    rules:
+      - alert: TrunklineServerFull
+        expr: |
+          avg_over_time(trunkline_server_full[5m]) > 0.2
+          unless on () trunkline:service_rules
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'A full broker or Redis rejects the sends of {{ $labels.instance }}. Drain or purge the largest queue, or add memory or disk space.'
+      - alert: TrunklineMessagesMissed
+        expr: |
+          (increase(trunkline_messages_missed_total[1h]) > 0 or (trunkline_messages_missed_total > 0 unless trunkline_messages_missed_total offset 1h))
+          unless on () trunkline:service_rules
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.instance }} has missed messages of {{ $labels.messaging_destination_name }}. Its log names the offsets.'
+      - alert: TrunklineDeadLettersExpired
+        expr: |
+          (increase(trunkline_dead_letters_expired_total[1h]) > 0 or (trunkline_dead_letters_expired_total > 0 unless trunkline_dead_letters_expired_total offset 1h))
+          unless on () trunkline:service_rules
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'Dead letters of {{ $labels.messaging_destination_name }} have expired unresolved.'

@@ -5,6 +5,9 @@
 groups:
   - name: trunkline-services
     rules:
+      # This turns off the three rules for services in the broker's prometheus-alerts.yaml, so that nothing pages twice.
+      - record: trunkline:service_rules
+        expr: vector(1)
       # The subject of a handler is its group. A broadcast handler has none, so its subject is its contract.
       - record: trunkline:stalled_seconds
         expr: |

@@ -19,6 +19,8 @@ interface Rule {
 
 interface Case {
   readonly name: string;
+  /** Default: the rules for services. */
+  readonly files?: readonly string[];
   readonly series: Record<string, Values>;
   /** By minute: all alerts that have fired until then, as `name subject`. */
   readonly fired: Record<number, readonly string[]>;
@@ -35,6 +37,12 @@ const QUOTE = 'messaging_destination_name="quote",messaging_consumer_group_name=
 const REQUEST = 'messaging_operation_name="request",messaging_destination_name';
 const BEHIND = 'trunkline_problem{kind="subscriber-behind",severity="warning",subject="orders.billing"}';
 const LAG = `trunkline_console_group_lag_messages{${ORDERS}}`;
+const BROKER_RULES_FILE = 'apps/broker/deploy/prometheus-alerts.yaml';
+const LOSSES: Case['series'] = {
+  'trunkline_server_full{service_name="shop"}': one,
+  [`trunkline_messages_missed_total{${ORDERS}}`]: () => 3,
+  [`trunkline_dead_letters_expired_total{${ORDERS}}`]: () => 3,
+};
 
 const CASES: readonly Case[] = [
   {
@@ -167,6 +175,18 @@ const CASES: readonly Case[] = [
     fired: { 2: ['DeadLettersExpired orders.billing'] },
   },
   {
+    name: "the broker's rules alone still report a full server and losses",
+    files: [BROKER_RULES_FILE],
+    series: LOSSES,
+    fired: { 5: ['ServerFull ', 'MessagesMissed ', 'DeadLettersExpired '] },
+  },
+  {
+    name: 'both files together report each of those once',
+    files: [BROKER_RULES_FILE, RULES_FILE],
+    series: LOSSES,
+    fired: { 5: ['ServerFull shop', 'MessagesMissed orders.billing', 'DeadLettersExpired orders.billing'] },
+  },
+  {
     name: 'a failed check and an idle call that has lost its responders warn, but a retired call does not',
     series: {
       'trunkline_problem{kind="check-failed",severity="warning",subject="Queues"}': one,
@@ -182,7 +202,7 @@ const CASES: readonly Case[] = [
 const folder = mkdtempSync(join(tmpdir(), 'trunkline-promtool-'));
 afterAll(() => rmSync(folder, { recursive: true }));
 
-it.each(CASES)('$name', ({ series, fired }) => {
+it.each(CASES)('$name', ({ files = [RULES_FILE], series, fired }) => {
   const minutes = Array.from({ length: 2 * Math.max(...Object.keys(fired).map(Number)) + 1 }, (_, at) => at / 2);
   const test = {
     interval: '30s',
@@ -194,13 +214,16 @@ it.each(CASES)('$name', ({ series, fired }) => {
       expr: 'count by (alertname, subject) (max_over_time(ALERTS{alertstate="firing"}[1d]))',
       eval_time: `${minute}m`,
       exp_samples: alerts.map((alert) => ({
-        labels: alert.replace(/(\w+) (.*)/, '{alertname="Trunkline$1",subject="$2"}'),
+        labels: alert.replace(/(\w+) (.*)/, '{alertname="Trunkline$1",subject="$2"}').replace(',subject=""', ''),
         value: 1,
       })),
     })),
   };
   const file = join(folder, 'test.yaml');
-  writeFileSync(file, stringify({ rule_files: [resolve(RULES_FILE)], evaluation_interval: '30s', tests: [test] }));
+  writeFileSync(
+    file,
+    stringify({ rule_files: files.map((each) => resolve(each)), evaluation_interval: '30s', tests: [test] }),
+  );
   const { stdout, stderr } = spawnSync('promtool', ['test', 'rules', file], { encoding: 'utf8' });
   expect(stdout + stderr).toContain('SUCCESS');
 });
