@@ -65,7 +65,7 @@ export async function stageHealthy(stage: Stage): Promise<() => Promise<unknown>
     handler(Subscribe(PausedEvents)),
     handler(Respond(Validated), () => 1),
     handler(Respond(Checked), () => Promise.reject(new BadRequestException())),
-    handler(Respond(Charge), () => Promise.reject(NoFunds())),
+    handler(Respond(Charge), () => Promise.reject(NoFunds(undefined))),
   ]);
   await Promise.all([shop.group(PausedJobs).pause(), shop.group(PausedEvents, 'ok-steady').pause()]);
   await Promise.all([shop.enqueue(Long, 1), shop.enqueue(Retried, 1), shop.enqueue(Delayed, 1, { delayMs: HOUR_MS })]);

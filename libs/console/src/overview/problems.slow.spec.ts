@@ -90,7 +90,7 @@ it(
   async () => {
     const { service, openConsole } = await start(0);
     const errors = {
-      declared: callError('NO_FUNDS')(),
+      declared: callError('NO_FUNDS')(undefined),
       invalid: new CallFailed('BAD_REQUEST', 'no', undefined, { status: 400 }),
       rejected: new Reject('no'),
       thrown: new Error('no'),
