@@ -276,7 +276,7 @@ describe.each([true, false])('with jobStore: %s', (jobStore) => {
       expect(figures).toEqual(Array(3).fill([undefined, undefined, expect.stringContaining('AUTHORIZATION')]));
     });
     const { unchecked, problems, totals } = await restricted.get<Overview>('/overview');
-    expect(unchecked).toMatchObject([{ area: 'Groups' }]);
+    expect(unchecked).toMatchObject([{ area: 'Groups' }, { area: 'Queues' }]);
     expect(problems.filter(({ kind }) => kind === 'queue-without-workers' || kind === 'old-waiting-job')).toEqual([]);
     expect(totals.waitingJobs).toBeUndefined();
   });
