@@ -124,7 +124,7 @@ void test('the API page of trunkline begins with the everyday names and their su
   const first = page.locator('.tsd-member-group').first();
   assert.equal(await first.locator('h2').textContent(), 'Everyday names');
   assert.equal(await first.locator('.tsd-member-summary-name').count(), 20);
-  assert.match(await first.locator('.tsd-member-summary-name:has-text("queue") + dd').textContent(), /queue/i);
+  assert.match(await first.locator('dt:has-text("queue") + dd').textContent(), /Defines a queue/);
 });
 
 void test('the API reference lists every entry point, and its search finds a method', async () => {
