@@ -1,28 +1,27 @@
 import { readFileSync } from 'node:fs';
-import { Controller, Get, Header, Inject, type MessageEvent, Req, Sse } from '@nestjs/common';
+import { Controller, Get, Header, Inject, type MessageEvent, Sse } from '@nestjs/common';
 import { ApiExcludeController } from '@nestjs/swagger';
-import type { FastifyRequest } from 'fastify';
 import { type Observable, map } from 'rxjs';
 import { EMAIL_CONFIG } from '../config.js';
 import type { EmailConfig } from '../config.js';
 import { LiveStatusReader } from '../mail/live-status.js';
 
-const SCRIPTS = ['/page.js', '/newsletters.js', '/helpers.js'];
+const JAVASCRIPT = 'text/javascript; charset=utf-8';
 
-const file = (path: string): string => readFileSync(new URL(`../../page${path}`, import.meta.url), 'utf8');
+const file = (name: string): string => readFileSync(new URL(`../../page/${name}`, import.meta.url), 'utf8');
 
 /** Serves the live status page at `/` and its event stream. */
 @ApiExcludeController()
 @Controller()
 export class LiveController {
   readonly #page: string;
-  readonly #scripts = new Map(SCRIPTS.map((path) => [path, file(path)]));
+  readonly #scripts = { page: file('page.js'), newsletters: file('newsletters.js'), helpers: file('helpers.js') };
 
   constructor(
     private readonly status: LiveStatusReader,
     @Inject(EMAIL_CONFIG) { pageHeader }: EmailConfig,
   ) {
-    this.#page = file('/index.html').replace('<!-- header -->', () => pageHeader);
+    this.#page = file('index.html').replace('<!-- header -->', () => pageHeader);
   }
 
   @Get()
@@ -35,10 +34,22 @@ export class LiveController {
     return this.#page;
   }
 
-  @Get(SCRIPTS)
-  @Header('content-type', 'text/javascript; charset=utf-8')
-  script(@Req() { routeOptions }: FastifyRequest): string | undefined {
-    return this.#scripts.get(routeOptions.url ?? '');
+  @Get('page.js')
+  @Header('content-type', JAVASCRIPT)
+  pageScript(): string {
+    return this.#scripts.page;
+  }
+
+  @Get('newsletters.js')
+  @Header('content-type', JAVASCRIPT)
+  newslettersScript(): string {
+    return this.#scripts.newsletters;
+  }
+
+  @Get('helpers.js')
+  @Header('content-type', JAVASCRIPT)
+  helpersScript(): string {
+    return this.#scripts.helpers;
   }
 
   @Sse('live')
