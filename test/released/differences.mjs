@@ -1,5 +1,5 @@
 // The tests of a release that fail today, each with the reason why its result was wrong or never public.
-import { FOURTH_RELEASE, THIRD_RELEASE } from '../upgrade/release.mjs';
+import { EIGHTH_RELEASE, FOURTH_RELEASE, THIRD_RELEASE } from '../upgrade/release.mjs';
 
 /**
  * @typedef {object} Difference
@@ -20,6 +20,13 @@ const DUPLICATE_REQUEST =
 
 /** @type {readonly Difference[]} */
 export const DIFFERENCES = [
+  {
+    releases: [EIGHTH_RELEASE],
+    suites: ['broker', 'redis'],
+    test: 'revokes the lease of a cancelled job, and keeps its key closed until it is settled',
+    error: /Expected +- 0\n\+ Received +\+ 6\n[^]*\+ +"blocking"/,
+    reason: 'A renewal has the additional field `blocking`. The absence of other fields was never promised.',
+  },
   {
     releases: [THIRD_RELEASE, FOURTH_RELEASE],
     suites: JOB_STORES,
