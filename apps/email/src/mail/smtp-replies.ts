@@ -59,7 +59,8 @@ export function scopeOf(replyCode: number, reply: string, command: string | unde
   const isNarrow = status === FULL_MAILBOX_STATUS || (isLimit && NARROW_LIMIT_TEXT.test(text));
   if (command === 'MAIL FROM') return replyCode === 552 && /size|large|big/.test(text) ? 'message' : 'account';
   if (isNarrow) return 'message';
-  // A rate that names nobody may be one domain's. If the reply is temporary, a deferral is right in both cases.
+  // A rate limit that names neither sender nor recipient may be one domain's.
+  // If the reply is temporary, a deferral is right in both cases.
   const isAccountLimit = isLimit && (SENDING_TEXT.test(text) || (replyCode >= 500 && RATE_TEXT.test(text)));
   if (isAccountLimit || ACCOUNT_STATUSES.includes(status)) return 'account';
   if (command !== 'RCPT TO' || replyCode < 500 || namesOtherCause(reply)) return 'message';
