@@ -18,7 +18,8 @@ beforeEach(() => {
   store = new MemoryStore();
   buses = [];
 });
-afterEach(() => Promise.all(buses.map((bus) => bus.close())));
+// A bus with a run in flight closes only when its timers fire.
+afterEach(() => Promise.all([...buses.map((bus) => bus.close()), clock.pass(0)]));
 
 async function start(register: (bus: Bus) => void = () => {}, { jobStore = true, service = 'shop' } = {}) {
   const engine = new MemoryEngine({ store, clock, jobStore });

@@ -14,11 +14,13 @@ const Event = topic('event', json<number>(), { partitions: 1 });
 const range = (count: number) => Array.from({ length: count }, (_, index) => index);
 
 let buses: Bus[] = [];
-afterEach(() => Promise.all(buses.map((bus) => bus.close())));
+let clock: VirtualClock;
+// A bus with a run in flight closes only when its timers fire.
+afterEach(() => Promise.all([...buses.map((bus) => bus.close()), clock.pass(0)]));
 
 /** Negative payloads always fail, and all do while `dependency.isDown`. */
 async function setUp(options: WorkOptions = {}, instances = 1) {
-  const clock = new VirtualClock();
+  clock = new VirtualClock();
   const store = new MemoryStore();
   const dependency = { isDown: false, calls: [] as number[], handled: [] as number[], running: 0, runningMax: 0 };
   const handle = async (payload: number) => {
@@ -40,7 +42,7 @@ async function setUp(options: WorkOptions = {}, instances = 1) {
   const enqueue = (payloads: number[], key?: string) =>
     Promise.all(payloads.map((payload) => bus.enqueue(Job, payload, key === undefined ? {} : { key })));
   const dead = () => [...workers, subscriber].reduce((sum, each) => sum + each.health().deadLettered, 0);
-  return { clock, bus, create, dependency, worker: workers[0]!, subscriber, enqueue, dead };
+  return { bus, create, dependency, worker: workers[0]!, subscriber, enqueue, dead };
 }
 
 describe('a circuit breaker', () => {
@@ -51,7 +53,7 @@ describe('a circuit breaker', () => {
     [200, 1],
     [200, 3],
   ])('takes %i jobs on %i instances through a one-minute outage with default settings', async (count, instances) => {
-    const { clock, dependency, enqueue, dead } = await setUp({}, instances);
+    const { dependency, enqueue, dead } = await setUp({}, instances);
     await enqueue([1_000]);
     await clock.pass(5);
     dependency.isDown = true;
@@ -68,7 +70,7 @@ describe('a circuit breaker', () => {
     ['a rate', { rate: { count: 20, perMs: 1_000 } }],
     ['globalConcurrency', { globalConcurrency: 8 }],
   ])('probes with one job at a time under %s, and is down meanwhile', async (_, options) => {
-    const { clock, bus, dependency, worker, enqueue } = await setUp(options);
+    const { bus, dependency, worker, enqueue } = await setUp(options);
     dependency.isDown = true;
     await enqueue(range(100));
     await clock.pass(400);
@@ -89,7 +91,7 @@ describe('a circuit breaker', () => {
   });
 
   it('stays closed for a job that fails while others succeed, which gets its usual attempts', async () => {
-    const { clock, dependency, worker, enqueue, dead } = await setUp({ retry: { attempts: 8, backoff: fixed(10) } });
+    const { dependency, worker, enqueue, dead } = await setUp({ retry: { attempts: 8, backoff: fixed(10) } });
     await enqueue([-1, 1, 2]);
     await clock.pass(200);
     const runs = dependency.calls.filter((payload) => payload === -1).length;
@@ -100,14 +102,14 @@ describe('a circuit breaker', () => {
     ['first', (job: number) => job < 10],
     ['spread', (job: number) => job % 8 === 0 && job < 80],
   ])('dead-letters ten poison jobs that come %s among others, although no more follow', async (_, isPoison) => {
-    const { clock, bus, enqueue, dead } = await setUp();
+    const { bus, enqueue, dead } = await setUp();
     await enqueue(range(100).map((job) => (isPoison(job) ? -1 : job)));
     await clock.pass(20_000);
     expect({ dead: dead(), status: bus.health().status }).toEqual({ dead: 10, status: 'up' });
   });
 
   it('does not count rejected or undecodable messages, and dead-letters them as probes', async () => {
-    const { clock, bus, create, dependency, worker, enqueue, dead } = await setUp({ concurrency: 1 });
+    const { bus, create, dependency, worker, enqueue, dead } = await setUp({ concurrency: 1 });
     await enqueue(range(10).map(() => -2));
     await clock.pass(100);
     expect({ dead: dead(), breaker: worker.health().breaker }).toEqual({ dead: 10, breaker: 'closed' });
@@ -124,7 +126,7 @@ describe('a circuit breaker', () => {
   });
 
   it('dead-letters a poison message that blocks all others after maxOutageMs', async () => {
-    const { clock, bus, dependency, subscriber, dead } = await setUp({ order: 'partition' });
+    const { bus, dependency, subscriber, dead } = await setUp({ order: 'partition' });
     await Promise.all([-1, 1, 2].map((payload) => bus.publish(Event, payload)));
     await clock.pass(590_000);
     expect({ dead: dead(), handled: dependency.handled }).toEqual({ dead: 0, handled: [] });
@@ -134,7 +136,7 @@ describe('a circuit breaker', () => {
   });
 
   it('opens again if the dependency fails right after a probe', async () => {
-    const { clock, dependency, enqueue, dead } = await setUp();
+    const { dependency, enqueue, dead } = await setUp();
     dependency.isDown = true;
     await enqueue(range(12));
     await clock.pass(5_000);
@@ -146,7 +148,7 @@ describe('a circuit breaker', () => {
   });
 
   it('is not closed by a duplicate that skips the handler', async () => {
-    const { clock, bus, dependency, enqueue, dead } = await setUp({ idempotent: { ttlMs: 3_600_000 } });
+    const { bus, dependency, enqueue, dead } = await setUp({ idempotent: { ttlMs: 3_600_000 } });
     await bus.enqueue(Job, 1, { dedupeId: 'one' });
     await clock.pass(10);
     dependency.isDown = true;
@@ -158,7 +160,7 @@ describe('a circuit breaker', () => {
   });
 
   it('does not end a pause, and is not ended by resume', async () => {
-    const { clock, dependency, worker, enqueue } = await setUp();
+    const { dependency, worker, enqueue } = await setUp();
     dependency.isDown = true;
     await enqueue(range(50));
     await clock.pass(100);
@@ -171,7 +173,7 @@ describe('a circuit breaker', () => {
   });
 
   it('takes a batch handler through an outage', async () => {
-    const { clock, bus } = await setUp();
+    const { bus } = await setUp();
     const Rows = queue('rows', json<number>());
     const stored: number[] = [];
     const untilMs = clock.monotonicMs() + 60_000;
@@ -186,7 +188,7 @@ describe('a circuit breaker', () => {
   });
 
   it('closes with the bus while it is open, without waiting for the clock', async () => {
-    const { clock, bus, dependency, worker, enqueue } = await setUp();
+    const { bus, dependency, worker, enqueue } = await setUp();
     dependency.isDown = true;
     await enqueue(range(50));
     await clock.pass(100);

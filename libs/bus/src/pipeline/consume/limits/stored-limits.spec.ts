@@ -12,10 +12,13 @@ const times = (count: number, send: (index: number) => Promise<unknown>) =>
   Promise.all(Array.from({ length: count }, (_, index) => send(index)));
 
 let buses: Bus[];
-afterEach(() => Promise.all(buses.map((bus) => bus.close())));
+let clock: VirtualClock;
+// A bus with a run in flight closes only when its timers fire.
+afterEach(() => Promise.all([...buses.map((bus) => bus.close()), clock.pass(0)]));
 
 async function setUp(change: (engine: MemoryEngine) => void = () => {}) {
-  const [clock, store] = [new VirtualClock(), new MemoryStore()];
+  clock = new VirtualClock();
+  const store = new MemoryStore();
   const engines = [0, 1].map(() => new MemoryEngine({ clock, store }));
   engines.forEach(change);
   buses = engines.map((engine) => new Bus({ service: 'shop', engine, clock, random: nodeRandom }));
@@ -23,12 +26,12 @@ async function setUp(change: (engine: MemoryEngine) => void = () => {}) {
   const bus = buses[0]!;
   const write = (key: string, value: string) =>
     engines[0]!.publish([{ channel: 'trunkline.pauses', key: utf8(key), value: utf8(value), headers: new Map() }]);
-  return { clock, bus, write, group: bus.group(Sync) };
+  return { bus, write, group: bus.group(Sync) };
 }
 
 describe('stored limits', () => {
   it('replace the rate of a handler, keep its `by`, and give way to it again', async () => {
-    const { clock, bus, group } = await setUp();
+    const { bus, group } = await setUp();
     const started: string[] = [];
     const rate = { count: 1, perMs: 60_000, by: ({ key }: { key?: string | undefined }) => key ?? '' };
     await bus.work(Sync, (_, { key }) => void started.push(key!), { rate }).ready();
@@ -44,7 +47,7 @@ describe('stored limits', () => {
   });
 
   it('share a global rate among processes', async () => {
-    const { clock, bus, group } = await setUp();
+    const { bus, group } = await setUp();
     let started = 0;
     await Promise.all(buses.map((each) => each.work(Sync, () => void started++).ready()));
     await group.setLimits({ rate: { count: 5, perMs: 60_000, global: true } });
@@ -55,7 +58,7 @@ describe('stored limits', () => {
   });
 
   it("raise and lower a handler's own globalConcurrency", async () => {
-    const { clock, bus, group } = await setUp();
+    const { bus, group } = await setUp();
     let running = 0;
     const counts: number[] = [];
     const handle = async () => {
@@ -78,7 +81,7 @@ describe('stored limits', () => {
   });
 
   it('count batches, and report the limits that a batch handler cannot follow', async () => {
-    const { clock, bus, group } = await setUp();
+    const { bus, group } = await setUp();
     const sizes: number[] = [];
     const handle = (jobs: number[]) => (sizes.push(jobs.length), sleep(clock, 1_000).then(() => {}));
     const worker = bus.work(Sync, handle, { batch: { size: 5 } });
@@ -95,7 +98,7 @@ describe('stored limits', () => {
   });
 
   it('apply to one group only, and are independent of its pause', async () => {
-    const { clock, bus } = await setUp();
+    const { bus } = await setUp();
     const Orders = topic('orders', json<number>());
     const [own, mail] = [bus.subscribe(Orders, () => {}), bus.subscribe(Orders, () => {}, { group: 'mail' })];
     await Promise.all([own.ready(), mail.ready()]);
@@ -111,7 +114,7 @@ describe('stored limits', () => {
   });
 
   it('ignore invalid records and the limits of a later release', async () => {
-    const { clock, bus, group, write } = await setUp();
+    const { bus, group, write } = await setUp();
     const worker = bus.work(Sync, () => {});
     await worker.ready();
     await group.setLimits({ concurrency: 2 });
@@ -125,7 +128,7 @@ describe('stored limits', () => {
   });
 
   it('report an engine that cannot change the concurrency of a running subscription', async () => {
-    const { clock, bus } = await setUp((engine) => {
+    const { bus } = await setUp((engine) => {
       const subscribe = engine.subscribe.bind(engine);
       engine.subscribe = async (...args) => Object.assign(await subscribe(...args), { resize: undefined });
     });
