@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, utf8 } from '@trunkline/kernel';
+import { utf8 } from '@trunkline/kernel';
 import { type PayloadCopy, keepsJobPayloads } from '../../core/messages/claims.js';
 import { isPromise } from '../../core/contracts/codec.js';
 import type { BusContext } from '../../core/context.js';
@@ -14,6 +14,7 @@ import { addJobHeaders, channelFor, dedupeOf, dueAt } from './job-options.js';
 import type { OwnGroups } from './own-groups.js';
 import { type PayloadEncoder, UNDEFINED_PAYLOAD, cachedUtf8, keyBytes } from './payload-encoder.js';
 import { checkHeaders, checkKeySize } from './send-checks.js';
+import { TimeHeader } from './time-header.js';
 import { type EventKind, isEventKind } from '../../core/contracts/event-kinds.js';
 
 /** A contract whose messages get no reply. */
@@ -47,8 +48,7 @@ export class MessageBuilder {
   readonly #eventTypes = new Map<string, Uint8Array>();
   readonly #source: Uint8Array;
   readonly #keepsJobPayloads: boolean;
-  #timeMs = -1;
-  #time: Uint8Array = EMPTY_BYTES;
+  readonly #time = new TimeHeader();
 
   constructor(private readonly deps: BuilderDependencies) {
     this.#source = utf8(`/${deps.service}`);
@@ -129,17 +129,11 @@ export class MessageBuilder {
   }
 
   #addCloudEvent(headers: Map<string, Uint8Array>, type: string): void {
-    const nowMs = this.deps.clock.nowMs();
-    // Formatting the time costs more than all other headers together, so it is done once per millisecond.
-    if (nowMs !== this.#timeMs) {
-      this.#timeMs = nowMs;
-      this.#time = utf8(new Date(nowMs).toISOString());
-    }
     headers.set(HEADER.ceSpecVersion, CE_SPEC_VERSION);
     headers.set(HEADER.ceId, utf8(this.deps.uniqueId()));
     headers.set(HEADER.ceType, cachedUtf8(this.#eventTypes, type));
     headers.set(HEADER.ceSource, this.#source);
-    headers.set(HEADER.ceTime, this.#time);
+    headers.set(HEADER.ceTime, this.#time.at(this.deps.clock.nowMs()));
   }
 }
 
