@@ -64,11 +64,16 @@ import type { OptionalBatch, SubscriberOf, WorkerOf } from './handler-overloads.
 import type { BackgroundTasks } from './runtime/lifecycle/background-tasks.js';
 import type { HandlerControl } from './runtime/lifecycle/lifecycle.js';
 import type { Recurrence } from './queues/schedules/recurrence.js';
+import { checkJobOptions } from './pipeline/send/job-options.js';
+import type { OneWayContract } from './pipeline/send/message-builder.js';
 import type { PreparedMessages } from './pipeline/send/prepared.js';
 import type { TopicSource } from './topics/subscriptions.js';
 import type { TableOptions, Table } from './topics/table.js';
 import type { PayloadOf, TopicList, TopicPattern } from './topics/topic-pattern.js';
 import { checkTransactionServer } from './pipeline/send/transaction-check.js';
+
+type SendMethod = 'publish' | 'enqueue';
+type Sending = Promise<EnqueuedJob | void>;
 
 /** By its options, the bus whose components a view shares. */
 const VIEWED = new WeakMap<BusOptions, Bus>();
@@ -110,24 +115,7 @@ export class Bus implements BusApi {
    * await bus.publish(OrderPlaced, { id }, { key: id });
    */
   publish<T, In>(topic: Topic<T, In>, value: NoInfer<In>, options: PublishOptions = {}): Promise<void> {
-    const { outbox } = this.#assembly;
-    if (outbox === undefined) return this.#publish(topic, value, options);
-    const sendDirectly = this.#publish.bind(this, topic, value);
-    return outbox.send(this.#names, topic, value, options, sendDirectly) as Promise<void>;
-  }
-
-  async #publish(topic: Topic<unknown, never>, value: unknown, options: PublishOptions): Promise<void> {
-    const mapped = this.#names.of(topic);
-    const connecting = this.#assembly.lifecycle.beforeSend(mapped);
-    const { sends } = this.#assembly.shutdown;
-    sends.started(mapped.name);
-    try {
-      if (connecting !== undefined) await connecting;
-      checkTransactionServer(this.#components.engine, mapped.name, options);
-      await this.#components.sender.send(mapped, value, options);
-    } finally {
-      sends.ended();
-    }
+    return this.#send('publish', topic, value, options) as Promise<void>;
   }
 
   /**
@@ -155,22 +143,30 @@ export class Bus implements BusApi {
     options?: [Tracked] extends [true] ? TrackedEnqueueOptions : EnqueueOptions,
   ): Promise<void>;
   enqueue(queue: Queue<unknown>, job: unknown, options: EnqueueOptions = {}): Promise<EnqueuedJob | void> {
-    const { outbox } = this.#assembly;
-    if (outbox === undefined) return this.#enqueue(queue, job, options);
-    return outbox.send(this.#names, queue, job, options, this.#enqueue.bind(this, queue, job));
+    return this.#send('enqueue', queue, job, options);
   }
 
-  async #enqueue(given: Queue<unknown>, job: unknown, options: EnqueueOptions): Promise<EnqueuedJob | void> {
-    const queue = this.#names.of(given);
-    const connecting = this.#assembly.lifecycle.beforeSend(queue);
+  #send(method: SendMethod, contract: OneWayContract, payload: unknown, options: EnqueueOptions): Sending {
+    const { outbox } = this.#assembly;
+    if (outbox === undefined) return this.#sendDirectly(method, contract, payload, options);
+    const sendDirectly = this.#sendDirectly.bind(this, method, contract, payload);
+    return outbox.send(this.#names, contract, payload, options, sendDirectly);
+  }
+
+  async #sendDirectly(method: SendMethod, given: OneWayContract, payload: unknown, options: EnqueueOptions): Sending {
+    const contract = this.#names.of(given);
+    const connecting = this.#assembly.lifecycle.beforeSend(contract);
     const { sends } = this.#assembly.shutdown;
-    sends.started(queue.name);
+    sends.started(contract.name);
     try {
       if (connecting !== undefined) await connecting;
-      const { engine, stores } = this.#components;
-      checkTransactionServer(engine, queue.name, options);
-      if (isTracked(queue)) return await stores.send(queue, (store) => store.enqueueTracked(queue, job, options));
-      await stores.send(queue, (store) => store.enqueue(queue, job, options));
+      const { engine, sender, stores } = this.#components;
+      checkTransactionServer(engine, contract.name, options);
+      if (contract.kind === 'queue') checkJobOptions(contract, options);
+      if (method === 'publish') return void (await sender.send(contract, payload, options));
+      const queue = contract as Queue<unknown, never>;
+      if (isTracked(queue)) return await stores.send(queue, (store) => store.enqueueTracked(queue, payload, options));
+      await stores.send(queue, (store) => store.enqueue(queue, payload, options));
     } finally {
       sends.ended();
     }

@@ -10,7 +10,7 @@ import { HEADER } from '../../core/messages/headers.js';
 import { asOrdinaryJob } from '../../core/jobs/job-names.js';
 import type { EnqueueOptions, PublishOptions, TrackedEnqueueOptions } from '../../core/options/send-options.js';
 import type { PendingOperations } from '../../core/lifetime/pending-operations.js';
-import { jobStoreFeature } from './job-options.js';
+import { checkJobOptions, jobStoreFeature } from './job-options.js';
 import type { OneWayContract, PreparedMessage } from './message-builder.js';
 import { PayloadCopies } from './payload-copies.js';
 import { queueSettingsOf, withQueueSettings, withoutRelayHeaders } from './queue-settings.js';
@@ -93,6 +93,7 @@ export class PreparedMessages {
     options: EnqueueOptions,
     output: (built: PreparedMessage) => Promise<void>,
   ): Promise<unknown> {
+    if (contract.kind === 'queue') checkJobOptions(contract, options);
     let copy: PayloadCopy | undefined;
     const complete = (prepared: PreparedMessage): Promise<void> => {
       const built = contract.kind === 'queue' ? forRelay(prepared, contract) : eventForRelay(prepared, contract);

@@ -7,7 +7,6 @@ import { DeliveredMessage } from '../../core/messages/message.js';
 import type { EnqueueOptions, SendOptions } from '../../core/options/send-options.js';
 import type { FlowIds } from '../telemetry/flow-ids.js';
 import type { SetUpWaits } from '../../core/lifetime/set-up-waits.js';
-import { checkJobOptions } from './job-options.js';
 import type { MessageBuilder, OneWayContract, PreparedMessage } from './message-builder.js';
 import type { SendBatcher } from './send-batcher.js';
 import type { SendOrder } from './send-order.js';
@@ -30,7 +29,8 @@ interface SenderDependencies {
 }
 
 /**
- * The send path of events and jobs: create the channel, run the send pipeline, build the message, and route it.
+ * The send path of events and jobs: create the channel, run the send pipeline, build the message, and route it. A job's
+ * options must have passed `checkJobOptions`.
  *
  * The methods throw or reject. They are not `async`, because each `async` layer would cost a promise per message.
  */
@@ -58,7 +58,6 @@ export class Sender {
     onClaimed?: (copy: PayloadCopy) => void,
   ): Promise<unknown> {
     const { sendPipeline, builder, claimOrder, flowIds } = this.deps;
-    if (contract.kind === 'queue') checkJobOptions(contract, options);
     const cause = flowIds.causeOf(options);
     return sendPipeline.run(
       contract.kind === 'queue' ? 'enqueue' : 'publish',
