@@ -69,6 +69,14 @@ describe('appends', () => {
     expect(disk.writes).toEqual([1, 2]);
   });
 
+  it('reach the disk before the promises that follow them run', async () => {
+    const { log, disk } = await prepared();
+    disk.asyncWrites = 0;
+    append(log, 'a');
+    await tick();
+    expect(disk.asyncWrites).toBe(1);
+  });
+
   it('are not durable until a sync that started after their write has finished', async () => {
     const { log, disk, ends } = await prepared();
     disk.hold();

@@ -327,7 +327,8 @@ export class Segment {
     this.#users += 1;
     this.#usedRecently = true;
     try {
-      return await work(await this.ready());
+      // An await would delay the disk's work until the other promises of this tick have run.
+      return await work(this.#file === undefined || this.#closed ? await this.ready() : this.#file);
     } finally {
       this.#users -= 1;
       if (this.#closed && this.#users === 0) await this.#closeFile();
