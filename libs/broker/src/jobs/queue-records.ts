@@ -12,6 +12,8 @@ const CONTROL_KEY = Uint8Array.of(0, 0, 0x75, 0x30);
 const KIND = { journal: 1, result: 2, copy: 3 } as const;
 const JOURNAL_HEADER_BYTES = 9;
 const slab = new BatchSlab();
+/** A value is garbage once its batch is built, whereas the log's cache keeps the batch and its slab. */
+const valueSlab = new BatchSlab();
 
 /** An entry of the machine's journal. */
 export interface JournalRecord {
@@ -23,7 +25,7 @@ export interface JournalRecord {
 
 export function encodeJournalRecord({ replayFrom, entry }: JournalRecord): Uint8Array {
   const value = withKind(KIND.journal, entry, JOURNAL_HEADER_BYTES);
-  new DataView(value.buffer).setFloat64(1, replayFrom);
+  new DataView(value.buffer, value.byteOffset).setFloat64(1, replayFrom);
   return value;
 }
 
@@ -68,7 +70,7 @@ export function decodeCopy({ offset, value }: LogRecord): StoredRecord {
 }
 
 function withKind(kind: number, bytes: Uint8Array, headerBytes = 1): Uint8Array {
-  const value = new Uint8Array(headerBytes + bytes.length);
+  const value = valueSlab.take(headerBytes + bytes.length);
   value[0] = kind;
   value.set(bytes, headerBytes);
   return value;

@@ -58,10 +58,15 @@ export class EntryWriter {
 
   /** Returns what was written, and starts again. */
   take(): Uint8Array {
-    for (const value of this.trailer.splice(0)) this.number(value);
+    for (const value of this.trailer) this.number(value);
     const written = this.#bytes.slice(0, this.length);
-    this.length = 0;
+    this.clear();
     return written;
+  }
+
+  clear(): void {
+    this.length = 0;
+    if (this.trailer.length > 0) this.trailer.length = 0;
   }
 
   #reserve(count: number): void {

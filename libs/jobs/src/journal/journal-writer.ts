@@ -7,11 +7,14 @@ import { writeSideChanges, writeSideItems } from './side-items.js';
 /** An entry takes no further job once it has this size. */
 const ENTRY_BYTES = 256 * 1_024;
 const FLAGS_AT = 1;
+/** All queues share it, because allocating a writer costs more than encoding the change of one job. */
+const changeWriter = new EntryWriter();
 
 /** The changes since the last call, as the entries of one atomic flush. */
 export function changeEntries(table: JobTable): Uint8Array[] {
   if (!table.changes.hasChanges) return [];
-  const writer = startEntry(new EntryWriter(), table);
+  changeWriter.clear(); // An earlier call may have thrown.
+  const writer = startEntry(changeWriter, table);
   const entries: Uint8Array[] = [];
   writeChanges(writer, table, () => {
     if (writer.length < ENTRY_BYTES) return;
