@@ -2,7 +2,7 @@
 import { RUN_TIMEOUT_MS, bundledPrograms } from './job-systems.mjs';
 import { Role, cpuUs, median, scaled } from './measure.mjs';
 import { isAvailable } from './report.mjs';
-import { DEFAULT_FLUSH, SYNC_ALWAYS, startBroker, startRedis, whyNoRedis } from './servers.mjs';
+import { BROKER_ENV, DEFAULT_FLUSH, SYNC_ALWAYS, startBroker, startRedis, whyNoRedis } from './servers.mjs';
 
 const PROCESSES = ['sender', 'receiver', 'server'];
 
@@ -30,8 +30,7 @@ const PROCESSES = ['sender', 'receiver', 'server'];
  */
 export function trunklineSystems(pattern, commit) {
   const program = () => bundledPrograms(commit).role('in-flight/trunkline.mjs');
-  // A bundle lacks the script in apps/broker/bin, which sets this.
-  const env = commit === undefined ? { UV_THREADPOOL_SIZE: '64' } : {};
+  const env = commit === undefined ? BROKER_ENV : {};
   const broker = (flush) => ({
     name: `broker, ${flush}`,
     startServer: async () => startBroker(flush, {}, await bundledPrograms(commit).broker(), undefined, env),

@@ -95,6 +95,9 @@ export async function startBroker(
   return serve(process.execPath, argv, port, dir, { env: { ...env, ...process.env } });
 }
 
+/** A bundled broker lacks the script in apps/broker/bin, which sets this. */
+export const BROKER_ENV = { UV_THREADPOOL_SIZE: '64' };
+
 /** Returns why a server program cannot run, or undefined if it can. */
 export const whyNoProgram = (name) =>
   spawnSync(name, ['--version'], { stdio: 'ignore' }).status === 0

@@ -3,7 +3,7 @@ import { bundledPrograms } from '../lib/job-systems.mjs';
 import { Role, latencies, scaled, threadCpuUs } from '../lib/measure.mjs';
 import { startMockRemoteRedis, whyNoMocks } from '../lib/mock-remote-redis.mjs';
 import { isAvailable } from '../lib/report.mjs';
-import { DEFAULT_FLUSH, SYNC_ALWAYS, startBroker, startRedis, whyNoRedis } from '../lib/servers.mjs';
+import { BROKER_ENV, DEFAULT_FLUSH, SYNC_ALWAYS, startBroker, startRedis, whyNoRedis } from '../lib/servers.mjs';
 
 /** A rewrite of the log would disturb whichever round it met. */
 const REDIS_SETTINGS = [...SYNC_ALWAYS, '--auto-aof-rewrite-percentage', '0'];
@@ -27,11 +27,13 @@ const RATES = [
   { perSecond: 20, seconds: 5, isTogether: true },
 ];
 
+const BROKER_GOALS = { 'local jobs 200/s: enqueue p50': { atMost: 1.4, aim: 1 } };
 const REDIS_GOALS = {
   'mock calls 20/s: reply p50': { atMost: 1.1, aim: 0.8 },
   'mock calls 200/s: reply p50': { atMost: 1.1, aim: 0.8 },
   'mock calls 1000/s: reply p50': { atMost: 1.7, aim: 1 },
   'mock jobs 200/s: enqueue p50': { aim: 1.1 },
+  'local jobs 200/s: enqueue p50': { aim: 1.2 },
   'local jobs 200/s: to handler p50': { aim: 1 },
 };
 
@@ -39,16 +41,18 @@ const REDIS_GOALS = {
 async function systemsOf(site, { engine, against }) {
   const program = (commit) => bundledPrograms(commit).role('everyday/trunkline.mjs');
   const systems = [{ program: 'everyday/peers.mjs' }];
-  for (const system of site.engines.filter((each) => each === (engine ?? each)))
+  for (const system of site.engines.filter((each) => each === (engine ?? each))) {
     systems.push({ mode: system, system, program: await program() });
-  if (against !== undefined)
-    systems.push({ mode: `redis, ${against}`, system: 'redis', program: await program(against) });
+    if (against === undefined) continue;
+    const broker = system === 'broker' ? await bundledPrograms(against).broker() : undefined;
+    systems.push({ mode: `${system}, ${against}`, system, program: await program(against), broker });
+  }
   return systems;
 }
 
-async function startSystem(site, { mode, system, program }) {
+async function startSystem(site, { mode, system, program, broker }) {
   const server = await (system === 'broker'
-    ? startBroker(DEFAULT_FLUSH, { 'num.partitions': 4 })
+    ? startBroker(DEFAULT_FLUSH, { 'num.partitions': 4 }, broker, undefined, BROKER_ENV)
     : site.start(REDIS_SETTINGS));
   const [sender, receiver] = ['sender', 'receiver'].map(
     (side) => new Role(program, { system, side, port: server.port }),
@@ -110,7 +114,7 @@ function reportLoad(report, load, systems, rounds) {
   for (const [figure, yardstick] of Object.entries(peer.figures)) {
     const name = `${load.name}: ${figure}`;
     for (const { mode, figures } of others) {
-      const goal = mode === 'redis' ? REDIS_GOALS[name] : undefined;
+      const goal = { redis: REDIS_GOALS, broker: BROKER_GOALS }[mode]?.[name];
       report.add({ name, mode, unit: 'ms', ours: figures[figure], yardstickName: load.peer, yardstick, goal });
     }
   }
