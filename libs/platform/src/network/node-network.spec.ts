@@ -95,6 +95,19 @@ it('a link reads into the buffer that its receiver supplies, and reads the overf
   expect(hash(client.received)).toBe(hash(sent));
 });
 
+it('the links that were written to in one tick are flushed in the order of their first writes', async () => {
+  const network = new NodeNetwork();
+  const [[toWorker, worker], [toSender]] = [await pair(network), await pair(network)];
+  const write = jest.spyOn(net.Socket.prototype, 'write');
+  toSender.link.write([Buffer.from('ack 1')]);
+  toWorker.link.write([Buffer.from('jobs')]);
+  toSender.link.write([Buffer.from(', ack 2')]);
+  await worker.until(() => worker.bytes > 0);
+  const written = write.mock.calls.map(([chunk]) => String(chunk));
+  write.mockRestore();
+  expect(written).toEqual(['ack 1, ack 2', 'jobs']);
+});
+
 describe.each(['slab', 'data'] as const)('a link that receives by %s', (receive) => {
   const network = new NodeNetwork({ receive });
 
