@@ -1,6 +1,6 @@
 import { mkdirSync, mkdtempSync, copyFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { homedir, tmpdir } from 'node:os';
+import { join, relative } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { DEFAULT_LIMITS } from '../config.js';
 import { QueryDatabase } from './database.js';
@@ -115,6 +115,8 @@ describe('the query database', () => {
     "FROM parquet_scan(['SPILL/../orders-200000.parquet', 'SPILL/rows.parquet'])",
     "FROM parquet_schema(current_setting('temp_directory') || '/rows.parquet')",
     "FROM (SELECT 'SPILL/rows.parquet' AS path), parquet_metadata(path)",
+    'FROM read_parquet("SPILL/rows.parquet")',
+    "FROM read_parquet(ARRAY['file://SPILL/' || 'rows.parquet'])",
   ])('does not let %s read its temporary directory', async (sql) => {
     expect((await errorOf(sql.replaceAll('SPILL', spill))).message).toMatch(/Cannot access file|computed path/);
   });
@@ -122,6 +124,47 @@ describe('the query database', () => {
   it('lets a query name the file of a table', async () => {
     const file = join(dir, 'orders-200000.parquet');
     expect(await all(`FROM '${file}', parquet_schema(['${file}']) LIMIT 1`)).toHaveLength(1);
+  });
+
+  it.each([
+    '"DIR/orders-200000.parquet"',
+    "ARRAY['DIR/orders-200000.parquet']",
+    "'DIR/orders-200000.parquet'::VARCHAR",
+    "'DIR/' || 'orders-200000.parquet'",
+    "concat('DIR', '/', 'orders-200000.parquet')",
+    "'file://DIR/orders-200000.parquet'",
+    "'~/FROM_HOME/orders-200000.parquet'",
+  ])('lets read_parquet name the file of a table as %s', async (argument) => {
+    const path = argument.replace('DIR', dir).replace('FROM_HOME', relative(homedir(), dir));
+    expect(await all(`FROM read_parquet(${path}) LIMIT 1`)).toHaveLength(1);
+  });
+
+  it.each(['read_parquet', 'parquet_scan', 'parquet_schema', 'parquet_metadata'])(
+    'does not let %s take its path from a column that is named like the file of a table',
+    async (reader) => {
+      const column = `"${join(dir, 'orders-200000.parquet')}"`;
+      const select = `SELECT '${spill}/rows.parquet' AS ${column}`;
+      for (const sql of [
+        `FROM (${select}), ${reader}(${column})`,
+        `${select}, (SELECT count(*) FROM ${reader}(${column}))`,
+      ])
+        expect((await errorOf(sql)).message).toMatch(/lateral|computed path/);
+    },
+  );
+
+  it.each(['list_value', 'concat'])('does not overlook the first argument of a chained %s', async (name) => {
+    const file = join(dir, 'orders-200000.parquet');
+    const sql = `FROM (SELECT '${spill}/rows.parquet' AS path), parquet_metadata(path.${name}('${file}'))`;
+    expect((await errorOf(sql)).message).toMatch(/computed path|column "path" was not found/);
+  });
+
+  it('reports running out of memory as QUERY_REFUSED, and names the variable', async () => {
+    const small = await QueryDatabase.open({}, { ...DEFAULT_LIMITS, maxMemoryBytes: 16_000_000 });
+    await expect(small.query('SELECT len(list(range)) FROM range(50000000)', never)).rejects.toMatchObject({
+      code: 'QUERY_REFUSED',
+      message: expect.stringContaining('QUERY_MEMORY_MAX'),
+    });
+    small.close();
   });
 
   it('reports a failure after the first rows', async () => {

@@ -1,6 +1,10 @@
+import { homedir } from 'node:os';
 import { resolve } from 'node:path';
 import { QueryError } from './query-error.js';
 import { FILE_READERS, type SyntaxNode, field, functionName } from './sql-policy.js';
+
+/** These take no column as their argument, so DuckDB reads a name in double quotes as a string. */
+const SCANS: readonly string[] = ['read_parquet', 'parquet_scan'];
 
 /**
  * Throws `QUERY_REFUSED` if a query may read a file that is not a table's. DuckDB's `allowed_paths` is not enough, because
@@ -8,7 +12,8 @@ import { FILE_READERS, type SyntaxNode, field, functionName } from './sql-policy
  */
 export function assertOnlyTableFiles(query: readonly SyntaxNode[], files: readonly string[]): void {
   for (const path of query.flatMap(pathsIn)) {
-    if (files.some((file) => resolve(file) === resolve(path))) continue;
+    const expanded = path.replace(/^~/, () => homedir()).replace(/^file:\/\/(?=\/)/, '');
+    if (files.some((file) => resolve(file) === resolve(expanded))) continue;
     throw new QueryError(
       'QUERY_REFUSED',
       `Permission Error: Cannot access file "${path}": put it in the folder QUERY_FILES`,
@@ -17,15 +22,34 @@ export function assertOnlyTableFiles(query: readonly SyntaxNode[], files: readon
 }
 
 function pathsIn(node: SyntaxNode): string[] {
-  if (FILE_READERS.includes(functionName(node))) return constants(field(node['children'], '0'));
+  const reader = functionName(node);
+  if (FILE_READERS.includes(reader))
+    return listItems(childrenOf(node)[0]).map((item) => constantText(item, SCANS.includes(reader)));
   // DuckDB reads the file that the parts of an unknown table name spell together, if that has an extension.
   const name = [node['catalog_name'], node['schema_name'], node['table_name']].filter(Boolean).join('.');
   return /[/\\]/.test(name) && name.includes('.') ? [name] : [];
 }
 
-function constants(argument: unknown): string[] {
-  if (functionName(argument) === 'list_value') return (field(argument, 'children') as unknown[]).flatMap(constants);
-  const value = field(field(argument, 'value'), 'value');
-  if (field(argument, 'class') === 'CONSTANT' && typeof value === 'string') return [value];
+function listItems(argument: unknown): unknown[] {
+  const isList = functionName(argument) === 'list_value' || field(argument, 'type') === 'ARRAY_CONSTRUCTOR';
+  return isList ? childrenOf(argument) : [argument];
+}
+
+/** Other expressions are not evaluated, because they could have another value when the query runs. */
+function constantText(node: unknown, allowsName: boolean): string {
+  const value = field(field(node, 'value'), 'value');
+  if (field(node, 'class') === 'CONSTANT' && typeof value === 'string') return value;
+  const names = field(node, 'column_names');
+  if (Array.isArray(names) && allowsName) return names.join('.');
+  if (field(field(node, 'cast_type'), 'id') === 'VARCHAR') return constantText(field(node, 'child'), false);
+  // In `path.concat('a')`, the first argument is parsed as a schema.
+  if (['||', 'concat'].includes(functionName(node)) && !field(node, 'schema')) {
+    const parts = childrenOf(node).map((child) => constantText(child, false));
+    return parts.join('');
+  }
   throw new QueryError('QUERY_REFUSED', "a computed path is not allowed: use the table's name");
+}
+
+function childrenOf(node: unknown): unknown[] {
+  return (field(node, 'children') ?? []) as unknown[];
 }

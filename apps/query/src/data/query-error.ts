@@ -10,8 +10,8 @@ export class QueryError extends Error {
 }
 
 /**
- * `QUERY_REFUSED` means an invalid statement, `QUERY_CANCELLED` that the caller stopped waiting, `OVERLOADED` that
- * the query has not run, and the others an exceeded limit.
+ * `QUERY_REFUSED` means a statement that is invalid or fails in DuckDB, `QUERY_CANCELLED` that the caller stopped
+ * waiting, `OVERLOADED` that the query has not run, and the others an exceeded limit.
  */
 export const QUERY_ERROR_CODES = [
   'QUERY_REFUSED',

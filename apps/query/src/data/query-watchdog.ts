@@ -49,10 +49,7 @@ export class QueryWatchdog {
     if (reason instanceof QueryError) return reason;
     if (this.#stopReason !== undefined) return this.#stopReason;
     const message = reason instanceof Error ? reason.message : String(reason);
-    const exceeded = exceededLimit(message);
-    return exceeded === undefined
-      ? new QueryError('QUERY_REFUSED', message)
-      : new QueryError('QUERY_TOO_LARGE', exceeded);
+    return new QueryError('QUERY_REFUSED', exceededLimit(message) ?? message);
   }
 
   end(): void {
