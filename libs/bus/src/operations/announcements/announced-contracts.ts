@@ -7,6 +7,9 @@ import { type JsonSchema, KEYWORD, mapSubschemas } from '../../core/contracts/js
 
 type AnyCodec = Codec<unknown, never>;
 
+/** A console rejects an announcement whose schema has over 64 levels of JSON, and a subschema adds up to two. */
+const SUBSCHEMA_DEPTH_MAX = 30;
+
 /** Building a schema can take milliseconds, and its result never changes. */
 const described = new WeakMap<AnyCodec, AnnouncedCodec>();
 
@@ -79,8 +82,9 @@ function describeCodec(codec: AnyCodec): AnnouncedCodec {
  * The console validates its forms with this schema. Of the values that a codec only tolerates, it keeps `null`. The
  * others include all values of a converted field, which would leave that field unchecked.
  */
-function declaredTypes(schema: JsonSchema): JsonSchema {
-  const { [KEYWORD.revised]: _, ...mapped } = mapSubschemas(schema, declaredTypes);
+function declaredTypes(schema: JsonSchema, depth = 0): JsonSchema {
+  if (depth > SUBSCHEMA_DEPTH_MAX) return {};
+  const { [KEYWORD.revised]: _, ...mapped } = mapSubschemas(schema, (child) => declaredTypes(child, depth + 1));
   const { anyOf, ...rest } = mapped;
   const [declared, others] = Array.isArray(anyOf) ? (anyOf as JsonSchema[]) : [];
   if (declared === undefined || others?.[KEYWORD.tolerated] !== true) return mapped;

@@ -37,6 +37,22 @@ describe('announcements', () => {
     expect([announced().at(-1)!.status, world.clock.pending]).toEqual(['closed', 0]);
   });
 
+  it('keep a deep schema within the 64 levels that a console accepts', async () => {
+    const nested = (levels: number): Record<string, unknown> =>
+      levels === 0
+        ? { type: 'string' }
+        : { type: 'object', required: ['next'], properties: { next: nested(levels - 1) } };
+    const depthOf = (value: unknown): number =>
+      typeof value === 'object' ? 1 + Math.max(0, ...Object.values(value!).map(depthOf)) : 0;
+    const bus = createBus({ announcements: true });
+    bus.declare([topic('trees', { ...json(), jsonSchema: () => nested(40) })]);
+    await bus.start();
+    await world.pass(1_000);
+    const { jsonSchema } = announced()[0]!.contracts![0]!.payload;
+    expect(depthOf(jsonSchema)).toBeLessThanOrEqual(64);
+    expect(jsonSchema).toHaveProperty(`${'properties.next.'.repeat(16)}required`, ['next']);
+  });
+
   it('slow down while nothing changes, state that interval, and report a change within 5 s', async () => {
     const bus = createBus({ announcements: true });
     bus.subscribe(Orders, () => {});
