@@ -167,6 +167,23 @@ it('keeps the rate for messages that got their permits while a slow batch ran', 
   expect(batches.map(([atMs, rows]) => [atMs, rows.length])).toEqual([50, 4_050, 5_050, 6_050].map((at) => [at, 2]));
 });
 
+it('keeps a global rate when the slow batches of several workers end together', async () => {
+  const buses = [createBus(), createBus(), createBus()];
+  for (const bus of buses) {
+    bus.work(Rows, (rows) => writer(Math.max(0, startMs + 12_500 - world.clock.nowMs()))(rows), {
+      ...SMALL,
+      rate: { count: 2, perMs: 1_000, global: true },
+    });
+    await bus.start();
+  }
+  await trickle(40, 0, (row) => buses[0]!.enqueue(Rows, row));
+  await world.pass(40_000);
+  const starts = batches.flatMap(([atMs, rows]) => rows.map(() => atMs));
+  const windowMs = 1_000 - SMALL.batch.waitMs;
+  const peak = Math.max(...starts.map((from) => starts.filter((at) => at >= from && at < from + windowMs).length));
+  expect({ peak, started: starts.length, warnings }).toEqual({ peak: 2, started: 40, warnings: [] });
+});
+
 it('lets a batch have the permits of all the windows in its waitMs', async () => {
   const bus = createBus();
   bus.work(Rows, writer(0), { batch: { size: 10, waitMs: 2_500 }, rate: { count: 2, perMs: 1_000 } });

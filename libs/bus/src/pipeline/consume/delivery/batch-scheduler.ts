@@ -36,6 +36,7 @@ export class BatchScheduler {
   readonly #size: number;
   readonly #waitMs: number;
   readonly #waiting: Batch[] = [];
+  readonly #slotWaiters = new Set<() => void>();
   #running = 0;
   /** The messages in running and waiting batches. */
   #held = 0;
@@ -73,6 +74,17 @@ export class BatchScheduler {
       else if (this.limits.isPaused()) this.#wake();
     });
   }
+
+  get hasFreeSlot(): boolean {
+    return this.#running < this.limits.concurrency();
+  }
+
+  /** Calls `redeliver` once, asynchronously, when a slot is free. */
+  readonly untilFreeSlot = (redeliver: () => void): Timer => {
+    this.#slotWaiters.add(redeliver);
+    this.#wake();
+    return { cancel: () => void this.#slotWaiters.delete(redeliver) };
+  };
 
   /** Call it when a value of its limits has changed. */
   refresh(): void {
@@ -123,13 +135,21 @@ export class BatchScheduler {
   #awaitWake(): void {
     void new Promise<void>((resolve) => (this.#wake = resolve)).then(() => {
       this.#awaitWake();
+      if (this.hasFreeSlot) this.#wakeSlotWaiters();
       if (this.limits.isPaused()) return this.giveBackAll();
       const batch = this.#waiting.find(({ timer }) => timer === undefined);
-      if (batch === undefined || this.#running >= this.limits.concurrency()) return;
+      if (batch === undefined || !this.hasFreeSlot) return;
       this.#wake();
       const items = this.#take(batch);
       if (items.length > 0) void this.#run(batch.handler, items);
     });
+  }
+
+  #wakeSlotWaiters(): void {
+    for (const redeliver of this.#slotWaiters) {
+      this.#slotWaiters.delete(redeliver);
+      redeliver();
+    }
   }
 
   /** Removes the messages that start now. Those over the rate stay, because they got their permits too long ago. */
@@ -160,7 +180,7 @@ export class BatchScheduler {
     if (!(await runBatch(handler, items))) await sleep(this.clock, 0);
     // The engine delivers at most `concurrency` full batches. Under a backlog, a small batch leaves the next one short by
     // as many messages. Without a refill, small and large batches would then alternate indefinitely.
-    const isSaturated = this.#held >= this.limits.concurrency() * this.#size;
+    const isSaturated = this.#slotWaiters.size > 0 || this.#held >= this.limits.concurrency() * this.#size;
     for (const batch of this.#waiting) {
       if (batch.timer !== undefined || batch.isRefilled || batch.items.length === this.#size) continue;
       batch.isRefilled = true;
