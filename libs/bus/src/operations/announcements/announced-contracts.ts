@@ -70,7 +70,9 @@ function settingsOf(contract: Contract): AnnouncedSettings {
 function describeCodec(codec: AnyCodec): AnnouncedCodec {
   let description = described.get(codec);
   if (description === undefined) {
-    const jsonSchema = serializable(() => codec.jsonSchema && declaredTypes(codec.jsonSchema()));
+    // A schema that contains itself is rejected first, because unfolding it can take exponential time.
+    const given = serializable(() => codec.jsonSchema?.());
+    const jsonSchema = given && declaredTypes(given);
     const protobuf = serializable(() => codec.protobuf?.());
     description = { contentType: codec.contentType, ...(jsonSchema && { jsonSchema }), ...(protobuf && { protobuf }) };
     described.set(codec, description);

@@ -53,6 +53,16 @@ describe('announcements', () => {
     expect(jsonSchema).toHaveProperty(`${'properties.next.'.repeat(16)}required`, ['next']);
   });
 
+  it('leave out a schema that contains itself', async () => {
+    const tree: Record<string, unknown> = { type: 'array' };
+    tree['items'] = tree;
+    const bus = createBus({ announcements: true });
+    bus.declare([topic('trees', { ...json(), jsonSchema: () => tree })]);
+    await bus.start();
+    await world.pass(1_000);
+    expect(Object.keys(announced()[0]!.contracts![0]!.payload)).toEqual(['contentType']);
+  });
+
   it('slow down while nothing changes, state that interval, and report a change within 5 s', async () => {
     const bus = createBus({ announcements: true });
     bus.subscribe(Orders, () => {});
