@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, expect, it } from '@jest/globals';
+import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { silentLogger, sleep } from '@trunkline/kernel';
 import { BusWorld } from '@trunkline/testing';
 import { json } from '../../../core/contracts/codec.js';
@@ -182,6 +182,45 @@ it('keeps a global rate when the slow batches of several workers end together', 
   const windowMs = 1_000 - SMALL.batch.waitMs;
   const peak = Math.max(...starts.map((from) => starts.filter((at) => at >= from && at < from + windowMs).length));
   expect({ peak, started: starts.length, warnings }).toEqual({ peak: 2, started: 40, warnings: [] });
+});
+
+it.each([{}, { by: () => 'name' }])('leaves the backlog to other workers under a global rate with %p', async (by) => {
+  const options = { ...SMALL, rate: { count: 1_000, perMs: 1_000, global: true, ...by } };
+  const [busy, idle] = [createBus(), createBus()];
+  busy.work(Rows, writer(10_000), options);
+  await busy.start();
+  await trickle(100, 20, (row) => busy.enqueue(Rows, row));
+  idle.work(Rows, writer(0), options);
+  await idle.start();
+  await world.pass(5_000);
+  expect(batches.flatMap(([, rows]) => rows).length).toBeGreaterThanOrEqual(100 - SMALL.batch.size);
+});
+
+describe.each(['worker', 'subscriber'])('a %s whose backlog waits for a small batch under a global rate', (kind) => {
+  async function start() {
+    const bus = createBus();
+    const options = { ...SMALL, rate: { count: 1_000, perMs: 1_000, global: true } };
+    const write = (rows: number[]) => writer(batches.length === 0 ? 8_000 : 0)(rows);
+    const handler = kind === 'worker' ? bus.work(Rows, write, options) : bus.subscribe(Clicks, write, options);
+    await bus.start();
+    await trickle(30, 100, (row) => (kind === 'worker' ? bus.enqueue(Rows, row) : bus.publish(Clicks, row)));
+    return handler;
+  }
+
+  it('reports the stall', async () => {
+    const handler = await start();
+    await world.pass(4_000);
+    expect(handler.health().stalledMs).toBeGreaterThan(4_000);
+  });
+
+  it('starts nothing during a pause, and everything after it', async () => {
+    const handler = await start();
+    await Promise.all([handler.pause(), world.pass(10_000)]);
+    expect(sizes()).toEqual([1]);
+    await Promise.all([handler.resume(), world.pass(5_000)]);
+    expect(batches.flatMap(([, rows]) => rows)).toHaveLength(30);
+    expect({ retried: handler.health().retried, warnings }).toEqual({ retried: 0, warnings: [] });
+  });
 });
 
 it('lets a batch have the permits of all the windows in its waitMs', async () => {

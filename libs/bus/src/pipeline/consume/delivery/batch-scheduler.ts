@@ -36,7 +36,7 @@ export class BatchScheduler {
   readonly #size: number;
   readonly #waitMs: number;
   readonly #waiting: Batch[] = [];
-  readonly #slotWaiters = new Set<() => void>();
+  readonly #slotWaiters: (() => void)[] = [];
   #running = 0;
   /** The messages in running and waiting batches. */
   #held = 0;
@@ -79,12 +79,22 @@ export class BatchScheduler {
     return this.#running < this.limits.concurrency();
   }
 
-  /** Calls `redeliver` once, asynchronously, when a slot is free. */
-  readonly untilFreeSlot = (redeliver: () => void): Timer => {
-    this.#slotWaiters.add(redeliver);
-    this.#wake();
-    return { cancel: () => void this.#slotWaiters.delete(redeliver) };
-  };
+  /**
+   * Resolves with true once a slot is free, or with false if the message has to go back to the engine. Its delivery stays
+   * in flight meanwhile, so the engine leaves the backlog to other processes, and reports a batch that hangs.
+   */
+  async waitForSlot(message: DeliveredMessage): Promise<boolean> {
+    message.awaitsBatch = true;
+    do {
+      await new Promise<void>((resolve) => this.#slotWaiters.push(resolve));
+    } while (!this.hasFreeSlot && !this.#isStopped);
+    message.awaitsBatch = false;
+    return !this.#isStopped && !message.isAborted;
+  }
+
+  get #isStopped(): boolean {
+    return this.#isClosing || this.limits.isPaused();
+  }
 
   /** Call it when a value of its limits has changed. */
   refresh(): void {
@@ -102,6 +112,7 @@ export class BatchScheduler {
   /** No further messages are coming, so batches start as soon as a slot is free. */
   close(): void {
     this.#isClosing = true;
+    this.#wake();
     for (const batch of this.#waiting) this.#delay(batch, undefined);
   }
 
@@ -135,7 +146,7 @@ export class BatchScheduler {
   #awaitWake(): void {
     void new Promise<void>((resolve) => (this.#wake = resolve)).then(() => {
       this.#awaitWake();
-      if (this.hasFreeSlot) this.#wakeSlotWaiters();
+      if (this.hasFreeSlot || this.#isStopped) for (const resolve of this.#slotWaiters.splice(0)) resolve();
       if (this.limits.isPaused()) return this.giveBackAll();
       const batch = this.#waiting.find(({ timer }) => timer === undefined);
       if (batch === undefined || !this.hasFreeSlot) return;
@@ -143,13 +154,6 @@ export class BatchScheduler {
       const items = this.#take(batch);
       if (items.length > 0) void this.#run(batch.handler, items);
     });
-  }
-
-  #wakeSlotWaiters(): void {
-    for (const redeliver of this.#slotWaiters) {
-      this.#slotWaiters.delete(redeliver);
-      redeliver();
-    }
   }
 
   /** Removes the messages that start now. Those over the rate stay, because they got their permits too long ago. */
@@ -180,7 +184,7 @@ export class BatchScheduler {
     if (!(await runBatch(handler, items))) await sleep(this.clock, 0);
     // The engine delivers at most `concurrency` full batches. Under a backlog, a small batch leaves the next one short by
     // as many messages. Without a refill, small and large batches would then alternate indefinitely.
-    const isSaturated = this.#slotWaiters.size > 0 || this.#held >= this.limits.concurrency() * this.#size;
+    const isSaturated = this.#slotWaiters.length > 0 || this.#held >= this.limits.concurrency() * this.#size;
     for (const batch of this.#waiting) {
       if (batch.timer !== undefined || batch.isRefilled || batch.items.length === this.#size) continue;
       batch.isRefilled = true;
