@@ -45,8 +45,13 @@ export class JobsFixture {
   /** Restarts the broker with the working tree, on the same data. Redis keeps running. */
   async upgradeServer(settings) {
     if (this.#broker === undefined) return;
-    await this.#broker.stop();
-    await this.deployment.startBroker('new', 1, this.#broker.port, settings);
+    await this.restartBroker('new', { settings });
+  }
+
+  async restartBroker(version, { settings, signal } = {}) {
+    const { port, stop } = this.#broker;
+    await stop(signal);
+    this.#broker = { port, ...(await this.deployment.startBroker(version, 1, port, settings)) };
   }
 
   startSender(version) {

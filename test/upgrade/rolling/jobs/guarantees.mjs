@@ -4,7 +4,7 @@ import { expect } from '@jest/globals';
 const byStart = (a, b) => a.startedUs - b.startedUs;
 
 /** Checks that exactly the jobs `ids` completed: once each, on time, in key order, and with their attempts counted. */
-export function expectGuarantees(fixture, ids) {
+export function expectGuarantees(fixture, ids, { countsCrashes = false } = {}) {
   const completed = fixture.records('job');
   const runs = [...completed, ...fixture.records('failure')].sort(byStart);
   const completedIds = completed.map(({ id }) => id);
@@ -14,7 +14,7 @@ export function expectGuarantees(fixture, ids) {
     repeated: repeatedRuns(completed),
     early: runs.filter(({ startedAtMs, dueAtMs }) => startedAtMs < dueAtMs),
     outOfOrder: outOfOrder(runs),
-    miscounted: miscounted(runs),
+    miscounted: miscounted(countsCrashes ? [...runs, ...fixture.records('hanging')].sort(byStart) : runs),
     repeatedTicks: repeatedTicks(fixture.records('tick')),
   }).toEqual({ lost: [], unexpected: [], repeated: [], early: [], outOfOrder: [], miscounted: [], repeatedTicks: [] });
 }
@@ -60,15 +60,15 @@ function miscounted(runs) {
 }
 
 /** Checks that `service` sees the state, attempt and result of every job of a tracked queue that a handler completed. */
-export async function expectTrackedOutcomes(fixture, service, queue) {
+export async function expectTrackedOutcomes(fixture, service, queue, { countsCrashes = false } = {}) {
   const completed = fixture.records('job', { queue }).sort((a, b) => (a.id < b.id ? -1 : 1));
   const results = await Promise.all(completed.map(({ id }) => service.run('result', queue, id)));
   expect(results).toEqual(completed.map(({ id, text, handledBy }) => ({ id, text, handledBy })));
   const listed = (await service.run('list', queue)).filter(({ state }) => state === 'completed');
-  // A status counts every start. A message's `attempt` omits those that ended in a crash.
+  // A status counts every start. A message's `attempt` omits those that ended in a crash, except in the job store.
   const starts = completed.map(({ id, attempt }) => ({
     id,
-    attempt: attempt + fixture.records('hanging', { id }).length,
+    attempt: attempt + (countsCrashes ? 0 : fixture.records('hanging', { id }).length),
   }));
   expect(listed.map(({ id, attempt }) => ({ id, attempt }))).toEqual(starts);
 }

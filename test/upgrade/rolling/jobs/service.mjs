@@ -24,6 +24,7 @@ const {
   redisUrl,
   redisOptions,
   works = [],
+  workOptions,
   hasSchedule = false,
   hasOutput,
   limits,
@@ -144,7 +145,7 @@ const jobOf = (name, id) => bus.job(queueOf(name), id);
 
 for (const name of works) {
   // One job at a time shows the order in which jobs start.
-  const options = name.endsWith('serial') ? { concurrency: 1 } : {};
+  const options = { ...workOptions, ...(name.endsWith('serial') && { concurrency: 1 }) };
   bus.work(queueOf(name), (job, message) => work(name, job, message), options);
 }
 if (hasSchedule) {

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { describeUnless, itUnless } from '@trunkline/testing';
-import { SECOND_RELEASE, whyUnavailable } from '../../release.mjs';
+import { EIGHTH_RELEASE, SECOND_RELEASE, SEVENTH_RELEASE, whyUnavailable } from '../../release.mjs';
 import { whyNoRedis } from '../../requirements.mjs';
 import { JobsFixture } from './fixture.mjs';
 import { expectGuarantees, expectTrackedOutcomes } from './guarantees.mjs';
@@ -16,8 +16,15 @@ const NORMAL_JOBS = 24;
 
 const wholeSecondAfter = (delayMs) => Math.ceil((Date.now() + delayMs) / 1_000) * 1_000;
 
-describeUnless(whyUnavailable(SECOND_RELEASE), 'work that one version leaves unfinished', () => {
-  const fixture = new JobsFixture();
+for (const release of [SECOND_RELEASE, SEVENTH_RELEASE, EIGHTH_RELEASE]) {
+  describeUnless(whyUnavailable(release), `work that ${release} or the current version leaves unfinished`, () =>
+    describeWork(release),
+  );
+}
+
+function describeWork(release) {
+  const fixture = new JobsFixture(release);
+  const hasJobStore = release !== SECOND_RELEASE;
 
   /** Leaves a schedule whose time comes after its process has stopped, and returns that time. */
   async function leaveSchedule(version, leadMs = 1_500) {
@@ -33,7 +40,8 @@ describeUnless(whyUnavailable(SECOND_RELEASE), 'work that one version leaves unf
     const [missedAtMs, worker, crashing, sender] = await Promise.all([
       leaveSchedule(version),
       fixture.startWorker(version, [...QUEUES, ...SERIAL_QUEUES, ...moreQueues], { hasSchedule: true }),
-      fixture.startWorker(version, CRASHED_QUEUES),
+      // After a restart of the broker, the jobs of a dead worker wait for their whole lease.
+      fixture.startWorker(version, CRASHED_QUEUES, hasJobStore ? { workOptions: { leaseMs: 6_000 } } : {}),
       fixture.startSender(version),
     ]);
     const [finished, unfinished] = [[], []];
@@ -98,7 +106,9 @@ describeUnless(whyUnavailable(SECOND_RELEASE), 'work that one version leaves unf
       ['completed', 'failed', 'cancelled'].includes(state) || id.endsWith('next-hour');
     return Object.fromEntries(
       jobs.map((job) => {
-        const { id, state, attempt, progress, error, times } = job;
+        const { id, state, attempt, progress, times } = job;
+        // The job store clears the error of a job when its backoff ends.
+        const error = isStable(job) || !hasJobStore ? job.error : undefined;
         return [
           id,
           { state: isStable(job) ? state : 'pending', attempt, progress, error, enqueuedAtMs: times.enqueuedAtMs },
@@ -156,11 +166,11 @@ describeUnless(whyUnavailable(SECOND_RELEASE), 'work that one version leaves unf
     expect(ticks().filter(({ atMs }) => atMs <= startedMs).length).toBeLessThanOrEqual(1);
     await fixture.waitForRecord('rare tick', { atMs: missedAtMs });
     for (const queue of queues.filter((name) => name.startsWith('tracked')))
-      await expectTrackedOutcomes(fixture, sender, queue);
+      await expectTrackedOutcomes(fixture, sender, queue, { countsCrashes: hasJobStore });
     await fixture.waitUntilUp([worker, sender]);
     await worker.stop();
     expect(fixture.records('rare tick', { atMs: missedAtMs })).toMatchObject([{ handledBy: version }]);
-    expectGuarantees(fixture, [...finished, ...unfinished, ...added]);
+    expectGuarantees(fixture, [...finished, ...unfinished, ...added], { countsCrashes: hasJobStore });
   }
 
   async function upgrade(engine) {
@@ -182,8 +192,25 @@ describeUnless(whyUnavailable(SECOND_RELEASE), 'work that one version leaves unf
     await finishWork('old', [], await leaveWork('new', []));
   }
 
+  /** The current version creates the queues. The broker is rolled back too, after `signal` has ended it. */
+  async function rollBackAll(engine, signal) {
+    await fixture.startServer(engine);
+    await fixture.upgradeServer();
+    const work = await leaveWork('new', MORE_QUEUES);
+    if (engine === 'broker') await fixture.restartBroker('old', { signal });
+    await finishWork('old', MORE_QUEUES, work);
+  }
+
+  if (hasJobStore) {
+    it.each(['SIGTERM', 'SIGKILL'])('is finished by the release on its own broker after %s', (signal) =>
+      rollBackAll('broker', signal),
+    );
+    itUnless(whyNoRedis, 'is finished by the release on Redis', () => rollBackAll('Redis'));
+    return;
+  }
+
   it('is finished by the current version on the broker', () => upgrade('broker'));
   itUnless(whyNoRedis, 'is finished by the current version on Redis', () => upgrade('Redis'));
   it('is finished by the second release after a rollback on the broker', () => rollBack('broker'));
   itUnless(whyNoRedis, 'is finished by the second release after a rollback on Redis', () => rollBack('Redis'));
-});
+}
