@@ -98,7 +98,9 @@ export function* rateHolds(history: History): Iterable<string> {
     if (admitted > rate.count) yield `job ${run.job.number} was one of ${admitted} in the window of its rate`;
     // A batch that may wait for several windows may have the jobs of all of them.
     const windows = Math.ceil((batch?.waitMs ?? 1) / rate.perMs);
-    const started = rivals(inWindow(history, run, rate.perMs, ({ start }) => start.ms).filter(isLocal));
+    // A job with a global permit may start up to `waitMs` later.
+    const windowMs = rate.perMs - (rate.global ? (batch?.waitMs ?? 0) : 0);
+    const started = rivals(inWindow(history, run, windowMs, ({ start }) => start.ms));
     if (started > rate.count * windows) yield `job ${run.job.number} was one of ${started} that started in one window`;
   }
 }

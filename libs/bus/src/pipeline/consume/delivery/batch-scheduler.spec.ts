@@ -184,6 +184,17 @@ it('keeps a global rate when the slow batches of several workers end together', 
   expect({ peak, started: starts.length, warnings }).toEqual({ peak: 2, started: 40, warnings: [] });
 });
 
+it('does not split a batch whose messages have global permits', async () => {
+  const bus = createBus();
+  bus.work(Rows, writer(500), { batch: { size: 4, waitMs: 200 }, rate: { count: 4, perMs: 1_000, global: true } });
+  await bus.start();
+  await bus.enqueue(Rows, 0);
+  await world.pass(1_050);
+  await Promise.all([1, 2, 3, 4].map((row) => bus.enqueue(Rows, row)));
+  await world.pass(2_000);
+  expect(sizes()).toEqual([1, 4]);
+});
+
 it.each([{}, { by: () => 'name' }])('leaves the backlog to other workers under a global rate with %p', async (by) => {
   const options = { ...SMALL, rate: { count: 1_000, perMs: 1_000, global: true, ...by } };
   const [busy, idle] = [createBus(), createBus()];

@@ -94,7 +94,8 @@ export class HandlerLimits {
    * The messages of a batch share one `nowMs`, so that their permits expire together and do not split a later batch.
    */
   acquireStart(message: Message, waitMs: number, nowMs: number): number {
-    if (this.rate === undefined) return 0;
+    // A global permit is recent. Holding its message behind this batch would move it into the window of other processes.
+    if (this.rate === undefined || this.rate.limit.global === true) return 0;
     const { count, perMs } = this.rate.limit;
     const windows = Math.max(1, Math.ceil(waitMs / perMs));
     const name = this.rate.nameOf(message) ?? '';
