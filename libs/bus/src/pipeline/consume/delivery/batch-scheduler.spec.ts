@@ -226,9 +226,11 @@ describe.each(['worker', 'subscriber'])('a %s whose backlog waits for a small ba
 
   it('starts nothing during a pause, and everything after it', async () => {
     const handler = await start();
-    await Promise.all([handler.pause(), world.pass(10_000)]);
+    handler.pause();
+    await world.pass(10_000);
     expect(sizes()).toEqual([1]);
-    await Promise.all([handler.resume(), world.pass(5_000)]);
+    handler.resume();
+    await world.pass(5_000);
     expect(batches.flatMap(([, rows]) => rows)).toHaveLength(30);
     expect({ retried: handler.health().retried, warnings }).toEqual({ retried: 0, warnings: [] });
   });
