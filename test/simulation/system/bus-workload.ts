@@ -12,6 +12,8 @@ import type { SystemEnvironment, Workload } from './workload.js';
 const PER_ROLE_MAX = 2;
 /** The number of replies that each caller must receive once faults have stopped. */
 const RECOVERY_REPLIES = 3;
+/** How long a router keeps a silent responder. */
+const SILENT_RESPONDER_MS = 60_000;
 
 type Role = 'caller' | 'responder' | 'enqueuer' | 'worker';
 const ROLES: readonly Role[] = ['caller', 'responder', 'enqueuer', 'worker'];
@@ -30,6 +32,7 @@ export class BusWorkload implements Workload {
   readonly #replyTargets = new Map<SimCaller, number>();
   #stoppedReplyCount = 0;
   #nextHostId = 0;
+  #silentUntilMs = 0;
 
   constructor(private readonly env: SystemEnvironment) {
     this.#offsetPoller = new OffsetPoller(env.node, this.group);
@@ -49,6 +52,12 @@ export class BusWorkload implements Workload {
 
   get handledCount(): number {
     return this.group.handledCount;
+  }
+
+  /** A responder without the push path gets requests only once the router has none. */
+  get recoveryDelayMs(): number {
+    const isRouted = this.#responders.some(({ host, isLeaving }) => host.usesPush && !isLeaving);
+    return isRouted ? 0 : Math.max(0, this.#silentUntilMs - this.env.sim.nowMs);
   }
 
   async setUp(): Promise<void> {
@@ -150,7 +159,10 @@ export class BusWorkload implements Workload {
   #crash(role: Role): void {
     const process = this.#pick(this.#of(role));
     if (process === undefined) return;
-    process.host.crash(this.env.sim.random.chance(60));
+    const resetsConnections = this.env.sim.random.chance(60);
+    if (role === 'responder' && process.host.usesPush && !resetsConnections)
+      this.#silentUntilMs = this.env.sim.nowMs + SILENT_RESPONDER_MS;
+    process.host.crash(resetsConnections);
     this.#remove(role, process);
   }
 

@@ -167,15 +167,15 @@ class SystemSimulation {
     this.#sim.trace('faults stop');
     await this.#sim.settle('the broker restart', this.#faultInjector.clear(), START_MS_MAX);
     for (const workload of this.#workloads) workload.beginRecovery();
-    const untilMs = this.#sim.nowMs + RECOVERY_MS_MAX;
+    const limitMs = RECOVERY_MS_MAX + Math.max(...this.#workloads.map(({ recoveryDelayMs = 0 }) => recoveryDelayMs));
+    const untilMs = this.#sim.nowMs + limitMs;
     for (;;) {
       await this.#sim.run(50);
       for (const workload of this.#workloads) workload.poll();
       const pending = this.#workloads.flatMap((workload) => workload.pendingWork());
       if (pending.length === 0 || !this.#isPassing()) return;
       if (this.#sim.nowMs < untilMs) continue;
-      for (const what of pending)
-        this.#violations.push(`${RECOVERY_MS_MAX} virtual ms after the faults stopped: ${what}`);
+      for (const what of pending) this.#violations.push(`${limitMs} virtual ms after the faults stopped: ${what}`);
       return;
     }
   }

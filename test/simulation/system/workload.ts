@@ -15,6 +15,8 @@ export interface Workload {
   readonly hosts: readonly SimHost[];
   readonly acknowledgedCount: number;
   readonly handledCount: number;
+  /** How much longer than usual its recovery may take. Default: 0. */
+  readonly recoveryDelayMs?: number;
   setUp(): Promise<void>;
   /** Starts an operation, or starts, stops or crashes a process. Does not wait for the result. */
   act(): void;
