@@ -64,6 +64,10 @@ function describeCauses(kit: Kit): void {
     worker.work(jobs, () => {});
     expect(await atLeast(1, seen)).toEqual(['late a EXPIRED']);
     expect(await api.deadLetters(`${jobs.name}.workers`).discardAll()).toBe(0);
+    if (kit.tested.hasJobStore !== true) return;
+    const job = api.job(jobs, 'a');
+    await expect(job.result()).rejects.toMatchObject({ code: 'JOB_FAILED' });
+    expect(await job.status()).toMatchObject({ state: 'failed', attempt: 0 });
   });
 
   it('run for a job whose payload cannot be decoded', async () => {

@@ -220,7 +220,6 @@ function describeWorking(kit: Kit): void {
     const job = bus.job(reports, (await bus.enqueue(reports, 'a', { expiresAt: new Date(1) })).id);
     bus.work(reports, (input) => input);
     await expect(job.result()).rejects.toMatchObject({ code: 'JOB_FAILED', details: { code: 'EXPIRED' } });
-    expect(await job.status()).toMatchObject({ state: 'failed', attempt: 0 });
     expect(await job.retry()).toBe(true);
     expect(await job.result()).toBe('a');
   });
