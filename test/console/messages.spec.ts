@@ -16,7 +16,7 @@ async function lastEvent<T>(path: string): Promise<T> {
 
 it('follows an order to its e-mail', async () => {
   const id = unique('order');
-  await placeOrder(id, `busy-${id}@example.com`); // The mail server accepts this address on the third attempt.
+  await placeOrder(id, `busy-${id}@example.com`); // The mail server rejects this address twice.
   const page = await openConsole('/messages');
   await page.getByRole('link', { name: 'Flow' }).first().waitFor();
   await screenshot(page, 'messages');
@@ -52,7 +52,8 @@ it('follows an order to its e-mail', async () => {
   expect(await message('orders.placed').getAttribute('aria-level')).toBe('1');
   expect(await message('email.send').getAttribute('aria-level')).toBe('2');
   expect(await message('email.sent').getAttribute('aria-level')).toBe('3');
-  expect(await message('email.send').innerText()).toMatch(/attempt 1[^]*attempt 2[^]*Handled[^]*attempt 3/);
+  // An attempt on a used connection also tries a new one, so it can get both rejections.
+  expect(await message('email.send').innerText()).toMatch(/Failed[^]*attempt 1[^]*450[^]*Handled[^]*attempt [23]/);
   await screenshot(page, 'flow');
 
   await page.getByRole('tab', { name: 'Timeline' }).click();

@@ -35,7 +35,7 @@ export class Traffic {
     if (tick % 3 === 0) void this.#request(queryPort, `/query?sql=${encodeURIComponent(sql)}`);
     if (tick % 15 === 1)
       void this.#request(queryPort, '/queries', { sql, caller: 'reports', email: 'reports@example.com' });
-    if (tick % 40 === 5) this.#placeOrder(`busy-${this.#runId}-${tick}`); // Delivered on the third attempt.
+    if (tick % 40 === 5) this.#placeOrder(`busy-${this.#runId}-${tick}`); // Delivered after one or two retries.
   }
 
   #placeOrder(customer: string, isShipped = false): void {
