@@ -58,7 +58,8 @@ describe.each([NEST_12, NEST_11])('a gateway and two services, with Nest CLI $cl
     const [register, ...otherRequests] = guide.commands('curl');
 
     beforeAll(async () => {
-      await start('npx trunkline dev', ` --port ${brokerPort} --console-port ${await freePort()}`).printed(/^ready /m);
+      const ports = ` --port ${brokerPort} --console-port ${await freePort()}`;
+      await start('npm exec --no -- trunkline dev', ports).printed(/^ready /m);
       users = start('npx nest start users');
       await users.printed(/users\.register\b/);
       billing = start('npx nest start billing');
@@ -95,13 +96,13 @@ describe.each([NEST_12, NEST_11])('a gateway and two services, with Nest CLI $cl
       const [build] = guide.commands('npx nest build');
       project.write('contracts.mjs', "import { json, topic } from 'trunkline'; export default topic('a', json());");
       for (const command of [`plan ${bundle}`, `asyncapi contracts.mjs --app ${bundle}`]) {
-        await expect(sh(`npx trunkline ${command}`)).rejects.toThrow(
+        await expect(sh(`npm exec --no -- trunkline ${command}`)).rejects.toThrow(
           `run "${build}", which writes that file to dist/apps/billing/apps/billing/src`,
         );
       }
       await sh(build!);
-      expect(await run('npx trunkline plan')).toContain('users.registered.billing');
-      await run('npx trunkline asyncapi');
+      expect(await run('npm exec --no -- trunkline plan')).toContain('users.registered.billing');
+      await run('npm exec --no -- trunkline asyncapi');
       expect(JSON.stringify(JSON.parse(project.read('messages.json'))['x-trunkline-groups'])).toContain(
         'invoices.send',
       );
