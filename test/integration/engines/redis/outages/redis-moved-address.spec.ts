@@ -28,6 +28,11 @@ describeUnless(whyLeftOut('redis-server'), 'a failover behind one address', () =
     const old = await fixture.server('--repl-ping-replica-period', '1');
     const next = await fixture.server('--replicaof', '127.0.0.1', String(old.port));
     const endpoints = { sender: await endpointOf(old), handler: await endpointOf(old) };
+    const checked = new Set<string>();
+    endpoints.sender.rewrite = (request) => {
+      for (const [command] of request.matchAll(/\bunsubscribe\r\n\$\d+\r\n\S*member\S+/gi)) checked.add(command);
+      return request;
+    };
     const [sender, handler] = [fixture.bus({ url: endpoints.sender.url }), fixture.bus({ url: endpoints.handler.url })];
     const store = redisDedupeStore({ url: endpoints.handler.url });
     fixture.defer(() => store.close());
@@ -44,7 +49,7 @@ describeUnless(whyLeftOut('redis-server'), 'a failover behind one address', () =
       await until('the failover is over', () => old.cli('info', 'replication').includes('no-failover'), 20_000);
     };
     const moveAddress = (): void => void (endpoints.sender.targetPort = endpoints.handler.targetPort = next.port);
-    return { old, next, endpoints, sender, handler, handled, use, failOver, moveAddress };
+    return { old, next, endpoints, sender, handler, handled, checked, use, failOver, moveAddress };
   }
 
   const isAnswered = (sender: Bus): Promise<boolean> =>
@@ -87,6 +92,9 @@ describeUnless(whyLeftOut('redis-server'), 'a failover behind one address', () =
   it('recovers if the address moves first, and the old primary is demoted later', async () => {
     const deployment = await deploy();
     const { old, next, endpoints, moveAddress } = deployment;
+    // A process that has never seen its own subscribers takes their absence for the effect of a proxy.
+    await until('the sender has checked both of its subscribers', () => deployment.checked.size >= 2);
+    await deployment.sender.request(Price, 'book');
     next.cli('replicaof', 'no', 'one');
     moveAddress();
     endpoints.handler.cut(() => true);
