@@ -294,7 +294,11 @@ function describeChanges(kit: Kit): void {
     const job = await worker.claimOne();
     expect([await queue.port.change('a', 'cancel'), await queue.port.change('a', 'cancel')]).toEqual([true, false]);
     await until('the revocation', () => worker.revoked.includes(job.token), WAIT_MS);
-    expect(await worker.port.renew([leaseOf(job)])).toEqual({ lost: [], revoked: [leaseOf(job)] });
+    expect(await worker.port.renew([leaseOf(job)])).toEqual({
+      lost: [],
+      revoked: [leaseOf(job)],
+      ...(worker.port.hasSuccessor === undefined && { blocking: [leaseOf(job)] }),
+    });
     await queue.send('free');
     expect(valuesOf(await worker.claim())).toEqual(['free']);
     await worker.settle(job);
