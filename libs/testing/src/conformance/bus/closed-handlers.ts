@@ -2,6 +2,8 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from '@jest/globals';
 import { type Bus, type RegisteredHandler, call, every, queue, text, topic, topicPattern } from '@trunkline/bus';
+import { sleep } from '@trunkline/kernel';
+import { nodeClock } from '@trunkline/platform';
 import { type Kit, WAIT_MS, ticks } from '../kit.js';
 import { until } from '../../until.js';
 
@@ -117,9 +119,12 @@ async function expectFreed(references: Record<string, WeakRef<object>>): Promise
   setFlagsFromString('--expose-gc');
   const collectGarbage = runInNewContext('gc') as () => void;
   let retained: string[] = [];
-  const isFreed = (): boolean => {
+  const isFreed = async (): Promise<boolean> => {
+    const startedMs = performance.now();
     collectGarbage();
     retained = Object.keys(references).filter((name) => references[name]!.deref() !== undefined);
+    // Consecutive collections of a large heap would starve the last requests, and the brokers of this process.
+    if (retained.length > 0) await sleep(nodeClock, performance.now() - startedMs);
     return retained.length === 0;
   };
   await ticks(1); // A WeakRef keeps its target until the end of the tick.
