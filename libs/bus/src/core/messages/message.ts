@@ -139,7 +139,7 @@ export class DeliveredMessage implements Message, Placed {
   topic: KindSource | undefined;
   /** A shutdown has stopped waiting for it. Its signal may have been aborted earlier, for another reason. */
   isPastDrain = false;
-  /** It waits to join a batch, or has joined one that has not started. */
+  /** It has joined a batch that has not started. */
   awaitsBatch = false;
   /** When it expires, on the monotonic clock. */
   expiresAtMs = Infinity;

@@ -241,7 +241,7 @@ function createBatches(
     concurrency: () => targets()[1].concurrency,
     isPaused: () => targets()[0].holdsBatches,
     isWithheld: ({ delivery }) => source?.current?.tracker?.withholds?.(delivery) === true,
-    acquire: (message, waitMs, nowMs) => targets()[1].acquireStart(message, waitMs, nowMs),
+    rate: () => targets()[1].batchRate,
   };
   return batch === undefined ? undefined : new BatchScheduler(handlerName, batch, limits, clock);
 }

@@ -92,6 +92,19 @@ export function describeBatches(kit: Kit): void {
       expect(batches).toEqual([[0], [1]]);
     });
 
+    if (kit.tested.features.globalRates) {
+      it('keep a global rate for the messages that joined behind a slow one', async () => {
+        const rate = { count: 2, perMs: 500, global: true };
+        const { gate, batches, send, filled } = await blocked(pattern, { rate });
+        for (const row of [1, 2, 3, 4]) await send(row);
+        await filled(5);
+        await sleep(nodeClock, 2 * rate.perMs); // A message is also in flight while it requests its permit.
+        gate.open();
+        await until('all have run', () => batches.flat().length === 5, WAIT_MS);
+        expect(Math.max(...batches.map(({ length }) => length))).toBe(rate.count);
+      });
+    }
+
     if (pattern === 'subscriber') return;
 
     it('leave out a job that has expired while they were filling', async () => {

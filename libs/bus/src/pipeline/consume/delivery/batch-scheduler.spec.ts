@@ -1,4 +1,5 @@
-import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
+import { MemoryEngine } from '@trunkline/engine-memory';
 import { silentLogger, sleep } from '@trunkline/kernel';
 import { BusWorld } from '@trunkline/testing';
 import { json } from '../../../core/contracts/codec.js';
@@ -24,9 +25,9 @@ beforeEach(() => {
 });
 afterEach(() => Promise.all([world.close(), world.pass(15_000)]));
 
-function createBus() {
+function createBus(options = {}) {
   const logger = { ...silentLogger, warn: (text: string) => void warnings.push(text) };
-  return world.bus('shop', { logger });
+  return world.bus('shop', { logger, ...options });
 }
 
 /** A handler that takes `durationMs`. Its first batch then fails with `error`, if that is given. */
@@ -47,6 +48,10 @@ async function trickle(count: number, intervalMs: number, send: (row: number) =>
 }
 
 const sizes = () => batches.map(([, rows]) => rows.length);
+const starts = () => batches.flatMap(([atMs, rows]) => rows.map(() => atMs));
+/** The most messages that started within `windowMs`. */
+const peakOf = (windowMs: number) =>
+  Math.max(...starts().map((from) => starts().filter((at) => at >= from && at < from + windowMs).length));
 
 it('fills the batches of a backlog after a small one', async () => {
   const bus = createBus();
@@ -178,21 +183,97 @@ it('keeps a global rate when the slow batches of several workers end together', 
   }
   await trickle(40, 0, (row) => buses[0]!.enqueue(Rows, row));
   await world.pass(40_000);
-  const starts = batches.flatMap(([atMs, rows]) => rows.map(() => atMs));
-  const windowMs = 1_000 - SMALL.batch.waitMs;
-  const peak = Math.max(...starts.map((from) => starts.filter((at) => at >= from && at < from + windowMs).length));
-  expect({ peak, started: starts.length, warnings }).toEqual({ peak: 2, started: 40, warnings: [] });
+  expect({ peak: peakOf(950), started: starts().length, warnings }).toEqual({ peak: 2, started: 40, warnings: [] });
 });
 
-it('does not split a batch whose messages have global permits', async () => {
-  const bus = createBus();
-  bus.work(Rows, writer(500), { batch: { size: 4, waitMs: 200 }, rate: { count: 4, perMs: 1_000, global: true } });
-  await bus.start();
-  await bus.enqueue(Rows, 0);
-  await world.pass(1_050);
-  await Promise.all([1, 2, 3, 4].map((row) => bus.enqueue(Rows, row)));
-  await world.pass(2_000);
-  expect(sizes()).toEqual([1, 4]);
+describe.each([false, true])('under a rate with global: %p', (global) => {
+  const rate = { count: 10, perMs: 1_000, global };
+
+  it.each([
+    [500, 900],
+    [1_000, 900],
+    [2_000, 2_000],
+  ])('a backlog uses all permits with a waitMs of %i and runs of %i ms', async (waitMs, durationMs) => {
+    const bus = createBus();
+    bus.work(Rows, writer(durationMs), { batch: { size: 100, waitMs }, rate });
+    await bus.start();
+    await Promise.all(Array.from({ length: 200 }, (_, row) => bus.enqueue(Rows, row)));
+    await world.pass(21_000);
+    expect(batches.flatMap(([, rows]) => rows)).toHaveLength(200);
+  });
+
+  it('a worker keeps up with a sender below the rate, although its runs take most of a window', async () => {
+    const bus = createBus();
+    bus.work(Rows, writer(800), { batch: { size: 100, waitMs: 800 }, rate });
+    await bus.start();
+    await trickle(240, 125, (row) => bus.enqueue(Rows, row));
+    await world.pass(2_000);
+    expect(batches.flatMap(([, rows]) => rows)).toHaveLength(240);
+  });
+
+  it('the batches of several kinds do not start together after a slow one', async () => {
+    const bus = createBus();
+    const taps = topic('taps', json<number>(), { partitions: 1 });
+    const kinds = ['left', 'right'].map((name) => taps.eventKind(name, json<number>()));
+    const write = (rows: number[]) => writer(batches.length === 1 ? 5_000 : 0)(rows);
+    for (const kind of kinds) bus.subscribe(kind, write, { ...SMALL, batch: { size: 100 }, rate });
+    await bus.start();
+    await bus.publish(kinds[0]!, 0);
+    await world.pass(2_000);
+    await trickle(60, 0, (row) => bus.publish(kinds[row % 2]!, row));
+    await world.pass(20_000);
+    expect({ peak: peakOf(950), started: starts().length }).toEqual({ peak: 10, started: 61 });
+  });
+
+  it('a shutdown runs the broadcast events that wait behind a slow batch', async () => {
+    const bus = createBus();
+    bus.subscribe(Clicks, writer(2_000), { ...SMALL, rate, broadcast: true });
+    await bus.start();
+    await trickle(5, 100, (row) => bus.publish(Clicks, row));
+    await Promise.all([bus.drain(10_000), world.pass(10_000)]);
+    expect(batches.map(([, rows]) => rows)).toEqual([[0], [1, 2, 3, 4]]);
+  });
+});
+
+describe('a batch that requests the permits of a global rate for its start', () => {
+  /** Each request of a start takes a second, and then fails with `error`, if that is given. */
+  async function start(error?: Error) {
+    const engine = new MemoryEngine({ store: world.store, clock: world.clock });
+    const bus = createBus({ engine });
+    const rates = engine.capabilities.rates!;
+    const { acquire } = rates;
+    jest.spyOn(rates, 'acquire').mockImplementation(async (rate) => {
+      if (rate.name === '') return await acquire(rate);
+      await sleep(world.clock, 1_000);
+      return error === undefined ? await acquire(rate) : await Promise.reject(error);
+    });
+    const worker = bus.work(Rows, writer(0), { ...SMALL, rate: { count: 100, perMs: 1_000, global: true } });
+    await bus.start();
+    await trickle(2, 100, (row) => bus.enqueue(Rows, row));
+    return { bus, worker };
+  }
+
+  it('starts if the request fails', async () => {
+    await start(new Error('unreachable'));
+    await world.pass(3_000);
+    expect(batches.map(([, rows]) => rows)).toEqual([[0], [1]]);
+  });
+
+  it('does not start if a pause has begun meanwhile', async () => {
+    const { worker } = await start();
+    worker.pause();
+    await world.pass(3_000);
+    expect(batches).toEqual([]);
+    worker.resume();
+    await world.pass(3_000);
+    expect({ rows: batches.flatMap(([, rows]) => rows), warnings }).toEqual({ rows: [0, 1], warnings: [] });
+  });
+
+  it('starts during a shutdown, and so does a message that has joined meanwhile', async () => {
+    const { bus } = await start();
+    await Promise.all([bus.drain(10_000), world.pass(10_000)]);
+    expect(batches.map(([, rows]) => rows)).toEqual([[0], [1]]);
+  });
 });
 
 it.each([{}, { by: () => 'name' }])('leaves the backlog to other workers under a global rate with %p', async (by) => {

@@ -1,7 +1,9 @@
 import { type Clock, type Timer, sleep } from '@trunkline/kernel';
+import { isPromise } from '../../../core/contracts/codec.js';
 import { RetryLater, TrunklineError } from '../../../core/errors/error.js';
 import { DeliveredMessage, type Message, isAborted } from '../../../core/messages/message.js';
-import type { BatchHandler, BatchOptions } from '../../../core/options/handler-options.js';
+import { BATCH_WAIT_MS, type BatchHandler, type BatchOptions } from '../../../core/options/handler-options.js';
+import type { BatchRate } from '../limits/batch-rate.js';
 import { type BatchItem, runBatch } from './batches.js';
 
 /** How long a batch waits for the messages that the engine could not deliver while the previous one ran. */
@@ -14,8 +16,7 @@ export interface BatchLimits {
   isPaused(): boolean;
   /** Whether it has to go back to its store, although the consumer is not paused. */
   isWithheld(message: DeliveredMessage): boolean;
-  /** Counts the start of a message against the rate and returns 0, or returns how long it has to wait. */
-  acquire(message: Message, waitMs: number, nowMs: number): number;
+  rate(): BatchRate | undefined;
 }
 
 interface Batch {
@@ -36,16 +37,17 @@ export class BatchScheduler {
   readonly #size: number;
   readonly #waitMs: number;
   readonly #waiting: Batch[] = [];
-  readonly #slotWaiters: (() => void)[] = [];
   #running = 0;
   /** The messages in running and waiting batches. */
   #held = 0;
   #isClosing = false;
+  /** A batch is waiting for the engine's permits. No other one overtakes it. */
+  #isAcquiring = false;
   #wake = (): void => {};
 
   constructor(
     private readonly handlerName: string,
-    { size, waitMs = 50 }: BatchOptions,
+    { size, waitMs = BATCH_WAIT_MS }: BatchOptions,
     private readonly limits: BatchLimits,
     private readonly clock: Clock,
   ) {
@@ -75,27 +77,6 @@ export class BatchScheduler {
     });
   }
 
-  get hasFreeSlot(): boolean {
-    return this.#running < this.limits.concurrency();
-  }
-
-  /**
-   * Resolves with true once a slot is free, or with false if the message has to go back to the engine. Its delivery stays
-   * in flight meanwhile, so the engine leaves the backlog to other processes, and reports a batch that hangs.
-   */
-  async waitForSlot(message: DeliveredMessage): Promise<boolean> {
-    message.awaitsBatch = true;
-    do {
-      await new Promise<void>((resolve) => this.#slotWaiters.push(resolve));
-    } while (!this.hasFreeSlot && !this.#isStopped);
-    message.awaitsBatch = false;
-    return !this.#isStopped && !message.isAborted;
-  }
-
-  get #isStopped(): boolean {
-    return this.#isClosing || this.limits.isPaused();
-  }
-
   /** Call it when a value of its limits has changed. */
   refresh(): void {
     this.#wake();
@@ -112,7 +93,6 @@ export class BatchScheduler {
   /** No further messages are coming, so batches start as soon as a slot is free. */
   close(): void {
     this.#isClosing = true;
-    this.#wake();
     for (const batch of this.#waiting) this.#delay(batch, undefined);
   }
 
@@ -146,53 +126,81 @@ export class BatchScheduler {
   #awaitWake(): void {
     void new Promise<void>((resolve) => (this.#wake = resolve)).then(() => {
       this.#awaitWake();
-      if (this.hasFreeSlot || this.#isStopped) for (const resolve of this.#slotWaiters.splice(0)) resolve();
       if (this.limits.isPaused()) return this.giveBackAll();
       const batch = this.#waiting.find(({ timer }) => timer === undefined);
-      if (batch === undefined || !this.hasFreeSlot) return;
-      this.#wake();
-      const items = this.#take(batch);
-      if (items.length > 0) void this.#run(batch.handler, items);
+      if (batch !== undefined && this.#hasFreeSlot && !this.#isAcquiring) void this.#start(batch);
     });
   }
 
-  /** Removes the messages that start now. Those over the rate stay, because they got their permits too long ago. */
-  #take(batch: Batch): BatchItem[] {
-    const nowMs = this.clock.monotonicMs();
-    const [starting, limited]: [BatchItem[], BatchItem[]] = [[], []];
+  get #hasFreeSlot(): boolean {
+    return this.#running < this.limits.concurrency();
+  }
+
+  async #start(batch: Batch): Promise<void> {
+    const candidates = batch.items.filter((item) => this.#mayStart(item));
+    let delays = batch.ignoresRate ? undefined : this.limits.rate()?.acquire(candidates.map(({ message }) => message));
+    if (isPromise(delays)) {
+      this.#isAcquiring = true;
+      delays = await delays;
+      this.#isAcquiring = false;
+    }
+    this.#wake();
+    if (this.limits.isPaused() || !this.#hasFreeSlot || !this.#waiting.includes(batch)) return;
+    const items = this.#take(batch, delays && new Map(delays.map((delayMs, at) => [candidates[at]!, delayMs])));
+    if (items.length > 0) await this.#run(batch, items);
+  }
+
+  #mayStart({ message, original }: BatchItem): boolean {
+    if (isAborted(message)) return false;
+    if (original === undefined) return true;
+    return original.expiresAtMs > this.clock.monotonicMs() && !this.limits.isWithheld(original);
+  }
+
+  /** Removes the messages that start now. `delays` lacks those that joined during the request for permits, which stay. */
+  #take(batch: Batch, delays: ReadonlyMap<BatchItem, number> | undefined): BatchItem[] {
+    const [starting, staying]: [BatchItem[], BatchItem[]] = [[], []];
     let retryMs = Infinity;
     for (const item of batch.items) {
-      const { message, original } = item;
-      const isStale = original !== undefined && (original.expiresAtMs <= nowMs || this.limits.isWithheld(original));
-      const mayStart = !isStale && !isAborted(message);
-      const delayMs = mayStart && !batch.ignoresRate ? this.limits.acquire(message, this.#waitMs, nowMs) : 0;
-      if (!mayStart || (delayMs > 0 && this.#isClosing)) this.#giveBack(item);
-      else (delayMs === 0 ? starting : limited).push(item);
-      if (delayMs > 0) retryMs = Math.min(retryMs, delayMs);
+      const delayMs = delays === undefined || batch.ignoresRate ? 0 : delays.get(item);
+      const isLimited = delayMs !== undefined && delayMs > 0;
+      if (!this.#mayStart(item) || (isLimited && this.#isClosing)) this.#giveBack(item);
+      else (delayMs === 0 ? starting : staying).push(item);
+      if (delayMs !== 0) retryMs = Math.min(retryMs, delayMs ?? this.#waitMs);
     }
-    batch.items = limited;
+    batch.items = staying;
     // A message with another name may join meanwhile, and must not wait for their rate.
-    if (limited.length > 0) this.#delay(batch, Math.min(retryMs, Math.max(this.#waitMs, REFILL_MS)));
+    if (staying.length > 0) this.#delay(batch, Math.min(retryMs, Math.max(this.#waitMs, REFILL_MS)));
     else this.#waiting.splice(this.#waiting.indexOf(batch), 1);
     return starting;
   }
 
-  async #run(handler: BatchHandler<never>, items: readonly BatchItem[]): Promise<void> {
+  async #run(source: Batch, items: readonly BatchItem[]): Promise<void> {
+    const startedMs = this.clock.monotonicMs();
     this.#running += 1;
     for (const { original } of items) if (original !== undefined) original.awaitsBatch = false;
     // A failure may open the circuit breaker or slow a tenant, which the next batch must see.
-    if (!(await runBatch(handler, items))) await sleep(this.clock, 0);
+    if (!(await runBatch(source.handler, items))) await sleep(this.clock, 0);
     // The engine delivers at most `concurrency` full batches. Under a backlog, a small batch leaves the next one short by
     // as many messages. Without a refill, small and large batches would then alternate indefinitely.
-    const isSaturated = this.#slotWaiters.length > 0 || this.#held >= this.limits.concurrency() * this.#size;
+    const isSaturated = this.#held >= this.limits.concurrency() * this.#size;
     for (const batch of this.#waiting) {
       if (batch.timer !== undefined || batch.isRefilled || batch.items.length === this.#size) continue;
       batch.isRefilled = true;
       this.#delay(batch, isSaturated ? Math.min(this.#waitMs, REFILL_MS) : 0);
     }
+    if (this.#waiting.includes(source)) this.#delayRemainder(source, this.clock.monotonicMs() - startedMs);
     this.#held -= items.length;
     this.#running -= 1;
     this.#wake();
+  }
+
+  /**
+   * The remainder of a batch that the rate has split waits for all permits to return, if that is sooner than its own run
+   * would end. Otherwise partial batches would alternate indefinitely, and use about half of the rate.
+   */
+  #delayRemainder(batch: Batch, ranMs: number): void {
+    const untilPermitsMs = (this.limits.rate()?.windowMs ?? 0) - ranMs;
+    if (untilPermitsMs > 0 && untilPermitsMs < ranMs) this.#delay(batch, untilPermitsMs);
   }
 
   /** The abort fails the delivery even if an interceptor swallows the error. */

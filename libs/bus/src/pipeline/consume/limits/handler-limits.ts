@@ -2,7 +2,6 @@ import type { BusContext } from '../../../core/context.js';
 import type { RatePermit, SubscriptionCapacity, SubscriptionOptions } from '../../../core/engine.js';
 import { engineFor, engineOf } from '../../../core/engine-roles.js';
 import { TrunklineError, unsupportedFeature } from '../../../core/errors/error.js';
-import type { Message } from '../../../core/messages/message.js';
 import {
   CONCURRENCY_MAX,
   GLOBAL_CONCURRENCY_MAX,
@@ -10,10 +9,16 @@ import {
   LIMIT_NAMES,
   limitProblem,
 } from '../../../core/options/group-limits.js';
-import type { Batched, RateLimit, WorkOptions } from '../../../core/options/handler-options.js';
+import {
+  BATCH_WAIT_MS,
+  type Batched,
+  type RateLimit,
+  type WorkOptions,
+} from '../../../core/options/handler-options.js';
 import { TENANT_LIMIT_NAMES, type TenantLimitOptions } from '../../../core/options/tenant-limits.js';
 import { SlidingWindowRates } from '../../../engine-kit/sliding-window-rates.js';
 import type { EngineQueue } from '../../../core/port/job-store.js';
+import { BatchRate } from './batch-rate.js';
 import { ConcurrencyLimiter, type RunningMessages } from './concurrency-limiter.js';
 import { RateLimiter } from './rate-limiter.js';
 import type { SharedLease } from './shared-lease.js';
@@ -47,6 +52,8 @@ export interface LimitedHandler {
 /** The rate and concurrency limits of one handler: its options, and over them the limits that its group has stored. */
 export class HandlerLimits {
   rate: RateLimiter | undefined;
+  /** Set if a handler of batches has a rate. */
+  batchRate: BatchRate | undefined;
   permits: ConcurrencyLimiter | undefined;
   /** The stored limits that are in effect. */
   stored: GroupLimits = {};
@@ -86,22 +93,6 @@ export class HandlerLimits {
     const waitingMax = waitingLimit(this.rate?.limit, this.#globalConcurrency, concurrency);
     const tenants = tenantDefaults({ ...this.handler.options, ...this.stored });
     return { concurrency, ...(waitingMax !== undefined && { waitingMax }), ...(tenants && { tenants }) };
-  }
-
-  /**
-   * Limits the starts of batched messages, which got their permits when they joined a batch. A `waitMs` that spans several
-   * windows asks for the messages of all of them. Returns 0 if the message may start, and otherwise how long it must wait.
-   * The messages of a batch share one `nowMs`, so that their permits expire together and do not split a later batch.
-   */
-  acquireStart(message: Message, waitMs: number, nowMs: number): number {
-    // A global permit is recent. Holding its message behind this batch would move it into the window of other processes.
-    if (this.rate === undefined || this.rate.limit.global === true) return 0;
-    const { count, perMs } = this.rate.limit;
-    const windows = Math.max(1, Math.ceil(waitMs / perMs));
-    const name = this.rate.nameOf(message) ?? '';
-    const rate = { group: `${this.#shared.group} batches`, name, count: count * windows, perMs: perMs * windows };
-    const { isAcquired, nextMs } = this.#shared.windows.acquire(rate, nowMs);
-    return isAcquired ? 0 : nextMs;
   }
 
   /** For health: why the waiting messages cannot get permits. */
@@ -167,10 +158,10 @@ export class HandlerLimits {
 
   #updateRate(): void {
     const [own, stored, previous] = [this.handler.options.rate, this.stored.rate, this.rate];
-    this.rate =
-      stored === undefined
-        ? own && this.#createRateLimiter(own, this.#shared.group)
-        : this.#createRateLimiter({ ...own, ...stored }, this.handler.group);
+    const limit = stored === undefined ? own : { ...own, ...stored };
+    const group = stored === undefined ? this.#shared.group : this.handler.group;
+    this.rate = limit && this.#createRateLimiter(limit, group);
+    this.batchRate = this.rate && this.#createBatchRate(this.rate, group);
     previous?.retire();
   }
 
@@ -189,6 +180,12 @@ export class HandlerLimits {
       weightOf: new TenantWeights(this.deps).of,
       hasTenantRate: () => (this.stored.tenantRate ?? this.handler.options.tenantRate) !== undefined,
     });
+  }
+
+  #createBatchRate(limiter: RateLimiter, group: string): BatchRate | undefined {
+    const [{ engine, clock }, { batch }] = [this.deps, this.handler.options];
+    const deps = { clock, group, windows: this.#shared.windows, rates: () => engine.capabilities.rates! };
+    return batch && new BatchRate(limiter, batch.waitMs ?? BATCH_WAIT_MS, deps);
   }
 
   #updatePermits(): void {
