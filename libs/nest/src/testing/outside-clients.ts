@@ -20,7 +20,7 @@ export function warnOfOutsideClients(modules: readonly HostModule[], own: readon
     new Logger('Trunkline').error(
       `Warning: the test bus does not replace the engine of the TrunklineClient ${name}, so its messages reach the ` +
         `real ${engine.name} server. To keep them in the test, add .overrideProvider(${name}).useValue(new ` +
-        'TrunklineClient({ ...options, engine: bus.engine, clock: bus.clock })). See docs/testing.md',
+        'TrunklineClient({ ...options, engine: bus.engine, clock: bus.clock })). See node_modules/trunkline/docs/testing.md',
     );
   }
 }
