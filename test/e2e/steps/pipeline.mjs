@@ -27,6 +27,8 @@ const upload = ({ service, id }) => service.upload(id);
 export const pipeline = {
   Service: Videos,
   queues: [Split, Encode, Combine, Notify],
+  // No backlog has the final job while a worker is sending it.
+  hasFinalJob: async (bus, id) => (await bus.job(Combine, id).status()) !== undefined,
   mocks,
   scenarios: { 'all members complete': [upload], 'a member fails': [upload] },
 };

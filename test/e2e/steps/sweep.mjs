@@ -12,7 +12,7 @@ import { Journal } from './journal.mjs';
 const TIMEOUT_MS = 150_000;
 
 const { root, points, count = 1, survivors = 1, ...common } = JSON.parse(process.argv[2]);
-const { queues, pointsOutsideJobs = [] } = EXAMPLES[common.example];
+const { queues, hasFinalJob = () => true, pointsOutsideJobs = [] } = EXAMPLES[common.example];
 const ids = Array.from({ length: count }, (_, index) => `A-${index}`);
 
 function newRun(killAt) {
@@ -30,6 +30,7 @@ async function runUntilKilled(run) {
 async function isFinished(app, journal, killAt) {
   if (!(await app.act(ids))) return false;
   if (pointsOutsideJobs.includes(killAt) && journal.read(ids[0], killAt).length < 2) return false;
+  for (const id of ids) if (!(await hasFinalJob(app.bus, id))) return false;
   // The queues are in the order of the steps, so work cannot move to one that has already been checked.
   for (const queue of queues) if ((await app.bus.backlog(queue)).jobs > 0) return false;
   return true;
