@@ -225,6 +225,18 @@ describe.each([false, true])('under a rate with global: %p', (global) => {
     expect({ peak: peakOf(950), started: starts().length }).toEqual({ peak: 10, started: 61 });
   });
 
+  it('each of 6,000 names keeps its window', async () => {
+    const bus = createBus();
+    const by = ({ key }: Message) => key ?? '';
+    bus.work(Rows, writer(0), { batch: { size: 1_000 }, rate: { count: 1, perMs: 3_600_000, global, by } });
+    await bus.start();
+    await Promise.all(Array.from({ length: 6_000 }, (_, row) => bus.enqueue(Rows, row, { key: `${row}` })));
+    await world.pass(1_000);
+    await bus.enqueue(Rows, 0, { key: '0' });
+    await world.pass(1_000);
+    expect(starts()).toHaveLength(6_000);
+  });
+
   it('a shutdown runs the broadcast events that wait behind a slow batch', async () => {
     const bus = createBus();
     bus.subscribe(Clicks, writer(2_000), { ...SMALL, rate, broadcast: true });
@@ -236,27 +248,65 @@ describe.each([false, true])('under a rate with global: %p', (global) => {
 });
 
 describe('a batch that requests the permits of a global rate for its start', () => {
-  /** Each request of a start takes a second, and then fails with `error`, if that is given. */
-  async function start(error?: Error) {
+  /** Each request of a start takes `delayMs`, and then fails with `error`, if that is given. */
+  function createSlowBus(delayMs: number, error?: Error) {
     const engine = new MemoryEngine({ store: world.store, clock: world.clock });
     const bus = createBus({ engine });
     const rates = engine.capabilities.rates!;
     const { acquire } = rates;
-    jest.spyOn(rates, 'acquire').mockImplementation(async (rate) => {
+    const spy = jest.spyOn(rates, 'acquire').mockImplementation(async (rate) => {
       if (rate.name === '') return await acquire(rate);
-      await sleep(world.clock, 1_000);
+      await sleep(world.clock, delayMs);
       return error === undefined ? await acquire(rate) : await Promise.reject(error);
     });
-    const worker = bus.work(Rows, writer(0), { ...SMALL, rate: { count: 100, perMs: 1_000, global: true } });
+    return { bus, requests: () => spy.mock.calls.filter(([{ name }]) => name !== '').length };
+  }
+
+  async function start(delayMs = 500, error?: Error, durationMs = 0) {
+    const { bus } = createSlowBus(delayMs, error);
+    const rate = { count: 100, perMs: 10_000, global: true };
+    const worker = bus.work(Rows, writer(durationMs), { ...SMALL, rate });
     await bus.start();
     await trickle(2, 100, (row) => bus.enqueue(Rows, row));
     return { bus, worker };
   }
 
   it('starts if the request fails', async () => {
-    await start(new Error('unreachable'));
+    await start(500, new Error('unreachable'));
     await world.pass(3_000);
     expect(batches.map(([, rows]) => rows)).toEqual([[0], [1]]);
+  });
+
+  it('waits a second for an engine that does not respond', async () => {
+    await start(5_000);
+    await world.pass(1_000);
+    expect(batches).toEqual([[1_050, [0]]]);
+  });
+
+  it('does not delay a message that has joined meanwhile, as if the rate had split them', async () => {
+    await start(500, undefined, 6_000);
+    await world.pass(7_000);
+    expect(batches.map(([, rows]) => rows)).toEqual([[0], [1]]);
+  });
+
+  it('lets the batches of other slots request theirs', async () => {
+    const { bus } = createSlowBus(500);
+    bus.work(Rows, writer(0), { ...SMALL, concurrency: 3, rate: { count: 100, perMs: 1_000, global: true } });
+    await bus.start();
+    await Promise.all(Array.from({ length: 30 }, (_, row) => bus.enqueue(Rows, row)));
+    await world.pass(600);
+    expect(sizes()).toEqual([10, 10, 10]);
+  });
+
+  it('needs one for a hundredth of a high rate, which still holds', async () => {
+    const { bus, requests } = createSlowBus(0);
+    const write = (rows: number[]) => writer(batches.length === 0 ? 5_000 : 0)(rows);
+    bus.work(Rows, write, { batch: { size: 1_000 }, rate: { count: 300, perMs: 1_000, global: true } });
+    await bus.start();
+    await Promise.all(Array.from({ length: 900 }, (_, row) => bus.enqueue(Rows, row)));
+    await world.pass(10_000);
+    // The last batch is denied once.
+    expect({ sizes: sizes(), requests: requests() }).toEqual({ sizes: [300, 300, 300], requests: 4 * 100 });
   });
 
   it('does not start if a pause has begun meanwhile', async () => {

@@ -27,6 +27,8 @@ interface Batch {
   /** It has waited for a refill, or must not wait for one. */
   isRefilled: boolean;
   ignoresRate: boolean;
+  /** It has a slot, and waits for the engine's permits. */
+  isAcquiring: boolean;
 }
 
 /**
@@ -37,12 +39,11 @@ export class BatchScheduler {
   readonly #size: number;
   readonly #waitMs: number;
   readonly #waiting: Batch[] = [];
+  /** The batches that run, or wait for the engine's permits. */
   #running = 0;
   /** The messages in running and waiting batches. */
   #held = 0;
   #isClosing = false;
-  /** A batch is waiting for the engine's permits. No other one overtakes it. */
-  #isAcquiring = false;
   #wake = (): void => {};
 
   constructor(
@@ -105,7 +106,14 @@ export class BatchScheduler {
   }
 
   #open(handler: BatchHandler<never>): Batch {
-    const batch: Batch = { handler, items: [], timer: undefined, isRefilled: false, ignoresRate: false };
+    const batch: Batch = {
+      handler,
+      items: [],
+      timer: undefined,
+      isRefilled: false,
+      ignoresRate: false,
+      isAcquiring: false,
+    };
     this.#waiting.push(batch);
     this.#delay(batch, this.#waitMs);
     return batch;
@@ -113,10 +121,10 @@ export class BatchScheduler {
 
   /** Makes a batch due after `delayMs`, or else now. */
   #delay(batch: Batch, delayMs: number | undefined): void {
-    const isDue = delayMs === undefined || this.#isClosing;
+    const isNow = delayMs === undefined || this.#isClosing;
     batch.timer?.cancel();
-    batch.timer = isDue ? undefined : this.clock.after(delayMs, () => this.#delay(batch, undefined));
-    if (isDue) this.#wake();
+    batch.timer = isNow ? undefined : this.clock.after(delayMs, () => this.#delay(batch, undefined));
+    if (isNow) this.#wake();
   }
 
   /**
@@ -127,27 +135,28 @@ export class BatchScheduler {
     void new Promise<void>((resolve) => (this.#wake = resolve)).then(() => {
       this.#awaitWake();
       if (this.limits.isPaused()) return this.giveBackAll();
-      const batch = this.#waiting.find(({ timer }) => timer === undefined);
-      if (batch !== undefined && this.#hasFreeSlot && !this.#isAcquiring) void this.#start(batch);
+      const batch = this.#waiting.find(isDue);
+      if (batch !== undefined && this.#running < this.limits.concurrency()) void this.#start(batch);
     });
   }
 
-  get #hasFreeSlot(): boolean {
-    return this.#running < this.limits.concurrency();
-  }
-
   async #start(batch: Batch): Promise<void> {
+    this.#running += 1;
+    this.#wake();
     const candidates = batch.items.filter((item) => this.#mayStart(item));
     let delays = batch.ignoresRate ? undefined : this.limits.rate()?.acquire(candidates.map(({ message }) => message));
     if (isPromise(delays)) {
-      this.#isAcquiring = true;
+      batch.isAcquiring = true;
       delays = await delays;
-      this.#isAcquiring = false;
+      batch.isAcquiring = false;
+      this.#wake();
     }
+    if (!this.limits.isPaused() && this.#waiting.includes(batch)) {
+      const items = this.#take(batch, delays && new Map(delays.map((delayMs, at) => [candidates[at]!, delayMs])));
+      if (items.length > 0) await this.#run(batch, items, delays?.some((delayMs) => delayMs > 0) === true);
+    }
+    this.#running -= 1;
     this.#wake();
-    if (this.limits.isPaused() || !this.#hasFreeSlot || !this.#waiting.includes(batch)) return;
-    const items = this.#take(batch, delays && new Map(delays.map((delayMs, at) => [candidates[at]!, delayMs])));
-    if (items.length > 0) await this.#run(batch, items);
   }
 
   #mayStart({ message, original }: BatchItem): boolean {
@@ -174,9 +183,8 @@ export class BatchScheduler {
     return starting;
   }
 
-  async #run(source: Batch, items: readonly BatchItem[]): Promise<void> {
+  async #run(source: Batch, items: readonly BatchItem[], isSplit: boolean): Promise<void> {
     const startedMs = this.clock.monotonicMs();
-    this.#running += 1;
     for (const { original } of items) if (original !== undefined) original.awaitsBatch = false;
     // A failure may open the circuit breaker or slow a tenant, which the next batch must see.
     if (!(await runBatch(source.handler, items))) await sleep(this.clock, 0);
@@ -184,14 +192,12 @@ export class BatchScheduler {
     // as many messages. Without a refill, small and large batches would then alternate indefinitely.
     const isSaturated = this.#held >= this.limits.concurrency() * this.#size;
     for (const batch of this.#waiting) {
-      if (batch.timer !== undefined || batch.isRefilled || batch.items.length === this.#size) continue;
+      if (!isDue(batch) || batch.isRefilled || batch.items.length === this.#size) continue;
       batch.isRefilled = true;
       this.#delay(batch, isSaturated ? Math.min(this.#waitMs, REFILL_MS) : 0);
     }
-    if (this.#waiting.includes(source)) this.#delayRemainder(source, this.clock.monotonicMs() - startedMs);
+    if (isSplit && this.#waiting.includes(source)) this.#delayRemainder(source, this.clock.monotonicMs() - startedMs);
     this.#held -= items.length;
-    this.#running -= 1;
-    this.#wake();
   }
 
   /**
@@ -211,4 +217,8 @@ export class BatchScheduler {
     // An interceptor's own message cannot be aborted, and must not use an attempt either.
     reject(isAborted(message) ? message.signal.reason : new RetryLater(0, detail));
   }
+}
+
+function isDue({ timer, isAcquiring }: Batch): boolean {
+  return timer === undefined && !isAcquiring;
 }

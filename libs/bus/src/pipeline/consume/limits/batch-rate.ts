@@ -1,12 +1,18 @@
 import type { Clock } from '@trunkline/kernel';
 import type { GlobalRate, GlobalRates } from '../../../core/engine.js';
 import type { Message } from '../../../core/messages/message.js';
-import { RATE_MAX } from '../../../core/options/group-limits.js';
+import { waitAtMost } from '../../../core/waiting.js';
 import type { SlidingWindowRates } from '../../../engine-kit/sliding-window-rates.js';
 import type { RateLimiter } from './rate-limiter.js';
 
 /** The share of a window by which global permits may be early, because the requests of a batch take varying times. */
 const JITTER_SHARE = 0.05;
+/** In a larger window, one global permit covers several messages, so that starts add few requests to those of joins. */
+const PERMITS_MAX = 100;
+/** Past it, the unused rest of each name's permit is forgotten. */
+const NAMES_MAX = 10_000;
+/** How long a batch waits for an engine that does not respond. */
+const RESPONSE_WAIT_MS = 1_000;
 
 export interface BatchRateDependencies {
   readonly clock: Clock;
@@ -24,6 +30,9 @@ export class BatchRate {
   readonly windowMs: number;
   readonly #count: number;
   readonly #jitterMs: number;
+  readonly #messagesPerPermit: number;
+  /** By name, how many further messages the last global permit covers. */
+  readonly #covered = new Map<string, number>();
   /** By name, the monotonic time before which the engine has no permit. */
   readonly #deniedUntilMs = new Map<string, number>();
 
@@ -36,6 +45,7 @@ export class BatchRate {
     const windows = Math.max(1, Math.ceil(waitMs / perMs));
     this.windowMs = perMs * windows;
     this.#count = count * windows;
+    this.#messagesPerPermit = Math.ceil(this.#count / PERMITS_MAX);
     this.#jitterMs = Math.floor(Math.min(waitMs, this.windowMs * JITTER_SHARE));
   }
 
@@ -59,29 +69,40 @@ export class BatchRate {
   #acquireGlobal(names: readonly string[]): Promise<number[]> {
     const nowMs = this.deps.clock.monotonicMs();
     for (const [name, untilMs] of this.#deniedUntilMs) if (untilMs <= nowMs) this.#deniedUntilMs.delete(name);
-    const requests = new Map<string, number>();
-    const delayOf = async (name: string): Promise<number> => {
-      const untilMs = this.#deniedUntilMs.get(name);
-      if (untilMs !== undefined) return untilMs - nowMs;
-      const earlier = requests.get(name) ?? 0;
-      requests.set(name, earlier + 1);
-      return earlier < this.#count ? await this.#request(name) : this.windowMs;
-    };
-    return Promise.all(names.map(delayOf));
+    if (this.#covered.size > NAMES_MAX) this.#covered.clear();
+    const requests = new Map<string, Promise<number>[]>(names.map((name) => [name, []]));
+    return Promise.all(names.map((name) => this.#delayOf(name, requests.get(name)!, nowMs)));
   }
 
+  /** `requests` are those that earlier messages of the batch have made for this name. */
+  async #delayOf(name: string, requests: Promise<number>[], nowMs: number): Promise<number> {
+    const untilMs = this.#deniedUntilMs.get(name);
+    if (untilMs !== undefined) return untilMs - nowMs;
+    const covered = this.#covered.get(name) ?? 0;
+    if (covered === 0 && requests.length >= this.#permits) return this.windowMs;
+    if (covered === 0) requests.push(this.#request(name));
+    this.#covered.set(name, (covered || this.#messagesPerPermit) - 1);
+    return (await requests.at(-1)) ?? 0;
+  }
+
+  get #permits(): number {
+    return Math.ceil(this.#count / this.#messagesPerPermit);
+  }
+
+  /** In an outage, a message starts with the permit of its join. The rate limiter holds later ones, and reports it. */
   async #request(name: string): Promise<number> {
     const { clock, group, rates } = this.deps;
-    const [count, perMs] = [Math.min(this.#count, RATE_MAX.count), this.windowMs - this.#jitterMs];
-    try {
-      // The broker authorizes a permit by its group, so only the name can separate the two windows.
-      const { isAcquired, nextMs } = await rates().acquire({ group, name: `${name} (batch starts)`, count, perMs });
-      if (isAcquired) return 0;
-      const delayMs = Math.max(1, nextMs + this.#jitterMs);
+    // The broker authorizes a permit by its group, so only the name can separate the two windows.
+    const rate = { group, name: `${name} (batch starts)`, count: this.#permits, perMs: this.windowMs - this.#jitterMs };
+    let delayMs = 0;
+    const request = async (): Promise<void> => {
+      const { isAcquired, nextMs } = await rates().acquire(rate);
+      if (isAcquired) return;
+      delayMs = Math.max(1, nextMs + this.#jitterMs);
       this.#deniedUntilMs.set(name, clock.monotonicMs() + delayMs);
-      return delayMs;
-    } catch {
-      return 0; // It got a permit when it joined. The rate limiter holds later messages, and reports the outage.
-    }
+      this.#covered.delete(name);
+    };
+    await waitAtMost(clock, RESPONSE_WAIT_MS, request());
+    return delayMs;
   }
 }
