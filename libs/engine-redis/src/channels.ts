@@ -240,15 +240,12 @@ function differences(
   const statedMs = compact === true ? FOREVER_MS : retentionMs;
   if (statedMs !== undefined && statedMs !== actual.retentionMs) {
     const setting = (ms: number): string => (ms === FOREVER_MS ? 'compact: true' : `retentionMs: ${ms}`);
-    const effect = statedMs < actual.retentionMs ? ', which deletes older events' : '';
-    const fix = `to apply that${effect}, run this and restart its services: redis-cli HSET '${keys.config(channel)}' retentionMs ${statedMs}`;
     // A stream that gets no further event would keep its earlier expiry.
-    const extension =
-      statedMs > actual.retentionMs
-        ? `; also extend the stream of each partition, as in: redis-cli PEXPIRE '${keys.partition(channel, 0).log}' ${statedMs}`
-        : '';
+    const extension = `extend each partition's stream, as with PEXPIRE '${keys.partition(channel, 0).log}' ${statedMs}, then`;
+    const first = statedMs < actual.retentionMs ? 'which deletes older events,' : extension;
+    const fix = `to apply that, ${first} run this and restart its services: redis-cli HSET '${keys.config(channel)}' retentionMs ${statedMs}`;
     found.push(
-      `topic ${channel} has ${setting(actual.retentionMs)}, but its contract states ${setting(statedMs)}; ${fix}${extension}`,
+      `topic ${channel} has ${setting(actual.retentionMs)}, but its contract states ${setting(statedMs)}; ${fix}`,
     );
   }
   if (partitions !== undefined && partitions !== actual.partitions) {

@@ -43,7 +43,7 @@ describeUnless(whyLeftOut('redis-server'), 'a topic on Redis whose contract stat
     await engine.ensure([{ channel: 'prices' }]);
     await publish(engine, 'prices', numbered('old', 1));
     await engine.ensure([{ channel: 'prices', retentionMs: 600_000, isStated: true }]);
-    for (const [, command] of fixture.warnings.matchAll(/redis-cli ([^;\n]+)/g))
+    for (const [, command] of fixture.warnings.matchAll(/((?:PEXPIRE|HSET) [^,\n]+)/g))
       server.cli(...command!.replaceAll("'", '').split(' '));
     expect(Number(server.cli('hget', 'tl:{prices}:about', 'retentionMs'))).toBe(600_000);
     expect(Number(server.cli('pttl', 'tl:{prices/0}:log'))).toBeGreaterThan(60_000);
