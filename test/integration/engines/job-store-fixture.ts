@@ -25,7 +25,10 @@ export const completed = (claimed: ClaimedJob) => ({ ...leaseOf(claimed), kind: 
 /** Claims and completes jobs until `signal` is aborted, and repeats rejected calls as the bus does. */
 export async function work(worker: JobWorker, signal: AbortSignal, onJob: (job: ClaimedJob) => void, demand = DEMAND) {
   while (!signal.aborted) {
-    const { jobs } = await worker.claim(demand, signal).catch(() => ({ jobs: [] }));
+    const { jobs = [], code }: { jobs?: readonly ClaimedJob[]; code?: string } = await worker
+      .claim(demand, signal)
+      .catch((error) => error);
+    if (code === 'CLOSED') return; // A failed test never aborts the signal, and this loop would starve its process.
     jobs.forEach(onJob);
     const settlements = jobs.map((one) => ({ ...completed(one), result: one.record.value! }));
     const settle = () => worker.settle(settlements);

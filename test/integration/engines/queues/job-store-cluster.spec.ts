@@ -45,7 +45,7 @@ it.each(['crash', 'stop'] as const)('keeps leases, parked claims and waits over 
 
   await cluster[fault](leader);
   await until('both workers have joined the new leader', async () => (await queue.stats()).workers === 2, 30_000);
-  expect(await holder.renew(jobs.map(leaseOf))).toEqual({ lost: [], revoked: [] });
+  expect(await holder.renew(jobs.map(leaseOf))).toEqual({ lost: [], revoked: [], blocking: jobs.map(leaseOf) });
   expect(seen).toEqual([]);
   expect(await updating).toMatchObject({ hasGap: true });
   expect(await holder.emit(leaseOf(jobs[0]!), 0, [utf8('before'), utf8('after')])).toBe('stored');
