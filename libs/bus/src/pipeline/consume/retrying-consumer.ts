@@ -234,7 +234,7 @@ function createBreaker(
 function createBatches(
   { clock }: PipelineDependencies,
   handlerName: string,
-  { options: { batch }, source }: ConsumerDefinition,
+  { options: { batch }, mode, source }: ConsumerDefinition,
   targets: () => readonly [HandlerConsumer, HandlerLimits],
 ): BatchScheduler | undefined {
   const limits: BatchLimits = {
@@ -242,6 +242,7 @@ function createBatches(
     isPaused: () => targets()[0].holdsBatches,
     isWithheld: ({ delivery }) => source?.current?.tracker?.withholds?.(delivery) === true,
     rate: () => targets()[1].batchRate,
+    isBroadcast: mode.kind === 'broadcast',
   };
   return batch === undefined ? undefined : new BatchScheduler(handlerName, batch, limits, clock);
 }

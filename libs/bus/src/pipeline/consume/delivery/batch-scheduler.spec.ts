@@ -245,6 +245,44 @@ describe.each([false, true])('under a rate with global: %p', (global) => {
     await Promise.all([bus.drain(10_000), world.pass(10_000)]);
     expect(batches.map(([, rows]) => rows)).toEqual([[0], [1, 2, 3, 4]]);
   });
+
+  it('a shutdown runs the broadcast events that have joined a batch, even if that exceeds it', async () => {
+    const bus = createBus();
+    bus.subscribe(Clicks, writer(6_000), { ...SMALL, rate: { ...rate, count: 2, perMs: 1_000 }, broadcast: true });
+    await bus.start();
+    await trickle(7, 600, (row) => bus.publish(Clicks, row));
+    await Promise.all([bus.drain(20_000), world.pass(20_000)]);
+    expect(batches.flatMap(([, rows]) => rows)).toEqual([0, 1, 2, 3, 4, 5, 6]);
+  });
+});
+
+describe('the batches under a large global rate', () => {
+  it.each([
+    [100, 10_000, 3_600_000],
+    [1_000, 5_000, 1_000],
+  ])('start at once when it is raised from %d to %d in %d ms', async (from, to, perMs) => {
+    const bus = createBus();
+    bus.work(Rows, writer(0), { batch: { size: 50 }, rate: { count: from, perMs, global: true } });
+    await bus.start();
+    await Promise.all(Array.from({ length: from + 50 }, (_, row) => bus.enqueue(Rows, row)));
+    await world.pass(200);
+    expect(batches.flatMap(([, rows]) => rows)).toHaveLength(from);
+    await bus.group(Rows).setLimits({ rate: { count: to, perMs } });
+    await world.pass(300);
+    expect(batches.flatMap(([, rows]) => rows)).toHaveLength(from + 50);
+  });
+
+  it('lose none of a long window to workers that have stopped', async () => {
+    for (let row = 0; row < 110; row++) {
+      const bus = createBus();
+      bus.work(Rows, writer(0), { ...SMALL, rate: { count: 10_000, perMs: 3_600_000, global: true } });
+      await bus.start();
+      await bus.enqueue(Rows, row);
+      await world.pass(100);
+      await Promise.all([bus.drain(1_000), world.pass(1_000)]);
+    }
+    expect(batches).toHaveLength(110);
+  });
 });
 
 describe('a batch that requests the permits of a global rate for its start', () => {

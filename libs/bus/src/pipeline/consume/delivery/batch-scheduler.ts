@@ -17,6 +17,8 @@ export interface BatchLimits {
   /** Whether it has to go back to its store, although the consumer is not paused. */
   isWithheld(message: DeliveredMessage): boolean;
   rate(): BatchRate | undefined;
+  /** Nobody else would get its messages, so a shutdown starts them regardless of the rate. */
+  readonly isBroadcast: boolean;
 }
 
 interface Batch {
@@ -168,9 +170,10 @@ export class BatchScheduler {
   /** Removes the messages that start now. `delays` lacks those that joined during the request for permits, which stay. */
   #take(batch: Batch, delays: ReadonlyMap<BatchItem, number> | undefined): BatchItem[] {
     const [starting, staying]: [BatchItem[], BatchItem[]] = [[], []];
+    const ignoresRate = batch.ignoresRate || (this.#isClosing && this.limits.isBroadcast);
     let retryMs = Infinity;
     for (const item of batch.items) {
-      const delayMs = delays === undefined || batch.ignoresRate ? 0 : delays.get(item);
+      const delayMs = delays === undefined || ignoresRate ? 0 : delays.get(item);
       const isLimited = delayMs !== undefined && delayMs > 0;
       if (!this.#mayStart(item) || (isLimited && this.#isClosing)) this.#giveBack(item);
       else (delayMs === 0 ? starting : staying).push(item);

@@ -7,8 +7,11 @@ import type { RateLimiter } from './rate-limiter.js';
 
 /** The share of a window by which global permits may be early, because the requests of a batch take varying times. */
 const JITTER_SHARE = 0.05;
-/** In a larger window, one global permit covers several messages, so that starts add few requests to those of joins. */
-const PERMITS_MAX = 100;
+/**
+ * At a high rate, one global permit covers several messages, so that starts add few requests to those of joins. The rest of
+ * a permit is lost to other consumers, so it covers at most this share of a window, and this much time.
+ */
+const PERMIT_SPAN = { windowShare: 0.01, maxMs: 10 };
 /** Past it, the unused rest of each name's permit is forgotten. */
 const NAMES_MAX = 10_000;
 /** How long a batch waits for an engine that does not respond. */
@@ -45,7 +48,8 @@ export class BatchRate {
     const windows = Math.max(1, Math.ceil(waitMs / perMs));
     this.windowMs = perMs * windows;
     this.#count = count * windows;
-    this.#messagesPerPermit = Math.ceil(this.#count / PERMITS_MAX);
+    const spanMs = Math.min(PERMIT_SPAN.maxMs, this.windowMs * PERMIT_SPAN.windowShare);
+    this.#messagesPerPermit = Math.max(1, Math.floor((this.#count * spanMs) / this.windowMs));
     this.#jitterMs = Math.floor(Math.min(waitMs, this.windowMs * JITTER_SHARE));
   }
 
@@ -93,7 +97,9 @@ export class BatchRate {
   async #request(name: string): Promise<number> {
     const { clock, group, rates } = this.deps;
     // The broker authorizes a permit by its group, so only the name can separate the two windows.
-    const rate = { group, name: `${name} (batch starts)`, count: this.#permits, perMs: this.windowMs - this.#jitterMs };
+    // Permits of another size, from before a change of the rate, must not fill this one.
+    const window = `${name} (batch starts by ${this.#messagesPerPermit})`;
+    const rate = { group, name: window, count: this.#permits, perMs: this.windowMs - this.#jitterMs };
     let delayMs = 0;
     const request = async (): Promise<void> => {
       const { isAcquired, nextMs } = await rates().acquire(rate);
