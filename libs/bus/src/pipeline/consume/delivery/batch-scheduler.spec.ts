@@ -258,7 +258,7 @@ describe.each([false, true])('under a rate with global: %p', (global) => {
 
 describe('the batches under a large global rate', () => {
   it.each([
-    [100, 10_000, 3_600_000],
+    [100, 10_000, 600_000],
     [1_000, 5_000, 1_000],
   ])('start at once when it is raised from %d to %d in %d ms', async (from, to, perMs) => {
     const bus = createBus();
@@ -275,7 +275,7 @@ describe('the batches under a large global rate', () => {
   it('lose none of a long window to workers that have stopped', async () => {
     for (let row = 0; row < 110; row++) {
       const bus = createBus();
-      bus.work(Rows, writer(0), { ...SMALL, rate: { count: 10_000, perMs: 3_600_000, global: true } });
+      bus.work(Rows, writer(0), { ...SMALL, rate: { count: 10_000, perMs: 600_000, global: true } });
       await bus.start();
       await bus.enqueue(Rows, row);
       await world.pass(100);
@@ -345,6 +345,15 @@ describe('a batch that requests the permits of a global rate for its start', () 
     await world.pass(10_000);
     // The last batch is denied once.
     expect({ sizes: sizes(), requests: requests() }).toEqual({ sizes: [300, 300, 300], requests: 4 * 100 });
+  });
+
+  it('needs none for a quota of an hour, which still holds', async () => {
+    const { bus, requests } = createSlowBus(0);
+    bus.work(Rows, writer(0), { ...SMALL, rate: { count: 20, perMs: 3_600_000, global: true } });
+    await bus.start();
+    await Promise.all(Array.from({ length: 30 }, (_, row) => bus.enqueue(Rows, row)));
+    await world.pass(10_000);
+    expect({ sizes: sizes(), requests: requests() }).toEqual({ sizes: [10, 10], requests: 0 });
   });
 
   it('does not start if a pause has begun meanwhile', async () => {

@@ -17,7 +17,7 @@ export interface BatchLimits {
   /** Whether it has to go back to its store, although the consumer is not paused. */
   isWithheld(message: DeliveredMessage): boolean;
   rate(): BatchRate | undefined;
-  /** Nobody else would get its messages, so a shutdown starts them regardless of the rate. */
+  /** Its messages are not delivered again, so a shutdown starts them regardless of the rate. */
   readonly isBroadcast: boolean;
 }
 

@@ -26,6 +26,8 @@ import type { SharedLease } from './shared-lease.js';
 const WEIGHTS_REFRESH_MS = 5_000;
 /** With `WEIGHTS_REFRESH_MS`, it also bounds the requests. */
 const TENANTS_MAX = 500;
+/** Beside a window this long, a batch's wait for a slot is negligible, and a second permit would occupy memory for hours. */
+const QUOTA_MIN_MS = 3_600_000;
 
 export type LimitDependencies = Pick<BusContext, 'engine' | 'clock' | 'random' | 'logger' | 'limits'>;
 
@@ -52,7 +54,7 @@ export interface LimitedHandler {
 /** The rate and concurrency limits of one handler: its options, and over them the limits that its group has stored. */
 export class HandlerLimits {
   rate: RateLimiter | undefined;
-  /** Set if a handler of batches has a rate. */
+  /** Set if a handler of batches has a rate that is not a quota. */
   batchRate: BatchRate | undefined;
   permits: ConcurrencyLimiter | undefined;
   /** The stored limits that are in effect. */
@@ -183,6 +185,7 @@ export class HandlerLimits {
   }
 
   #createBatchRate(limiter: RateLimiter, group: string): BatchRate | undefined {
+    if (limiter.limit.perMs >= QUOTA_MIN_MS) return undefined;
     const [{ engine, clock }, { batch }] = [this.deps, this.handler.options];
     const deps = { clock, group, windows: this.#shared.windows, rates: () => engine.capabilities.rates! };
     return batch && new BatchRate(limiter, batch.waitMs ?? BATCH_WAIT_MS, deps);
