@@ -2,6 +2,7 @@
 export { groupOfRedriveChannel, redriveRecordKey } from './pipeline/redrives/records.js';
 export { busTopics } from './operations/admin/bus-topics.js';
 export { DEFAULT_MAX_REDRIVES, failedJobsOf } from './operations/admin/dead-letter-box.js';
+export { SHED_TEXT } from './calls/load-shedder.js';
 export { type MayStream, StreamedReply } from './calls/streamed-reply.js';
 export { idOf as messageIdOf } from './core/messages/message-ids.js';
 export { isInternalName } from './topics/topic-pattern.js';

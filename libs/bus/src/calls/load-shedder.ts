@@ -8,6 +8,8 @@ import { errorFrame } from './frames.js';
 
 /** A request that is younger than this share of its timeout has only travelled, not waited. */
 const TRAVEL_SHARE = 0.1;
+/** Callers recognize a shed request by this text, also from responders of earlier releases. */
+export const SHED_TEXT = 'the request waited too long to finish before its deadline';
 
 /**
  * Rejects the requests of a call's channel that have waited too long to finish. They arrive oldest first, so under
@@ -30,7 +32,7 @@ export class LoadShedder {
     if (!this.#isTooLate(delivery)) return undefined;
     const headers = replyHeaders(message, idBytes);
     if (this.knowsInherited && !mayHaveRun(delivery)) headers.set(HEADER.refused, EMPTY_BYTES);
-    const error = new TrunklineError('OVERLOADED', 'the request waited too long to finish before its deadline');
+    const error = new TrunklineError('OVERLOADED', SHED_TEXT);
     return errorFrame(to, headers, error);
   }
 

@@ -1,4 +1,5 @@
 import { CallFailed, Reject, RemoteError } from '@trunkline/bus';
+import { SHED_TEXT } from '@trunkline/bus/internal';
 import { statusIn } from '../../errors.js';
 import { jsonError } from '../json-values.js';
 import { asError } from '../response-sender.js';
@@ -31,7 +32,8 @@ export function toRpcError(reason: unknown): unknown {
   return {
     status: 'error',
     message: text,
-    code,
+    // A shed request arrives as a `RemoteError` only if it may have run, which the code `OVERLOADED` would deny.
+    code: code === 'OVERLOADED' && text === SHED_TEXT ? 'RESPONDER_LOST' : code,
     ...(details !== undefined && { details }),
     ...(retriable && { retriable }),
   };
