@@ -81,4 +81,5 @@ export const benchChecks = [
   ['the everyday benchmark reports results', () => checkSuiteRuns('everyday', '--load', '200/s', '--scale', '0.02')],
   ['the cluster-boot benchmark reports results', () => checkSuiteRuns('cluster-boot')],
   ['the empty-jobs benchmark reports results', () => checkSuiteRuns('empty-jobs', ...TINY_JOB_LOAD)],
+  ['the large-query benchmark reports results', () => checkSuiteRuns('sample-query-large', '--scale', '0.0005')],
 ];

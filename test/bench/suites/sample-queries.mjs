@@ -3,8 +3,8 @@ import assert from 'node:assert/strict';
 import { renameSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { median, nowMs, runRole, scaled } from '../lib/measure.mjs';
+import { measureSample } from '../lib/sample-service.mjs';
 import { tempDirectory } from '../lib/servers.mjs';
-import { measureSample } from './samples.mjs';
 
 const MAX_EXTRA_MB = 500;
 

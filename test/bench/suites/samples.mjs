@@ -2,7 +2,6 @@
 // tenth of the input.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
 import { request } from 'node:http';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
@@ -10,20 +9,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { DuckDBInstance } from '@duckdb/node-api';
 import { SMTPServer } from 'smtp-server';
 import { scaled } from '../lib/measure.mjs';
-import { DEFAULT_FLUSH, freePort, serve, startBroker, tempDirectory } from '../lib/servers.mjs';
+import { measureSample } from '../lib/sample-service.mjs';
+import { tempDirectory } from '../lib/servers.mjs';
 
-/** Without these limits, V8 postpones collections for longer in a longer run, and the peak would measure garbage. */
-const HEAP_LIMITS = ['--max-old-space-size=160', '--max-semi-space-size=16'];
 const LEVEL = { atMost: 1.5 };
 
 const json = async (url, options) => (await fetch(url, options)).json();
-
-/** Adds the peaks of its children, because the query service runs DuckDB in one. */
-function peakMb({ pid }) {
-  const own = Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))[1]) / 1024;
-  const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').match(/\d+/g) ?? [];
-  return children.reduce((sum, child) => sum + peakMb({ pid: child }), own);
-}
 
 /** `fetch` waits for at most five minutes, which a busy machine can exceed. */
 async function upload(url, form) {
@@ -31,39 +22,6 @@ async function upload(url, form) {
   const sent = request(url, { method: 'POST', headers: Object.fromEntries(encoded.headers) });
   const [response] = await once(sent.end(await encoded.bytes()), 'response');
   return JSON.parse(await text(response));
-}
-
-/** Returns the peak of each process. With `isEmbedded`, the sample runs as a user starts it, without V8 flags. */
-export async function measureSample(app, isEmbedded, dir, settings, load) {
-  const broker = isEmbedded ? undefined : await startBroker(DEFAULT_FLUSH);
-  const port = await freePort();
-  const prefix = app.toUpperCase();
-  const env = {
-    ...settings,
-    [`${prefix}_PORT`]: port,
-    [`${prefix}_DATA_DIR`]: join(dir, 'data'),
-    ...(broker && { TRUNKLINE_BROKERS: `127.0.0.1:${broker.port}` }),
-  };
-  let service;
-  try {
-    service = await serve(
-      process.execPath,
-      [...(isEmbedded ? [] : HEAP_LIMITS), `apps/${app}/dist/main.js`],
-      port,
-      dir,
-      {
-        env,
-        readyTimeoutMs: 600_000, // The query service converts its files first.
-        stdio: ['ignore', 'ignore', 'inherit'],
-      },
-    );
-    await load(`http://127.0.0.1:${port}`);
-    if (isEmbedded) return { 'service with its embedded broker': peakMb(service) };
-    return { service: peakMb(service), broker: peakMb(broker) };
-  } finally {
-    await service?.stop();
-    await broker?.stop();
-  }
 }
 
 async function sendNewsletter(readers, isEmbedded) {
