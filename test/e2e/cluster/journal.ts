@@ -63,14 +63,13 @@ export class Journal {
     return [...this.#readings].flatMap(([value, readings]) => (positionsOf(readings).size > 1 ? [value] : []));
   }
 
-  /** The values that were not read at their acknowledged position. */
+  /** Describes the values that were not read at their acknowledged position. */
   get misplaced(): readonly string[] {
-    return [...this.#acknowledged.values()]
-      .filter(({ value, offset, partition }) => {
-        const readings = this.#readings.get(value) ?? [];
-        return offset !== undefined && readings.length > 0 && !positionsOf(readings).has(`${partition}/${offset}`);
-      })
-      .map(({ value }) => value);
+    return [...this.#acknowledged.values()].flatMap(({ value, offset, partition }) => {
+      const positions = positionsOf(this.#readings.get(value) ?? []);
+      if (offset === undefined || positions.size === 0 || positions.has(`${partition}/${offset}`)) return [];
+      return `${this.name}: ${value} was acknowledged at ${partition}/${offset}, and read at ${[...positions].join(', ')}`;
+    });
   }
 
   /** Whether every partition had `count` writes and reads since `sinceMs`, a `performance.now()` time. */
