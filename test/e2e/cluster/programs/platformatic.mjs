@@ -32,14 +32,16 @@ async function write(producer, partition) {
 const describeError = (reason) => [String(reason), ...(reason.errors ?? []).map(describeError)].join('; ');
 
 const producer = new Producer({ ...common, serializers: stringSerializers, idempotent: true });
-const consumer = new Consumer({
-  ...common,
-  groupId,
-  deserializers: stringDeserializers,
-  sessionTimeout: 10_000,
-  heartbeatInterval: 500,
-  rebalanceTimeout: 10_000,
-});
+const newConsumer = () =>
+  new Consumer({
+    ...common,
+    groupId,
+    deserializers: stringDeserializers,
+    sessionTimeout: 10_000,
+    heartbeatInterval: 500,
+    rebalanceTimeout: 10_000,
+  });
+let consumer = newConsumer();
 const consume = () =>
   consumer.consume({
     topics: [topic],
@@ -60,9 +62,17 @@ async function read() {
     } catch (reason) {
       emit({ name: 'crash', message: describeError(reason) });
       await sleep(250);
-      stream = await consume();
+      stream = await consume().catch(replaceConsumer);
     }
   }
+}
+
+/** A consumer never looks for another coordinator if its own has already left the cluster's metadata. */
+function replaceConsumer(reason) {
+  emit({ name: 'crash', message: `replacing the consumer after: ${reason}` });
+  consumer.close(true).catch(() => {});
+  consumer = newConsumer();
+  return consume();
 }
 
 const writing = Promise.all([0, 1, 2].map((partition) => write(producer, partition)));
