@@ -35,7 +35,7 @@ interface Line {
   readonly name: string;
   readonly value?: string;
   readonly partition?: number;
-  readonly offset?: string | number;
+  readonly offset?: string | number | null;
   readonly message?: string;
 }
 
@@ -76,7 +76,7 @@ class ClientProcesses implements WorkingClient {
   }
 
   #onLine({ name, value = '', partition = -1, offset, message = '' }: Line): void {
-    const record = { value, partition: partition, offset: Number(offset) };
+    const record = { value, partition, offset: offset === null ? undefined : Number(offset) };
     if (name === 'producer_send_success') this.journal.acknowledge(record);
     else if (name === 'record_data') this.journal.read(record);
     else if (name === 'producer_send_error') this.journal.fail(value, message);

@@ -26,9 +26,10 @@ def delivered(error, message):
     if error:
         emit({'name': 'producer_send_error', 'value': value, 'message': str(error)})
     else:
+        # librdkafka reports no offset if it infers the success of a batch from that of a later one.
         emit({
             'name': 'producer_send_success', 'value': value,
-            'partition': message.partition(), 'offset': str(message.offset()),
+            'partition': message.partition(), 'offset': message.offset(),
         })
 
 
