@@ -38,7 +38,7 @@ describe('a journal', () => {
     const journal = new Journal('client', 1);
     for (const one of [record('a', 0), record('b', 1), { value: 'c', partition: 0 }]) journal.acknowledge(one);
     for (const one of [record('a', 0), record('b', 2), { value: 'c', partition: 0 }]) journal.read(one);
-    expect(journal.misplaced).toEqual(['b']);
+    expect(journal.misplaced).toEqual(['client: b was acknowledged at 0/1, and read at 0/2']);
   });
 
   it('reports progress once every partition was written and read', () => {

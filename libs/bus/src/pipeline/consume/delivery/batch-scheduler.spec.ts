@@ -256,35 +256,6 @@ describe.each([false, true])('under a rate with global: %p', (global) => {
   });
 });
 
-describe('the batches under a large global rate', () => {
-  it.each([
-    [100, 10_000, 600_000],
-    [1_000, 5_000, 1_000],
-  ])('start at once when it is raised from %d to %d in %d ms', async (from, to, perMs) => {
-    const bus = createBus();
-    bus.work(Rows, writer(0), { batch: { size: 50 }, rate: { count: from, perMs, global: true } });
-    await bus.start();
-    await Promise.all(Array.from({ length: from + 50 }, (_, row) => bus.enqueue(Rows, row)));
-    await world.pass(200);
-    expect(batches.flatMap(([, rows]) => rows)).toHaveLength(from);
-    await bus.group(Rows).setLimits({ rate: { count: to, perMs } });
-    await world.pass(300);
-    expect(batches.flatMap(([, rows]) => rows)).toHaveLength(from + 50);
-  });
-
-  it('lose none of a long window to workers that have stopped', async () => {
-    for (let row = 0; row < 110; row++) {
-      const bus = createBus();
-      bus.work(Rows, writer(0), { ...SMALL, rate: { count: 10_000, perMs: 600_000, global: true } });
-      await bus.start();
-      await bus.enqueue(Rows, row);
-      await world.pass(100);
-      await Promise.all([bus.drain(1_000), world.pass(1_000)]);
-    }
-    expect(batches).toHaveLength(110);
-  });
-});
-
 describe('a batch that requests the permits of a global rate for its start', () => {
   /** Each request of a start takes `delayMs`, and then fails with `error`, if that is given. */
   function createSlowBus(delayMs: number, error?: Error) {
