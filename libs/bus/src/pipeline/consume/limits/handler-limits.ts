@@ -22,12 +22,15 @@ import { BatchRate } from './batch-rate.js';
 import { ConcurrencyLimiter, type RunningMessages } from './concurrency-limiter.js';
 import { RateLimiter } from './rate-limiter.js';
 import type { SharedLease } from './shared-lease.js';
+import { UnusedPermits } from './unused-permits.js';
 
 const WEIGHTS_REFRESH_MS = 5_000;
 /** With `WEIGHTS_REFRESH_MS`, it also bounds the requests. */
 const TENANTS_MAX = 500;
 /** Beside a window this long, a batch's wait for a slot is negligible, and a second permit would occupy memory for hours. */
 const QUOTA_MIN_MS = 3_600_000;
+/** Nothing counts the starts under a quota, so a permit that is used late shortens its window by up to this share. */
+const QUOTA_REUSE_SHARE = 0.05;
 
 export type LimitDependencies = Pick<BusContext, 'engine' | 'clock' | 'random' | 'logger' | 'limits'>;
 
@@ -174,6 +177,7 @@ export class HandlerLimits {
       limit.global === true
         ? engine.capabilities.rates!.acquire({ group, name, count, perMs })
         : this.#shared.windows.acquire({ group, name, count, perMs }, clock.monotonicMs());
+    const reuseMs = perMs >= QUOTA_MIN_MS ? perMs * QUOTA_REUSE_SHARE : perMs;
     return new RateLimiter(limit, {
       handlerName: this.handler.name,
       clock,
@@ -181,6 +185,7 @@ export class HandlerLimits {
       acquire,
       weightOf: new TenantWeights(this.deps).of,
       hasTenantRate: () => (this.stored.tenantRate ?? this.handler.options.tenantRate) !== undefined,
+      unused: this.handler.options.batch && new UnusedPermits(clock, reuseMs),
     });
   }
 
