@@ -60,8 +60,6 @@ interface ReadState extends TopicPartition {
   unread?: FetchedPartition | undefined;
   /** How often the log has lost records that were read. See `Delivery.epoch`. */
   losses?: number;
-  /** For requests: the end of the log when it was first read. An earlier owner may have started those before it. */
-  inheritedEnd?: number;
   /** Why the partition cannot be read. */
   lastError: string | undefined;
   retry: Timer | undefined;
@@ -281,7 +279,10 @@ export class PartitionReader {
     const { topic, partition, batches, nextOffset, highWatermark, lastStableOffset } = fetched;
     const { assigned } = state;
     const end = this.history === undefined ? Infinity : (this.history.endOf(topic, partition) ?? 0);
-    const inheritedEnd = this.dispatcher.isRequests ? (state.inheritedEnd ??= highWatermark) : 0;
+    // An earlier owner may have started the requests that existed when the partition was first read.
+    const inheritedEnd = this.dispatcher.isRequests
+      ? (this.#fetcher.firstHighWatermark(topic, partition) ?? Infinity)
+      : 0;
     try {
       for (const batch of batches) {
         const records = withoutLargeBuffer(batch, state.nextOffset, this.readBytes).reader();

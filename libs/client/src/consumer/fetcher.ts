@@ -178,6 +178,11 @@ export class Fetcher {
     return this.#machine.stateOf(topic, partition);
   }
 
+  /** @internal The end of the log in the partition's first fetch response, which may have had no records. */
+  firstHighWatermark(topic: string, partition: number): number | undefined {
+    return this.#machine.stateOf(topic, partition)?.firstHighWatermark;
+  }
+
   /** The error that is keeping a partition from being fetched, if any. Retriable errors clear by themselves. */
   lastErrorOf(topic: string, partition: number): KafkaError | undefined {
     return this.#machine.stateOf(topic, partition)?.lastError;

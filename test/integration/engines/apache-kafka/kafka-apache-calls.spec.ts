@@ -141,6 +141,21 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'calls on Apach
     expect(new Set(partitions).size).toBeGreaterThan(1);
   });
 
+  it('are rejected as not run in the first burst after a start', async () => {
+    const Ask = newCall();
+    const handle = () => sleep(nodeClock, 200).then(() => 'done');
+    let handler!: ReturnType<Bus['respond']>;
+    const [caller] = await Promise.all([
+      start(),
+      start((bus) => (handler = bus.respond(Ask, handle, { concurrency: 1 }))),
+    ]);
+    await until('the responder has its partitions', () => handler.health().assigned.length === 4);
+    await sleep(nodeClock, 3_000); // Longer than a fetch waits.
+    const send = (input: number) => outcomeOf(caller.request(Ask, input, { timeoutMs: 3_000 }));
+    const outcomes = await Promise.all(range(40).map(send));
+    expect(new Set(outcomes.filter((outcome) => outcome !== 'TIMED_OUT'))).toEqual(new Set(['ok', 'OVERLOADED']));
+  });
+
   it.each([1.25, 2])('succeed or are rejected without running, at %d times the capacity', async (load) => {
     const [concurrency, runMs, timeoutMs, loadMs] = [16, 400, 2_000, 12_000];
     const [Ask, ran] = [newCall(), new Set<number>()];

@@ -267,6 +267,7 @@ export class FetchMachine {
       return;
     }
     state.highWatermark = Number(response.highWatermark);
+    if (state.highWatermark >= 0) state.firstHighWatermark ??= state.highWatermark;
     state.lastStableOffset = Number(response.lastStableOffset);
     state.logStartOffset = Number(response.logStartOffset);
     const { preferredReadReplica } = response;

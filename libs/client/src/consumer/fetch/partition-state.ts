@@ -52,6 +52,8 @@ export class PartitionState {
   /** The reader relies on the records before this offset, even beyond its position. `offsetEpoch` covers them too. */
   knownUntil = 0;
   highWatermark = -1;
+  /** From the first response, even one without records. */
+  firstHighWatermark: number | undefined;
   lastStableOffset = -1;
   logStartOffset = -1;
 
