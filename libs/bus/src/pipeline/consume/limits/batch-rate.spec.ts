@@ -76,6 +76,16 @@ describe.each([false, true])('the jobs that a batch gives back, under a rate wit
     expect(handled).toEqual([]);
   });
 
+  it('leave their permits to waiting jobs when they expire', async () => {
+    const bus = world.bus('shop');
+    bus.work(Rows, write, { batch: { size: 50, waitMs: 3_000 }, rate: { count: 3, perMs: 600_000, global } });
+    await bus.start();
+    const expiresAt = new Date(world.clock.nowMs() + 1_500);
+    for (let row = 0; row < 8; row++) await bus.enqueue(Rows, row, row < 3 ? { expiresAt } : {});
+    await world.pass(10_000);
+    expect(handled).toEqual([3, 4, 5]);
+  });
+
   it('keep their permits while the breaker is open', async () => {
     const bus = world.bus('shop');
     let runs = 0;

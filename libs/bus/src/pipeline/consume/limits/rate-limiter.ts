@@ -122,7 +122,7 @@ export class RateLimiter {
 
   /** An admitted message will not run. If it was meant for a batch, the next one may use its permit. */
   giveBack(message: Message): void {
-    this.dependencies.unused?.giveBack(message);
+    if (this.dependencies.unused?.giveBack(message) === true) this.skip(message);
   }
 
   /** A message that was woken has been dropped without a permit, so the next one takes its place. */

@@ -25,14 +25,16 @@ export class UnusedPermits {
       this.#held.set(message, { name, expiresAtMs: this.clock.monotonicMs() + this.lifetimeMs });
   }
 
-  giveBack(message: Message): void {
+  /** Returns whether `message` had one. */
+  giveBack(message: Message): boolean {
     const permit = this.#held.get(message);
-    if (permit === undefined) return;
+    if (permit === undefined) return false;
     this.#held.delete(message);
     if (this.#byName.size > NAMES_MAX) this.#byName.clear();
     const permits = this.#byName.get(permit.name) ?? [];
     permits.push(permit);
     this.#byName.set(permit.name, permits);
+    return true;
   }
 
   /** Returns whether `message` got one. It keeps its expiry. */
