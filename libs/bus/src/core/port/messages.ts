@@ -95,7 +95,7 @@ export interface Delivery {
   readonly fencingToken?: number;
   /** Set for a transactional subscription. It is open until `deliver` settles. */
   readonly transaction?: DeliveryTransaction;
-  /** With `isRequests`: it predates this member's first read of its partition, so a crashed owner may have started it. */
+  /** With `isRequests`: it predates this member's first read of the log, so a crashed owner may have started it. */
   readonly isInherited?: boolean;
   /**
    * Set if it was passed to `OwnedPartition.insert`, and opaque to the engine. Its `offset` says nothing about the group's
