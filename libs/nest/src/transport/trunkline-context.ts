@@ -38,7 +38,7 @@ export class TrunklineContext extends KafkaContext {
   }
 
   /** The packet's metadata, together with the other headers that its sender has set. Undefined if there are none. */
-  getMetadata(): Record<string, string> | undefined {
+  override getMetadata(): Record<string, string> | undefined {
     return applicationHeaders(this.message) as Record<string, string> | undefined;
   }
 
