@@ -14,7 +14,7 @@ export interface HealthOptions {
    * limit for workers.
    *
    * @example
-   * { stalledAfterMs: (handler) => (handler.name === 'work reports.make' ? 3_600_000 : 60_000) }
+   * { stalledAfterMs: (handler) => (handler.name.startsWith('work ') ? Infinity : 60_000) }
    */
   readonly stalledAfterMs?: number | ((handler: HandlerHealth) => number);
 }
@@ -36,7 +36,7 @@ export interface HealthSource {
  * was closed, when the engine is unreachable, or when a handler or an outbox is stalled.
  *
  * @example
- * health.check([() => trunkline.check('bus', { stalledAfterMs: 60_000 })]);
+ * health.check([() => trunkline.check('bus')]);
  */
 @Injectable()
 export class TrunklineHealthIndicator {

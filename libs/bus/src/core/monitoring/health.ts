@@ -5,38 +5,49 @@ export type BreakerState = 'closed' | 'open' | 'half-open';
 
 /** The health of one handler. */
 export interface HandlerHealth {
+  /** The handler's name, such as `work email.send`, as `bus.handler` takes it. */
   readonly name: string;
+  /** The channel that the handler reads. */
   readonly channel: string;
-  /** Absent for a broadcast handler. */
+  /** The handler's group. Absent for a broadcast handler. */
   readonly group?: string;
-  /** `waiting` means that the bus has not started it yet, or that its external topic is missing. */
+  /**
+   * `waiting`, `starting`, `running`, `paused`, `failed` or `closed`. A handler is `waiting` until the bus starts it, and
+   * while its external topic is missing.
+   */
   readonly state: 'waiting' | 'starting' | 'running' | 'paused' | 'failed' | 'closed';
-  /** Why it is not running. */
+  /** Why the handler is not running. */
   readonly reason?: string;
   /** A problem that is not a failure: for example, this worker is idle because workers outnumber partitions. */
   readonly notice?: string;
+  /** The number of messages that have been delivered to the handler and are not finished. */
   readonly inFlight: number;
   /** How long an unfinished message has blocked others, by its key or by using up `concurrency`. 0 if none does. */
   readonly stalledMs: number;
-  /** The partitions that it currently reads, as `channel/partition`. */
+  /** The partitions that the handler currently reads, as `channel/partition`. */
   readonly assigned: readonly string[];
-  /** Whether it leases jobs or owns partitions. Present for a queue's worker once it has subscribed. */
+  /** Whether the worker holds `leases` or owns `partitions`. Present for a queue's worker once it has subscribed. */
   readonly sharing?: 'leases' | 'partitions';
-  /** The limits of `HandlerGroup.setLimits` that it follows. Absent if there are none. */
+  /** The limits of `HandlerGroup.setLimits` that the handler follows. Absent if there are none. */
   readonly limits?: GroupLimits;
-  /** Present with the option `breaker`. Unless it is `closed`, the state is `failed`. */
+  /** The circuit breaker's state, with the option `breaker`. Unless that is `closed`, the handler's state is `failed`. */
   readonly breaker?: BreakerState;
-  /** This count and the following ones start with the process. */
+  /** The number of messages that were handled successfully. This count and the following ones start with the process. */
   readonly handled: number;
+  /** The number of retries that the handler has scheduled. */
   readonly retried: number;
   /** Runs that started because an earlier one ended without an outcome. The bus always sets it. */
   readonly repeated?: number;
+  /** The number of messages that the handler has dead-lettered. */
   readonly deadLettered: number;
   /** Messages that were dropped without running, because they had expired or were cancelled. */
   readonly expired: number;
   /** Messages that `idempotent` or the inbox skipped. They count as `handled` too. Absent if there are none. */
   readonly duplicates?: number;
-  /** Messages that were deleted before it read them, or skipped because its position was lost. Absent if there are none. */
+  /**
+   * Messages that were deleted before the handler read them, or skipped because its position was lost. Absent if there
+   * are none.
+   */
   readonly missed?: number;
   /** Dead letters that expired unresolved. One process of the group counts each. Absent if there are none. */
   readonly expiredDeadLetters?: number;
@@ -59,7 +70,9 @@ export interface HandlerHealth {
 export interface BusHealth {
   /** `up` only if the bus has started, its server is reachable, and every handler and the inbox are consuming or deliberately paused. */
   readonly status: 'up' | 'down';
+  /** `new`, `starting`, `running`, `draining`, `closed` or `failed`. */
   readonly state: 'new' | 'starting' | 'running' | 'draining' | 'closed' | 'failed';
+  /** The health of each handler. */
   readonly lanes: readonly HandlerHealth[];
   /** The reply inbox of this process. Absent until it is first needed. */
   readonly inbox?: { readonly state: HandlerHealth['state']; readonly reason?: string; readonly partition: number };
@@ -77,7 +90,9 @@ export interface BusHealth {
    * which the relay has been unable to read the table also counts. Absent without a running relay.
    */
   readonly outboxWaitingMs?: number;
+  /** The number of requests that this process has sent and that still wait for a response. */
   readonly pendingRequests: number;
+  /** The number of streamed calls that are open in this process, as the caller or as the responder. */
   readonly openStreams: number;
   /** Replies that arrived after their request had ended. */
   readonly lateReplies: number;
