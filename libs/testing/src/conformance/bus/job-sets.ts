@@ -122,6 +122,28 @@ function describeMembers(kit: Kit): void {
     expect(seen).toEqual([1]);
   });
 
+  it('leaves the failed members of a cancelled set out of a redrive, but retries one on request', async () => {
+    const { jobs } = contracts(kit);
+    const [bus, seen] = [await started(kit, 'shop'), [] as number[]];
+    await bus.enqueue(jobs, 1, { set: 'cancelled', id: 'member', key: 'k' });
+    await bus.enqueue(jobs, 2, { id: 'adopted', key: 'k' });
+    await bus.enqueue(jobs, 2, { set: 'cancelled', id: 'adopted', key: 'k' });
+    await bus.enqueue(jobs, 3, { set: 'open', key: 'k' });
+    bus.work(jobs, (job) => {
+      if (seen.push(job) <= 3) throw new Reject('not yet');
+    });
+    await until('all jobs have failed', async () => (await bus.jobs(jobs).counts()).failed === 3, WAIT_MS);
+    await bus.jobSet(jobs, 'cancelled').cancel();
+    const reasons: unknown[] = [];
+    const deadLetters = bus.deadLetters(`${jobs.name}.workers`);
+    const report = await deadLetters.redrive({ force: true, onResult: ({ reason }) => void reasons.push(reason) });
+    expect(report).toMatchObject({ redriven: 1, blocked: 2 });
+    expect(reasons).toEqual([...Array(2).fill('its set "cancelled" was cancelled'), undefined]);
+    await atLeast(4, seen);
+    expect(await bus.job(jobs, 'member').retry()).toBe(true);
+    expect((await atLeast(5, seen)).slice(3)).toEqual([3, 1]);
+  });
+
   it('keeps the set and the tenant of a prepared job and of a redriven one', async () => {
     const { jobs, done } = contracts(kit);
     const [bus, relay] = await Promise.all([started(kit, 'shop'), started(kit, 'relay')]);

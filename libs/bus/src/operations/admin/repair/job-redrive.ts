@@ -86,6 +86,8 @@ async function run(
     const { job, isFinished } = holder;
     if (job.state !== 'failed')
       return { outcome: isFinished ? 'resolved' : 'blocked', reason: `its job is ${job.state}` };
+    const blocker = await job.redriveBlocker?.();
+    if (blocker !== undefined) return blocked(blocker);
     if (await job.retry(message)) return REDRIVEN;
     // The other jobs of this redrive may have pushed it out of the queue's retention.
     if ((await jobs.find(indexed.jobId)) !== undefined) return blocked('its job has just changed');

@@ -11,6 +11,8 @@ export interface KnownJob {
   isAt(letter: IndexedLetter): boolean;
   /** Reads the id of its message, if that is still stored. */
   messageId(): Promise<string | undefined>;
+  /** The reason why a redrive must not run this job, if there is one. */
+  redriveBlocker?(): Promise<string | undefined>;
   /** Applies only if the job is still failed. `letter` is the message to use if the store has lost its own. */
   retry(letter?: OutgoingMessage): Promise<boolean>;
   remove(): Promise<boolean>;

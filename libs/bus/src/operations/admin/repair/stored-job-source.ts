@@ -29,6 +29,7 @@ export class StoredJobSource implements JobSource {
       isAt: ({ origin }) => origin === position,
       messageId: () =>
         stored.record(job.offset).then((record) => record && (headerText(record.headers, HEADER.ceId) || undefined)),
+      redriveBlocker: () => this.#cancellationOf(job.set),
       retry: () =>
         apply('retry').catch((reason: unknown) =>
           reason instanceof MissingJobAdmin ? stored.change(id, 'retry') : Promise.reject(reason),
@@ -53,14 +54,19 @@ export class StoredJobSource implements JobSource {
   }
 
   async add(id: string, message: OutgoingMessage): Promise<string | undefined> {
-    const set = headerText(message.headers, JOB_HEADER.set);
-    if (set && (await this.store.open.stored.sets.get(set))?.isCancelled === true)
-      return `its set "${set}" was cancelled`;
+    const cancellation = await this.#cancellationOf(headerText(message.headers, JOB_HEADER.set));
+    if (cancellation !== undefined) return cancellation;
     const outcome: { admission?: JobAdmission } = {};
     const onAdmission = (admission: JobAdmission): void => void (outcome.admission = admission);
     const checked = message.headers.has(HEADER.jobId) ? { ...message, onAdmission } : message;
     await this.store.send({ message: checked }, this.contract);
     // The id was free just before, so an unknown admission counts as a success.
     return outcome.admission === 'taken' ? idTaken(id) : undefined;
+  }
+
+  /** The reason to report for a member of `set`, if that set was cancelled. */
+  async #cancellationOf(set: string | undefined): Promise<string | undefined> {
+    const status = set ? await this.store.open.stored.sets.get(set) : undefined;
+    return status?.isCancelled === true ? `its set "${set}" was cancelled` : undefined;
   }
 }
