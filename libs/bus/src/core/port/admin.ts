@@ -6,18 +6,21 @@ import type { SubscriptionMode, SubscriptionOptions } from './subscriptions.js';
 
 /** The operations that only tools need, such as the CLI and the console. A bus calls them only for dead letters. */
 export interface EngineAdmin {
-  /** Translates what a bus does into topics, groups and ACLs. It needs no connection. */
+  /** Lists the topics, groups and ACLs that a bus needs for the given uses. It works without a connection. */
   readonly plan?: (
     uses: readonly ResourceUse[],
     options: { readonly brokerType: 'kafka' | 'trunkline' },
   ) => PlannedResources;
-  /** Whether a plan for such brokers puts queues in their job store. Default: it does not. */
+  /** Whether `plan` assumes that brokers of this type keep queues in their job store. Default: false. */
   readonly plansJobStore?: (options: { readonly brokerType: 'kafka' | 'trunkline' }) => boolean;
-  /** Describes all channels and their groups, and changes nothing. Engines whose client has an admin API omit it. */
+  /**
+   * Describes all channels and their groups, and changes nothing. An engine omits this if tools can use its client's
+   * admin API instead, as with Kafka.
+   */
   readonly inspect?: () => Promise<readonly InspectedChannel[]>;
   /**
-   * The channels whose messages are jobs, at a cost that suits periodic sampling. `withoutBacklog` marks a queue of the
-   * job store in which no job is waiting or retrying.
+   * Lists the channels whose messages are jobs. The call must be cheap enough to repeat periodically. `withoutBacklog`
+   * is set, with the number of workers, for a queue of the job store in which no job is waiting or retrying.
    */
   readonly workChannels?: () => Promise<
     readonly { readonly channel: string; readonly withoutBacklog?: { readonly workers: number } }[]
@@ -28,8 +31,8 @@ export interface EngineAdmin {
    */
   readonly offsetRanges?: (channel: string, times?: TimeRange) => Promise<readonly PartitionRange[]>;
   /**
-   * The principals that the ACLs show to be subscribers of `group`, but do not allow to both read and write `channel`.
-   * Empty if the ACLs cannot be read.
+   * Finds the subscribers that could not receive redriven events: the principals whose ACLs let them subscribe as
+   * `group`, but not both read and write `channel`, which carries the redrives. Empty if the ACLs cannot be read.
    */
   readonly deniedSubscribers?: (
     names: Readonly<Record<'group' | 'deadLetters' | 'channel', string>>,
@@ -37,8 +40,9 @@ export interface EngineAdmin {
   /** Changes the positions of a group. Resolves with false, and changes nothing, if the group has members. */
   readonly moveGroup?: (move: GroupMove) => Promise<boolean>;
   /**
-   * Moves a group that owns partitions to leases. Its unfinished messages are delivered, and its finished ones are not.
-   * Rejects while the group has members. It may be called again after a failure.
+   * Converts a group whose members own partitions into one whose members lease single messages. Afterwards the group
+   * receives its unfinished messages, but not its finished ones. Rejects while the group has members. It may be called
+   * again after a failure.
    */
   readonly migrateToLeases?: (channels: readonly string[], group: string) => Promise<'migrated' | 'unchanged'>;
   /** The reverse of `migrateToLeases`. It also rejects if a finished message would be delivered again. */
@@ -53,19 +57,25 @@ export interface GroupSubscription extends Pick<
   readonly mode: Extract<SubscriptionMode, { readonly kind: 'group' }>;
 }
 
-/** One thing that a bus does with a channel or group. `by` names the handler or declaration that does it. */
+/**
+ * One way in which a bus uses a channel or group, as input for {@link EngineAdmin.plan}. `by` names the handler or
+ * declaration that needs the access.
+ */
 export type ResourceUse = { readonly by: string } & (
   | {
       readonly kind: 'read' | 'write';
       readonly spec: ChannelSpec;
-      /** A queue of the job store. */
+      /** Whether the channel is a queue of the job store. */
       readonly isStored?: boolean;
-      /** Another process creates the channel when it is first needed, so a plan has only the rights. */
+      /** Another process creates the channel when it is first needed, so a plan lists the ACLs for it, but no topic. */
       readonly isOnDemand?: boolean;
     }
-  | { readonly kind: 'reply'; readonly channel: string } // It writes to a channel that another bus ensures, such as an inbox.
+  // The bus writes to a channel that another bus creates, such as a caller's reply inbox.
+  | { readonly kind: 'reply'; readonly channel: string }
   | { readonly kind: 'join'; readonly subscription: GroupSubscription }
-  | { readonly kind: 'count'; readonly group: string } // It counts the members or the lag.
-  | { readonly kind: 'purge'; readonly group: string } // It purges the group's queue in the job store, or moves its positions.
-  | { readonly kind: 'permits'; readonly group: string } // It uses `rates` or `permits`.
+  | { readonly kind: 'count'; readonly group: string } // The bus reads the group's member count or lag.
+  // The bus purges the group's queue in the job store, or moves the group's positions.
+  | { readonly kind: 'purge'; readonly group: string }
+  // The bus uses the capability `rates` or `permits` for the group.
+  | { readonly kind: 'permits'; readonly group: string }
 );

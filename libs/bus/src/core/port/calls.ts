@@ -2,45 +2,74 @@ import type { PeerFrame, RouterFrame } from '@trunkline/calls';
 import type { TrunklineError } from '../errors/error.js';
 import type { Deliver, SubscriptionOptions } from './subscriptions.js';
 
-/** The engine has a router for each call, which gives a request to any responder with a free slot. */
+/**
+ * The capability of an engine whose server has a router for each call. The router gives each request to any responder
+ * with a free slot.
+ */
 export interface CallRouting {
-  /** Creates the link of one bus, without I/O. `id` is unique to that bus, and has at most 128 ASCII characters. */
+  /**
+   * Creates the link between one bus and the routers, without I/O. `id` is unique to that bus, and has at most 128
+   * ASCII characters.
+   */
   readonly connect: (id: string, listener: CallLinkListener) => CallLink;
   /**
    * The number of members of a call's group that did not subscribe with `isRouted`: responders of an earlier release or
    * in another language. They get requests only through the call's channel.
    */
   readonly unroutedMembers: (call: string, group: string) => Promise<number>;
-  /** The average rate at which one process may record requests and replies. Default: 1 MiB. */
+  /**
+   * Limits the copies of routed requests and replies that one process writes to channels for later inspection (the
+   * option `record`), in average bytes per second. Default: 1 MiB.
+   */
   readonly copyBytesPerSecond?: number;
-  /** For a wrapper of an engine: wraps the function that runs a responder's routed requests, which bypass `subscribe`. */
+  /**
+   * Lets a wrapper around an engine decorate the `deliver` function of a responder. Routed requests do not pass through
+   * `Engine.subscribe`, so wrapping that method would miss them.
+   */
   readonly intercept?: (options: SubscriptionOptions, deliver: Deliver) => Deliver;
 }
 
 /** Carries the frames between one bus and the routers of its calls, in order for each call. */
 export interface CallLink {
   /**
-   * Finds the router of a call whose channel exists, and finds it again after each loss until the link is closed. It
-   * retries at least twice a second. The listener receives the results. A further `open` of the call does nothing.
+   * Connects to the router of a call, whose channel must exist, and reconnects whenever the connection is lost, until
+   * the link is closed. The link retries at least twice a second, and reports each result to its listener. Opening the
+   * same call again does nothing.
    */
   open(call: string): void;
-  /** Only while the frame's call is up. The frames of one event-loop tick share a write. It never throws. */
+  /**
+   * Sends a frame to its call's router. Call this only between the listener's `up` and `down` for that call. The frames
+   * of one event-loop tick share a write. Never throws.
+   */
   send(frame: PeerFrame): void;
-  /** Writes the frames that were sent, waiting only briefly for that, and disconnects. */
+  /** Flushes the frames that `send` has buffered, waiting only briefly for that, and disconnects. */
   close(): Promise<void>;
 }
 
-/** Its methods do not throw, and are never called from inside a method of the link. */
+/**
+ * Receives the events of a {@link CallLink}. The listener's methods must not throw. The link never calls them from
+ * inside one of its own methods.
+ */
 export interface CallLinkListener {
-  /** Frames can be sent. The router may know nothing of the earlier ones. */
+  /**
+   * The link has reached the call's router, so frames can be sent. After a reconnect, the router may know nothing of
+   * earlier frames.
+   */
   up(call: string): void;
   /**
-   * The router was lost, or an attempt to reach it failed. The frames that were sent may or may not have arrived. A
-   * `reply` or `refused` may still follow. If the error is not retriable, the call's waiting requests fail with it.
+   * The link has lost the call's router, or an attempt to reach it has failed. Frames that were already sent may or may
+   * not have arrived, and a `reply` or `refused` frame for them may still follow. If the error is not retriable, the
+   * call's waiting requests fail with it.
    */
   down(call: string, error: TrunklineError): void;
-  /** The server that would route this call has no routers, so its channel carries the requests until the next `up`. */
+  /**
+   * The server that is responsible for this call does not support routing. Until the next `up`, the bus sends the
+   * call's requests through its channel instead.
+   */
   unrouted(call: string): void;
-  /** Called in an async context that holds no delivery. */
+  /**
+   * A frame has arrived from a router. The link must call this outside the async context of any message that is being
+   * handled.
+   */
   receive(frame: RouterFrame): void;
 }

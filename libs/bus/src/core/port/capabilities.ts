@@ -8,51 +8,84 @@ import type { ListedChannel } from './channels.js';
  * Everything that differs between engines. A capability is present or absent. The conformance suite tests each one, and
  * a handler that needs an absent one fails at start-up.
  *
- * Its functions do not depend on `this`, so the object can be copied with a spread.
+ * The functions here do not depend on `this`, so the object can be copied with a spread.
  */
 export interface ServerCapabilities {
   /** The maximum size of a message value. */
   readonly maxMessageBytes: number;
-  /** Where it stores messages, such as `kafka://host:9092`, without credentials. An outbox labels its rows by it. */
+  /**
+   * Where the engine stores messages, such as `kafka://host:9092`, without credentials. An outbox labels its rows with
+   * this address.
+   */
   readonly address?: string;
-  /** The id that its servers report, under any address. Undefined while it is unknown. It does no I/O. */
+  /**
+   * The cluster id that the engine's servers report, which is the same under any address. Undefined until it is known.
+   * Must not do I/O.
+   */
   readonly clusterId?: () => string | undefined;
-  /** @internal Two engines that resolve with the same string at the same time store their messages in one place. */
+  /**
+   * @internal Identifies the engine's storage. If two engines return the same string at the same time, they store their
+   * messages in the same place.
+   */
   readonly storageId?: () => Promise<string | undefined>;
-  /** @internal Its servers run in this process. `dataDir` is an absolute path, and absent if they use only memory. */
+  /**
+   * @internal Present if the engine's servers run in this process. `dataDir` is an absolute path, and absent if they
+   * use only memory.
+   */
   readonly embedded?: { readonly dataDir?: string };
   /** Acknowledged messages survive a restart of this process. */
   readonly durable?: true;
-  /** Several processes share one engine. */
+  /** Several processes can connect to the same server and exchange messages through it. */
   readonly multiProcess?: true;
-  /** The engine delays messages itself (`notBeforeMs`), without the bus's delay logs. */
+  /**
+   * The engine delays messages itself (`OutgoingMessage.notBeforeMs`). Otherwise the bus keeps delayed jobs in separate
+   * channels, the delay logs, until they are due.
+   */
   readonly nativeDelay?: true;
-  /** The engine stores only the first of several messages with the same id and key, and acknowledges the others. */
+  /**
+   * The engine supports `OutgoingMessage.dedupe`: of several messages with the same dedupe id and key, it stores only
+   * the first, and acknowledges the others.
+   */
   readonly dedupes?: true;
-  /** Transactional subscriptions. */
+  /** The engine supports `SubscriptionOptions.transactional`. */
   readonly transactions?: true;
-  /** `SubscriptionOptions.assigned`. Without it, a redriven event returns to its topic, where other groups skip it. */
+  /**
+   * The engine supports `SubscriptionOptions.assigned`, by which the bus delivers a redriven event to one group only.
+   * Otherwise the bus publishes such an event to its topic again, and the other groups skip it.
+   */
   readonly insertsDeliveries?: true;
-  /** `LeaseMode` in the orders `key` and `none`. */
+  /** The engine supports subscriptions in `LeaseMode`, with the order `key` or `none`. */
   readonly leases?: true;
-  /** The `leaseMs` that it applies to a handler without one. Default: 60,000. */
+  /** The `leaseMs` that the engine applies to a handler that sets none. Default: 60,000. */
   readonly defaultLeaseMs?: number | undefined;
-  /** The server keeps the state of each job. Without it, the bus builds queues from logs. */
+  /** Present if the server keeps the state of each job. Otherwise the bus builds queues from plain logs. */
   readonly jobs?: JobStore;
-  /** The server routes requests. Without it, a request belongs to the responder that owns its partition. */
+  /**
+   * Present if the server routes each request to a free responder. Otherwise a request goes to the responder that owns
+   * its partition of the call's channel.
+   */
   readonly calls?: CallRouting;
-  /** The server is Apache Kafka or a compatible service, so no upgrade adds the capabilities that are absent. */
+  /**
+   * Present if the server is Apache Kafka or a compatible service. Unlike with an old Trunkline broker, upgrading such
+   * a server does not add the missing capabilities.
+   */
   readonly thirdPartyBroker?: {
     /** How long a subscriber or worker may block before it loses its partitions, whatever its `leaseMs`. */
     readonly sessionMs: number;
-    /** The age at which a channel deletes even unfinished jobs, or `Infinity`. It queries the server. */
+    /**
+     * Queries the server for the age at which a channel deletes its messages, even unfinished jobs. `Infinity` if it
+     * never does.
+     */
     readonly retentionMs: (channel: string) => Promise<number>;
   };
   /** Rate limits across all processes. */
   readonly rates?: GlobalRates;
   /** Concurrency limits across all processes. */
   readonly permits?: GlobalPermits;
-  /** Counts the members of groups. A call without a responder then fails before its timeout. */
+  /**
+   * Counts the members of groups. With this, a request to a call that has no responder fails early instead of waiting
+   * for its timeout.
+   */
   readonly members?: GroupMembers;
   /**
    * The number of messages in a channel that a group has not committed. It queries the server, so call it only
@@ -60,67 +93,92 @@ export interface ServerCapabilities {
    */
   readonly lag?: (channel: string, group: string) => Promise<number>;
   /**
-   * The timestamp of the oldest message that `lag` counts, or undefined if there is none. It may be that of an earlier
-   * message if the group's position is not exact. It does not apply to queues of the job store.
+   * The timestamp of the oldest message that `lag` counts, or undefined if there is none. If the engine knows the
+   * group's position only approximately, the result may be the timestamp of an earlier message. This does not apply to
+   * queues of the job store.
    */
   readonly oldestUnfinished?: (channel: string, group: string) => Promise<number | undefined>;
   /**
-   * The number of partitions of a channel, which may be cached; 0 if the channel does not exist. An engine that has this
-   * and no `nativeDelay` gets a delay log for each queue instead of a shared one.
+   * The number of partitions of a channel, which may be cached; 0 if the channel does not exist. If an engine has this
+   * capability but not `nativeDelay`, the bus keeps delayed jobs in one channel per queue, instead of one that all
+   * queues share.
    */
   readonly partitionCount?: (channel: string) => Promise<number>;
   /** Whether a group has stored a position in any partition of a channel. */
   readonly hasPosition?: (channel: string, group: string) => Promise<boolean>;
-  /** For engines whose ACLs may let a process read a channel and commit positions, but not write to it. */
+  /**
+   * Lets the bus store a short string with a group's position. The bus falls back on this where ACLs let a process read
+   * a channel and commit positions, but not write to the channel.
+   */
   readonly groupNotes?: GroupNotes;
   /**
-   * Whether this process cannot reach the server of a partition, while it can reach another. It is called for every
-   * request, and must not do I/O.
+   * Whether this process cannot reach the server of a partition, while it can reach another. The bus calls this for
+   * every request, so it must not do I/O.
    */
   readonly isCutOff?: (channel: string, partition: number) => boolean;
   /**
-   * The channels that this process may see, in any order. Subscribing to a pattern needs it. Without `isExact`, an engine
-   * may use a cheaper source that lacks some new channels.
+   * Lists the channels that this process may see, in any order. Subscriptions to a topic pattern need this. Without
+   * `isExact`, an engine may use a cheaper source that lacks some new channels.
    */
   readonly listChannels?: (options?: { readonly isExact?: boolean }) => Promise<readonly ListedChannel[]>;
-  /** Whether `listChannels` would name the channel, at the cost of one lookup. An engine with `jobs` needs it. */
+  /**
+   * Whether `listChannels` would name the channel, at the cost of one lookup. An engine with `jobs` must provide this.
+   */
   readonly hasChannel?: (channel: string) => Promise<boolean>;
   /**
-   * Rejects with `ENGINE_REFUSED` unless this process may write to the channel. For a server with ACLs that cannot check
-   * the target of a seal itself.
+   * Rejects with `ENGINE_REFUSED` unless this process may write to the channel. The bus calls this before it seals a
+   * job set, because the server later writes the set's final job to that channel. An engine needs it if its server has
+   * ACLs, but cannot check that right itself.
    */
   readonly requireWrite?: (channel: string) => Promise<void>;
-  /** Whether ACLs forbid this process to read an existing channel. For an engine whose subscriptions would keep retrying. */
+  /**
+   * Whether ACLs forbid this process to read an existing channel. An engine provides this if a subscription to such a
+   * channel would keep retrying instead of failing.
+   */
   readonly isReadDenied?: (channel: string) => Promise<boolean>;
-  /** `ensure` creates missing channels. Otherwise it only checks them, and the bus passes all its channels at start. */
+  /**
+   * `Engine.ensure` creates missing channels. Otherwise `ensure` only checks that they exist, and the bus passes all
+   * its channels in one call at start, so that one error names every missing channel.
+   */
   readonly createsChannels?: true;
-  /** For an engine in a test, where no owner runs: `ensure` also creates the topics that have `external: true`. */
+  /**
+   * `Engine.ensure` also creates the topics that have `external: true`. This is for tests, in which the application
+   * that owns those topics does not run.
+   */
   readonly createsExternalChannels?: true;
   /** The engine learns further capabilities from its server in `start`, so the bus checks its handlers only then. */
   readonly negotiates?: true;
-  /** `start` may be called again after it rejected, and `close` aborts it. `connectInBackground` needs that. */
+  /**
+   * `Engine.start` may be called again after it has rejected, and `Engine.close` aborts a pending start. The bus's
+   * option `connectInBackground` requires this.
+   */
   readonly retriableStart?: true;
-  /** For how long the bus retries the set-up of a start, and of a first send, during an outage. Default: one attempt. */
+  /**
+   * How long the bus retries its set-up, such as creating channels, while the server is unavailable: `connectMs` during
+   * start-up, and `deliveryMs` before the first send to a channel. Default: one attempt.
+   */
   readonly setUpTimeouts?: { readonly connectMs: number; readonly deliveryMs: number };
   /**
-   * Lets the bus pass root and cause ids from a handler to its sends, and announce its host. An engine that has it must
-   * call `deliver` in a clean async context of its own for each delivery.
+   * Gives the bus access to async context and to facts about the process. The bus uses that to pass root and cause ids
+   * from a handler to its sends, and to announce its host. An engine that provides this must call `deliver` in a new,
+   * clean async context for each delivery.
    */
   readonly runtime?: Runtime;
   /** @internal Views bytes as a `Buffer`, so that codecs and handlers get the same class however the bytes arrived. */
   readonly asBuffer?: (bytes: Uint8Array, channel: string) => Uint8Array;
-  /** How long it retries a send, if the user has set that. A shutdown then waits at least as long. */
+  /** How long the engine retries a send, if the user has set that. A shutdown then waits at least as long. */
   readonly deliveryTimeoutMs?: number | undefined;
   /** Called when the bus starts to close, so that the engine can log what the shutdown is waiting for. */
   readonly shutdownStarted?: () => void;
   /**
-   * For health: the rejection of a full server, while the engine is retrying that send. If the send finally fails, its
-   * error must be `ENGINE_UNAVAILABLE` with the details `{ isServerFull: true }`.
+   * For health: the server's error message, while the engine is retrying a send that the server has rejected because it
+   * is full. If the send finally fails, its error must be `ENGINE_UNAVAILABLE` with the details `{ isServerFull: true
+   * }`.
    */
   readonly whyFull?: () => string | undefined;
   /**
-   * For health: which server that sends need is unreachable, and why. It must not do I/O. The engine must notice the end
-   * of the outage without a further send.
+   * For health: names an unreachable server that this process needs for its sends, and the reason. Undefined if there
+   * is none. Must not do I/O. The engine must notice the end of the outage without a further send.
    */
   readonly whyUnreachable?: () => string | undefined;
   readonly admin?: EngineAdmin;
@@ -132,19 +190,28 @@ export interface GlobalRates {
 }
 
 export interface GlobalPermits {
-  /** With `endsWithProcess`, the permits of a disconnected holder last at least this long after its last update. */
+  /**
+   * How long a disconnected process keeps the permits that it acquired with `endsWithProcess`: at least this long after
+   * its last update.
+   */
   readonly graceMs?: number;
-  /** Resolves with the number of further permits that the holder gets. */
+  /**
+   * Reports the permits that a process holds and wants. Resolves with the number of additional permits that it is
+   * granted.
+   */
   readonly update: (update: GlobalConcurrency) => Promise<number>;
 }
 
-/** A short string that is stored with a group's position in a channel. It expires when the position does. */
+/**
+ * Stores a note, which is a short string, with a group's position in a channel. The note expires when the position
+ * does.
+ */
 export interface GroupNotes {
   /** The maximum length of a note. */
   readonly maxBytes: number;
   /** Resolves with undefined if the group has no position in the channel. */
   readonly read: (channel: string, group: string) => Promise<string | undefined>;
-  /** It also moves the position, so use it only for a group that consumes nothing. */
+  /** Stores a note. That also moves the group's position, so use it only for a group that consumes nothing. */
   readonly write: (channel: string, group: string, note: string) => Promise<void>;
 }
 
@@ -161,7 +228,10 @@ export interface GroupMembers {
 /** A rate limit shared by all processes: `count` permits in any window of `perMs`, for each group and name. */
 export interface GlobalRate {
   readonly group: string;
-  /** Any string; `''` if the group has a single rate limit. */
+  /**
+   * Distinguishes the separate limits of one group, such as one per customer. Any string; `''` if the group has a
+   * single rate limit.
+   */
   readonly name: string;
   readonly count: number;
   readonly perMs: number;
@@ -170,7 +240,10 @@ export interface GlobalRate {
 /** A process's update of its permits under a concurrency limit that all processes of a group share. */
 export interface GlobalConcurrency extends PermitUpdate {
   readonly group: string;
-  /** The permits also return once the process has been disconnected for the engine's grace period. An engine may ignore it. */
+  /**
+   * If true, the server also frees this process's permits once it has been disconnected for the engine's grace period,
+   * without waiting for their lease to expire. An engine may ignore this.
+   */
   readonly endsWithProcess?: boolean;
 }
 

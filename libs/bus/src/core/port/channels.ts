@@ -14,33 +14,52 @@ export interface ChannelSpec {
   /** The retention of a new channel. Default: the engine's. */
   readonly retentionMs?: number;
   /**
-   * Each message must be kept `byMs` longer than the earlier messages of another channel. It overrides `retentionMs`.
-   * Every `ensure` raises the retention of an existing channel accordingly, and never lowers it.
+   * Ties this channel's retention to another's: a message here must remain for `byMs` after the messages that the other
+   * channel had when it was written have expired. This overrides `retentionMs`. Every `ensure` raises the retention of
+   * an existing channel accordingly, and never lowers it.
    */
   readonly outlives?: { readonly channel: string; readonly byMs: number };
   /** The approximate size beyond which a partition of a new channel drops its oldest messages. An engine may keep less. */
   readonly retentionBytes?: number;
-  /** The default size limit of a server's topics does not apply to it. `isWork` implies this. */
+  /**
+   * Exempts the channel from the server's default limit on a topic's total size, which would delete messages early.
+   * `isWork` implies this.
+   */
   readonly ignoresSizeLimit?: boolean;
   /**
-   * Its messages are jobs, and `retentionMs` applies to acknowledged ones. Unacknowledged jobs are kept indefinitely,
-   * or for at least a week on a log that cannot distinguish the two.
+   * The channel's messages are jobs, and `retentionMs` applies only to acknowledged ones. Unacknowledged jobs are kept
+   * indefinitely, or for at least a week on a server that cannot distinguish the two.
    */
   readonly isWork?: boolean;
-  /** It is needed for the requests of a call whose name is also a topic's. Only `combined` keeps the two apart. */
+  /**
+   * Set if a call and a topic share this name, and the spec is for the call's requests. Only the `combined` engine
+   * needs this, because it keeps the two on different servers.
+   */
   readonly isRequests?: boolean;
   /**
-   * A new channel keeps the latest message of each key indefinitely and may remove older ones. It overrides
-   * `retentionMs`.
+   * Creates the channel as a compacted one, which keeps the latest message of each key indefinitely and may remove
+   * older ones. This overrides `retentionMs`.
    */
   readonly compact?: boolean;
-  /** The bus needs it for itself. If it is deleted while a subscription reads it, the engine may create it again. */
+  /**
+   * The channel holds the bus's own data. If the channel is deleted while a subscription reads it, the engine may
+   * create it again.
+   */
   readonly isInternal?: boolean;
-  /** Another application owns it, and the bus has checked that it exists. The engine must not alter or re-create it. */
+  /**
+   * Another application owns the channel, and the bus has checked that it exists. The engine must not alter or
+   * re-create it.
+   */
   readonly isExternal?: boolean;
-  /** A topic's contract states `partitions`, `retentionMs` or `compact`. The engine warns if the existing channel differs. */
+  /**
+   * Set if the topic's contract explicitly sets `partitions`, `retentionMs` or `compact`. The engine then warns if the
+   * existing channel has other settings.
+   */
   readonly isStated?: boolean;
-  /** It is a request pattern of a Nest transport. Where calls are routed, the bus creates it with one partition. */
+  /**
+   * The channel carries the requests of a `@MessagePattern` of the Nest transport. If the engine routes calls, the bus
+   * creates the channel with one partition, because the router divides the requests.
+   */
   readonly isRequestPattern?: boolean;
 }
 

@@ -3,9 +3,12 @@ export interface InspectedChannel {
   readonly channel: string;
   /** Whether its messages are jobs. */
   readonly isWork: boolean;
-  /** By partition: the offset of the oldest stored message, and of the next one. */
+  /** For each partition: the offset of the oldest stored message, and the offset that the next message will get. */
   readonly partitions: readonly { readonly start: number; readonly end: number }[];
-  /** For an engine with `nativeDelay`. `nextMs` is the earliest due time, in milliseconds since the epoch. */
+  /**
+   * The messages that are not due yet, on an engine with `nativeDelay`. `nextMs` is the earliest due time, in
+   * milliseconds since the epoch.
+   */
   readonly delayed?: { readonly count: number; readonly nextMs: number | undefined };
   readonly groups: readonly InspectedGroup[];
 }
@@ -16,6 +19,9 @@ export interface InspectedGroup {
   /** The number of live members, in all processes. */
   readonly members: number;
   readonly sharing: 'leases' | 'partitions';
-  /** No message of `partition` before the offset `position` is unfinished, and `lag` messages are. */
+  /**
+   * For each partition: the group has finished every message before the offset `position`, and `lag` is the number of
+   * its unfinished messages.
+   */
   readonly partitions: readonly { readonly partition: number; readonly position: number; readonly lag: number }[];
 }

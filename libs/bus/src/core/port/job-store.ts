@@ -32,7 +32,8 @@ import type { QueueMoves } from './queue-moves.js';
 import type { Deliver, Subscription, SubscriptionOptions } from './subscriptions.js';
 
 /**
- * The capability of an engine whose server owns each job of a queue, from its record to its end.
+ * The capability of an engine whose server keeps the state of each job of a queue, from when its record is written
+ * until it finishes.
  *
  * There is no operation that adds a job. A job is a record in the queue's channel, with its options in headers
  * (`JOB_HEADER`), so it is sent with `publish`, by a transaction, or by any other producer. Every operation sees the
@@ -43,61 +44,70 @@ import type { Deliver, Subscription, SubscriptionOptions } from './subscriptions
 export interface JobStore {
   /**
    * Creates the channel as a queue of the store if it does not exist, with one partition unless the spec names more.
-   * Resolves with undefined if the channel exists and does not belong to the store. It acts like `find` if
-   * `moves.takesQueues` is false, or while there are `moves.earlierClients`.
+   * Resolves with undefined if the channel exists and does not belong to the store. Like `find`, it creates nothing if
+   * `moves.takesQueues` is false, or while `moves.earlierClients` reports connected clients that cannot use the store.
    */
   open(spec: ChannelSpec): Promise<EngineQueue | undefined>;
   /** Like `open`, but never creates anything. */
   find(channel: string): Promise<EngineQueue | undefined>;
   /**
-   * Turns a queue into a plain channel, for workers that own partitions, and resolves with true if it is one now. That
-   * is possible only until a job has been leased, changed, replaced or skipped, because the records then no longer tell
-   * the whole state. The operations of its `EngineQueue` afterwards reject with `UNSUPPORTED`.
+   * Removes a queue from the job store and leaves its records as a plain channel, for workers that own partitions.
+   * Resolves with true if the channel is plain now. That is possible only until a job has been leased, changed,
+   * replaced or skipped, because the records alone then no longer describe the queue's state. Afterwards, the
+   * operations of the channel's `EngineQueue` reject with `UNSUPPORTED`.
    */
   disown(channel: string): Promise<boolean>;
   /**
-   * Like `disown`, for a queue that has been used. The group `<channel>.workers` continues after the finished jobs, whose
-   * states are discarded. Resolves with undefined if the channel is plain now, and otherwise with what prevents that.
-   * Stored schedules and seals count as `jobs`. It may be called again after a failure.
+   * Like `disown`, but for a queue that has been used and has no unfinished jobs. The group `<channel>.workers`
+   * continues after the finished jobs, whose states are discarded. Resolves with undefined if the channel is plain now,
+   * and otherwise with the obstacle: the queue still has `workers` or `jobs`. Stored schedules and the pending final
+   * jobs of sets count as `jobs`. It may be called again after a failure.
    */
   disownDrained?(channel: string): Promise<'workers' | 'jobs' | undefined>;
   /**
-   * For a worker with `from: 'latest'`: cancels the waiting jobs of a queue that `disown` would accept and that has no
-   * workers. Neither has an effect afterwards. Concurrent calls wait for the cancellations. Resolves with the number that
-   * this call has cancelled, or with undefined if the server cannot do it.
+   * Cancels the waiting jobs of a queue, for a first worker with `from: 'latest'`. This applies only if the queue has
+   * no workers and is still unused, as `disown` requires. Afterwards the queue counts as used, so neither `disown` nor
+   * this method has an effect. Concurrent calls wait for the cancellations. Resolves with the number of jobs that this
+   * call has cancelled, or with undefined if the server does not support it.
    */
   skipBacklog?(channel: string): Promise<number | undefined>;
-  /** Without it, a plain channel stays on the log-based store. */
+  /**
+   * The operations that move an existing log-based queue into the job store. If they are absent, such a queue stays
+   * log-based.
+   */
   readonly moves?: QueueMoves;
   /**
-   * For wrappers, not for engines. The bus runs a store's jobs without `Engine.subscribe`, and starts each worker through
-   * this instead.
+   * Lets a wrapper around an engine intercept the start of each worker. The workers of a job store do not use
+   * `Engine.subscribe`, so wrapping that method would miss them. Engines themselves do not set this.
    */
   readonly intercept?: (worker: StartingWorker) => Promise<Subscription>;
 }
 
 export interface StartingWorker {
   readonly queue: EngineQueue;
-  /** The kinds of job that it claims. */
+  /** The kinds of job that the worker claims. */
   readonly kinds: readonly string[];
   readonly options: SubscriptionOptions;
   readonly deliver: Deliver;
-  /** Starts it. */
+  /** Starts the worker, with options and a `deliver` function that the wrapper may have replaced. */
   readonly subscribe: (options: SubscriptionOptions, deliver: Deliver) => Promise<Subscription>;
 }
 
-/** The record of a job. */
+/** The message that was published to create a job, as the queue's channel stores it. */
 export type JobRecord = Pick<
   Delivery,
   'channel' | 'partition' | 'offset' | 'key' | 'value' | 'headers' | 'timestampMs'
 >;
 
 export interface StoredJob extends JobInfo {
-  /** On request. A completed or cancelled job has its record only with `keepsPayloads`. */
+  /**
+   * The job's record, if the query asked for it. A completed or cancelled job still has its record only if the queue's
+   * retention has `keepsPayloads`.
+   */
   readonly record?: JobRecord;
-  /** On request: the bytes of its `complete` settlement. */
+  /** The encoded result that the worker stored when it completed the job, if the query asked for it. */
   readonly result?: Uint8Array;
-  /** The stack trace of its `error`: from `lookup`, and from `list` on request. */
+  /** The stack trace of the job's `error`. `lookup` always includes it, and `list` only if the query asks for it. */
   readonly stack?: string;
 }
 
@@ -106,28 +116,43 @@ export interface QueueStats extends JobStats {
   readonly workers: number;
 }
 
-/** One queue of a store. It holds no state of jobs, and needs no closing. */
+/** A handle for one queue of the job store. The handle keeps no job state, and need not be closed. */
 export interface EngineQueue {
   /** Adds a worker of the group `<channel>.workers`. */
   join(options: JobWorkerOptions): Promise<JobWorker>;
-  /** Calls `listener` when any process disowns the queue. Without it, only a rejected operation shows that. */
+  /**
+   * Calls `listener` when any process turns the queue into a plain channel with `JobStore.disown`. If an engine lacks
+   * this method, the bus finds out only when an operation rejects.
+   */
   onDisowned?(listener: () => void): void;
   lookup(id: string, options?: { readonly withRecord?: boolean }): Promise<StoredJob | undefined>;
   /**
-   * Waits until the job with this id has finished, and resolves with it and its result. It follows a job that replaces
-   * it, and outlasts outages. Resolves with undefined if the id is unknown. Rejects with the signal's reason, or with
-   * `CLOSED`. Any number of waits share a constant number of connections.
+   * Waits until the job with this id has finished, and resolves with it and its result. If another job replaces it, the
+   * wait continues for that job. The wait also continues through outages. Resolves with undefined if the id is unknown.
+   * Rejects with the signal's reason, or with `CLOSED`. Any number of waits share a constant number of connections.
    */
   finished(id: string, signal: AbortSignal): Promise<StoredJob | undefined>;
   list(query: JobQuery): Promise<{ readonly jobs: readonly StoredJob[]; readonly hasMore: boolean }>;
-  /** The record of a listed job, unless the store has freed it. */
+  /**
+   * Reads the record at the offset of a job that `list` has returned. Undefined if the store has already deleted the
+   * record.
+   */
   record(offset: number): Promise<JobRecord | undefined>;
   stats(): Promise<QueueStats>;
-  /** @internal Checks for crashed workers, in a store that otherwise leaves this to the other workers. Never rejects. */
+  /**
+   * @internal Checks for crashed workers now. This is for a store in which only the surviving workers detect a crash,
+   * so that it would go unnoticed without any. Never rejects.
+   */
   detectCrashes?(): Promise<void>;
-  /** The server's time in milliseconds since the epoch. Without it, each process relies on its own clock. */
+  /**
+   * The server's time in milliseconds since the epoch. If an engine lacks this method, each process relies on its own
+   * clock.
+   */
   time?(): Promise<number | undefined>;
-  /** Resolves with false if the job is not in a state that the change applies to. */
+  /**
+   * Applies a change, such as a cancellation, to the job with this id. Resolves with false if the job is not in a state
+   * that the change applies to.
+   */
   change(id: string, change: JobChange): Promise<boolean>;
   /**
    * Cancels the waiting and retrying jobs, and the delayed ones if requested. Resolves with their number. A leased job
@@ -136,51 +161,70 @@ export interface EngineQueue {
   purge(options: JobPurge): Promise<number>;
   /** Removes finished jobs, and resolves with their number. */
   clean(cleaning: JobCleaning): Promise<number>;
-  /** Without it, the features that need it reject with `UNSUPPORTED`. */
+  /**
+   * Further operations for inspecting and repairing jobs. If they are absent, the features that need them reject with
+   * `UNSUPPORTED`.
+   */
   readonly admin?: StoredAdmin;
   readonly tenants: StoredTenants;
   readonly sets: StoredSets;
-  /** Absent if the store itself orders a key across partitions. */
+  /**
+   * Lets a worker keep the order of a key that has jobs in two partitions. Absent if the store itself keeps that order.
+   */
   readonly keys?: StoredKeys;
   /**
-   * Waits until the job differs from `seen` or has more output, and reports it. It resolves at once without `seen`, and
-   * if the job has finished. Output starts after `seen.outputs` if the offsets are equal, and otherwise at the first item.
-   * Whatever the retention, the seen job or its replacement stays readable during a wait, and for two thirds of
-   * `JOB_LIMITS.watchHoldMs` after any report but the last. Otherwise it behaves like `finished`.
+   * Waits until the job differs from `seen`, which is what the caller last saw of it, or has more output, and then
+   * reports it. Resolves immediately if `seen` is undefined, or if the job has finished.
+   *
+   * The report omits the first `seen.outputs` items of output, unless another job has taken the id, which shows in a
+   * different `offset`. Regardless of retention, the job or its replacement stays readable during a wait, and for two
+   * thirds of `JOB_LIMITS.watchHoldMs` after each report except the final one. Unknown ids, outages and cancellation
+   * are handled as in `finished`.
    */
   watch(id: string, seen: JobSighting | undefined, signal: AbortSignal): Promise<JobReport | undefined>;
   /**
-   * Waits for updates after a cursor. Without one, it resolves at once with the current cursor. Like `finished`, it
-   * outlasts outages and shares connections.
+   * Waits for changes to any of the queue's jobs after the cursor `after`. Without a cursor, it resolves immediately
+   * with the current one. Like `finished`, it keeps waiting through outages, and shares its connections with other
+   * waits.
    */
   updates(after: string | undefined, signal: AbortSignal): Promise<JobUpdates>;
 }
 
 /**
- * The operations for repairs. They are no options of `EngineQueue`, because a store that ignored one would change the
- * wrong jobs. A store that has them also applies `JobRetention.keepsPayloads` and `JobOptions.corrects`, and ends a
- * backoff on `runNow`. If its server turns out to lack them, they reject with `MissingJobAdmin`.
+ * The operations for inspecting and repairing jobs. They are separate methods, not extra options of the methods of
+ * `EngineQueue`, because an older store that ignored such an option would change the wrong jobs.
+ *
+ * A store that has them also supports `JobRetention.keepsPayloads` and `JobOptions.corrects`, and `runNow` ends a job's
+ * backoff there. If the server turns out to lack these operations, they reject with `MissingJobAdmin`.
  */
 export interface StoredAdmin {
-  /** Resolves with false if the change does not apply to the job's state, or if the condition does not hold. */
+  /**
+   * Changes a finished job. Resolves with false if the change does not apply to the job's state, or if the condition
+   * does not hold.
+   */
   change(id: string, change: FinishedJobChange, condition?: JobCondition): Promise<boolean>;
   list(query: MultiStateQuery): ReturnType<EngineQueue['list']>;
-  /** It may scan all jobs, unless the scope is empty. */
+  /**
+   * Counts the jobs in each state that match the scope. Unless the scope is empty, that may scan all jobs of the queue.
+   */
   counts(scope: JobScope): Promise<JobStats['counts']>;
   clean(cleaning: JobCleaning & JobScope): Promise<number>;
   purge?(purge: StatePurge): Promise<number>;
 }
 
 export interface JobCondition {
-  /** The id's job must be `failed`, and have this record. */
+  /**
+   * Applies the change only if the job with this id is `failed`, and its record is at this partition and offset. That
+   * protects a newer job with the same id.
+   */
   readonly ifFailedAt?: Pick<JobRecord, 'partition' | 'offset'> | undefined;
 }
 
 export interface JobReport {
-  /** With its result. */
+  /** The watched job, including its result if it has one. */
   readonly job: StoredJob;
   readonly outputs: readonly JobOutput[];
-  /** All the items of the job, including those that this report has no room for. */
+  /** The total number of the job's output items, including those that did not fit into this report. */
   readonly outputCount: number;
 }
 
@@ -189,31 +233,46 @@ export interface Page<Item> {
   readonly hasMore: boolean;
 }
 
-/** Where the keys without a tenant have jobs. */
+/**
+ * Looks up in which partitions of a queue a key has jobs. This concerns only jobs without a tenant, because a tenant's
+ * jobs are always in partition 0.
+ */
 export interface StoredKeys {
-  /** As far as it is known without a request. */
+  /** The queue's number of partitions, as far as it is known without asking the server. */
   partitionCount(): number;
-  /** Where `publish` puts a record with this key and no partition. */
+  /** The partition in which `publish` puts a record that has this key and names no partition. */
   partitionOf(key: Uint8Array): number;
-  /** One result for each key, or none if the server cannot report them. */
+  /**
+   * For each key, when its first waiting jobs in this partition became available. Empty if the server cannot report
+   * that.
+   */
   times(partition: number, keys: readonly Uint8Array[]): Promise<readonly KeyTimes[]>;
 }
 
-/** The named tenants of partition 0. */
+/** Reads and configures the tenants of a queue. Tenants exist only in partition 0. */
 export interface StoredTenants {
   get(name: string): Promise<TenantInfo | undefined>;
   list(query: NameQuery): Promise<Page<TenantInfo>>;
-  /** Resolves with false if that would exceed `JOB_LIMITS.tenantSettingsMax`. */
+  /**
+   * Changes a tenant's settings. Resolves with false if more than `JOB_LIMITS.tenantSettingsMax` tenants would then
+   * have settings.
+   */
   change(name: string, change: TenantChange): Promise<boolean>;
-  /** Replaces the defaults. Setting the same ones again defers their removal by `JOB_LIMITS.tenantDefaultsHoldMs`. */
+  /**
+   * Replaces the default limits of the queue's tenants. Setting the same limits again protects them from removal for
+   * `JOB_LIMITS.tenantDefaultsHoldMs`.
+   */
   setDefaults(defaults: TenantDefaults): Promise<void>;
 }
 
-/** The sets of partition 0. */
+/** Reads and cancels the job sets of a queue. Sets exist only in partition 0. */
 export interface StoredSets {
   get(name: string): Promise<JobSetInfo | undefined>;
   list(query: NameQuery): Promise<Page<JobSetInfo>>;
-  /** Cancels the unfinished members, also running ones, and resolves with their number. It creates an unknown set. */
+  /**
+   * Cancels the set's unfinished jobs, including running ones, and resolves with their number. A set that does not
+   * exist yet is created as cancelled.
+   */
   cancel(name: string): Promise<number>;
 }
 
@@ -222,9 +281,12 @@ export interface JobWorkerOptions {
   readonly signal?: AbortSignal | undefined;
   /** How long the worker's process may block and keep its jobs. Default: the engine's. */
   readonly leaseMs?: number | undefined;
-  /** Replaces the queue's. */
+  /** Replaces the queue's settings for how long finished jobs are kept. */
   readonly retention?: JobRetention | undefined;
-  /** The job of this lease was cancelled or replaced. The worker must still settle it. It may be reported again. */
+  /**
+   * Called when the job of one of this worker's leases has been cancelled or replaced. The worker must still settle the
+   * lease. The same lease may be reported more than once.
+   */
   readonly onRevoked: (partition: number, token: number) => void;
 }
 
@@ -232,18 +294,18 @@ export interface ClaimedJob extends JobLease {
   readonly record: JobRecord;
 }
 
-/** Tokens are unique within a partition. */
+/** Identifies a lease. A token is unique only within its partition. */
 export interface LeaseReference {
   readonly partition: number;
   readonly token: number;
 }
 
 /**
- * A worker's connection to a queue. At most one `claim`, one `settle` and one `renew` are in flight. The caller repeats
- * a rejected call, and decides alone when to claim and renew.
+ * A worker's connection to a queue. At most one `claim`, one `settle` and one `renew` are in flight. The engine does
+ * not retry, claim or renew by itself: the caller repeats a rejected call, and decides when to claim and renew.
  */
 export interface JobWorker {
-  /** How long a claim or a renewal lasts. */
+  /** How long a lease lasts after it is claimed or renewed. */
   readonly leaseMs: number;
   /**
    * How long the store keeps the leases of a worker that has disconnected. The caller aborts a job's signal if it cannot
@@ -252,30 +314,40 @@ export interface JobWorker {
   readonly graceMs?: number;
   /** @deprecated Use {@link graceMs}, which also covers jobs without a key. */
   readonly keyedLeaseMs?: number;
-  /** Its calls need no I/O, so the caller neither prefetches jobs nor batches calls. Default: false. */
+  /**
+   * True if the store is in this process's memory. The worker's calls then need no I/O, so the bus neither prefetches
+   * jobs nor batches calls. Default: false.
+   */
   readonly isLocal?: boolean;
   /** For health: a problem that does not stop the worker, such as jobs that the server has lost. */
   readonly notice?: string | undefined;
   /**
-   * Waits, without polling, until it has leased at least one job or the signal is aborted; the result may then be empty.
-   * A key's jobs are adjacent and in order. `sinceMs` is a time on the engine's monotonic clock, shortly before the leases
-   * were granted. It rejects while the server is unreachable, and the leases of a lost response are given back.
+   * Leases jobs. Waits, without polling, until at least one job is leased or the signal is aborted; after an abort, the
+   * result may be empty. In the result, the jobs of one key are adjacent and in order. `sinceMs` is a time on the
+   * engine's monotonic clock, shortly before the leases were granted. Rejects while the server is unreachable. If the
+   * server's response is lost, the leases in it are released.
    */
   claim(
     demand: JobDemand,
     signal: AbortSignal,
   ): Promise<{ readonly jobs: readonly ClaimedJob[]; readonly sinceMs: number }>;
-  /** Applies settlements in order, skips those whose lease has ended, and resolves once they are durable. */
+  /**
+   * Stores the outcomes of leased jobs in the given order, and resolves once they are durable. An outcome whose lease
+   * has already ended is skipped.
+   */
   settle(settlements: readonly (JobSettlement & LeaseReference)[]): Promise<void>;
-  /** For stall reports without `hasSuccessor`, `blocking` lists the leases for which another job of their key waits. */
+  /**
+   * Extends leases, and reports those that were `lost` or `revoked`. An engine without `hasSuccessor` can also list, in
+   * `blocking`, the leases whose jobs block a later job with the same key. Health uses that to report stalls.
+   */
   renew(
     leases: readonly LeaseReference[],
   ): Promise<Record<keyof JobRenewal, readonly LeaseReference[]> & { readonly blocking?: readonly LeaseReference[] }>;
-  /** Stores JSON. It has no effect after the lease has ended. */
+  /** Stores the progress of a leased job, as JSON. Does nothing if the lease has ended. */
   progress(lease: LeaseReference, progress: string): Promise<void>;
   /**
-   * Stores JSON for the job's later leases, until it is completed or cancelled. Resolves once that is durable, or with
-   * false if the lease has ended or is revoked.
+   * Stores a checkpoint, as JSON, which later attempts of the job receive until it is completed or cancelled. Resolves
+   * with true once the checkpoint is durable, or with false if the lease has ended or is revoked.
    */
   checkpoint(lease: LeaseReference, checkpoint: string): Promise<boolean>;
   /**
@@ -294,9 +366,15 @@ export interface JobWorker {
    * ended.
    */
   adopt(lease: LeaseReference, id: string): Promise<boolean>;
-  /** For stall reports, if it is known without a request: whether a claim of these kinds would get a job. */
+  /**
+   * Whether a claim for these kinds would get a job. Health uses this to report stalls. An engine provides it only if
+   * it knows the result without asking the server.
+   */
   hasAvailable?(kinds: JobDemand['kinds']): boolean;
-  /** For stall reports, if it is known without a request: whether a job with its key waits for this one. */
+  /**
+   * Whether another job with the same key is waiting for this leased job. Health uses this to report stalls. An engine
+   * provides it only if it knows the result without asking the server.
+   */
   hasSuccessor?(lease: LeaseReference): boolean;
   /** Leaves the group. Leases that were not settled expire. */
   close(): Promise<void>;

@@ -2,18 +2,27 @@
 export interface LookAheadBudget {
   /** How much one read of one partition should return. A larger message must still be read. */
   readonly readBytes: number;
-  /** Adds a subscription. See {@link LookAheadAccount.recheckLater} for `recheck`. */
+  /**
+   * Opens an account for a subscription. {@link LookAheadAccount.recheckLater} calls `recheck` to make the subscription
+   * try reading again.
+   */
   open(recheck: () => void): LookAheadAccount;
 }
 
 /** One subscription's part of a {@link LookAheadBudget}. */
 export interface LookAheadAccount {
-  /** How many bytes may wait in this subscription now. It depends on what the others hold, and is never 0. */
+  /**
+   * How many bytes of unstarted messages this subscription may buffer now. The limit depends on what the other
+   * subscriptions buffer, and is never 0.
+   */
   readonly maxBytes: number;
-  /** Records a change in the bytes that it holds. */
+  /** Records a change in the bytes that the subscription buffers. `bytes` is negative for a decrease. */
   add(bytes: number): void;
-  /** Call when `maxBytes` stops a read. It calls `recheck` after a delay, because the limit may have risen by then. */
+  /**
+   * Call this when the subscription stops reading because it has reached `maxBytes`. After a delay, the account calls
+   * the `recheck` function given to `open`, because the limit may have risen by then.
+   */
   recheckLater(): void;
-  /** Returns everything to the budget. Later calls have no effect. */
+  /** Returns all of the subscription's bytes to the budget. Later calls have no effect. */
   close(): void;
 }

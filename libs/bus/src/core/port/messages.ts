@@ -7,7 +7,7 @@ import type { JobAdmission } from '@trunkline/jobs';
 export interface MessageHeaders extends ReadonlyMap<string, Uint8Array> {
   /** For lazily parsed headers: true if their count and total size are certainly within these limits. */
   areWithin?(countMax: number, bytesMax: number): boolean;
-  /** @internal For lazily parsed headers: their size. */
+  /** @internal For lazily parsed headers: their total size as they were received, in bytes. */
   readonly encodedBytes?: number;
   /** @internal For lazily parsed headers: copies their bytes out of the buffer in which they arrived. */
   detach?(): void;
@@ -22,27 +22,34 @@ export interface OutgoingMessage {
   /** null is a tombstone. */
   readonly value: Uint8Array | null;
   readonly headers: MessageHeaders;
-  /** It overrides the key. A reply names the partition that its caller reads, and a job the one that owns it. */
+  /**
+   * The partition to write to, instead of the one that the key selects. A reply sets this to the partition that its
+   * caller reads, and a job to the partition that keeps its state.
+   */
   readonly partition?: number;
   /** The earliest time of delivery, in milliseconds since the epoch. Only for engines with `nativeDelay`. */
   readonly notBeforeMs?: number;
-  /** It is dropped if a message with its key and this id was accepted within the window. Needs `dedupes`. */
+  /**
+   * Makes the engine drop this message if it has accepted one with the same key and dedupe id within the window.
+   * Requires the capability `dedupes`.
+   */
   readonly dedupe?: Dedupe;
   /**
-   * A copy of a message that the engine has stored before, such as a dead letter. `maxMessageBytes` does not apply to it,
-   * because its original sender may have had a higher limit. The server may still reject it.
+   * Marks a copy of a message that the engine has stored before, such as a dead letter. `maxMessageBytes` does not
+   * apply to it, because its original sender may have had a higher limit. The server may still reject it.
    */
   readonly isCopy?: boolean;
   /** @deprecated Has no effect, and the bus never sets it. */
   readonly deferAck?: boolean;
   /**
-   * Telemetry, which may be lost. Its failure must not affect other messages, and `close` waits for it only briefly. It
-   * is never published in one call with other messages.
+   * Marks a message that may be lost, such as telemetry. A failure to send it must not affect other messages, and
+   * `close` waits for it only briefly. The bus never passes it to `publish` together with other messages.
    */
   readonly isBestEffort?: boolean;
   /**
-   * Only for a queue of the job store, outside transactions: called before `publish` resolves, with what became of the
-   * record. A message that `dedupe` drops is `taken`. If the engine cannot find out, it reports `unknown`.
+   * Called before `publish` resolves, to report whether the job store added this record as a job or discarded it. A
+   * duplicate that `dedupe` drops is reported as `taken`. An engine that cannot find out reports `unknown`. Only for a
+   * queue of the job store, and not in a transaction.
    */
   readonly onAdmission?: (admission: JobAdmission) => void;
 }
@@ -50,7 +57,7 @@ export interface OutgoingMessage {
 /** Identifies duplicate sends. */
 export interface Dedupe {
   readonly id: string;
-  /** Measured from the first message with this id. */
+  /** How long later messages with this id count as duplicates, measured from the first message with this id. */
   readonly windowMs: number;
 }
 
@@ -58,10 +65,11 @@ export interface Dedupe {
 export interface Delivery {
   readonly channel: string;
   readonly partition: number;
-  /** Its offset, which increases within a partition. */
+  /** The message's offset, which increases within a partition. */
   readonly offset: number;
   /**
-   * Incremented each time a broadcast subscription finds that the partition lost data and reuses offsets. Default: 0.
+   * Distinguishes messages that have the same offset. A broadcast subscription increments this each time it finds that
+   * the partition has lost data and reuses offsets. Default: 0.
    */
   readonly epoch?: number;
   readonly key: Uint8Array | null;
@@ -74,9 +82,15 @@ export interface Delivery {
    * next owner continues the count; otherwise it restarts at 1.
    */
   readonly attempt: number;
-  /** The `failures` of the last `RedeliverAfter`. It is stored like `attempt`. */
+  /**
+   * The message's failed attempts so far, as given in the last `RedeliverAfter` that `deliver` rejected with. Like
+   * `attempt`, this reaches the partition's next owner only if the engine stores it.
+   */
   readonly failures?: Failures;
-  /** How many processes crashed while handling it, if the engine knows. Rejections do not count. See `countsCrashes`. */
+  /**
+   * How many processes have crashed while handling this message, if the engine knows. A rejection of `deliver` is not a
+   * crash. See `SubscriptionOptions.countsCrashes`.
+   */
   readonly crashes?: number;
   /**
    * Set if the engine knows that an earlier run ended without an outcome: its worker exited, was cut off or blocked for
@@ -84,22 +98,26 @@ export interface Delivery {
    */
   readonly repeatReason?: 'lease-expired' | 'interrupted' | undefined;
   /**
-   * The `localState` of the last `RedeliverAfter`. Absent on the first delivery, and discarded when the partition is
-   * revoked.
+   * The in-memory state that the previous delivery of this message passed on, as the `localState` of its
+   * `RedeliverAfter`. Absent on the first delivery, and discarded when the partition is revoked.
    */
   readonly localState?: unknown;
   /**
-   * With leases: a safe integer above that of every earlier lease of a message with this key, also across restarts. It
-   * is at most the server's time in microseconds, unless leases outpace that. Absent if the engine cannot issue one.
+   * For a leased message: a safe integer that is greater than the token of every earlier lease of a message with this
+   * key, even across restarts. The token does not exceed the server's time in microseconds, unless more than one lease
+   * is granted per microsecond. Absent if the engine cannot issue tokens.
    */
   readonly fencingToken?: number;
-  /** Set for a transactional subscription. It is open until `deliver` settles. */
+  /** Set for a transactional subscription. The transaction is open until `deliver` settles. */
   readonly transaction?: DeliveryTransaction;
-  /** With `isRequests`: it predates this member's first read of the log, so a crashed owner may have started it. */
+  /**
+   * For a subscription with `isRequests`: true if the request was already stored when this member first read its
+   * partition. A previous owner of the partition may then have started the request before crashing.
+   */
   readonly isInherited?: boolean;
   /**
-   * Set if it was passed to `OwnedPartition.insert`, and opaque to the engine. Its `offset` says nothing about the group's
-   * position, and must not be committed.
+   * Set if this delivery came from `OwnedPartition.insert` instead of the partition's log. The value is opaque to the
+   * engine. The `offset` of such a delivery is unrelated to the group's position, and must not be committed.
    */
   readonly insertion?: object;
   /** @deprecated Never set: messages are delivered once they are replicated. */
@@ -113,7 +131,7 @@ export interface Delivery {
 /** A partition that a subscription reads, from its assignment until it is revoked. */
 export interface OwnedPartition {
   readonly partition: number;
-  /** Permanently false once it starts no more deliveries. */
+  /** Becomes false, permanently, once the subscription stops starting deliveries from this partition. */
   readonly isOwned: boolean;
   /**
    * Delivers a message that is stored elsewhere as if it were the partition's next one: order, concurrency, pauses,
@@ -135,10 +153,14 @@ export interface Failures {
 }
 
 /**
- * Messages published in it become visible atomically with the delivery's acknowledgement, and never if it is rejected.
+ * The transaction of one delivery. Messages that are published in it become visible atomically with the delivery's
+ * acknowledgement, and never if the delivery is rejected.
  */
 export interface DeliveryTransaction {
-  /** The `clusterId` of its engine. A bus on another cluster cannot send in it. */
+  /**
+   * The `clusterId` of the engine that opened the transaction. A bus on another cluster cannot send in this
+   * transaction.
+   */
   readonly clusterId?: string | undefined;
   /** Resolves once the engine has accepted the messages. It may buffer them until the delivery is committed. */
   publish(messages: readonly OutgoingMessage[]): Promise<void>;
@@ -146,7 +168,7 @@ export interface DeliveryTransaction {
   restart(): Promise<void>;
   /**
    * Calls `listener` once: with true after the commit, or with false if the messages published so far were discarded or
-   * the outcome is unknown. The next delivery of the partition waits for it. The listener must not reject.
+   * the outcome is unknown. The next delivery of the partition waits for the listener. The listener must not reject.
    */
   onOutcome?(listener: (isCommitted: boolean) => Promise<void>): void;
 }

@@ -9,18 +9,21 @@ export interface OutboxOption {
 }
 
 /**
- * The classes that an `outbox` option can provide. Nest needs its tokens before it knows the options, so an outbox's
- * library adds them when it is loaded.
+ * The classes that an `outbox` option can provide for dependency injection. Nest needs a module's injection tokens
+ * before the module's options are known, so an outbox library adds its classes here when it is loaded.
  */
 export const OUTBOX_TOKENS = new Set<abstract new (...args: never[]) => object>();
 
-/** The calls on a contract that share a tag, such as a key or a job id, keep their order. */
+/**
+ * Determines which sends and job operations must stay in order when some of them go through the outbox: those on the
+ * same contract that share a tag. A tag stands for a message key, a job id or the like.
+ */
 export interface OrderScope {
   readonly contract: Topic<unknown, never> | Queue<unknown, never>;
   readonly tags: readonly string[];
-  /** The tag of the job id, if the call has one. */
+  /** The entry of `tags` that stands for the job id, if the operation has one. */
   readonly jobTag: string | undefined;
-  /** For a write: called once its row is known to be sent or rolled back. */
+  /** For a message that is written to the outbox: called once its row is known to be sent or rolled back. */
   readonly onSettled?: () => void;
 }
 
@@ -34,7 +37,7 @@ export interface OutboxMessage {
 /** Builds the message of a send, and passes it to `store`. An interceptor may drop it, or store it several times. */
 export type BuildMessage = (store: (message: OutboxMessage) => Promise<void>) => Promise<unknown>;
 
-/** An open transaction of the application. */
+/** An open database transaction of the application, in which sends are stored as outbox rows. */
 export interface OutboxTransaction {
   /** Stores a message in the savepoint that is current now, even if `build` is asynchronous. */
   write(scope: OrderScope, build: BuildMessage): Promise<void>;
@@ -42,26 +45,46 @@ export interface OutboxTransaction {
 }
 
 export interface AttachedOutbox {
-  /** Instances of {@link OUTBOX_TOKENS}. */
+  /**
+   * The objects that this outbox provides for dependency injection: instances of the classes in {@link OUTBOX_TOKENS}.
+   */
   readonly provided: readonly object[];
-  /** Checks the database, and starts the relay. Later calls have the result of the first. */
+  /** Checks the database, and starts the relay. Further calls return the result of the first. */
   start(): Promise<void>;
-  /** Like `start`, once the engine has connected. The relay may send from then on, also while the bus drains. */
+  /**
+   * Called once the engine has connected. Starts the outbox as `start` does, and allows the relay to send from now on,
+   * even while the bus drains.
+   */
   connected(): Promise<void>;
-  /** A send passes its `channel`, so that the outbox can warn of a transaction that the send cannot join. */
+  /**
+   * The application's database transaction in the current async context, if any. A send passes its `channel`, so that
+   * the outbox can warn if a transaction is open that the send cannot join.
+   */
   current(channel?: string): OutboxTransaction | undefined;
-  /** Whether this process has written a message of the scope that may not have been sent. It does no I/O. */
+  /** Whether this process has written an outbox row in this scope that the relay may not have sent yet. Does no I/O. */
   hasPending(scope: OrderScope): boolean;
-  /** Resolves when those that are committed now have been sent. Rejects if the engine rejected the scope's job. */
+  /**
+   * Resolves when the relay has sent the scope's rows that are already committed. Rejects if the engine has rejected
+   * the row of the scope's job id.
+   */
   relayed(scope: OrderScope, timeoutMs: number): Promise<void>;
-  /** A direct send reuses the scope's job id, so a rejection of the earlier row no longer concerns that id. */
+  /**
+   * Called when a send that bypasses the outbox reuses the scope's job id. If the engine has rejected an earlier row
+   * with that id, the outbox no longer reports that rejection for the id.
+   */
   supersede(scope: OrderScope): void;
-  /** Lets a transaction wait for calls of `relayed`. It ends early if those need the transaction's connection. */
+  /**
+   * Waits, inside a transaction, for `calls`, which are themselves waiting in `relayed`. Returns early if those cannot
+   * get a database connection, because they may need the one that this transaction holds.
+   */
   waitInTransaction(calls: Promise<unknown>): Promise<void>;
-  /** Briefly relays the committed messages. Afterwards only a commit causes a poll, because the pool is about to close. */
+  /**
+   * Called at shutdown, because the application's connection pool is about to close. Waits briefly for the relay to
+   * send the committed rows. Afterwards the relay reads the table only when a transaction commits.
+   */
   stopPolling(): Promise<void>;
   /** Resolves when the relay has no batch in flight. */
   idle(): Promise<void>;
-  /** Ends the waits and the relay. Unsent rows are left to the next relay. */
+  /** Stops the relay, and rejects the pending calls of `relayed`. Unsent rows stay in the table for the next relay. */
   close(): void;
 }

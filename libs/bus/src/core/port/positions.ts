@@ -10,8 +10,14 @@ export interface PositionTarget {
 export interface GroupMove {
   readonly group: string;
   readonly targets: readonly PositionTarget[];
-  /** Whether unfinished messages before a target are skipped. Otherwise, a partition without a position is left as it is. */
+  /**
+   * Whether the move may skip messages before a target that the group has not finished. If false, a partition in which
+   * the group has no position yet is left unchanged.
+   */
   readonly skipsUnfinished: boolean;
-  /** Called for each target in whose partition the group had no position, so that the bus can warn about a wrong name. */
+  /**
+   * Called for each target in whose partition the group had no position, so that the bus can warn that the group's name
+   * may be wrong.
+   */
   readonly onNoPosition?: (target: PositionTarget) => void;
 }

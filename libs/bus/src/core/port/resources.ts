@@ -8,20 +8,29 @@ export interface NamedGroup {
 
 /** What a process does with contracts besides handling them. */
 export interface ContractUsage {
-  /** It publishes, enqueues or sends requests. This includes delays, `backlog` and job handles. */
+  /**
+   * The contracts on which the process publishes, enqueues or sends requests. This also covers delays, `backlog` and
+   * job handles.
+   */
   readonly sends?: readonly Contract[];
-  /** It seals sets whose final jobs go to these queues. `sends` includes this. */
+  /**
+   * The queues that receive the final jobs of the job sets that the process seals. A queue in `sends` need not be
+   * listed here.
+   */
   readonly finalJobs?: readonly Contract[];
-  /** It uses `table`, `history`, `backlog` or job handles. */
+  /** The contracts that the process reads with `table`, `history`, `backlog` or job handles. */
   readonly reads?: readonly Contract[];
-  /** It pauses, resumes or drains these groups, reads and redrives their dead letters, or purges their jobs. */
+  /**
+   * The groups that the process pauses, resumes or drains, whose dead letters it reads and redrives, or whose jobs it
+   * purges.
+   */
   readonly manages?: readonly (Contract | NamedGroup)[];
 }
 
 export interface PlanOptions {
   /**
-   * The services whose inboxes this one writes to: those that call its responders, respond to its streams and uploads,
-   * or drain its groups. Default: none.
+   * The services to whose reply inboxes this service writes: those that call its responders, respond to its streams and
+   * uploads, or drain its groups. Default: none.
    */
   readonly peers?: readonly string[];
   /**
@@ -38,7 +47,10 @@ export interface PlannedTopic {
   /** Absent if the broker's default applies. */
   readonly replicationFactor?: number;
   readonly configs: Readonly<Record<string, string>>;
-  /** Configs that are normally left out if the brokers reject them, but that the application has set. Absent if none. */
+  /**
+   * The names in `configs` that must not be dropped, because the application has set them. They are otherwise optional,
+   * and left out if the brokers reject them. Absent if there are none.
+   */
   readonly requiredConfigs?: readonly string[];
 }
 
@@ -53,21 +65,27 @@ export interface PlannedAcl {
   readonly resourceName: string;
   readonly patternType: 'literal' | 'prefixed';
   readonly operation: 'read' | 'write' | 'describe' | 'describe_configs' | 'alter_configs';
-  /** The handlers and declarations that need it, such as `work email.send`. */
+  /** The handlers and declarations that need this ACL, such as `work email.send`. */
   readonly neededBy: readonly string[];
 }
 
 /** The resources of a cluster that one bus needs, sorted by name. */
 export interface PlannedResources {
   readonly topics: readonly PlannedTopic[];
-  /** The groups that it joins. They need not be created. */
+  /** The groups that the bus joins. They need not be created in advance. */
   readonly groups: readonly PlannedGroup[];
   readonly acls: readonly PlannedAcl[];
 }
 
-/** What a queue or schedule that is planned for the job store needs instead, while it is on the log-based store. */
+/**
+ * The resources that a queue or schedule needs if it is log-based, although the plan assumes that it is in the job
+ * store.
+ */
 export interface LogStoreFallback extends PlannedResources {
-  /** It applies if this topic exists and does not belong to the job store, or if the brokers have no job store. */
+  /**
+   * The fallback applies if this topic exists and does not belong to the job store, or if the brokers have no job
+   * store.
+   */
   readonly topic: string;
 }
 
@@ -76,10 +94,13 @@ export interface ResourcePlan extends PlannedResources {
   readonly service: string;
   /** The topics and rights for announcements, the journal and loss detection, if any. The service works without them. */
   readonly optional?: PlannedResources;
-  /** For installations with queues from before the job store. Absent if nothing is planned for the job store. */
+  /**
+   * The resources that are needed instead if queues are still log-based, as in an installation that predates the job
+   * store. Absent if the plan puts nothing in the job store.
+   */
   readonly fallbacks?: readonly LogStoreFallback[];
   /** With `combined`: the queues, schedules and calls that are on its second engine, and so have no topics here. */
   readonly rest?: { readonly engine: string; readonly channels: readonly string[] };
-  /** What the plan could not determine. */
+  /** Describes anything that the plan could not determine, and may therefore lack. */
   readonly warnings: readonly string[];
 }

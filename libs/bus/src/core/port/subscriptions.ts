@@ -12,7 +12,7 @@ export type SubscriptionMode =
 /**
  * A group whose members lease single messages instead of owning partitions: any member takes the next available one,
  * and keeps it for as long as it renews the lease. In the order `key`, a message is not handed out while an earlier one
- * with its key is unfinished, keys take turns, and messages without a key are unordered.
+ * with its key is unfinished, keys are served round-robin, and messages without a key are unordered.
  *
  * An engine that cannot lease with the requested order, or whose group already owns partitions, treats it as a plain
  * group. `SubscriptionStatus.sharing` reports which applies.
@@ -36,8 +36,9 @@ export interface HistoryMode {
   /** The exclusive end. Default, and upper bound: the end of the log when `subscribe` resolved. */
   readonly until?: HistoryPoint;
   /**
-   * Without `until`: reads on until a read reaches the current end of the log. Compaction may remove a message from the
-   * range in favour of a newer one after it, so only this sees every key. Engines that do not compact may ignore it.
+   * If `until` is absent, keeps reading until a read reaches the current end of the log, instead of stopping where the
+   * log ended at the start. Only that is sure to see every key, because compaction may meanwhile remove a message in
+   * favour of a newer one beyond the original end. Engines that do not compact may ignore this.
    */
   readonly catchUp?: boolean;
 }
@@ -56,30 +57,45 @@ export interface SubscriptionOptions {
   readonly mode: SubscriptionMode;
   /** With `key`, messages with the same key run one at a time, and different keys run concurrently. */
   readonly order: DeliveryOrder;
-  /** Concurrent deliveries over all partitions of this subscription. At least 1. */
+  /** The maximum number of concurrent deliveries, over all partitions of this subscription. At least 1. */
   readonly concurrency: number;
   /** The `channels` whose messages start first; see `DispatcherOptions.preferred`. */
   readonly preferred?: readonly string[];
   /** Where a group without a committed offset starts. */
   readonly from: 'earliest' | 'latest';
-  /** With `insertsDeliveries`: called for each partition that it starts to read. Do not insert during the call. */
+  /**
+   * For an engine with the capability `insertsDeliveries`: called for each partition that the subscription starts to
+   * read. The callback must not call `insert` synchronously.
+   */
   readonly assigned?: ((partition: OwnedPartition) => void) | undefined;
   /** Called when a partition is revoked while deliveries are running. Its next owner receives those messages again. */
   readonly lost?: (channel: string, partition: number) => void;
-  /** Whether a running delivery has exceeded its handler's timeout. Its partition may then move without waiting for it. */
+  /**
+   * Whether a running delivery has exceeded its handler's timeout. The engine may then hand its partition to another
+   * member without waiting for the delivery to finish.
+   */
   readonly hasTimedOut?: ((delivery: Delivery) => boolean) | undefined;
-  /** Called when this member loses the lease of a message that is running, or that waits here for a retry. Its result is
-   * ignored, and any member may receive it again. */
+  /**
+   * Called when this member loses the lease of a message that is running, or that waits here for a retry. The engine
+   * ignores the outcome of that delivery, and any member may receive the message again.
+   */
   readonly leaseLost?: (channel: string, partition: number, offset: number) => void;
   /** How long the process may block before another member gets its messages. An engine may ignore it. Default: the engine's. */
   readonly leaseMs?: number;
-  /** With leases: how many messages may wait in this member for a `RedeliverOptions.until` that is not selective. Default: 1,000. */
+  /**
+   * With leases: how many messages this member may keep leased while they wait for the event of a
+   * `RedeliverOptions.until`, such as a rate-limit permit. Waits with `RedeliverOptions.isSelective` do not count.
+   * Default: 1,000.
+   */
   readonly waitingMax?: number;
-  /** For the workers of a job store, which the bus runs itself: the limits of each tenant. An engine ignores it. */
+  /**
+   * The default limits of each tenant. Only the bus's own workers for the job store read this; an engine ignores it.
+   */
   readonly tenants?: TenantDefaults;
   /**
-   * With leases, up to `concurrency` of these deliveries do not count against `concurrency`. With `isRequests`, none of
-   * them does. An engine may ignore it.
+   * Counts the deliveries whose handler has returned, so that new ones can start before those have settled. With
+   * leases, up to `concurrency` such deliveries do not count against `concurrency`. With `isRequests`, none of them
+   * counts. An engine may ignore this.
    */
   readonly finishing?: FinishingDeliveries;
   /** Called when a channel was deleted and created again, before its first delivery. Its offsets restart at 0. */
@@ -91,47 +107,75 @@ export interface SubscriptionOptions {
   readonly resumed?: (channel: string, partition: number, offset: number) => void;
   /** Called when the reader skips offsets that retention or trimming deleted before it read them. Compaction is not a gap. */
   readonly missed?: (gap: LogGap) => void;
-  /** For a group that owns partitions. Only an engine whose server may forget a group's position calls it. */
+  /**
+   * Receives this member's positions, so that the bus can notice when the server loses them. Only for a group that owns
+   * partitions, and only an engine whose server may forget a group's position calls it.
+   */
   readonly positions?: PositionListener;
   /**
-   * `close` calls it if finished messages are not acknowledged yet, and retries until the result resolves. `stored`
-   * resolves with true once they are acknowledged, or with false if they cannot be. An engine may ignore it.
+   * Lets the bus decide how long `Subscription.close` waits for outstanding acknowledgements. `close` calls this if
+   * finished messages are not acknowledged yet, and keeps retrying them until the returned promise resolves. `stored`
+   * resolves with true once they are acknowledged, or with false if they cannot be. An engine may ignore this.
    */
   readonly awaitAcks?: ((stored: Promise<boolean>) => Promise<void>) | undefined;
-  /** Called for each partition in which this member starts its group without a stored position. An engine may ignore it. */
+  /**
+   * Called when this member starts to read a partition in which its group has no stored position. An engine may ignore
+   * this.
+   */
   readonly noPosition?: ((channel: string, partition: number) => void) | undefined;
   /**
-   * Its messages are an application's events. Those that wait for a failed or slow one with their key should not
-   * stop other keys: see `DispatcherOptions.log`. An engine may ignore it.
+   * The subscription's messages are an application's events. Events that wait behind a failed or slow event with the
+   * same key should then not block other keys: see `DispatcherOptions.log`. An engine may ignore this.
    */
   readonly isEvents?: boolean;
-  /** Limits what it reads ahead, together with the other subscriptions of its process. Pass it to the dispatcher. */
+  /**
+   * The memory budget for messages that are read ahead, which all subscriptions of the process share. An engine passes
+   * it to its dispatcher.
+   */
   readonly lookAhead?: LookAheadBudget | undefined;
-  /** Its messages are jobs, which may run long. */
+  /** The subscription's messages are jobs, which may run for a long time. */
   readonly isWork?: boolean;
-  /** A responder that also attaches to its call's router. `CallRouting.unroutedMembers` does not count it. */
+  /**
+   * The subscription belongs to a responder that also receives requests from its call's router.
+   * `CallRouting.unroutedMembers` does not count such a member.
+   */
   readonly isRouted?: boolean;
-  /** Its messages are rare and costly to repeat, so each acknowledgement is stored without delay. An engine may ignore it. */
+  /**
+   * Asks the engine to store each acknowledgement without delay, because the subscription's messages are rare and
+   * costly to repeat. An engine may ignore this.
+   */
   readonly commitsImmediately?: boolean;
-  /** Its channels seldom have a message, so an engine may let its blocking reads last longer. */
+  /** The subscription's channels seldom have a message, so an engine may let its blocking reads last longer. */
   readonly isQuiet?: boolean;
   /**
-   * Its messages are requests, whose callers cannot wait for a rebalance. A revoked partition is handed over immediately:
-   * its running deliveries finish here, `lost` is not called for them, and the next owner skips them. Requires a group
-   * and the order `none`. An engine may ignore it.
+   * The subscription's messages are requests, whose callers cannot wait for a rebalance. A revoked partition is handed
+   * over immediately: its running deliveries finish here, `lost` is not called for them, and the next owner skips them.
+   * Requires a group and the order `none`. An engine may ignore it.
    */
   readonly isRequests?: boolean;
-  /** Callers wait for replies to its events, so a dead member should be replaced as soon as a responder would be. */
+  /**
+   * The subscription's handler replies to its messages, as for a request pattern of the Nest transport. Callers are
+   * waiting, so the engine should replace a dead member as quickly as it would replace a responder.
+   */
   readonly hasCallers?: boolean;
-  /** Requests `Delivery.crashes`, the crash count by which the bus detects poison messages. For groups only. */
+  /**
+   * Asks the engine to set `Delivery.crashes`, the crash count by which the bus detects poison messages. For groups
+   * only.
+   */
   readonly countsCrashes?: boolean;
   /** Each delivery gets a transaction. Requires a group, the order `partition`, and the `transactions` capability. */
   readonly transactional?: boolean;
-  /** With partition ownership: does not wait for the redeliveries that a partition's previous owner has scheduled. */
+  /**
+   * For a group that owns partitions: if a partition's previous owner has scheduled a redelivery for later, this member
+   * delivers the message immediately instead.
+   */
   readonly skipsInheritedDelays?: boolean;
   /** Starts as if {@link Subscription.pause} had been called: nothing is delivered before `resume`. */
   readonly paused?: boolean;
-  /** Cancels a pending `subscribe`, which leaves its group and rejects. It has no effect later. An engine may ignore it. */
+  /**
+   * Aborting this cancels a pending `subscribe`, which then leaves its group and rejects. It has no effect once
+   * `subscribe` has resolved. An engine may ignore it.
+   */
   readonly signal?: AbortSignal | undefined;
   /** @deprecated Has no effect: messages are delivered once they are replicated. */
   readonly readsEarly?: boolean;
@@ -149,45 +193,51 @@ export interface LogGap {
   readonly finished?: readonly { readonly from: number; readonly until: number }[];
 }
 
-/** Follows the positions of a group member. */
+/** Is notified of a group member's position in each partition that it reads. */
 export interface PositionListener {
-  /** The member starts a partition. Unless `isStored`, the server has no position, and `from` chose the offset. */
+  /**
+   * Called when the member starts to read a partition at `offset`. If `isStored` is false, the server had no position
+   * for the group, and the option `from` chose the offset.
+   */
   started(channel: string, partition: number, offset: number, isStored: boolean): void;
-  /** It may be called for every message. */
+  /** Called when the member's position in a partition advances, which may be after every message. */
   moved(channel: string, partition: number, offset: number): void;
 }
 
-/** The deliveries that run no more application code but have not settled. They keep their leases and their keys. */
+/**
+ * Counts the deliveries whose application code has finished, but whose `deliver` promise has not settled. Such
+ * deliveries keep their leases, and still block later messages with their keys.
+ */
 export interface FinishingDeliveries {
   readonly count: number;
-  /** Replaces the previous listener. */
+  /** Sets the function that is called when `count` rises. It replaces the previous listener. */
   onIncrease(listener: () => void): void;
 }
 
 /**
- * Resolving acknowledges the message. Rejecting requests a redelivery with `attempt` incremented: after the delay and
- * with the `localState` of a `RedeliverAfter`, or otherwise after the engine's own backoff. Until then the message is
- * unfinished. In the order `key`, later messages with its key wait and all others continue. It does not count against
- * `concurrency`.
+ * The function to which an engine passes each message. Resolving acknowledges the message. Rejecting requests a
+ * redelivery with `attempt` incremented: after the delay and with the `localState` of a `RedeliverAfter`, or otherwise
+ * after the engine's own backoff. Until then the message is unfinished. In the order `key`, later messages with its key
+ * wait and all others continue. A message that waits for its redelivery does not count against `concurrency`.
  */
 export type Deliver = (delivery: Delivery) => Promise<void>;
 
-/** The status of a subscription. One that cannot consume must never report `running`. */
+/** The status of a subscription. A subscription that cannot consume must never report `running`. */
 export interface SubscriptionStatus {
   readonly state: 'starting' | 'running' | 'paused' | 'failed' | 'closed';
-  /** Why it is not running. */
+  /** Why the subscription is not running. */
   readonly reason?: string;
   /** Something that an operator should know, although nothing has failed. */
   readonly notice?: string;
-  /** Running deliveries. */
+  /** The number of running deliveries. */
   readonly inFlight: number;
-  /** @internal While it is paused: the messages that it has leased, but is not running. */
+  /** @internal While the subscription is paused: the number of messages that it has leased, but is not running. */
   readonly keptLeases?: number;
   /** How long a delivery has blocked others, in milliseconds. 0 or absent if none does. */
   readonly stalledMs?: number;
   /** The partitions that this subscription currently reads, as `channel/partition`. */
   readonly assigned: readonly string[];
-  /** How the members of its group divide the messages. Default: `partitions`. */
+  /** How the members of the subscription's group divide the messages. Default: `partitions`. */
   readonly sharing?: 'leases' | 'partitions';
 }
 
@@ -201,17 +251,24 @@ export interface Subscription {
    * acknowledged. Never rejects: `status` reports read failures in the meantime.
    */
   readonly ended: Promise<void>;
-  /** True while a `history` subscription has messages left. After `ended`, it shows that it was closed early. */
+  /**
+   * True while a `history` subscription has messages left. If this is still true after `ended` has resolved, the
+   * subscription was closed before it had delivered them all.
+   */
   readonly isUnfinished?: boolean;
   status(): SubscriptionStatus;
   /** No new deliveries start. Running ones finish. */
   pause(): void;
   resume(): void;
-  /** Running deliveries beyond a lower `concurrency` finish. Without it, a group's new concurrency needs a restart. */
+  /**
+   * Changes the limits of a running subscription. If `concurrency` is lowered, the deliveries that are already running
+   * still finish. If an engine lacks this method, a new concurrency takes effect only after a restart.
+   */
   resize?(capacity: SubscriptionCapacity): void;
   /**
-   * Passes each partition to the other members as soon as its own deliveries have settled. The bus calls it at shutdown,
-   * after `pause` and before `close`, and never resumes afterwards. Without it, all partitions wait for `close`.
+   * Passes each partition to the other members as soon as that partition's running deliveries have settled. The bus
+   * calls this at shutdown, after `pause` and before `close`, and never resumes afterwards. If an engine lacks this
+   * method, all partitions are handed over in `close`.
    */
   handOver?(): void;
   /**
