@@ -5,6 +5,7 @@ import {
   FOURTH_RELEASE,
   SEVENTH_RELEASE,
   EIGHTH_RELEASE,
+  NINTH_RELEASE,
   SIXTH_RELEASE,
   THIRD_RELEASE,
   whyUnavailable,
@@ -13,7 +14,15 @@ import { compare } from './compare.mjs';
 import { DIFFERENCES } from './differences.mjs';
 import { ReleasedTests } from './released-tests.mjs';
 
-const RELEASES = [THIRD_RELEASE, FOURTH_RELEASE, FIFTH_RELEASE, SIXTH_RELEASE, SEVENTH_RELEASE, EIGHTH_RELEASE];
+const RELEASES = [
+  THIRD_RELEASE,
+  FOURTH_RELEASE,
+  FIFTH_RELEASE,
+  SIXTH_RELEASE,
+  SEVENTH_RELEASE,
+  EIGHTH_RELEASE,
+  NINTH_RELEASE,
+];
 const ENGINE_SPECS = {
   memory: ['conformance/memory.spec.ts'],
   embedded: ['conformance/embedded{,.slow}.spec.ts'], // It has the suffix after 0.5.0.

@@ -7,4 +7,5 @@ export const FIFTH_RELEASE = '317fc5c8';
 export const SIXTH_RELEASE = '4269eeb3';
 export const SEVENTH_RELEASE = 'b346cae1';
 export const EIGHTH_RELEASE = '1da9cb60';
-export const LAST_RELEASE = EIGHTH_RELEASE;
+export const NINTH_RELEASE = '8643dd02';
+export const LAST_RELEASE = NINTH_RELEASE;

@@ -1,11 +1,10 @@
 // The throughput of events, jobs and calls against the last release. Each version has a server and a process of its own.
-import { EIGHTH_RELEASE } from '../../upgrade/release.mjs';
+import { LAST_RELEASE } from '../../upgrade/release.mjs';
 import { RELEASE_GOAL as GOAL } from '../lib/goals.mjs';
 import { jobSystems } from '../lib/job-systems.mjs';
 import { median, scaled } from '../lib/measure.mjs';
 import { LOADS, ROUNDS_PER_RUN, SEND_MS, alternate, logRatios } from '../lib/round-trips.mjs';
 
-const LAST_RELEASE = EIGHTH_RELEASE;
 const WITH_METRICS = { ...LOADS.jobs, inFlight: 200, program: 'scraped-round-trips.mjs' };
 const RELEASE_LOADS = {
   ...LOADS,

@@ -10,6 +10,7 @@ import {
   SECOND_RELEASE,
   SEVENTH_RELEASE,
   EIGHTH_RELEASE,
+  NINTH_RELEASE,
   SIXTH_RELEASE,
   SourceTree,
   THIRD_RELEASE,
@@ -78,6 +79,7 @@ async function checkReleases() {
     SIXTH_RELEASE,
     SEVENTH_RELEASE,
     EIGHTH_RELEASE,
+    NINTH_RELEASE,
   ].flatMap((commit) => breakingChanges(readSnapshot(commit), graph).map((line) => `${commit}: ${line}`));
   const tree = SourceTree.current();
   try {
@@ -90,6 +92,7 @@ async function checkReleases() {
       SIXTH_RELEASE,
       SEVENTH_RELEASE,
       EIGHTH_RELEASE,
+      NINTH_RELEASE,
     ].flatMap((commit) =>
       missingItems(readSnapshot(`${commit}-programs`), programs).map((line) => `${commit}: ${line}`),
     );

@@ -41,6 +41,7 @@ import {
   SECOND_RELEASE,
   SEVENTH_RELEASE,
   EIGHTH_RELEASE,
+  NINTH_RELEASE,
   SIXTH_RELEASE,
   SourceTree,
   THIRD_RELEASE,
@@ -81,7 +82,7 @@ const WRAPPER = 'libs/nest/src/testing/tracked-engine.ts';
 await describeRelease(FIRST_RELEASE, SECTIONS, [ENGINE]);
 await describeRelease(SECOND_RELEASE, [...SECTIONS, ...LATER_SECTIONS], [ENGINE, WRAPPER]);
 await describeRelease(THIRD_RELEASE, [describeGroups, describeBusPubSub, ...JOB_STORE_SECTIONS], [ENGINE, WRAPPER]);
-for (const commit of [FOURTH_RELEASE, FIFTH_RELEASE, SIXTH_RELEASE, SEVENTH_RELEASE, EIGHTH_RELEASE])
+for (const commit of [FOURTH_RELEASE, FIFTH_RELEASE, SIXTH_RELEASE, SEVENTH_RELEASE, EIGHTH_RELEASE, NINTH_RELEASE])
   await describeRelease(commit, [describeGroups, describeBusQueues, ...ROUTER_AND_REPAIR_SECTIONS], [ENGINE, WRAPPER]);
 
 async function describeRelease(commit, sections, files) {
@@ -107,8 +108,16 @@ async function describeRelease(commit, sections, files) {
         SIXTH_RELEASE,
         SEVENTH_RELEASE,
         EIGHTH_RELEASE,
+        NINTH_RELEASE,
       ].includes(commit),
-      routesCalls: [FOURTH_RELEASE, FIFTH_RELEASE, SIXTH_RELEASE, SEVENTH_RELEASE, EIGHTH_RELEASE].includes(commit),
+      routesCalls: [
+        FOURTH_RELEASE,
+        FIFTH_RELEASE,
+        SIXTH_RELEASE,
+        SEVENTH_RELEASE,
+        EIGHTH_RELEASE,
+        NINTH_RELEASE,
+      ].includes(commit),
       open: async () => {
         const store = new MemoryStore();
         return {

@@ -6,6 +6,7 @@ import {
   FOURTH_RELEASE,
   SEVENTH_RELEASE,
   EIGHTH_RELEASE,
+  NINTH_RELEASE,
   SIXTH_RELEASE,
   THIRD_RELEASE,
   whyUnavailable,
@@ -16,7 +17,15 @@ import { Deployment, buildVersions } from './deployment.mjs';
 const SERVICE = fileURLToPath(new URL('calls-service.mjs', import.meta.url));
 const REPLIES_PER_ROUTE = 10;
 
-for (const release of [THIRD_RELEASE, FOURTH_RELEASE, FIFTH_RELEASE, SIXTH_RELEASE, SEVENTH_RELEASE, EIGHTH_RELEASE]) {
+for (const release of [
+  THIRD_RELEASE,
+  FOURTH_RELEASE,
+  FIFTH_RELEASE,
+  SIXTH_RELEASE,
+  SEVENTH_RELEASE,
+  EIGHTH_RELEASE,
+  NINTH_RELEASE,
+]) {
   describeUnless(whyUnavailable(release), `a rolling deploy from ${release} and back, under calls`, () =>
     describeDeploy(release),
   );

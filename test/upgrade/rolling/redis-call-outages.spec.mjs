@@ -3,12 +3,19 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { describeUnless, startRedis, startRedisCluster, startRedisSentinel } from '@trunkline/testing';
 import { moveSlot } from '../../integration/engines/redis/calls/move-slot.ts';
-import { EIGHTH_RELEASE, SEVENTH_RELEASE, SIXTH_RELEASE, SourceTree, whyUnavailable } from '../release.mjs';
+import {
+  EIGHTH_RELEASE,
+  NINTH_RELEASE,
+  SEVENTH_RELEASE,
+  SIXTH_RELEASE,
+  SourceTree,
+  whyUnavailable,
+} from '../release.mjs';
 import { whyNoRedis } from '../requirements.mjs';
 import { Deployment } from './deployment.mjs';
 
 const SERVICE = fileURLToPath(new URL('busy-calls-service.mjs', import.meta.url));
-const RELEASES = [SIXTH_RELEASE, SEVENTH_RELEASE, EIGHTH_RELEASE];
+const RELEASES = [SIXTH_RELEASE, SEVENTH_RELEASE, EIGHTH_RELEASE, NINTH_RELEASE];
 const LOGIN = { username: 'app', password: 'secret' };
 /** A user with the rules that the manual gives. */
 const ACL = ['--user', LOGIN.username, 'on', `>${LOGIN.password}`, '~tl:*', '&tl:*', '+@all', '-@dangerous'];

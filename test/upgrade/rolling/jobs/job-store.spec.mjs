@@ -5,6 +5,7 @@ import {
   FOURTH_RELEASE,
   SEVENTH_RELEASE,
   EIGHTH_RELEASE,
+  NINTH_RELEASE,
   SIXTH_RELEASE,
   THIRD_RELEASE,
   whyUnavailable,
@@ -17,7 +18,15 @@ import { KINDS, Traffic } from './traffic.mjs';
 const QUEUES = ['plain', 'tracked'];
 const VERSIONS = ['old', 'new'];
 
-for (const release of [THIRD_RELEASE, FOURTH_RELEASE, FIFTH_RELEASE, SIXTH_RELEASE, SEVENTH_RELEASE, EIGHTH_RELEASE]) {
+for (const release of [
+  THIRD_RELEASE,
+  FOURTH_RELEASE,
+  FIFTH_RELEASE,
+  SIXTH_RELEASE,
+  SEVENTH_RELEASE,
+  EIGHTH_RELEASE,
+  NINTH_RELEASE,
+]) {
   describeUnless(whyUnavailable(release), `${release} and the current version share the job store`, () =>
     describeDeploy(release),
   );

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { describeUnless, itUnless } from '@trunkline/testing';
-import { EIGHTH_RELEASE, SECOND_RELEASE, SEVENTH_RELEASE, whyUnavailable } from '../../release.mjs';
+import { EIGHTH_RELEASE, NINTH_RELEASE, SECOND_RELEASE, SEVENTH_RELEASE, whyUnavailable } from '../../release.mjs';
 import { whyNoRedis } from '../../requirements.mjs';
 import { JobsFixture } from './fixture.mjs';
 import { expectGuarantees, expectTrackedOutcomes } from './guarantees.mjs';
@@ -16,7 +16,7 @@ const NORMAL_JOBS = 24;
 
 const wholeSecondAfter = (delayMs) => Math.ceil((Date.now() + delayMs) / 1_000) * 1_000;
 
-for (const release of [SECOND_RELEASE, SEVENTH_RELEASE, EIGHTH_RELEASE]) {
+for (const release of [SECOND_RELEASE, SEVENTH_RELEASE, EIGHTH_RELEASE, NINTH_RELEASE]) {
   describeUnless(whyUnavailable(release), `work that ${release} or the current version leaves unfinished`, () =>
     describeWork(release),
   );
