@@ -26,6 +26,7 @@ import {
 } from '@trunkline/client';
 import { DEFAULT_LEASE_MS } from '@trunkline/jobs';
 import type { Timer } from '@trunkline/kernel';
+import { nodeClock, yieldsToEventLoop } from '@trunkline/platform';
 import { existingTopic } from './channels.js';
 import { asTrunklineError } from './errors.js';
 import { joinClassicGroup } from './leases/group-type.js';
@@ -108,6 +109,8 @@ export class KafkaSubscription implements Subscription {
       skipsInheritedDelays: options.skipsInheritedDelays,
       log: partitionLog(cluster, options),
       clock: cluster.ports.clock,
+      // A simulation brings its own clock, and its runs must not depend on real time.
+      yields: cluster.ports.clock === nodeClock ? yieldsToEventLoop : undefined,
       deliver: crashTracker === undefined ? run : (delivery) => crashTracker.deliver(delivery),
       mayStart: (channel, partition) => this.#member?.session.mayStart(channel, partition) ?? true,
       events: {

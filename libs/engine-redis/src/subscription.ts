@@ -18,6 +18,7 @@ import {
   unlessAborted,
 } from '@trunkline/bus/engine';
 import { asError, sleep } from '@trunkline/kernel';
+import { yieldsToEventLoop } from '@trunkline/platform';
 import type { ChannelConfig } from './channels.js';
 import { reportTruncation } from './cursor.js';
 import { GroupReaders } from './group/group-readers.js';
@@ -58,6 +59,7 @@ export class RedisSubscription implements Subscription {
       lookAhead: options.lookAhead,
       log: options.isEvents === true ? { read: this.#reread.bind(this), missed: options.missed } : undefined,
       clock: context.settings.clock,
+      yields: yieldsToEventLoop,
       deliver: (delivery) => this.#group?.crashTracker?.deliver(delivery) ?? deliver(delivery),
       mayStart: (channel, partition) => this.#group?.mayStart(channel, partition) ?? true,
       events: {

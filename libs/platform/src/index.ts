@@ -21,6 +21,7 @@ export * from './process/shell-hints.js';
 export * from './security/load-security.js';
 export * from './testing/seeded-random.js';
 export * from './process/start-failure.js';
+export * from './process/time-slice.js';
 export * from './text-file/text-file.js';
 export * from './network/tls-mistakes.js';
 export * from './network/tls-network.js';

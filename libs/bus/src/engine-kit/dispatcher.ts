@@ -52,6 +52,7 @@ export class PartitionDispatcher {
   /** Set while a run settles. The run that takes its slot starts at this time, which saves a reading of the clock. */
   #settlingMs: number | undefined;
   readonly #idle = new IdleWaiter(() => this.#running === 0);
+  readonly #resumeBacklog = (): void => this.#pump();
 
   constructor(options: DispatcherOptions) {
     invariant(Number.isInteger(options.concurrency) && options.concurrency >= 1, 'concurrency is 1 or more');
@@ -331,13 +332,19 @@ export class PartitionDispatcher {
   #pump(): void {
     if (this.#pumping) return;
     this.#pumping = true;
-    while (this.#state === 'running' && this.#hasFreeSlot()) {
+    while (this.#state === 'running' && this.#hasFreeSlot() && !this.#yields()) {
       const entry = this.#ready.shift();
       if (entry === undefined) break;
       if (entry.queue.isActive && !this.#abandoned.holdsBack(entry)) this.#startOrHold(entry);
       this.#parker?.watchRuns(entry.queue);
     }
     this.#pumping = false;
+  }
+
+  /** Whether the next start must wait for the event loop. A message that finds the dispatcher idle is not a backlog. */
+  #yields(): boolean {
+    const isBacklog = !this.#ready.isEmpty && (this.#running > 0 || this.#settlingMs !== undefined);
+    return isBacklog && this.#options.yields?.(this.#resumeBacklog) === true;
   }
 
   #mayStart({ state, channel, partition }: PartitionQueue): boolean {

@@ -39,8 +39,8 @@ export interface EngineUnderTest {
   open(): Promise<EngineWorld>;
 }
 
-/** Conditions are normally met within milliseconds; this allows for a busy machine. */
-export const WAIT_MS = 15_000;
+/** Conditions are normally met within milliseconds. Apache Kafka needs up to 13 s to fence a node that has crashed. */
+export const WAIT_MS = 30_000;
 
 /** Options for a caller that must not fail with `NO_RESPONDER`, even on an engine that detects that immediately. */
 export const PATIENT = { limits: { responderAbsenceMs: 60_000 } };

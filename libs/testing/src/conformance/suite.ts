@@ -31,6 +31,7 @@ import { describeStoredQueues } from './bus/stored-queues.js';
 import { describeTelemetry } from './bus/telemetry.js';
 import { describeJobRepairs } from './bus/job-repairs.js';
 import { describeTrackedJobs } from './bus/tracked-jobs.js';
+import { describeEventLoop } from './bus/event-loop.js';
 import { describeEventKinds } from './bus/event-kinds.js';
 import { describeRedrivenEvents } from './bus/redriven-events.js';
 import { describeRestarts } from './bus/restarts.js';
@@ -121,6 +122,7 @@ export function describeEngine(name: string, tested: EngineUnderTest): void {
     describeSlowHandlers(kit);
     describeBlockedKeys(kit);
     describeLookAhead(kit);
+    if (tested.features.multiProcess || tested.features.durable) describeEventLoop(kit);
     describeClosedHandlers(kit);
     describeGroupMoves(kit);
     if (tested.features.replay) describePoison(kit);

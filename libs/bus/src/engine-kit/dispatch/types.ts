@@ -38,6 +38,11 @@ export interface DispatcherOptions {
   readonly clock: Clock;
   readonly deliver: Deliver;
   readonly events?: DispatcherEvents;
+  /**
+   * @internal Called before a message of a backlog starts. After true, the backlog waits until `resume` is called, so that
+   * the event loop can run. Default: a backlog never waits for that.
+   */
+  readonly yields?: ((resume: () => void) => boolean) | undefined;
   /** See `SubscriptionOptions`. */
   readonly assigned?: ((partition: OwnedPartition) => void) | undefined;
   /** Called before each start. After false, the partition starts nothing until `recheck`. Default: always true. */

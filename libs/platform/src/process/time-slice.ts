@@ -1,0 +1,35 @@
+import { setImmediate } from 'node:timers';
+
+const SLICE_MS = 20;
+
+/** When the current slice began. A slice ends when the event loop next runs its immediates. */
+let startedMs: number | undefined;
+/** The backlogs that were told to wait, in the order in which they continue. */
+const waiting = new Set<() => void>();
+
+/**
+ * Whether a backlog has held the event loop for too long to start another message. If so, `resume` is called once timers
+ * and sockets have been served. Handlers that await no I/O would otherwise run a whole backlog as one chain of promises.
+ *
+ * All backlogs of a process share one slice and take it round-robin, so that their number does not multiply the delay.
+ * `setImmediate` is imported, because the global one may be a test's fake, which never fires.
+ */
+export function yieldsToEventLoop(resume: () => void): boolean {
+  if (performance.now() - (startedMs ?? startSlice()) < SLICE_MS) return false;
+  waiting.add(resume);
+  return true;
+}
+
+function startSlice(): number {
+  setImmediate(endSlice);
+  return (startedMs = performance.now());
+}
+
+function endSlice(): void {
+  startedMs = undefined;
+  const [resume] = waiting;
+  if (resume === undefined) return;
+  waiting.delete(resume);
+  startSlice();
+  resume();
+}
