@@ -34,6 +34,8 @@ export interface AcceptedRequest {
   readonly idBytes: Uint8Array;
   readonly to: ReplyAddress;
   readonly message: DeliveredMessage;
+  /** The time that was left until its deadline when it was accepted. Infinity if it has none. */
+  readonly remainingMs: number;
 }
 
 /** Parses a request. Returns undefined if it is a recorded copy, has expired, was cancelled, or has no valid reply address. */
@@ -55,7 +57,8 @@ export function acceptRequest(
     return undefined;
   }
   const id = delivery instanceof RoutedRequest ? delivery.route.id : fromUtf8(idBytes);
-  const isExpired = (remainingMsOf(clock, delivery) ?? Infinity) <= 0;
+  const remainingMs = remainingMsOf(clock, delivery) ?? Infinity;
+  const isExpired = remainingMs <= 0;
   const isAborted = delivery instanceof RoutedRequest && delivery.isCancelled;
   if (isExpired || isAborted || cancellations.wasCancelled(id, delivery)) {
     consumer.journal?.record(consumer, delivery, isExpired ? 'expired' : 'cancelled');
@@ -64,7 +67,7 @@ export function acceptRequest(
   }
   const message = new DeliveredMessage(delivery);
   message.asBuffer = asBuffer;
-  return { id, idBytes, to, message };
+  return { id, idBytes, to, message, remainingMs };
 }
 
 /** Logs and counts a request that is about to run, if a responder has had it before. */

@@ -31,6 +31,7 @@ import {
 } from './accepted-request.js';
 import type { CancellationListener } from './cancellation-listener.js';
 import { errorFrame } from './frames.js';
+import { LateRuns } from './late-runs.js';
 import { LoadShedder } from './load-shedder.js';
 import { recordOfReply } from './record-policy.js';
 import type { CallRoutes } from './routed/call-routes.js';
@@ -72,6 +73,7 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
   readonly #unacknowledged = new UnacknowledgedReplies();
   /** Undefined for a broadcast call, whose caller takes whatever replies arrive in time. */
   readonly #shedder: LoadShedder | undefined;
+  readonly #lateRuns: LateRuns;
 
   constructor(
     private readonly deps: ResponderDependencies,
@@ -89,6 +91,8 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
     const timed = timeout?.wrapResponder(handler) ?? handler;
     this.#handle = withInterceptors(by, interceptors, timed);
     this.#shedder = isBroadcastCall(call) ? undefined : new LoadShedder(deps.clock, call.partitions !== 1);
+    const concurrency = options.concurrency ?? REQUEST_CONCURRENCY;
+    this.#lateRuns = new LateRuns(deps, call.name, concurrency);
     this.consumer = new HandlerConsumer(
       deps,
       {
@@ -97,7 +101,8 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
         observer,
         mode: isBroadcastCall(call) ? { kind: 'broadcast' } : { kind: 'group', group },
         order: 'none',
-        concurrency: options.concurrency ?? REQUEST_CONCURRENCY,
+        concurrency,
+        notice: () => this.#lateRuns.notice,
         from: 'earliest',
         route: isBroadcastCall(call) ? undefined : deps.routes.subscription,
         isExclusive: call.partitions === 1,
@@ -125,6 +130,7 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
     }
     if (!(delivery instanceof RoutedRequest)) this.deps.routes.reportUnrouted(this.call);
     reportRepeat(this.deps, this.consumer, 'respond', message);
+    const run = this.#lateRuns.started(request.remainingMs);
     try {
       const reply = await (shedder?.measure(() => this.#reply(request)) ?? this.#reply(request));
       if (reply === undefined) return;
@@ -145,6 +151,7 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
     } finally {
       const returned = this.#untilReturned(message);
       if (returned !== undefined) await returned;
+      this.#lateRuns.ended(run, message.isAborted);
     }
   }
 

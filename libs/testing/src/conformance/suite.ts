@@ -32,6 +32,7 @@ import { describeTelemetry } from './bus/telemetry.js';
 import { describeJobRepairs } from './bus/job-repairs.js';
 import { describeTrackedJobs } from './bus/tracked-jobs.js';
 import { describeEventLoop } from './bus/event-loop.js';
+import { describeOverloadedResponders } from './bus/overloaded-responders.js';
 import { describeEventKinds } from './bus/event-kinds.js';
 import { describeRedrivenEvents } from './bus/redriven-events.js';
 import { describeRestarts } from './bus/restarts.js';
@@ -106,6 +107,7 @@ export function describeEngine(name: string, tested: EngineUnderTest): void {
       describeBusPausing(kit);
       describeBusRequests(kit);
       describeBusReplies(kit);
+      describeOverloadedResponders(kit);
       if (tested.routesCalls === true) {
         describeRouting(kit);
         describeRoutedRuns(kit);

@@ -60,6 +60,8 @@ export interface ConsumerSpec {
   readonly isTable?: boolean;
   /** For a table: why it cannot be used. */
   readonly problem?: () => Error | undefined;
+  /** For a responder: the notice for health while it is overloaded. */
+  readonly notice?: () => string | undefined;
   /** See `SubscriptionOptions`. */
   readonly recreated?: (channel: string) => void;
   /** See `SubscriptionOptions`. */
