@@ -163,7 +163,8 @@ export class JobStoreAdapter implements JobStoreBackend {
     const internal = { limits: this.#deps.limits, run: runInternalJob.bind(undefined, actions) };
     const retention = isTracked(queue) ? retentionOf(queue) : undefined;
     const slowed = new SlowedTenants(this.#deps.clock);
-    const selection = { retention, handled, internal, slowed, partitions: queue.partitions };
+    const hasMaxWaiting = queue.maxWaiting !== undefined;
+    const selection = { retention, handled, internal, slowed, hasMaxWaiting, partitions: queue.partitions };
     return {
       channels: [],
       tracker: new LeaseTracker(queue, this.#deps.encoder, this.#deps.storeClock, {

@@ -1,11 +1,15 @@
 import { describe, expect, it } from '@jest/globals';
 import { Reject, json, queue } from '@trunkline/bus';
+import { sleep } from '@trunkline/kernel';
+import { nodeClock } from '@trunkline/platform';
 import { until } from '../../until.js';
 import { Gate, type Kit, WAIT_MS, atLeast } from '../kit.js';
 import { logBasedBus } from './job-kinds.js';
 import { started } from './tracked-jobs.js';
 
 const UNSUPPORTED = { code: 'UNSUPPORTED' };
+/** Within this time, an idle worker has leased a new job and reported that it waits for a permit. */
+const LEASED_MS = 1_000;
 
 /** Which jobs a queue accepts, and which finished ones it keeps. */
 export function describeJobAdmission(kit: Kit): void {
@@ -73,6 +77,26 @@ function describeMaxWaiting(kit: Kit): void {
     await atLeast(10, seen);
     await buses[1].enqueue(jobs, 99);
     expect((await atLeast(11, seen)).toSorted((a, b) => a - b)).toEqual([...accepted, 99]);
+  });
+
+  it.each([
+    ['a rate', { rate: { count: 1, perMs: 3_600_000 } }],
+    ['a rate by name', { rate: { count: 1, perMs: 3_600_000, by: () => 'host' } }],
+    ['globalConcurrency', { globalConcurrency: 1 }],
+  ])('counts a plain job towards maxWaiting while a worker holds it for a permit of %s', async (_, limit) => {
+    const jobs = queue(kit.name('jobs'), json<number>(), { maxWaiting: 1 });
+    const bus = await started(kit, 'shop');
+    const gate = new Gate();
+    const seen: number[] = [];
+    // The senders' value applies, so the worker's contract need not have it.
+    bus.work(queue(jobs.name, json<number>(), { partitions: 1 }), (job) => (seen.push(job), gate.passed), limit);
+    const sender = await started(kit, 'sender');
+    await sender.enqueue(jobs, 1);
+    await atLeast(1, seen);
+    await sender.enqueue(jobs, 2);
+    await sleep(nodeClock, LEASED_MS);
+    await expect(sender.enqueue(jobs, 3)).rejects.toMatchObject({ code: 'QUEUE_FULL' });
+    gate.open();
   });
 
   it('never drops a redriven job or that of an outbox for maxWaiting', async () => {

@@ -31,6 +31,7 @@ export interface JobLeasesDependencies {
   readonly internal?: InternalJobs | undefined;
   readonly spare?: SpareClaims | undefined;
   readonly slowed?: SlowedTenants | undefined;
+  readonly hasMaxWaiting?: boolean | undefined;
   /** Runs before each claim that follows a failure, because the store may have lost the worker's settings. */
   readonly recover?: (() => Promise<void>) | undefined;
   /** Called, possibly repeatedly, for a job that was cancelled or replaced. */
@@ -170,8 +171,7 @@ export class JobLeases implements LeaseSource<LeasedJob> {
   }
 
   queued(lease: LeasedJob): void {
-    // A tenant's rate must count from the job's start, and not from its lease.
-    if (!lease.hasStarted && (lease.id !== undefined || lease.delivery.headers.has(JOB_HEADER.tenant)))
+    if (!lease.hasStarted && this.#reportsWait(lease))
       lease.permitWait ??= new PermitWait(this.deps.clock, lease.worker, lease);
   }
 
@@ -196,6 +196,15 @@ export class JobLeases implements LeaseSource<LeasedJob> {
   /** Ends the claim that is in flight. */
   interrupt(): void {
     this.#claiming?.abort();
+  }
+
+  /**
+   * Reporting a wait for a permit costs two requests, so it is done only where the job's state matters: for a lookup by
+   * id, for a tenant's rate, which counts from the start, and for `maxWaiting`. Only `enqueue` sets that header.
+   */
+  #reportsWait({ id, delivery: { headers } }: LeasedJob): boolean {
+    const isBounded = this.deps.hasMaxWaiting === true || headers.has(JOB_HEADER.maxWaiting);
+    return id !== undefined || headers.has(JOB_HEADER.tenant) || isBounded;
   }
 
   /** Many schedules fall due together, and a claim for the free slots takes only a few. */

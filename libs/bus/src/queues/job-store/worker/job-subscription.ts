@@ -42,6 +42,8 @@ export interface JobSelection {
   /** For a queue's worker, which also runs its stored schedules and seals, and stores the limits of its tenants. */
   readonly internal?: Pick<InternalJobDependencies, 'run' | 'limits'>;
   readonly slowed?: SlowedTenants;
+  /** Whether the worker's own contract has `maxWaiting`. Default: false. */
+  readonly hasMaxWaiting?: boolean;
   /** Default: true. */
   readonly prefetches?: boolean;
 }
@@ -100,7 +102,7 @@ class JobSubscription implements Subscription {
   constructor(
     private readonly deps: JobSubscriptionDependencies & { readonly tenants: TenantDefaultsWriter | undefined },
     private readonly worker: JobWorker,
-    { kinds, handled, internal: internalWork, slowed, prefetches = true, partitions = 1 }: JobSelection,
+    { kinds, handled, internal: internalWork, slowed, hasMaxWaiting, prefetches = true, partitions = 1 }: JobSelection,
     subscription: SubscriptionOptions,
     deliver: Deliver,
   ) {
@@ -136,6 +138,7 @@ class JobSubscription implements Subscription {
       internal,
       spare,
       slowed,
+      hasMaxWaiting,
       recover: deps.tenants?.renew,
       onRevoked: (job) => this.#replaced.watch(job),
       wake: () => this.#dispatcher.wake(),

@@ -38,7 +38,7 @@ export class LeasedJob implements Lease, LeaseReference {
   readonly kind: string;
   id: string | undefined;
   hasStarted = false;
-  /** Set while a job with an id or a tenant waits for a permit to start. */
+  /** Set while the job waits for a permit to start, if the store has to know that. */
   permitWait: PermitWait | undefined;
   /** The job was cancelled or replaced. */
   isRevoked = false;

@@ -4,7 +4,10 @@ import type { JobWorker, LeaseReference } from '../../../core/port/job-store.js'
 /** A shorter wait is not worth two requests to a remote store. */
 const REPORT_AFTER_MS = 20;
 
-/** Shows a leased job as `waiting` in the store while it waits for a permit, so that purges and tenant rates see it. */
+/**
+ * Shows a leased job as `waiting` in the store while it waits for a permit, so that purges, tenant rates and `maxWaiting`
+ * see it.
+ */
 export class PermitWait {
   readonly #timer: Timer;
   #reported: Promise<unknown> | undefined;
