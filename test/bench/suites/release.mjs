@@ -19,9 +19,9 @@ const RELEASE_LOADS = {
 };
 
 export async function releaseSuite(report, runs, options) {
-  const { flush, jobStores } = options;
+  const { flush, jobStores, against = LAST_RELEASE } = options;
   const engines = options.engine === undefined ? ['broker', 'redis'] : [options.engine];
-  const systems = jobSystems({ engines, jobStores, brokers: [{ flush }], peers: [LAST_RELEASE], isBundled: true });
+  const systems = jobSystems({ engines, jobStores, brokers: [{ flush }], peers: [against], isBundled: true });
   const loads = Object.entries(RELEASE_LOADS).filter(([name]) => options.isLoadSelected(name));
   for (const current of systems.filter(({ peer }) => peer === undefined)) {
     const released = systems.find(({ peer, engine }) => peer !== undefined && engine === current.engine);
@@ -30,7 +30,7 @@ export async function releaseSuite(report, runs, options) {
       const measure = (...sites) => alternate(sites, load, runs * ROUNDS_PER_RUN, scaled(SEND_MS, options));
       const rates = await current.withServer((one) => released.withServer((other) => measure(one, other)));
       const [ours, yardstick] = rates.map(median);
-      report.add({ name, mode: current.mode, unit: 'msg/s', ours, yardstickName: LAST_RELEASE, yardstick, goal: GOAL });
+      report.add({ name, mode: current.mode, unit: 'msg/s', ours, yardstickName: against, yardstick, goal: GOAL });
       logRatios(rates);
     }
   }
