@@ -23,7 +23,7 @@ export {
 } from './operations/async-api/document.js';
 export type { BusApi } from './bus-api.js';
 export { Bus } from './bus.js';
-export { BatchFailed } from './pipeline/consume/delivery/batches.js';
+export { BatchFailed } from './pipeline/consume/batches/run-batch.js';
 export { idempotent } from './pipeline/consume/delivery/idempotent.js';
 export { MemoryDedupeStore } from './pipeline/consume/delivery/memory-dedupe-store.js';
 export type { AnnouncementOptions, BusOptions, JournalOptions } from './core/options/bus-options.js';

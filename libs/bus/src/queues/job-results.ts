@@ -1,5 +1,5 @@
 import type { Logger } from '@trunkline/kernel';
-import { BatchFailed } from '../pipeline/consume/delivery/batches.js';
+import { BatchFailed } from '../pipeline/consume/batches/run-batch.js';
 import type { Handler } from '../pipeline/consume/delivery/intercepted-handler.js';
 import { isPromise } from '../core/contracts/codec.js';
 import { Reject } from '../core/errors/error.js';

@@ -5,9 +5,9 @@ import type { Handler } from '../pipeline/consume/delivery/intercepted-handler.j
 import { ReleasableHandler } from '../pipeline/consume/delivery/releasable-handler.js';
 import {
   type HandlerDefinition,
-  type RetryingConsumerDependencies,
-  createRetryingConsumer,
-} from '../pipeline/consume/retrying-consumer.js';
+  type ConsumerFactoryDependencies,
+  createConsumer,
+} from '../pipeline/consume/consumer-factory.js';
 import type { BusContext } from '../core/context.js';
 import { bytes } from '../core/contracts/codec.js';
 import { type Topic, groupName } from '../core/contracts/contract.js';
@@ -26,7 +26,7 @@ import { GroupKinds } from './group-kinds.js';
 import { HeldEvents, type HeldEventsDependencies } from './held-events.js';
 import type { KindReporter } from '../pipeline/telemetry/kind-reporter.js';
 
-export type SubscriberDependencies = RetryingConsumerDependencies &
+export type SubscriberDependencies = ConsumerFactoryDependencies &
   HeldEventsDependencies &
   GroupNaming &
   Pick<BusContext, 'service' | 'retry' | 'uniqueId'> & {
@@ -84,7 +84,7 @@ export class Subscriber {
     const router = new EventRouter(deps, topic, this.#kinds, (kind) => this.#rejectingPipeline(kind), held);
     this.#router = router;
     this.#hasKinds = eventKindsOf(topic).size > 0;
-    this.consumer = createRetryingConsumer(deps, {
+    this.consumer = createConsumer(deps, {
       ...this.#definitionOf(topic, first),
       kind: 'subscribe',
       mode: broadcast

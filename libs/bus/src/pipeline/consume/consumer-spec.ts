@@ -12,7 +12,7 @@ import type { GroupRedrives } from '../redrives/group-redrives.js';
 import type { SourceChoice } from './delivery-source.js';
 import type { HandlerLimits } from './limits/handler-limits.js';
 import type { SharedLease } from './limits/shared-lease.js';
-import type { BatchScheduler } from './delivery/batch-scheduler.js';
+import type { BatchScheduler } from './batches/batch-scheduler.js';
 import type { HandlerObserver } from './delivery/handler-observer.js';
 
 /** Describes the subscription of a consumer. Do not build it with spreads, in which a misspelt key compiles. */

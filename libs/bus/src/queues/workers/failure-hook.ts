@@ -4,7 +4,7 @@ import { expirySpec } from '../../pipeline/consume/delivery/expiry-notices.js';
 import { type ConsumerDependencies, HandlerConsumer } from '../../pipeline/consume/handler-consumer.js';
 import { HandlerObserver } from '../../pipeline/consume/delivery/handler-observer.js';
 import { type Handle, type Handler, interruptible } from '../../pipeline/consume/delivery/intercepted-handler.js';
-import { checkOrderAndFrom } from '../../pipeline/consume/retrying-consumer.js';
+import { checkOrderAndFrom } from '../../pipeline/consume/consumer-factory.js';
 import { groupName, isTracked } from '../../core/contracts/contract.js';
 import { deadLetterSpec } from '../../core/dead-letter-channels.js';
 import { decodePayload } from '../../core/contracts/decoding.js';

@@ -1,6 +1,6 @@
 import type { DeliveryPipeline } from '../../pipeline/consume/delivery/delivery-pipeline.js';
 import type { HandlerConsumer } from '../../pipeline/consume/handler-consumer.js';
-import type { HandlerDefinition } from '../../pipeline/consume/retrying-consumer.js';
+import type { HandlerDefinition } from '../../pipeline/consume/consumer-factory.js';
 import { RedeliverAfter } from '../../core/errors/engine-errors.js';
 import type { Delivery } from '../../core/engine.js';
 import { kindInHeaders, kindNameOf } from '../../core/contracts/job-kinds.js';

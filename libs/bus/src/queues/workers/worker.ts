@@ -5,9 +5,9 @@ import type { Handler } from '../../pipeline/consume/delivery/intercepted-handle
 import {
   type ConsumerDefinition,
   type HandlerDefinition,
-  type RetryingConsumerDependencies,
-  createRetryingConsumer,
-} from '../../pipeline/consume/retrying-consumer.js';
+  type ConsumerFactoryDependencies,
+  createConsumer,
+} from '../../pipeline/consume/consumer-factory.js';
 import { isTracked } from '../../core/contracts/contract.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import type { Batched, WorkOptions } from '../../core/options/handler-options.js';
@@ -21,7 +21,7 @@ import type { KindRouter } from './kind-router.js';
 
 const KIND_HANDLER = 'a handler for a kind';
 
-export interface WorkerDependencies extends RetryingConsumerDependencies {
+export interface WorkerDependencies extends ConsumerFactoryDependencies {
   readonly stores: StoreSelector;
   /** Makes a worker remove the large payloads that its queue no longer needs. Undefined if they expire by themselves. */
   readonly cleanUpPayloads: ((queue: AnyQueue, worker: HandlerConsumer) => void) | undefined;
@@ -67,7 +67,7 @@ export function createWorker(
 
 /** The part of {@link createWorker} that schedules share. */
 export function createJobConsumer(
-  deps: RetryingConsumerDependencies,
+  deps: ConsumerFactoryDependencies,
   queue: AnyQueue,
   handler: Handler,
   options: WorkerOptions,
@@ -76,7 +76,7 @@ export function createJobConsumer(
 ): HandlerConsumer {
   const group = workersGroup(queue.name);
   const usesLeases = partitionOption(queue, options) === undefined;
-  return createRetryingConsumer(deps, {
+  return createConsumer(deps, {
     ...jobHandler(queue, handler, options),
     kind: 'work',
     mode: usesLeases ? { kind: 'group', group, leases: true } : { kind: 'group', group },

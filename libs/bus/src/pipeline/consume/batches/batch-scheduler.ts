@@ -2,7 +2,7 @@ import { type Clock, type Timer, sleep } from '@trunkline/kernel';
 import { RetryLater, TrunklineError } from '../../../core/errors/error.js';
 import { DeliveredMessage, type Message, isAborted } from '../../../core/messages/message.js';
 import { BATCH_WAIT_MS, type BatchHandler, type BatchOptions } from '../../../core/options/handler-options.js';
-import { type BatchItem, runBatch } from './batches.js';
+import { type BatchItem, runBatch } from './run-batch.js';
 
 /** How long a batch waits for the messages that the engine could not deliver while the previous one ran. */
 const REFILL_MS = 50;

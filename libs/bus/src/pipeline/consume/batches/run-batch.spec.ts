@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { BusWorld } from '@trunkline/testing';
 import { text } from '../../../core/contracts/codec.js';
 import { queue } from '../../../core/contracts/contract.js';
-import { BatchFailed } from './batches.js';
+import { BatchFailed } from './run-batch.js';
 
 const Job = queue('job', text(), { partitions: 1, retry: { attempts: 1 } });
 const error = new Error('declined');

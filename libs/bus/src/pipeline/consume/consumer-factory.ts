@@ -15,7 +15,7 @@ import type { HandlerRetryPolicy } from '../../core/options/retry.js';
 import { type RunTimes, checkedRunTimes } from '../../core/options/run-times.js';
 import type { GroupRedrives } from '../redrives/group-redrives.js';
 import { RedrivenEvent } from '../redrives/redriven-event.js';
-import { type BatchLimits, BatchScheduler } from './delivery/batch-scheduler.js';
+import { type BatchLimits, BatchScheduler } from './batches/batch-scheduler.js';
 import { breakerPolicy } from './limits/breaker-policy.js';
 import type { CircuitBreaker } from './limits/circuit-breaker.js';
 import type { RunningMessages } from './limits/concurrency-limiter.js';
@@ -68,14 +68,14 @@ interface DeliveryRouter extends Pick<DeliveryPipeline, 'deliver'> {
   pauseKinds?(kinds: ReadonlySet<string>): void;
 }
 
-export type RetryingConsumerDependencies = ConsumerDependencies & PipelineDependencies & DeadLetterDependencies;
+export type ConsumerFactoryDependencies = ConsumerDependencies & PipelineDependencies & DeadLetterDependencies;
 
 function defaultLeaseOf(engine: ConsumerDependencies['engine'], channel: string): number | undefined {
   return engineOf(engine, channel).capabilities.defaultLeaseMs;
 }
 
 /** Creates a consumer whose failed messages are retried and then dead-lettered. */
-export function createRetryingConsumer(deps: RetryingConsumerDependencies, spec: ConsumerDefinition): HandlerConsumer {
+export function createConsumer(deps: ConsumerFactoryDependencies, spec: ConsumerDefinition): HandlerConsumer {
   const { kind, contract, mode, group, retry, options, source, redrives } = spec;
   const name = `${kind} ${contract.name}`;
   const order = checkedOrder(deps, name, spec);
@@ -154,7 +154,7 @@ function monitorHandler(consumer: HandlerConsumer, { timeout, contract }: Prepar
 }
 
 function failureWriters(
-  deps: RetryingConsumerDependencies,
+  deps: ConsumerFactoryDependencies,
   { kind, contract, group }: ConsumerDefinition,
 ): Pick<PipelineOptions, 'deadLetters' | 'expiries'> {
   const payloadQueue = kind === 'work' && keepsJobPayloads(deps) ? contract.name : undefined;
@@ -269,7 +269,7 @@ function withKind(by: HandledBy, contract: HandlerDefinition['contract']): Handl
 
 /** Applies the options that belong to one handler. */
 function prepareHandler(
-  deps: RetryingConsumerDependencies,
+  deps: ConsumerFactoryDependencies,
   name: string,
   by: HandledBy,
   definition: HandlerDefinition,
@@ -294,7 +294,7 @@ function prepareHandler(
 }
 
 /** The handler's order. Throws if its options contradict each other or the engine. */
-function checkedOrder(deps: RetryingConsumerDependencies, name: string, spec: ConsumerDefinition): DeliveryOrder {
+function checkedOrder(deps: ConsumerFactoryDependencies, name: string, spec: ConsumerDefinition): DeliveryOrder {
   const { options } = spec;
   const defaultOrder = !lacksFeature(deps.engine, 'orderedByKey') ? 'key' : 'none';
   const order = options.order ?? (options.transactional === true ? 'partition' : defaultOrder);
@@ -321,7 +321,7 @@ function checkTransactional(name: string, order: DeliveryOrder, { mode, options 
 
 /** The handler of one message. For a batch handler, it adds the message to a batch. */
 function singleMessageHandler(
-  deps: RetryingConsumerDependencies,
+  deps: ConsumerFactoryDependencies,
   batches: BatchScheduler | undefined,
   observer: HandlerObserver,
   handler: Handler,
@@ -337,7 +337,7 @@ function singleMessageHandler(
 }
 
 function dedupeInterceptors(
-  deps: RetryingConsumerDependencies,
+  deps: ConsumerFactoryDependencies,
   name: string,
   { idempotent: options }: WorkOptions,
   lease: SharedLease,
