@@ -1,5 +1,5 @@
 // What applications use. The `trunkline` package re-exports exactly this list.
-export { DeadLetterBox } from './operations/admin/dead-letter-box.js';
+export { DeadLetterBox } from './operations/dead-letters/dead-letter-box.js';
 export type {
   DeadLetter,
   DeadLetterRange,
@@ -7,7 +7,7 @@ export type {
   RedriveOptions,
   RedriveReport,
   RedriveResult,
-} from './operations/admin/dead-letter.js';
+} from './operations/dead-letters/dead-letter.js';
 export type { HistoryOptions, PastMessage } from './operations/admin/decoded-history.js';
 export type { MoveOptions, MoveTarget } from './operations/admin/group-mover.js';
 export { type DrainOptions, HandlerGroup } from './operations/admin/handler-group.js';

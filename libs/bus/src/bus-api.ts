@@ -1,4 +1,4 @@
-import type { DeadLetterBox } from './operations/admin/dead-letter-box.js';
+import type { DeadLetterBox } from './operations/dead-letters/dead-letter-box.js';
 import type { HistoryOptions, PastMessage } from './operations/admin/decoded-history.js';
 import type { HandlerGroup } from './operations/admin/handler-group.js';
 import type { ClassOf } from './operations/admin/native.js';

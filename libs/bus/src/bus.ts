@@ -1,5 +1,5 @@
 import type { Logger } from '@trunkline/kernel';
-import { DeadLetterBox } from './operations/admin/dead-letter-box.js';
+import { DeadLetterBox } from './operations/dead-letters/dead-letter-box.js';
 import { type HistoryOptions, type PastMessage, decodedHistory } from './operations/admin/decoded-history.js';
 import { HandlerGroup } from './operations/admin/handler-group.js';
 import { type ClassOf, nativeOf } from './operations/admin/native.js';

@@ -1,7 +1,7 @@
 // `@trunkline/bus/internal`: what the Nest module, the outbox, the console and the CLI need beyond the API.
 export { groupOfRedriveChannel, redriveRecordKey } from './pipeline/redrives/records.js';
 export { busTopics } from './operations/admin/bus-topics.js';
-export { DEFAULT_MAX_REDRIVES, failedJobsOf } from './operations/admin/dead-letter-box.js';
+export { DEFAULT_MAX_REDRIVES, failedJobsOf } from './operations/dead-letters/dead-letter-box.js';
 export { SHED_TEXT } from './calls/load-shedder.js';
 export { type MayStream, StreamedReply } from './calls/streamed-reply.js';
 export { idOf as messageIdOf } from './core/messages/message-ids.js';
@@ -28,7 +28,7 @@ export { flushBatches } from './pipeline/consume/batches/flush-batches.js';
 export { SharedSlots } from './pipeline/consume/limits/shared-slots.js';
 export { reportDuplicateCheck } from './pipeline/consume/health/skipped-duplicates.js';
 export { type DelayedMessage, delayedMessage, isDelayLog } from './operations/admin/delayed-message.js';
-export { DeadLetterMarkers, toDeadLetter } from './operations/admin/dead-letter-records.js';
+export { DeadLetterMarkers, toDeadLetter } from './operations/dead-letters/dead-letter-records.js';
 export { extendWhileResponding, probeServers, watchForOutage } from './runtime/lifecycle/outage-watch.js';
 export { type SendCallback, SendBatcher } from './pipeline/send/send-batcher.js';
 export { checkKey, checkMessage } from './pipeline/send/send-checks.js';

@@ -1,4 +1,4 @@
-import { FailureRegistry } from '../operations/admin/repair/failure-registry.js';
+import { FailureRegistry } from '../operations/dead-letters/failure-registry.js';
 import { CancellationListener } from '../calls/cancellation-listener.js';
 import { Inbox } from '../calls/inbox.js';
 import { CallRoutes } from '../calls/routed/call-routes.js';

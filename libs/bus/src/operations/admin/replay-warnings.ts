@@ -4,8 +4,8 @@ import { deadLetterChannels } from '../../core/dead-letter-channels.js';
 import type { PartitionRange } from '../../core/port/channels.js';
 import type { PositionTarget } from '../../core/port/positions.js';
 import { readHistory } from '../../engine-kit/read-history.js';
-import { DeadLetterMarkers, toDeadLetter } from './dead-letter-records.js';
-import { isPermanent } from './repair/job-source.js';
+import { DeadLetterMarkers, toDeadLetter } from '../dead-letters/dead-letter-records.js';
+import { isPermanent } from '../dead-letters/job-source.js';
 
 const CHECKED_LETTERS_MAX = 10_000;
 const LISTED_MAX = 10;

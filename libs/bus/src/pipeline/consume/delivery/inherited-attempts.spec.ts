@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { until } from '@trunkline/testing';
-import type { DeadLetter } from '../../../operations/admin/dead-letter.js';
+import type { DeadLetter } from '../../../operations/dead-letters/dead-letter.js';
 import { Bus } from '../../../bus.js';
 import { text } from '../../../core/contracts/codec.js';
 import { queue } from '../../../core/contracts/contract.js';

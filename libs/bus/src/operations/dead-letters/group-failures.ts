@@ -1,10 +1,10 @@
 import { FINISHED_STATES } from '@trunkline/jobs';
 import { queueOfWorkers } from '@trunkline/kernel';
-import type { BusContext } from '../../../core/context.js';
-import { isTracked } from '../../../core/contracts/contract.js';
-import { TrunklineError } from '../../../core/errors/error.js';
-import { stateChannel } from '../../../queues/log-store/jobs/state-writer.js';
-import type { StoreSelector } from '../../../queues/store-selector.js';
+import type { BusContext } from '../../core/context.js';
+import { isTracked } from '../../core/contracts/contract.js';
+import { TrunklineError } from '../../core/errors/error.js';
+import { stateChannel } from '../../queues/log-store/jobs/state-writer.js';
+import type { StoreSelector } from '../../queues/store-selector.js';
 import { type JobSource, type KnownJob, isPermanent, lettersOf } from './job-source.js';
 import type { IndexedLetter } from './letter-index.js';
 import { type LedgerDependencies, LetterLedger } from './letter-ledger.js';

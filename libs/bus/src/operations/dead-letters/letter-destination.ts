@@ -1,11 +1,11 @@
 import { INTERNAL_ID_PREFIX } from '@trunkline/jobs';
 import { utf8 } from '@trunkline/kernel';
-import { highChannel } from '../../../core/channels.js';
-import type { OutgoingMessage } from '../../../core/engine.js';
-import { HEADER } from '../../../core/messages/headers.js';
-import { schedulesChannel } from '../../../queues/store-selector.js';
-import { jobIdOf } from '../dead-letter-records.js';
-import type { DeadLetter } from '../dead-letter.js';
+import { highChannel } from '../../core/channels.js';
+import type { OutgoingMessage } from '../../core/engine.js';
+import { HEADER } from '../../core/messages/headers.js';
+import { schedulesChannel } from '../../queues/store-selector.js';
+import { jobIdOf } from './dead-letter-records.js';
+import type { DeadLetter } from './dead-letter.js';
 import type { GroupFailures } from './group-failures.js';
 
 const FAILURE_HEADER = /^tl-(error|origin)-/;

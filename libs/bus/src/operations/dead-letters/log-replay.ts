@@ -1,6 +1,6 @@
-import type { BusContext } from '../../../core/context.js';
-import type { Delivery } from '../../../core/engine.js';
-import { readHistory } from '../../../engine-kit/read-history.js';
+import type { BusContext } from '../../core/context.js';
+import type { Delivery } from '../../core/engine.js';
+import { readHistory } from '../../engine-kit/read-history.js';
 
 interface ReplayedState {
   add(record: Delivery): void;

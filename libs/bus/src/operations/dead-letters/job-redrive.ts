@@ -1,7 +1,7 @@
-import type { OutgoingMessage } from '../../../core/engine.js';
-import { HEADER } from '../../../core/messages/headers.js';
-import type { SendBatcher } from '../../../pipeline/send/send-batcher.js';
-import type { DeadLetter, RedriveResult } from '../dead-letter.js';
+import type { OutgoingMessage } from '../../core/engine.js';
+import { HEADER } from '../../core/messages/headers.js';
+import type { SendBatcher } from '../../pipeline/send/send-batcher.js';
+import type { DeadLetter, RedriveResult } from './dead-letter.js';
 import type { GroupFailures, IdHolder } from './group-failures.js';
 import { type JobSource, idTaken } from './job-source.js';
 import { KeySequence } from './key-sequence.js';

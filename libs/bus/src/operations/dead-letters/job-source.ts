@@ -1,6 +1,6 @@
 import type { JobScope, JobState } from '@trunkline/jobs';
-import type { OutgoingMessage } from '../../../core/engine.js';
-import { TrunklineError } from '../../../core/errors/error.js';
+import type { OutgoingMessage } from '../../core/engine.js';
+import { TrunklineError } from '../../core/errors/error.js';
 import type { IndexedLetter } from './letter-index.js';
 
 /** The job that had an id at the time of a lookup. */

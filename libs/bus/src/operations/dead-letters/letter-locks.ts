@@ -1,5 +1,5 @@
 import { fromUtf8, utf8 } from '@trunkline/kernel';
-import type { Delivery } from '../../../core/engine.js';
+import type { Delivery } from '../../core/engine.js';
 
 /** A lock that is not released ends after this time. It covers several sends that each take their whole timeout. */
 export const LOCK_MS = 120_000;

@@ -2,10 +2,10 @@ import { afterEach, describe, expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { utf8 } from '@trunkline/kernel';
 import { BusWorld } from '@trunkline/testing';
-import { json } from '../../../core/contracts/codec.js';
-import { queue, topic } from '../../../core/contracts/contract.js';
-import { Reject, TrunklineError } from '../../../core/errors/error.js';
-import { readHistory } from '../../../engine-kit/read-history.js';
+import { json } from '../../core/contracts/codec.js';
+import { queue, topic } from '../../core/contracts/contract.js';
+import { Reject, TrunklineError } from '../../core/errors/error.js';
+import { readHistory } from '../../engine-kit/read-history.js';
 
 const Pay = queue('pay', json<string>(), { tracked: true });
 const LETTERS = 'pay.workers.dead';

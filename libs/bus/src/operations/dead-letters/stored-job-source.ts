@@ -1,10 +1,10 @@
 import { JOB_HEADER, JOB_LIMITS, type JobAdmission, type JobScope } from '@trunkline/jobs';
-import type { OutgoingMessage } from '../../../core/engine.js';
-import { HEADER } from '../../../core/messages/headers.js';
-import { MissingJobAdmin, adminOf } from '../../../core/jobs/job-admin.js';
-import { headerText } from '../../../core/messages/message.js';
-import { locateJob } from '../../../engine-kit/job-positions.js';
-import type { AnyQueue, JobStoreBackend } from '../../../queues/queue-backend.js';
+import type { OutgoingMessage } from '../../core/engine.js';
+import { HEADER } from '../../core/messages/headers.js';
+import { MissingJobAdmin, adminOf } from '../../core/jobs/job-admin.js';
+import { headerText } from '../../core/messages/message.js';
+import { locateJob } from '../../engine-kit/job-positions.js';
+import type { AnyQueue, JobStoreBackend } from '../../queues/queue-backend.js';
 import { type JobSource, type KnownJob, idTaken } from './job-source.js';
 
 /** The jobs of a queue of the job store. */

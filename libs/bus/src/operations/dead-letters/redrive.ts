@@ -1,6 +1,6 @@
-import { HEADER, headerNumber } from '../../../core/messages/headers.js';
-import type { DeadLetter, RedriveResult } from '../dead-letter.js';
-import { EventRedrive, type EventRedriveDependencies } from '../event-redrive.js';
+import { HEADER, headerNumber } from '../../core/messages/headers.js';
+import type { DeadLetter, RedriveResult } from './dead-letter.js';
+import { EventRedrive, type EventRedriveDependencies } from './event-redrive.js';
 import { BUSY, type GroupFailures } from './group-failures.js';
 import { type Candidate, JobRedrive, type Outcome, REDRIVEN, blocked } from './job-redrive.js';
 import { destinationOf, redrivenMessage } from './letter-destination.js';

@@ -15,13 +15,13 @@ import type {
   RedriveResult,
 } from './dead-letter.js';
 import type { EventRedriveDependencies } from './event-redrive.js';
-import { warnOfContractName, warnOfStoredQueue } from './mistaken-group.js';
-import { discardLetters } from './repair/discard.js';
-import { BATCH_SIZE, FailedJobs } from './repair/failed-jobs.js';
-import type { FailureRegistry } from './repair/failure-registry.js';
-import type { GroupFailures } from './repair/group-failures.js';
-import { type IndexedLetter, indexedLetter } from './repair/letter-index.js';
-import { Redrive } from './repair/redrive.js';
+import { warnOfContractName, warnOfStoredQueue } from '../mistaken-group.js';
+import { discardLetters } from './discard.js';
+import { BATCH_SIZE, FailedJobs } from './failed-jobs.js';
+import type { FailureRegistry } from './failure-registry.js';
+import type { GroupFailures } from './group-failures.js';
+import { type IndexedLetter, indexedLetter } from './letter-index.js';
+import { Redrive } from './redrive.js';
 
 /** A dead letter that was redriven this many times is not redriven again. */
 export const DEFAULT_MAX_REDRIVES = 3;

@@ -1,15 +1,15 @@
 import type { JobScope } from '@trunkline/jobs';
-import { highChannel } from '../../../core/channels.js';
-import type { BusContext } from '../../../core/context.js';
-import type { OutgoingMessage } from '../../../core/engine.js';
-import { HEADER } from '../../../core/messages/headers.js';
-import { needsJobStore } from '../../../core/contracts/job-kinds.js';
-import { headerText } from '../../../core/messages/message.js';
-import { propertyOf } from '../../../core/errors/thrown-value.js';
-import { readHistory } from '../../../engine-kit/read-history.js';
-import { JobInspector } from '../../../queues/log-store/jobs/job-inspector.js';
-import { JobOperator } from '../../../queues/log-store/jobs/job-operator.js';
-import { filterField } from '../../../queues/job-filters.js';
+import { highChannel } from '../../core/channels.js';
+import type { BusContext } from '../../core/context.js';
+import type { OutgoingMessage } from '../../core/engine.js';
+import { HEADER } from '../../core/messages/headers.js';
+import { needsJobStore } from '../../core/contracts/job-kinds.js';
+import { headerText } from '../../core/messages/message.js';
+import { propertyOf } from '../../core/errors/thrown-value.js';
+import { readHistory } from '../../engine-kit/read-history.js';
+import { JobInspector } from '../../queues/log-store/jobs/job-inspector.js';
+import { JobOperator } from '../../queues/log-store/jobs/job-operator.js';
+import { filterField } from '../../queues/job-filters.js';
 import { type JobSource, type KnownJob, idTaken } from './job-source.js';
 
 const PAGE_SIZE = 1_000;

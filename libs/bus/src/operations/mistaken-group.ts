@@ -1,7 +1,7 @@
 import { queueOfWorkers, workersGroup } from '@trunkline/kernel';
-import type { Channels } from '../../core/channels.js';
-import type { BusContext } from '../../core/context.js';
-import { deadLetterSpec } from '../../core/dead-letter-channels.js';
+import type { Channels } from '../core/channels.js';
+import type { BusContext } from '../core/context.js';
+import { deadLetterSpec } from '../core/dead-letter-channels.js';
 
 export interface GroupLookup extends Pick<BusContext, 'engine' | 'logger'> {
   readonly channels: Pick<Channels, 'contractOf'>;

@@ -1,9 +1,9 @@
 import { fromUtf8 } from '@trunkline/kernel';
-import type { Delivery } from '../../../core/engine.js';
-import { HEADER } from '../../../core/messages/headers.js';
-import { headerText } from '../../../core/messages/message.js';
-import { identityOf, jobIdOf, originOf } from '../dead-letter-records.js';
-import type { DeadLetter } from '../dead-letter.js';
+import type { Delivery } from '../../core/engine.js';
+import { HEADER } from '../../core/messages/headers.js';
+import { headerText } from '../../core/messages/message.js';
+import { identityOf, jobIdOf, originOf } from './dead-letter-records.js';
+import type { DeadLetter } from './dead-letter.js';
 
 /** A dead letter without its content. */
 export interface IndexedLetter {

@@ -1,5 +1,5 @@
-import { TrunklineError } from '../../../core/errors/error.js';
-import { IdleWaiter } from '../../../core/waiting.js';
+import { TrunklineError } from '../../core/errors/error.js';
+import { IdleWaiter } from '../../core/waiting.js';
 
 /** The actions that hold locks on dead letters. One that a shutdown interrupted would leave messages sent but not marked. */
 export class RunningRepairs {
