@@ -155,7 +155,7 @@ export {
   DURATION_BOUNDS_S,
   errorType,
 } from './core/monitoring/metrics.js';
-export type { JobFailure, JobFailureHandler, JobFailureOptions } from './queues/job-failure.js';
+export type { JobFailure, JobFailureHandler, JobFailureOptions } from './queues/workers/job-failure.js';
 export { type CloudEvent, cloudEvent } from './core/contracts/cloud-event.js';
 export { allKinds } from './core/contracts/job-kinds.js';
 export type { BusObserver, HandledBy, ObservedMessage, ObservedRun } from './core/monitoring/observer.js';
@@ -205,7 +205,7 @@ export {
   type QueueJobs,
   type UntrackedQueue,
   JOB_STATES,
-} from './queues/job-types.js';
+} from './queues/tracked/job-types.js';
 export { type CronOptions, cron } from './queues/schedules/cron.js';
 export type {
   EditedSchedule,
@@ -224,7 +224,13 @@ export type {
   TenantStatus,
 } from './queues/feature-types.js';
 export { type Recurrence, type RecurrenceDefinition, every } from './queues/schedules/recurrence.js';
-export type { JobChangeEvent, JobEvent, JobWatchOptions, QueueEvent, WatchOptions } from './queues/watch-types.js';
+export type {
+  JobChangeEvent,
+  JobEvent,
+  JobWatchOptions,
+  QueueEvent,
+  WatchOptions,
+} from './queues/tracked/watch-types.js';
 export type { TenantLimitOptions, TenantRate } from './core/options/tenant-limits.js';
 export type { PreparedMessage } from './pipeline/send/message-builder.js';
 export type { PreparedMessages } from './pipeline/send/prepared.js';

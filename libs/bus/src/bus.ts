@@ -49,7 +49,7 @@ import type {
   TrackedEnqueueOptions,
 } from './core/options/send-options.js';
 import type { JobSet, QueueFeature, QueueSchedules, TenantHandle } from './queues/feature-types.js';
-import type { JobFailureHandler, JobFailureOptions } from './queues/job-failure.js';
+import type { JobFailureHandler, JobFailureOptions } from './queues/workers/job-failure.js';
 import type {
   EnqueuedJob,
   JobBatchHandler,
@@ -57,7 +57,7 @@ import type {
   JobHandler,
   QueueJobs,
   UntrackedQueue,
-} from './queues/job-types.js';
+} from './queues/tracked/job-types.js';
 import type { IfResultIsOptional, IgnorableResult } from './compat/aliases/optional-result.js';
 import type { JobKind, TrackedJobKind } from './core/contracts/job-kinds.js';
 import type { OptionalBatch, SubscriberOf, WorkerOf } from './handler-overloads.js';

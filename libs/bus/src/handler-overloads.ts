@@ -2,7 +2,7 @@
 // error of the last one. That one therefore accepts every valid call, so that its error is about the actual mistake.
 import type { Topic, TrackedQueue } from './core/contracts/contract.js';
 import type { BatchHandler, BatchOptions, SubscribeHandler, WorkHandler } from './core/options/handler-options.js';
-import type { JobBatchHandler, JobHandler, UntrackedQueue } from './queues/job-types.js';
+import type { JobBatchHandler, JobHandler, UntrackedQueue } from './queues/tracked/job-types.js';
 import type { PayloadOf, TopicList, TopicPattern } from './topics/topic-pattern.js';
 
 /** `Size` stays `never` without `batch`. A type parameter for the entire option would accept misspelled keys in it. */

@@ -1,7 +1,7 @@
 // Wires in the code that serves only the queues of earlier releases. See docs/internals/queue-moves.md.
 import type { Channels } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
-import type { FeatureDependencies } from '../queues/features/job-features.js';
+import type { FeatureDependencies } from '../queues/job-store/job-features.js';
 import type { Delays } from '../queues/log-store/delays/delays.js';
 import type { LogStore } from '../queues/log-store/log-store.js';
 import type { MovingStores } from '../queues/queue-backend.js';

@@ -10,9 +10,9 @@ import type { Backlog } from '../core/monitoring/metrics.js';
 import type { QueueMoves } from '../core/port/queue-moves.js';
 import type { EnqueueOptions, TrackedEnqueueOptions } from '../core/options/send-options.js';
 import type { PreparedMessage } from '../pipeline/send/message-builder.js';
-import type { CallOrder } from './call-order.js';
-import type { AnyTrackedQueue, EnqueuedJob, JobStatus, JobStatusOptions, QueueJobs } from './job-types.js';
-import type { UnreadJobs } from './unread-jobs.js';
+import type { CallOrder } from './tracked/call-order.js';
+import type { AnyTrackedQueue, EnqueuedJob, JobStatus, JobStatusOptions, QueueJobs } from './tracked/job-types.js';
+import type { UnreadJobs } from './tracked/unread-jobs.js';
 import type { PendingMembers } from './pending-members.js';
 import type { Recurrence } from './schedules/recurrence.js';
 

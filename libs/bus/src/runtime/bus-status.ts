@@ -8,7 +8,7 @@ import type { BusMetrics } from '../core/monitoring/metrics.js';
 import type { DisabledHandlers } from './disabled-handlers.js';
 import type { Lifecycle } from './lifecycle/lifecycle.js';
 import type { Declarations } from '../operations/plan/declarations.js';
-import type { JobAccess } from '../queues/job-access.js';
+import type { JobAccess } from '../queues/tracked/job-access.js';
 import type { Streams } from '../calls/streams/streams.js';
 import type { Subscriptions } from '../topics/subscriptions.js';
 import type { Inbox } from '../calls/inbox.js';

@@ -20,7 +20,7 @@ import type {
 } from '../core/options/handler-options.js';
 import { UnknownOptionLog } from '../core/options/unknown-option-log.js';
 import { DisabledHandlers } from './disabled-handlers.js';
-import type { JobFailureHandler, JobFailureOptions } from '../queues/job-failure.js';
+import type { JobFailureHandler, JobFailureOptions } from '../queues/workers/job-failure.js';
 import type { Recurrence } from '../queues/schedules/recurrence.js';
 import { createSchedule } from '../queues/schedules/schedule.js';
 import { Workers } from '../queues/workers/workers.js';

@@ -16,7 +16,7 @@ import {
   until,
   whyLeftOut,
 } from '@trunkline/testing';
-import { RESULT_GRACE_MS } from '../../../../libs/bus/src/queues/job-retention.js';
+import { RESULT_GRACE_MS } from '../../../../libs/bus/src/queues/tracked/job-retention.js';
 import { sharedEngine } from '../../../../libs/nest/src/module/shared-engine.js';
 import { withCapabilitiesOf } from '../../../../libs/nest/src/testing/production-capabilities.js';
 import { Database, Echo, Events, WAIT_MS } from './outbox-option-fixture.js';

@@ -1,4 +1,4 @@
-import type { JobResultOptions } from '../../queues/job-types.js';
+import type { JobResultOptions } from '../../queues/tracked/job-types.js';
 
 /** Excludes a contract unless its result is a value or nothing, as for a kind that has its queue's result codec. */
 export type IfResultIsOptional<Result> = unknown extends Result ? never : void extends Result ? unknown : never;

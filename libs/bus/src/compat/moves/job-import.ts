@@ -12,7 +12,7 @@ import { type JobEntry, isFinished } from '../../queues/log-store/jobs/job-table
 import { MESSAGE_ATTACHMENT, attachmentKey } from '../../queues/log-store/jobs/operations.js';
 import type { StateReader } from '../../queues/log-store/jobs/state-reader.js';
 import type { LogStore } from '../../queues/log-store/log-store.js';
-import type { AnyTrackedQueue } from '../../queues/job-types.js';
+import type { AnyTrackedQueue } from '../../queues/tracked/job-types.js';
 import type { AnyQueue, JobStoreBackend } from '../../queues/queue-backend.js';
 import { encodeResult } from '../../queues/job-store/stored-result.js';
 import { sendOnce } from './send-once.js';

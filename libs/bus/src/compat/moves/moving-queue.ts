@@ -9,7 +9,7 @@ import type { Backlog } from '../../core/monitoring/metrics.js';
 import type { EnqueueOptions, TrackedEnqueueOptions } from '../../core/options/send-options.js';
 import { IdleWaiter } from '../../core/waiting.js';
 import type { BeforeMove, LogStore } from '../../queues/log-store/log-store.js';
-import type { AnyTrackedQueue, EnqueuedJob } from '../../queues/job-types.js';
+import type { AnyTrackedQueue, EnqueuedJob } from '../../queues/tracked/job-types.js';
 import type {
   AnyQueue,
   HandledKinds,

@@ -4,7 +4,7 @@ import { deadLetterSpec } from '../../core/dead-letter-channels.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import type { PendingOperations } from '../../core/lifetime/pending-operations.js';
 import { readHistory } from '../../engine-kit/read-history.js';
-import type { FailedJobActions } from '../../queues/failure-records.js';
+import type { FailedJobActions } from '../../queues/tracked/failure-records.js';
 import { toDeadLetter } from './dead-letter-records.js';
 import type {
   DeadLetter,

@@ -1,6 +1,6 @@
 import type { JobScope } from '@trunkline/jobs';
 import { TrunklineError } from '../../core/errors/error.js';
-import type { FailedJobActions } from '../../queues/failure-records.js';
+import type { FailedJobActions } from '../../queues/tracked/failure-records.js';
 import type { GroupFailures } from './group-failures.js';
 import { type JobSource, type KnownJob, isPermanent, lettersOf } from './job-source.js';
 import { KeySequence } from './key-sequence.js';

@@ -1,5 +1,5 @@
 import { type Timer, workersGroup } from '@trunkline/kernel';
-import type { FailedJobActions, FailureCheck, FailureRecords } from '../../queues/failure-records.js';
+import type { FailedJobActions, FailureCheck, FailureRecords } from '../../queues/tracked/failure-records.js';
 import { FailedJobs } from './failed-jobs.js';
 import { type FailureDependencies, GroupFailures } from './group-failures.js';
 import { HookCheck } from './hook-check.js';

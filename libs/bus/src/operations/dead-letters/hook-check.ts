@@ -1,7 +1,7 @@
 import type { Delivery } from '../../core/engine.js';
 import { HEADER } from '../../core/messages/headers.js';
 import { headerText } from '../../core/messages/message.js';
-import type { FailureCheck } from '../../queues/failure-records.js';
+import type { FailureCheck } from '../../queues/tracked/failure-records.js';
 import { type GroupFailures, holderOf } from './group-failures.js';
 import { type IndexedLetter, indexed } from './letter-index.js';
 import { pollWhile } from './polling.js';

@@ -9,7 +9,7 @@ import { propertyOf } from '../../core/errors/thrown-value.js';
 import { readHistory } from '../../engine-kit/read-history.js';
 import { JobInspector } from '../../queues/log-store/jobs/job-inspector.js';
 import { JobOperator } from '../../queues/log-store/jobs/job-operator.js';
-import { filterField } from '../../queues/job-filters.js';
+import { filterField } from '../../queues/tracked/job-filters.js';
 import { type JobSource, type KnownJob, idTaken } from './job-source.js';
 
 const PAGE_SIZE = 1_000;

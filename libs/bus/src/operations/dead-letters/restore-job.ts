@@ -2,7 +2,7 @@ import { JOB_HEADER } from '@trunkline/jobs';
 import type { OutgoingMessage } from '../../core/engine.js';
 import { headerText } from '../../core/messages/message.js';
 import { readHistory } from '../../engine-kit/read-history.js';
-import type { Correction } from '../../queues/job-correction.js';
+import type { Correction } from '../../queues/tracked/job-correction.js';
 import { toDeadLetter } from './dead-letter-records.js';
 import type { DeadLetter } from './dead-letter.js';
 import type { GroupFailures } from './group-failures.js';

@@ -6,8 +6,8 @@ import { HEADER } from '../../core/messages/headers.js';
 import { requireAdmin } from '../../core/jobs/job-admin.js';
 import type { JobRecord, EngineQueue } from '../../core/port/job-store.js';
 import { locateJob } from '../../engine-kit/job-positions.js';
-import { type Correction, valueCorrection } from '../job-correction.js';
-import { jobName } from '../job-errors.js';
+import { type Correction, valueCorrection } from '../tracked/job-correction.js';
+import { jobName } from '../tracked/job-errors.js';
 import type { SendBatcher } from '../../pipeline/send/send-batcher.js';
 import { sendAndCheck } from './admission.js';
 

@@ -4,7 +4,7 @@ import type { BusContext } from '../../core/context.js';
 import type { ClaimedJob, JobWorker, LeaseReference } from '../../core/port/job-store.js';
 import { errorMessage } from '../../core/errors/thrown-value.js';
 import { IdleWaiter } from '../../core/waiting.js';
-import { jobError } from '../job-errors.js';
+import { jobError } from '../tracked/job-errors.js';
 import { internalJobName } from './internal-actions.js';
 
 const IN_FLIGHT_MAX = 4_000;

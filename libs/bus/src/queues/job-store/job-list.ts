@@ -3,9 +3,9 @@ import type { DecoderSettings } from '../../core/contracts/decoding.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import { adminOf } from '../../core/jobs/job-admin.js';
 import type { EngineQueue } from '../../core/port/job-store.js';
-import { filterField, listedStates, scopeOf, totalOf } from '../job-filters.js';
-import { CONCURRENT_PAYLOAD_READS, payloadOf } from '../job-payload.js';
-import type { AnyTrackedQueue, JobFilter, JobListQuery, JobPage, JobStatus } from '../job-types.js';
+import { filterField, listedStates, scopeOf, totalOf } from '../tracked/job-filters.js';
+import { CONCURRENT_PAYLOAD_READS, payloadOf } from '../tracked/job-payload.js';
+import type { AnyTrackedQueue, JobFilter, JobListQuery, JobPage, JobStatus } from '../tracked/job-types.js';
 import { statusIn } from './stored-job.js';
 
 const PAGE_SIZE = 100;

@@ -8,7 +8,7 @@ import { latestDueAtMs } from '../../core/messages/expiry.js';
 import { HEADER, headerNumber } from '../../core/messages/headers.js';
 import { HIGH_DEDUPE_PREFIX } from '../../core/port/queue-moves.js';
 import type { TrackedEnqueueOptions } from '../../core/options/send-options.js';
-import { dropsFinishedJobs, dropsJobsSoon } from '../job-retention.js';
+import { dropsFinishedJobs, dropsJobsSoon } from '../tracked/job-retention.js';
 import type { AnyQueue } from '../queue-backend.js';
 import type { PreparedMessage } from '../../pipeline/send/message-builder.js';
 

@@ -8,11 +8,11 @@ import { adminOf, purgeStates } from '../../core/jobs/job-admin.js';
 import type { EngineQueue } from '../../core/port/job-store.js';
 import type { Backlog } from '../../core/monitoring/metrics.js';
 import type { EnqueueOptions, TrackedEnqueueOptions } from '../../core/options/send-options.js';
-import { CallOrder } from '../call-order.js';
-import type { FailureRecords } from '../failure-records.js';
-import { filterField, purgedStates, scopeOf } from '../job-filters.js';
-import { dropsJobsSoon, retentionOf } from '../job-retention.js';
-import type { AnyTrackedQueue, EnqueuedJob } from '../job-types.js';
+import { CallOrder } from '../tracked/call-order.js';
+import type { FailureRecords } from '../tracked/failure-records.js';
+import { filterField, purgedStates, scopeOf } from '../tracked/job-filters.js';
+import { dropsJobsSoon, retentionOf } from '../tracked/job-retention.js';
+import type { AnyTrackedQueue, EnqueuedJob } from '../tracked/job-types.js';
 import { PendingMembers } from '../pending-members.js';
 import type {
   AnyQueue,
@@ -36,8 +36,8 @@ import { subscribeToJobs } from './worker/job-subscription.js';
 import { LeaseTracker, SlowedTenants } from './worker/lease-tracker.js';
 import { RemovedSchedules } from './schedules/removed-schedules.js';
 import { SentSuccessors } from './sent-successors.js';
-import { InvalidValues } from '../invalid-values.js';
-import { UnreadJobs } from '../unread-jobs.js';
+import { InvalidValues } from '../tracked/invalid-values.js';
+import { UnreadJobs } from '../tracked/unread-jobs.js';
 import { StoreClock } from './store-clock.js';
 import { StoredJobOperations } from './stored-job.js';
 import { DeclaredSchedule } from './schedules/declared-schedule.js';

@@ -11,20 +11,20 @@ import {
   withoutKind,
 } from '../../core/contracts/job-kinds.js';
 import type { StoredJob, EngineQueue } from '../../core/port/job-store.js';
-import type { CallOrder } from '../call-order.js';
-import type { FailureRecords } from '../failure-records.js';
-import type { InvalidValues } from '../invalid-values.js';
-import { type Correction, type CorrectionDependencies, payloadCorrection } from '../job-correction.js';
-import { jobCancelled, jobFailed, jobNotFound } from '../job-errors.js';
-import { payloadOf } from '../job-payload.js';
-import { dropsFinishedJobs } from '../job-retention.js';
-import type { AnyTrackedQueue, JobProgress, JobStatus, JobStatusOptions } from '../job-types.js';
+import type { CallOrder } from '../tracked/call-order.js';
+import type { FailureRecords } from '../tracked/failure-records.js';
+import type { InvalidValues } from '../tracked/invalid-values.js';
+import { type Correction, type CorrectionDependencies, payloadCorrection } from '../tracked/job-correction.js';
+import { jobCancelled, jobFailed, jobNotFound } from '../tracked/job-errors.js';
+import { payloadOf } from '../tracked/job-payload.js';
+import { dropsFinishedJobs } from '../tracked/job-retention.js';
+import type { AnyTrackedQueue, JobProgress, JobStatus, JobStatusOptions } from '../tracked/job-types.js';
 import type { AnyQueue, JobOperations } from '../queue-backend.js';
 import type { SendBatcher } from '../../pipeline/send/send-batcher.js';
 import { correctJob } from './corrected-job.js';
 import type { SentSuccessors } from './sent-successors.js';
 import { decodeResult } from './stored-result.js';
-import type { UnreadJobs } from '../unread-jobs.js';
+import type { UnreadJobs } from '../tracked/unread-jobs.js';
 
 interface StoredJobDependencies extends CorrectionDependencies {
   readonly batcher: SendBatcher;

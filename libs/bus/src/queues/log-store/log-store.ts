@@ -9,7 +9,7 @@ import { isInternalRecord } from '../../core/jobs/job-names.js';
 import { positionOf } from '../../core/messages/log-position.js';
 import type { Backlog } from '../../core/monitoring/metrics.js';
 import type { EnqueueOptions, TrackedEnqueueOptions } from '../../core/options/send-options.js';
-import type { AnyTrackedQueue, EnqueuedJob } from '../job-types.js';
+import type { AnyTrackedQueue, EnqueuedJob } from '../tracked/job-types.js';
 import type {
   AnyQueue,
   HandledKinds,

@@ -18,9 +18,9 @@ import { positionOf } from '../../core/messages/log-position.js';
 import { exponential, retryDelayMs } from '../../core/options/retry.js';
 import { caught } from '../../core/errors/thrown-value.js';
 import { fnv1a } from '../../engine-kit/partition-queue.js';
-import type { FailureCheck, FailureRecords } from '../failure-records.js';
-import { jobError } from '../job-errors.js';
-import { FailedJob, type JobFailureOptions } from '../job-failure.js';
+import type { FailureCheck, FailureRecords } from '../tracked/failure-records.js';
+import { jobError } from '../tracked/job-errors.js';
+import { FailedJob, type JobFailureOptions } from './job-failure.js';
 import type { AnyQueue } from '../queue-backend.js';
 import { booleanOption } from '../../core/context.js';
 

@@ -6,7 +6,7 @@ import type {
   WorkOptions,
 } from '../../core/options/handler-options.js';
 import type { KnownOptions, Names } from '../../core/options/unknown-option-log.js';
-import type { JobFailureOptions } from '../job-failure.js';
+import type { JobFailureOptions } from './job-failure.js';
 
 export type HandlerMethod = 'work' | 'subscribe' | 'respond' | 'schedule' | 'onJobFailed';
 

@@ -14,7 +14,7 @@ import type { Batched, WorkOptions } from '../../core/options/handler-options.js
 import { labelOf, needsJobStore, withoutKind } from '../../core/contracts/job-kinds.js';
 import { handlerRetryPolicy } from '../../core/options/retry.js';
 import { TENANT_LIMIT_NAMES } from '../../core/options/tenant-limits.js';
-import { capturingResult, capturingResults, reportingDroppedResult } from '../job-results.js';
+import { capturingResult, capturingResults, reportingDroppedResult } from '../tracked/job-results.js';
 import type { AnyQueue, QueueBackend } from '../queue-backend.js';
 import type { StoreSelector } from '../store-selector.js';
 import type { KindRouter } from './kind-router.js';

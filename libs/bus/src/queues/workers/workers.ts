@@ -14,7 +14,7 @@ import { ReleasableHandler } from '../../pipeline/consume/delivery/releasable-ha
 import { waitAtMost } from '../../core/waiting.js';
 import type { CodecPreparer } from '../../pipeline/send/codec-preparer.js';
 import { FailureHook, type HookDependencies, hookName } from './failure-hook.js';
-import type { JobFailureOptions } from '../job-failure.js';
+import type { JobFailureOptions } from './job-failure.js';
 import { KindRouter } from './kind-router.js';
 import type { AnyQueue } from '../queue-backend.js';
 import {

@@ -2,7 +2,7 @@ import { isTracked } from '../../core/contracts/contract.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import type { OutgoingMessage } from '../../core/engine.js';
 import type { TrackedEnqueueOptions } from '../../core/options/send-options.js';
-import type { EnqueuedJob } from '../../queues/job-types.js';
+import type { EnqueuedJob } from '../../queues/tracked/job-types.js';
 import { jobStoreFeature } from '../../pipeline/send/job-options.js';
 import type { OneWayContract } from '../../pipeline/send/message-builder.js';
 import { transactionOf } from '../../pipeline/send/sender.js';

@@ -1,9 +1,9 @@
 import type { RunningJob } from '../../../core/messages/message.js';
 import { needsJobStore } from '../../../core/contracts/job-kinds.js';
-import type { AttemptWriter, WrittenJob } from '../../attempt-writer.js';
-import type { InvalidValues } from '../../invalid-values.js';
+import type { AttemptWriter, WrittenJob } from '../../tracked/attempt-writer.js';
+import type { InvalidValues } from '../../tracked/invalid-values.js';
 import type { StateWriter } from './state-writer.js';
-import type { JobProgress } from '../../job-types.js';
+import type { JobProgress } from '../../tracked/job-types.js';
 
 export interface StartedJob {
   readonly id: string;

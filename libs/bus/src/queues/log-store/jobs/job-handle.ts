@@ -3,11 +3,11 @@ import type { BusContext } from '../../../core/context.js';
 import { decodePayload } from '../../../core/contracts/decoding.js';
 import type { Delivery } from '../../../core/engine.js';
 import type { TrunklineError } from '../../../core/errors/error.js';
-import type { CallOrder } from '../../call-order.js';
-import type { FailureRecords } from '../../failure-records.js';
-import type { InvalidValues } from '../../invalid-values.js';
-import type { Correction } from '../../job-correction.js';
-import { jobCancelled, jobFailed, jobNotFound } from '../../job-errors.js';
+import type { CallOrder } from '../../tracked/call-order.js';
+import type { FailureRecords } from '../../tracked/failure-records.js';
+import type { InvalidValues } from '../../tracked/invalid-values.js';
+import type { Correction } from '../../tracked/job-correction.js';
+import { jobCancelled, jobFailed, jobNotFound } from '../../tracked/job-errors.js';
 import type { JobOperations } from '../../queue-backend.js';
 import { removeJob } from './job-removal.js';
 import type { JobSender } from './job-sender.js';
@@ -17,7 +17,7 @@ import { attachmentKey } from './operations.js';
 import { sendAgain } from './send-again.js';
 import type { JobListener, StateReader } from './state-reader.js';
 import { NO_HEADERS, type StateWriter } from './state-writer.js';
-import type { AnyTrackedQueue, JobStatus, JobStatusOptions } from '../../job-types.js';
+import type { AnyTrackedQueue, JobStatus, JobStatusOptions } from '../../tracked/job-types.js';
 
 export interface JobHandleDependencies extends Pick<BusContext, 'clock' | 'limits' | 'claims' | 'asBuffer'> {
   readonly queue: AnyTrackedQueue;

@@ -6,7 +6,7 @@ import type { AnyEngine } from '../../../compat/aliases/engine-types.js';
 import type { Delivery, OutgoingMessage } from '../../../core/engine.js';
 import { TrunklineError } from '../../../core/errors/error.js';
 import { readHistory } from '../../../engine-kit/read-history.js';
-import { checkListOptions } from '../../job-filters.js';
+import { checkListOptions } from '../../tracked/job-filters.js';
 import { readStack, restoreMessage } from './attachments.js';
 import { inlineRecord } from './job-handle.js';
 import { countJobs, listJobsByAge, stateOf, statusOf } from './job-queries.js';
@@ -15,7 +15,7 @@ import { MESSAGE_ATTACHMENT, attachmentKey } from './operations.js';
 import { Replica } from './replica.js';
 import { CHUNK_CHARACTERS_MAX, SnapshotReader } from './snapshots.js';
 import { stateChannel } from './state-writer.js';
-import type { JobListQuery, JobPage, JobState, JobStatus } from '../../job-types.js';
+import type { JobListQuery, JobPage, JobState, JobStatus } from '../../tracked/job-types.js';
 
 /** The size of a typical job in a snapshot. A snapshot that exceeds `maxJobs` by this measure is not loaded. */
 const SNAPSHOT_CHARACTERS_PER_JOB = 400;

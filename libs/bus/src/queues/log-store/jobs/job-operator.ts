@@ -6,7 +6,7 @@ import type { OutgoingMessage } from '../../../core/engine.js';
 import { TrunklineError } from '../../../core/errors/error.js';
 import { HEADER } from '../../../core/messages/headers.js';
 import { resolveLimits } from '../../../core/options/limits.js';
-import { type Correction, valueCorrection } from '../../job-correction.js';
+import { type Correction, valueCorrection } from '../../tracked/job-correction.js';
 import { fenceEarlierReleases } from './job-removal.js';
 import { JobSender } from './job-sender.js';
 import { type JobEntry, isFinished } from './job-table.js';

@@ -1,6 +1,6 @@
 import { TrunklineError } from '../../../core/errors/error.js';
-import { listedStates, totalOf } from '../../job-filters.js';
-import type { JobListQuery, JobPage, JobState, JobStatus } from '../../job-types.js';
+import { listedStates, totalOf } from '../../tracked/job-filters.js';
+import type { JobListQuery, JobPage, JobState, JobStatus } from '../../tracked/job-types.js';
 import type { JobEntry, JobTable } from './job-table.js';
 
 export function stateOf({ state, dueAtMs }: JobEntry, nowMs: number): JobState {

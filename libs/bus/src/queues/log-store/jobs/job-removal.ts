@@ -1,4 +1,4 @@
-import type { JobCleanOptions, JobError } from '../../job-types.js';
+import type { JobCleanOptions, JobError } from '../../tracked/job-types.js';
 import type { JobEntry } from './job-table.js';
 import type { StateReader } from './state-reader.js';
 import type { StateWriter } from './state-writer.js';

@@ -1,8 +1,8 @@
 import type { Clock } from '@trunkline/kernel';
 import type { DecoderSettings } from '../../../core/contracts/decoding.js';
 import { needsJobStore } from '../../../core/contracts/job-kinds.js';
-import { CONCURRENT_PAYLOAD_READS, payloadOf } from '../../job-payload.js';
-import type { AnyTrackedQueue, JobState, JobStatus } from '../../job-types.js';
+import { CONCURRENT_PAYLOAD_READS, payloadOf } from '../../tracked/job-payload.js';
+import type { AnyTrackedQueue, JobState, JobStatus } from '../../tracked/job-types.js';
 import { readStack, restoreMessage } from './attachments.js';
 import { statusOf } from './job-queries.js';
 import type { JobEntry } from './job-table.js';

@@ -1,7 +1,7 @@
 import type { FailureNotes, Operation, StoredResult } from './operations.js';
 import { DEFAULT_KEEP_COUNT, DEFAULT_KEEP_MS } from '../../../core/options/tracking-options.js';
 import { type Reservation, Reservations } from './reservations.js';
-import type { JobError, JobProgress, JobState } from '../../job-types.js';
+import type { JobError, JobProgress, JobState } from '../../tracked/job-types.js';
 
 /** Reservations outlive their send only if the sender crashed. Beyond this number, the oldest are dropped. */
 const RESERVATIONS_MAX = 250_000;

@@ -9,10 +9,10 @@ import { RetryLater, TrunklineError } from '../../../core/errors/error.js';
 import { HEADER, headerNumber } from '../../../core/messages/headers.js';
 import { positionOf } from '../../../core/messages/log-position.js';
 import { type DeliveredMessage, headerText } from '../../../core/messages/message.js';
-import { EXPIRED, OUTAGE_RETRY_MS, jobError, stateOutage } from '../../job-errors.js';
-import type { InvalidValues } from '../../invalid-values.js';
+import { EXPIRED, OUTAGE_RETRY_MS, jobError, stateOutage } from '../../tracked/job-errors.js';
+import type { InvalidValues } from '../../tracked/invalid-values.js';
 import type { PayloadEncoder } from '../../../pipeline/send/payload-encoder.js';
-import { AttemptWriter } from '../../attempt-writer.js';
+import { AttemptWriter } from '../../tracked/attempt-writer.js';
 import type { HandledKinds } from '../../queue-backend.js';
 import { storeMessage, storeStack } from './attachments.js';
 import { type AttemptOutputs, JobAttempt } from './job-attempt.js';
@@ -22,7 +22,7 @@ import type { JobSender } from './job-sender.js';
 import type { StateReader } from './state-reader.js';
 import type { StateWriter } from './state-writer.js';
 import { TransactionalOutcomes } from './transactional-outcomes.js';
-import type { AnyTrackedQueue, JobError } from '../../job-types.js';
+import type { AnyTrackedQueue, JobError } from '../../tracked/job-types.js';
 
 /** Longer results are attachments, so that no process keeps them in memory. */
 const INLINE_RESULT_BYTES_MAX = 128;

@@ -1,4 +1,4 @@
-import type { JobError, JobProgress } from '../../job-types.js';
+import type { JobError, JobProgress } from '../../tracked/job-types.js';
 
 /*
  * The stored operations of a queue's state log, as JSON arrays.

@@ -3,7 +3,7 @@ import { highChannel } from '../../../core/channels.js';
 import type { Delivery, OutgoingMessage } from '../../../core/engine.js';
 import { TrunklineError } from '../../../core/errors/error.js';
 import { HEADER } from '../../../core/messages/headers.js';
-import type { Correction } from '../../job-correction.js';
+import type { Correction } from '../../tracked/job-correction.js';
 import { restoreMessage } from './attachments.js';
 import { stateOf } from './job-queries.js';
 import type { JobSender } from './job-sender.js';

@@ -3,7 +3,7 @@ import type { Delivery, Subscription } from '../../../core/engine.js';
 import { TrunklineError } from '../../../core/errors/error.js';
 import { errorMessage } from '../../../core/errors/thrown-value.js';
 import { readHistory } from '../../../engine-kit/read-history.js';
-import { UnreadJobs } from '../../unread-jobs.js';
+import { UnreadJobs } from '../../tracked/unread-jobs.js';
 import { AttachmentReader } from './attachment-reader.js';
 import { type JobEntry, type JobTable, isFinished } from './job-table.js';
 import { KEY_PREFIX, type Operation } from './operations.js';

@@ -7,9 +7,9 @@ import type { OutgoingMessage, SubscriptionStatus } from '../../../core/engine.j
 import { unsupportedFeature } from '../../../core/errors/error.js';
 import { needsJobStore } from '../../../core/contracts/job-kinds.js';
 import type { TrackedEnqueueOptions } from '../../../core/options/send-options.js';
-import { type Correction, payloadCorrection } from '../../job-correction.js';
-import { filterField, listedStates, purgedStates } from '../../job-filters.js';
-import { dropsJobsSoon } from '../../job-retention.js';
+import { type Correction, payloadCorrection } from '../../tracked/job-correction.js';
+import { filterField, listedStates, purgedStates } from '../../tracked/job-filters.js';
+import { dropsJobsSoon } from '../../tracked/job-retention.js';
 import type { HandledKinds, JobOperations, JobsOperations } from '../../queue-backend.js';
 import type { PreparedMessage } from '../../../pipeline/send/message-builder.js';
 import type { PayloadEncoder } from '../../../pipeline/send/payload-encoder.js';
@@ -18,9 +18,9 @@ import { headerText } from '../../../core/messages/message.js';
 import type { StoredJobRoute } from '../../../pipeline/send/prepared.js';
 import { queueSettingsOf } from '../../../pipeline/send/queue-settings.js';
 import { type Sender, transactionOf } from '../../../pipeline/send/sender.js';
-import { CallOrder } from '../../call-order.js';
-import type { FailureRecords } from '../../failure-records.js';
-import { InvalidValues } from '../../invalid-values.js';
+import { CallOrder } from '../../tracked/call-order.js';
+import type { FailureRecords } from '../../tracked/failure-records.js';
+import { InvalidValues } from '../../tracked/invalid-values.js';
 import type { AttemptOutputs } from './job-attempt.js';
 import { LoggedJob } from './job-handle.js';
 import { countJobs, listJobs, listJobsByAge } from './job-queries.js';
@@ -30,7 +30,7 @@ import { readStatuses, requirePayloads } from './job-status.js';
 import { JobTracker } from './job-tracker.js';
 import { StateReader } from './state-reader.js';
 import { StateWriter } from './state-writer.js';
-import type { AnyTrackedQueue, EnqueuedJob, JobFilter } from '../../job-types.js';
+import type { AnyTrackedQueue, EnqueuedJob, JobFilter } from '../../tracked/job-types.js';
 
 export interface TrackingDependencies
   extends JobSenderDependencies, Pick<BusContext, 'engine' | 'clock' | 'random' | 'claims' | 'asBuffer' | 'uniqueId'> {

@@ -1,20 +1,20 @@
 import { jobOptionsOf } from '@trunkline/jobs';
 import { bytesEqual, fromUtf8, utf8 } from '@trunkline/kernel';
-import { highChannel } from '../../core/channels.js';
-import { booleanOption } from '../../core/context.js';
-import { isTracked } from '../../core/contracts/contract.js';
-import type { OutgoingMessage } from '../../core/engine.js';
-import { TrunklineError } from '../../core/errors/error.js';
-import { isUserHeader } from '../../core/messages/headers.js';
-import { typeName, wrongType } from '../../core/options/input-types.js';
-import { isJobKind, kindNameOf, kindsOf } from '../../core/contracts/job-kinds.js';
-import { jobRetryOf } from '../../core/jobs/job-retry.js';
-import type { EnqueueOptions } from '../../core/options/send-options.js';
-import { notTracked } from '../../core/options/tracking-options.js';
-import type { EditedSchedule, RecurringJob, ScheduleStatus } from '../feature-types.js';
-import type { AnyQueue } from '../queue-backend.js';
-import type { RecurrenceDefinition } from '../schedules/recurrence.js';
-import { definitionOf } from '../job-store/schedules/stored-recurrence.js';
+import { highChannel } from '../../../core/channels.js';
+import { booleanOption } from '../../../core/context.js';
+import { isTracked } from '../../../core/contracts/contract.js';
+import type { OutgoingMessage } from '../../../core/engine.js';
+import { TrunklineError } from '../../../core/errors/error.js';
+import { isUserHeader } from '../../../core/messages/headers.js';
+import { typeName, wrongType } from '../../../core/options/input-types.js';
+import { isJobKind, kindNameOf, kindsOf } from '../../../core/contracts/job-kinds.js';
+import { jobRetryOf } from '../../../core/jobs/job-retry.js';
+import type { EnqueueOptions } from '../../../core/options/send-options.js';
+import { notTracked } from '../../../core/options/tracking-options.js';
+import type { EditedSchedule, RecurringJob, ScheduleStatus } from '../../feature-types.js';
+import type { AnyQueue } from '../../queue-backend.js';
+import type { RecurrenceDefinition } from '../../schedules/recurrence.js';
+import { definitionOf } from './stored-recurrence.js';
 
 /* Converts between the options of a schedule and its stored job. `checkedSchedule` accepts all of `storedOptions`. */
 

@@ -1,8 +1,8 @@
-import { type DecoderSettings, decodePayload } from '../core/contracts/decoding.js';
-import type { OutgoingMessage } from '../core/engine.js';
-import { HEADER } from '../core/messages/headers.js';
-import type { Sender } from '../pipeline/send/sender.js';
-import type { AnyQueue } from './queue-backend.js';
+import { type DecoderSettings, decodePayload } from '../../core/contracts/decoding.js';
+import type { OutgoingMessage } from '../../core/engine.js';
+import { HEADER } from '../../core/messages/headers.js';
+import type { Sender } from '../../pipeline/send/sender.js';
+import type { AnyQueue } from '../queue-backend.js';
 
 /** They describe the value of their message. */
 const PAYLOAD_HEADERS: readonly string[] = [

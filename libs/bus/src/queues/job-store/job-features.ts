@@ -6,9 +6,9 @@ import { errorMessage, propertyOf } from '../../core/errors/thrown-value.js';
 import { checkContract } from '../../core/options/input-types.js';
 import { notTracked } from '../../core/options/tracking-options.js';
 import type { JobSet, QueueFeature, QueueSchedules, TenantHandle } from '../feature-types.js';
-import type { JobOutbox, StoredJobAccess } from '../job-access.js';
-import { jobName } from '../job-errors.js';
-import type { AnyTrackedQueue, JobHandle, QueueJobs } from '../job-types.js';
+import type { JobOutbox, StoredJobAccess } from '../tracked/job-access.js';
+import { jobName } from '../tracked/job-errors.js';
+import type { AnyTrackedQueue, JobHandle, QueueJobs } from '../tracked/job-types.js';
 import type { AnyQueue } from '../queue-backend.js';
 import type { PendingOperations } from '../../core/lifetime/pending-operations.js';
 import type { StoreSelector } from '../store-selector.js';
@@ -17,11 +17,11 @@ import type { PreparedMessage } from '../../pipeline/send/message-builder.js';
 import type { Channels } from '../../core/channels.js';
 import type { BusContext } from '../../core/context.js';
 import { type UseQueue, nameQuery } from './feature-access.js';
-import { parseCursor, queueEvents, type jobEvents } from './job-events.js';
+import { parseCursor, queueEvents, type jobEvents } from './watches/job-events.js';
 import { StoredJobSet } from './job-set.js';
-import { type ScheduleDependencies, StoredQueueSchedules } from './queue-schedules.js';
+import { type ScheduleDependencies, StoredQueueSchedules } from './schedules/queue-schedules.js';
 import { StoredTenant, tenantStatus } from './tenant.js';
-import { Watches } from './watches.js';
+import { Watches } from './watches/watches.js';
 
 export interface FeatureDependencies extends ScheduleDependencies, Pick<BusContext, 'names' | 'engine' | 'logger'> {
   readonly channels: Channels;

@@ -1,8 +1,8 @@
 import type { JobError, JobState, PurgeableState } from '@trunkline/jobs';
-import type { Queue, TrackedQueue } from '../core/contracts/contract.js';
-import type { JobKind } from '../core/contracts/job-kinds.js';
-import type { Message } from '../core/messages/message.js';
-import type { JobSetStatus, NamePage, NamePageOptions, TenantStatus } from './feature-types.js';
+import type { Queue, TrackedQueue } from '../../core/contracts/contract.js';
+import type { JobKind } from '../../core/contracts/job-kinds.js';
+import type { Message } from '../../core/messages/message.js';
+import type { JobSetStatus, NamePage, NamePageOptions, TenantStatus } from '../feature-types.js';
 import type { JobEvent, JobProgress, JobWatchOptions, QueueEvent, WatchOptions } from './watch-types.js';
 
 export { JOB_STATES, type JobError, type JobState } from '@trunkline/jobs';

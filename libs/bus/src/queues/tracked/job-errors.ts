@@ -1,6 +1,6 @@
 import { JOB_LIMITS } from '@trunkline/jobs';
-import { Reject, RetryLater, TrunklineError } from '../core/errors/error.js';
-import { errorMessage } from '../core/errors/thrown-value.js';
+import { Reject, RetryLater, TrunklineError } from '../../core/errors/error.js';
+import { errorMessage } from '../../core/errors/thrown-value.js';
 import type { JobError } from './job-types.js';
 
 export const OUTAGE_RETRY_MS = 1_000;

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { BusWorld } from '@trunkline/testing';
-import { json } from '../../core/contracts/codec.js';
-import { queue } from '../../core/contracts/contract.js';
+import { json } from '../../../core/contracts/codec.js';
+import { queue } from '../../../core/contracts/contract.js';
 
 let harness: BusWorld;
 beforeEach(() => void (harness = new BusWorld()));

@@ -10,7 +10,7 @@ import type { PreparedMessage } from '../../pipeline/send/message-builder.js';
 import type { SendBatcher } from '../../pipeline/send/send-batcher.js';
 import { transactionOf } from '../../pipeline/send/sender.js';
 import type { UseQueue } from './feature-access.js';
-import { internalRecord, sendInternal } from '../job-store/internal-record.js';
+import { internalRecord, sendInternal } from './internal-record.js';
 import { checkTransactionServer } from '../../pipeline/send/transaction-check.js';
 
 export interface JobSetDependencies extends Pick<BusContext, 'logger'> {

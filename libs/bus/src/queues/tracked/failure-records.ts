@@ -1,5 +1,5 @@
 import type { JobScope } from '@trunkline/jobs';
-import type { Delivery } from '../core/engine.js';
+import type { Delivery } from '../../core/engine.js';
 import type { Correction } from './job-correction.js';
 
 /** Changes the failed jobs of one queue together with their dead letters. */

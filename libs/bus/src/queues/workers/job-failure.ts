@@ -1,8 +1,8 @@
-import type { Delivery } from '../core/engine.js';
-import { HEADER, headerNumber } from '../core/messages/headers.js';
-import { DeliveredMessage, type Message, headerText } from '../core/messages/message.js';
-import { EXPIRED } from './job-errors.js';
-import type { JobError } from './job-types.js';
+import type { Delivery } from '../../core/engine.js';
+import { HEADER, headerNumber } from '../../core/messages/headers.js';
+import { DeliveredMessage, type Message, headerText } from '../../core/messages/message.js';
+import { EXPIRED } from '../tracked/job-errors.js';
+import type { JobError } from '../tracked/job-types.js';
 
 /** A job that has failed permanently. Its key, id and headers are the job's. Its position and `attempt` are the hook's. */
 export interface JobFailure extends Message {

@@ -1,6 +1,6 @@
 import { JOB_LIMITS } from '@trunkline/jobs';
 import type { Clock, Timer } from '@trunkline/kernel';
-import type { EngineQueue } from '../../core/port/job-store.js';
+import type { EngineQueue } from '../../../core/port/job-store.js';
 
 const INTERVAL_MS = JOB_LIMITS.watchHoldMs / 6;
 

@@ -1,10 +1,10 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { silentLogger } from '@trunkline/kernel';
 import { BusWorld } from '@trunkline/testing';
-import { json, text } from '../core/contracts/codec.js';
-import { queue } from '../core/contracts/contract.js';
-import { allKinds } from '../core/contracts/job-kinds.js';
-import { TrunklineError } from '../core/errors/error.js';
+import { json, text } from '../../core/contracts/codec.js';
+import { queue } from '../../core/contracts/contract.js';
+import { allKinds } from '../../core/contracts/job-kinds.js';
+import { TrunklineError } from '../../core/errors/error.js';
 
 let harness: BusWorld;
 afterEach(() => harness.close());

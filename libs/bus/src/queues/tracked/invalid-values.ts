@@ -1,9 +1,9 @@
 import { JOB_LIMITS } from '@trunkline/jobs';
 import type { Logger } from '@trunkline/kernel';
-import type { Contract } from '../core/contracts/contract-types.js';
-import { inheritsResult, labelOf } from '../core/contracts/job-kinds.js';
-import { Reject, TrunklineError } from '../core/errors/error.js';
-import { errorMessage } from '../core/errors/thrown-value.js';
+import type { Contract } from '../../core/contracts/contract-types.js';
+import { inheritsResult, labelOf } from '../../core/contracts/job-kinds.js';
+import { Reject, TrunklineError } from '../../core/errors/error.js';
+import { errorMessage } from '../../core/errors/thrown-value.js';
 
 /** Decides about the progress and results that cannot be stored or read. It warns once of each problem. */
 export class InvalidValues {

@@ -7,12 +7,12 @@ import {
   PURGEABLE_STATES,
   type PurgeableState,
 } from '@trunkline/jobs';
-import { booleanOption } from '../core/context.js';
-import { TrunklineError } from '../core/errors/error.js';
-import { checkOptionNames, typeName, wrongType } from '../core/options/input-types.js';
-import { checkKindName, isJobKind, labelOf } from '../core/contracts/job-kinds.js';
-import { checkJobName } from '../core/jobs/job-names.js';
-import { checkInteger } from '../core/options/tracking-options.js';
+import { booleanOption } from '../../core/context.js';
+import { TrunklineError } from '../../core/errors/error.js';
+import { checkOptionNames, typeName, wrongType } from '../../core/options/input-types.js';
+import { checkKindName, isJobKind, labelOf } from '../../core/contracts/job-kinds.js';
+import { checkJobName } from '../../core/jobs/job-names.js';
+import { checkInteger } from '../../core/options/tracking-options.js';
 import type { JobCleanOptions, JobFilter, JobListQuery, JobPurgeOptions } from './job-types.js';
 
 // The options with which `bus.jobs` selects jobs. The checks throw `MISUSE`.

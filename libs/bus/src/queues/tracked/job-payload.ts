@@ -1,9 +1,9 @@
-import { type DecoderSettings, decodePayload } from '../core/contracts/decoding.js';
-import { payloadCodec } from '../core/contracts/job-kinds.js';
-import type { JobRecord } from '../core/port/job-store.js';
+import { type DecoderSettings, decodePayload } from '../../core/contracts/decoding.js';
+import { payloadCodec } from '../../core/contracts/job-kinds.js';
+import type { JobRecord } from '../../core/port/job-store.js';
 import { jobError } from './job-errors.js';
 import type { JobStatus } from './job-types.js';
-import type { AnyQueue } from './queue-backend.js';
+import type { AnyQueue } from '../queue-backend.js';
 
 /** How many jobs of a page have their payloads read concurrently. */
 export const CONCURRENT_PAYLOAD_READS = 20;

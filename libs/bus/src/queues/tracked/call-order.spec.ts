@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { VirtualClock } from '@trunkline/platform';
-import { TrunklineError } from '../core/errors/error.js';
-import type { BusLimits } from '../core/options/limits.js';
+import { TrunklineError } from '../../core/errors/error.js';
+import type { BusLimits } from '../../core/options/limits.js';
 import { CallOrder, type JobCall } from './call-order.js';
 
 function setUp(maxPendingSends = 100) {

@@ -1,21 +1,21 @@
 import type { Clock } from '@trunkline/kernel';
-import type { Channels } from '../core/channels.js';
-import { type Contract, isTracked } from '../core/contracts/contract.js';
-import { TrunklineError } from '../core/errors/error.js';
-import { MissingJobAdmin } from '../core/jobs/job-admin.js';
-import { isJobKind, labelOf } from '../core/contracts/job-kinds.js';
-import type { Backlog } from '../core/monitoring/metrics.js';
-import { checkJobId, notTracked } from '../core/options/tracking-options.js';
-import type { PublishOptions } from '../core/options/send-options.js';
-import { BacklogMetrics } from './backlog-metrics.js';
+import type { Channels } from '../../core/channels.js';
+import { type Contract, isTracked } from '../../core/contracts/contract.js';
+import { TrunklineError } from '../../core/errors/error.js';
+import { MissingJobAdmin } from '../../core/jobs/job-admin.js';
+import { isJobKind, labelOf } from '../../core/contracts/job-kinds.js';
+import type { Backlog } from '../../core/monitoring/metrics.js';
+import { checkJobId, notTracked } from '../../core/options/tracking-options.js';
+import type { PublishOptions } from '../../core/options/send-options.js';
+import { BacklogMetrics } from '../backlog-metrics.js';
 import type { FailureRecords } from './failure-records.js';
 import { checkCleanOptions, checkFilter, checkListOptions, checkPurgeOptions, scopeOf } from './job-filters.js';
 import { TrackedJob } from './job-handle.js';
 import type { AnyTrackedQueue, JobCleanOptions, JobHandle, QueueJobs } from './job-types.js';
-import type { AnyQueue, JobsOperations, QueueBackend } from './queue-backend.js';
-import type { PendingOperations } from '../core/lifetime/pending-operations.js';
-import type { StoreSelector } from './store-selector.js';
-import { checkContract } from '../core/options/input-types.js';
+import type { AnyQueue, JobsOperations, QueueBackend } from '../queue-backend.js';
+import type { PendingOperations } from '../../core/lifetime/pending-operations.js';
+import type { StoreSelector } from '../store-selector.js';
+import { checkContract } from '../../core/options/input-types.js';
 
 /** The parts of `bus.job` and `bus.jobs` that only the job store has. */
 export interface StoredJobAccess {

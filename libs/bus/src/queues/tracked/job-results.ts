@@ -1,9 +1,9 @@
 import type { Logger } from '@trunkline/kernel';
-import { BatchFailed } from '../pipeline/consume/batches/run-batch.js';
-import type { Handler } from '../pipeline/consume/delivery/intercepted-handler.js';
-import { isPromise } from '../core/contracts/codec.js';
-import { Reject } from '../core/errors/error.js';
-import type { DeliveredMessage } from '../core/messages/message.js';
+import { BatchFailed } from '../../pipeline/consume/batches/run-batch.js';
+import type { Handler } from '../../pipeline/consume/delivery/intercepted-handler.js';
+import { isPromise } from '../../core/contracts/codec.js';
+import { Reject } from '../../core/errors/error.js';
+import type { DeliveredMessage } from '../../core/messages/message.js';
 
 /** Looking for a dropped result costs a promise, so only the first runs of a handler are checked. */
 const CHECKED_RUNS = 1_000;

@@ -1,14 +1,14 @@
 import { FINISHED_STATES, type JobSighting } from '@trunkline/jobs';
 import type { Clock } from '@trunkline/kernel';
-import { type DecoderSettings, decodePayload } from '../../core/contracts/decoding.js';
-import { TrunklineError } from '../../core/errors/error.js';
-import { kindNameOf, otherKind } from '../../core/contracts/job-kinds.js';
-import type { JobReport, StoredJob } from '../../core/port/job-store.js';
-import { jobName, jobNotFound } from '../job-errors.js';
-import type { AnyTrackedQueue } from '../job-types.js';
-import type { JobEvent, QueueEvent } from '../watch-types.js';
-import { parsedProgress } from '../job-store/stored-job.js';
-import type { UseQueue } from './feature-access.js';
+import { type DecoderSettings, decodePayload } from '../../../core/contracts/decoding.js';
+import { TrunklineError } from '../../../core/errors/error.js';
+import { kindNameOf, otherKind } from '../../../core/contracts/job-kinds.js';
+import type { JobReport, StoredJob } from '../../../core/port/job-store.js';
+import { jobName, jobNotFound } from '../../tracked/job-errors.js';
+import type { AnyTrackedQueue } from '../../tracked/job-types.js';
+import type { JobEvent, QueueEvent } from '../../tracked/watch-types.js';
+import { parsedProgress } from '../stored-job.js';
+import type { UseQueue } from '../feature-access.js';
 import { WatchKeepAlive } from './watch-keep-alive.js';
 
 const NO_HEADERS = new Map<string, Uint8Array>();

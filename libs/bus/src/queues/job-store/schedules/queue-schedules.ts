@@ -1,7 +1,7 @@
-import type { BusContext } from '../../core/context.js';
-import { isTracked } from '../../core/contracts/contract.js';
-import { TRACE_HEADERS } from '../../core/messages/headers.js';
-import type { JobRecord, StoredJob } from '../../core/port/job-store.js';
+import type { BusContext } from '../../../core/context.js';
+import { isTracked } from '../../../core/contracts/contract.js';
+import { TRACE_HEADERS } from '../../../core/messages/headers.js';
+import type { JobRecord, StoredJob } from '../../../core/port/job-store.js';
 import type {
   EditedSchedule,
   ManualRun,
@@ -10,18 +10,18 @@ import type {
   QueueSchedules,
   RecurringJob,
   ScheduleStatus,
-} from '../feature-types.js';
-import { jobError } from '../job-errors.js';
-import type { AnyQueue, FeatureContext } from '../queue-backend.js';
-import type { PreparedMessages } from '../../pipeline/send/prepared.js';
-import type { SendBatcher } from '../../pipeline/send/send-batcher.js';
-import { SCHEDULE_PREFIX, carriedJob } from '../job-store/internal-record.js';
-import { ScheduleRecords, internalScheduleId, scheduleName } from '../job-store/schedules/schedule-records.js';
-import { payloadOf } from '../job-payload.js';
-import { storedRecurrence } from '../job-store/schedules/stored-recurrence.js';
-import { type UseQueue, nameQuery } from './feature-access.js';
+} from '../../feature-types.js';
+import { jobError } from '../../tracked/job-errors.js';
+import type { AnyQueue, FeatureContext } from '../../queue-backend.js';
+import type { PreparedMessages } from '../../../pipeline/send/prepared.js';
+import type { SendBatcher } from '../../../pipeline/send/send-batcher.js';
+import { SCHEDULE_PREFIX, carriedJob } from '../internal-record.js';
+import { ScheduleRecords, internalScheduleId, scheduleName } from './schedule-records.js';
+import { payloadOf } from '../../tracked/job-payload.js';
+import { storedRecurrence } from './stored-recurrence.js';
+import { type UseQueue, nameQuery } from '../feature-access.js';
 import { checkedSchedule, storedOptions } from './schedule-options.js';
-import { sendUntraced } from '../../pipeline/telemetry/untraced.js';
+import { sendUntraced } from '../../../pipeline/telemetry/untraced.js';
 
 const CONCURRENT_READS = 20;
 

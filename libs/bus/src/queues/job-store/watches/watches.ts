@@ -1,6 +1,6 @@
-import { TrunklineError } from '../../core/errors/error.js';
-import type { WatchOptions } from '../watch-types.js';
-import { checkRequestOptions } from '../../pipeline/send/send-checks.js';
+import { TrunklineError } from '../../../core/errors/error.js';
+import type { WatchOptions } from '../../tracked/watch-types.js';
+import { checkRequestOptions } from '../../../pipeline/send/send-checks.js';
 
 type Events<Event> = (signal: AbortSignal) => AsyncGenerator<Event, void, undefined>;
 

@@ -1,13 +1,13 @@
 import type { JobChange } from '@trunkline/jobs';
 import type { Clock } from '@trunkline/kernel';
-import { booleanOption } from '../core/context.js';
-import { checkedTimeout } from '../core/contracts/contract.js';
-import { TrunklineError } from '../core/errors/error.js';
-import { checkOptionNames, typeName, wrongType } from '../core/options/input-types.js';
-import { checkRequestOptions } from '../pipeline/send/send-checks.js';
+import { booleanOption } from '../../core/context.js';
+import { checkedTimeout } from '../../core/contracts/contract.js';
+import { TrunklineError } from '../../core/errors/error.js';
+import { checkOptionNames, typeName, wrongType } from '../../core/options/input-types.js';
+import { checkRequestOptions } from '../../pipeline/send/send-checks.js';
 import { jobName } from './job-errors.js';
 import type { JobHandle, JobResultOptions, JobRetryOptions, JobStatus, JobStatusOptions } from './job-types.js';
-import type { JobOperations } from './queue-backend.js';
+import type { JobOperations } from '../queue-backend.js';
 import type { JobEvent, JobWatchOptions } from './watch-types.js';
 
 const RESULT_TIMEOUT_MS = 30_000;

@@ -1,12 +1,12 @@
 import { JOB_LIMITS, type OutputAdmission } from '@trunkline/jobs';
 import { type Clock, sleep, utf8 } from '@trunkline/kernel';
-import { isTracked } from '../core/contracts/contract.js';
-import { UNDEFINED_PAYLOAD, encodePayload } from '../pipeline/send/payload-encoder.js';
-import { TrunklineError } from '../core/errors/error.js';
-import { labelOf } from '../core/contracts/job-kinds.js';
-import type { DeliveredMessage } from '../core/messages/message.js';
+import { isTracked } from '../../core/contracts/contract.js';
+import { UNDEFINED_PAYLOAD, encodePayload } from '../../pipeline/send/payload-encoder.js';
+import { TrunklineError } from '../../core/errors/error.js';
+import { labelOf } from '../../core/contracts/job-kinds.js';
+import type { DeliveredMessage } from '../../core/messages/message.js';
 import { jobName } from './job-errors.js';
-import type { AnyQueue } from './queue-backend.js';
+import type { AnyQueue } from '../queue-backend.js';
 
 const RETRY_MS = 250;
 const PERMANENT_CODES = ['UNSUPPORTED', 'ENGINE_REFUSED', 'MISUSE', 'MESSAGE_TOO_LARGE', 'CLOSED'];

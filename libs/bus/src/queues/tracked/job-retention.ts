@@ -1,5 +1,5 @@
 import type { JobRetention } from '@trunkline/jobs';
-import { DEFAULT_KEEP_COUNT } from '../core/options/tracking-options.js';
+import { DEFAULT_KEEP_COUNT } from '../../core/options/tracking-options.js';
 import type { AnyTrackedQueue } from './job-types.js';
 
 /** For this long after `enqueue`, its caller can request the job's result, whatever the retention. */

@@ -1,9 +1,9 @@
 import { type Timer, fromUtf8, soon } from '@trunkline/kernel';
-import type { BusContext } from '../core/context.js';
-import { TrunklineError } from '../core/errors/error.js';
-import type { TrackedEnqueueOptions } from '../core/options/send-options.js';
-import { IdleWaiter } from '../core/waiting.js';
-import { transactionOf } from '../pipeline/send/sender.js';
+import type { BusContext } from '../../core/context.js';
+import { TrunklineError } from '../../core/errors/error.js';
+import type { TrackedEnqueueOptions } from '../../core/options/send-options.js';
+import { IdleWaiter } from '../../core/waiting.js';
+import { transactionOf } from '../../pipeline/send/sender.js';
 import type { EnqueuedJob } from './job-types.js';
 
 /** Longer than an engine retries a send by default, so that a call outlasts the failure of the one before it. */
