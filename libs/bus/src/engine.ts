@@ -77,7 +77,7 @@ export {
   type DispatcherEvents,
   type DispatcherOptions,
   PartitionDispatcher,
-} from './engine-kit/dispatcher.js';
+} from './engine-kit/partitions/dispatcher.js';
 export { OwnershipGuard, partitionLeaseMs } from './engine-kit/ownership-guard.js';
 export { retryAfterStall } from './engine-kit/retry-after-stall.js';
 export { StallDetector } from './engine-kit/stall-detector.js';
@@ -102,7 +102,7 @@ export {
   type UnfinishedMessage,
   movedPosition,
   needsSummary,
-} from './engine-kit/progress.js';
+} from './engine-kit/partitions/progress.js';
 export { copyDelivery, memoryBytesOf } from './engine-kit/message-memory.js';
 export {
   type CrashRecord,
@@ -112,7 +112,7 @@ export {
 } from './engine-kit/crashes/crash-record.js';
 export { CrashTracker, type InheritedState, LAST_RUN_LEASE_MS } from './engine-kit/crashes/crash-tracker.js';
 export { ExclusiveRun, revokedError } from './engine-kit/crashes/exclusive-run.js';
-export type { PartitionLog, StoredMessages } from './engine-kit/dispatch/types.js';
+export type { PartitionLog, StoredMessages } from './engine-kit/partitions/types.js';
 export type { GroupMove, PositionTarget } from './core/port/positions.js';
 export { type InboxPartitionOptions, InboxPartition } from './engine-kit/inbox-partition.js';
 export { locateJob, mergeJobPages, partitionQuery, positionedJob, sumJobCounts } from './engine-kit/job-positions.js';

@@ -84,7 +84,7 @@ export const CLIENTS = [
     foundBy: 'system',
     changes: [
       {
-        file: 'libs/bus/src/engine-kit/dispatcher.ts',
+        file: 'libs/bus/src/engine-kit/partitions/dispatcher.ts',
         find: 'this.#options.deliver(delivery).then(',
         replace: 'void this.#options.deliver(delivery).catch(() => {});\n    Promise.resolve().then(',
       },

@@ -1,5 +1,5 @@
 import type { HistoryPoint, PartitionRange, TimeRange } from '../core/engine.js';
-import type { AssignedPartition } from './dispatcher.js';
+import type { AssignedPartition } from './partitions/dispatcher.js';
 
 /** Detects when a `history` subscription has finished all its messages. For engines with partitions. */
 export class HistoryWatch {

@@ -1,6 +1,6 @@
 import { setImmediate as nextTick } from 'node:timers/promises';
 import { expect, it } from '@jest/globals';
-import { PartitionDispatcher } from './dispatcher.js';
+import { PartitionDispatcher } from './partitions/dispatcher.js';
 import { OwnershipGuard } from './ownership-guard.js';
 import { StallDetector } from './stall-detector.js';
 

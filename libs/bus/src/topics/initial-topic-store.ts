@@ -2,7 +2,7 @@ import { asError, fromUtf8, utf8 } from '@trunkline/kernel';
 import type { Channels } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
 import { TrunklineError } from '../core/errors/error.js';
-import { fnv1a } from '../engine-kit/partition-queue.js';
+import { fnv1a } from '../engine-kit/partitions/partition-queue.js';
 import { readHistory } from '../engine-kit/read-history.js';
 import type { SendBatcher } from '../pipeline/send/send-batcher.js';
 import { type TopicPattern, literalPrefix } from './topic-pattern.js';

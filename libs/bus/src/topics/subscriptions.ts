@@ -7,7 +7,7 @@ import { lacksFeature } from '../compat/aliases/missing-features.js';
 import { TrunklineError } from '../core/errors/error.js';
 import type { Batched, RegisteredHandler, SubscribeOptions } from '../core/options/handler-options.js';
 import { groupServiceOf } from '../core/group-service.js';
-import { fnv1a } from '../engine-kit/partition-queue.js';
+import { fnv1a } from '../engine-kit/partitions/partition-queue.js';
 import { SlidingWindowRates } from '../engine-kit/sliding-window-rates.js';
 import type { HandlerRegistry } from '../pipeline/consume/handler-registry.js';
 import { InitialTopicStore, type InitialTopicStoreDependencies } from './initial-topic-store.js';

@@ -1,9 +1,9 @@
 import type { Logger } from '@trunkline/kernel';
 import { crashFields } from '../../compat/aliases/renamed-fields.js';
 import type { Deliver, Delivery } from '../../core/engine.js';
-import { isPostponement } from '../dispatch/redelivery.js';
-import type { AssignedPartition } from '../dispatch/types.js';
-import type { Progress } from '../progress.js';
+import { isPostponement } from '../partitions/redelivery.js';
+import type { AssignedPartition } from '../partitions/types.js';
+import type { Progress } from '../partitions/progress.js';
 import { type CrashRecord, MAX_RECORDED_OFFSETS, NO_CRASH_RECORD, countCrashes } from './crash-record.js';
 import { type ExclusiveRun, revokedError } from './exclusive-run.js';
 import { RepeatMarks } from './repeat-marks.js';

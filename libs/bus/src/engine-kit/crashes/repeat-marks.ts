@@ -1,6 +1,6 @@
 import type { Deliver, Delivery } from '../../core/engine.js';
-import { isPostponement } from '../dispatch/redelivery.js';
-import type { PendingRetry } from '../progress.js';
+import { isPostponement } from '../partitions/redelivery.js';
+import type { PendingRetry } from '../partitions/progress.js';
 
 /** The most messages of a partition that are reported as possible repeats after one crash. */
 const MAX_POSSIBLE_REPEATS = 1_000;

@@ -2,7 +2,7 @@ import { type Timer, InFlight } from '@trunkline/kernel';
 import type { LookAheadAccount } from '../../core/port/look-ahead.js';
 import type { Delivery } from '../../core/engine.js';
 import { detach, memoryBytesOf, payloadBytesOf } from '../message-memory.js';
-import { fnv1a } from '../partition-queue.js';
+import { fnv1a } from '../partitions/partition-queue.js';
 import type { Lease, LeaseSource } from './lease-source.js';
 
 /**

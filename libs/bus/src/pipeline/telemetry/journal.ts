@@ -8,7 +8,7 @@ import { idOf, rootIdOf } from '../../core/messages/message-ids.js';
 import type { DeliveredMessage } from '../../core/messages/message.js';
 import { errorType } from '../../core/monitoring/metrics.js';
 import { errorMessage } from '../../core/errors/thrown-value.js';
-import { fnv1a } from '../../engine-kit/partition-queue.js';
+import { fnv1a } from '../../engine-kit/partitions/partition-queue.js';
 import { reportedText } from './reported-text.js';
 import { TelemetryWriter, type WriterDependencies } from './telemetry-writer.js';
 

@@ -17,7 +17,7 @@ import { type GroupNaming, groupServiceOf } from '../../core/group-service.js';
 import { positionOf } from '../../core/messages/log-position.js';
 import { exponential, retryDelayMs } from '../../core/options/retry.js';
 import { caught } from '../../core/errors/thrown-value.js';
-import { fnv1a } from '../../engine-kit/partition-queue.js';
+import { fnv1a } from '../../engine-kit/partitions/partition-queue.js';
 import type { FailureCheck, FailureRecords } from '../tracked/failure-records.js';
 import { jobError } from '../tracked/job-errors.js';
 import { FailedJob, type JobFailureOptions } from './job-failure.js';

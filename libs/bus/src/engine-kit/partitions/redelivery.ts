@@ -2,7 +2,7 @@ import { backoffDelayMs } from '@trunkline/kernel';
 import { localStateFields } from '../../compat/aliases/renamed-fields.js';
 import { RedeliverAfter } from '../../core/errors/engine-errors.js';
 import type { Delivery } from '../../core/engine.js';
-import type { Entry } from '../partition-queue.js';
+import type { Entry } from './partition-queue.js';
 import type { Retry } from './entry.js';
 import type { DispatcherOptions } from './types.js';
 

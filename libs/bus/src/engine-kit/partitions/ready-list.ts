@@ -1,4 +1,4 @@
-import type { Entry } from '../partition-queue.js';
+import type { Entry } from './partition-queue.js';
 
 /** A FIFO list of the messages that may start. */
 class ReadyList {

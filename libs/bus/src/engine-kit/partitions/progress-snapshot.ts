@@ -1,4 +1,4 @@
-import { ProgressBuilder, type ProgressSummary, type UnfinishedMessage } from '../progress.js';
+import { ProgressBuilder, type ProgressSummary, type UnfinishedMessage } from './progress.js';
 import type { EntryList } from './entry-list.js';
 import { UNORDERED } from './entry.js';
 import type { ParkedKeys } from './parked-keys.js';

@@ -1,6 +1,6 @@
 import type { Clock, Timer } from '@trunkline/kernel';
 import type { LookAheadAccount } from '../../core/port/look-ahead.js';
-import type { Entry, PartitionQueue } from '../partition-queue.js';
+import type { Entry, PartitionQueue } from './partition-queue.js';
 import { EntryList } from './entry-list.js';
 import type { ParkedKey } from './parked-keys.js';
 import type { DispatcherOptions, PartitionLog } from './types.js';

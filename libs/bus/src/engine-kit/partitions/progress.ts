@@ -1,4 +1,4 @@
-import type { Failures } from '../core/engine.js';
+import type { Failures } from '../../core/engine.js';
 
 /** The state of a partition's messages after its position. It lets the next owner continue where this one stopped. */
 export interface Progress {

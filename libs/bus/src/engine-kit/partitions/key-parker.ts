@@ -1,5 +1,5 @@
 import type { Clock, Timer } from '@trunkline/kernel';
-import type { PartitionQueue } from '../partition-queue.js';
+import type { PartitionQueue } from './partition-queue.js';
 import type { AbandonedRuns } from './abandoned-runs.js';
 import { SLOW_RUN_MS } from './run-durations.js';
 

@@ -1,6 +1,6 @@
 import type { Delivery } from '../../core/engine.js';
 import { fnv1a } from '../fnv1a.js';
-import type { PendingRetry, Progress, ProgressBuilder, ProgressSummary, UnfinishedMessage } from '../progress.js';
+import type { PendingRetry, Progress, ProgressBuilder, ProgressSummary, UnfinishedMessage } from './progress.js';
 
 /** Looks up the progress of a partition's previous owner. Every message must be passed to it, in offset order. */
 export class ProgressCursor {

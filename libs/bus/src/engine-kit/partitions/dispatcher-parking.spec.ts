@@ -2,8 +2,8 @@ import { expect, it } from '@jest/globals';
 import { utf8 } from '@trunkline/kernel';
 import { ManualClock } from '@trunkline/testing';
 import fc from 'fast-check';
-import { RedeliverAfter } from '../core/errors/engine-errors.js';
-import type { Delivery, LogGap, OwnedPartition } from '../core/engine.js';
+import { RedeliverAfter } from '../../core/errors/engine-errors.js';
+import type { Delivery, LogGap, OwnedPartition } from '../../core/engine.js';
 import { type AssignedPartition, type DispatcherOptions, PartitionDispatcher } from './dispatcher.js';
 import type { Progress } from './progress.js';
 

@@ -1,4 +1,4 @@
-import type { Entry, PartitionQueue } from '../partition-queue.js';
+import type { Entry, PartitionQueue } from './partition-queue.js';
 import { UNORDERED } from './entry.js';
 
 /** The deliveries that still run after their partition was revoked, and the later ones that must not overlap them. */

@@ -8,7 +8,7 @@ import type {
   SubscriptionOptions,
 } from '../../core/engine.js';
 import type { LookAheadBudget } from '../../core/port/look-ahead.js';
-import type { Progress } from '../progress.js';
+import type { Progress } from './progress.js';
 
 /**
  * Notifications for the engine's partition reader. They are called synchronously by the dispatcher, so only record

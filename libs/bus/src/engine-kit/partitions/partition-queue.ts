@@ -1,12 +1,12 @@
 import { type Timer, InFlightMap, invariant } from '@trunkline/kernel';
-import type { Delivery, DeliveryOrder } from '../core/engine.js';
-import { IdleWaiter } from '../core/waiting.js';
-import type { EntryList } from './dispatch/entry-list.js';
-import { type EntryOf, type Retry, UNORDERED, createEntry } from './dispatch/entry.js';
-import { ParkedKeys } from './dispatch/parked-keys.js';
-import { ProgressCursor } from './dispatch/progress-cursor.js';
-import { listProgress, summarize } from './dispatch/progress-snapshot.js';
-import { fnv1a } from './fnv1a.js';
+import type { Delivery, DeliveryOrder } from '../../core/engine.js';
+import { IdleWaiter } from '../../core/waiting.js';
+import type { EntryList } from './entry-list.js';
+import { type EntryOf, type Retry, UNORDERED, createEntry } from './entry.js';
+import { ParkedKeys } from './parked-keys.js';
+import { ProgressCursor } from './progress-cursor.js';
+import { listProgress, summarize } from './progress-snapshot.js';
+import { fnv1a } from '../fnv1a.js';
 import { type Progress, ProgressBuilder } from './progress.js';
 
 export { fnv1a };

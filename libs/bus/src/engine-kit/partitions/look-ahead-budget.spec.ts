@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import { VirtualClock } from '@trunkline/platform';
-import type { Delivery } from '../core/engine.js';
-import { RedeliverAfter } from '../core/errors/engine-errors.js';
-import { lookAheadBudget } from '../core/look-ahead-budget.js';
-import { defaultLookAheadBytes } from '../core/options/limits.js';
+import type { Delivery } from '../../core/engine.js';
+import { RedeliverAfter } from '../../core/errors/engine-errors.js';
+import { lookAheadBudget } from '../../core/look-ahead-budget.js';
+import { defaultLookAheadBytes } from '../../core/options/limits.js';
 import { type DispatcherOptions, PartitionDispatcher } from './dispatcher.js';
 
 const MIB = 1_048_576;

@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@trunkline/testing';
 import fc from 'fast-check';
-import { RedeliverAfter } from '../core/errors/engine-errors.js';
-import type { Delivery } from '../core/engine.js';
+import { RedeliverAfter } from '../../core/errors/engine-errors.js';
+import type { Delivery } from '../../core/engine.js';
 import { type AssignedPartition, type DispatcherOptions, PartitionDispatcher } from './dispatcher.js';
 import type { Progress } from './progress.js';
 

@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { utf8 } from '@trunkline/kernel';
 import { ManualClock } from '@trunkline/testing';
 import fc from 'fast-check';
-import type { Delivery } from '../core/engine.js';
+import type { Delivery } from '../../core/engine.js';
 import { type AssignedPartition, type DispatcherOptions, PartitionDispatcher } from './dispatcher.js';
 import type { Progress } from './progress.js';
 

@@ -1,6 +1,6 @@
 import { type Clock, asError } from '@trunkline/kernel';
-import type { Entry, PartitionQueue } from '../partition-queue.js';
-import { ProgressBuilder } from '../progress.js';
+import type { Entry, PartitionQueue } from './partition-queue.js';
+import { ProgressBuilder } from './progress.js';
 import type { LookAhead } from './look-ahead.js';
 import type { ParkedKey } from './parked-keys.js';
 import type { PartitionLog, StoredMessages } from './types.js';

@@ -1,5 +1,5 @@
 import type { Clock, Timer } from '@trunkline/kernel';
-import type { Entry, PartitionQueue } from '../partition-queue.js';
+import type { Entry, PartitionQueue } from './partition-queue.js';
 import type { RunDurations } from './run-durations.js';
 import type { DispatcherOptions } from './types.js';
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { VirtualClock } from '@trunkline/platform';
-import { RedeliverAfter } from '../core/errors/engine-errors.js';
-import type { Delivery } from '../core/engine.js';
+import { RedeliverAfter } from '../../core/errors/engine-errors.js';
+import type { Delivery } from '../../core/engine.js';
 import { type DispatcherOptions, PartitionDispatcher } from './dispatcher.js';
 
 const delivery = (offset: number, key: string | null): Delivery => ({
