@@ -31,7 +31,7 @@ export interface BatchMessage {
   /** The result of `fieldsOf`. */
   readonly fields: readonly (string | Uint8Array)[];
   readonly notBeforeMs: number;
-  /** The result of `dedupeArgument`. */
+  /** The message's dedupe window and IDs, as `dedupeArgument` encodes them. Empty if it has none. */
   readonly dedupe: string;
 }
 

@@ -240,7 +240,8 @@ function differences(
   const statedMs = compact === true ? FOREVER_MS : retentionMs;
   if (statedMs !== undefined && statedMs !== actual.retentionMs) {
     const setting = (ms: number): string => (ms === FOREVER_MS ? 'compact: true' : `retentionMs: ${ms}`);
-    // A stream that gets no further event would keep its earlier expiry.
+    // Changing the setting is not enough to raise the retention: a stream that gets no further event keeps its old
+    // expiry.
     const extension = `extend each partition's stream, as with PEXPIRE '${keys.partition(channel, 0).log}' ${statedMs}, then`;
     const first = statedMs < actual.retentionMs ? 'which deletes older events,' : extension;
     const fix = `to apply that, ${first} run this and restart its services: redis-cli HSET '${keys.config(channel)}' retentionMs ${statedMs}`;

@@ -9,13 +9,17 @@ import type { OutgoingMessage } from '@trunkline/bus/engine';
  *   theirs with a score that ends in .5. An unmarked one does not say which key it was for, so it holds for every key.
  */
 
-/** 132 bits in base64url. */
+/** How many base64url characters of the hash of a key and dedupe ID are kept: 132 bits. */
 const HASH_LENGTH = 22;
 
-/** A message's window and IDs as the append takes them, or an empty string if it has none. */
+/**
+ * Encodes a message's dedupe window, its hashed key and ID, and its plain ID as one argument for the append script.
+ * Returns an empty string if the message has no `dedupe`.
+ */
 export function dedupeArgument({ key, dedupe }: OutgoingMessage): string {
   if (dedupe === undefined) return '';
-  // The spaces that mark a priority stay outside the hash, so that a move to the job store can add one to stored IDs.
+  // Leading spaces in an ID mark a job's priority. They stay outside the hash, so that a move to the job store can add
+  // such a prefix to IDs that are already stored.
   const id = dedupe.id.replace(/^ +/, '');
   const hash = createHash('sha256').update(`${key?.byteLength ?? -1} ${id}`);
   if (key !== undefined) hash.update(key);
@@ -23,8 +27,9 @@ export function dedupeArgument({ key, dedupe }: OutgoingMessage): string {
 }
 
 /**
- * Lua that opens the window of the argument `dedupe`, unless the message is a duplicate. It sets `is_duplicate`,
- * `scoped_id` and `id`. KEYS[5] is the partition's `ids`.
+ * A Lua fragment that checks whether a message is a duplicate, and otherwise starts its dedupe window. It reads the
+ * variable `dedupe`, which `dedupeArgument` has encoded, and sets `is_duplicate`, `scoped_id` and `id`. KEYS[5] is the
+ * partition's sorted set `ids`.
  */
 export const OPEN_WINDOW = `
 local window, hash

@@ -39,8 +39,8 @@ export interface RedisOptions extends DeprecatedRedisOptions {
   readonly password?: string;
   /**
    * TLS options; `true` verifies the server against Node's CA certificates, and `false` means no TLS. The host name in
-   * `url` is sent as the server name, unless `servername` is set. They are read again for each connection, so getters
-   * can supply a renewed certificate. Default: the scheme of `url` decides.
+   * `url` is sent as the server name, unless `servername` is set. The options are read again for each connection, so
+   * getters can supply a renewed certificate. Default: the scheme of `url` decides.
    */
   readonly tls?: ConnectionOptions | boolean;
   /** Receives every line, including debug. Default: the logger of the bus, without debug lines. */

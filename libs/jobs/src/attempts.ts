@@ -19,7 +19,7 @@ export function countStart(table: JobTable, slot: number, nowMs: number): Detail
   return details;
 }
 
-/** For a lease whose job has not started after all. */
+/** Reverts the start that was counted when a job was leased, because the worker has not started the job after all. */
 export function uncountStart(details: Details): void {
   if (--details.starts === 0) details.startedAtMs = 0;
 }

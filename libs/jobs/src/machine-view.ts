@@ -58,7 +58,7 @@ export class MachineView {
     return kindNumbers(this.table, kinds).some((kind) => this.table.ready.has(kind));
   }
 
-  /** Whether another job of its key, of any priority, waits for the job of this lease. */
+  /** Whether another job with the same key, at any priority, waits for the job that is leased under `token`. */
   hasSuccessor(token: number): boolean {
     const { leases, keys, rows } = this.table;
     const slot = leases.get(token)?.slot;

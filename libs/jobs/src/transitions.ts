@@ -162,7 +162,10 @@ export class Transitions {
     else this.#promote(successor, slot, nowMs);
   }
 
-  /** Returns its successor, which the caller must cancel or promote. */
+  /**
+   * Finishes a job, but not its successor, which is a later job that waits to take over its id. Returns the successor's
+   * slot, if there is one. The caller must cancel or promote that job.
+   */
   #finishAlone(slot: number, state: number, nowMs: number, replacingSet?: string): number | undefined {
     const { table } = this;
     const { rows, successors } = table;
@@ -319,7 +322,8 @@ export class Transitions {
     const { rows, counters } = this.table;
     uncountStart(rows.detailsOf(slot));
     if ((token > counters.purgedToken && !isPurged) || rows.idAt[slot] === 0 || rows.isInternal(slot)) return true;
-    // A successor that the purge has left, or that arrived after it, must still run.
+    // A successor, which waits to take over this job's id, must still run: the purge either spared it or came before
+    // it.
     const successor = this.#finishAlone(slot, CANCELLED, nowMs);
     if (successor !== undefined) this.#promote(successor, slot, nowMs);
     return false;

@@ -194,7 +194,10 @@ export interface FailureDetails<Stack = string> {
 /** The end of a lease. If the job was cancelled or replaced meanwhile, every kind only ends the lease. */
 export type JobSettlement<Result = Uint8Array, Stack = string> = { readonly token: number } & (
   | { readonly kind: 'complete'; readonly result?: Result | undefined }
-  /** With the code `EXPIRED` the job has not started, so it counts neither as an attempt nor against its tenant's rate. */
+  /**
+   * The job has failed permanently. If the error's code is `EXPIRED`, the job never started, so the lease counts
+   * neither as an attempt nor against its tenant's rate limit.
+   */
   | ({ readonly kind: 'fail'; readonly error: JobError } & FailureDetails<Stack>)
   /** The job is `retrying` for `delayMs`, and later jobs with its key wait for it. */
   | ({

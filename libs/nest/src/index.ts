@@ -1,5 +1,5 @@
 export * from '@trunkline/bus';
 export * from './api.js';
-// For the console's module. The `trunkline` package does not export it.
+// Exported only for the console's Nest module. The `trunkline` package does not export this function.
 export { registriesFor } from './metrics/registries.js';
 export type * from './compat/aliases/exports.js';

@@ -12,8 +12,9 @@ export function mountedFile(): string | undefined {
 }
 
 /**
- * The defaults of the image: data in the volume, and ports that can be reached from outside the container. An empty host
- * covers IPv4 and IPv6. `localhost` is not advertised, because it also means `::1`, where the port is rarely published.
+ * The default settings in the container image: data in its volume, and ports that can be reached from outside the
+ * container. An empty host covers IPv4 and IPv6. `localhost` is not advertised, because it also means `::1`, where the
+ * port is rarely published.
  */
 export function containerDefaults(sources: readonly SettingsSource[]): SettingsSource {
   const values = new Map([

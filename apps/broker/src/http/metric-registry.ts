@@ -52,7 +52,10 @@ export class MetricRegistry {
     });
   }
 
-  /** The library's `Histogram` accepts only single observations, but its registry accepts any object with `get`. */
+  /**
+   * Registers a histogram whose bucket counts are read at each scrape. The Prometheus client's own `Histogram` accepts
+   * only single observations, so this registers a plain object with `get`, which the registry also accepts.
+   */
   histogram(name: string, help: string, bounds: readonly number[], read: () => readonly HistogramReading[]): void {
     const samplesOf = ({ labels, counts, sum }: HistogramReading): object[] => {
       let total = 0;

@@ -1,13 +1,22 @@
 import { BROKER_CONFIG_DEFINITIONS } from '@trunkline/metadata';
 import type { SettingsSource } from './merge-settings.js';
 
-/** From this much memory, the settings keep their usual defaults: 1 GB, which Linux rounds down to whole pages. */
+/**
+ * With at least this much memory, the broker's buffer sizes are not scaled down. It is slightly below 1 GB, because
+ * Linux rounds a limit of 1 GB down to whole pages.
+ */
 export const AMPLE_MEMORY_BYTES = 999_000_000;
-/** Leaves a fetch 1.7 MiB, which is more than the largest batch by default. */
+/**
+ * The smallest factor by which the settings are scaled. It leaves `fetch.max.bytes` at 1.7 MiB, which is more than the
+ * largest batch that the broker accepts by default.
+ */
 const SHARE_MIN = 1 / 32;
 const SCALED_SETTINGS = ['queued.max.request.bytes', 'trunkline.queued.max.response.bytes', 'fetch.max.bytes'];
 
-/** The defaults for a process that may use `memoryBytes`, inside and outside its heap. Any other source overrides them. */
+/**
+ * Scales the default buffer sizes down for a process that may use only `memoryBytes` in total. Any other source of
+ * settings overrides the result.
+ */
 export function memoryDefaults(memoryBytes: number): SettingsSource {
   // The share is squared, because the idle process and its caches take most of a small limit.
   const share = Math.max(SHARE_MIN, (memoryBytes / AMPLE_MEMORY_BYTES) ** 2);

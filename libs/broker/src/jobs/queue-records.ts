@@ -12,7 +12,10 @@ const CONTROL_KEY = Uint8Array.of(0, 0, 0x75, 0x30);
 const KIND = { journal: 1, result: 2, copy: 3 } as const;
 const JOURNAL_HEADER_BYTES = 9;
 const slab = new BatchSlab();
-/** A value is garbage once its batch is built, whereas the log's cache keeps the batch and its slab. */
+/**
+ * Record values get their own slab. A value is garbage once it is copied into a batch, but the log's cache keeps the
+ * batch, and with it everything else in the batch's slab.
+ */
 const valueSlab = new BatchSlab();
 
 /** An entry of the machine's journal. */

@@ -31,7 +31,7 @@ export class FrameReader {
   #paused = false;
   #frameSinceMs: number | undefined;
   #frameSinceBytes = 0;
-  /** When `isFrozen` first saw the current number of buffered bytes. */
+  /** The number of bytes that were buffered at the last call of `isFrozen`, and when it first saw that number. */
   #progress = { bytes: 0, atMs: 0 };
 
   /** `retry` is called when the budget has space again, and identifies the connection to the budget. */
@@ -91,7 +91,10 @@ export class FrameReader {
     return elapsedMs > 0 && receivedBytes * 1000 < elapsedMs * frameBytesPerSecondMin;
   }
 
-  /** Whether the current frame has stopped arriving. It notices progress only when called, so call it regularly. */
+  /**
+   * Whether the peer has sent nothing for `FROZEN_MS` in the middle of a frame. This method notices progress only when
+   * it is called, so call it regularly.
+   */
   isFrozen(nowMs: number): boolean {
     if (this.#frameSinceMs === undefined || this.#paused) return false;
     const bytes = this.#assembler.bufferedBytes;

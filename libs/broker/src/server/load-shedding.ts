@@ -4,7 +4,10 @@ import type { MemoryBudget } from './memory-budget.js';
 
 /** Memory that a connection has held for less than this is taken to be in use, not hoarded. */
 export const HOLD_GRACE_MS = 2_000;
-/** Allows for the other fields of a frame, and for the bytes that were read after it. */
+/**
+ * What a connection may buffer in addition to the largest message: the other fields of its frame, and bytes that were
+ * read after that frame.
+ */
 const FRAME_OVERHEAD_BYTES = 1024 * 1024;
 
 /**
@@ -12,8 +15,9 @@ const FRAME_OVERHEAD_BYTES = 1024 * 1024;
  * progress: the largest holders, until the rest hold at most `toleratedBytes`. Under ordinary overload, where memory
  * turns over, it picks none, and back-pressure applies.
  *
- * A small budget may tolerate less than one allowed message, which a slow client could then never transfer. So the
- * largest holder is not counted if it exceeds `toleratedBytes` by itself and holds at most `frameBytesMax`.
+ * With a small budget, `toleratedBytes` may be less than the largest allowed message, which a slow client could then
+ * never transfer. The largest holder is therefore ignored if it alone exceeds `toleratedBytes`, but holds at most
+ * `frameBytesMax`.
  */
 export function hoarders<T>(
   budget: MemoryBudget,

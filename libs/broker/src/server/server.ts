@@ -258,10 +258,14 @@ export class Server implements ConnectionHost {
     return false;
   }
 
-  /** Unsent responses are tolerated up to twice their budget: consumers that only read when they poll fill it. */
+  /**
+   * Closes the connections that hoard memory while a budget is exhausted. Unsent responses are tolerated up to twice
+   * their budget, because consumers that read only when they poll fill that budget in normal use.
+   */
   #shedLoad(nowMs: number): void {
     const shed = (budget: MemoryBudget, kind: keyof HoardedBytes, toleratedShare: number, what: string): void => {
-      // A frozen peer gets no allowance, because every other request of more than one read waits behind it.
+      // A peer that has stopped in the middle of a request may not keep a large frame's memory. While it does, every
+      // other request that needs more than one socket read has to wait.
       const frameBytesMax = (connection: Connection): number =>
         kind === 'heap' || connection.isFrozen(nowMs) ? 0 : this.#frameBytesMax();
       const bytesOf = (connection: Connection): number => connection.hoardedBytes(nowMs)[kind];

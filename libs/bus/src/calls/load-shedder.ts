@@ -8,12 +8,16 @@ import { errorFrame } from './frames.js';
 
 /** A request that is younger than this share of its timeout has only travelled, not waited. */
 const TRAVEL_SHARE = 0.1;
-/** Callers recognize a shed request by this text, also from responders of earlier releases. */
+/**
+ * The error text of a request that a responder sheds under overload. Callers recognize such a request by this exact
+ * text, which responders of earlier releases also send.
+ */
 export const SHED_TEXT = 'the request waited too long to finish before its deadline';
 
 /**
- * Rejects the requests of a call's channel that have waited too long to finish. They arrive oldest first, so under
- * overload every one would otherwise start just before its deadline, and none would succeed.
+ * Rejects requests from a call's channel that have waited so long that they cannot finish before their deadline.
+ * Requests arrive oldest first, so under overload every one would otherwise start just before its deadline, and none
+ * would succeed.
  */
 export class LoadShedder {
   readonly #runTimes = new RunTimes();

@@ -29,7 +29,10 @@ export interface BusContext {
   readonly limits: Required<BusLimits>;
   readonly lookAhead: LookAheadBudget;
   readonly claims: ClaimCheck | undefined;
-  /** The engine's capability. It is needed for each message, and a wrapper rebuilds its capabilities at each access. */
+  /**
+   * The engine's capability `asBuffer`, cached here because every message needs it, and a wrapper around an engine
+   * rebuilds its `capabilities` object at each access.
+   */
   readonly asBuffer: BusEngine['capabilities']['asBuffer'];
   readonly interceptors: readonly Interceptor[];
   readonly sendInterceptors: readonly SendInterceptor[];

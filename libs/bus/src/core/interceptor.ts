@@ -18,7 +18,10 @@ export interface Exchange {
   readonly kindName?: string | undefined;
   readonly payload: unknown;
   readonly message: Message;
-  /** Using it counts as a use of `message.signal`. Passing it on to `next` does not. */
+  /**
+   * The run's abort signal. An interceptor that uses it counts as a handler that uses `message.signal`, so the job runs
+   * again after an abort. Passing the signal on to `next` is not a use.
+   */
   readonly signal: AbortSignal;
 }
 

@@ -25,7 +25,10 @@ export interface SourceJob {
   readonly attemptsMade: number;
   readonly attempts: unknown;
   readonly backoff: unknown;
-  /** With `keepLastIfActive`, BullMQ holds a later job that it would add when this one has finished. */
+  /**
+   * Whether BullMQ holds a later job, which it would add when this one has finished. That happens with its
+   * deduplication option `keepLastIfActive`.
+   */
   readonly hasSuccessor: boolean;
 }
 
@@ -44,7 +47,10 @@ export interface SourceSnapshot {
   /** The available jobs in the order in which BullMQ would start them, and then the others by due time. */
   readonly jobs: readonly SourceJob[];
   readonly left: LeftCounts;
-  /** How many waiting jobs have a priority that is not read, because Bull has stored it in its own way. */
+  /**
+   * The number of waiting jobs whose priority the import cannot read, because Bull, unlike BullMQ, stores priorities in
+   * another format.
+   */
   readonly unreadPriorities: number;
 }
 

@@ -10,7 +10,7 @@ import type { RedisSettings } from '../options.js';
 export const RETRY_BACKOFF = { initialMs: 20, maxMs: 1_000 } as const;
 /** How often a Redis that is loading its data is asked whether it has finished. */
 const LOADING_CHECK_MS = 250;
-/** The backoff starts over once no server has rejected a write as a replica for this long. */
+/** The backoff for reconnecting after a `READONLY` error is reset once no such error has occurred for this long. */
 const DEMOTION_MEMORY_MS = 5_000;
 
 /** Creates an ioredis client that is not connected yet, reconnects by itself, and never resends a command. */
@@ -74,7 +74,11 @@ export function createClient(
   return withNodeErrors(cluster);
 }
 
-/** Also leaves a server that a failover has demoted. Until its address has moved, each new connection finds it again. */
+/**
+ * The ioredis options for reconnecting. The client also reconnects if a failover has demoted its server to a replica.
+ * Until the address points at the new primary, each new connection reaches that replica again, so those reconnects back
+ * off too.
+ */
 function reconnectOptions(clock: Clock): Pick<ClientOptions, 'retryStrategy' | 'reconnectOnError'> {
   let demotions = 0;
   let isDemoted = false;

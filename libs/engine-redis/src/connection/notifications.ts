@@ -98,7 +98,10 @@ export class Notifications {
     return stop;
   }
 
-  /** Runs `use` while it is subscribed to a pub/sub channel of no other use. Rejects if the connection is lost meanwhile. */
+  /**
+   * Subscribes to the pub/sub channel `name`, runs `use`, and unsubscribes again. Nothing else may use that channel.
+   * Rejects if the connection is lost meanwhile.
+   */
   async whileSubscribed<T>(name: string, use: () => Promise<T>): Promise<T> {
     await this.#send('subscribe', name);
     return await use().finally(() => this.#send('unsubscribe', name));

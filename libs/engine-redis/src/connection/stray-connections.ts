@@ -7,9 +7,15 @@ import type { Connection } from './connection.js';
 import type { Notifications } from './notifications.js';
 
 const CHECK_BACKOFF = { initialMs: 50, maxMs: 2_000 } as const;
-/** How often in a row connections are replaced. It is lower until one check has passed, as none does behind some proxies. */
+/**
+ * How many times in a row the subscriber connections are replaced before the check gives up. The lower limit applies
+ * until one check has passed, because behind some proxies no check ever passes.
+ */
 const MAX_REPLACEMENTS = { unproven: 2, proven: 10 } as const;
-/** A replica rejects it with `READONLY`, which makes its connection reconnect. */
+/**
+ * A Lua script that does nothing, but counts as a write. A replica rejects it with `READONLY`, which makes the
+ * connection that sent it reconnect.
+ */
 const REQUIRE_PRIMARY = '#!lua flags=allow-oom\nreturn 1';
 const NO_PRIMARY = 'its address leads to a replica';
 
@@ -19,18 +25,23 @@ type Dependencies = Pick<
 >;
 
 /**
- * Finds the connections that have stayed on the old primary after its address has moved to the new one.
+ * Finds and replaces the connections that are still on the old primary after a failover has moved its address to the
+ * new one.
  *
- * Only a connection that writes notices that by itself. A subscriber on another server than `reads` is invisible to the
- * scripts: the process then cannot call or respond, and its workers count as crashed. Connections can only part when one
- * of them connects, so each connect is followed by a check, and an idle process sends none.
+ * Only a connection that writes notices a failover by itself. If a pub/sub connection is on another server than the
+ * `reads` connection, the Lua scripts do not see its subscriptions. The process then cannot call or respond, and its
+ * workers count as crashed. The connections can end up on different servers only when one of them connects, so a check
+ * follows each connect, and an idle process sends no checks.
  */
 export class StrayConnections {
   readonly #backoff = new ExponentialBackoff(CHECK_BACKOFF);
-  /** The connections that have left a replica, only to find one again. */
+  /** The connections that reconnected after a `READONLY` error, and reached a replica again. */
   readonly #onReplica = new Set<Connection>();
   #timer: Timer | undefined;
-  /** Counts the connects. A check that one interrupts proves nothing. */
+  /**
+   * How often the connections have connected. If that changes during a check, one may have moved to another server, so
+   * the check's result is ignored.
+   */
   #connects = 0;
   #replacements = 0;
   #isProven = false;
@@ -52,12 +63,14 @@ export class StrayConnections {
 
   start(): void {
     const { writes, reads, replicas, notifications, presence } = this.deps;
-    // The check below replaces `presence` only if it must, because other workers may take its absence for a crash.
+    // After a failover, `presence` is not reconnected unconditionally, because other workers may mistake its absence
+    // for a crash. The check replaces it only if it is on the wrong server.
     reads.onFailover(() => notifications.reconnect());
     // A cluster has no single primary, and `ReplicaWait` keeps its connections together.
     if (reads.client.isCluster || replicas !== undefined) return;
     for (const connection of [writes, reads]) connection.onFailover(() => void this.#checkRole(connection));
-    // The next request reports an outage.
+    // When `writes` connects, make `reads` leave a replica too. An error is ignored, because the next request reports
+    // any outage.
     writes.client.on('ready', () => void requirePrimary(reads).catch(() => {}));
     reads.client.on('ready', () => this.#connected());
     for (const subscriber of [notifications, presence]) subscriber.onReconnect(() => this.#connected());
@@ -69,7 +82,10 @@ export class StrayConnections {
     this.#timer?.cancel();
   }
 
-  /** On a replica this causes the next reconnect, so the end of the outage is noticed without a send. */
+  /**
+   * Checks whether a connection has reached a primary, and updates health. On a replica, the check itself causes
+   * another reconnect and thus another check, so the end of the outage is noticed without a send.
+   */
   async #checkRole(connection: Connection): Promise<void> {
     const isReplica = await requirePrimary(connection).then(() => false, isReplicaError);
     if (this.#isClosed) return;
@@ -92,7 +108,7 @@ export class StrayConnections {
 
   async #run(): Promise<void> {
     const connects = this.#connects;
-    // A user who may not subscribe or count subscribers cannot check.
+    // A permanent error ends the checks, as when the Redis user may not subscribe or count subscribers.
     const isSettled = await this.#check(connects).catch((reason: unknown) => !TrunklineError.from(reason).retriable);
     if (!isSettled || connects !== this.#connects) return this.#scheduleCheck();
     this.#isChecking = false;
@@ -100,7 +116,10 @@ export class StrayConnections {
     this.#backoff.reset();
   }
 
-  /** Resolves with whether nothing is left to do. */
+  /**
+   * Reconnects the pub/sub connections that the server of `reads` cannot see. Resolves with true if no further check is
+   * needed, because all are visible or the limit of replacements is reached.
+   */
   async #check(connects: number): Promise<boolean> {
     const { reads, notifications, presence } = this.deps;
     const strays: Notifications[] = [];
@@ -111,7 +130,8 @@ export class StrayConnections {
     if (strays.length === 0) return true;
     await requirePrimary(reads);
     if (this.#replacements === MAX_REPLACEMENTS[this.#isProven ? 'proven' : 'unproven']) return true;
-    // If new subscribers are invisible too, the address has moved before the old primary was demoted.
+    // If even the replaced pub/sub connections are invisible, `reads` is the stray one: the address has moved, but the
+    // old primary is not demoted yet.
     if (this.#replacements > 0 && this.#isProven) reads.reconnect();
     this.#replacements += 1;
     for (const subscriber of strays) subscriber.reconnect();

@@ -24,8 +24,9 @@ export function tlsSetting(given: ConnectionOptions | boolean | undefined, url: 
 }
 
 /**
- * ioredis copies the options for each connection, which starts by listing their keys. They are read again at that moment,
- * so that a renewed certificate applies. If a getter throws, as it may while a file is replaced, the previous ones apply.
+ * Returns TLS options that call `read` again for each new connection, so that a renewed certificate applies. This works
+ * because ioredis copies the options for each connection, and a copy starts by listing their keys. If `read` throws, as
+ * it may while a file is being replaced, the previous options apply.
  */
 function rereadWhenCopied(read: () => ConnectionOptions): ConnectionOptions {
   const options: ConnectionOptions = {};
@@ -35,9 +36,10 @@ function rereadWhenCopied(read: () => ConnectionOptions): ConnectionOptions {
     Object.assign(options, current);
   };
   try {
-    update(); // ioredis reads `profile` without a copy.
+    update(); // Read once now, because ioredis accesses `profile` without copying the options.
   } catch {
-    // The files may be written before the first connection, which reports the error otherwise.
+    // The certificate files may still be created before the first connection. If they are not, that connection reports
+    // the error.
   }
   return new Proxy(options, {
     ownKeys: () => {

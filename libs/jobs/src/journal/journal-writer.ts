@@ -7,7 +7,10 @@ import { writeSideChanges, writeSideItems } from './side-items.js';
 /** An entry takes no further job once it has this size. */
 const ENTRY_BYTES = 256 * 1_024;
 const FLAGS_AT = 1;
-/** All queues share it, because allocating a writer costs more than encoding the change of one job. */
+/**
+ * The writer for journal entries. All queues share this one, because allocating a writer costs more than encoding the
+ * change of one job.
+ */
 const changeWriter = new EntryWriter();
 
 /** The changes since the last call, as the entries of one atomic flush. */

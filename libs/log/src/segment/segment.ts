@@ -327,7 +327,7 @@ export class Segment {
     this.#users += 1;
     this.#usedRecently = true;
     try {
-      // An await would delay the disk's work until the other promises of this tick have run.
+      // If the file is open, skip the await, which would delay the disk I/O until this tick's other promises have run.
       return await work(this.#file === undefined || this.#closed ? await this.ready() : this.#file);
     } finally {
       this.#users -= 1;

@@ -9,14 +9,15 @@ import { withSchemaDecorators } from './validator-schemas.js';
 
 /** Converts the decorators of a class to one JSON Schema. Nested classes are inlined, unless they contain themselves. */
 export function schemaOfClass(root: Function): JsonSchema {
-  /** A class has no schema while it is being described. */
+  /** The schema of each class seen so far. The value is undefined while that class is still being described. */
   const schemas = new Map<Function, JsonSchema | undefined>();
   const recursive = new Map<Function, string>();
   const describe = (type: Function): JsonSchema => {
     if (!schemas.has(type)) schemas.set(type, undefined).set(type, objectSchema(type, describe));
     else if (type === root) return { $ref: '#' };
     else if (schemas.get(type) === undefined && !recursive.has(type))
-      recursive.set(type, `${type.name.replaceAll(/\W/g, '')}-${recursive.size + 1}`); // Names need not be unique.
+      // Two classes may have the same name.
+      recursive.set(type, `${type.name.replaceAll(/\W/g, '')}-${recursive.size + 1}`);
     return recursive.has(type) ? { $ref: `#/definitions/${recursive.get(type)}` } : schemas.get(type)!;
   };
   const schema = describe(root);

@@ -1,10 +1,16 @@
 import type { JsonSchema } from '@trunkline/bus';
 import { KEYWORD, mapSubschemas, referenced } from '@trunkline/bus/internal';
 
-/** Definitions that refer to each other would otherwise be listed in every possible order. */
+/**
+ * How many nested `$ref`s are inlined. Without a limit, definitions that refer to each other would be expanded in every
+ * possible order.
+ */
 const REFERENCE_DEPTH_MAX = 4;
 
-/** A payload's schema as a reader wants it: with its references inlined, and without what the codec only tolerates. */
+/**
+ * Simplifies a payload's schema for display. Its `$ref`s are inlined, and values that the codec accepts but the
+ * contract does not declare are left out.
+ */
 export function declaredSchema(payload: JsonSchema): JsonSchema {
   const simplified = (schema: JsonSchema, ancestors: readonly JsonSchema[]): JsonSchema => {
     const { $ref, definitions: _, ...own } = schema;

@@ -9,7 +9,10 @@ import { rulesOf, withTolerated } from './validator-schemas.js';
 
 export interface FieldSchema {
   readonly schema: JsonSchema;
-  /** The last two are as in {@link KEYWORD.omissible}. */
+  /**
+   * Whether a payload must have the property. `default` and `unchecked` mean that the class declares it as required,
+   * but the codec fills in a value or may not check for it; see {@link KEYWORD.omissible}.
+   */
   readonly presence: 'required' | 'optional' | 'default' | 'unchecked';
 }
 
@@ -44,7 +47,8 @@ export function fieldSchema(type: Function, instance: object, property: string, 
   const value = withTolerated(declared, tolerated);
   const schema = has('isOptional') ? tolerating(value, { type: 'null' }) : value;
 
-  // An exposed key is assigned even if it is absent, which runs its transforms and overwrites its default.
+  // class-transformer assigns a property with `@Expose` even if the payload lacks it. That runs the property's
+  // transforms, and overwrites its default.
   const isExposed = decoding.exposedKeys.includes(key);
   if (isConditional || has('isOptional', 'isEmpty')) return { schema, presence: 'optional' };
   if (isComputed || (!isExposed && Reflect.get(instance, property) !== undefined))
@@ -53,7 +57,10 @@ export function fieldSchema(type: Function, instance: object, property: string, 
   return { schema, presence: rejectsAbsence && !(isExposed && isTransformed) ? 'required' : 'unchecked' };
 }
 
-/** class-validator applies `each` and `@ValidateNested` to a single value as well as to the elements of a collection. */
+/**
+ * The schema of the values that a property's validators accept. class-validator applies `each` and `@ValidateNested` to
+ * a single value as well as to the elements of a collection.
+ */
 function checkedSchema(
   type: Function,
   property: string,
@@ -105,13 +112,16 @@ function nestedSchema(metadata: TypeMetadata | undefined, describe: DescribeClas
   return { type: 'object', ...undescribed('no @Type names one class for it'), ...REVISED };
 }
 
-/** Undefined if the class depends on the payload. */
+/** The class that a property's `@Type` names. Undefined if there is none, or if the class depends on the payload. */
 function nestedClassOf(metadata: TypeMetadata | undefined): Function | undefined {
   if (metadata === undefined || metadata.typeFunction?.length > 0) return undefined;
   return orUndefined(() => transformerMetadata().nestedClass(metadata, {}, undefined));
 }
 
-/** The keywords of one type do not apply to another, so they stay where tools look for them. */
+/**
+ * Returns a schema that also tolerates values of the type `other`. Only `type` moves into `anyOf`. Keywords such as
+ * `items` do not affect values of another type, so they stay at the top level, where tools look for them.
+ */
 function orType(schema: JsonSchema, other: string): JsonSchema {
   const { type, ...rest } = schema;
   return type === undefined
@@ -119,7 +129,10 @@ function orType(schema: JsonSchema, other: string): JsonSchema {
     : { ...rest, ...tolerating({ type }, { type: other }) };
 }
 
-/** Any validator in a subclass replaces all those that its base classes have for that property. */
+/**
+ * Whether a class loses inherited validators of a property. In class-validator, any validator in a subclass replaces
+ * all those that its base classes have for that property.
+ */
 function dropsInheritedRules(type: Function, property: string): boolean {
   const base = Reflect.getPrototypeOf(type);
   if (typeof base !== 'function' || base === Function.prototype) return false;

@@ -8,7 +8,10 @@ import type { Validation } from '../codecs/plain-classes.js';
 type Rule = Pick<Validation, 'name' | 'type' | 'constraints'>;
 type Converters = Readonly<Record<string, (validation: Validation) => JsonSchema>>;
 
-/** The library's schemas for these reject valid values, or are no valid schemas. */
+/**
+ * Replaces the schemas that class-validator-jsonschema generates for these validators, which reject valid values or are
+ * not valid JSON Schema.
+ */
 const CORRECTIONS: Converters = {
   isNotEmpty: () => ({ minLength: 1 }),
   isEmpty: () => ({ enum: ['', null] }),
@@ -20,7 +23,10 @@ const CORRECTIONS: Converters = {
   maxDate: dateLimit,
 };
 
-/** These accept more values of their type than the library's pattern, format or limit does. */
+/**
+ * The validators that accept more values of their type than the pattern, format or limit that
+ * class-validator-jsonschema generates for them.
+ */
 const INEXACT = new Set([
   'isDateString',
   'isIso8601',
@@ -46,18 +52,21 @@ const PRIMITIVES = new Map<unknown, string>([
 
 export interface ValueRules {
   readonly schema: JsonSchema;
-  /** The other values that the validators accept, if there are any. */
+  /** A schema of the values that the validators accept beyond those of the declared schema, if there are any. */
   readonly tolerated: JsonSchema | undefined;
   /** Whether a validator checks the type, and so rejects a missing value. */
   readonly isTyped: boolean;
 }
 
-/** What the validators of one value say. If none checks the type, the type of the property is taken as declared. */
+/**
+ * Derives a schema from the validators of one value. If no validator checks the type, the schema uses the property's
+ * TypeScript type, `designType`.
+ */
 export function rulesOf(validations: readonly Validation[], designType: unknown): ValueRules {
   const primitive = PRIMITIVES.get(designType);
   let isUnchecked = validations.some(({ name }) => name === 'isNotEmpty');
   const customValidation = (): JsonSchema => ((isUnchecked = true), {});
-  // The last type wins, and the limits of a number have the type `number`.
+  // `@IsInt` must come last. The library keeps the last validator's type, and `@Min` and `@Max` set it to `number`.
   const sorted = validations.toSorted((left, right) => Number(left.name === 'isInt') - Number(right.name === 'isInt'));
   const checked = convert(sorted, { ...CORRECTIONS, customValidation });
   const isTyped = ['type', 'enum', 'oneOf'].some((keyword) => keyword in checked);
@@ -67,7 +76,7 @@ export function rulesOf(validations: readonly Validation[], designType: unknown)
     declared,
     orUndefined(() => convert(validations, { customValidation: guess })),
   );
-  // A validator that does not check formats finds a date in both alternatives.
+  // `oneOf` becomes `anyOf`. For a JSON Schema validator that ignores `format`, a date would match both alternatives.
   const { oneOf, ...rest } = declared;
   const schema = {
     ...rest,
@@ -97,7 +106,10 @@ function isInexact({ name = '', constraints }: Validation): boolean {
   return INEXACT.has(name) || (name === 'matches' && /[ims]/.test((constraints[0] as Partial<RegExp>).flags ?? ''));
 }
 
-/** The library fails if the limit is a function. */
+/**
+ * The schema for `@MinDate` or `@MaxDate`. class-validator-jsonschema fails if the limit is a function, so such a
+ * validator is described as `@IsDate`.
+ */
 function dateLimit(validation: Rule): JsonSchema {
   return convert([validation.constraints[0] instanceof Date ? validation : { ...validation, name: 'isDate' }], {});
 }

@@ -44,7 +44,10 @@ export class TransformerMetadata {
     return rewrite && ((instance): boolean => this.#hasCollectionOrSubtype(instance));
   }
 
-  /** How `plainToInstance` would alter the decoded instances of a class. Undefined if it would alter none. */
+  /**
+   * Predicts what a second `plainToInstance`, as in a `ValidationPipe`, would do to already decoded instances of a
+   * class: apply their transforms again, or lose a `Map`, a `Set` or a subtype. Undefined if it would change nothing.
+   */
   rewriteOf(target: object): 'repeats-transforms' | 'may-lose-values' | undefined {
     let mayLoseValues = false;
     const classes = new Set(classChain(target));

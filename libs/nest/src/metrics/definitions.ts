@@ -20,7 +20,10 @@ export interface MetricDefinition {
   readonly name: string;
   readonly help: string;
   readonly type: 'counter' | 'gauge' | 'histogram';
-  /** Default: `sum`. Ages and values that all processes share need `max`, and flags the worst value. */
+  /**
+   * How the values of several processes are merged. Default: `sum`. An age, or a value that is the same in all
+   * processes, needs `max`. A flag needs whichever of `min` and `max` selects its unhealthy value.
+   */
   readonly aggregator?: Aggregator;
   readonly read: (metrics: BusMetrics) => readonly Sample[] | Promise<readonly Sample[]>;
 }
@@ -250,7 +253,10 @@ function busMetric(
   return { name, help, type, aggregator, read: ({ health }) => [{ labels: {}, value: value(health) }] };
 }
 
-/** The jobs and events of a declared kind get the additional label `trunkline_kind`. */
+/**
+ * Splits a contract's outcomes into one series for each kind of job or event, with the additional label
+ * `trunkline_kind`. Messages without a kind do not get that label.
+ */
 function byKind(
   labels: Labels,
   { outcomes, kindOutcomes }: Pick<HandlerMetrics, 'outcomes' | 'kindOutcomes'>,

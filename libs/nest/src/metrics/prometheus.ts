@@ -68,7 +68,10 @@ const AGGREGATE: Readonly<Record<Aggregator, (a: number, b: number) => number>> 
   max: Math.max,
 };
 
-/** Prometheus drops a repeated series. Two broadcast handlers of a topic have equal labels, and so may two buses. */
+/**
+ * Merges samples that have the same labels, because Prometheus drops a series that a scrape repeats. Two broadcast
+ * handlers of a topic have equal labels, and so may two buses.
+ */
 function mergeEqualSeries(samples: readonly Sample[], aggregator: Aggregator): Sample[] {
   const merged = new Map<string, Sample>();
   for (const sample of samples) {

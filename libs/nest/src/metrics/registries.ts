@@ -13,8 +13,9 @@ interface PrometheusClient {
 }
 
 /**
- * Returns the registries that the option `metrics` selects. Unless it names one, these are the default registries of all
- * installed clients: a dependency may have installed one client while the application serves the other.
+ * Returns the registries that the option `metrics` selects. Unless the option names a registry, the result has the
+ * default registry of each installed Prometheus client library, because a dependency may have installed one library
+ * while the application serves the other's metrics.
  *
  * @throws If the option is `true` and neither client can be loaded.
  */

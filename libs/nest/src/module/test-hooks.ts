@@ -36,5 +36,8 @@ export const NO_HOOKS: TestHooks = {
   onClosing: () => {},
 };
 
-/** Each `TrunklineClient`, for the test bus. Importing that class would load `@nestjs/microservices`, which is optional. */
+/**
+ * Every `TrunklineClient` registers itself here, so that the test bus can recognize one without `instanceof`. Importing
+ * the class would load `@nestjs/microservices`, which is optional.
+ */
 export const knownClients = new WeakMap<object, { readonly engine: AnyEngine; onConnect?: () => void }>();

@@ -10,16 +10,21 @@ interface PipeSettings {
   readonly validatorOptions?: object;
 }
 
-/** A conversion to these types does nothing, or destroys the items. */
+/**
+ * The property types that are not converted implicitly, because a conversion to them does nothing or destroys their
+ * items.
+ */
 const CONTAINERS: ReadonlySet<unknown> = new Set([Object, Array, Set]);
 
 /**
- * For a payload that a `ValidationPipe` must skip, because it would lose a subtype, a `Map` or a `Set`. If the pipe has
- * `enableImplicitConversion`, another pipe precedes it, and converts the properties that it would have converted.
+ * Keeps a pipe's implicit conversion for a payload that the `ValidationPipe` must skip, because it would lose a
+ * subtype, a `Map` or a `Set`. If the pipe has `enableImplicitConversion`, the result has an extra pipe before it,
+ * which converts the properties that the `ValidationPipe` would have converted.
  */
 export function withImplicitConversion(pipe: unknown): unknown[] {
   const { isTransformEnabled, transformOptions, validatorOptions = {} }: PipeSettings = Object(pipe);
-  // Without `transform`, a validator option besides its default one also makes the pipe return converted values.
+  // A ValidationPipe returns the converted value with `transform`, and also if `validatorOptions` has any key besides
+  // the one that Nest always sets.
   const returnsConverted = isTransformEnabled === true || Object.keys(validatorOptions).length > 1;
   if (!returnsConverted || transformOptions?.enableImplicitConversion !== true) return [pipe];
   const converter: PipeTransform = {

@@ -12,7 +12,10 @@ import { whileOverridden } from './nest-internals.js';
 export interface PipedHandler extends DiscoveredHandler {
   /** The parameter types that pipes see. Default: the declared ones. */
   readonly parameterTypes?: readonly unknown[];
-  /** The indexes of the parameters whose type is hidden from pipes, but that still get their implicit conversion. */
+  /**
+   * The indexes of the parameters that pipes see as `Object`, so that a `ValidationPipe` skips them, but whose
+   * properties must still be converted if that pipe has `enableImplicitConversion`.
+   */
   readonly convertedParameters?: readonly number[];
 }
 
@@ -62,7 +65,11 @@ function withDecodedFields(
   };
 }
 
-/** A class whose other instances pass through the pipes keeps their conversion, so that all arrive with the same types. */
+/**
+ * Makes pipes see the parameter at `index` as `Object`, so that a `ValidationPipe` skips it. If only some instances of
+ * the class skip the pipe, those still get its implicit conversion, so that all instances reach the handler with the
+ * same property types.
+ */
 function withHiddenType(handler: PipedHandler, types: readonly unknown[], index: number): Required<PipedHandler> {
   const isConverted = transformerMetadata().rewriteOf(Object(types[index])) === 'may-lose-values';
   const convertedParameters = [...(handler.convertedParameters ?? []), ...(isConverted ? [index] : [])];

@@ -6,7 +6,10 @@ export const BROKER_RETENTION_MS = 604_800_000;
 
 /** Makes the memory engine reject the names and the dedupe windows that a broker with default settings rejects. */
 export function withBrokerRules(engine: BusEngine): BusEngine {
-  /** By name, with each `.` replaced by `_`. */
+  /**
+   * The known channels. The key is the name with each `.` replaced by `_`, because a broker rejects names that differ
+   * only in those characters.
+   */
   const channels = new Map<string, { readonly name: string; readonly retentionMs: number }>();
   const keyOf = (channel: string): string => channel.replaceAll('.', '_');
   const register = ({ channel: name, retentionMs = BROKER_RETENTION_MS }: ChannelSpec, minRetentionMs = 0): void => {
@@ -52,7 +55,10 @@ export function withBrokerRules(engine: BusEngine): BusEngine {
   });
 }
 
-/** The other methods keep their `this`, which may have private fields. */
+/**
+ * Returns a view of `target` in which one member is replaced. Methods stay bound to `target`, because they may use its
+ * private fields.
+ */
 function withMember<T extends object, Name extends keyof T>(target: T, name: Name, value: T[Name]): T {
   return new Proxy(target, {
     get(_, key): unknown {

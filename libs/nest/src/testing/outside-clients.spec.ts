@@ -9,7 +9,7 @@ import { TrunklineModule, combined } from '../index.js';
 import { TrunklineClient } from '../transport/index.js';
 import { type TestBus, createTestBus } from './index.js';
 
-/** Only its name matters. */
+/** A stand-in for an engine with a real server. The warning depends only on the engine's name. */
 const server = () => Object.assign(memory(), { name: 'redis' });
 
 async function compile(bus: TestBus, engine: AnyEngine, buses: readonly string[] = ['default']) {

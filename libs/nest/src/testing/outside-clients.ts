@@ -7,7 +7,10 @@ import { TEST_HOOKS, knownClients } from '../module/test-hooks.js';
 const ENGINES_WITHOUT_SERVER = ['memory', 'embedded'];
 const warned = new WeakSet<object>();
 
-/** Warns of each `TrunklineClient` provider whose messages leave the test. `own` lists the forms of the test's engine. */
+/**
+ * Warns of each `TrunklineClient` provider whose messages would reach a real server instead of the test's engine. `own`
+ * lists the test's engine and its wrappers.
+ */
 export function warnOfOutsideClients(modules: readonly HostModule[], own: readonly AnyEngine[]): void {
   for (const [token, { instance, isAlias }] of modules.flatMap(({ providers }) => [...providers])) {
     const engine = knownClients.get(instance as object)?.engine;
@@ -26,8 +29,9 @@ export function warnOfOutsideClients(modules: readonly HostModule[], own: readon
 }
 
 /**
- * The test bus checks the clients when the buses start. This covers an application without `TrunklineModule`, and a
- * test that sends without calling `init()`.
+ * Makes a testing module warn of clients on a real server even if no bus starts. The test bus otherwise checks the
+ * clients when the buses start, which misses an application without `TrunklineModule`, and a test that sends without
+ * calling `init()`.
  */
 export function warnBeforeStart(builder: unknown, own: readonly AnyEngine[]): void {
   const compiler = builder as { compile?: (...args: unknown[]) => Promise<INestApplicationContext> };

@@ -35,7 +35,7 @@ function restricted(given: AnyEngine, server: Server): BusEngine {
       `createTestBus: capabilities must be ${expected}, got ${JSON.stringify(server)}`,
     );
   }
-  // A real broker applies its own settings.
+  // Only the memory engine needs to imitate a broker's rules. A real broker enforces them itself.
   const engine =
     server !== 'redis' && given.name === 'memory' ? withBrokerRules(adaptEngine(given)) : adaptEngine(given);
   const isApache = server === 'apache-kafka';

@@ -43,7 +43,10 @@ import { type WaitOptions, timeoutOf } from './wait-options.js';
 const STORE_POLL_MS = 5;
 /** The last query before `idle` times out gets this long, so that the error names the rows and not the database. */
 const OUTBOX_QUERY_MIN_MS = 500;
-/** After this many polls without activity, no further message is expected for a batch. A real engine gets about 100 ms. */
+/**
+ * `idle()` starts the batches that are still filling after this many polls without activity, because it then expects no
+ * further message for them. On a real engine, that is about 100 ms.
+ */
 const FLUSH_POLLS = { virtualTime: 10, realTime: 150 };
 
 export interface TestBusOptions {

@@ -5,9 +5,9 @@ import { flockFileOf } from '../lock/take-lock.js';
 import { NodeDisk } from './node-disk.js';
 
 /**
- * The disk of a command that changes the data directories `dirs` of a stopped broker. The broker usually runs as a user
- * of its own, and cannot open files of root. So under root, each new file gets the owner of the directory that holds it.
- * `warn` is called once if that fails.
+ * The disk of a command that changes the data directories `dirs` of a stopped broker. The broker usually runs as its
+ * own user, and cannot open files that root owns. If the command runs as root, each new file therefore gets the owner
+ * of its directory. `warn` is called once if that fails.
  */
 export function offlineDisk(dirs: readonly string[], warn: (message: string) => void): Disk {
   return process.geteuid?.() === 0 ? new OwnerKeepingDisk(dirs, warn) : new NodeDisk();
@@ -56,7 +56,10 @@ class OwnerKeepingDisk extends NodeDisk {
     }
   }
 
-  /** A link in another user's directory would let that user choose which files root changes. */
+  /**
+   * Throws if a path in a data directory leads through a symbolic link in a directory that root does not own. Such a
+   * link would let another user choose which files root changes.
+   */
   #rejectLinks(name: string): void {
     for (let path = resolve(name); this.#prefixes.some((prefix) => path.startsWith(prefix)); path = dirname(path)) {
       if (lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() !== true) continue;

@@ -30,7 +30,10 @@ export async function takeLock(path: string): Promise<HeldLock> {
   return { release };
 }
 
-/** A second file, because closing any descriptor of `file` would drop the record lock that SQLite holds on it. */
+/**
+ * The path of the file that `flock` locks. It is not `file` itself, because closing any descriptor of `file` would drop
+ * the record lock that SQLite holds on it.
+ */
 export function flockFileOf(file: string): string {
   return `${file}.flock`;
 }

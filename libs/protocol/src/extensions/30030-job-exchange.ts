@@ -157,7 +157,7 @@ const operations = {
       }),
     ),
   ),
-  /** Returns `lost`, `revoked` and `blocking`. */
+  /** The tokens of the leases to renew. The result has the fields `lost`, `revoked` and `blocking`. */
   renew: optional(array(float64)),
   progress: optional(struct({ token: float64, json: string })),
   /**
@@ -335,7 +335,10 @@ const result = struct({
   isAdmin: tagged(0, bool),
   /** By state. */
   counts: tagged(1, array(float64)),
-  /** The renewed tokens for which another job of their key waits. Empty from a broker of an earlier release. */
+  /**
+   * The tokens of the renewed leases whose jobs block another job with the same key. Empty from a broker of an earlier
+   * release.
+   */
   blocking: tagged(2, array(float64)),
 });
 

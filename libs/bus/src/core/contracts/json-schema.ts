@@ -2,13 +2,21 @@ export type JsonSchema = Readonly<Record<string, unknown>>;
 
 /** The keywords that Trunkline adds to a schema. Validators ignore them. */
 export const KEYWORD = {
-  /** Why the schema does not say which values the codec accepts here. */
+  /**
+   * Marks a place where the schema cannot describe which values the codec accepts. The keyword's value is the reason.
+   */
   undescribed: 'x-trunkline-undescribed',
   /** Marks an alternative of `anyOf` that the codec accepts although the contract does not declare it. */
   tolerated: 'x-trunkline-tolerated',
-  /** The properties that senders must pass but the codec may not require, each as `default` or `unchecked`. */
+  /**
+   * Lists the properties that the contract's type requires, but that the codec may accept a payload without. Each maps
+   * to `default` if the codec fills in a value, or to `unchecked` if it may not check for the property.
+   */
   omissible: 'x-trunkline-omissible',
-  /** Marks a field that documents without a schema version describe differently. */
+  /**
+   * Marks a field that releases up to 0.7.0 described differently. A comparison with an AsyncAPI document of such a
+   * release skips the field.
+   */
   revised: 'x-trunkline-revised',
 } as const;
 
@@ -28,17 +36,26 @@ const SCHEMA_KEYWORDS = new Set([
 ]);
 const SCHEMA_MAP_KEYWORDS = new Set(['properties', 'patternProperties', 'dependencies', 'definitions', '$defs']);
 
-/** A schema that also accepts `others`. Changes are still judged by the declared part. */
+/**
+ * Returns a schema that accepts the values of `declared`, and also those of `others`, which are marked as only
+ * tolerated. A check for breaking changes assumes that new senders send only the declared values.
+ */
 export function tolerating(declared: JsonSchema, others: JsonSchema): JsonSchema {
   return { anyOf: [declared, { ...others, [KEYWORD.tolerated]: true }] };
 }
 
-/** A schema that accepts any value, for this reason. */
+/**
+ * Returns a schema that accepts any value, for a field that cannot be described. The schema records `reason` as the
+ * cause.
+ */
 export function undescribed(reason: string): JsonSchema {
   return { [KEYWORD.undescribed]: reason };
 }
 
-/** Copies a schema, and replaces the schemas that it directly contains. `name` is the key of one that is in a map. */
+/**
+ * Copies a schema, and replaces the schemas that it directly contains. For a subschema in a map, such as `properties`,
+ * the callback's `name` is its key.
+ */
 export function mapSubschemas(
   schema: JsonSchema,
   map: (subschema: JsonSchema, keyword: string, name?: string) => JsonSchema,

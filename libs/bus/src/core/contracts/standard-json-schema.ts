@@ -2,7 +2,7 @@ import type { StandardJSONSchemaV1, StandardSchemaV1 } from '@standard-schema/sp
 import { asError } from '@trunkline/kernel';
 import { type JsonSchema, KEYWORD, tolerating, undescribed } from './json-schema.js';
 
-/** What zod documents of a schema for the authors of libraries. */
+/** The internals of a zod schema that zod documents for library authors. */
 interface ZodNode {
   readonly _zod: { readonly def: ZodDefinition; readonly optin?: string };
 }
@@ -25,7 +25,10 @@ type Draft = Record<string, unknown>;
 const WITHOUT_JSON_FORM = new Set('bigint custom date function map nan set symbol transform undefined void'.split(' '));
 const ZOD_OPTIONS = { unrepresentable: 'any', override: widen };
 
-/** Uses Standard JSON Schema, which zod and others implement. */
+/**
+ * Converts a validation schema to JSON Schema through the Standard JSON Schema interface, which zod and other libraries
+ * implement.
+ */
 export function standardJsonSchema(standard: StandardSchemaV1): JsonSchema {
   const { vendor, jsonSchema } = standard['~standard'] as Partial<StandardJSONSchemaV1.Props>;
   if (jsonSchema === undefined) return undescribed(`this ${vendor} schema does not implement Standard JSON Schema`);
@@ -38,13 +41,16 @@ export function standardJsonSchema(standard: StandardSchemaV1): JsonSchema {
   }
 }
 
-/** zod describes the declared type of a node. This adds, in place, the other values that parsing accepts. */
+/**
+ * zod's JSON Schema for a node covers only its declared type. This function modifies that JSON Schema to also allow the
+ * other values that zod's parsing accepts.
+ */
 function widen({ zodSchema, jsonSchema: draft }: { zodSchema: ZodNode; jsonSchema: Draft }): void {
   const { def } = zodSchema._zod;
   if (def.type === 'object' || def.type === 'record') relaxRequired(def, draft);
   if (def.type === 'tuple' && def.items?.at(-1)?._zod.optin !== undefined) tolerate(draft, { type: 'array' });
   if (def.type === 'union' && def.discriminator === undefined && 'oneOf' in draft) {
-    draft['anyOf'] = draft['oneOf']; // Widened alternatives may overlap.
+    draft['anyOf'] = draft['oneOf']; // After widening, a value may match several alternatives.
     delete draft['oneOf'];
   }
   if (def.type === 'date') Object.assign(draft, { type: 'string', format: 'date-time' });
@@ -60,7 +66,11 @@ function whyUndescribed({ type, coerce, in: input }: ZodDefinition): string | un
   return WITHOUT_JSON_FORM.has(type) ? `z.${type}() has no JSON Schema` : undefined;
 }
 
-/** A pattern has no flags in JSON Schema, and a check after `trim()` or its like sees another value than was sent. */
+/**
+ * Whether the JSON Schema of a node's checks may reject values that zod accepts. That happens for a regular expression
+ * with flags, which JSON Schema cannot express, and for a check after `trim()` or a similar step, which sees a
+ * different value than was sent.
+ */
 function hasInexactChecks(def: ZodDefinition): boolean {
   if (!['string', 'number', 'array'].includes(def.type)) return false;
   const checks = [def, ...(def.checks ?? []).map((check) => check._zod.def)];
@@ -71,7 +81,7 @@ function hasInexactChecks(def: ZodDefinition): boolean {
   );
 }
 
-/** zod lists a property as required even if `catch()` or `z.preprocess()` can supply its value. */
+/** Removes a property from `required` if `catch()` or `z.preprocess()` can supply its value. zod lists it even then. */
 function relaxRequired({ shape, valueType }: ZodDefinition, draft: Draft): void {
   const required = (draft['required'] ?? []) as string[];
   const omissible = required.flatMap((key) => {
@@ -84,7 +94,7 @@ function relaxRequired({ shape, valueType }: ZodDefinition, draft: Draft): void 
 }
 
 function tolerate(draft: Draft, others: JsonSchema): void {
-  const { id: _, ...declared } = draft; // zod looks for the id at the top.
+  const { id: _, ...declared } = draft; // zod expects `id` at the top level of the schema, so it stays there.
   for (const key of Object.keys(declared)) delete draft[key];
   Object.assign(draft, tolerating(declared, others));
 }

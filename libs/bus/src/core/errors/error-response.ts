@@ -6,7 +6,10 @@ const INVALID_REQUEST = Symbol.for('trunkline.invalidRequest');
 /** A timeout interceptor in Nest responds with this status when the responder itself is too slow. */
 const REQUEST_TIMEOUT = 408;
 
-/** Runs `check`, which decodes a received request or a part of an upload. Its `INVALID_PAYLOAD` gets the status 400. */
+/**
+ * Runs `check`, which decodes a received request or a part of an upload. If `check` fails with `INVALID_PAYLOAD`, that
+ * error gets the HTTP status 400.
+ */
 export function checkRequest<T>(check: () => T | Promise<T>): T | Promise<T> {
   return marking('received', check);
 }

@@ -51,7 +51,7 @@ export const HEADER = {
   expiresAt: 'tl-expires-at',
   /** The id of a tracked job. */
   jobId: 'tl-job-id',
-  /** Distinguishes the tracked jobs that have had one id. */
+  /** Identifies one enqueue of a tracked job, because several jobs may have the same job id over time. */
   jobRun: 'tl-job-run',
   /** The `retry` option of a job, as JSON. */
   jobRetry: JOB_HEADER.retry,

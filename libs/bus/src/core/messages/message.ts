@@ -137,13 +137,16 @@ export class DeliveredMessage implements Message, Placed {
   drainMs: number | undefined;
   /** Set for an event. */
   topic: KindSource | undefined;
-  /** A shutdown has stopped waiting for it. Its signal may have been aborted earlier, for another reason. */
+  /**
+   * Whether a shutdown has stopped waiting for this message. Its signal may have been aborted earlier, for another
+   * reason.
+   */
   isPastDrain = false;
-  /** It has joined a batch that has not started. */
+  /** Whether the message has joined a batch that has not started. */
   awaitsBatch = false;
-  /** When it expires, on the monotonic clock. */
+  /** When the message expires, on the monotonic clock. */
   expiresAtMs = Infinity;
-  /** A caller waits for it, so a shutdown does not abort it early. */
+  /** Whether the message is a request. A caller waits for its response, so a shutdown does not abort it early. */
   isRequest = false;
   /** See `Runtime.isUntested`. */
   isRuntimeUntested = false;
@@ -153,7 +156,7 @@ export class DeliveredMessage implements Message, Placed {
   declare duplicateCheck?: { readonly isDuplicate: boolean; readonly hasOwnKey: boolean };
   /** What its handler threw, if a framework replaces that with a response. */
   declare maskedError?: unknown;
-  /** The engine's capability of that name. */
+  /** The engine's capability `asBuffer`, which presents the message's key and value as a `Buffer`. */
   declare asBuffer?: EngineCapabilities['asBuffer'];
   /** See `InnerSignal`. */
   declare inner?: { readonly signal: AbortSignal };

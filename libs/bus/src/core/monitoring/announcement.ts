@@ -30,7 +30,10 @@ export interface Announcement {
   readonly sends: readonly AnnouncedSend[];
   readonly pendingRequests: number;
   readonly lateReplies: number;
-  /** As in `BusHealth`. Absent below a second, so that an idle relay does not change the announcement. */
+  /**
+   * The value of `BusHealth.outboxWaitingMs`. Absent if it is below a second, so that an idle relay does not change the
+   * announcement.
+   */
   readonly outboxWaitingMs?: number;
   /** How many items were left out to bound the size. A contract may also be listed without its schemas. */
   readonly omitted?: { readonly handlers: number; readonly sends: number; readonly contracts: number };
@@ -96,8 +99,9 @@ export interface AnnouncedOutcomes {
   /** One count for each bound, and a last one for longer durations. */
   readonly counts: readonly number[];
   /**
-   * Divides the last count into further buckets, once it is above 0. Extending `counts` instead would enlarge every
-   * announcement, and a console of an earlier release takes a change of its length for a restart.
+   * Further buckets for the durations above the last of `boundsMs`. Present only once there is such a duration.
+   * Extending `counts` instead would enlarge every announcement, and a console of an earlier release would mistake the
+   * change in its length for a restart of the process.
    */
   readonly longer?: Pick<AnnouncedOutcomes, 'boundsMs' | 'counts'>;
   readonly sumMs: number;

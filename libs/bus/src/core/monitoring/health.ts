@@ -52,8 +52,8 @@ export interface HandlerHealth {
   /** Dead letters that expired unresolved. One process of the group counts each. Absent if there are none. */
   readonly expiredDeadLetters?: number;
   /**
-   * For a responder: the requests that it rejected with a 4xx status other than 408, a `Reject`, or a declared error
-   * without a status. They count as failed attempts too. Absent if there are none.
+   * For a responder: the number of requests that it rejected with a 4xx status other than 408, a `Reject`, or a
+   * declared error without a status. They count as failed attempts too. Absent if there are none.
    */
   readonly rejected?: number;
   /** For a schedule: the times that were skipped because the previous run was still in progress. */

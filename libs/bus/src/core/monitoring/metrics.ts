@@ -12,7 +12,7 @@ export const DURATION_BOUNDS_S: readonly number[] = [
   0.005, 0.01, 0.025, 0.05, 0.075, 0.1, 0.25, 0.5, 0.75, 1, 2.5, 5, 7.5, 10, 30, 60, 120, 300, 600, 1_800, 3_600,
 ];
 const BOUNDS_MS = DURATION_BOUNDS_S.map((seconds) => seconds * 1_000);
-/** These divide the first bucket, in which most calls end. */
+/** Extra bounds that subdivide the first bucket, up to 5 ms, because most calls finish within it. */
 const FINE_BOUNDS_MS = [0.05, 0.1, 0.2, 0.35, 0.5, 0.75, 1, 1.5, 2.5];
 
 /** The upper bounds of the buckets of {@link Durations.detailedCounts}. */
@@ -40,7 +40,7 @@ export class Durations {
     return [...this.#fineCounts, ...this.counts.slice(1)];
   }
 
-  /** @internal Takes over the values of another histogram. */
+  /** @internal Replaces this histogram's values with a copy of another's. */
   assign(other: Durations): this {
     Object.assign(this.counts, other.counts);
     Object.assign(this.#fineCounts, other.#fineCounts);
@@ -95,7 +95,10 @@ export interface SendMetrics {
   readonly channel: string;
   /** The time until the engine stored the message or, for a request, until the reply arrived. */
   readonly outcomes: Outcomes;
-  /** The same for each kind of job or event. The empty name stands for those without a kind. Empty if none has one. */
+  /**
+   * The sends of `outcomes`, divided by kind of job or event. The key `''` holds the messages without a kind. The map
+   * is empty if no message has a kind.
+   */
   readonly kindOutcomes?: ReadonlyMap<string, Outcomes>;
 }
 
@@ -104,7 +107,10 @@ export interface HandlerMetrics {
   readonly health: HandlerHealth;
   /** The duration of each attempt. For a batch it includes the wait for other messages; for a stream, all its items. */
   readonly outcomes: Outcomes;
-  /** The same for the handler of each kind. The empty name stands for the handler without a kind. Empty without kinds. */
+  /**
+   * The attempts of `outcomes`, divided by the kind whose handler ran them. The key `''` stands for the handler without
+   * a kind. The map is empty if there are no kinds.
+   */
   readonly kindOutcomes?: ReadonlyMap<string, Outcomes>;
   /** Queries the engine for the group's unacknowledged messages. Undefined if that is unknown. Never rejects. */
   readonly lag: () => Promise<number | undefined>;

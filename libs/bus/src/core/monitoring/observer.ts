@@ -12,7 +12,10 @@ export interface HandledBy {
   readonly channel: string;
   /** The full name of the group. Absent for a broadcast handler. */
   readonly group?: string | undefined;
-  /** @internal The kind that the handler is declared for. Absent without one, and before a message has been routed. */
+  /**
+   * @internal The kind of job or event that the handler is declared for. Absent if the handler has no kind, and until
+   * the message has been routed to a handler.
+   */
   readonly kindName?: string | undefined;
 }
 

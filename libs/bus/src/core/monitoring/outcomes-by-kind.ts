@@ -4,20 +4,26 @@ import { Durations, Outcomes } from './metrics.js';
 /** The outcomes of a contract's sends or attempts, in total and for each declared kind of job or event. */
 export class OutcomesByKind {
   readonly total: Outcomes;
-  /** They add up to the total, and the empty name stands for no kind. A contract without kinds leaves this empty. */
+  /**
+   * The outcomes of each kind, which add up to `total`. The key `''` holds the messages without a kind. The map stays
+   * empty for a contract without kinds.
+   */
   readonly kinds = new Map<string, Outcomes>();
 
   constructor(private readonly clock: Pick<Clock, 'monotonicMs'>) {
     this.total = new Outcomes(clock);
   }
 
-  /** Records an operation that ends now. `reason` is its error. */
+  /** Records a send or an attempt that ends now. `reason` is its error, if it has failed. */
   add(kind: string, startedMs: number, reason?: unknown): void {
     if (kind !== '' || this.kinds.size > 0) this.#of(kind).add(startedMs, reason);
     this.total.add(startedMs, reason);
   }
 
-  /** Starts a kind at 0. A series that only appears with its first message hides that message from a rate. */
+  /**
+   * Creates a kind's counters at 0 before its first message. If a series first appeared with the value 1, Prometheus's
+   * `rate()` would miss that message.
+   */
   declare(kind: string): void {
     if (kind !== '') this.#of(kind);
   }

@@ -28,7 +28,7 @@ export const BATCH_WAIT_MS = 50;
 export interface BatchOptions {
   /** The maximum number of messages in a batch: 1 to 1,000. */
   readonly size: number;
-  /** How long the first message waits for others. Default: 50. */
+  /** How long the first message of a batch waits for further messages. Default: 50. */
   readonly waitMs?: number;
 }
 

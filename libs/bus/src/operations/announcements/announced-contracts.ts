@@ -7,7 +7,10 @@ import { type JsonSchema, KEYWORD, mapSubschemas } from '../../core/contracts/js
 
 type AnyCodec = Codec<unknown, never>;
 
-/** A console rejects an announcement whose schema has over 64 levels of JSON, and a subschema adds up to two. */
+/**
+ * How deeply subschemas may be nested in an announcement. A console rejects an announcement whose schema has over 64
+ * levels of JSON, and each subschema adds up to two.
+ */
 const SUBSCHEMA_DEPTH_MAX = 30;
 
 /** Building a schema can take milliseconds, and its result never changes. */
@@ -70,7 +73,7 @@ function settingsOf(contract: Contract): AnnouncedSettings {
 function describeCodec(codec: AnyCodec): AnnouncedCodec {
   let description = described.get(codec);
   if (description === undefined) {
-    // A schema that contains itself is rejected first, because unfolding it can take exponential time.
+    // `serializable` drops a circular schema object before `declaredTypes` walks it, which could take exponential time.
     const given = serializable(() => codec.jsonSchema?.());
     const jsonSchema = given && declaredTypes(given);
     const protobuf = serializable(() => codec.protobuf?.());
@@ -81,8 +84,9 @@ function describeCodec(codec: AnyCodec): AnnouncedCodec {
 }
 
 /**
- * The console validates its forms with this schema. Of the values that a codec only tolerates, it keeps `null`. The
- * others include all values of a converted field, which would leave that field unchecked.
+ * Reduces a schema to the values that the contract declares, because the console validates its forms with the result.
+ * Of the further values that the codec merely tolerates, only `null` is kept. For a field that the codec converts, it
+ * tolerates any value, so keeping those would leave the field unchecked.
  */
 function declaredTypes(schema: JsonSchema, depth = 0): JsonSchema {
   if (depth > SUBSCHEMA_DEPTH_MAX) return {};
@@ -91,7 +95,7 @@ function declaredTypes(schema: JsonSchema, depth = 0): JsonSchema {
   const [declared, others] = Array.isArray(anyOf) ? (anyOf as JsonSchema[]) : [];
   if (declared === undefined || others?.[KEYWORD.tolerated] !== true) return mapped;
   if (others['type'] !== 'null') return { ...declared, ...rest };
-  // A list of types gives one error message, whereas alternatives give three.
+  // For an invalid value, the console shows one error message with a list of types, but three with `anyOf`.
   const isSimple = typeof declared['type'] === 'string' && !['enum', 'not', 'anyOf'].some((key) => key in declared);
   return isSimple ? { ...declared, type: [declared['type'], 'null'], ...rest } : mapped;
 }

@@ -6,7 +6,10 @@ import { DETAILED_BOUNDS_MS, type Outcomes } from '../../core/monitoring/metrics
 import { reportedText } from '../../pipeline/telemetry/reported-text.js';
 import { definedSettings } from './announced-contracts.js';
 
-/** The bounds of every announced histogram. `AnnouncedOutcomes.longer` has the others. */
+/**
+ * The bucket bounds that every announced histogram has. Bounds above 10 s are announced in `AnnouncedOutcomes.longer`,
+ * and only when needed.
+ */
 const BOUNDS_MS = DETAILED_BOUNDS_MS.filter((boundMs) => boundMs <= 10_000);
 const LONGER_BOUNDS_MS = DETAILED_BOUNDS_MS.slice(BOUNDS_MS.length);
 

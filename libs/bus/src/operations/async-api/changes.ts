@@ -4,7 +4,10 @@ import { undescribedFields } from './payload-schemas.js';
 import { schemaMismatches } from './schema-mismatches.js';
 import { type Shape, keywordOf } from './schema-shapes.js';
 
-/** The result of comparing two documents, one sentence each. */
+/**
+ * The result of comparing two AsyncAPI documents. Each entry is a sentence about one change, or about one field that
+ * could not be compared.
+ */
 export interface DocumentChanges {
   readonly breaking: string[];
   readonly uncompared: string[];
@@ -21,7 +24,7 @@ export function breakingChanges(before: AsyncApiDocument, after: AsyncApiDocumen
   return compareDocuments(before, after).breaking;
 }
 
-/** Like {@link breakingChanges}, but also lists what it had to leave out. */
+/** Like {@link breakingChanges}, but also lists the fields that could not be compared. */
 export function compareDocuments(before: AsyncApiDocument, after: AsyncApiDocument): DocumentChanges {
   const breaking = Object.keys(before.operations)
     .filter((id) => after.operations[id] === undefined)
@@ -50,7 +53,10 @@ export function compareDocuments(before: AsyncApiDocument, after: AsyncApiDocume
   return { breaking, uncompared: [...uncompared] };
 }
 
-/** Names each field whose changes a comparison may miss, one sentence each. */
+/**
+ * Lists the fields that the document does not fully describe, with one sentence for each. A comparison of documents may
+ * miss changes to those fields.
+ */
 export function describeGaps({ channels }: AsyncApiDocument): string[] {
   return Object.entries(channels).flatMap(([name, { messages }]) =>
     Object.entries(messages).flatMap(([id, message]) =>
@@ -70,7 +76,10 @@ function describeMessage(id: string, { name }: AsyncApiMessage): string {
   return id.startsWith('kind.') ? `the kind ${JSON.stringify(name)}` : `the error ${name}`;
 }
 
-/** A change is undefined where the schemas could not be compared. */
+/**
+ * Lists the breaking changes of a payload as pairs of a path and a description. The description is undefined where the
+ * two schemas could not be compared.
+ */
 function payloadChanges(
   document: AsyncApiDocument,
   name: string,
@@ -100,8 +109,10 @@ function payloadChanges(
 }
 
 /**
- * Up to 0.7.0, one field without a JSON form emptied a whole zod schema, also as the data of a CloudEvent. A class was
- * any object if it was recursive, deeply nested or only inherited its rules, and some decorators gave a wrong type.
+ * Whether the old and new schemas of a field may differ only because a release up to 0.7.0 wrote the old one. Those
+ * releases wrote `{}` for a whole zod schema, or a CloudEvent's `data`, if one of its fields had no JSON form. They
+ * described a class as any object if it was recursive, deeply nested or had only inherited rules, and they gave some
+ * decorators a wrong type.
  */
 function wasDescribedDifferently(payload: JsonSchema, older: readonly Shape[], newer: readonly Shape[]): boolean {
   if (newer.some((shape) => keywordOf(shape, KEYWORD.revised).length > 0)) return true;

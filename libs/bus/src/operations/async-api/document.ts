@@ -25,7 +25,9 @@ export interface AsyncApiOptions {
 /** An AsyncAPI 3 document: plain JSON. */
 export interface AsyncApiDocument {
   readonly asyncapi: string;
-  /** How the payloads were described. Documents of 0.7.0 and earlier have none. */
+  /**
+   * The version of the rules by which the payloads' schemas were generated. Absent in documents of 0.7.0 and earlier.
+   */
   readonly 'x-trunkline-schema-version'?: number;
   readonly info: { readonly title: string; readonly version: string; readonly description?: string };
   readonly channels: Readonly<Record<string, AsyncApiChannel>>;

@@ -2,7 +2,10 @@ import { type JsonSchema, KEYWORD, isSchema, mapSubschemas, undescribed } from '
 
 const PAYLOAD_LOCATION = /^#(\/channels\/[^/]+\/messages\/[^/]+\/payload)?/;
 
-/** Copies a self-contained schema for this location in a document, from whose root its references then start. */
+/**
+ * Copies a self-contained schema so that it can be placed at `location` in a document. Its `$ref`s are rewritten to
+ * start from the document's root.
+ */
 export function embedded(payload: JsonSchema, location: string): JsonSchema {
   const moved = (schema: JsonSchema): JsonSchema => {
     const { $id: _, id: _draft4, ...rest } = schema; // An id would change the base of the references.
@@ -14,7 +17,9 @@ export function embedded(payload: JsonSchema, location: string): JsonSchema {
   return moved(payload);
 }
 
-/** The part of a payload's schema that a reference names. It may start at the payload or at the document. */
+/**
+ * Resolves a `$ref` within a payload's schema. The reference may be relative to that schema or to the whole document.
+ */
 export function referenced(payload: JsonSchema, $ref: string): JsonSchema | undefined {
   const [start, ...steps] = $ref.replace(PAYLOAD_LOCATION, '#').split('/');
   let found: unknown = start === '#' ? payload : undefined;

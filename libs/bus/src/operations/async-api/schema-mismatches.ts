@@ -18,23 +18,37 @@ import { numbersOf, unmetLimits } from './unmet-limits.js';
 export interface SchemaMismatch {
   /** The path below the payload, such as `.lines[].count`. */
   readonly path: string;
-  /** What the reader requires, such as `is required`. Undefined if the schemas could not be compared there. */
+  /**
+   * What the reader's schema requires at this path and the writer's does not guarantee, such as `is required`.
+   * Undefined if the schemas could not be compared there.
+   */
   readonly requirement: string | undefined;
 }
 
 export interface ComparisonOptions {
-  /** Whether the writer may also have sent what its codec only tolerates. */
+  /**
+   * Whether to assume that the writer may also have sent values that its codec accepts although its contract does not
+   * declare them.
+   */
   readonly includesTolerated: boolean;
-  /** Tells the places to leave out. */
+  /**
+   * Returns true for a field whose two schemas cannot be compared. The field is then reported without a `requirement`.
+   */
   readonly isIncomparable: (writer: readonly Shape[], reader: readonly Shape[]) => boolean;
 }
 
-/** A definition that is used in many places can have more paths than anyone could read. */
+/**
+ * Limits the length of the report. A mismatch in a definition that is used in many places appears under every path that
+ * leads to it.
+ */
 const MISMATCHES_MAX = 1_000;
 const ONE_OF = 'must be one of';
 const STRING: JsonSchema = { type: 'string' };
 
-/** Lists what the reader rejects among the values that the writer may produce. Empty if it accepts them all. */
+/**
+ * Lists the ways in which a value that matches the writer's schema may be rejected by the reader's schema. Empty if the
+ * reader accepts all such values.
+ */
 export function schemaMismatches(
   writer: JsonSchema,
   reader: JsonSchema,
@@ -53,7 +67,10 @@ class Comparison {
     private readonly options: ComparisonOptions,
   ) {}
 
-  /** A pair that contains itself is assumed to match there, because its mismatches are found the first time. */
+  /**
+   * Compares two schemas, and caches the result. If recursive schemas lead back to a pair that is still being compared,
+   * the inner occurrence is assumed to match, because the outer comparison finds its mismatches.
+   */
   compare(writer: Schemas, reader: Schemas): readonly SchemaMismatch[] {
     if (reader.length === 0) return [];
     const key = `${this.#keyOf(this.writerPayload, writer)} ${this.#keyOf(this.readerPayload, reader)}`;
@@ -64,7 +81,7 @@ class Comparison {
     const all = this.#compareShapes(shapesOf(this.writerPayload, writer), shapesOf(this.readerPayload, reader));
     const found = [...new Map(all.map((one) => [`${one.path} ${one.requirement}`, one])).values()];
     if (found.some(isRejection)) {
-      // The matches that were found meanwhile may rest on that assumption.
+      // Inner pairs may have matched only because this pair was assumed to match, so their cached results are dropped.
       for (const [inner, result] of [...this.#results].slice(start))
         if (!result.some(isRejection)) this.#results.delete(inner);
     }
@@ -72,7 +89,10 @@ class Comparison {
     return this.#results.get(key)!;
   }
 
-  /** All plain references to one definition have the same key. */
+  /**
+   * The cache key of a list of schemas. Every `$ref` without sibling keywords gets the key of the definition that it
+   * names.
+   */
   #keyOf(payload: JsonSchema, schemas: Schemas): string {
     const ids = schemas.map((schema) => {
       const { $ref, ...siblings } = schema;
@@ -99,7 +119,10 @@ class Comparison {
     );
   }
 
-  /** The mismatches with the alternative of the reader that comes closest. */
+  /**
+   * Compares the writer's shape with each alternative of the reader, and returns the mismatches of the alternative that
+   * fits best.
+   */
   #closest(
     writer: Shape,
     readers: readonly Shape[],
@@ -133,7 +156,10 @@ class Comparison {
     ].map((name) => ({ path: `.${String(name)}`, requirement: 'is required' }));
   }
 
-  /** A writer that lists its properties and says nothing of others is taken to send no others. */
+  /**
+   * Compares the properties of two object schemas. If the writer's schema lists properties and says nothing about
+   * additional ones, the writer is assumed to send only the listed ones.
+   */
   #properties(writer: Shape, reader: Shape): readonly SchemaMismatch[] {
     const listed = namesIn(writer, 'properties');
     const others = otherPropertiesOf(writer);
@@ -177,7 +203,10 @@ function typeRequirement(readers: readonly Shape[]): string {
   return types.size === 0 ? 'is not allowed' : `must be ${[...types].join(' or ')}`;
 }
 
-/** A mismatch in a direct property, above all in a discriminator, suggests that another alternative is meant. */
+/**
+ * Scores how badly one alternative of a union fits; lower is better. A mismatch in a top-level property, especially in
+ * a discriminator, weighs most, because it suggests that the value is meant for another alternative.
+ */
 function distance(mismatches: readonly SchemaMismatch[]): number {
   const weights = mismatches.filter(isRejection).map(({ path, requirement }) => {
     if (!/^\.[^.[]*$/.test(path)) return 1 / MISMATCHES_MAX;

@@ -4,10 +4,13 @@ import { referenced } from './payload-schemas.js';
 /** Schemas that all apply to one value. An empty list allows any value. */
 export type Schemas = readonly JsonSchema[];
 
-/** One alternative of a schema, whose references and combinations are resolved. */
+/**
+ * One alternative of a schema, after `$ref`, `allOf`, `anyOf` and `oneOf` have been resolved. A value has this shape if
+ * it matches all of `parts`.
+ */
 export interface Shape {
   readonly parts: Schemas;
-  /** Here `number` means a number that is not an integer. */
+  /** The JSON types that the shape allows. Unlike in JSON Schema, `number` here excludes integers. */
   readonly types: readonly string[];
   /** The allowed values as JSON, if the schema lists them. */
   readonly values: readonly string[] | undefined;
@@ -17,7 +20,9 @@ export interface Shape {
 const TYPES = ['string', 'integer', 'number', 'boolean', 'object', 'array', 'null'];
 const NOTHING: JsonSchema = { type: [] };
 
-/** The alternatives that allow at least one value. */
+/**
+ * Expands schemas into their alternatives, and omits those that no value can match. `payload` is the root for `$ref`s.
+ */
 export function shapesOf(payload: JsonSchema, schemas: Schemas): readonly Shape[] {
   const all = (members: Schemas, ancestors: Schemas): Schemas[] =>
     members.reduce<Schemas[]>((left, member) => combine(left, expand(member, ancestors)), [[]]);
@@ -56,7 +61,10 @@ export function propertyOf({ parts }: Shape, name: string): Schemas {
   });
 }
 
-/** The schemas of the properties that match a pattern, or without one, of those that are not listed at all. */
+/**
+ * The schemas of the properties that a shape does not list by name: those that match `pattern`, or, without a
+ * `pattern`, the `additionalProperties`.
+ */
 export function otherPropertiesOf({ parts }: Shape, pattern?: string): Schemas {
   const own = (patterns: unknown): unknown =>
     isSchema(patterns) && pattern !== undefined ? patterns[pattern] : undefined;
@@ -74,7 +82,7 @@ export function asSchemas(values: readonly unknown[]): Schemas {
   return values.map((value) => (value === true ? {} : value === false ? NOTHING : value)).filter(isSchema);
 }
 
-/** False for a pattern that JavaScript cannot compile. */
+/** Whether `text` matches a JSON Schema `pattern`. False if JavaScript cannot compile the pattern. */
 export function matches(pattern: string, text: string): boolean {
   try {
     return new RegExp(pattern, 'u').test(text);

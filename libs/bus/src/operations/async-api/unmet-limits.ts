@@ -1,6 +1,9 @@
 import { type Shape, excludesTypes, keywordOf, matches } from './schema-shapes.js';
 
-/** With 1, the reader's bound must not be higher than the writer's; with -1, it must not be lower. */
+/**
+ * The direction of each numeric keyword. 1 marks a lower bound, which must not be higher in the reader's schema than in
+ * the writer's. -1 marks an upper bound, which must not be lower.
+ */
 const NUMBER_BOUNDS = { minimum: 1, exclusiveMinimum: 1, maximum: -1, exclusiveMaximum: -1 };
 const BOUNDS: Readonly<Record<string, Readonly<Record<string, number>>>> = {
   integer: NUMBER_BOUNDS,
@@ -19,7 +22,10 @@ const EXACT_KEYWORDS: Readonly<Record<string, readonly string[]>> = {
   object: ['dependencies'],
 };
 
-/** The reader's limits that a value of the writer may not meet. `json` is that value, if the writer lists its values. */
+/**
+ * Lists the limits in the reader's schema, such as `maxLength`, that a value from the writer may violate. If the
+ * writer's schema lists its values, `json` is the value to check.
+ */
 export function unmetLimits(writer: Shape, reader: Shape, type: string, json: string | undefined): string[] {
   const value: unknown = json === undefined ? undefined : JSON.parse(json);
   const bounds = Object.entries(BOUNDS[type] ?? {}).flatMap(([keyword, sign]) =>

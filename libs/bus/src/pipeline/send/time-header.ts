@@ -3,12 +3,12 @@ import { EMPTY_BYTES, utf8 } from '@trunkline/kernel';
 /** Encodes `ce_time`. Formatting a date costs more than all other headers together, so it is done once a second. */
 export class TimeHeader {
   #second = Number.NaN;
-  /** The text before the milliseconds. */
+  /** The cached ISO timestamp of `#second`, up to the milliseconds. */
   #prefix = '';
   #timeMs = Number.NaN;
   #bytes: Uint8Array = EMPTY_BYTES;
 
-  /** The messages of one millisecond share the result. */
+  /** Returns the header's value for this time. Calls within the same millisecond return the same array. */
   at(nowMs: number): Uint8Array {
     const timeMs = Math.trunc(nowMs);
     if (timeMs === this.#timeMs) return this.#bytes;

@@ -4,7 +4,10 @@ import { OTHERS_FROM } from '../../engine-kit/job-positions.js';
 import { schedulesChannel } from '../store-selector.js';
 
 const AVAILABLE_STATES = ['waiting', 'running', 'retrying'] as const;
-/** Manual runs, retries and skipped ticks may be newer than the regular tick that finished last. */
+/**
+ * How many of a schedule's newest jobs are read to find when it last started. One is not enough, because manual runs,
+ * retries and skipped times may be newer than the regular run that finished last.
+ */
 const RECENT_TICKS = 20;
 const PAGES_MAX = 10;
 

@@ -41,7 +41,10 @@ interface Slot {
   /** Absent while the call is being prepared. */
   step: Step | undefined;
   isWaiting: boolean;
-  /** How many unrelated calls must have started before it. They are in no list, but may have its key. */
+  /**
+   * The value that `#unrelated.started` must reach before this call may start. Unrelated calls are not tracked by id or
+   * key, but an earlier one may have this call's key, and must not be overtaken.
+   */
   unrelatedBefore: number;
 }
 
@@ -57,7 +60,10 @@ export class CallOrder {
   readonly #keys = new KeyedLists<Slot>();
   /** The calls that start at the end of this tick. */
   #deferred = 0;
-  /** Running totals of the unrelated calls among them. */
+  /**
+   * How many unrelated calls, which are not tracked by id or key, have ever been deferred to the end of a tick, and how
+   * many of those have started.
+   */
   readonly #unrelated = { deferred: 0, started: 0 };
   #pending = 0;
   #pendingBytes = 0;
@@ -174,7 +180,10 @@ export class CallOrder {
     });
   }
 
-  /** It must not overtake a deferred call, because a partition keeps the order of all its jobs. */
+  /**
+   * Runs a call that is not tracked by id or key. If earlier calls are deferred to the end of this tick, this one is
+   * deferred too, because a partition keeps the order of all its jobs.
+   */
   readonly #runUnrelated: InOrder = (action) => {
     if (this.#deferred === 0) return action();
     this.#unrelated.deferred += 1;

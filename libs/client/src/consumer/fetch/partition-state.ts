@@ -52,7 +52,7 @@ export class PartitionState {
   /** The reader relies on the records before this offset, even beyond its position. `offsetEpoch` covers them too. */
   knownUntil = 0;
   highWatermark = -1;
-  /** From the first response, even one without records. */
+  /** The high watermark in the first fetch response for this partition, even if that response had no records. */
   firstHighWatermark: number | undefined;
   lastStableOffset = -1;
   logStartOffset = -1;

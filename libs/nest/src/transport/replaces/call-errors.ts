@@ -32,7 +32,8 @@ export function toRpcError(reason: unknown): unknown {
   return {
     status: 'error',
     message: text,
-    // A shed request arrives as a `RemoteError` only if it may have run, which the code `OVERLOADED` would deny.
+    // A request that was shed under overload becomes a `RemoteError` only if an earlier responder may have run it.
+    // `OVERLOADED` promises that a request has not run, so the code is replaced.
     code: code === 'OVERLOADED' && text === SHED_TEXT ? 'RESPONDER_LOST' : code,
     ...(details !== undefined && { details }),
     ...(retriable && { retriable }),

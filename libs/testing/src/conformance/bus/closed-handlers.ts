@@ -123,7 +123,8 @@ async function expectFreed(references: Record<string, WeakRef<object>>): Promise
     const startedMs = performance.now();
     collectGarbage();
     retained = Object.keys(references).filter((name) => references[name]!.deref() !== undefined);
-    // Consecutive collections of a large heap would starve the last requests, and the brokers of this process.
+    // Pause between garbage collections. Back to back, they would starve the closing handler's last requests, and any
+    // broker in this process.
     if (retained.length > 0) await sleep(nodeClock, performance.now() - startedMs);
     return retained.length === 0;
   };

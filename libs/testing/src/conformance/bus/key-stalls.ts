@@ -5,7 +5,9 @@ import { Gate, type Kit, WAIT_MS } from '../kit.js';
 import { started } from './tracked-jobs.js';
 
 const HOUR_MS = 3_600_000;
-/** A remote store reports waiting jobs when a lease is renewed, which is after a third of this time. */
+/**
+ * A short lease, because a remote store reports waiting jobs only when a lease is renewed, after a third of this time.
+ */
 const LEASE_MS = 3_000;
 
 /** A worker with free slots is stalled while a job waits in the store for a running job of its key. */

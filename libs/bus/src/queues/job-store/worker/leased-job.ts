@@ -29,11 +29,14 @@ export class LeasedJob implements Lease, LeaseReference {
   /** When its claim or its latest confirmed renewal was sent, on the monotonic clock. */
   renewedMs: number;
   isSettling = false;
-  /** Another job of its key was waiting in the store at its latest renewal. */
+  /** Whether another job with the same key was waiting in the store when this job's lease was last renewed. */
   hasSuccessor = false;
-  /** It must go back to the store without starting. */
+  /**
+   * Whether the job must be returned to the store without starting, because an earlier job with its key may be in
+   * another partition.
+   */
   isWithheld = false;
-  /** The least delay of its release. */
+  /** If the job is returned to the store, the minimum delay before it becomes available again. */
   postponedMs = 0;
   readonly kind: string;
   id: string | undefined;

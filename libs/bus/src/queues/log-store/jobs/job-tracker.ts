@@ -148,7 +148,11 @@ export class JobTracker implements DeliveryTracker {
     return false;
   }
 
-  /** No operation undoes a `start`. As `running`, the job would escape a purge for as long as its worker is paused. */
+  /**
+   * Records a job as retrying after it was aborted while waiting for its batch. The job's `start` is already written,
+   * and the state log has no operation that undoes that. If the job stayed `running`, a purge would miss it for as long
+   * as its worker is paused.
+   */
   async #leftBatch({ id, enqueueId, owner }: JobAttempt, reason: unknown): Promise<void> {
     try {
       await this.writer.write(['retry', id, enqueueId, owner, jobError(reason)]);

@@ -18,7 +18,8 @@ local is_indexing, outcome = false, ''
 local read_job, discards
 -- The result of `late_indexing.check`.
 local late_after, must_notify
--- The scoped and plain dedupe ids by seq, and for each message that got no entry, the seq before it and its scoped id.
+-- `dedupe_ids` maps a new stream entry's seq to its dedupe ids: the one that is scoped to its key, and the plain one.
+-- `skipped` has two items for each duplicate that got no entry: the seq before it, and its scoped id.
 local dedupe_ids, skipped = {}, {}
 
 local function note_entry(seq, scoped_id, plain_id, fields, count)

@@ -43,7 +43,7 @@ local function rivals_of(name)
   return lists, is_leased
 end
 
--- Unlike `rivals_of`, it changes nothing.
+-- Whether the key of the list `name` also has jobs at another priority. Unlike `rivals_of`, this changes no state.
 local function has_rival(name)
   for _, rival in ipairs(rival_names(name)) do
     if ordering.has_list(rival) then return true end

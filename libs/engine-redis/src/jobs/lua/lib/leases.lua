@@ -58,7 +58,8 @@ local function is_purged(job)
   return job.id ~= '' and (job.token > 0 and job.token or job.ended_token) <= purged_token
 end
 
--- Cancels a job that a purge has passed. A successor that the purge has left, or that arrived after it, must still run.
+-- Cancels a job that a purge skipped because it was leased, but that turned out not to have started. A successor, which
+-- waits to take over the job's id, must still run: the purge either spared it or came before it.
 local function cancel_purged(job)
   job.keeps_successor = true
   transitions.finish(job, states.CANCELLED)

@@ -10,10 +10,10 @@ local states = require('lib.states')
 local args = request.args
 local now = require('lib.storage').now
 
--- It follows `hasSuccessor` in libs/jobs.
+-- Whether another job with the same key waits for this leased job. This mirrors `hasSuccessor` in libs/jobs.
 local function has_successor(seq, stored)
   if stored.next > 0 then return true end
-  -- A revoked job has left the list of its key, which its lease still closes.
+  -- A cancelled or replaced job is no longer in its key's list, but its lease still blocks the jobs in that list.
   if stored.state >= states.COMPLETED and stored.key ~= '' and ordering.key_list(stored.key).first > 0 then
     return true
   end
