@@ -3,7 +3,7 @@ import { HEADER, headerNumber } from '../../core/messages/headers.js';
 import type { Attachment } from './attachment.js';
 import type { RoutedRequest } from './routed-delivery.js';
 
-/** A shorter stall is ignored. */
+/** From this delay on, a request is treated as having waited in the socket while this process was blocked or frozen. */
 const STALL_MS = 250;
 
 interface RequestStarter {
@@ -12,8 +12,10 @@ interface RequestStarter {
 }
 
 /**
- * Holds a responder's requests until it has read the `abort` frames that follow them. Usually that takes until the end
- * of the tick. After a blocked event loop or a freeze, many reads may be pending, so it takes a round trip.
+ * Delays the start of newly arrived requests until the responder has read any `abort` frames that the router sent after
+ * them, so that it does not run a request that is already cancelled. Usually, waiting until the end of the tick is
+ * enough. After the event loop was blocked or the process was frozen, many socket reads may be pending, so the requests
+ * wait for a round trip to the router.
  */
 export class ArrivedRequests {
   #requests: RoutedRequest[] = [];
@@ -38,7 +40,8 @@ export class ArrivedRequests {
     const gapMs = oldest.route.arrivedMs - this.lastArrivedMs;
     this.lastArrivedMs = oldest.route.arrivedMs;
     if (gapMs < STALL_MS || !mayBeDelayed(oldest)) return this.#start(0);
-    // If the connection is lost instead, so are the aborts, and a request may have waited for the whole gap.
+    // If the connection is lost before the round trip ends, any `abort` frames are lost too. A request may then have
+    // waited for the whole gap, so it is given back if its deadline is shorter than that.
     this.attachment.roundTrip((isAnswered) => soon(() => this.#start(isAnswered ? 0 : gapMs)));
   };
 
@@ -53,8 +56,9 @@ export class ArrivedRequests {
 }
 
 /**
- * Tells a stall from an idle time without a timer: after a stall, the remaining time that the router sent disagrees with
- * the caller's wall-clock deadline. Clocks that differ look the same, which only costs a round trip.
+ * Whether a request may have waited while this process was blocked, as opposed to arriving after an idle period. After
+ * such a wait, the remaining time that the router sent disagrees with the caller's wall-clock deadline, so no timer is
+ * needed to detect it. Clock skew between the hosts looks the same, but only costs a round trip.
  */
 function mayBeDelayed({ headers, timestampMs, route }: RoutedRequest): boolean {
   const remainingByCallerMs = (headerNumber(headers, HEADER.deadline) ?? Infinity) - timestampMs;

@@ -6,14 +6,20 @@ import type { CallConnection } from './call-connection.js';
 
 const DENIED_RETRY_MS = 2_000;
 
-/** What a responder offers to its router. */
+/**
+ * What a responder reports to its router: its number of slots, its state, and the ids of the requests that it is
+ * running.
+ */
 export interface Offer {
   readonly slots: number;
   readonly state: ResponderState;
   readonly running: () => string[];
 }
 
-/** Keeps a router informed of one responder, across connections. */
+/**
+ * Keeps a call's router informed of one responder's slots and state, and registers the responder again after each
+ * reconnect.
+ */
 export class Attachment {
   #isOnConnection = false;
   #wasAttached = false;
@@ -35,12 +41,12 @@ export class Attachment {
     return this.#reported?.slots;
   }
 
-  /** For health. */
+  /** For health: why the responder is not attached, if the router has denied it or is unreachable. */
   get problem(): string | undefined {
     return this.#denial?.message ?? this.connection.problem;
   }
 
-  /** Sends the current offer, if the router does not have it. */
+  /** Sends the responder's current slots and state to the router, unless the router already has them. */
   report(): void {
     if (this.connection.state !== 'up') return;
     const { slots, state, running } = this.offer();
@@ -53,13 +59,19 @@ export class Attachment {
     this.#unanswered += 1;
   }
 
-  /** The router's confirmation then shows that it has received all earlier frames. */
+  /**
+   * Sends the responder's slots and state even if they are unchanged. The router's confirmation then proves that it has
+   * received all earlier frames.
+   */
   reportAgain(): void {
     this.#reported = undefined;
     this.report();
   }
 
-  /** Resolves once the router has the latest offer, or the call has no router. Rejects if that takes too long. */
+  /**
+   * Resolves once the router has confirmed the responder's latest slots and state, or the call turns out to have no
+   * router. Rejects after `timeoutMs`, and if the router has denied the responder or is unreachable.
+   */
   async confirmed(timeoutMs: number): Promise<void> {
     const isSettled = await waitAtMost(this.clock, timeoutMs, this.#answered.wait());
     const error = this.#denial ?? this.connection.error;
@@ -68,7 +80,11 @@ export class Attachment {
     if (!isSettled) throw new TrunklineError('ENGINE_UNAVAILABLE', detail);
   }
 
-  /** Calls `done` once all frames that the router has sent so far have arrived, or the attachment is lost. One at a time. */
+  /**
+   * Makes a round trip to the router. Calls `done(true)` once all frames that the router has sent so far have arrived,
+   * or `done(false)` if the responder is not attached or loses its connection. Only one round trip may be pending at a
+   * time.
+   */
   roundTrip(done: (isAnswered: boolean) => void): void {
     if (!this.#isOnConnection || this.connection.state !== 'up') return done(false);
     this.reportAgain();
@@ -96,7 +112,10 @@ export class Attachment {
     this.#answered.changed();
   }
 
-  /** Stops waiting for the router's answers, for example because another attachment of this process takes over. */
+  /**
+   * Stops waiting for the router's confirmations, for example because a new handler for this call in the same process
+   * takes over.
+   */
   release(): void {
     this.#isReleased = true;
     this.#reset();

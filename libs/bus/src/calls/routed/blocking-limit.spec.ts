@@ -15,7 +15,10 @@ function setUp() {
     nowMs += ms;
     for (const timer of timers) if (timer.dueMs <= nowMs && timers.delete(timer)) timer.run();
   };
-  /** Runs start together, wait for I/O if `waitMs` is set, and then end in one tick, each after its own time. */
+  /**
+   * Simulates runs that start together, wait for I/O if `waitMs` is set, and then end in one tick. Each blocks the
+   * event loop for its entry of `blockingMs`.
+   */
   const run = (blockingMs: number[], waitMs?: number) => {
     const startedMs = nowMs;
     limit.started(startedMs);

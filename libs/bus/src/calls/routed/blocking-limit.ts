@@ -1,10 +1,13 @@
 import type { Clock, Timer } from '@trunkline/kernel';
 
-/** The limit is lowered when a responder's runs keep the event loop busy for this long. */
+/** A responder's slots are reduced when its runs keep the event loop busy for this long without a break. */
 const BLOCKED_MS = 250;
-/** It is set so that they take this long, and rises while they take less. */
+/**
+ * The reduced number of slots is chosen so that the runs of one event-loop tick take this long. It rises again while
+ * they take less.
+ */
 const TARGET_MS = 125;
-/** It is lifted when no run has finished for this long. */
+/** The responder gets all its slots back when no run has finished for this long. */
 const LIFTED_AFTER_MS = 1_000;
 
 /** The runs that have finished in one event-loop tick. */
@@ -13,16 +16,20 @@ interface Tick {
   readonly timer: Timer;
   finished: number;
   lastFinishedMs: number | undefined;
-  /** The time that is known to belong to runs, because they started in this tick. */
+  /** The time spent in runs that both started and finished in this tick, which is certainly their own. */
   ownMs: number;
-  /** The time between the ends of runs that started earlier, and its longest part, which may belong to other code. */
+  /**
+   * For runs that started in an earlier tick: the sum of the gaps between their ends, and the longest gap. The longest
+   * one is not counted as busy time, because other code may have caused it.
+   */
   betweenMs: number;
   longestBetweenMs: number;
 }
 
 /**
- * Lowers the slots of a responder whose handlers compute instead of waiting. Its requests would otherwise queue in the
- * event loop, where the router can neither shed them nor give them to another instance, and all would time out.
+ * Reduces the slots of a responder whose handler blocks the event loop instead of waiting for I/O. Its requests would
+ * otherwise queue in the event loop, where the router can neither reject them nor give them to another instance, and
+ * all would time out.
  */
 export class BlockingLimit {
   slots = Infinity;
@@ -75,7 +82,7 @@ export class BlockingLimit {
     const { finished, ownMs, betweenMs, longestBetweenMs } = this.#tick!;
     this.#tick = undefined;
     const busyMs = ownMs + betweenMs - longestBetweenMs;
-    // One slow run is not a queue. Fewer slots would only delay the requests after it.
+    // A single slow run does not mean that requests are queuing. Fewer slots would only delay the requests after it.
     if (busyMs >= BLOCKED_MS && finished > 1) {
       const fitting = Math.max(1, Math.floor((finished * TARGET_MS) / busyMs));
       this.#set(Math.min(this.slots, this.responder.running() + fitting));

@@ -3,15 +3,19 @@ import type { Clock } from '@trunkline/kernel';
 import type { CallLink } from '../../core/engine.js';
 import type { TrunklineError } from '../../core/errors/error.js';
 
-/** A failover of the router takes less, and is not reported. */
+/**
+ * Health reports an unreachable router only after this long, so that a normal failover, which is faster, does not show.
+ */
 const OUTAGE_REPORTED_AFTER_MS = 3_000;
 
 /** Whether this process can reach the router of one call. */
 export class CallConnection {
   state: 'down' | 'up' | 'unrouted' = 'down';
-  /** Why it is down. Undefined before the first result. */
+  /**
+   * Why the router is unreachable. Undefined while it is reachable, and until the first attempt to connect has ended.
+   */
   error: TrunklineError | undefined;
-  /** When it last stopped being up, on the monotonic clock. */
+  /** When the connection to the router was last lost, on the monotonic clock. */
   lostAtMs = -Infinity;
   #downSinceMs: number;
 
@@ -23,7 +27,7 @@ export class CallConnection {
     this.#downSinceMs = clock.monotonicMs();
   }
 
-  /** For health. */
+  /** For health: describes the outage if the router has been unreachable for `OUTAGE_REPORTED_AFTER_MS`. */
   get problem(): string | undefined {
     if (this.state !== 'down' || this.clock.monotonicMs() - this.#downSinceMs < OUTAGE_REPORTED_AFTER_MS)
       return undefined;
@@ -37,7 +41,7 @@ export class CallConnection {
     this.error = error;
   }
 
-  /** Does nothing unless it is up. */
+  /** Sends a frame to the router. The frame is dropped unless the connection is up. */
   send(frame: PeerFrame): void {
     if (this.state === 'up') this.link.send(frame);
   }

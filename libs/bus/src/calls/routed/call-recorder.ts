@@ -8,20 +8,29 @@ import type { CallRecord } from '../../core/options/call-record.js';
 import { RECORD_HEADER } from '../record-policy.js';
 import { CopyBudget } from './copy-budget.js';
 
-/** Many copies share one write, so that recording takes little from the calls. */
+/**
+ * How long copies of requests and replies are collected before they are written. Many copies then share one write, so
+ * that recording barely slows the calls.
+ */
 const LINGER_MS = 100;
-/** Encoding a larger batch would hold up the calls in flight. */
+/** The most copies in one write. Encoding a larger batch would delay the calls in flight. */
 const BATCH_MESSAGES_MAX = 250;
 const BATCH_BYTES_MAX = 512 * 1024;
-/** Beyond this many bytes that the engine has not acknowledged, copies are dropped. */
+/** New copies are dropped while the engine has yet to acknowledge this many bytes of earlier ones. */
 const UNACKNOWLEDGED_BYTES_MAX = 16 * 1024 * 1024;
 const MESSAGE_OVERHEAD_BYTES = 256;
 const WARNING_INTERVAL_MS = 300_000;
 const EXPIRED = utf8('0');
 const DEFAULT_BYTES_PER_SECOND = 1024 * 1024;
-/** A limit in bytes would admit thousands of these a second, and the topic of a Nest pattern keeps them for a week. */
+/**
+ * The rate limit for copies with `record: 'headers'`. They are so small that the limit in bytes alone would admit
+ * thousands a second, and the topic of a Nest message pattern keeps them for a week.
+ */
 const HEADER_COPIES_PER_SECOND = 250;
-/** What `record: 'headers'` keeps. An error's text and body, baggage and a claim's ticket can reveal application data. */
+/**
+ * The headers that a copy keeps with `record: 'headers'`. Others are left out because they can reveal application data,
+ * such as an error's text and body, trace baggage, or the reference to an offloaded payload.
+ */
 const METADATA: ReadonlySet<string> = new Set([
   HEADER.correlationId,
   HEADER.replyTo,
@@ -34,14 +43,17 @@ const METADATA: ReadonlySet<string> = new Set([
   HEADER.traceState,
 ]);
 
-/** A message that is about to be recorded. */
+/** A copy of a request or reply that waits to be written to a channel. */
 export interface PendingCopy {
   readonly channel: string;
-  /** The encoded message, because the application may reuse the bytes of its payload. */
+  /** The message in its encoded form. The original payload is not kept, because the application may reuse its bytes. */
   readonly body: Uint8Array;
   readonly hasPayload: boolean;
   readonly sentAtMs: number;
-  /** Its owner clears this to withdraw it, and the recorder does when it writes it. */
+  /**
+   * Whether the copy still has to be written. The recorder clears this when it writes the copy, and the caller clears
+   * it to withdraw the copy.
+   */
   isDue: boolean;
 }
 
@@ -58,7 +70,10 @@ export class CallRecorder {
   #hasReportedBudget = false;
   readonly #budget: CopyBudget;
   readonly #headersBudget: CopyBudget;
-  /** A write to the memory engine costs nothing, and its tests may never advance the clock. */
+  /**
+   * Whether copies are written as soon as a request is answered, and without a budget. That is so on the memory engine,
+   * where a write costs nothing, and where a test with virtual time may never fire the timer.
+   */
   readonly #isImmediate: boolean;
 
   constructor(private readonly deps: Pick<BusContext, 'engine' | 'clock' | 'logger'>) {
@@ -68,7 +83,10 @@ export class CallRecorder {
     this.#isImmediate = durable !== true && multiProcess !== true;
   }
 
-  /** Takes the budget for one copy of a call's message. Without it, the message must not be passed to `add`. */
+  /**
+   * Reserves recording budget for one copy of a request or reply. If this returns false, the message must not be passed
+   * to `add`.
+   */
   reserve(call: string, bytes: number, record: CallRecord): boolean {
     if (record === false) return false;
     if (this.#isImmediate) return true;
@@ -97,7 +115,10 @@ export class CallRecorder {
     return copy;
   }
 
-  /** Call it when a request has been answered, on either side. */
+  /**
+   * Call this when a responder has sent a reply, or a caller has received one. On the memory engine, it writes the
+   * waiting copies.
+   */
   answered(): void {
     if (this.#isImmediate) this.flush();
   }
@@ -159,7 +180,7 @@ function recordsOf(waiting: readonly PendingCopy[]): OutgoingMessage[] {
     if (copy.sentAtMs !== time.atMs) time = { atMs: copy.sentAtMs, bytes: utf8(String(Math.floor(copy.sentAtMs))) };
     const { key, value, headers } = contentOf(copy);
     headers.set(HEADER.recorded, headers.get(HEADER.replyTo) ?? EMPTY_BYTES).set(HEADER.sentAt, time.bytes);
-    // A responder that reads the channel must not run a copy, even one that does not know `tl-recorded`.
+    // A responder that reads the channel must not run a copy. One that does not know `tl-recorded` skips it as expired.
     if (headers.delete(HEADER.replyTo)) headers.set(HEADER.deadline, EXPIRED);
     const record = { channel: copy.channel, value, headers, isBestEffort: true };
     records.push(key === null ? record : { ...record, key });

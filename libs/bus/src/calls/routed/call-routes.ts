@@ -29,7 +29,7 @@ interface RoutesDependencies extends Pick<
   readonly onLateReply: RoutedCallerDependencies['onLateReply'];
 }
 
-/** This process's part in one call. */
+/** This process's state for one call: its connection to the router, its caller, and its responder if it has one. */
 interface RoutedCall {
   readonly connection: CallConnection;
   readonly caller: RoutedCaller;
@@ -61,12 +61,18 @@ export class CallRoutes {
     return !this.#isClosed && (this.#link !== undefined || this.#deps.engine.capabilities.calls !== undefined);
   }
 
-  /** The call's channel must exist. Returns undefined if the request must be published there instead. */
+  /**
+   * Sends a request through its call's router. The call's channel must exist. Returns undefined if the request cannot
+   * be routed, and must be published to that channel instead.
+   */
   send(request: OutgoingRequest): RequestRoute | undefined {
     return this.#open(request.message.channel)?.caller.send(request);
   }
 
-  /** Warns once that a request in a channel can run twice. `UnmetOptions` reports an engine without routers. */
+  /**
+   * Warns, once per call, that `redeliver: false` cannot be guaranteed, because a request went through the call's
+   * channel instead of a router. If the engine has no routers at all, `UnmetOptions` reports that instead.
+   */
   reportUnrouted(call: AnyCall): void {
     if (call.redeliver !== false || !this.isAvailable || this.#reportedUnrouted.has(call.name)) return;
     if (call.kind === 'call' && isBroadcastCall(call)) return;
@@ -76,7 +82,10 @@ export class CallRoutes {
     this.#deps.logger.warn(`call ${call.name}: ${problem}, so a request can run twice; ${advice}`);
   }
 
-  /** The request to this call whose handler is the current caller, if any. */
+  /**
+   * If the current code runs inside this process's handler for `call`, returns the request that it is handling. A
+   * nested request to the same call can borrow that parent's slot.
+   */
   parentIn(call: string): ParentRequest | undefined {
     const responder = this.#calls.get(call)?.responder;
     if (responder === undefined) return undefined;
@@ -86,7 +95,10 @@ export class CallRoutes {
     return { id, isRunning: () => responder.isRunning(handled) };
   }
 
-  /** Returns undefined if the engine has no routers. Call `open` on the result. */
+  /**
+   * Creates a responder's subscription, which the caller must then `open`. Returns undefined if the engine has no
+   * routers.
+   */
   readonly subscription = (
     options: SubscriptionOptions,
     deliver: Deliver,
@@ -104,7 +116,7 @@ export class CallRoutes {
 
   status(): Pick<SubscriptionStatus, 'state' | 'reason'> {
     for (const { connection, responder } of this.#calls.values()) {
-      // A responder reports the problem itself.
+      // If the call has a responder here, that handler's own status reports the outage.
       const reason = responder === undefined ? connection.problem : undefined;
       if (reason !== undefined) return { state: 'failed', reason };
     }

@@ -1,8 +1,11 @@
 import type { Clock } from '@trunkline/kernel';
 
-/** After a quiet time, the copies may use the budget of this many seconds in one burst. */
+/** Unused recording budget accumulates for at most this many seconds, and can then be spent in one burst. */
 const BURST_SECONDS = 32;
-/** Quiet calls may borrow the budget of this many seconds, which the busy ones then go without. */
+/**
+ * A call with little traffic may overdraw the budget by this many seconds' worth, so that busy calls cannot keep it
+ * from being recorded. The busy calls get that much less.
+ */
 const OVERDRAFT_SECONDS = 1;
 const DEMAND_HALF_LIFE_MS = 1_000;
 
@@ -14,14 +17,20 @@ export class CopyBudget {
   readonly #demands = new Map<string, number>();
   #decayedAtMs = -Infinity;
 
-  /** With `stepMs`, an exhausted budget admits one batch in that time, instead of many tiny ones. */
+  /**
+   * `stepMs` is the minimum time between refills. An exhausted budget then admits one batch of copies per step, instead
+   * of many tiny ones.
+   */
   constructor(
     private readonly clock: Pick<Clock, 'monotonicMs'>,
     private readonly bytesPerSecond: () => number,
     private readonly stepMs = 0,
   ) {}
 
-  /** A copy may take half of what is left, so large ones never crowd out small ones. */
+  /**
+   * Takes budget for one copy of `bytes`, and returns false if there is not enough. A copy may take at most half of
+   * what is left, so large copies never crowd out small ones.
+   */
   take(call: string, bytes: number): boolean {
     const nowMs = this.clock.monotonicMs();
     const bytesPerSecond = this.bytesPerSecond();
@@ -29,7 +38,8 @@ export class CopyBudget {
     this.#decay(nowMs);
     const demand = this.#demands.get(call) ?? 0;
     this.#demands.set(call, demand + bytes);
-    // Together, the quiet calls want less than half of the budget, so the overdraft is always repaid.
+    // A call is quiet if it wants less than half of an equal share. All quiet calls together then want less than half
+    // of the budget, so their overdraft is always repaid.
     const isQuiet = 2 * demand * this.#demands.size < bytesPerSecond;
     const overdraftBytes = isQuiet ? OVERDRAFT_SECONDS * bytesPerSecond : 0;
     if (2 * bytes > this.#availableBytes + overdraftBytes) return false;

@@ -2,9 +2,15 @@ import { type Clock, EMPTY_BYTES, type Timer, soon } from '@trunkline/kernel';
 import type { Delivery, OwnedPartition } from '../../core/engine.js';
 import { HEADER } from '../../core/messages/headers.js';
 
-/** An engine does not announce a revocation, so ownership is polled while requests wait. */
+/**
+ * How often to check that this process still owns the partition, while requests wait to start. An engine does not
+ * report when it revokes an `OwnedPartition`.
+ */
 const POLL_MS = 50;
-/** Tells wrappers of the engine that a placeholder is not a request. */
+/**
+ * The headers of a placeholder delivery. They mark it as a recorded copy, so that wrappers around the engine do not
+ * take it for a request.
+ */
 const HEADERS = new Map([[HEADER.recorded, EMPTY_BYTES]]);
 
 interface Waiter {
@@ -14,8 +20,9 @@ interface Waiter {
 }
 
 /**
- * Keeps a call with `partitions: 1` on one responder: the owner of that partition. Each routed request runs as the
- * delivery of a placeholder that is inserted there, so the partition moves only between runs.
+ * Ensures that a call with `partitions: 1` runs on only one responder at a time: the owner of that partition. For each
+ * routed request, a placeholder delivery is inserted into the partition, and the request runs when the engine delivers
+ * it. The engine then treats the run as one of the partition's, and moves the partition only between runs.
  */
 export class PartitionLock {
   readonly #waiting = new Set<Waiter>();
@@ -31,14 +38,20 @@ export class PartitionLock {
     return this.#partition?.isOwned === true;
   }
 
-  /** For `SubscriptionOptions.assigned`. A channel that existed before its contract may have further partitions. */
+  /**
+   * For `SubscriptionOptions.assigned`. Only partition 0 is the lock. A channel that was created before its contract
+   * set `partitions: 1` may have more.
+   */
   readonly assigned = (partition: OwnedPartition): void => {
     if (partition.partition !== 0) return;
     this.#partition = partition;
     soon(this.onAcquired);
   };
 
-  /** Calls `run`, which must not reject, or `giveBack` if the partition is revoked first. */
+  /**
+   * Queues a request behind the lock. Calls `run`, which must not reject, when the engine delivers the request's
+   * placeholder. Calls `giveBack` instead if this process does not own the partition, or loses it first.
+   */
   enter({ channel, offset, timestampMs }: Delivery, run: Waiter['run'], giveBack: Waiter['giveBack']): void {
     const partition = this.#partition;
     if (partition?.isOwned !== true) return giveBack();
@@ -49,7 +62,10 @@ export class PartitionLock {
     this.#watch();
   }
 
-  /** Runs the request of a placeholder. Returns undefined for any other delivery. */
+  /**
+   * If the delivery is a placeholder that `enter` has inserted, runs its request. Returns undefined for any other
+   * delivery.
+   */
   deliver({ insertion }: Delivery): Promise<void> | undefined {
     const waiter = insertion as Waiter;
     return this.#waiting.delete(waiter) ? waiter.run() : undefined;

@@ -6,10 +6,13 @@ import { FRAME } from '../frames.js';
 
 const REPLIES_MAX = 10_000;
 const BYTES_MAX = 64 * 1024 * 1024;
-/** Replies stay for one to two of these periods, which covers a restart of the server. */
+/** A reply is kept for between one and two of these periods, which is long enough for a restart of the server. */
 const PERIOD_MS = 30_000;
 
-/** Replaces a reply that no longer fits, so that its request fails instead of running again. */
+/**
+ * The error reply that replaces a kept reply when the bodies exceed `BYTES_MAX`. If the caller asks for that reply
+ * again, its request fails instead of running a second time.
+ */
 const DISCARDED = new MessageEncoder().encode({
   value: null,
   headers: new Map([
@@ -31,14 +34,19 @@ export interface RecentReply {
   body: Uint8Array | null;
 }
 
-/** The latest replies of a process. If one is lost with a connection or a router, its request need not run again. */
+/**
+ * The replies that this process has sent recently. If a reply is lost with a connection or a router, it is sent again
+ * from here, so that its request need not run again.
+ */
 export class RecentReplies {
   readonly #byId = new InFlightMap<string, RecentReply>();
   readonly #oldestFirst = new Deque<RecentReply>();
-  /** Those that still have their bodies, oldest first. */
+  /** The replies whose bodies have not been discarded, oldest first. */
   readonly #withBodies = new Deque<RecentReply>();
   #bytes = 0;
-  /** How many of the oldest replies the timer drops. */
+  /**
+   * How many of the oldest replies were already here when the timer last fired. They are dropped when it fires next.
+   */
   #stale = 0;
   #timer: Timer | undefined;
 

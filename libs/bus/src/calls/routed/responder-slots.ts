@@ -5,22 +5,31 @@ import type { RoutedRequest } from './routed-delivery.js';
 /** A limit that several responders share, such as the open streams of a process. */
 export interface SharedLimit {
   readonly available: number;
-  /** Returns a function that removes the listener. */
+  /** Calls `listener` whenever capacity is released. Returns a function that removes the listener. */
   onRelease(listener: () => void): () => void;
 }
 
 /** Shares one responder's concurrency between its router and the requests that it reads from the call's channel. */
 export class ResponderSlots {
-  /** The routed requests in a slot of their own, which the router counts too. */
+  /** The number of routed requests that occupy a slot which the router also counts as taken. */
   routed = 0;
-  /** A further limit of `routed`. */
+  /**
+   * A limit on `routed` in addition to the concurrency. `BlockingLimit` lowers it while the handler blocks the event
+   * loop.
+   */
   routedMax = Infinity;
-  /** The same as the responder's, for the channel's subscription. */
+  /**
+   * Forwards the responder's count of finishing deliveries to the subscription that reads the call's channel. The
+   * original accepts only one listener, and this class needs that itself.
+   */
   readonly finishing: FinishingDeliveries;
   readonly #fromChannel = new Set<Delivery>();
   readonly #waiting = new Deque<() => void>();
   readonly #stopListening: (() => void) | undefined;
-  /** The routed requests in a slot that the router does not count: answered early, or running without their parent. */
+  /**
+   * The number of routed requests that occupy a slot which the router considers free. Such a request has either replied
+   * before its run ended, or was to borrow the slot of a parent request that is no longer running here.
+   */
   #uncounted = 0;
   #starting = 0;
 
@@ -44,14 +53,20 @@ export class ResponderSlots {
     };
   }
 
-  /** The slots that are left for the router. The channel's requests come first, because they have no other responder. */
+  /**
+   * The number of slots to offer to the router. Requests from the call's channel take precedence, because only this
+   * responder owns their partition.
+   */
   get forRouter(): number {
     if (this.shared?.available === 0) return 0;
     const left = this.concurrency - this.#uncounted - this.#channelRuns - this.#waiting.length;
     return Math.max(0, Math.min(left, this.routedMax));
   }
 
-  /** Whether a further routed request can start. `unstarted` of the routed ones have yet to take from the shared limit. */
+  /**
+   * Whether another routed request can be accepted. `unstarted` is the number of accepted requests that have not
+   * started, and so have yet to take their part of the shared limit.
+   */
   admits(unstarted: number): boolean {
     return this.routed < this.forRouter && unstarted < (this.shared?.available ?? Infinity);
   }
@@ -60,7 +75,7 @@ export class ResponderSlots {
     return this.routed + this.#uncounted + this.#channelRuns >= this.concurrency;
   }
 
-  /** Call {@link freed} after taking a request's slot away. */
+  /** Records which kind of slot a request occupies. After passing undefined to release a slot, call {@link freed}. */
   assign(request: RoutedRequest, slot: RoutedRequest['slot']): void {
     this.routed += Number(slot === 'counted') - Number(request.slot === 'counted');
     this.#uncounted += Number(slot === 'uncounted') - Number(request.slot === 'uncounted');
@@ -71,7 +86,10 @@ export class ResponderSlots {
     return this.#fromChannel.has(delivery);
   }
 
-  /** Runs a request from the channel once a slot is free. With `hasSlot`, the engine counts the routed runs too. */
+  /**
+   * Runs a request from the channel once a slot is free. With `hasSlot`, the request starts immediately, because the
+   * engine's own concurrency limit already counts the routed runs, as under a `PartitionLock`.
+   */
   async run(delivery: Delivery, deliver: Deliver, hasSlot: boolean): Promise<void> {
     if (!hasSlot && (!this.#waiting.isEmpty || this.areAllTaken)) {
       await new Promise<void>((resolve) => this.#waiting.push(resolve));
@@ -86,7 +104,9 @@ export class ResponderSlots {
     }
   }
 
-  /** Call it after lowering a count. */
+  /**
+   * Call this after a slot has been released. It starts waiting requests from the channel, and then calls `onFreed`.
+   */
   freed(): void {
     while (!this.#waiting.isEmpty && !this.areAllTaken) {
       this.#starting += 1;

@@ -5,7 +5,7 @@ import { VirtualClock } from '@trunkline/platform';
 import { CallRecorder } from './call-recorder.js';
 import { RoutedCaller } from './routed-caller.js';
 
-/** The burst of this budget admits two requests. */
+/** A recording budget whose initial burst is enough for two requests with `VALUE`. */
 const COPY_BYTES_PER_SECOND = 1_000;
 const VALUE = new Uint8Array(10_000);
 

@@ -20,28 +20,39 @@ import { RoutedMessage } from './routed-delivery.js';
 import { type ExchangeOwner, type OutgoingRequest, RoutedExchange, responderLost } from './routed-exchange.js';
 import type { UnroutedMembers } from './unrouted-members.js';
 
-/** How often a call is checked while requests wait for a responder. */
+/** While requests wait because their call has no responder, how often the caller checks whether one has appeared. */
 const ABSENCE_POLL_MS = 100;
-/** How long an overloaded request waits to learn of responders that the router does not know. */
+/**
+ * When the router rejects a request as overloaded, how long the caller waits for a lookup of responders that read only
+ * the call's channel, and might take the request instead.
+ */
 const OVERFLOW_LOOKUP_MS = 100;
 const WARNING_INTERVAL_MS = 1_000;
 
 export interface RoutedCallerDependencies extends Pick<BusContext, 'clock' | 'logger' | 'limits'> {
   readonly recorder: CallRecorder;
   readonly requestEncoder: MessageEncoder;
-  /** Counts a reply whose request has ended. */
+  /** Called for a reply that arrives after its request has ended, as after a timeout. */
   readonly onLateReply: (frame: RoutedMessage) => void;
 }
 
-/** Sends the requests of one call to its router. It owns them: after a loss it finds them again, or sends them again. */
+/**
+ * Sends the requests of one call to its router, and tracks each until it ends. After a lost connection, it asks the
+ * router to find the requests that were in flight, and sends those that were lost again.
+ */
 export class RoutedCaller implements ExchangeOwner {
   readonly #exchanges = new InFlightMap<string, RoutedExchange>();
-  /** The requests that were given up while the connection was down. */
+  /**
+   * The ids of the requests that were cancelled while the connection was down. The router is told after the reconnect.
+   */
   readonly #unsentCancels: string[] = [];
   readonly #call: string;
   #absenceTimer: Timer | undefined;
   #isCheckingAbsence = false;
-  /** Whether the latest lookup has shown that the call's group has no responders either. */
+  /**
+   * Whether the latest lookup found no responder that reads only the call's channel. `NO_RESPONDER` requires this, in
+   * addition to a router without responders.
+   */
   #isGroupEmpty = false;
   #isRouterEmpty = false;
   #warnedAtMs = -Infinity;
@@ -58,7 +69,10 @@ export class RoutedCaller implements ExchangeOwner {
     return this.connection.error;
   }
 
-  /** Returns undefined if the request must be published in the call's channel instead. */
+  /**
+   * Sends a request to the router, or holds it until the router is reachable. Returns undefined if the request must be
+   * published in the call's channel instead.
+   */
   send(request: OutgoingRequest): RoutedExchange | undefined {
     if (this.connection.state === 'unrouted' || (this.#isRouterEmpty && this.unrouted.wereJustSeen)) return undefined;
     const { recorder, requestEncoder, limits } = this.deps;
@@ -132,7 +146,8 @@ export class RoutedCaller implements ExchangeOwner {
       return void this.#checkAbsence();
     }
     exchange.state = 'held';
-    // A router that stops announces that in the same write, and must not get the request again.
+    // Resend only after this tick. A router that returns the request because it is stopping announces that in the same
+    // write, and must not get the request again.
     soon(() => void (exchange.state === 'held' && this.#send(exchange)));
   }
 
@@ -143,7 +158,10 @@ export class RoutedCaller implements ExchangeOwner {
     this.#fail(exchange, new TrunklineError(code, message));
   }
 
-  /** Receives the router's answer to `check`. */
+  /**
+   * Handles the router's response to a `check` frame. `absentMs` is how long the call has had no responder, or negative
+   * if it has one.
+   */
   presence(absentMs: number): void {
     const { clock, limits } = this.deps;
     this.#isRouterEmpty = absentMs >= 0;
@@ -180,7 +198,10 @@ export class RoutedCaller implements ExchangeOwner {
     this.connection.send({ kind: 'find', call: this.#call, id: exchange.request.id, remainingMs });
   }
 
-  /** A request that ends its process must not end all the others, so it gets one more responder at most. */
+  /**
+   * Handles a request whose responder or router was lost. The request is sent again at most once, because it may itself
+   * have crashed the responder, and must not crash all the others.
+   */
   #lost(exchange: RoutedExchange): void {
     const { id, mayRedeliver } = exchange.request;
     exchange.losses += 1;
@@ -195,7 +216,11 @@ export class RoutedCaller implements ExchangeOwner {
     this.#send(exchange);
   }
 
-  /** Responders that the router does not know may still have capacity. A key stays with its responder. */
+  /**
+   * Handles a request that the router has rejected as overloaded. If some responders read only the call's channel, they
+   * may still have capacity, so the request is published there. A request with a key fails instead, because a key must
+   * stay with one responder.
+   */
   async #overloaded(exchange: RoutedExchange): Promise<void> {
     const { unrouted } = this;
     const { request } = exchange;
@@ -224,7 +249,8 @@ export class RoutedCaller implements ExchangeOwner {
     this.#absenceTimer = undefined;
     if (this.#absent().length === 0) return;
     if (this.#isCheckingAbsence) {
-      // A slow lookup of the group must not hide a responder that has attached.
+      // The lookup of the group is still pending. Ask the router anyway, because a responder may have attached
+      // meanwhile.
       this.#isGroupEmpty = false;
       this.connection.send({ kind: 'check', call: this.#call });
     }
@@ -235,7 +261,9 @@ export class RoutedCaller implements ExchangeOwner {
     return this.#exchanges.values().filter(({ state }) => state === 'absent');
   }
 
-  /** A request that no responder has received is not recorded, unless that has already happened. */
+  /**
+   * Cancels the recording of a request that no responder has received. If its copy is already written, the copy stays.
+   */
   #withdrawCopy(exchange: RoutedExchange): void {
     if (exchange.copy?.isDue !== true || exchange.losses > 0) return;
     exchange.copy.isDue = false;

@@ -28,24 +28,30 @@ export class RoutedMessage implements Delivery {
 export interface ReplyRoute {
   readonly id: string;
   readonly owner: string;
-  /** The id of its parent, if it runs in that slot. */
+  /** For a nested request that borrows the slot of the request whose handler sent it: the id of that parent request. */
   readonly lender: string | undefined;
-  /** Both times are on this process's monotonic clock. */
+  /** When the request arrived. This and `deadlineMs` are on this process's monotonic clock. */
   readonly arrivedMs: number;
   readonly deadlineMs: number;
-  /** Sends `reply` before the run has ended. The run keeps its slot. */
+  /** Sends the request's `reply` before its run has ended. The run keeps its slot. */
   readonly replyEarly: (request: RoutedRequest) => void;
 }
 
 /** A request that a router gave to this process. */
 export class RoutedRequest extends RoutedMessage {
-  /** Set by the responder, and sent when the delivery resolves. */
+  /** The reply to this request. The responder sets it, and it is sent when the delivery's promise resolves. */
   reply: OutgoingMessage | undefined;
-  /** What is stored of `reply`. */
+  /** How much of `reply` is recorded for history and the console: the whole message, only its headers, or nothing. */
   record: CallRecord = 'payloads';
-  /** Its caller had no budget to record it, so its reply is not recorded either. */
+  /**
+   * True if the caller has not recorded this request, because its recording budget was used up. The reply is then not
+   * recorded either.
+   */
   isOmitted = false;
-  /** Whether the router counts its slot. Undefined if it holds none. */
+  /**
+   * Whether the router also counts the slot that this request occupies (`counted`), or considers it free (`uncounted`).
+   * Undefined if the request has no slot of its own.
+   */
   slot: 'counted' | 'uncounted' | undefined;
   isAnswered = false;
   isCancelled = false;

@@ -3,38 +3,53 @@ import { TrunklineError } from '../../core/errors/error.js';
 import type { CallRecord } from '../../core/options/call-record.js';
 import type { PendingCopy } from './call-recorder.js';
 
-/** The request to the same call whose handler sends a request. */
+/**
+ * A request whose handler sends a nested request to the same call. The nested request can run in this parent's slot, so
+ * that it does not wait for a slot that the parent holds.
+ */
 export interface ParentRequest {
   readonly id: string;
-  /** Once it has ended, it has no slot to lend. */
+  /** Whether the parent's handler is still running. Afterwards, the parent has no slot to lend. */
   isRunning(): boolean;
 }
 
-/** A request, as the caller's side of a call, stream or upload hands it over. One of its callbacks ends the routing. */
+/**
+ * A request that the caller of a call, stream or upload passes to the routing layer. Routing ends with `onReply`,
+ * `onFailure` or `onUnrouted`, unless the caller stops it first.
+ */
 export interface OutgoingRequest {
   readonly id: string;
   readonly message: OutgoingMessage;
-  /** On the monotonic clock. */
+  /** When the caller stops waiting, on the monotonic clock. */
   readonly deadlineMs: number;
-  /** Whether it may go to a second process. */
+  /** Whether the request goes to another responder if the first one dies. */
   readonly mayRedeliver: boolean;
-  /** Whether it may go to the responders that read only the channel, when the router's are overloaded. */
+  /**
+   * Whether the request may be published to the call's channel if the router's responders are overloaded, for
+   * responders that read only that channel.
+   */
   readonly mayOverflow: boolean;
   readonly record: CallRecord;
   readonly parent: ParentRequest | undefined;
   readonly onReply: (frame: Delivery) => void;
   readonly onFailure: (error: TrunklineError) => void;
-  /** Its responders read only the call's channel, so it must be published there. */
+  /**
+   * Called if the request cannot be served through the router, as when the responders read only the call's channel. The
+   * caller must then publish it to that channel.
+   */
   readonly onUnrouted: () => void;
 }
 
-/** The route of one request. */
+/** The caller's handle on a request that is being routed. */
 export interface RequestRoute {
-  /** Stops routing, and aborts the run if there is one. */
+  /** Stops routing the request, and aborts its handler's run if that has started. */
   cancel(): void;
   /** Stops routing, because the response has arrived in another way. */
   end(): void;
-  /** The error to report for a failure. A request that may have run never fails with a code that denies that. */
+  /**
+   * Converts a failure into the error that the application gets. If a lost responder may have run the request,
+   * `NO_RESPONDER` and `OVERLOADED` become `RESPONDER_LOST`, because those codes promise that it has not run.
+   */
   explain(error: TrunklineError): TrunklineError;
 }
 
@@ -46,13 +61,15 @@ export interface ExchangeOwner {
 /** The state of one request at its caller. */
 export class RoutedExchange implements RequestRoute {
   /**
-   * - `held`: no router has it, and it is sent once one can be reached.
-   * - `absent`: no router has it, and it waits for a responder.
-   * - `sent`: the router has it, or is looking for it.
-   * - `unknown`: the connection was lost after it was sent.
+   * Where the request is.
+   *
+   * - `held`: no router has the request, and it is sent once one can be reached.
+   * - `absent`: no router has the request, and it waits for a responder to appear.
+   * - `sent`: the router has the request, or is looking for it after a reconnect.
+   * - `unknown`: the connection was lost after the request was sent.
    */
   state: 'held' | 'absent' | 'sent' | 'unknown' | 'ended' = 'held';
-  /** How many of its responders were lost. */
+  /** How often the request was lost with its responder or router, and so may have run without a reply. */
   losses = 0;
   wasSent = false;
   copy: PendingCopy | undefined;
@@ -60,7 +77,7 @@ export class RoutedExchange implements RequestRoute {
   constructor(
     readonly request: OutgoingRequest,
     public body: Uint8Array,
-    /** Whether it has reserved the budget for its copy. */
+    /** Whether recording budget was reserved for a copy of this request. */
     readonly isRecorded: boolean,
     private readonly owner: ExchangeOwner,
   ) {}

@@ -5,7 +5,10 @@ import type { RoutedRequest } from './routed-delivery.js';
 /** The routed requests that one handler is running. */
 export class RoutedRuns {
   readonly #byId = new InFlightMap<string, RoutedRequest>();
-  /** The requests that run in the slot of their parent, by the parent's id. It lends to one at a time. */
+  /**
+   * The nested requests that run in their parent request's slot, by the parent's id. A parent lends its slot to one
+   * request at a time.
+   */
   readonly #borrowers = new Map<string, RoutedRequest>();
   readonly #idle = new IdleWaiter(() => this.#byId.size === 0 && this.#inherited === undefined);
   #inherited: RoutedRuns | undefined;
@@ -14,7 +17,10 @@ export class RoutedRuns {
     return this.#byId.size;
   }
 
-  /** Includes the runs of a handler that is closing in `get`, `unansweredIds` and `idle`, until it has `ended`. */
+  /**
+   * Takes over from a closing handler of the same call. Until `ended` resolves, `get`, `unansweredIds` and `idle` also
+   * cover that handler's runs.
+   */
   inherit(runs: RoutedRuns, ended: Promise<void>): void {
     this.#inherited = runs;
     void ended.then(() => {

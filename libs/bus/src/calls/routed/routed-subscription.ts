@@ -25,7 +25,10 @@ import { RoutedRuns } from './routed-runs.js';
 const ATTACH_TIMEOUT_MS = 30_000;
 /** How long a closing responder waits for the requests that are already on their way to it. */
 const LEAVE_TIMEOUT_MS = 1_000;
-/** How long after the loss of its router a closing responder stays, so that callers can find replies that were lost. */
+/**
+ * A closing responder stays attached until this long after it last lost its router, so that callers can still fetch the
+ * replies that were lost with that connection.
+ */
 const LINGER_MS = 2_000;
 const DONE = Promise.resolve();
 
@@ -36,8 +39,8 @@ export interface RoutedSubscriptionDependencies extends Pick<BusContext, 'engine
 }
 
 /**
- * One responder's requests: those from the call's router, and those that earlier releases and plain Kafka clients
- * publish in the call's channel.
+ * The subscription of one responder. It receives requests from the call's router, and also those that earlier releases
+ * and plain Kafka clients publish to the call's channel.
  */
 export class RoutedSubscription implements Subscription {
   readonly ended: Promise<void>;
@@ -48,7 +51,7 @@ export class RoutedSubscription implements Subscription {
   readonly #deliver: Deliver;
   readonly #deliverIsolated: Deliver;
   readonly #arrived: ArrivedRequests;
-  /** Set if the call has one active responder. */
+  /** Set if only one responder of the call may be active at a time, as with `partitions: 1`. */
   readonly #lock: PartitionLock | undefined;
   #isReplaced = false;
   #markEnded = (): void => {};
@@ -96,14 +99,17 @@ export class RoutedSubscription implements Subscription {
     return this.#isDetached;
   }
 
-  /** Takes over the attachment of a handler that is closing. To the router, both are one responder. */
+  /** Takes over from a closing handler of the same call in this process. The router sees the two as one responder. */
   replace(predecessor: RoutedSubscription): void {
     predecessor.#isReplaced = true;
     predecessor.attachment.release();
     this.#runs.inherit(predecessor.#runs, predecessor.ended);
   }
 
-  /** It serves routed requests before this resolves, because joining the group may wait for a dead member. */
+  /**
+   * Attaches to the router, and joins the group that reads the call's channel. Routed requests are served before this
+   * resolves, because joining the group may have to wait for a dead member to time out.
+   */
   async open(): Promise<void> {
     const joining = this.#joinGroup();
     this.#report();
@@ -151,13 +157,16 @@ export class RoutedSubscription implements Subscription {
     return (this.#closing ??= this.#close(deadlineMs));
   }
 
-  /** Whether a request still holds one of its slots. */
+  /** Whether this responder is still running the request, which may have come from the router or from the channel. */
   isRunning(delivery: Delivery): boolean {
     if (delivery instanceof RoutedRequest) return this.#runs.get(delivery.route.id) === delivery;
     return this.#slots.isRunning(delivery);
   }
 
-  /** `parent` is set for a borrowing request that this process has sent. */
+  /**
+   * Accepts or declines a request from the router. If it is a nested request from this process that may borrow a slot,
+   * `parent` is the id of the request whose handler sent it.
+   */
   deliver(frame: DeliverFrame, parent: string | undefined): void {
     const { call, id, owner, isBorrowing } = frame;
     const { clock, logger, recentReplies } = this.deps;
@@ -172,7 +181,7 @@ export class RoutedSubscription implements Subscription {
     }
     const hasSlot = isBorrowing || (!this.#leaving.signal.aborted && this.#slots.admits(this.#arrived.count));
     if (!hasSlot || this.#isPaused) {
-      this.#report(); // First, so that the router does not send it here again.
+      this.#report(); // Report before declining, so that the router does not send the request here again.
       return this.connection.send({ kind: 'decline', call, id, hasStarted: false });
     }
     const arrivedMs = clock.monotonicMs();
@@ -202,14 +211,17 @@ export class RoutedSubscription implements Subscription {
     request.onCancel?.();
   }
 
-  /** The router does not report what waits, so a stall is a run that has outlasted its caller while no slot is free. */
+  /**
+   * How long this responder has been stalled. The router does not report whether requests are waiting, so a responder
+   * counts as stalled while no slot is free and one of its runs has outlasted its caller.
+   */
   get #stalledMs(): number {
     return this.#slots.areAllTaken ? this.#runs.longestAbandonedMs(this.deps.clock.monotonicMs()) : 0;
   }
 
   #start(request: RoutedRequest): void {
     if (this.#isDetached) return this.#giveBack(request);
-    // A parent holds the lock for its child.
+    // A nested request skips the lock, because its parent already holds it.
     if (this.#lock === undefined || request.slot !== 'counted') return void this.#run(request);
     this.#lock.enter(
       request,
@@ -247,7 +259,10 @@ export class RoutedSubscription implements Subscription {
     this.#slots.freed();
   }
 
-  /** Call it before the reply with which the router frees a slot that a run still needs. */
+  /**
+   * Keeps a slot occupied for a run that continues after the router considers that slot free. Call this before sending
+   * the reply that frees the slot at the router.
+   */
   #keepSlot(request: RoutedRequest): void {
     this.#slots.assign(request, 'uncounted');
     this.#report();
@@ -278,7 +293,8 @@ export class RoutedSubscription implements Subscription {
   }
 
   #offer(): Offer {
-    // A standby is like a leaving responder: it has no keys, and callers wait for another or use the channel.
+    // A responder without the partition lock is a standby, and reports itself as `leaving`. The router then assigns it
+    // no keys, and callers wait for another responder or use the call's channel.
     const isStandby = this.#lock?.isHeld === false;
     const state = this.#leaving.signal.aborted || isStandby ? 'leaving' : this.#isPaused ? 'paused' : 'active';
     return { slots: this.#slots.forRouter, state, running: () => this.#runs.unansweredIds() };
@@ -288,7 +304,10 @@ export class RoutedSubscription implements Subscription {
     if (!this.#isDetached && !this.#isReplaced) this.attachment.report();
   }
 
-  /** A router in this process loses no replies. */
+  /**
+   * Until when a closing responder stays attached, so that callers can fetch replies that were lost with a connection.
+   * There is no wait if it has received no request, or if the router is in this process and so loses no replies.
+   */
   get #lingersUntilMs(): number {
     const mayHaveLostReplies = this.#count > 0 && this.deps.engine.capabilities.multiProcess === true;
     return mayHaveLostReplies ? this.connection.lostAtMs + LINGER_MS : -Infinity;
@@ -304,7 +323,8 @@ export class RoutedSubscription implements Subscription {
       const hadRuns = this.#runs.size > 0;
       await waitAtMost(clock, deadlineMs, this.#runs.idle());
       if (this.connection.state === 'up') {
-        // Otherwise the last replies could be lost with the connection unnoticed, and their requests would run again.
+        // Wait for the router to confirm that it has the last replies. Otherwise they could be lost unnoticed when the
+        // connection closes, and their requests would run again.
         if (hadRuns && !this.#isReplaced) this.attachment.reportAgain();
         await this.attachment.confirmed(LEAVE_TIMEOUT_MS).catch(() => {});
       }

@@ -1,12 +1,18 @@
 import { type Clock, respondersGroup } from '@trunkline/kernel';
 import type { CallRouting } from '../../core/engine.js';
 
-/** How long a positive result is trusted. A request that it sends to the channel is served by any later responder too. */
+/**
+ * How long the result of a lookup is reused. A stale positive result is harmless: it sends a request to the call's
+ * channel, which responders with a router read too.
+ */
 const TRUSTED_MS = 500;
 
-/** Finds out whether a call has responders that read only its channel: earlier releases, and other languages. */
+/**
+ * Finds out whether a call has responders that read only its channel and do not attach to its router, such as those of
+ * earlier releases or in other languages.
+ */
 export class UnroutedMembers {
-  /** When one was last seen, on the monotonic clock. */
+  /** When a lookup last found such a responder, on the monotonic clock. */
   seenAtMs = -Infinity;
   #checkedAtMs = -Infinity;
   #checking: Promise<boolean | undefined> | undefined;
@@ -25,7 +31,10 @@ export class UnroutedMembers {
     return this.clock.monotonicMs() - this.#checkedAtMs < TRUSTED_MS;
   }
 
-  /** Resolves with undefined if the lookup fails, which does not prove that there are none. */
+  /**
+   * Resolves with whether the call has responders that read only its channel, or with undefined if the lookup fails.
+   * Concurrent calls share one lookup.
+   */
   check(): Promise<boolean | undefined> {
     return (this.#checking ??= this.#check());
   }

@@ -49,7 +49,7 @@ export interface EngineAdmin {
   readonly migrateToPartitions?: (channels: readonly string[], group: string) => Promise<'migrated' | 'unchanged'>;
 }
 
-/** The part of a group's subscription that decides which rights it needs. */
+/** The options of a group's subscription that determine which ACLs it needs. */
 export interface GroupSubscription extends Pick<
   SubscriptionOptions,
   'channels' | 'preferred' | 'order' | 'transactional'

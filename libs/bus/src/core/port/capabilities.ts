@@ -146,7 +146,10 @@ export interface ServerCapabilities {
    * that owns those topics does not run.
    */
   readonly createsExternalChannels?: true;
-  /** The engine learns further capabilities from its server in `start`, so the bus checks its handlers only then. */
+  /**
+   * The engine learns some of its capabilities from the server during `Engine.start`. The bus therefore checks only
+   * afterwards whether the engine supports its handlers.
+   */
   readonly negotiates?: true;
   /**
    * `Engine.start` may be called again after it has rejected, and `Engine.close` aborts a pending start. The bus's
@@ -209,7 +212,7 @@ export interface GlobalPermits {
 export interface GroupNotes {
   /** The maximum length of a note. */
   readonly maxBytes: number;
-  /** Resolves with undefined if the group has no position in the channel. */
+  /** Reads the group's note for a channel. Resolves with undefined if the group has no position in that channel. */
   readonly read: (channel: string, group: string) => Promise<string | undefined>;
   /** Stores a note. That also moves the group's position, so use it only for a group that consumes nothing. */
   readonly write: (channel: string, group: string, note: string) => Promise<void>;
@@ -219,8 +222,8 @@ export interface GroupMembers {
   /** The current number of members of a group, in all processes. */
   readonly count: (channel: string, group: string) => Promise<number>;
   /**
-   * How long `count` must report 0 before a group is considered empty. Default: the time that a Kafka group may need to
-   * re-form. 0 means that the first result is reliable.
+   * How long `count` must keep reporting 0 before a group is considered empty. Default: the time that a Kafka group may
+   * need to re-form. 0 means that the first result is reliable.
    */
   readonly emptyGroupMs?: number;
 }

@@ -7,8 +7,9 @@ export interface ChannelSpec {
   /** The partition count of a new channel. Default: the engine's. */
   readonly partitions?: number;
   /**
-   * `default` uses the engine's setting. `os` acknowledges once the operating system has the data, so a power failure
-   * may lose it. Requests and replies use `os`, because losing one is only a timeout to its caller.
+   * When a write to the channel is acknowledged. `default` uses the engine's setting. `os` acknowledges once the
+   * operating system has the data, so a power failure may lose it. Requests and replies use `os`, because losing one is
+   * only a timeout to its caller.
    */
   readonly flush?: 'default' | 'os';
   /** The retention of a new channel. Default: the engine's. */
@@ -66,7 +67,7 @@ export interface ChannelSpec {
 /** A channel that exists. */
 export interface ListedChannel {
   readonly channel: string;
-  /** Whether its messages are jobs, if the engine knows. */
+  /** Whether the channel's messages are jobs. Absent if the engine does not know. */
   readonly isWork?: boolean;
 }
 

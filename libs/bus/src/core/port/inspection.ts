@@ -1,7 +1,7 @@
 /** The stored state of a channel, for operators and tools. */
 export interface InspectedChannel {
   readonly channel: string;
-  /** Whether its messages are jobs. */
+  /** Whether the channel's messages are jobs. */
   readonly isWork: boolean;
   /** For each partition: the offset of the oldest stored message, and the offset that the next message will get. */
   readonly partitions: readonly { readonly start: number; readonly end: number }[];

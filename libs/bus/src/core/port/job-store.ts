@@ -155,8 +155,8 @@ export interface EngineQueue {
    */
   change(id: string, change: JobChange): Promise<boolean>;
   /**
-   * Cancels the waiting and retrying jobs, and the delayed ones if requested. Resolves with their number. A leased job
-   * with an id is cancelled later if its worker reports that it has not started.
+   * Cancels the waiting and retrying jobs, and the delayed ones if requested. Resolves with their number. Leased jobs
+   * are skipped, but one with an id is still cancelled if its worker later reports that it had not started the job.
    */
   purge(options: JobPurge): Promise<number>;
   /** Removes finished jobs, and resolves with their number. */
@@ -357,13 +357,14 @@ export interface JobWorker {
    */
   emit(lease: LeaseReference, index: number, items: readonly Uint8Array[]): Promise<OutputAdmission>;
   /**
-   * Sets the state of a leased job that has not started. It keeps its lease, and a purge cancels it while it is
-   * `waiting`. Resolves with false if the lease has ended or is revoked.
+   * Sets the state that is reported for a job that is leased but has not started, as while it waits for a permit. The
+   * job keeps its lease, but a purge cancels it while its state is `waiting`. Resolves with false if the lease has
+   * ended or is revoked.
    */
   mark(lease: LeaseReference, state: LeasedState): Promise<boolean>;
   /**
-   * Gives an id to a leased job that has none. Resolves with false if an unfinished job has the id, or if the lease has
-   * ended.
+   * Assigns a job id to a leased job that was enqueued without one, so that it can be tracked. Resolves with false if
+   * an unfinished job already has that id, or if the lease has ended.
    */
   adopt(lease: LeaseReference, id: string): Promise<boolean>;
   /**

@@ -1,6 +1,6 @@
 /** The memory that the subscriptions of one process share for messages that they have read and not yet started. */
 export interface LookAheadBudget {
-  /** How much one read of one partition should return. A larger message must still be read. */
+  /** How many bytes one read from one partition should return. A single message that is larger must still be read. */
   readonly readBytes: number;
   /**
    * Opens an account for a subscription. {@link LookAheadAccount.recheckLater} calls `recheck` to make the subscription

@@ -5,7 +5,10 @@ import type { JobAdmission } from '@trunkline/jobs';
  * the last value applies. Received headers are untrusted.
  */
 export interface MessageHeaders extends ReadonlyMap<string, Uint8Array> {
-  /** For lazily parsed headers: true if their count and total size are certainly within these limits. */
+  /**
+   * For lazily parsed headers: a quick check that needs no parsing. True only if their count and total size are
+   * certainly within these limits.
+   */
   areWithin?(countMax: number, bytesMax: number): boolean;
   /** @internal For lazily parsed headers: their total size as they were received, in bytes. */
   readonly encodedBytes?: number;
@@ -19,7 +22,7 @@ export interface OutgoingMessage {
   readonly channel: string;
   /** Messages with the same key keep their order. Without a key, the engine chooses the partition. */
   readonly key?: Uint8Array;
-  /** null is a tombstone. */
+  /** The encoded payload. `null` is a tombstone, which deletes the key from a compacted channel. */
   readonly value: Uint8Array | null;
   readonly headers: MessageHeaders;
   /**
@@ -134,8 +137,9 @@ export interface OwnedPartition {
   /** Becomes false, permanently, once the subscription stops starting deliveries from this partition. */
   readonly isOwned: boolean;
   /**
-   * Delivers a message that is stored elsewhere as if it were the partition's next one: order, concurrency, pauses,
-   * redeliveries and handovers apply to it. The engine stores nothing about it. Ignored unless `isOwned`.
+   * Delivers a message that is stored elsewhere, such as a redriven event, as if it were the partition's next one:
+   * order, concurrency, pauses, redeliveries and handovers apply to it. The engine stores nothing about it. Ignored
+   * unless `isOwned`.
    */
   insert(delivery: Delivery & { readonly insertion: object }): void;
 }

@@ -34,12 +34,18 @@ export interface OutboxMessage {
   readonly copy: PayloadCopy | undefined;
 }
 
-/** Builds the message of a send, and passes it to `store`. An interceptor may drop it, or store it several times. */
+/**
+ * Builds the message of a send by running the send interceptors and the codec, and passes it to `store`. An interceptor
+ * may cause `store` to be called several times, or not at all.
+ */
 export type BuildMessage = (store: (message: OutboxMessage) => Promise<void>) => Promise<unknown>;
 
 /** An open database transaction of the application, in which sends are stored as outbox rows. */
 export interface OutboxTransaction {
-  /** Stores a message in the savepoint that is current now, even if `build` is asynchronous. */
+  /**
+   * Writes a message to the outbox table as part of this transaction. The row belongs to the savepoint that is current
+   * when `write` is called, even if `build` finishes later.
+   */
   write(scope: OrderScope, build: BuildMessage): Promise<void>;
   hasWritten(scope: OrderScope): Promise<boolean>;
 }

@@ -18,8 +18,9 @@ export const HIGH_DEDUPE_PREFIX = ' ';
 export type MoveStage = 'log' | 'held' | 'importing' | 'stored';
 
 /**
- * What a server provides to move a queue from the log-based store into the job store. The bus runs the move, and only the
- * bus obeys `held` and `importing`: the server accepts records and requests at every stage.
+ * What a server provides to move a queue from the log-based store into the job store. The bus runs the move. The server
+ * only stores the {@link MoveStage}, and accepts records and requests at every stage, so the bus itself must wait while
+ * the stage is `held` or `importing`.
  */
 export interface QueueMoves {
   /**

@@ -34,8 +34,8 @@ export interface PlanOptions {
    */
   readonly peers?: readonly string[];
   /**
-   * `trunkline` plans queues and schedules for the job store, and omits the rights that only Apache Kafka needs.
-   * Default: `kafka`, which works on both.
+   * The kind of broker to plan for. With `trunkline`, the plan puts queues and schedules in the job store, and omits
+   * the rights that only Apache Kafka needs. Default: `kafka`, whose plan works on both.
    */
   readonly brokerType?: 'kafka' | 'trunkline';
 }
@@ -92,7 +92,10 @@ export interface LogStoreFallback extends PlannedResources {
 /** The result of `bus.plan`. */
 export interface ResourcePlan extends PlannedResources {
   readonly service: string;
-  /** The topics and rights for announcements, the journal and loss detection, if any. The service works without them. */
+  /**
+   * The topics and ACLs that only monitoring needs, if any: those for announcements, the journal of attempts, and the
+   * detection of missed messages. The service works without them.
+   */
   readonly optional?: PlannedResources;
   /**
    * The resources that are needed instead if queues are still log-based, as in an installation that predates the job

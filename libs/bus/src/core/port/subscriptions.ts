@@ -33,7 +33,10 @@ export interface HistoryMode {
   readonly partition?: number;
   /** Starts with the first message at or after this point. Default: the oldest retained message. */
   readonly since?: HistoryPoint;
-  /** The exclusive end. Default, and upper bound: the end of the log when `subscribe` resolved. */
+  /**
+   * Stops before this point. It defaults to, and cannot exceed, the end of the log at the time when `subscribe`
+   * resolved.
+   */
   readonly until?: HistoryPoint;
   /**
    * If `until` is absent, keeps reading until a read reaches the current end of the log, instead of stopping where the
@@ -98,14 +101,20 @@ export interface SubscriptionOptions {
    * counts. An engine may ignore this.
    */
   readonly finishing?: FinishingDeliveries;
-  /** Called when a channel was deleted and created again, before its first delivery. Its offsets restart at 0. */
+  /**
+   * Called when a channel was deleted and created again, before the first delivery from the new channel. The channel's
+   * offsets restart at 0.
+   */
   readonly recreated?: (channel: string) => void;
   /**
-   * With `transactional`: called when a partition is assigned for which the group has committed `offset`. No transaction
-   * of an earlier owner can commit afterwards.
+   * With `transactional`: called when this member is assigned a partition in which the group has committed `offset`.
+   * From then on, no transaction of the partition's earlier owner can commit, so that offset is final.
    */
   readonly resumed?: (channel: string, partition: number, offset: number) => void;
-  /** Called when the reader skips offsets that retention or trimming deleted before it read them. Compaction is not a gap. */
+  /**
+   * Called when the reader skips offsets that retention or trimming deleted before it read them. It is not called for
+   * offsets that compaction has removed.
+   */
   readonly missed?: (gap: LogGap) => void;
   /**
    * Receives this member's positions, so that the bus can notice when the server loses them. Only for a group that owns
@@ -189,7 +198,10 @@ export interface LogGap {
   readonly partition: number;
   readonly from: number;
   readonly until: number;
-  /** The offsets that the group had finished out of order. Those in the gap were not missed. */
+  /**
+   * The ranges of offsets beyond the group's position that it had already finished out of order. Deleted messages in
+   * these ranges were handled, and so do not count as missed.
+   */
   readonly finished?: readonly { readonly from: number; readonly until: number }[];
 }
 
@@ -233,7 +245,9 @@ export interface SubscriptionStatus {
   readonly inFlight: number;
   /** @internal While the subscription is paused: the number of messages that it has leased, but is not running. */
   readonly keptLeases?: number;
-  /** How long a delivery has blocked others, in milliseconds. 0 or absent if none does. */
+  /**
+   * For how many milliseconds an unfinished delivery has kept other messages from starting. 0 or absent if none does.
+   */
   readonly stalledMs?: number;
   /** The partitions that this subscription currently reads, as `channel/partition`. */
   readonly assigned: readonly string[];
