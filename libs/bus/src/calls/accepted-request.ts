@@ -49,7 +49,7 @@ export function acceptRequest(
   const idBytes = delivery.headers.get(HEADER.correlationId);
   const to = parseReplyTo(delivery.headers);
   if (idBytes === undefined || idBytes.byteLength > ID_BYTES_MAX || to === undefined) {
-    consumer.counters.expired += 1;
+    consumer.report.counters.expired += 1;
     logger.warn(`${consumer.name}: dropped a request without a valid correlation id or reply address`, {
       call,
       offset: delivery.offset,
@@ -62,7 +62,7 @@ export function acceptRequest(
   const isAborted = delivery instanceof RoutedRequest && delivery.isCancelled;
   if (isExpired || isAborted || cancellations.wasCancelled(id, delivery)) {
     consumer.journal?.record(consumer, delivery, isExpired ? 'expired' : 'cancelled');
-    consumer.counters.expired += 1;
+    consumer.report.counters.expired += 1;
     return undefined;
   }
   const message = new DeliveredMessage(delivery);
@@ -81,8 +81,8 @@ export function reportRepeat(
   const reason = repeatReasonOf(delivery);
   if (reason === undefined) return;
   const { channel, mode } = consumer.spec;
-  consumer.counters.repeated += 1;
-  consumer.failureLog.repeated(message, reason);
+  consumer.report.counters.repeated += 1;
+  consumer.report.failureLog.repeated(message, reason);
   observer?.repeated?.({ kind, channel, ...(mode.kind === 'group' && { group: mode.group }) }, delivery, reason);
 }
 

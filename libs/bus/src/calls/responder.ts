@@ -114,7 +114,7 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
       skippingOthers(call, (delivery) => this.#deliver(delivery)),
       streams && (() => streams.settled()),
     );
-    this.consumer.blockers.watch(timeout?.problem);
+    this.consumer.report.blockers.watch(timeout?.problem);
   }
 
   async #deliver(delivery: Delivery): Promise<void> {
@@ -125,7 +125,7 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
     const rejection = this.#rejectUnrouted(request) ?? this.#rejectRepeat(request) ?? shedder?.reject(request);
     if (rejection !== undefined) {
       this.consumer.journal?.record(this.consumer, delivery, 'expired');
-      this.consumer.counters.expired += 1;
+      this.consumer.report.counters.expired += 1;
       return await this.#publish(delivery, rejection);
     }
     if (!(delivery instanceof RoutedRequest)) this.deps.routes.reportUnrouted(this.call);
@@ -137,7 +137,7 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
       if (message.aborted?.code === 'CLOSED') {
         if (message.isCutShort || message.isAbandoned) throw message.aborted; // Another responder will receive it.
       } else if (message.aborted !== undefined) {
-        this.consumer.counters.expired += 1;
+        this.consumer.report.counters.expired += 1;
         return this.deps.logger.debug(
           `${this.consumer.name}: reply dropped because the request was cancelled or timed out`,
           { id },
@@ -147,7 +147,7 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
         delivery.reply = reply;
         delivery.record = recordOfReply(this.deps.routes.records.of(this.call), delivery.headers);
       } else await this.#publish(delivery, reply);
-      this.consumer.counters.handled += 1;
+      this.consumer.report.counters.handled += 1;
     } finally {
       const returned = this.#untilReturned(message);
       if (returned !== undefined) await returned;
@@ -224,12 +224,12 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
       const checked = isPromise(checking) ? await watched(checking) : checking;
       const packed = this.deps.encoder.pack(call.reply, call.name, checked ?? (result as RepIn), headers);
       const value = isPromise(packed) ? await watched(packed) : packed;
-      this.consumer.responded(message, startedMs);
+      this.consumer.report.responded(message, startedMs);
       return { channel: to.channel, partition: to.partition, value, headers };
     } catch (thrown) {
       const reason = caught(thrown);
-      this.consumer.responded(message, startedMs, reason);
-      this.consumer.failureLog.requestFailed(message, reason);
+      this.consumer.report.responded(message, startedMs, reason);
+      this.consumer.report.failureLog.requestFailed(message, reason);
       // The application is closing its pools and clients, so another responder may succeed.
       const isDeliberate = reason instanceof CallFailed || reason instanceof Reject || isHandlerTimeout(reason);
       if (message.isPastDrain && !isDeliberate) message.abort(TrunklineError.from(reason));

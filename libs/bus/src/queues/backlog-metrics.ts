@@ -30,8 +30,8 @@ export class BacklogMetrics {
     { sends, reads, manages }: Declared,
     bus: { readonly state: string },
   ): QueueMetrics[] {
-    const handled = [...consumers].flatMap(({ spec, recurrence }) =>
-      recurrence === undefined ? (this.deps.channels.contractOf(spec.channel) ?? []) : [],
+    const handled = [...consumers].flatMap(({ spec }) =>
+      spec.recurrence === undefined ? (this.deps.channels.contractOf(spec.channel) ?? []) : [],
     );
     const queues = [...handled, ...sends, ...reads, ...manages.values()].filter((each) => each.kind === 'queue');
     const byName = new Map(queues.map((queue) => [queue.name, queue]));

@@ -100,7 +100,7 @@ export class BusStatus {
       engine: engine.name,
       health: this.health(),
       sends: sendPipeline.metrics,
-      handlers: [...consumers.values()].map((consumer) => consumer.metrics()),
+      handlers: [...consumers.values()].map((consumer) => consumer.report.metrics()),
       queues: jobs.metrics.of(consumers.values(), declarations, this.lifecycle),
       disabledHandlerLags: async () => (this.lifecycle.state === 'running' ? await disabledHandlers.lags() : []),
     };

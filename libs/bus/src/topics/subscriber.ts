@@ -93,6 +93,7 @@ export class Subscriber {
       group,
       limits: first.limits,
       registeredMs: first.registeredMs,
+      eventKinds: router,
       redrives: new GroupRedrives(deps, topic.name, group, broadcast),
       route: (pipeline, pipelineOf) => {
         this.#pipelineOf = pipelineOf;
@@ -100,8 +101,7 @@ export class Subscriber {
         return { deliver: (delivery, consumer) => (this.#hasKinds ? router : pipeline).deliver(delivery, consumer) };
       },
     });
-    this.consumer.eventKinds = router;
-    this.consumer.blockers.watch(router.problem);
+    this.consumer.report.blockers.watch(router.problem);
     this.consumer.onClose(() => held?.close());
     let left = Promise.resolve();
     this.consumer.onSubscribed(({ ended }) => (left = ended));

@@ -151,7 +151,7 @@ export class Table<T> {
 
   /** Rejects while the record's payload cannot be fetched, so that the engine redelivers it. */
   async #receive(delivery: Delivery): Promise<void> {
-    const { blockers, name } = this.consumer;
+    const [{ blockers }, { name }] = [this.consumer.report, this.consumer];
     try {
       await this.#apply(delivery);
     } catch (reason) {

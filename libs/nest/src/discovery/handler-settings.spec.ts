@@ -176,7 +176,7 @@ describe('the recurrence of a schedule', () => {
     return await app.init();
   }
   const textOf = (running: TestingModule) =>
-    (running.get(Bus).handler('schedule report') as { recurrence?: { text: string } }).recurrence?.text;
+    (running.get(Bus).handler('schedule report') as { spec?: { recurrence: { text: string } } }).spec?.recurrence.text;
 
   it.each([
     ['* * * * * *', '* * * * * * Asia/Tokyo'],

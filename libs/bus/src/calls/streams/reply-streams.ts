@@ -58,6 +58,6 @@ export class ReplyStreams implements ReplyStreamer {
     } finally {
       release?.();
     }
-    consumer.counters[message.aborted === undefined ? 'handled' : 'expired'] += 1;
+    consumer.report.counters[message.aborted === undefined ? 'handled' : 'expired'] += 1;
   }
 }

@@ -102,7 +102,7 @@ class StreamResponder {
       () => this.#settle(),
     );
     this.#timeout = HandlerTimeout.of(this.consumer.name, options.timeoutMs, deps.clock, observer);
-    this.consumer.blockers.watch(this.#timeout?.problem);
+    this.consumer.report.blockers.watch(this.#timeout?.problem);
   }
 
   async #deliver(delivery: Delivery): Promise<void> {
@@ -114,7 +114,7 @@ class StreamResponder {
     if (release === undefined) {
       watching.end();
       if (request.message.aborted?.code === 'CLOSED') throw request.message.aborted; // Another responder can start it.
-      this.consumer.counters.expired += 1;
+      this.consumer.report.counters.expired += 1;
       return;
     }
     await new Promise<void>((resolve, reject) => {
@@ -151,8 +151,8 @@ class StreamResponder {
     } finally {
       endTimeout?.();
     }
-    if (request.message.aborted === undefined) this.consumer.counters.handled += 1;
-    else this.consumer.counters.expired += 1;
+    if (request.message.aborted === undefined) this.consumer.report.counters.handled += 1;
+    else this.consumer.report.counters.expired += 1;
   }
 
   /** Resolves when every open stream has ended. Aborted streams end immediately. */

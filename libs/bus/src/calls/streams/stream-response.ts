@@ -75,11 +75,11 @@ export class StreamResponse<Req, Item, ReqIn, ItemIn> {
     try {
       await this.#sendItems();
       this.#send(FRAME.end, NOTHING, this.#headers());
-      this.consumer.responded(message, startedMs);
+      this.consumer.report.responded(message, startedMs);
     } catch (thrown) {
       const reason = caught(thrown);
-      this.consumer.responded(message, startedMs, reason);
-      this.consumer.failureLog.requestFailed(message, reason);
+      this.consumer.report.responded(message, startedMs, reason);
+      this.consumer.report.failureLog.requestFailed(message, reason);
       if (!this.#isCancelled()) this.#fail(this.#sendError ?? reason);
     } finally {
       this.#heartbeatTimer?.cancel();

@@ -103,12 +103,12 @@ export class UploadResponse<Req, Part, Rep, ReqIn, PartIn, RepIn> {
       if (failure !== undefined) throw failure;
       const checked = this.deps.validator && (await this.deps.validator.check(call.reply, call.name, result));
       const value = await this.deps.encoder.pack(call.reply, call.name, checked ?? (result as RepIn), headers);
-      consumer.responded(message, startedMs);
+      consumer.report.responded(message, startedMs);
       return { channel: to.channel, partition: to.partition, value, headers };
     } catch (thrown) {
       const reason = caught(thrown);
-      consumer.responded(message, startedMs, reason);
-      consumer.failureLog.requestFailed(message, reason);
+      consumer.report.responded(message, startedMs, reason);
+      consumer.report.failureLog.requestFailed(message, reason);
       return errorFrame(to, headers, message.aborted?.code === 'CLOSED' ? message.aborted : reason);
     }
   }

@@ -20,9 +20,9 @@ export class HandlerDescriptions {
   constructor(private readonly service: string) {}
 
   of(consumer: HandlerConsumer, health: HandlerHealth, nowMs: number): AnnouncedHandler {
-    const { recurrence, concurrency } = consumer;
-    const outcomes = consumer.outcomes.total;
-    const nextAtMs = recurrence?.next(nowMs);
+    const { spec, concurrency } = consumer;
+    const outcomes = consumer.report.outcomes.total;
+    const nextAtMs = spec.recurrence?.next(nowMs);
     const kinds = consumer.spec.source?.kinds?.names;
     // Everything in a description that can change.
     const inputs = JSON.stringify([health, concurrency, kinds, nextAtMs, outcomes.succeeded, [...outcomes.failed]]);
@@ -40,7 +40,8 @@ function announcedHandler(
   service: string,
   nextAtMs: number | undefined,
 ): AnnouncedHandler {
-  const { spec, recurrence, concurrency } = consumer;
+  const { spec, concurrency } = consumer;
+  const { recurrence } = spec;
   const { order, transactional, isTable } = spec;
   const [verb] = spec.name.split(' '); // The name of a spec starts with its kind.
   const schedule = recurrence && {
@@ -48,7 +49,7 @@ function announcedHandler(
     when: recurrence.text,
     ...(nextAtMs !== undefined && { nextAtMs }),
   };
-  const kindAttempts = [...consumer.outcomes.kinds]
+  const kindAttempts = [...consumer.report.outcomes.kinds]
     .map(([kind, outcomes]) => ({ kind, ...countsOf(outcomes) }))
     .filter(({ succeeded, failed }) => succeeded > 0 || Object.keys(failed).length > 0);
   return {
@@ -59,7 +60,7 @@ function announcedHandler(
     ...(spec.source?.kinds !== undefined && { jobKinds: spec.source.kinds.names }),
     settings: definedSettings({ concurrency, order, transactional, table: isTable, ...spec.settings }),
     ...(schedule !== undefined && { schedule }),
-    attempts: announcedOutcomes(consumer.outcomes.total),
+    attempts: announcedOutcomes(consumer.report.outcomes.total),
     ...(kindAttempts.length > 0 && { kindAttempts }),
   };
 }

@@ -51,12 +51,16 @@ export class LossMonitor {
   }
 
   #watchPositions(consumer: HandlerConsumer): void {
-    const { spec, losses } = consumer;
+    const { spec, report } = consumer;
     const group = checkpointedGroupOf(spec);
     if (group === undefined) return;
-    const watch = new PositionWatch(this.#store, { group, from: spec.from, lost: (gap) => losses.lostPosition(gap) });
+    const watch = new PositionWatch(this.#store, {
+      group,
+      from: spec.from,
+      lost: (gap) => report.losses.lostPosition(gap),
+    });
     const dropRevoked = (): void => watch.retain(consumer.health().assigned);
-    consumer.positions = watch;
+    consumer.watchPositions(watch);
     consumer.onClose(dropRevoked);
     consumer.onSubscribed(({ ended }) => {
       this.#repeat(consumer, this.#saves, 'lost positions', () => {
@@ -77,7 +81,7 @@ export class LossMonitor {
     const watch = new DeadLetterWatch(this.deps, this.#store, {
       group,
       isTransactional: consumer.spec.transactional === true,
-      expired: (channel, count) => consumer.losses.expiredLetters(channel, count),
+      expired: (channel, count) => consumer.report.losses.expiredLetters(channel, count),
     });
     consumer.onSubscribed(() =>
       this.#repeat(consumer, this.#letterChecks, `expired dead letters of ${group}`, () => watch.check()),

@@ -44,7 +44,7 @@ export function useSources(
   return {
     ...components,
     consumers: all.map(({ spec }) => spec),
-    schedules: new Set(all.filter(({ recurrence }) => recurrence !== undefined).map(({ spec }) => spec.channel)),
+    schedules: new Set(all.filter(({ spec }) => spec.recurrence !== undefined).map(({ spec }) => spec.channel)),
     isStored: (name) => unopened.includes(name) || components.stores.isStored(name),
   };
 }

@@ -15,12 +15,14 @@ import type { HandlerRetryPolicy } from '../../core/options/retry.js';
 import { type RunTimes, checkedRunTimes } from '../../core/options/run-times.js';
 import type { GroupRedrives } from '../redrives/group-redrives.js';
 import { RedrivenEvent } from '../redrives/redriven-event.js';
-import { type BatchLimits, BatchScheduler } from './batches/batch-scheduler.js';
+import { batchLimitsOf } from './batches/batch-limits.js';
+import { BatchScheduler } from './batches/batch-scheduler.js';
 import { breakerPolicy } from './limits/breaker-policy.js';
 import type { CircuitBreaker } from './limits/circuit-breaker.js';
 import type { RunningMessages } from './limits/concurrency-limiter.js';
 import { type DeadLetterDependencies, DeadLetterWriter } from './delivery/dead-letter-writer.js';
 import { type PipelineDependencies, type PipelineOptions, DeliveryPipeline } from './delivery/delivery-pipeline.js';
+import type { ConsumerSpec } from './consumer-spec.js';
 import type { SourceChoice } from './delivery-source.js';
 import type { CommitListener } from './delivery-tracker.js';
 import { ExpiryNotices } from './delivery/expiry-notices.js';
@@ -46,7 +48,8 @@ export interface HandlerDefinition {
 }
 
 /** Describes a subscriber or a worker, with its first handler. */
-export interface ConsumerDefinition extends HandlerDefinition {
+export interface ConsumerDefinition
+  extends HandlerDefinition, Pick<ConsumerSpec, 'eventKinds' | 'recurrence' | 'ignored'> {
   readonly kind: HandlerKind;
   readonly mode: SubscriptionMode;
   /** `<name>.<group>`. The dead-letter channel is this name plus `.dead`. */
@@ -81,7 +84,14 @@ export function createConsumer(deps: ConsumerFactoryDependencies, spec: Consumer
   const order = checkedOrder(deps, name, spec);
   const by = { kind, channel: contract.name, group: mode.kind === 'group' ? group : undefined };
   const lease = new SharedLease(runTimesOf(kind, spec).leaseMs, defaultLeaseOf(deps.engine, contract.name));
-  const batches = createBatches(deps, name, spec, () => [consumer, limits]);
+  const batches =
+    options.batch &&
+    new BatchScheduler(
+      name,
+      options.batch,
+      batchLimitsOf(() => consumer),
+      deps.clock,
+    );
   const first = prepareHandler(deps, name, by, spec, { lease, batches });
   const running = (): RunningMessages => consumer.running;
   const limits = new HandlerLimits(deps, { name, contract, mode, group, options, shared: spec.limits, running, lease });
@@ -99,7 +109,7 @@ export function createConsumer(deps: ConsumerFactoryDependencies, spec: Consumer
   const commits = (): CommitListener | undefined =>
     options.transactional === true ? source?.current?.tracker?.commits : undefined;
   const deliver: Deliver = (delivery) =>
-    source?.current?.divert?.(delivery, consumer) ??
+    source?.current?.divert?.(delivery, consumer.report) ??
     limits.permits?.run(delivery, () => pipeline.deliver(delivery, consumer)) ??
     pipeline.deliver(delivery, consumer);
   const consumer: HandlerConsumer = new HandlerConsumer(
@@ -113,6 +123,10 @@ export function createConsumer(deps: ConsumerFactoryDependencies, spec: Consumer
       concurrency: limits.capacity.concurrency,
       limits,
       batches,
+      breaker,
+      eventKinds: spec.eventKinds,
+      recurrence: spec.recurrence,
+      ignored: spec.ignored,
       slots: SharedSlots.of(options),
       lease,
       preferred: contract.kind === 'queue' && contract.priorities ? [highChannel(contract.name)] : undefined,
@@ -141,16 +155,16 @@ export function createConsumer(deps: ConsumerFactoryDependencies, spec: Consumer
     skippingOthers(contract, SharedSlots.of(options)?.limitEvents(withRedrives(deliver)) ?? withRedrives(deliver)),
   );
   monitorHandler(consumer, first);
-  for (const each of [limits.problem, redrives?.problem, () => commits()?.problem()]) consumer.blockers.watch(each);
+  for (const each of [limits.problem, redrives?.problem, () => commits()?.problem()])
+    consumer.report.blockers.watch(each);
   consumer.onClose(() => [limits, batches, breaker, redrives, commits()].forEach((each) => each?.close()));
-  consumer.breaker = breaker;
   return consumer;
 }
 
 /** Adds one of its handlers to a consumer's health and metrics. */
 function monitorHandler(consumer: HandlerConsumer, { timeout, contract }: PreparedHandler): void {
-  consumer.blockers.watch(timeout?.problem);
-  consumer.outcomes.declare(kindNameOf(contract));
+  consumer.report.blockers.watch(timeout?.problem);
+  consumer.report.outcomes.declare(kindNameOf(contract));
 }
 
 function failureWriters(
@@ -226,28 +240,9 @@ function createBreaker(
   const setPaused = (kinds: ReadonlySet<string>, areAll: boolean): void => {
     const [consumer, router] = targets();
     router.pauseKinds?.(kinds);
-    consumer.setBreakerPaused(areAll);
+    consumer.pauses.set('breaker', areAll);
   };
   return policy && new KindBreakers(policy, { clock, random, logger, handlerName, setPaused });
-}
-
-function createBatches(
-  { clock }: PipelineDependencies,
-  handlerName: string,
-  { options: { batch }, source }: ConsumerDefinition,
-  targets: () => readonly [HandlerConsumer, HandlerLimits],
-): BatchScheduler | undefined {
-  const limits: BatchLimits = {
-    concurrency: () => targets()[1].concurrency,
-    isPaused: () => targets()[0].isPausedByUser,
-    isWithheld: ({ delivery }) =>
-      targets()[0].isBreakerOpen || source?.current?.tracker?.withholds?.(delivery) === true,
-    resize: () => {
-      targets()[0].resize();
-      targets()[1].rate?.wakeDue();
-    },
-  };
-  return batch === undefined ? undefined : new BatchScheduler(handlerName, batch, limits, clock);
 }
 
 interface PreparedHandler extends Pick<HandlerDefinition, 'contract' | 'codec' | 'retry' | 'handler'> {

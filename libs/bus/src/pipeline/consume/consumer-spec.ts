@@ -2,15 +2,18 @@ import type { Contract } from '../../core/contracts/contract.js';
 import type {
   ChannelSpec,
   Deliver,
+  Delivery,
   DeliveryOrder,
   FinishingDeliveries,
   Subscription,
   SubscriptionMode,
   SubscriptionOptions,
 } from '../../core/engine.js';
+import type { HandlerHealth } from '../../core/monitoring/health.js';
 import type { GroupRedrives } from '../redrives/group-redrives.js';
 import type { SourceChoice } from './delivery-source.js';
 import type { HandlerLimits } from './limits/handler-limits.js';
+import type { KindBreakers } from './limits/kind-breakers.js';
 import type { SharedLease } from './limits/shared-lease.js';
 import type { BatchScheduler } from './batches/batch-scheduler.js';
 import type { HandlerObserver } from './delivery/handler-observer.js';
@@ -44,6 +47,14 @@ export interface ConsumerSpec {
   readonly limits?: HandlerLimits;
   /** For a handler with the option `batch`. */
   readonly batches?: BatchScheduler | undefined;
+  /** For a handler with the option `breaker`. */
+  readonly breaker?: KindBreakers | undefined;
+  /** For a subscriber: reports which kinds of event it handles and skips. */
+  readonly eventKinds?: { health(): Pick<HandlerHealth, 'eventKinds' | 'skippedKinds'> } | undefined;
+  /** For the consumer of a schedule's ticks: when the schedule is due. */
+  readonly recurrence?: { readonly text: string; next(afterMs: number): number | undefined } | undefined;
+  /** The deliveries that the handler acknowledged without running application code. They do not count as handled. */
+  readonly ignored?: WeakSet<Delivery> | undefined;
   /** A limit that it shares with other handlers. */
   readonly slots?: { readonly stalledMs: number } | undefined;
   readonly lease?: SharedLease;

@@ -15,7 +15,7 @@ export interface DeliverySource {
   readonly sharedQueue?: string | undefined;
   readonly tracker?: DeliveryTracker | undefined;
   /** Returns a promise if it deals with a delivery itself, which the handler then does not receive. */
-  readonly divert?: (delivery: Delivery, consumer: { readonly blockers: Blockers }) => Promise<void> | undefined;
+  readonly divert?: (delivery: Delivery, report: { readonly blockers: Blockers }) => Promise<void> | undefined;
   /** Runs before each attempt to subscribe. */
   readonly prepare?: () => Promise<void> | void;
   readonly subscribe: (options: SubscriptionOptions, deliver: Deliver) => Promise<Subscription>;

@@ -37,7 +37,7 @@ const GROUP_BYTES_MAX = 249;
 const LISTEN_BACKOFF = { initialMs: 1_000, maxMs: 60_000 };
 
 /** The latest state of a group. */
-interface PauseState extends LogPosition {
+interface GroupState extends LogPosition {
   readonly isPaused: boolean;
 }
 
@@ -51,7 +51,7 @@ interface PauseDependencies extends Pick<BusContext, 'engine' | 'clock' | 'logge
  * states, so that they survive restarts. The same channel notifies subscribers that their group has a redrive channel.
  */
 export class GroupPauses {
-  readonly #groups = new Map<string, PauseState>();
+  readonly #groups = new Map<string, GroupState>();
   readonly #limits = new StoredLimits();
   readonly #redriven = new Set<string>();
   readonly #closed = new AbortController();
@@ -97,7 +97,7 @@ export class GroupPauses {
 
   #applyTo(consumer: HandlerConsumer, group: string): void {
     consumer.setGroupLimits(this.#limits.of(group));
-    consumer.setGroupPaused(this.#groups.get(group)?.isPaused ?? false);
+    consumer.pauses.set('group', this.#groups.get(group)?.isPaused ?? false);
   }
 
   async #listenInBackground(): Promise<void> {
@@ -165,7 +165,7 @@ export class GroupPauses {
     this.#remember(group, { offset, epoch, isPaused });
     for (const consumer of this.consumers()) {
       const isMember = groupOf(consumer) === group;
-      if (isMember) consumer.setGroupPaused(isPaused);
+      if (isMember) consumer.pauses.set('group', isPaused);
       if (isMember ? consumer.isDrained : isCountedWith(consumer, headers))
         this.#reportDrained(headers, isMember ? consumer.keptLeases : 0);
     }
@@ -203,7 +203,7 @@ export class GroupPauses {
     for (const consumer of this.consumers()) this.#applyTo(consumer, groupOf(consumer) ?? '');
   }
 
-  #remember(group: string, state: PauseState): void {
+  #remember(group: string, state: GroupState): void {
     this.#groups.delete(group);
     this.#groups.set(group, state);
     if (this.#groups.size <= GROUPS_MAX) return;

@@ -43,7 +43,7 @@ export class HandlerRegistry {
     this.consumers.set(name, consumer);
     // Subscribers of one topic would share a name in health, so they take their registered names, which include the group.
     const sameName = [...this.consumers].filter(([, other]) => other.spec.name === consumer.spec.name);
-    if (sameName.length > 1) for (const [registered, other] of sameName) other.name = registered;
+    if (sameName.length > 1) for (const [registered, other] of sameName) other.rename(registered);
     consumer.onClose(() => this.consumers.delete(name));
     this.onRegistered(consumer);
     this.lifecycle().add(consumer);

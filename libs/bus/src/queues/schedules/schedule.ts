@@ -1,6 +1,5 @@
 import { invariant } from '@trunkline/kernel';
 import type { HandlerConsumer } from '../../pipeline/consume/handler-consumer.js';
-import { SkippedRuns } from '../../pipeline/consume/health/skipped-runs.js';
 import { json } from '../../core/contracts/codec.js';
 import { type Queue, channelName, queue } from '../../core/contracts/contract.js';
 import type { Delivery } from '../../core/engine.js';
@@ -43,11 +42,8 @@ export function createSchedule(
     if (!hasRun && message instanceof DeliveredMessage) ignored.add(message.delivery);
   };
   const all = { ...options, order: 'none', concurrency: TICK_CONCURRENCY } as const;
-  const consumer: HandlerConsumer = createJobConsumer(deps, ticks, tick, all, source);
-  consumer.recurrence = recurrence;
-  consumer.skippedRuns = new SkippedRuns(deps, consumer.name);
+  const consumer: HandlerConsumer = createJobConsumer(deps, ticks, tick, all, { source, recurrence, ignored });
   // With a timeout, health reports a run that ignores it.
-  if (options.timeoutMs === undefined) consumer.blockers.watch(consumer.skippedRuns.problem);
-  consumer.ignored = ignored;
+  if (options.timeoutMs === undefined) consumer.report.blockers.watch(consumer.report.skippedRuns?.problem);
   return consumer;
 }

@@ -93,20 +93,20 @@ export class FailureHook {
     consumer.track(failure);
     try {
       const verdict = await this.#check.check(delivery);
-      if (verdict === 'obsolete') return consumer.blockers.clear(positionOf(delivery));
+      if (verdict === 'obsolete') return consumer.report.blockers.clear(positionOf(delivery));
       if (verdict === 'pending') throw new RetryLater(UNSETTLED_DELAY_MS, 'the job is not recorded as failed yet');
       const payload = await this.#decode(failure);
       if (failure.payloadError === undefined || !this.#skipsUndecodable) await this.#handle(payload, failure);
-      consumer.outcomes.add('', startedMs);
-      consumer.counters.handled += 1;
+      consumer.report.outcomes.add('', startedMs);
+      consumer.report.counters.handled += 1;
     } catch (thrown) {
       const reason = caught(thrown);
-      consumer.outcomes.add('', startedMs, reason);
+      consumer.report.outcomes.add('', startedMs, reason);
       this.#failed(failure, reason);
     } finally {
       consumer.untrack(failure);
     }
-    consumer.blockers.clear(positionOf(delivery));
+    consumer.report.blockers.clear(positionOf(delivery));
   }
 
   /** A job may have failed because of its payload, and the hook must still be called. */
@@ -138,10 +138,14 @@ export class FailureHook {
       return deps.logger.error(`${consumer.name}: skipped a failed job: ${errorSummary(reason)}`, { place: position });
     }
     if (isPersistent)
-      consumer.blockers.set(position, `the hook keeps failing for ${position}: ${errorSummary(reason)}`, failure);
+      consumer.report.blockers.set(
+        position,
+        `the hook keeps failing for ${position}: ${errorSummary(reason)}`,
+        failure,
+      );
     const delayMs = reason instanceof RetryLater ? reason.delayMs : retryDelayMs(BACKOFF, failure.attempt, deps.random);
-    consumer.counters.retried += 1;
-    consumer.failureLog.retrying(failure, reason, delayMs);
+    consumer.report.counters.retried += 1;
+    consumer.report.failureLog.retrying(failure, reason, delayMs);
     throw new RedeliverAfter(delayMs, { cause: reason });
   }
 }

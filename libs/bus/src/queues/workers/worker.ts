@@ -52,14 +52,10 @@ export function createWorker(
     return store;
   };
   const source = sourceChoice(storeOf, (store) => store.sourceOf(withoutKind(queue), kinds, features), kinds);
-  const consumer = createJobConsumer(
-    deps,
-    queue,
-    withResults(queue, handler, options, deps.logger),
-    options,
+  const consumer = createJobConsumer(deps, queue, withResults(queue, handler, options, deps.logger), options, {
     source,
-    (first, add) => kinds.connect(queue, first, add),
-  );
+    route: (first, add) => kinds.connect(queue, first, add),
+  });
   deps.cleanUpPayloads?.(withoutKind(queue), consumer);
   if (ownership !== undefined) stores.expectLog(queue.name);
   return consumer;
@@ -71,8 +67,7 @@ export function createJobConsumer(
   queue: AnyQueue,
   handler: Handler,
   options: WorkerOptions,
-  source: SourceChoice,
-  route?: ConsumerDefinition['route'],
+  more: Pick<ConsumerDefinition, 'source' | 'route' | 'recurrence' | 'ignored'>,
 ): HandlerConsumer {
   const group = workersGroup(queue.name);
   const usesLeases = partitionOption(queue, options) === undefined;
@@ -81,8 +76,7 @@ export function createJobConsumer(
     kind: 'work',
     mode: usesLeases ? { kind: 'group', group, leases: true } : { kind: 'group', group },
     group,
-    source,
-    route,
+    ...more,
   });
 }
 

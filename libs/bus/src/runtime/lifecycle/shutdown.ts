@@ -61,9 +61,9 @@ export class Shutdown {
 
   handlerClosing(handler: HandlerConsumer): void {
     this.#closing = [...this.#closing, handler].filter(hasRuns);
-    handler.onRunEnded = () => {
+    handler.onRunEnded(() => {
       if (handler.running.size === 0) this.#closing = this.#closing.filter((each) => each !== handler);
-    };
+    });
   }
 
   async stopHandlers(drainMs: number | undefined): Promise<void> {

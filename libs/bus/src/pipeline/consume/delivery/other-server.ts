@@ -21,11 +21,11 @@ const CAUSES_MAX = 5;
 /** Whether the retry after a failure should wait. That of a schedule does not, because later runs would be skipped. */
 export function shouldAwaitServer(
   engine: BusEngine,
-  { spec, recurrence }: HandlerConsumer,
+  { spec }: HandlerConsumer,
   reason: unknown,
   backoffMs: number,
 ): boolean {
-  if (recurrence !== undefined || backoffMs > BACKOFF_MS_MAX) return false;
+  if (spec.recurrence !== undefined || backoffMs > BACKOFF_MS_MAX) return false;
   return isOtherServerDown(engine, spec.channel) && mayBeOutage(reason);
 }
 

@@ -109,7 +109,7 @@ export class DeclaredSchedule implements ScheduleRunner {
     const overlaps = new OverlapTimer(clock, recurrence, startedMs, (times) => {
       if (hasLostLease(message)) return; // Another process may run these times.
       const lastMs = times.at(-1)!;
-      for (const atMs of times) consumer.skippedRuns?.add(atMs);
+      for (const atMs of times) consumer.report.skippedRuns?.add(atMs);
       skipping = skipping.then(() => this.#continueAfter(lastMs, () => this.#ticks.cancel(startedMs, lastMs)));
     });
     this.#overlaps = overlaps;
@@ -118,7 +118,7 @@ export class DeclaredSchedule implements ScheduleRunner {
     } finally {
       overlaps.stop();
       this.#overlaps = undefined;
-      consumer.skippedRuns?.runEnded();
+      consumer.report.skippedRuns?.runEnded();
       await skipping; // The next tick can start as soon as this one is settled.
     }
   }
@@ -140,14 +140,14 @@ export class DeclaredSchedule implements ScheduleRunner {
 
   async #add(atMs: number): Promise<void> {
     await this.#ticks.add(atMs);
-    this.schedule.consumer.blockers.clear(BLOCKER_ID);
+    this.schedule.consumer.report.blockers.clear(BLOCKER_ID);
   }
 
   /** Shows in health that the schedule cannot continue. */
   #reportBlocked(error: unknown): void {
     const { consumer } = this.schedule;
     const reason = `its next tick cannot be sent: ${errorMessage(error)}`;
-    consumer.blockers.set(BLOCKER_ID, reason, { channel: this.deps.channel, partition: 0 });
+    consumer.report.blockers.set(BLOCKER_ID, reason, { channel: this.deps.channel, partition: 0 });
     this.deps.logger.error(`${consumer.name}: ${reason}`);
   }
 }

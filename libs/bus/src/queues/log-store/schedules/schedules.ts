@@ -76,7 +76,7 @@ export class Schedule implements ScheduleRunner {
   /** Shows in health that the schedule cannot continue, and returns the reason. */
   #reportBlocked(error: unknown): string {
     const reason = `its next tick cannot be sent: ${errorMessage(error)}`;
-    this.schedule.consumer.blockers.set(BLOCKER_ID, reason, { channel: this.schedule.ticks.name, partition: 0 });
+    this.schedule.consumer.report.blockers.set(BLOCKER_ID, reason, { channel: this.schedule.ticks.name, partition: 0 });
     return reason;
   }
 
@@ -91,7 +91,7 @@ export class Schedule implements ScheduleRunner {
     const { engine, sender } = this.deps;
     await sendUntraced(engine, () => sender.send(this.schedule.ticks, { atMs }, { at: new Date(atMs), newFlow: true }));
     this.#sentMs = Math.max(this.#sentMs, atMs);
-    this.schedule.consumer.blockers.clear(BLOCKER_ID);
+    this.schedule.consumer.report.blockers.clear(BLOCKER_ID);
   }
 
   /** Records the tick before sending its successor, because a duplicate from another process may arrive meanwhile. */
@@ -133,7 +133,7 @@ export class Schedule implements ScheduleRunner {
     }
     if (isMissed || (!hasFailed && !isRedriven)) {
       if (atMs > this.#runningSinceMs) {
-        this.schedule.consumer.skippedRuns?.add(atMs);
+        this.schedule.consumer.report.skippedRuns?.add(atMs);
         return false;
       }
       // The run in progress did not cause this time to be missed. It may be one that is repeated after a crash.
@@ -149,7 +149,7 @@ export class Schedule implements ScheduleRunner {
       await this.schedule.handler(run, message);
     } finally {
       this.#runningSinceMs = undefined;
-      this.schedule.consumer.skippedRuns?.runEnded();
+      this.schedule.consumer.report.skippedRuns?.runEnded();
     }
   }
 }
