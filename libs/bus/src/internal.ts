@@ -3,6 +3,8 @@ export { groupOfRedriveChannel, redriveRecordKey } from './pipeline/redrives/rec
 export { busTopics } from './operations/admin/bus-topics.js';
 export { DEFAULT_MAX_REDRIVES, failedJobsOf } from './operations/dead-letters/dead-letter-box.js';
 export { SHED_TEXT } from './calls/load-shedder.js';
+export { DRAINING_TEXT } from './operations/announcements/announcer.js';
+export { MISSED_NOTICE } from './pipeline/consume/health/handler-losses.js';
 export { type MayStream, StreamedReply } from './calls/streamed-reply.js';
 export { idOf as messageIdOf } from './core/messages/message-ids.js';
 export { isInternalName } from './topics/topic-pattern.js';

@@ -1,3 +1,4 @@
+import { DRAINING_TEXT, MISSED_NOTICE } from '@trunkline/bus/internal';
 import { groupBy } from '@trunkline/kernel';
 import { sum } from '../inventory/source.js';
 import type { Sample } from '../sampling/sample.js';
@@ -9,11 +10,7 @@ import type { Problem } from './api-types.js';
 import { counted, duration, href } from './wording.js';
 
 const NAMED_KINDS_MAX = 5;
-/** The reason that a process announces during a graceful shutdown, which may last as long as its longest job. */
-const DRAINING = 'the bus is draining';
 const OUTBOX_STALLED_MS = 30_000;
-/** The count of missed messages lasts as long as its process, but this part of the handler's notice only for a day. */
-const MISSED_NOTICE = /\bmissed \d+ message/;
 
 /** The problems that the announcements reveal. */
 export function serviceProblems({ directory, takenAtMs }: Sample): readonly Problem[] {
@@ -87,9 +84,10 @@ function serviceProblem(
       { ...common, kind: 'service-silent', severity: 'warning', title: `The service ${name} has gone silent`, detail },
     ];
   }
+  // A graceful shutdown is not a problem, although it may last as long as the longest job.
   const down = live
     .map((each) => each.announcement)
-    .filter((each) => each.status === 'down' && each.reason !== DRAINING && !explained.has(each.instance));
+    .filter((each) => each.status === 'down' && each.reason !== DRAINING_TEXT && !explained.has(each.instance));
   if (down.length === 0) return [];
   const detail = `In ${down.length} of ${counted(live.length, 'instance')}: ${down[0]?.reason ?? 'no reason was given'}`;
   return [{ ...common, kind: 'service-down', severity: 'critical', title: `The service ${name} is down`, detail }];
@@ -107,8 +105,9 @@ function outboxProblem({ name, live }: KnownService): readonly Problem[] {
 
 /** A process that has stopped counts too, because its successor knows nothing of the loss. */
 function missedProblems(processes: readonly KnownProcess[]): readonly Problem[] {
+  // The count of missed messages lasts as long as its process, but the handler's notice mentions them only for a day.
   const losses = processes.flatMap(({ announcement: { service, handlers } }) =>
-    handlers.filter(({ notice = '' }) => MISSED_NOTICE.test(notice)).map((handler) => ({ service, handler })),
+    handlers.filter(({ notice = '' }) => MISSED_NOTICE.pattern.test(notice)).map((handler) => ({ service, handler })),
   );
   return [...groupBy(losses, ({ service, handler }) => handlerSeries(service, handler))].map(([series, instances]) => {
     const { service, handler } = instances[0]!;

@@ -160,9 +160,15 @@ export class Announcer {
   }
 }
 
+/**
+ * The reason that a process announces during a graceful shutdown. Consoles of every release recognize a shutdown by it, so
+ * its wording must not change.
+ */
+export const DRAINING_TEXT = 'the bus is draining';
+
 function reasonOf({ reason, state, lanes, inbox }: BusHealth): string {
-  // Consoles recognize a graceful shutdown by the reason `the bus is draining`.
-  if (reason !== undefined && state !== 'draining') return reason;
+  if (state === 'draining') return DRAINING_TEXT;
+  if (reason !== undefined) return reason;
   if (state !== 'running') return `the bus is ${state}`;
   const stuck = lanes.find((handler) => handler.state !== 'running' && handler.state !== 'paused');
   if (stuck !== undefined) return `${stuck.name}: ${stuck.reason ?? stuck.state}`;

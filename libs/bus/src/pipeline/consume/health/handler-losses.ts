@@ -2,6 +2,15 @@ import type { BusContext } from '../../../core/context.js';
 import type { LogGap } from '../../../core/engine.js';
 import type { HandlerHealth } from '../../../core/monitoring/health.js';
 
+/**
+ * The part of a handler's notice that reports missed messages. Consoles of every release recognize it by `pattern`, so
+ * its wording must not change.
+ */
+export const MISSED_NOTICE = {
+  text: (count: number): string => `missed ${counted(count, 'message')}`,
+  pattern: /\bmissed \d+ message/,
+};
+
 /** How long health describes a loss. Its count stays. */
 const NOTICE_MS = 86_400_000;
 /** A subscriber that is slower than retention finds a gap at every read. */
@@ -61,7 +70,7 @@ export class HandlerLosses {
     if (missed === 0 && expiredDeadLetters === 0) return health;
     const sinceMs = this.deps.clock.monotonicMs() - NOTICE_MS;
     const notices = health.notice === undefined ? [] : [health.notice];
-    if (this.#missedAtMs > sinceMs) notices.push(`missed ${counted(missed, 'message')}`);
+    if (this.#missedAtMs > sinceMs) notices.push(MISSED_NOTICE.text(missed));
     if (this.#expiredAtMs > sinceMs) notices.push(`${counted(expiredDeadLetters, 'dead letter')} expired unresolved`);
     return {
       ...health,
