@@ -2,7 +2,10 @@ import { InFlight } from '@trunkline/kernel';
 import { TrunklineError } from '../../core/errors/error.js';
 import type { DeliveredMessage } from '../../core/messages/message.js';
 
-/** The running messages of one handler. It aborts the signals of those that this process may be unable to finish. */
+/**
+ * The running messages of one handler. Their signals are aborted when this process may be unable to finish them: at a
+ * shutdown, or when a lease or partition is lost.
+ */
 export class AbortableMessages extends InFlight<DeliveredMessage> {
   constructor(
     private readonly handler: { readonly name: string },

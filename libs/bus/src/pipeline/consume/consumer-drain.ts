@@ -4,7 +4,10 @@ import { DEFAULT_DRAIN_MS, SHUTDOWN_WAIT_MS } from '../../core/options/run-times
 import { IdleWaiter } from '../../core/waiting.js';
 import type { AbortableMessages } from './abortable-messages.js';
 
-/** Follows the last runs of a consumer that has stopped. Each is interrupted after its `drainMs`, but keeps its message. */
+/**
+ * Waits for the last runs of a consumer that has stopped. After its `drainMs`, a run's signal is aborted, but its
+ * message stays with this process until the run ends or the deadline of `endWithin` passes.
+ */
 export class ConsumerDrain {
   /** The runs whose `drainMs` has not passed. */
   readonly #awaited = new Map<DeliveredMessage, Timer | undefined>();
@@ -23,7 +26,9 @@ export class ConsumerDrain {
 
   add(message: DeliveredMessage): void {
     const drainMs = message.drainMs ?? this.defaultMs;
-    // A job that observes its signal can continue elsewhere. A request would start again, too late for its caller.
+    // Without a `drainMs`, the signal of a job or event is aborted early, so that a handler that observes it lets the
+    // message continue in another process. A request is not aborted early, because a second run would be too late for
+    // its caller.
     const early = this.#after(drainMs === undefined ? DEFAULT_DRAIN_MS : Infinity, () => {
       if (!message.isRequest) this.running.interruptForShutdown(message);
     });
@@ -50,7 +55,7 @@ export class ConsumerDrain {
     if (deadline !== undefined) this.#deadlines.push(deadline);
   }
 
-  /** Resolves when every run has finished or is past its time. */
+  /** Resolves when every run has finished or exceeded its `drainMs`. */
   waited(): Promise<void> {
     return this.#overdue.wait();
   }

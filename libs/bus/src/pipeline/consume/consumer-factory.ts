@@ -54,20 +54,26 @@ export interface ConsumerDefinition
   readonly mode: SubscriptionMode;
   /** `<name>.<group>`. The dead-letter channel is this name plus `.dead`. */
   readonly group: string;
-  /** Divides the deliveries among the first handler and those that `add` prepares later. They share the limits. */
+  /**
+   * For a consumer with several kinds: creates the router that passes each delivery to the handler of its kind. `first`
+   * is the pipeline of this definition's handler, and `add` creates one for a later handler. All of them share the
+   * consumer's limits.
+   */
   readonly route?:
     ((first: DeliveryPipeline, add: (definition: HandlerDefinition) => DeliveryPipeline) => DeliveryRouter) | undefined;
-  /** For a worker. Default: the engine's `subscribe`. */
+  /** For a worker: the store that its jobs come from. Default: the engine's `subscribe`. */
   readonly source?: SourceChoice;
-  /** For a subscriber. */
+  /** For a subscriber: delivers the dead letters that are redriven to its group. */
   readonly redrives?: GroupRedrives;
   readonly registeredMs?: number | undefined;
-  /** Default: limits of its own. */
+  /**
+   * Set if several consumers count against the same limits, as for the topics of a pattern. Default: limits of its own.
+   */
   readonly limits?: SharedLimits | undefined;
 }
 
 interface DeliveryRouter extends Pick<DeliveryPipeline, 'deliver'> {
-  /** Stops the claims of exactly these kinds. */
+  /** Stops claiming jobs of these kinds, and resumes claiming all others. */
   pauseKinds?(kinds: ReadonlySet<string>): void;
 }
 
@@ -77,7 +83,10 @@ function defaultLeaseOf(engine: ConsumerDependencies['engine'], channel: string)
   return engineOf(engine, channel).capabilities.defaultLeaseMs;
 }
 
-/** Creates a consumer whose failed messages are retried and then dead-lettered. */
+/**
+ * Creates the consumer of a subscriber, worker or schedule, and connects it to its limits, batches, circuit breaker and
+ * delivery pipeline.
+ */
 export function createConsumer(deps: ConsumerFactoryDependencies, spec: ConsumerDefinition): HandlerConsumer {
   const { kind, contract, mode, group, retry, options, source, redrives } = spec;
   const name = `${kind} ${contract.name}`;
@@ -139,7 +148,8 @@ export function createConsumer(deps: ConsumerFactoryDependencies, spec: Consumer
       settings: { attempts: retry.attempts, timeoutMs: first.timeoutMs, ...announcedLimits(options) },
       isWork: contract.kind === 'queue',
       hasCallers: hasCallers(contract),
-      // A finishing delivery still holds its permit, which its successor would have to wait for.
+      // `finishing` lets the engine start the next delivery while an outcome is being stored. That gains nothing under
+      // `globalConcurrency`, because a delivery holds its permit until its outcome is stored.
       get finishing() {
         return limits.permits === undefined ? source?.current?.tracker?.finishing : undefined;
       },
@@ -161,7 +171,7 @@ export function createConsumer(deps: ConsumerFactoryDependencies, spec: Consumer
   return consumer;
 }
 
-/** Adds one of its handlers to a consumer's health and metrics. */
+/** Adds the handler of one kind to the consumer's health and metrics. */
 function monitorHandler(consumer: HandlerConsumer, { timeout, contract }: PreparedHandler): void {
   consumer.report.blockers.watch(timeout?.problem);
   consumer.report.outcomes.declare(kindNameOf(contract));
@@ -181,7 +191,7 @@ function withRedrives(deliver: Deliver): Deliver {
     delivery.insertion instanceof RedrivenEvent ? delivery.insertion.deliver(delivery, deliver) : deliver(delivery);
 }
 
-/** The console explains with these why a job waits. */
+/** The limits that the process announces, with which the console explains why a job is waiting. */
 function announcedLimits(options: HandlerDefinition['options']): Record<string, number | undefined> {
   const { batch, globalConcurrency, rate, tenantConcurrency, tenantRate } = options;
   return {
@@ -262,7 +272,10 @@ function withKind(by: HandledBy, contract: HandlerDefinition['contract']): Handl
   return kindName === '' ? by : { ...by, kindName };
 }
 
-/** Applies the options that belong to one handler. */
+/**
+ * Applies the options that each kind's handler has for itself: its interceptors, `idempotent`, `timeoutMs` and
+ * `drainMs`.
+ */
 function prepareHandler(
   deps: ConsumerFactoryDependencies,
   name: string,
@@ -314,7 +327,10 @@ function checkTransactional(name: string, order: DeliveryOrder, { mode, options 
   if (problem !== undefined) throw new TrunklineError('MISUSE', `${name}: transactional: true ${problem}`);
 }
 
-/** The handler of one message. For a batch handler, it adds the message to a batch. */
+/**
+ * Returns the function that the pipeline calls for each message. For a batch handler, that function adds the message to
+ * a batch.
+ */
 function singleMessageHandler(
   deps: ConsumerFactoryDependencies,
   batches: BatchScheduler | undefined,

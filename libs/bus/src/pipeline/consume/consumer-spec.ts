@@ -18,11 +18,14 @@ import type { SharedLease } from './limits/shared-lease.js';
 import type { BatchScheduler } from './batches/batch-scheduler.js';
 import type { HandlerObserver } from './delivery/handler-observer.js';
 
-/** Describes the subscription of a consumer. Do not build it with spreads, in which a misspelt key compiles. */
+/**
+ * Describes the subscription of a consumer. Do not build a spec with spreads, because the compiler does not find a
+ * misspelt key in a spread.
+ */
 export interface ConsumerSpec {
   readonly name: string;
   readonly channel: string;
-  /** Set if it runs a handler of the application. */
+  /** Set if the consumer runs a handler of the application. */
   readonly observer?: HandlerObserver;
   /** Further channels whose messages start first. */
   readonly preferred?: readonly string[] | undefined;
@@ -32,18 +35,21 @@ export interface ConsumerSpec {
   readonly from: 'earliest' | 'latest';
   /** The handler did not set `from`, so a new group warns if it starts with earlier messages. */
   readonly isFromDefault?: boolean;
-  /** When its pattern was registered, which may be before this topic was found. Default: now. */
+  /**
+   * For a subscriber of a topic pattern: when the pattern was registered, which may be before this topic was found.
+   * Default: now.
+   */
   readonly registeredMs?: number | undefined;
   readonly transactional?: boolean;
   /**
    * Whether unfinished messages go to another process when their partition is revoked. Their signals are then aborted.
    */
   readonly isRedelivered?: boolean;
-  /** See `SubscriptionOptions`. */
+  /** Whether the messages are jobs, which may run for a long time. */
   readonly isWork?: boolean;
-  /** See `SubscriptionOptions`. */
+  /** Whether callers wait for replies to the messages, so that the engine should replace a dead member quickly. */
   readonly hasCallers?: boolean;
-  /** For a subscriber or worker. Its `capacity` replaces `concurrency`. */
+  /** The rate and concurrency limits of a subscriber or worker. Their `capacity` is used instead of `concurrency`. */
   readonly limits?: HandlerLimits;
   /** For a handler with the option `batch`. */
   readonly batches?: BatchScheduler | undefined;
@@ -55,46 +61,51 @@ export interface ConsumerSpec {
   readonly recurrence?: { readonly text: string; next(afterMs: number): number | undefined } | undefined;
   /** The deliveries that the handler acknowledged without running application code. They do not count as handled. */
   readonly ignored?: WeakSet<Delivery> | undefined;
-  /** A limit that it shares with other handlers. */
+  /** A concurrency limit that the consumer shares with other handlers of this process. See `SharedSlots`. */
   readonly slots?: { readonly stalledMs: number } | undefined;
   readonly lease?: SharedLease;
-  /** See `SubscriptionOptions`. */
+  /** Counts the deliveries whose handler has returned and whose outcome is still being stored. */
   readonly finishing?: FinishingDeliveries | undefined;
   /**
-   * For a responder in a group: creates its subscription, which is opened next. Returns undefined if the engine does not
-   * route requests.
+   * For a responder in a group: creates the subscription that receives requests from the server's router. The consumer
+   * then calls `open`. Returns undefined if the engine does not route requests.
    */
   readonly route?:
     | ((options: SubscriptionOptions, deliver: Deliver) => (Subscription & { open(): Promise<void> }) | undefined)
     | undefined;
-  /** Runs no application code, so it keeps reading until the bus closes. */
+  /** Whether the consumer fills a table. A table runs no application code, so it keeps reading until the bus closes. */
   readonly isTable?: boolean;
-  /** For a table: why it cannot be used. */
+  /** For a table: the error that makes the table unusable, if there is one. */
   readonly problem?: () => Error | undefined;
   /** For a responder: the notice for health while it is overloaded. */
   readonly notice?: () => string | undefined;
-  /** See `SubscriptionOptions`. */
+  /** Called when a channel was deleted and created again. */
   readonly recreated?: (channel: string) => void;
-  /** See `SubscriptionOptions`. */
+  /** For a transactional handler: called with the group's committed offset when a partition is assigned. */
   readonly resumed?: SubscriptionOptions['resumed'];
-  /** For a worker: where its jobs come from. `channels` and `finishing` depend on it. */
+  /** For a worker: the store that its jobs come from. `channels` and `finishing` depend on which store is chosen. */
   readonly source?: SourceChoice | undefined;
-  /** Channels that must exist before it consumes. */
+  /** The channels that must exist before the consumer subscribes. */
   readonly channels: readonly ChannelSpec[];
-  /** The channel that it writes. If `channels` lacks it, the first dead letter creates it. */
+  /** The channel for the consumer's dead letters. If `channels` does not list it, the first dead letter creates it. */
   readonly deadLetters?: ChannelSpec;
-  /** For a subscriber. */
+  /** For a subscriber: delivers the dead letters that are redriven to its group. */
   readonly redrives?: GroupRedrives | undefined;
-  /** For a failure hook: its queue. */
+  /** For a failure hook: the queue whose failed jobs the hook receives. */
   readonly failuresOf?: Contract;
-  /** The group of its global rate or concurrency limit. */
+  /**
+   * The name under which the engine counts the handler's global rate or `globalConcurrency`, if the handler has either.
+   */
   readonly permitGroup?: string | undefined;
-  /** Calls whose cancellations it needs. */
+  /** For a responder: the names of the calls whose cancellations it must receive. */
   readonly control?: readonly string[];
-  /** Further options of its handler, which the process announces. */
+  /** Further options of the handler, which the process announces to the console. */
   readonly settings?: Readonly<Record<string, number | undefined>>;
-  /** For a responder: only the owner of the call's one partition responds, and keeps it until its runs have ended. */
+  /**
+   * For a responder: whether only one instance responds at a time. That instance owns the call's single partition, and
+   * keeps the partition until its runs have ended.
+   */
   readonly isExclusive?: boolean;
-  /** Runs before it subscribes, for example to open the inbox that a stream responder needs. */
+  /** Runs before the consumer subscribes, for example to open the inbox that a stream responder needs. */
   readonly prepare?: () => Promise<void> | void;
 }

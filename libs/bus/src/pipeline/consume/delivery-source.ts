@@ -7,14 +7,21 @@ export interface DeliverySource {
   /** The channels that must exist before `subscribe`. */
   readonly channels: readonly ChannelSpec[];
   /**
-   * Where the engine creates channels, the dead-letter channel is created by its first dead letter. A queue must not set
-   * it: pattern subscribers of every release recognize a queue by that channel. Default: false.
+   * Whether the dead-letter channel is created only by the first dead letter, on engines that create channels. The
+   * source of a queue must not set this, because pattern subscribers of every release recognize a queue by that
+   * channel. Default: false.
    */
   readonly defersDeadLetters?: boolean;
-  /** The queue that it shares with other groups. The store counts their workers together. */
+  /**
+   * Set if several groups take their jobs from one queue of the store: the name of that queue. The store counts the
+   * workers of those groups together.
+   */
   readonly sharedQueue?: string | undefined;
   readonly tracker?: DeliveryTracker | undefined;
-  /** Returns a promise if it deals with a delivery itself, which the handler then does not receive. */
+  /**
+   * Sees each delivery before the pipeline does. Returns a promise if the source deals with the delivery itself, as
+   * with a job that is not yet due. The handler then does not receive the delivery.
+   */
   readonly divert?: (delivery: Delivery, report: { readonly blockers: Blockers }) => Promise<void> | undefined;
   /** Runs before each attempt to subscribe. */
   readonly prepare?: () => Promise<void> | void;
@@ -29,6 +36,6 @@ export interface SourceChoice {
   readonly current: DeliverySource | undefined;
   /** The kinds of job that the worker handles. Absent for a schedule. */
   readonly kinds?: { readonly names: readonly string[] };
-  /** May be called again, and then may choose differently. */
+  /** Decides which store has the queue, and sets `current`. A later call may choose another store. */
   choose(): Promise<void>;
 }

@@ -2,14 +2,17 @@ import type { Delivery, FinishingDeliveries } from '../../core/engine.js';
 import type { DeliveredMessage } from '../../core/messages/message.js';
 
 export interface CommitListener {
-  /** The group has committed the messages of a partition before `offset`. */
+  /** Called when the group has committed the messages of a partition before `offset`. */
   committedUpTo(channel: string, partition: number, offset: number): void;
-  /** For health: why it cannot act on a commit. */
+  /** For health: why the outcomes of committed jobs cannot be recorded. */
   readonly problem: () => string | undefined;
   close(): void;
 }
 
-/** Follows the deliveries of a pipeline, for a tracked queue. A method rejects with `RetryLater` to request a redelivery. */
+/**
+ * Records the state of jobs in their store as they pass through a delivery pipeline. A method rejects with `RetryLater`
+ * to request a redelivery.
+ */
 export interface DeliveryTracker {
   /** The deliveries whose completion is being stored. */
   readonly finishing?: FinishingDeliveries;
@@ -21,11 +24,14 @@ export interface DeliveryTracker {
   run(message: DeliveredMessage, handle: () => unknown): Promise<boolean>;
   /** Whether the store confirms that this process still has the job. Never rejects. */
   holds?(delivery: Delivery): Promise<boolean>;
-  /** Whether the job must not start, although `run` has been called. */
+  /**
+   * Whether a job that has waited in a batch must go back to its store instead of starting, because its tenant was
+   * slowed meanwhile.
+   */
   withholds?(delivery: Delivery): boolean;
-  /** Never rejects. */
+  /** Records a failed attempt that will be retried after `delayMs`. Never rejects. */
   retrying(delivery: Delivery, reason: unknown, maxAttempts: number, delayMs: number): Promise<void>;
-  /** The time that decides whether a job has expired. Never rejects. Default: that of this process. */
+  /** The store's time, which decides whether a job has expired. Never rejects. Default: the time of this process. */
   nowMs?(): number | Promise<number>;
   expired(delivery: Delivery): Promise<void>;
   /** Called after the dead letter is written. */

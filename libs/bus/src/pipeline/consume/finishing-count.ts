@@ -9,7 +9,7 @@ export class FinishingCount implements FinishingDeliveries {
     this.#listener = listener;
   }
 
-  /** The listener may start another delivery before this returns. */
+  /** Call when a handler has returned. The engine's listener may start another delivery before this method returns. */
   increase(): void {
     this.count += 1;
     this.#listener?.();

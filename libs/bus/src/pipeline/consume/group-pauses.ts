@@ -23,12 +23,15 @@ import type { ReplayMarks } from './replay-marks.js';
 import { engineFor } from '../../core/engine-roles.js';
 import { subscribeTo } from '../../core/waiting.js';
 
-/** The number of records remembered. The oldest is dropped first. */
+/** The number of stored limits that are remembered. The oldest is dropped first. */
 const LIMIT_RECORDS_MAX = 30_000;
 
 /** The value of a paused group in `SharedChannels.pauses`. */
 export const PAUSED = utf8('paused');
-/** A record whose key is a group's name and this asks the members to leave for a move. Its tombstone lets them rejoin. */
+/**
+ * A record with the key `<group>/move` asks the group's members to leave, so that its positions can be changed. The
+ * tombstone of that key lets them rejoin.
+ */
 export const MOVE_SUFFIX = '/move';
 
 /** The number of groups remembered for handlers that are registered later. The oldest is dropped first. */
@@ -47,15 +50,19 @@ interface PauseDependencies extends Pick<BusContext, 'engine' | 'clock' | 'logge
 }
 
 /**
- * Pauses, resumes and limits this process's handlers when any process does that to their group. It also reads the stored
- * states, so that they survive restarts. The same channel notifies subscribers that their group has a redrive channel.
+ * Pauses, resumes and limits this process's handlers when any process does that to their group. The changes arrive on
+ * the shared channel of pauses, whose history is read at start, so that they survive restarts. That channel also
+ * notifies subscribers when their group gets a redrive channel.
  */
 export class GroupPauses {
   readonly #groups = new Map<string, GroupState>();
   readonly #limits = new StoredLimits();
   readonly #redriven = new Set<string>();
   readonly #closed = new AbortController();
-  /** Broadcast subscribers need the channel only for redrives, so they run without it. */
+  /**
+   * How much this process needs the channel of pauses. Members of a group require it. For broadcast subscribers it is
+   * optional, because they read it only for redrives.
+   */
   #need: 'none' | 'optional' | 'required' = 'none';
   #subscription: Subscription | undefined;
   #listening: Promise<void> | undefined;
@@ -196,7 +203,10 @@ export class GroupPauses {
     return DONE;
   }
 
-  /** The pauses and limits were deleted with their channel, so a process that starts now would have none either. */
+  /**
+   * Clears all pauses and limits after the channel of pauses was deleted and created again. A process that starts now
+   * would find none either.
+   */
   #reset(): void {
     this.#groups.clear();
     this.#limits.clear();
@@ -211,7 +221,10 @@ export class GroupPauses {
     if (oldest !== undefined) this.#groups.delete(oldest);
   }
 
-  /** Tells the draining process that this member is idle. It polls again, so a lost report does no harm. */
+  /**
+   * Reports to the process that is draining a group that this member is idle. That process polls again, so a lost
+   * report does no harm.
+   */
   #reportDrained(headers: Delivery['headers'], keptLeases: number): void {
     const to = parseReplyTo(headers);
     const id = headers.get(HEADER.correlationId);
@@ -234,7 +247,10 @@ function groupOf({ spec: { mode } }: HandlerConsumer): string | undefined {
   return mode.kind === 'group' ? mode.group : undefined;
 }
 
-/** Whether the draining process counts this consumer of another group among the members. */
+/**
+ * Whether a consumer outside the drained group must report too. That is so if both groups share one queue of the store,
+ * because the draining process then expects a report from every worker of that queue.
+ */
 function isCountedWith(consumer: HandlerConsumer, headers: Delivery['headers']): boolean {
   const [drained, own] = [headers.get(HEADER.drainQueue), consumer.spec.source?.current?.sharedQueue];
   return drained !== undefined && own !== undefined && equalsAscii(drained, own) && consumer.isSubscribed;
@@ -247,7 +263,10 @@ const DONE = Promise.resolve();
 class StoredLimits {
   readonly #records = new Map<string, LimitRecord & LogPosition>();
 
-  /** Returns false if it already has a newer record: stored ones are read while new ones arrive. */
+  /**
+   * Returns false if a newer record of the same limit is known. That happens because the channel's history is read
+   * while new records arrive.
+   */
   add(record: LimitRecord, position: LogPosition): boolean {
     const key = limitKey(record.group, record.name);
     if (!isNewer(position, this.#records.get(key))) return false;

@@ -13,7 +13,7 @@ interface Lifecycle {
 export class HandlerRegistry {
   readonly consumers = new Map<string, HandlerConsumer>();
 
-  /** `lifecycle` is a function, because the lifecycle is created with the consumers. */
+  /** `lifecycle` is a function because the lifecycle needs this registry's consumers, and so is created later. */
   constructor(
     private readonly service: string,
     private readonly lifecycle: () => Lifecycle,
@@ -24,7 +24,7 @@ export class HandlerRegistry {
     return this.consumers.has(name);
   }
 
-  /** Also finds a consumer by its name in health. */
+  /** Finds a consumer by its registered name, or else by the name that health shows for it. */
   find(name: string): HandlerConsumer | undefined {
     return this.consumers.get(name) ?? [...this.consumers.values()].find((each) => each.name === name);
   }

@@ -2,16 +2,20 @@ import { InFlight, type Placed } from '@trunkline/kernel';
 import type { Deliver, Subscription } from '../../core/engine.js';
 import { TrunklineError } from '../../core/errors/error.js';
 
-/** The deadline that the subscription gets. `giveUp` ends its wait earlier. */
+/**
+ * The deadline with which the subscription is closed. It is far away, because `giveUp` ends the wait at the real
+ * deadline.
+ */
 const HOLD_MS_MAX = 86_400_000;
 
 /**
- * Keeps the running requests of a responder that has stopped. Its subscription closes immediately, so that new requests
- * go elsewhere. The real deadline is not known by then, because it depends on the application's shutdown hooks.
+ * Keeps the running requests of a responder that has stopped. The responder's subscription starts to close immediately,
+ * so that new requests go to other instances. The time left for the running requests is not known at that point,
+ * because it depends on the application's shutdown hooks.
  */
 export class HeldRequests {
   readonly #pending = new InFlight<Placed & { readonly reject: (reason: unknown) => void }>();
-  /** Set once it has left. Resolves when the subscription has closed. */
+  /** Set by `leave`. Resolves when the subscription has closed. */
   closed: Promise<void> | undefined;
   #givenUp: TrunklineError | undefined;
 

@@ -2,7 +2,10 @@ import type { RegisteredHandler } from '../../core/options/handler-options.js';
 import { DEFAULT_DRAIN_MS } from '../../core/options/run-times.js';
 import type { HandlerConsumer } from './handler-consumer.js';
 
-/** `ready` and `close` apply to one handler, and everything else to the consumer that it shares. */
+/**
+ * Creates the object that the application gets for the handler of one kind. Its `ready` and `close` apply to that
+ * handler alone. Its other members apply to the consumer that all kinds share.
+ */
 export function handleOf(
   consumer: HandlerConsumer,
   ready: () => Promise<void>,

@@ -12,7 +12,10 @@ import { subscribeTo } from '../../core/waiting.js';
 
 /** A member rejoins this long after the last request to leave, in case the process that moves the group has crashed. */
 const LEAVE_MS = 10_000;
-/** Rejoining for less time than this counts as an ordinary rebalance. */
+/**
+ * After a resume, a member that is still rejoining reports `running` for this long, as in an ordinary rebalance. Later
+ * it reports `starting`.
+ */
 const REBALANCE_MS = 5_000;
 const REJOIN_BACKOFF = { initialMs: 200, maxMs: 5_000 };
 
@@ -32,10 +35,10 @@ export async function subscribe(
 
 /** A subscription that can leave its paused group for a while, so that the group's positions can be changed. */
 export class RejoiningSubscription implements Subscription {
-  /** Absent if the engine's subscriptions lack it. */
+  /** Absent if the engine's subscriptions cannot be resized. */
   readonly resize?: (capacity: SubscriptionCapacity) => void;
   #current: Subscription | undefined;
-  /** Resolves when it has rejoined, or is closed. */
+  /** Set when the member leaves its group. Resolves when the member has rejoined, or this subscription is closed. */
   #absence: Promise<void> | undefined;
   #leaveTimer: Timer | undefined;
   #endLeave: () => void = () => {};
@@ -61,7 +64,10 @@ export class RejoiningSubscription implements Subscription {
     return this.#current === undefined;
   }
 
-  /** Commits and leaves the group, or extends its absence. It must be paused, with nothing running. */
+  /**
+   * Commits and leaves the group, or stays away for longer if it has left already. The subscription must be paused,
+   * with nothing running.
+   */
   leave(): void {
     if (this.#closed.signal.aborted) return;
     this.#leaveTimer?.cancel();

@@ -2,26 +2,30 @@ import { fromUtf8, utf8 } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import { errorMessage } from '../../core/errors/thrown-value.js';
 
-/** In the channel of pauses, the key of a replay mark is its group's name and this. */
+/** In the channel of pauses, a replay mark has the key `<group>/replay`. */
 const REPLAY_SUFFIX = '/replay';
-/** The oldest is dropped first. */
+/** The number of groups whose marks are remembered. The oldest is dropped first. */
 const GROUPS_MAX = 10_000;
 
-/** The times that {@link writeReplayMark} has recorded. */
+/**
+ * The replay mark of each group: the time before which the group had finished every event when it was moved. See
+ * {@link writeReplayMark}.
+ */
 export class ReplayMarks {
   readonly #byGroup = new Map<string, number>();
 
-  /** It is 0 for a group that was never moved. */
+  /** Returns a group's mark, or 0 if the group was never moved. */
   of(group: string): number {
     return this.#byGroup.get(group) ?? 0;
   }
 
-  /** Returns whether a record of the channel of pauses is a replay mark. */
+  /** Remembers a record of the channel of pauses if it is a replay mark, and returns whether it is one. */
   receive(key: string, value: Uint8Array | null): boolean {
     if (!key.endsWith(REPLAY_SUFFIX)) return false;
     const group = key.slice(0, -REPLAY_SUFFIX.length);
     const markMs = value === null ? NaN : Number(fromUtf8(value));
-    // A move during a replay writes an earlier time, which does not make finished events new again.
+    // If a group is moved again during a replay, the new mark is earlier. The latest time is kept, because the events
+    // before it have still been finished once.
     if (Number.isFinite(markMs) && markMs > this.of(group)) this.#byGroup.set(group, markMs);
     const [oldest = group] = this.#byGroup.keys();
     if (this.#byGroup.size > GROUPS_MAX) this.#byGroup.delete(oldest);
@@ -30,9 +34,9 @@ export class ReplayMarks {
 }
 
 /**
- * Records, before a group is moved, the time before which it has finished every event. Its subscribers then skip the
- * history of a removed handler instead of waiting for that handler. The record stays true if the move fails. Never
- * rejects, because without it those events only become dead letters.
+ * Records, before a group's positions are moved, the time before which the group has finished every event. In the
+ * replay, its subscribers skip such events if their kind no longer has a handler, instead of waiting for one. The mark
+ * stays true if the move fails. Never rejects, because without a mark those events merely become dead letters.
  */
 export async function writeReplayMark(
   { engine, clock, shared, logger }: Pick<BusContext, 'engine' | 'clock' | 'shared' | 'logger'>,

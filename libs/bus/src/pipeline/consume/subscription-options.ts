@@ -18,7 +18,10 @@ type StateKey =
   | 'lookAhead'
   | 'awaitAcks';
 
-/** The options with which a consumer subscribes. Write each key directly, because a misspelt key compiles in a spread. */
+/**
+ * The options with which a consumer subscribes. Write each key directly, because the compiler does not find a misspelt
+ * key in a spread.
+ */
 export function subscriptionOptions(
   spec: ConsumerSpec,
   capacity: SubscriptionCapacity,
@@ -59,7 +62,10 @@ export function subscriptionOptions(
   });
 }
 
-/** For a topic that was created after its subscriber, to which every stored event is therefore new. */
+/**
+ * Makes a subscriber read its topic from the start. Used if the topic was created after the subscriber started, so that
+ * every stored event is new to it.
+ */
 export function fromStart(spec: ConsumerSpec): ConsumerSpec {
   const { mode } = spec;
   return mode.kind === 'broadcast' ? { ...spec, mode: { ...mode, fromStart: true } } : { ...spec, from: 'earliest' };

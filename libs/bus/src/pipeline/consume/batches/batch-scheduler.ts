@@ -4,7 +4,11 @@ import { DeliveredMessage, type Message, isAborted } from '../../../core/message
 import { BATCH_WAIT_MS, type BatchHandler, type BatchOptions } from '../../../core/options/handler-options.js';
 import { type BatchItem, runBatch } from './run-batch.js';
 
-/** How long a batch waits for the messages that the engine could not deliver while the previous one ran. */
+/**
+ * After a period without a free slot, the engine needs a moment to deliver the messages that have waited. A batch that
+ * opens within this time counts that period towards its `waitMs`, but still waits this long for those messages, or
+ * `waitMs` if that is shorter.
+ */
 const REFILL_MS = 50;
 
 /** What decides when the batches of a consumer may start. */
@@ -12,7 +16,10 @@ export interface BatchLimits {
   /** How many batches may run. */
   concurrency(): number;
   isPaused(): boolean;
-  /** Whether it has to go back to its store, although the consumer is not paused. */
+  /**
+   * Whether a message must go back to the engine instead of starting, as when the circuit breaker has opened since it
+   * joined.
+   */
   isWithheld(message: DeliveredMessage): boolean;
   /** Called when `capacity` may have changed. */
   resize(): void;
@@ -21,7 +28,9 @@ export interface BatchLimits {
 interface Batch {
   readonly handler: BatchHandler<never>;
   readonly items: BatchItem[];
-  /** It may start once this is undefined, if a slot is free. */
+  /**
+   * Runs while the batch waits for more messages. Once this is undefined, the batch starts as soon as a slot is free.
+   */
   timer: Timer | undefined;
 }
 
@@ -63,7 +72,10 @@ export class BatchScheduler {
     return Math.max(1, this.#runningMessages + this.#freeSlots * this.#size);
   }
 
-  /** Settles with this message's outcome. Each kind of event has its own `handler`, and so its own batches. */
+  /**
+   * Adds a message to a batch, and settles with that message's outcome. Each kind has its own `handler`, and so its own
+   * batches.
+   */
   add(handler: BatchHandler<never>, payload: unknown, message: Message): Promise<void> {
     return new Promise((resolve, reject) => {
       const last = this.#waiting.findLast((batch) => batch.handler === handler);
@@ -76,7 +88,7 @@ export class BatchScheduler {
     });
   }
 
-  /** Call it when a value of its limits has changed. */
+  /** Call when the consumer's concurrency or pause state has changed. */
   refresh(): void {
     this.#wake();
   }
@@ -103,7 +115,10 @@ export class BatchScheduler {
     return Math.max(0, this.limits.concurrency() - this.#running);
   }
 
-  /** No further messages are coming, so a batch starts now or goes back. */
+  /**
+   * Whether the consumer is paused or closing. No further messages are coming then, so a batch starts immediately, or
+   * goes back to the engine if no slot is free.
+   */
   get #isStopped(): boolean {
     return this.#isClosing || this.limits.isPaused();
   }
@@ -111,14 +126,14 @@ export class BatchScheduler {
   #open(handler: BatchHandler<never>): Batch {
     const batch: Batch = { handler, items: [], timer: undefined };
     this.#waiting.push(batch);
-    // A message that follows a busy period has already waited in the engine.
+    // A message that arrives just after a busy period has probably waited in the engine, so its batch waits less.
     const { sinceMs, untilMs } = this.#busy;
     const waitedMs = this.clock.monotonicMs() - untilMs <= REFILL_MS ? untilMs - sinceMs : 0;
     this.#delay(batch, Math.max(this.#waitMs - waitedMs, Math.min(this.#waitMs, REFILL_MS)));
     return batch;
   }
 
-  /** Makes a batch due after `delayMs`, or else now. */
+  /** Makes a batch due after `delayMs`, or immediately if that is undefined. */
   #delay(batch: Batch, delayMs: number | undefined): void {
     batch.timer?.cancel();
     batch.timer = delayMs === undefined ? undefined : this.clock.after(delayMs, () => this.#delay(batch, undefined));
@@ -126,8 +141,9 @@ export class BatchScheduler {
   }
 
   /**
-   * A promise callback runs in the async context in which it was registered. Each batch starts in one that was registered
-   * before the previous batch ran, so it inherits no context from a message or from another batch.
+   * Waits for `#wake`, and then starts a batch that is due. A promise callback runs in the async context in which it
+   * was registered. This one is registered before the previous batch runs, so a batch inherits no `AsyncLocalStorage`
+   * values from a message or from another batch.
    */
   #awaitWake(): void {
     void new Promise<void>((resolve) => (this.#wake = resolve)).then(() => {
@@ -153,7 +169,8 @@ export class BatchScheduler {
     this.#runningMessages += items.length;
     if (this.#freeSlots === 0) this.#busy = { sinceMs: this.clock.monotonicMs(), untilMs: -Infinity };
     this.limits.resize();
-    // A failure may open the circuit breaker or slow a tenant, which the next batch must see.
+    // After a failure, the slot stays taken for one timer tick. The pipeline may open the circuit breaker or slow a
+    // tenant in that time, and the next batch must see that.
     if (!(await runBatch(batch.handler, items))) await sleep(this.clock, 0);
     if (this.#freeSlots === 0) this.#busy.untilMs = this.clock.monotonicMs();
     this.#running -= 1;
@@ -168,11 +185,15 @@ export class BatchScheduler {
     return original.expiresAtMs > this.clock.monotonicMs() && !this.limits.isWithheld(original);
   }
 
-  /** The abort fails the delivery even if an interceptor swallows the error. */
+  /**
+   * Returns a message to the engine without using an attempt. The message is also aborted, so that its delivery fails
+   * even if an interceptor swallows the error.
+   */
   #giveBack({ message, original, reject }: BatchItem): void {
     const detail = `${this.handlerName}: the message left its batch before that started`;
     if (!isAborted(message)) original?.abort(new TrunklineError('ABORTED', detail));
-    // An interceptor's own message cannot be aborted, and must not use an attempt either.
+    // If an interceptor has replaced the message with an object of its own, that cannot be aborted. `RetryLater` uses
+    // no attempt either.
     reject(isAborted(message) ? message.signal.reason : new RetryLater(0, detail));
   }
 }

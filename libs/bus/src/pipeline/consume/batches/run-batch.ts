@@ -52,7 +52,8 @@ export async function runBatch(handler: BatchHandler<never>, batch: readonly Bat
     }
     ({ failures } = reason);
   }
-  // The handler may have stopped the whole batch on the signal of one message.
+  // If the handler noticed the aborted signal of one message, it may have stopped the whole batch early. No message is
+  // then acknowledged.
   const interruption = messages.some(isInterrupted) && new RetryLater(0, 'a message of its batch was interrupted');
   for (const [index, { message, resolve, reject }] of batch.entries()) {
     if (failures?.has(index) === true) reject(failures.get(index));
@@ -62,12 +63,18 @@ export async function runBatch(handler: BatchHandler<never>, batch: readonly Bat
   return failures === undefined;
 }
 
-/** A cancellation concerns only its own job. */
+/**
+ * Whether the abort of this message may have stopped its batch. A cancellation does not count, because it concerns only
+ * its own job.
+ */
 function isInterrupted(message: Message): boolean {
   return isCutShort(message) && propertyOf(abortReason(message), 'code') !== 'JOB_CANCELLED';
 }
 
-/** Replaces a `BatchFailed` whose keys match no message, because the failed messages would be acknowledged. */
+/**
+ * Turns a `BatchFailed` with a key that is not an index of the batch into a failure of the whole batch. Otherwise the
+ * messages that failed would be acknowledged.
+ */
 function checkedFailure(reason: unknown, size: number): unknown {
   if (!(reason instanceof BatchFailed)) return reason;
   const { failures } = reason;

@@ -14,7 +14,7 @@ import type { SendBatcher } from '../../send/send-batcher.js';
 /** Why a message is dead-lettered. */
 export interface FinalFailure {
   readonly reason: unknown;
-  /** How often its handler ran; 0 when it could not be decoded. */
+  /** How often the message's handler ran. It is 0 if the message could not be decoded. */
   readonly attempts: number;
   readonly firstFailedMs: number;
   readonly lastFailedMs: number;
@@ -46,7 +46,10 @@ export class DeadLetterWriter {
     private readonly deps: DeadLetterDependencies,
     readonly group: string,
     private readonly spec = deadLetterSpec(group),
-    /** The queue whose workers remove the payloads that it stores. */
+    /**
+     * If a dead letter's value goes to the claim store: the queue whose workers remove that payload when it is no
+     * longer needed.
+     */
     private readonly queue?: string,
   ) {
     this.channel = spec.channel;
@@ -82,7 +85,8 @@ export class DeadLetterWriter {
     const { transaction } = delivery;
     if (transaction === undefined) return await this.deps.batcher.send(letter);
     await transaction.restart(); // Discards what the handler sent before it failed.
-    // A listener makes it commit before the next message. `DeadLetterWatch` relies on one transaction for each letter.
+    // A transaction that has an outcome listener commits before the next message runs, so this empty listener gives
+    // each dead letter its own transaction. `DeadLetterWatch` relies on that.
     transaction.onOutcome?.(() => Promise.resolve());
     await transaction.publish([letter]);
   }

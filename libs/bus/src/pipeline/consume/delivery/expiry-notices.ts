@@ -11,8 +11,8 @@ export function expirySpec(group: string): ChannelSpec {
 }
 
 /**
- * An expired job has no dead letter, so failure hooks receive it in `<group>.expired`. Only a hook creates that channel,
- * and a queue without one writes nothing.
+ * Notifies failure hooks of expired jobs. An expired job has no dead letter, so it is written to `<group>.expired`
+ * instead. Only a hook creates that channel, and nothing is written for a queue without a hook.
  */
 export class ExpiryNotices {
   readonly #writer: DeadLetterWriter;
@@ -48,7 +48,8 @@ export class ExpiryNotices {
     try {
       return (await engine.capabilities.hasChannel?.(this.#writer.channel)) ?? false;
     } catch (reason) {
-      // A worker without hooks has no rights on the channel.
+      // A service without failure hooks may have no permission for the channel, so a denial counts as a missing
+      // channel.
       if (reason instanceof TrunklineError && reason.code === 'ENGINE_REFUSED') return false;
       throw reason;
     } finally {

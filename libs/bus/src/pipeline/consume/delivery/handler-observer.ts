@@ -3,7 +3,10 @@ import type { Deliver, Delivery } from '../../../core/engine.js';
 import { DeliveredMessage, type Message } from '../../../core/messages/message.js';
 import type { HandledBy } from '../../../core/monitoring/observer.js';
 
-/** The latest attempt that was reported. One that exceeds its timeout fails a second time when its handler returns. */
+/**
+ * The latest attempt of each delivery whose failure was reported. An attempt that exceeds its timeout fails a second
+ * time when its handler returns, and must be reported only once.
+ */
 const reportedAttempts = new WeakMap<Delivery, number>();
 
 /** Runs the messages of one handler in the context that the bus's observer creates, and reports their failures to it. */
@@ -13,7 +16,10 @@ export class HandlerObserver {
     private readonly by: HandledBy,
   ) {}
 
-  /** The engine has already isolated each delivery. */
+  /**
+   * Runs each delivery in the observer's context. The engine already starts each delivery in a clean async context, so
+   * `inNewContext` is not needed.
+   */
   wrap(deliver: Deliver): Deliver {
     if (this.deps.observer?.runInContext === undefined) return deliver;
     return (delivery) => this.#inContext(new DeliveredMessage(delivery), () => deliver(delivery));
@@ -24,7 +30,10 @@ export class HandlerObserver {
     return this.inNewContext(undefined, observer === undefined ? run : () => observer.batch(this.by, messages, run));
   }
 
-  /** For a caller that may be in the context of another message, such as a timer that several messages share. */
+  /**
+   * Leaves the current async context, and calls `run` in the observer's context for `message`. Use this where the
+   * current context may belong to another message, as in a timer that several messages share.
+   */
   inNewContext<T>(message: Message | undefined, run: () => T): T {
     const enter = (): T => this.#inContext(message, run);
     return (this.deps.engine.capabilities.runtime?.isolated?.(enter) ?? enter)(undefined);
@@ -37,7 +46,10 @@ export class HandlerObserver {
     observer.messageFailed?.(this.by, message, message.maskedError ?? reason);
   }
 
-  /** The outcome of `run` bypasses the observer, which therefore cannot change it. */
+  /**
+   * Calls `run` in the observer's context. The result or error does not pass through `runInContext`, so the observer
+   * cannot change it.
+   */
   #inContext<T>(message: Message | undefined, run: () => T): T {
     const { observer } = this.deps;
     if (observer?.runInContext === undefined) return run();

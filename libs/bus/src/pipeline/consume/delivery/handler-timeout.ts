@@ -17,7 +17,10 @@ export const REACTION_MS = 1_000;
 
 const overdueTimes = new WeakMap<Delivery, number>();
 
-/** For a running handler with a timeout: when it will have had the time to react to it, on the monotonic clock. */
+/**
+ * The monotonic time at which a run with a `timeoutMs` is overdue: its timeout plus `REACTION_MS`. Undefined if the
+ * delivery has no such run in progress.
+ */
 export function overdueAtMs(delivery: Delivery): number | undefined {
   return overdueTimes.get(delivery);
 }
@@ -35,7 +38,7 @@ export class HandlerTimeout {
     private readonly observer: HandlerObserver,
   ) {}
 
-  /** Returns undefined if `timeoutMs` is. Throws `MISUSE` if it is invalid. */
+  /** Returns undefined if `timeoutMs` is not set. Throws `MISUSE` if it is invalid. */
   static of(
     handlerName: string,
     timeoutMs: number | undefined,
@@ -55,8 +58,9 @@ export class HandlerTimeout {
   };
 
   /**
-   * A run that times out rejects only when the handler has returned, so that nothing with its key overlaps it. It is
-   * reported immediately, because the handler may never return.
+   * Adds the timeout to a handler of single messages. A run that times out rejects only when the handler has returned,
+   * so that no message with the same key overlaps it. The timeout is reported immediately, because the handler may
+   * never return.
    */
   wrap(handler: Handler): Handler {
     return (payload: unknown, message: DeliveredMessage) =>
@@ -78,7 +82,10 @@ export class HandlerTimeout {
     };
   }
 
-  /** A run rejects as soon as it times out, because a caller is waiting. See {@link returned}. */
+  /**
+   * Adds the timeout to a responder. Unlike with {@link wrap}, a run rejects as soon as it times out, because a caller
+   * is waiting. {@link returned} resolves when the responder has actually returned.
+   */
   wrapResponder(handler: Handler): Handler {
     return (payload: unknown, message: DeliveredMessage) =>
       new Promise((resolve, reject) => {
@@ -96,7 +103,10 @@ export class HandlerTimeout {
     return this.#abandoned.get(delivery);
   }
 
-  /** Starts the timer of one run. Call the result when its handler returns. Work after a response is timed too. */
+  /**
+   * Starts the timer of one run, and returns a function to call when the handler returns. If an interceptor has
+   * responded while its method is still running, the timer continues until that method ends.
+   */
   start(message: DeliveredMessage, onTimeout: (error: TrunklineError) => void): () => void {
     let forget: (() => void) | undefined;
     const timer = this.clock.after(this.timeoutMs, () => {
@@ -112,7 +122,10 @@ export class HandlerTimeout {
       });
   }
 
-  /** The handler gets copies with signals of their own: an aborted original would count as interrupted, not failed. */
+  /**
+   * Runs the handler with copies of the messages, whose own signals the timeout aborts. If it aborted the originals,
+   * the pipeline would treat the run as interrupted, which uses no attempt, instead of as failed.
+   */
   async #run(
     messages: readonly DeliveredMessage[],
     run: (timed: DeliveredMessage[]) => unknown,

@@ -24,7 +24,10 @@ export function idempotentWithin(
   options: IdempotentOptions & { readonly store: DedupeStore },
 ): Interceptor {
   const { store, ttlMs } = options;
-  /** Outcomes that the store has not recorded. Until it has, their keys look as if a handler were still running. */
+  /**
+   * The outcomes that could not be written to the store, by key. Until they are written, the store shows those keys as
+   * still running.
+   */
   const unwritten = new Map<string, 'done' | 'release'>();
   const write = async (key: string, outcome = unwritten.get(key)): Promise<void> => {
     try {
@@ -62,7 +65,8 @@ export function idempotentWithin(
       return result;
     }
     await write(key, 'done').catch((reason: unknown) => {
-      // Rejecting rolls a transaction back, so its handler has to run again.
+      // This rejection rolls the transaction back. The handler then has to run again, so the key must be released and
+      // not marked as done.
       if (transaction !== undefined) unwritten.set(key, 'release');
       throw reason;
     });
@@ -76,7 +80,10 @@ const UNWRITTEN_MAX = 100_000;
 /** The retry delay while the store is unavailable. An outage does not use up a message's attempts. */
 const STORE_RETRY_MS = 2_000;
 
-/** How long a lookup holds a key if the process dies before it releases it. */
+/**
+ * Looking up a legacy key claims it briefly. If the process dies before it releases that claim, the claim expires after
+ * this long.
+ */
 const LOOKUP_TTL_MS = 5_000;
 
 interface Keys {
@@ -121,7 +128,8 @@ function keysOf(
   if (ownKey !== undefined) return undefined;
   const id = message.header('ce_id');
   if (!id) {
-    // A routed request has no position. The timestamp distinguishes the events of a topic that was created again.
+    // A message without an id is identified by its position, which a routed request does not have. The timestamp
+    // distinguishes the events of a topic that was deleted and created again.
     const hasPosition = (kind === 'subscribe' || kind === 'work') && message.offset >= 0;
     return hasPosition ? { key: `${scope} ${positionOf(message)}@${message.timestampMs}` } : undefined;
   }

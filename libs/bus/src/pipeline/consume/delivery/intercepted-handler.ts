@@ -18,9 +18,9 @@ export function withInterceptors(by: HandledBy, interceptors: readonly Intercept
 }
 
 /**
- * Like {@link withInterceptors}, but a run whose signal is aborted does not start. One that may have noticed
- * an abort does not succeed, because it may have returned with its work half done. The interceptors see that as a failure
- * too, so they neither commit nor record the run.
+ * Like {@link withInterceptors}, but a run whose signal is already aborted does not start. A run that may have noticed
+ * an abort fails even if it returns normally, because its work may be half done. The interceptors see that failure too,
+ * so they neither commit nor record the run.
  */
 export function interruptible(by: HandledBy, interceptors: readonly Interceptor[], handler: Handler): Handle {
   const run = failingIfAborted(handler as Handle);
@@ -29,7 +29,7 @@ export function interruptible(by: HandledBy, interceptors: readonly Interceptor[
 
 function failingIfAborted(handle: Handle): Handle {
   return (payload, message) => {
-    // This read counts, so the run fails even if an interceptor swallows the error.
+    // Reading `message.signal` marks the abort as noticed, so the run fails even if an interceptor swallows this error.
     if (isAborted(message)) throw message.signal.reason;
     const earlierAbort = message instanceof DeliveredMessage ? message.noticedInnerAbort : undefined;
     const returned = handle(payload, message);
@@ -42,7 +42,11 @@ function failingIfAborted(handle: Handle): Handle {
   };
 }
 
-/** Fails a call that a framework's interceptors have aborted. The success of a later try supersedes the `earlier` abort. */
+/**
+ * Throws if a framework's interceptors, such as Nest's, aborted the handler's call and the handler may have noticed.
+ * `earlier` is an abort from before this call. It is cleared, because an interceptor has retried the call and the retry
+ * has succeeded.
+ */
 function checkInnerAbort(message: DeliveredMessage, earlier: Error | undefined): void {
   const abort = message.noticedInnerAbort;
   if (abort === undefined) return;
@@ -57,7 +61,10 @@ function messageOf(exchange: Exchange): Message {
   return exchange.signal === message.unreadSignal ? message : message.withSignal(exchange.signal);
 }
 
-/** An own property, so that it survives a spread. */
+/**
+ * Defines `exchange.signal`, which creates the message's signal on first use. It is an own property, so that it
+ * survives when an interceptor spreads the exchange.
+ */
 const LAZY_SIGNAL: PropertyDescriptor = {
   enumerable: true,
   get(this: Exchange): AbortSignal {

@@ -7,18 +7,25 @@ import { propertyOf } from '../../../core/errors/thrown-value.js';
 import type { HandlerConsumer } from '../handler-consumer.js';
 
 /**
- * The `localState` of a retry that waits for the other server of a combined engine. It stays in this process, because
+ * A combined engine has two servers. A handler that consumes from one may fail because the other is down, and its retry
+ * then waits for that server. This is the `localState` of such a retry. It keeps the retry in this process, because
  * every other instance would use an attempt to discover the outage.
  */
 export const AWAITS_SERVER: object = {};
 
 /** A waiting retry is redelivered this often, so that the pipeline also notices a cancellation or an expiry. */
 const CHECK_MS = 2_000;
-/** A job with a longer backoff returns to its store, because it would keep its lease long after a short outage. */
+/**
+ * A retry with a longer backoff than this does not wait in this process, because its job would keep its lease long
+ * after a short outage.
+ */
 const BACKOFF_MS_MAX = 60_000;
 const CAUSES_MAX = 5;
 
-/** Whether the retry after a failure should wait. That of a schedule does not, because later runs would be skipped. */
+/**
+ * Whether the retry after a failure should wait for the other server. A schedule's retry never does, because its later
+ * runs would be skipped meanwhile.
+ */
 export function shouldAwaitServer(
   engine: BusEngine,
   { spec }: HandlerConsumer,
@@ -40,7 +47,10 @@ function isOtherServerDown({ capabilities: { combination } }: BusEngine, channel
   return combination?.isDown?.(combination.roleOf(channel) === 'rest' ? 'topics' : 'rest') === true;
 }
 
-/** A timeout counts, because a call or a handler can time out before a send does. */
+/**
+ * Whether an error or one of its causes may come from an outage. A timeout counts, because a call or a handler can time
+ * out before a send reports the outage.
+ */
 function mayBeOutage(reason: unknown): boolean {
   for (let depth = 0, error = reason; depth <= CAUSES_MAX; depth++, error = propertyOf(error, 'cause')) {
     if (error instanceof TrunklineError && ['ENGINE_UNAVAILABLE', 'TIMED_OUT'].includes(error.code)) return true;

@@ -2,8 +2,8 @@ import { invariant } from '@trunkline/kernel';
 import type { Handler } from './intercepted-handler.js';
 
 /**
- * The handler that a consumer is built around. The consumer outlives it if the handlers of other kinds stay open, and
- * must then not retain what it refers to.
+ * Holds a consumer's first handler, and can drop the reference to it. If that handler closes while the handlers of
+ * other kinds stay open, the consumer lives on, and must not keep the closed handler's objects in memory.
  */
 export class ReleasableHandler {
   #handler: Handler | undefined;

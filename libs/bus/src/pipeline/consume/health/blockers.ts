@@ -1,6 +1,9 @@
 import type { Clock } from '@trunkline/kernel';
 
-/** Longer than a retry and its write can take. A blocker that is not reported again was resolved by another process. */
+/**
+ * A blocker is dropped if it is not reported again within this time, which is longer than a backoff and the next
+ * attempt can take. Another process must then have resolved it.
+ */
 const STALE_AFTER_MS = 600_000;
 
 interface Blocker {
@@ -20,7 +23,7 @@ export class Blockers {
 
   constructor(private readonly clock: Clock) {}
 
-  /** Call it after each failed attempt. */
+  /** Adds or renews a blocker. Call this after each failed attempt of the operation. */
   set(id: string, reason: string, { channel, partition }: { channel: string; partition: number }): void {
     this.#blockers.set(id, { reason, partition: `${channel}/${partition}`, reportedMs: this.clock.monotonicMs() });
   }
@@ -29,7 +32,10 @@ export class Blockers {
     this.#blockers.delete(id);
   }
 
-  /** Adds a source of problems that do not belong to a partition. It returns undefined while there is none. */
+  /**
+   * Adds a source of problems that do not belong to a partition. The source returns undefined while there is no
+   * problem.
+   */
   watch(source: (() => string | undefined) | undefined): void {
     if (source !== undefined) this.#sources.push(source);
   }

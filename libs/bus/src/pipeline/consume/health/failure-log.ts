@@ -40,7 +40,7 @@ export class FailureLog {
     });
   }
 
-  /** The message will be delivered again. A plain `RetryLater` is not a failure; one with a cause is. */
+  /** Logs an attempt that will be retried. A `RetryLater` counts as a failure only if it has a cause. */
   retrying(message: DeliveredMessage, reason: unknown, delayMs: number): void {
     const fields = { ...this.#fields(message), delayMs };
     if (reason instanceof RetryLater && reason.cause === undefined) {
@@ -51,7 +51,7 @@ export class FailureLog {
     }
   }
 
-  /** The run ended without an outcome after its signal was aborted. It uses no attempt. */
+  /** Logs a run that ended without an outcome after its signal was aborted. Such a run uses no attempt. */
   interrupted(message: DeliveredMessage, reason: unknown): void {
     const fields = { ...this.#fields(message), reason: errorSummary(message.aborted) };
     if (!isAbort(message, reason)) {
@@ -61,13 +61,13 @@ export class FailureLog {
       this.logger.warn(`${this.handler}: a run was aborted, so its ${this.#noun} may run again`, fields);
   }
 
-  /** The message goes back to the engine while its handler is still running. */
+  /** Logs a message that goes back to the engine while its handler is still running. */
   abandoned(message: DeliveredMessage, reason: string): void {
     const line = `${this.handler}: gave up a running ${this.#noun}, which may run again`;
     this.#warnInContextOf(message, line, { ...this.#fields(message), reason });
   }
 
-  /** `after` names the limit that the run has passed, and the remedy. */
+  /** Logs a run that seems never to end. `after` names the limit that the run has passed, and the remedy. */
   hung(message: DeliveredMessage, after: string): void {
     this.#warnInContextOf(
       message,
@@ -83,7 +83,7 @@ export class FailureLog {
     this.logger.warn(line, { ...this.#fields(message), reason });
   }
 
-  /** The dead letter is stored in `channel`. `attempts` is 0 if the handler never ran. */
+  /** Logs a dead letter that was stored in `channel`. `attempts` is 0 if the handler never ran. */
   deadLettered(message: DeliveredMessage, reason: unknown, attempts: number, channel: string): void {
     const when = attempts === 0 ? 'before its handler ran' : `after attempt ${attempts} failed`;
     const fields = { ...this.#fields(message), deadLetters: channel, ...this.#stack(reason) };
@@ -91,8 +91,9 @@ export class FailureLog {
   }
 
   /**
-   * The caller receives the error, and nothing is retried. `CallFailed` and `Reject` are deliberate responses, so they have
-   * no stack trace. A 4xx status is the caller's mistake, which a healthy responder does not warn about.
+   * Logs a responder's error. The caller receives the error, and nothing is retried. `CallFailed` and `Reject` are
+   * deliberate responses, so they have no stack trace. A 4xx status is the caller's mistake, which a healthy responder
+   * does not warn about.
    */
   requestFailed(message: DeliveredMessage, reason: unknown): void {
     if (isAbort(message, reason)) return;

@@ -11,9 +11,12 @@ export const MISSED_NOTICE = {
   pattern: /\bmissed \d+ message/,
 };
 
-/** How long health describes a loss. Its count stays. */
+/** How long the notice in health mentions a loss. The count in health stays for as long as the process runs. */
 const NOTICE_MS = 86_400_000;
-/** A subscriber that is slower than retention finds a gap at every read. */
+/**
+ * The minimum time between two log lines about one partition. A subscriber that is slower than retention finds a gap at
+ * every read.
+ */
 const LOG_INTERVAL_MS = 10_000;
 
 /**
@@ -33,7 +36,10 @@ export class HandlerLosses {
     private readonly handler: { readonly name: string },
   ) {}
 
-  /** See `SubscriptionOptions.missed`. */
+  /**
+   * Called by the engine for offsets that were deleted before the handler read them. Those that the group had already
+   * finished do not count.
+   */
   readonly deleted = ({ channel, partition, from, until, finished = [] }: LogGap): void => {
     const overlaps = finished.map((range) => Math.max(0, Math.min(until, range.until) - Math.max(from, range.from)));
     const count = overlaps.reduce((rest, overlap) => rest - overlap, until - from);
@@ -45,7 +51,10 @@ export class HandlerLosses {
     else this.#unlogged.set(name, unlogged + count);
   };
 
-  /** `from` is the last known position. The group may have got further before it crashed. */
+  /**
+   * Reports that the group's stored position was lost, so that it skipped to `until`. `from` is the last known
+   * position. The count is an upper bound, because the group may have got further before it crashed.
+   */
   lostPosition({ channel, partition, from, until }: LogGap): void {
     this.#addMissed(until - from);
     this.deps.logger.error(

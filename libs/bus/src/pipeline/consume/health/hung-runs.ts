@@ -10,14 +10,17 @@ import { REACTION_MS, overdueAtMs } from '../delivery/handler-timeout.js';
 const CHECK_MS = 1_000;
 /** How long a run without `timeoutMs` may take before it is logged. A request's time counts from its abort. */
 const LIMITS_MS = { event: 60_000, job: 600_000, request: 5_000 };
-/** The same for a request that continues after its response. */
+/** How long a responder's method may continue after an interceptor has responded, before it is logged. */
 const RESPONDED_LIMIT_MS = 60_000;
 
 /** A run that continues after its interceptors have stopped waiting for it. */
 interface OutlastingRun {
-  /** When it has had the time to end. */
+  /** The monotonic time from which the run counts as overdue: `REACTION_MS` after its interceptors stopped waiting. */
   readonly overdueMs: number;
-  /** False if the interceptors have not failed, for example because they returned a fallback. */
+  /**
+   * Whether the run's signal was aborted. That is not so if the interceptors ended without an error, for example with a
+   * fallback value.
+   */
   readonly isAborted: boolean;
 }
 
@@ -69,13 +72,19 @@ export class HungRuns {
     this.watch(message);
   };
 
-  /** A run whose signal is not aborted may still succeed, so it must not be given up. */
+  /**
+   * When a run counts as timed out, by its `timeoutMs` or by that of its interceptors. The interceptors count only if
+   * they aborted the run, because otherwise it may still succeed.
+   */
   #timedOutAtMs(message: DeliveredMessage): number {
     const run = this.#outlasting.get(message);
     return Math.min(run?.isAborted === true ? run.overdueMs : Infinity, overdueAtMs(message.delivery) ?? Infinity);
   }
 
-  /** See `SubscriptionOptions`. An engine may have delivered a copy of what it passes here. */
+  /**
+   * Whether a delivery's run has timed out, so that the engine may hand its partition over without waiting for it. Runs
+   * are matched by position, because the engine may have delivered a copy of the object that it passes here.
+   */
   readonly hasTimedOut = ({ channel, partition, offset, insertion }: Delivery): boolean => {
     const nowMs = this.clock.monotonicMs();
     const runs = [...this.running].filter(
@@ -83,10 +92,10 @@ export class HungRuns {
         run.offset === offset && run.partition === partition && run.channel === channel && run.insertion === insertion,
     );
     const isTimedOut = (run: DeliveredMessage): boolean => nowMs >= this.#timedOutAtMs(run);
-    // The next batch may wait indefinitely for one that has timed out.
+    // A message that waits in a batch is stuck if any run has timed out, because that run may never free its slot.
     const isStuck = (run: DeliveredMessage): boolean =>
       run.awaitsBatch ? [...this.running].some(isTimedOut) : isTimedOut(run);
-    // An abandoned run of the same message may still be there.
+    // A message can have several runs here, if an abandoned one has not returned yet. All of them must be stuck.
     return runs.length > 0 && runs.every(isStuck);
   };
 
@@ -106,7 +115,8 @@ export class HungRuns {
     for (const message of this.running) {
       if (this.#logged.has(message)) continue;
       const remainingMs = this.#hungAtMs(message, nowMs) - nowMs;
-      // A run may yet be aborted, or start its timeout. The backoff keeps a stream that is open for days cheap.
+      // A run without a limit is checked again too, because it may yet be aborted or start its timeout. The interval
+      // doubles, so that a stream that is open for days costs few checks.
       if (remainingMs > 0) delayMs = Math.min(delayMs, remainingMs, 2 * this.#delayMs);
       else this.#report(message);
     }

@@ -27,7 +27,7 @@ export class NewGroupWarning {
     this.#registeredMs = spec.registeredMs ?? deps.clock.nowMs();
   }
 
-  /** See `SubscriptionOptions.noPosition`. */
+  /** Called by the engine when this member starts to read a partition in which its group has no stored position. */
   readonly noPosition = (channel: string, partition: number): void => {
     if (channel !== this.spec.channel) return;
     this.#partitions.add(partition);
@@ -49,7 +49,10 @@ export class NewGroupWarning {
     this.#warnIfResponsible();
   }
 
-  /** Instances that start together share the partitions. The one that has the first with messages warns for all. */
+  /**
+   * Warns if this instance owns the lowest partition with earlier messages. Instances that start together divide the
+   * partitions, so only one of them warns.
+   */
   #warnIfResponsible(): void {
     if (this.#pending === undefined || !this.#partitions.has(this.#pending.partition)) return;
     this.deps.logger.warn(this.#pending.text);
@@ -57,8 +60,9 @@ export class NewGroupWarning {
   }
 
   /**
-   * Jobs may wait for their first worker, and look like events. But a job store would have taken a channel that was
-   * created as a queue, and only a topic has the dead-letter channels of subscribers.
+   * Whether a queue's channel seems to have been a topic before. Earlier messages alone do not show that, because jobs
+   * may wait for their first worker. Either of two signs does: the job store has not taken the channel, although it
+   * takes those that were created as queues, or the channel has a subscriber's dead-letter channel.
    */
   async #wasTopic(): Promise<boolean> {
     const { channel, mode } = this.spec;
@@ -69,7 +73,10 @@ export class NewGroupWarning {
     return groups.some((group) => !group.endsWith(workersGroup('')) && topicOfGroup(group, names) === channel);
   }
 
-  /** The count is of offsets, which include transaction markers and compacted events. */
+  /**
+   * The text says "up to", because `count` is a number of offsets, which includes transaction markers and compacted
+   * events.
+   */
   #text(count: number): string {
     const { name, isWork, failuresOf } = this.spec;
     if (isWork === true) {

@@ -6,7 +6,10 @@ const FLUSH_MS = 1_000;
 /** A burst ends after this long without a possible repeat. */
 const QUIET_MS = 60_000;
 
-/** Groups the warnings of a burst, because a partition's whole backlog may have started under an owner that was lost. */
+/**
+ * Combines the warnings about messages that may be running a second time. When a partition's owner is lost, any message
+ * of its backlog may have started there, and a line for each would flood the log.
+ */
 export class PossibleRepeats {
   readonly #ids: string[] = [];
   #count = 0;

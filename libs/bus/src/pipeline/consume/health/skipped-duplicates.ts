@@ -7,12 +7,18 @@ import { fnv1a } from '../../../engine-kit/fnv1a.js';
 
 const RECENT_IDS_MAX = 1_000;
 
-/** Reports to a message's consumer whether it is skipped as a duplicate. `hasOwnKey` means that the application identified it. */
+/**
+ * Reports to a message's consumer whether the message is skipped as a duplicate. `hasOwnKey` means that the application
+ * supplied the deduplication key, instead of the message's id.
+ */
 export function reportDuplicateCheck(message: Message, isDuplicate: boolean, hasOwnKey = false): void {
   if (message instanceof DeliveredMessage) message.original.duplicateCheck = { isDuplicate, hasOwnKey };
 }
 
-/** Counts the duplicates that one consumer skips, and warns once if they only share the id of a message they derive from. */
+/**
+ * Counts the duplicates that one consumer skips. Warns once if a skipped message may not be a duplicate, because its
+ * producer copied its id from the message that it was derived from.
+ */
 export class SkippedDuplicates {
   count = 0;
   #hasWarned = false;
@@ -24,7 +30,7 @@ export class SkippedDuplicates {
     private readonly consumer: { readonly name: string; readonly spec: { readonly channel: string } },
   ) {}
 
-  /** Call it when a message has succeeded. `kindName` is the kind that its handler is for. */
+  /** Call when a message has succeeded. `kindName` is the kind that the message's handler is registered for. */
   record(message: DeliveredMessage, kindName: string): void {
     if (message.duplicateCheck === undefined) return;
     const { isDuplicate, hasOwnKey } = message.duplicateCheck;
@@ -41,12 +47,13 @@ export class SkippedDuplicates {
     );
   }
 
-  /** The contract that a bus generated the message's id for, if that is evidently another one. */
+  /** If the message's id was evidently generated for a message of another contract, returns that contract's name. */
   #inheritedType(message: DeliveredMessage, kindName: string): string | undefined {
     const type = message.header(HEADER.ceType);
     if (!type || type === this.consumer.spec.channel || type === kindName) return undefined;
     if (!isBusId(message.id) || message.header(HEADER.dedupeId) !== undefined) return undefined;
-    // A kind does not name its topic, so only a second payload under one id shows that the id was copied.
+    // The type of an event with a kind is that kind, which does not name its topic. In that case, only two different
+    // payloads with one id show that the id was copied.
     return type !== message.header(HEADER.eventKind) || this.#hadOtherPayload(message) ? type : undefined;
   }
 

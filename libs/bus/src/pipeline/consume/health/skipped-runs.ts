@@ -23,7 +23,9 @@ export class SkippedRuns {
     return `a run is still in progress after ${count} scheduled times were skipped; set timeoutMs to abort such a run, or to allow for it`;
   };
 
-  /** Records a skipped time. The log gets the first, second, fourth and so on of each run. */
+  /**
+   * Records a skipped time. Of the skips that one run causes, the first, second, fourth, eighth and so on are logged.
+   */
   add(atMs: number): void {
     const current = (this.#current ??= { count: 0, sinceMs: this.deps.clock.monotonicMs() });
     this.#total += 1;
@@ -33,12 +35,12 @@ export class SkippedRuns {
     this.deps.logger.warn(`${this.handlerName}: ${text}; timeoutMs limits a run`, { skippedInARow: current.count });
   }
 
-  /** Call it when a run ends. */
+  /** Call when a run of the schedule ends. */
   runEnded(): void {
     this.#current = undefined;
   }
 
-  /** A run counts as stalled from the first time that it causes to be skipped. */
+  /** The schedule's part of its health. A run counts as stalled from the first skip that it causes. */
   health(): Pick<HandlerHealth, 'skipped'> & Partial<Pick<HandlerHealth, 'notice' | 'stalledMs'>> {
     if (this.#current === undefined) return { skipped: this.#total };
     const { count, sinceMs } = this.#current;

@@ -18,37 +18,47 @@ const FAILED_MESSAGES_MAX = 10_000;
  */
 const POISON_SUCCESSES = 10;
 
-/** A failed probe returns after this many waits of the breaker, so that the next probe is another message if there is one. */
+/**
+ * A message that fails while the breaker is not closed is redelivered after the breaker's wait times this factor. The
+ * next probe is therefore another message, if there is one.
+ */
 const PROBE_DELAY_FACTOR = 1.5;
-/** Allows for fetching a message, in the time after which a half-open breaker concludes that there is none. */
+/**
+ * A half-open breaker closes if no message arrives for a while. This much is added to that wait, as the time to fetch a
+ * message.
+ */
 const FETCH_MS = 5_000;
 
 export interface BreakerDependencies extends Pick<BusContext, 'clock' | 'random' | 'logger'> {
   readonly handlerName: string;
-  /** Stops or resumes the deliveries to its handler. */
+  /** Stops or resumes the deliveries to the handler. */
   readonly setPaused: (isPaused: boolean) => void;
 }
 
 interface Run {
-  /** Rises with each start. */
+  /** Numbers the runs in the order of their starts. */
   readonly sequence: number;
-  /** False if an interceptor has skipped the handler, as for a duplicate. That says nothing about the dependency. */
+  /**
+   * False if an interceptor has skipped the handler, as for a duplicate. Such a success does not show that the
+   * handler's dependency works.
+   */
   hasReachedHandler: boolean;
 }
 
 /**
- * Pauses a handler after consecutive failures, and lets single messages probe until one succeeds. It also decides which
- * failures use an attempt: none while it is open, and a message's last one only if {@link FailureHistory} blames the message.
+ * Pauses a handler after consecutive failures, and then lets one message at a time run as a probe, until one succeeds.
+ * The breaker also decides which failures use an attempt. None does while it is open. While it is closed, a message's
+ * last attempt is used only if {@link FailureHistory} blames the message and not an outage.
  */
 export class CircuitBreaker {
   readonly #history: FailureHistory;
   readonly #runs = new Map<Delivery, Run>();
-  /** Functions that redeliver the messages that had started before the pause took effect. */
+  /** Functions that redeliver the messages that the engine delivered before the pause took effect. */
   readonly #waiting = new Set<() => void>();
   #state: BreakerState = 'closed';
   #sequence = 0;
   #probe: Run | undefined;
-  /** How often it has opened since it was last closed. */
+  /** How often the breaker has opened since it was last closed. */
   #openings = 0;
   #waitMs = 0;
   #lastError = '';
@@ -119,14 +129,20 @@ export class CircuitBreaker {
     return isLastAttempt && !isBlamed ? retryDelayMs(backoff, 1, this.deps.random) : undefined;
   }
 
-  /** A probe that neither succeeded nor failed, such as a rejected or cancelled one, is replaced immediately. */
+  /**
+   * Call when a delivery has settled. If it was the probe and neither succeeded nor failed, as when it was rejected or
+   * cancelled, the next message becomes the probe immediately.
+   */
   end(delivery: Delivery): void {
     const run = this.#runs.get(delivery);
     this.#runs.delete(delivery);
     if (run !== undefined && run === this.#probe) this.#halfOpen();
   }
 
-  /** The handler is closing. Failures of its last runs still use no attempts. */
+  /**
+   * Call when the handler is closing. The breaker keeps its state, so that failures of the last runs still use no
+   * attempts.
+   */
   close(): void {
     this.#isStopped = true;
     this.#timer?.cancel();
@@ -144,7 +160,10 @@ export class CircuitBreaker {
     if (this.#openings === 1) logger.warn(`${handlerName}: ${this.problem}`);
   }
 
-  /** Without a message there is nothing to probe with and nothing is stuck, for example if other processes took them all. */
+  /**
+   * Lets the next message run as a probe. If none arrives, for example because other processes took them all, nothing
+   * is stuck, and the breaker closes after a while.
+   */
   #halfOpen(): void {
     const idleMs = this.policy.backoff.maxMs * PROBE_DELAY_FACTOR + FETCH_MS;
     this.#enter('half-open', idleMs, () => this.#reset('no message is waiting'));
@@ -178,25 +197,28 @@ export class CircuitBreaker {
 }
 
 interface FailingMessage {
-  /** A successful run with a higher sequence started after its first run here, and finished after that had failed. */
+  /**
+   * The message is blamed once a run with a higher sequence than this succeeds. Such a run started after the message's
+   * first run here, and finished after that run had failed.
+   */
   readonly sequence: number;
   readonly firstFailedMs: number;
-  /** How many runs had succeeded when it first failed. */
+  /** How many runs of the handler had succeeded when this message first failed. */
   readonly successes: number;
-  /** The streak in which it last failed. */
+  /** Identifies the streak of consecutive failures in which this message last failed. */
   streakId: number;
 }
 
 interface FailureVerdict {
   /** Another message has succeeded since this one first failed, so an outage does not explain its failures. */
   readonly isBlamed: boolean;
-  /** How long it has been failing while no message succeeded. */
+  /** How long this message has been failing while no other message succeeded. */
   readonly failingMs: number;
 }
 
 /** Distinguishes an outage from a poison message, by the order of one handler's successes and failures in this process. */
 class FailureHistory {
-  /** By position. */
+  /** The messages that have failed and not yet succeeded, by `channel/partition/offset`. */
   readonly #failing = new Map<string, FailingMessage>();
   #streak = 0;
   #streakId = 0;

@@ -18,18 +18,27 @@ export interface ConcurrencyLimiterSize {
 export interface ConcurrencyLimiterOptions {
   readonly handlerName: string;
   readonly holderId: string;
-  /** Their signals are aborted if the lease ends. */
+  /** The handler's running messages. Their signals are aborted if the permits' lease ends. */
   readonly running: () => RunningMessages;
   readonly lease: SharedLease;
-  /** How long its permits outlast a disconnection. Undefined if its subscription aborts the runs in time. */
+  /**
+   * How long the server keeps this process's permits after a disconnection. Undefined if the subscription aborts the
+   * runs before then, so that the limiter need not.
+   */
   readonly graceMs: () => number | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Resolves with the number of further permits. */
+  /**
+   * Reports to the engine how many permits this process uses and wants. Resolves with the number of further permits
+   * that were granted.
+   */
   readonly update: (update: Omit<GlobalConcurrency, 'group'>) => Promise<number>;
 }
 
-/** The bounds of the time after which permits that are not renewed return. The broker accepts at most an hour. */
+/**
+ * The bounds of the permits' lease, after which the server takes back permits that were not renewed. The broker accepts
+ * at most an hour.
+ */
 const LEASE_MS = { min: 15_000, max: 3_600_000 };
 /** While messages wait, the interval between requests doubles from the first value to the second. */
 const POLL_MS = { first: 5, max: 100 };
@@ -55,7 +64,10 @@ export class ConcurrencyLimiter {
   #isRetired = false;
   #timer: Timer | undefined;
   #leaseTimer: Timer | undefined;
-  /** Runs while an update is outstanding, because the server may have taken the process for a dead one. */
+  /**
+   * Aborts the runs if no update succeeds within the grace period. The server may then consider this process dead, and
+   * give its permits to others.
+   */
   #graceTimer: Timer | undefined;
   /** When the last successful update was sent. */
   #renewedMs = -Infinity;
@@ -94,12 +106,15 @@ export class ConcurrencyLimiter {
     this.#isClosed = true;
   }
 
-  /** Reports its state now, because the limit has changed. */
+  /**
+   * Sends an update to the engine immediately. Call this when the limit has changed, or the running messages were given
+   * up.
+   */
   refresh(): void {
     if (this.#held() + this.#waiting.size > 0) void this.#update();
   }
 
-  /** The limit was removed, so all waiting messages are redelivered. */
+  /** Call when the limit was removed. All waiting messages are then redelivered. */
   retire(): void {
     this.#isRetired = this.#isClosed = true;
     const waiting = [...this.#waiting];
@@ -107,18 +122,27 @@ export class ConcurrencyLimiter {
     for (const redeliver of waiting) redeliver();
   }
 
-  /** Deliveries that started before the limit was set count against it too. */
+  /**
+   * The number of permits to report as in use. Deliveries that started before the limit was set count too, although
+   * they took no permit.
+   */
   #held(): number {
     return this.#isRetired ? this.#inUse : Math.max(this.#inUse, this.options.running().size);
   }
 
-  /** Permits outlast a block of `leaseMs` that starts just before a renewal, unless their runs have been given up. */
+  /**
+   * The lease to request for the permits. It is long enough for a handler that blocks the event loop for its whole
+   * `leaseMs`, starting just before a renewal. Once the runs have been given up, the shortest lease is used.
+   */
   #leaseMs(): number {
     if (this.#hasGivenUp()) return LEASE_MS.min;
     return Math.max(LEASE_MS.min, Math.min(LEASE_MS.max, this.options.lease.effectiveMs + 2 * PERMIT_RENEW_MS));
   }
 
-  /** Such runs may continue after the bus has disconnected. */
+  /**
+   * Whether the handler has closed and given up all its runs. Those runs may continue after the bus has disconnected,
+   * so their permits must not end with the connection.
+   */
   #hasGivenUp(): boolean {
     return this.#isClosed && [...this.options.running()].every(({ isAbandoned }) => isAbandoned);
   }
@@ -172,7 +196,8 @@ export class ConcurrencyLimiter {
     if (this.#graceTimer !== undefined || this.#leaseTimer === undefined) return;
     const graceMs = this.options.graceMs();
     if (graceMs === undefined) return;
-    // A process that was blocked has kept its connection, so its overdue update gets time to succeed.
+    // A process whose event loop was blocked has kept its connection, so even a late update gets `PERMIT_RENEW_MS` to
+    // succeed.
     const delayMs = Math.max(PERMIT_RENEW_MS, this.#renewedMs + graceMs - nowMs) - ABORT_MARGIN_MS;
     this.#graceTimer = afterPendingIo(this.options.clock, delayMs, () => this.#abortRuns(graceMs - ABORT_MARGIN_MS));
   }
@@ -207,7 +232,8 @@ export class ConcurrencyLimiter {
   }
 
   #scheduleUpdate(): void {
-    // Other processes would wait for the rest of the lease, if a run has ended during an outage.
+    // If a run ended during an outage, the update is retried to return its permit. Otherwise other processes would wait
+    // until the lease ends.
     const mustGiveBack = this.#failure !== undefined && this.#leaseTimer !== undefined && !this.#isClosed;
     const isIdle = !mustGiveBack && this.#held() + this.#spare + this.#wanted() === 0;
     if (isIdle) this.#cancelTimers();
@@ -227,7 +253,8 @@ export class ConcurrencyLimiter {
     if (this.#isRetired) return;
     const nowMs = clock.monotonicMs();
     if (nowMs - dueMs > PERMIT_RENEW_MS && this.#failure === undefined) {
-      // The process was blocked. Its overdue renewal registers the permits again.
+      // This timer is late, so the event loop was blocked. The overdue renewal will register the permits again, and
+      // gets time to do so.
       this.#leaseTimer = clock.after(PERMIT_RENEW_MS, () => this.#onLeaseEnded(nowMs + PERMIT_RENEW_MS));
       return;
     }

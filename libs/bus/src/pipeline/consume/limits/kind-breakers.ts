@@ -6,7 +6,10 @@ import type { BreakerPolicy } from './breaker-policy.js';
 import { type BreakerDependencies, CircuitBreaker } from './circuit-breaker.js';
 
 export interface KindBreakerDependencies extends Omit<BreakerDependencies, 'setPaused'> {
-  /** Receives the kinds that must not be claimed, and whether no other is left. */
+  /**
+   * Receives the kinds whose jobs must not be claimed. `areAll` is true if that leaves no kind, so that the whole
+   * consumer pauses.
+   */
   readonly setPaused: (kinds: ReadonlySet<string>, areAll: boolean) => void;
 }
 
@@ -21,7 +24,7 @@ export class KindBreakers {
     private readonly deps: KindBreakerDependencies,
   ) {}
 
-  /** That of the worst breaker. */
+  /** The worst state among the kinds' breakers: `open`, then `half-open`, then `closed`. */
   get state(): BreakerState {
     const states = [...this.#byKind.values()].map(({ state }) => state);
     return (['open', 'half-open'] as const).find((state) => states.includes(state)) ?? 'closed';

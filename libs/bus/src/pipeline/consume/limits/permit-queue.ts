@@ -3,7 +3,7 @@ import { type SendOrder, countEarlier } from './send-order.js';
 
 /** The waiters of one priority. */
 interface Level {
-  /** Messages that were woken but lost the permit to another. They go first. */
+  /** Messages that were woken, but lost the permit to another message. They are woken again before the arrivals. */
   readonly retrying: Set<Waiter>;
   readonly arrivals: TenantRotation;
 }
@@ -14,9 +14,12 @@ interface Level {
  */
 export class PermitQueue {
   readonly #levels = new Map<number, Level>();
-  /** The permits that were acquired ahead of a lower priority since one was last woken. */
+  /** How many permits went to a higher priority while a lower one waited, since a lower priority was last woken. */
   #overtakes = 0;
-  /** The lower priority that was woken out of order, until it has acquired or lost the permit. */
+  /**
+   * The lower priority whose message was woken for an eighth permit. It is cleared when that message acquires or loses
+   * the permit.
+   */
   #favored: number | undefined;
   #lastFavored = 0;
 
@@ -64,7 +67,7 @@ export class PermitQueue {
     return waiter;
   }
 
-  /** A message of this priority has got a permit. */
+  /** Call when a message of this priority has acquired a permit. */
   acquired(priority: number): void {
     if (priority === this.#favored) [this.#lastFavored, this.#favored] = [priority, undefined];
     else if (Math.max(...this.#levels.keys()) > priority) this.#overtakes += 1;
@@ -87,13 +90,19 @@ interface Waiter extends SendOrder {
 /** Waiting messages in a weighted round-robin among their tenants, and in send order within each. */
 class TenantRotation {
   size = 0;
-  /** The first tenant is being served. */
+  /**
+   * The waiters of each tenant. The first tenant in the map is served next, and moves to the end when it has had its
+   * share.
+   */
   readonly #byTenant = new Map<string, Waiter[]>();
   #served = { tenant: '', count: 0 };
 
   constructor(private readonly weightOf: (tenant: string) => number) {}
 
-  /** How many would be served before a job, if all weights were equal. `postponed` earlier ones of its tenant are not here. */
+  /**
+   * How many waiters would be served before a job, if all tenants had the same weight. `postponed` is the number of
+   * earlier jobs of the job's tenant that wait in the store and not here.
+   */
   aheadOf(tenant: string, order: SendOrder, postponed: number): number {
     const own = countEarlier(this.#byTenant.get(tenant) ?? [], order);
     let ahead = own;
@@ -117,7 +126,7 @@ class TenantRotation {
     if (waiters.length === 0) this.#byTenant.delete(waiter.tenant);
   }
 
-  /** It must not be empty. */
+  /** Removes the next waiter. The rotation must not be empty. */
   take(): Waiter {
     const [tenant, waiters] = this.#byTenant.entries().next().value!;
     const waiter = waiters.shift()!;

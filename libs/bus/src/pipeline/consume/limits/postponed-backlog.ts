@@ -1,45 +1,64 @@
 import type { Clock } from '@trunkline/kernel';
 import { type SendOrder, countEarlier } from './send-order.js';
 
-/** A wait up to this long takes one delay. */
+/**
+ * A job that has to wait at most this long is postponed once, for its whole wait. A longer wait is divided into several
+ * delays.
+ */
 const DIRECT_MS = 5_000;
-/** The longest delay grows with the backlog. A change of the rate takes effect after it. */
+/**
+ * The limit of one delay grows by `perJob` for each postponed job, up to `max`. After a change of the rate, a postponed
+ * job may take this long to return.
+ */
 const HORIZON_MS = { perJob: 50, max: 300_000 };
-/** A job that is overdue by this much has gone to another worker. */
+/**
+ * If a postponed job has not returned this long after its delay, another worker has probably claimed it, and it is
+ * forgotten.
+ */
 const OVERDUE_MS = 500;
 const REMEMBERED_MAX = 20_000;
 
 export interface BacklogJob extends SendOrder {
-  /** Its priority and the name of its rate limit. */
+  /**
+   * The job's priority and the name that `rate.by` gave it. Jobs of one level compete for the same permits in the same
+   * order.
+   */
   readonly level: string;
   readonly tenant: string;
 }
 
 interface TenantBacklog {
-  /** In send order. Like the other times, `returnsMs` is on the monotonic clock. */
+  /** The tenant's postponed jobs, in send order. `returnsMs` is the monotonic time at which a job's delay ends. */
   jobs: (SendOrder & { returnsMs: number })[];
-  /** When the last of the jobs returns that are not remembered. */
+  /**
+   * Jobs beyond `REMEMBERED_MAX` are not listed in `jobs`. This is the monotonic time at which the last of those
+   * returns.
+   */
   overflowMs: number;
 }
 
 interface Level {
   readonly tenants: Map<string, TenantBacklog>;
-  /** At index `n`, the jobs in the first `n` rounds among the tenants, as of the last sweep. */
+  /**
+   * The tenants get permits in round-robin order. At index `n` is the number of jobs in the first `n` rounds, as of the
+   * last sweep.
+   */
   rounds: readonly number[];
 }
 
 /** The position of a job among the postponed ones of its level. */
 export interface BacklogPosition {
-  /** The earlier jobs of its tenant. */
+  /** The number of earlier jobs of the same tenant. */
   readonly own: number;
-  /** Those, and the jobs of other tenants that alternate with them. */
+  /** The number of jobs that get a permit first: `own`, plus the jobs of other tenants that alternate with those. */
   readonly ahead: number;
   readonly tenants: number;
 }
 
 /**
- * The jobs that a worker has given back to the store until their rate limit is near. Each returns after half of its wait,
- * so jobs pass by faster than one worker can start them, and an added worker finds some.
+ * Remembers the jobs that a worker has given back to the store with a delay, because their permits of a rate with `by`
+ * are far off. A job returns after half of its expected wait. Jobs therefore become available faster than one worker
+ * can start them, so that an added worker finds some.
  */
 export class PostponedBacklog {
   readonly #levels = new Map<string, Level>();
@@ -108,7 +127,7 @@ export class PostponedBacklog {
       backlogs += level.tenants.size;
       if (level.tenants.size === 0) this.#levels.delete(name);
     }
-    // A longer sweep runs less often.
+    // A sweep takes longer with more tenants and levels, so it then runs less often.
     this.#sweepAtMs = nowMs + OVERDUE_MS * (1 + backlogs / REMEMBERED_MAX);
   }
 }

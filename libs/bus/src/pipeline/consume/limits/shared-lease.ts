@@ -1,7 +1,10 @@
 import { DEFAULT_LEASE_MS } from '@trunkline/jobs';
 import { TrunklineError } from '../../../core/errors/error.js';
 
-/** The `leaseMs` of a subscription: the longest of its handlers', because a handler that blocks stops all of them. */
+/**
+ * The `leaseMs` of a subscription that the handlers of several kinds share. It is the longest of their values, because
+ * a handler that blocks the event loop delays the renewals of all of them.
+ */
 export class SharedLease {
   #isFixed = false;
 
@@ -15,7 +18,7 @@ export class SharedLease {
     return this.leaseMs ?? this.defaultMs;
   }
 
-  /** Adds a handler. Throws `MISUSE` if it needs a longer lease than the engine was given. */
+  /** Adds a handler's `leaseMs`. Throws `MISUSE` if the subscription has already started with a shorter lease. */
   include(handlerName: string, leaseMs: number | undefined): void {
     if (leaseMs === this.leaseMs) return;
     const [currentMs, wantedMs] = [this.effectiveMs, leaseMs ?? this.defaultMs];

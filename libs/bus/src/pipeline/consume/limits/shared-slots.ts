@@ -5,7 +5,10 @@ import { remainingWork } from '../../../core/messages/early-responses.js';
 import { DeliveredMessage, type Message, historyOf, isAborted } from '../../../core/messages/message.js';
 import { watchRequest } from '../../../core/messages/request-watch.js';
 
-/** How long a slot is kept for an event that was woken. The event does not return if its handler is paused or busy. */
+/**
+ * How long a slot is reserved for an event that was woken. The reservation must expire, because the engine does not
+ * redeliver the event while its handler is paused or busy.
+ */
 const RESERVATION_MS = 5;
 const ESTIMATED_WAIT_MS = 100;
 const OPTION = Symbol('trunkline:shared-slots');
@@ -15,7 +18,7 @@ type Waiters = Set<() => void>;
 
 /** Limits the messages that several handlers of one process run together. They get free slots in round-robin order. */
 export class SharedSlots {
-  /** Spread it into the options of each subscriber. */
+  /** Spread this into the options of each subscriber that shares these slots. */
   readonly subscribeOptions: object = { [OPTION]: this };
   /** The handlers that have waiting messages. The first is served next. */
   readonly #rotation = new Set<Waiters>();
@@ -57,10 +60,13 @@ export class SharedSlots {
     };
   }
 
-  /** A waiting event stays with its engine, so it uses no attempt and delays neither a shutdown nor a partition's move. */
+  /**
+   * Wraps the deliveries of a subscriber. An event without a slot waits in its engine, so it uses no attempt, and
+   * delays neither a shutdown nor a partition's move.
+   */
   limitEvents(deliver: Deliver): Deliver {
     const waiters: Waiters = new Set();
-    /** The reservations of woken events. A redelivery in this process has the same headers. */
+    /** The reservations of woken events. The key is the headers object, which a redelivery in this process shares. */
     const woken = new WeakMap<MessageHeaders, Timer>();
     return async (delivery) => {
       const { headers } = delivery;
