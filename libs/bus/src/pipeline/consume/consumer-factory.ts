@@ -15,8 +15,8 @@ import type { HandlerRetryPolicy } from '../../core/options/retry.js';
 import { type RunTimes, checkedRunTimes } from '../../core/options/run-times.js';
 import type { GroupRedrives } from '../redrives/group-redrives.js';
 import { RedrivenEvent } from '../redrives/redriven-event.js';
-import { batchLimitsOf } from './batches/batch-limits.js';
-import { BatchScheduler } from './batches/batch-scheduler.js';
+import type { BatchScheduler } from './batches/batch-scheduler.js';
+import { createBatchScheduler } from './batches/create-scheduler.js';
 import { breakerPolicy } from './limits/breaker-policy.js';
 import type { CircuitBreaker } from './limits/circuit-breaker.js';
 import type { RunningMessages } from './limits/concurrency-limiter.js';
@@ -93,14 +93,7 @@ export function createConsumer(deps: ConsumerFactoryDependencies, spec: Consumer
   const order = checkedOrder(deps, name, spec);
   const by = { kind, channel: contract.name, group: mode.kind === 'group' ? group : undefined };
   const lease = new SharedLease(runTimesOf(kind, spec).leaseMs, defaultLeaseOf(deps.engine, contract.name));
-  const batches =
-    options.batch &&
-    new BatchScheduler(
-      name,
-      options.batch,
-      batchLimitsOf(() => consumer),
-      deps.clock,
-    );
+  const batches = options.batch && createBatchScheduler(deps.clock, name, options.batch, () => consumer);
   const first = prepareHandler(deps, name, by, spec, { lease, batches });
   const running = (): RunningMessages => consumer.running;
   const limits = new HandlerLimits(deps, { name, contract, mode, group, options, shared: spec.limits, running, lease });
@@ -117,10 +110,6 @@ export function createConsumer(deps: ConsumerFactoryDependencies, spec: Consumer
   const pipeline: DeliveryRouter = spec.route?.(pipelineOf(first), addHandler) ?? pipelineOf(first);
   const commits = (): CommitListener | undefined =>
     options.transactional === true ? source?.current?.tracker?.commits : undefined;
-  const deliver: Deliver = (delivery) =>
-    source?.current?.divert?.(delivery, consumer.report) ??
-    limits.permits?.run(delivery, () => pipeline.deliver(delivery, consumer)) ??
-    pipeline.deliver(delivery, consumer);
   const consumer: HandlerConsumer = new HandlerConsumer(
     deps,
     {
@@ -162,7 +151,7 @@ export function createConsumer(deps: ConsumerFactoryDependencies, spec: Consumer
       permitGroup: limits.permitGroup,
       prepare: limits.checkFeatures,
     },
-    skippingOthers(contract, SharedSlots.of(options)?.limitEvents(withRedrives(deliver)) ?? withRedrives(deliver)),
+    deliverTo(pipeline, spec, limits, () => consumer),
   );
   monitorHandler(consumer, first);
   for (const each of [limits.problem, redrives?.problem, () => commits()?.problem()])
@@ -184,6 +173,22 @@ function failureWriters(
   const payloadQueue = kind === 'work' && keepsJobPayloads(deps) ? contract.name : undefined;
   const deadLetters = new DeadLetterWriter(deps, group, deadLetterSpec(group), payloadQueue);
   return { deadLetters, expiries: kind === 'work' ? new ExpiryNotices(deps, group) : undefined };
+}
+
+/** Returns the function that the engine calls. A delivery may be skipped, diverted or made to wait before `pipeline`. */
+function deliverTo(
+  pipeline: DeliveryRouter,
+  { contract, options, source }: ConsumerDefinition,
+  limits: HandlerLimits,
+  consumer: () => HandlerConsumer,
+): Deliver {
+  const deliver = withRedrives(
+    (delivery) =>
+      source?.current?.divert?.(delivery, consumer().report) ??
+      limits.permits?.run(delivery, () => pipeline.deliver(delivery, consumer())) ??
+      pipeline.deliver(delivery, consumer()),
+  );
+  return skippingOthers(contract, SharedSlots.of(options)?.limitEvents(deliver) ?? deliver);
 }
 
 function withRedrives(deliver: Deliver): Deliver {

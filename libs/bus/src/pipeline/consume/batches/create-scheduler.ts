@@ -1,9 +1,16 @@
+import type { Clock } from '@trunkline/kernel';
+import type { BatchOptions } from '../../../core/options/handler-options.js';
 import type { HandlerConsumer } from '../handler-consumer.js';
-import type { BatchLimits } from './batch-scheduler.js';
+import { type BatchLimits, BatchScheduler } from './batch-scheduler.js';
 
-/** Connects a `BatchScheduler` to its consumer. `consumer` is a function, because the scheduler is created first. */
-export function batchLimitsOf(consumer: () => HandlerConsumer): BatchLimits {
-  return {
+/** Creates the scheduler of a consumer's batches. `consumer` is a function, because the scheduler is created first. */
+export function createBatchScheduler(
+  clock: Clock,
+  handlerName: string,
+  options: BatchOptions,
+  consumer: () => HandlerConsumer,
+): BatchScheduler {
+  const limits: BatchLimits = {
     concurrency: () => consumer().spec.limits!.concurrency,
     isPaused: () => consumer().pauses.isPausedByUser,
     isWithheld: ({ delivery }) => {
@@ -17,4 +24,5 @@ export function batchLimitsOf(consumer: () => HandlerConsumer): BatchLimits {
       consumer().spec.limits?.rate?.wakeDue();
     },
   };
+  return new BatchScheduler(handlerName, options, limits, clock);
 }
