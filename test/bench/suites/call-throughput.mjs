@@ -49,6 +49,18 @@ const LOADS = {
       { name: "Redis's CPU for a call of 10 kB", unit: 'µs', field: 'serverCpuUs', goal: { atMost: 2.5, aim: 1.3 } },
     ],
   },
+  stored: {
+    ours: ON_REDIS,
+    mode: 'Redis',
+    bytes: 200_000,
+    inFlight: 8,
+    warmUpCount: 3_000,
+    needsCommit: true,
+    rows: [
+      { name: 'calls of 200 kB, 8 in flight', unit: '1/s', field: 'perSecond' },
+      { name: "Redis's CPU for a call of 200 kB", unit: 'µs', field: 'serverCpuUs' },
+    ],
+  },
   single: {
     ours: ON_BROKER,
     mode: 'one node',
@@ -107,7 +119,8 @@ export async function callThroughputSuite(report, runs, options) {
     throw new Error(`--load must be one of ${Object.keys(LOADS).join(', ')}, got ${options.load}`);
   const { against } = options;
   const versions = against && [await bundledOnRedis(), await bundledOnRedis(against)];
-  for (const load of names.map((name) => LOADS[name]).filter(({ ours }) => !against || ours === ON_REDIS)) {
+  const isComparable = ({ ours, needsCommit }) => (against ? ours === ON_REDIS : !needsCommit);
+  for (const load of names.map((name) => LOADS[name]).filter(isComparable)) {
     const results = await measure(versions ?? [load.ours, PEER], load, runs * ROUNDS_PER_RUN, options);
     for (const { field, ...row } of load.rows) {
       const [ours, yardstick] = results.map((rounds) => median(rounds.map((result) => result[field])));

@@ -1,4 +1,5 @@
 // Events between two processes with 1, 8 and 200 sends in flight, against Nest's durable transports and NATS JetStream.
+import { RELEASE_GOAL } from '../lib/goals.mjs';
 import { reportLoad, selectLoads, startSystem, trunklineSystems } from '../lib/in-flight.mjs';
 import { createTopic } from '../lib/kafka-wire.mjs';
 import { nowMs, scaled } from '../lib/measure.mjs';
@@ -51,12 +52,22 @@ const LOADS = [1, 8, 200].map((inFlight) => ({
   ]),
 }));
 
+/** The systems and loads that compare each engine with itself in another commit. */
+function againstCommit({ against, engine }) {
+  const systems = { ...OURS };
+  for (const [key, system] of Object.entries(trunklineSystems('events', against)))
+    systems[`released-${key}`] = { ...system, name: `${against}, ${system.name}` };
+  const engines = engine === undefined ? ['broker', 'redis'] : [engine];
+  const comparisons = engines.map((key) => [key, `released-${key}`, RELEASE_GOAL]);
+  return { systems, loads: LOADS.map((load) => ({ ...load, comparisons })) };
+}
+
 /** Starts and warms up these systems, runs them alternately, and adds their results to each load's `rounds`. */
-async function measure(keys, loads, runs, options) {
+async function measure(systems, keys, loads, runs, options) {
   const running = new Map();
   for (const key of keys) {
-    running.set(key, await startSystem(SYSTEMS[key]));
-    const untilMs = nowMs() + scaled(SYSTEMS[key].warmUpMs ?? WARM_UP_MS, options);
+    running.set(key, await startSystem(systems[key]));
+    const untilMs = nowMs() + scaled(systems[key].warmUpMs ?? WARM_UP_MS, options);
     while (nowMs() < untilMs) await running.get(key).round(loads[0]);
   }
   for (const load of loads) {
@@ -71,13 +82,14 @@ async function measure(keys, loads, runs, options) {
 
 /** @type {(report: object, runs: number, options: object) => Promise<void>} */
 export async function eventsInFlightSuite(report, runs, options) {
-  const loads = selectLoads(LOADS, SYSTEMS, options).map((load) => ({
+  const { systems, loads: all } = options.against ? againstCommit(options) : { systems: SYSTEMS, loads: LOADS };
+  const loads = selectLoads(all, systems, options).map((load) => ({
     ...load,
     maxMs: scaled(load.maxMs, options),
     rounds: new Map(load.keys.map((key) => [key, []])),
   }));
   // The JVM and kafkajs use CPU while they are idle, which would disturb the others.
   for (const keys of Map.groupBy(loads[0].keys, (key) => key === 'kafka').values())
-    await measure(keys, loads, runs, options);
-  for (const load of loads) reportLoad(report, 'events', SYSTEMS, load, load.rounds);
+    await measure(systems, keys, loads, runs, options);
+  for (const load of loads) reportLoad(report, 'events', systems, load, load.rounds);
 }

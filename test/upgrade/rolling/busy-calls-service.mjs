@@ -8,8 +8,8 @@ import { serveCommands } from './serve-commands.mjs';
 
 const { version, role, redisOptions, concurrency, timeoutMs, handlerMs = 10 } = JSON.parse(process.argv[2]);
 const IN_FLIGHT = 36;
-/** Consecutive requests have the same size. The last one is too large to publish. */
-const SIZES = [80, 10_000, 10_000, 80, 3_000, 10_000, 40_000];
+/** Consecutive requests have the same size. Those over 32 KiB are too large to publish. */
+const SIZES = [80, 10_000, 200_000, 10_000, 80, 3_000, 10_000, 40_000];
 const REQUESTS_PER_SIZE = 40;
 const Echo = call('echo', { request: json(), reply: json(), timeoutMs });
 
