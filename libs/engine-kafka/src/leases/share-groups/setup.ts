@@ -30,6 +30,7 @@ const REQUIRED_CONFIGS: Readonly<Record<string, string>> = {
 const STATE_TOPIC = '__share_group_state';
 const STATE_REPLICAS = 'share.coordinator.state.topic.replication.factor';
 const DEFAULT_STATE_REPLICAS = 3;
+const BROKERS_ASKED = 3;
 
 /** Whether Kafka's own share groups can serve a subscription. They have neither key order nor priorities. */
 export function fitsShareGroups({ order, preferred = [] }: Pick<SubscriptionOptions, 'order' | 'preferred'>): boolean {
@@ -72,13 +73,22 @@ async function missingWriteAccess(admin: Admin, channels: readonly string[]): Pr
 /** A small cluster with Kafka's defaults can never create the topic, and its share groups would wait indefinitely. */
 async function missingStateTopic(cluster: Cluster, admin: Admin): Promise<string | undefined> {
   const { brokers } = cluster.image;
-  const broker = { type: 'broker', name: String([...brokers.keys()][0]) } as const;
-  const configs = await admin.configs.describe([broker], { names: [STATE_REPLICAS] });
-  const replicas = Number(configs.get(broker)?.value?.get(STATE_REPLICAS)?.value ?? DEFAULT_STATE_REPLICAS);
+  const replicas = await stateReplicas(admin, [...brokers.keys()].slice(0, BROKERS_ASKED));
   if (brokers.size >= replicas || (await admin.topics.describe([STATE_TOPIC])).get(STATE_TOPIC)?.ok === true) {
     return undefined;
   }
   return `${STATE_REPLICAS} (${replicas}) exceeds the number of brokers`;
+}
+
+/** Takes the first response, because the metadata still lists a broker for some seconds after it has died. */
+async function stateReplicas(admin: Admin, nodeIds: readonly number[]): Promise<number> {
+  const others = new AbortController();
+  const read = async (nodeId: number): Promise<number> => {
+    const broker = { type: 'broker', name: String(nodeId) } as const;
+    const configs = await admin.configs.describe([broker], { names: [STATE_REPLICAS], signal: others.signal });
+    return Number(configs.get(broker)?.value?.get(STATE_REPLICAS)?.value ?? DEFAULT_STATE_REPLICAS);
+  };
+  return await Promise.race(nodeIds.map(read)).finally(() => others.abort());
 }
 
 /** Resolves with the group's limits, or with the reason why it cannot be configured. */

@@ -1,0 +1,55 @@
+import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { Bus, json, queue } from '@trunkline/bus';
+import { KafkaClient } from '@trunkline/client';
+import { kafka } from '@trunkline/engine-kafka';
+import { nodeClock, nodeRandom } from '@trunkline/platform';
+import {
+  type ApacheKafkaCluster,
+  apacheKafkaVersion,
+  describeUnless,
+  startApacheKafkaCluster,
+  until,
+  whyLeftOut,
+} from '@trunkline/testing';
+
+const PORT = Number(process.env['TRUNKLINE_TEST_PORT'] ?? 30_100) + 210;
+/** Less than the 60 s for which a request to the dead node would be retried. */
+const WAIT_MS = 45_000;
+
+describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'a node of Apache Kafka that has just died', () => {
+  let cluster: ApacheKafkaCluster;
+  const buses: Bus[] = [];
+  beforeAll(async () => {
+    // With Kafka's default session, the metadata lists the dead node during the whole start.
+    cluster = await startApacheKafkaCluster({ port: PORT, properties: { 'broker.session.timeout.ms': '9000' } });
+  });
+  afterAll(async () => {
+    await Promise.all(buses.map((bus) => bus.close()));
+    await cluster.close();
+  });
+
+  function createBus(): Bus {
+    const engine = kafka({ brokers: cluster.bootstrap.split(',') });
+    buses.push(new Bus({ service: 'shop', engine, clock: nodeClock, random: nodeRandom }));
+    return buses.at(-1)!;
+  }
+
+  /** Starts a worker of a new queue, and resolves with how it shares the queue once it has run a job. */
+  async function runJob(name: string): Promise<string | undefined> {
+    const [bus, jobs] = [createBus(), queue(name, json<number>())];
+    let hasRun = false;
+    const worker = bus.work(jobs, () => void (hasRun = true), { order: 'none' });
+    await Promise.all([bus.start().then(() => bus.enqueue(jobs, 1)), until('the job has run', () => hasRun, WAIT_MS)]);
+    return worker.health().sharing;
+  }
+
+  it('does not hold up the start of a new share group', async () => {
+    const probe = createBus();
+    await probe.start();
+    const admin = probe.native(KafkaClient).admin();
+    await until('all nodes have joined', async () => (await admin.cluster.describe()).brokers.length === 3, WAIT_MS);
+    expect(await runJob('mail.first')).toBe('leases');
+    await cluster.node(1).kill();
+    expect(await runJob('mail.second')).toBe('leases');
+  });
+});
