@@ -14,6 +14,8 @@ import {
   type ProducerHeader,
   partitionOfKey,
 } from '@trunkline/client';
+import { defaultPendingSends } from '@trunkline/kernel';
+import { configuredHeapBytes } from '@trunkline/platform';
 import { bestEffortProducer } from './best-effort-producer.js';
 import { asTrunklineError } from './errors.js';
 import { withSizeLimitFix } from './size-limit.js';
@@ -26,11 +28,11 @@ import { isCutOff, reachablePartition } from './unreachable-leaders.js';
 /** How long to wait for an unknown topic to appear. Brokers learn about a new topic at different times. */
 const UNKNOWN_TOPIC_MS = 3_000;
 /**
- * Beyond these, messages for a partition that is cut off are rejected, so that the others keep some buffer space. The
- * count is three quarters of the bus's default `maxPendingSends`.
+ * Beyond this share of the buffer, or of the bus's default `maxPendingSends`, messages for a partition that is cut off are
+ * rejected, so that the other partitions keep some capacity.
  */
 const CUT_OFF_BUFFER_SHARE = 0.75;
-const CUT_OFF_MESSAGES_MAX = 75_000;
+const CUT_OFF_MESSAGES_MAX = CUT_OFF_BUFFER_SHARE * defaultPendingSends(configuredHeapBytes());
 const NO_HEADERS: readonly ProducerHeader[] = [];
 
 interface TopicState {

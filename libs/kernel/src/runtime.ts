@@ -13,6 +13,8 @@ export interface Runtime {
   readonly pid: number;
   /** The smaller of the limits of the process's heap and of its container. */
   readonly memoryBytes?: number;
+  /** @internal Like `memoryBytes`, which errs on the low side, but with the heap's size as the user has set it. */
+  readonly heapBytes?: number;
   /** Whether its major version is newer than any that this release was tested on. Its internals are then not relied on. */
   readonly isUntested?: boolean;
   /** Holds the message that is being handled. */
@@ -21,4 +23,12 @@ export interface Runtime {
   readonly isolated?: <Input, Output>(run: (input: Input) => Output) => (input: Input) => Output;
   /** Calls a function that must create no spans and propagate no trace. */
   readonly untraced?: <T>(run: () => T) => T;
+}
+
+/**
+ * The default of `limits.maxPendingSends`, given the {@link Runtime.heapBytes} of the process. A small send that is
+ * pending takes 3 to 4 kB of the heap, so this many fill at most about three quarters of it.
+ */
+export function defaultPendingSends(heapBytes: number = Infinity): number {
+  return Math.min(100_000, Math.ceil((200 * heapBytes) / 2 ** 20));
 }

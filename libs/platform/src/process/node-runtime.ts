@@ -2,7 +2,7 @@ import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 import { hostname } from 'node:os';
 import type { Runtime } from '@trunkline/kernel';
 import { inEmptyNamespaces } from './cls-namespaces.js';
-import { memoryLimitBytes } from './process-limits.js';
+import { configuredHeapBytes, memoryLimitBytes } from './process-limits.js';
 import { untraced } from './untraced.js';
 
 /** All buses of the process share it, because a handler of one bus may send through another. */
@@ -20,6 +20,9 @@ export const nodeRuntime: Runtime = {
   pid: process.pid,
   get memoryBytes() {
     return memoryLimitBytes();
+  },
+  get heapBytes() {
+    return configuredHeapBytes();
   },
   get isUntested() {
     return Number.parseInt(process.versions.node) > NEWEST_TESTED_MAJOR;

@@ -24,6 +24,16 @@ export function memoryLimitBytes(): number {
   return Math.min(heapLimit(), totalMemoryBytes());
 }
 
+/**
+ * The smaller of `--max-old-space-size` and this process's container. Without that flag, V8 sizes the heap itself, and
+ * its young generation is a small part of the limit that it reports.
+ */
+export function configuredHeapBytes(): number {
+  const flags = [process.env['NODE_OPTIONS'], ...process.execArgv].join(' ');
+  const megabytes = [...flags.matchAll(/--max[-_]old[-_]space[-_]size=([1-9]\d*)/g)].at(-1)?.[1] ?? Infinity;
+  return Math.min(Number(megabytes) * 2 ** 20, getHeapStatistics().heap_size_limit, totalMemoryBytes());
+}
+
 /** The memory of this process's container or machine. */
 export function totalMemoryBytes(): number {
   // Without a container limit, Node reports 0, undefined or a huge number, depending on its version.

@@ -1,3 +1,4 @@
+import { defaultPendingSends } from '@trunkline/kernel';
 import { type LimitingEngine, limitsOfEngine } from '../../compat/aliases/engine-adapter.js';
 import { TrunklineError } from '../errors/error.js';
 
@@ -9,7 +10,10 @@ export interface BusLimits {
   readonly maxHeaders: number;
   /** The total size of a message's header names and values. Default: 64 KiB. */
   readonly maxHeaderBytes: number;
-  /** The number of sends that the engine has not yet acknowledged. Default: 100,000. */
+  /**
+   * The number of sends that the engine has not yet acknowledged. Default: 200 for each MiB of the heap or container
+   * limit, whichever is smaller, and at most 100,000.
+   */
   readonly maxPendingSends: number;
   /** The total size of the values of those sends. Default: 256 MiB. */
   readonly maxPendingSendBytes: number;
@@ -102,7 +106,7 @@ export const DEFAULT_BUS_LIMITS: Required<BusLimits> = Object.freeze({
   maxMessageBytes: 1_048_576,
   maxHeaders: 100,
   maxHeaderBytes: 65_536,
-  maxPendingSends: 100_000,
+  maxPendingSends: defaultPendingSends(),
   maxPendingSendBytes: 268_435_456,
   connectWaitMs: 5_000,
   validationTimeoutMs: 10_000,
@@ -154,10 +158,12 @@ export function defaultLookAheadBytes(memoryBytes: number): number {
 /** Applies `options` over the defaults. Throws `MISUSE` with the limit's name, its value and the allowed range. */
 export function resolveLimits(options: LimitOptions | undefined, engine: LimitingEngine): Required<BusLimits> {
   const { maxMessageBytes, emptyGroupMs } = limitsOfEngine(engine);
-  const memoryBytes = 'capabilities' in engine ? engine.capabilities.runtime?.memoryBytes : undefined;
+  const runtime = 'capabilities' in engine ? engine.capabilities.runtime : undefined;
+  const memoryBytes = runtime?.memoryBytes;
   const limits = {
     ...DEFAULT_BUS_LIMITS,
     ...(memoryBytes !== undefined && { maxLookAheadBytes: defaultLookAheadBytes(memoryBytes) }),
+    maxPendingSends: defaultPendingSends(runtime?.heapBytes),
     maxMessageBytes: Math.min(DEFAULT_BUS_LIMITS.maxMessageBytes, maxMessageBytes),
     responderAbsenceMs: emptyGroupMs ?? DEFAULT_BUS_LIMITS.responderAbsenceMs,
   };
