@@ -114,10 +114,13 @@ function isFailureExplained(call, periods) {
   return UNANSWERED.has(code) && periods.freezes.some((freeze) => hitsService(freeze) && !startedElsewhere(freeze));
 }
 
-function isRepeatExplained({ redeliver, runs }, { outages }) {
+function isRepeatExplained({ redeliver, runs }, { outages, slowSends }) {
   if (!redeliver || runs.length > 2) return false;
   const [first, second] = runs;
   const atRisk = { from: first.at - PROMPT_US, to: Math.min(first.endedAt + ACKNOWLEDGEMENT_US, second.at) };
   const kills = [first.killedAt, ...outages.filter(({ isKill }) => isKill).map(({ from }) => from)];
+  // A broker that stalls loses its routers, and a responder whose event loop lags claims its requests too late.
+  const isOnlyNodeDown = outages.some((outage) => outage.isOnlyNode && overlap(outage, atRisk));
+  if (!isOnlyNodeDown && slowSends.some((send) => overlap(send, atRisk))) return true;
   return kills.some((at) => overlap({ from: at, to: at }, atRisk));
 }

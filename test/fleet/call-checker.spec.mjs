@@ -53,6 +53,7 @@ it.each([
     'a repeat after a broker was killed',
     [answered(), run('shop-1', 10, 11), down(11, 15, { isKill: true }), repeat('shop-2', 12, 13)],
   ],
+  ['a repeat while a broker stalls', [answered(), run('shop-1', 10, 11), jobSentAt(15), repeat('shop-2', 12, 13)]],
 ])('accepts %s', (_, events) => {
   expect(brokenRules(events)).toEqual([]);
 });
@@ -81,6 +82,7 @@ it.each([
   ['nothing', [answered(), run('shop-1', 10, 11)]],
   ['a stop', [answered(), run('shop-1', 10, 24), stopped('shop-1', 10.5, 23)]],
   ['a graceful restart of a broker', [answered(), run('shop-1', 10, 11), down(11, 15)]],
+  ['a graceful restart of the only server', [answered(), run('shop-1', 10, 11), down(11, 15, ONLY), jobSentAt(15)]],
   ['a kill, without redelivery', [answered(ONCE), run('shop-1', 10), killed('shop-1', 11)]],
   ['two kills', [answered(), run('shop-1', 10), killed('shop-1', 11), run('shop-3', 12), killed('shop-3', 13)]],
 ])('does not explain a repeated call by %s', (_, events) => {
