@@ -34,6 +34,7 @@ import { ReplicaWait } from './connection/replica-wait.js';
 import { Evictor } from './evictor.js';
 import { acquireRatePermit } from './global-limits.js';
 import { countLag, countMembers, hasPosition, oldestUnfinished } from './group-stats.js';
+import { deleteGroup } from './group/delete-group.js';
 import { Heartbeat } from './group/heartbeat.js';
 import { moveGroup } from './group/move-group.js';
 import { inspectChannels } from './inspection.js';
@@ -224,6 +225,14 @@ export class RedisEngine extends EngineWithAliases implements BusEngine {
     const stored = await this.#storedQueue(channels, group);
     if (stored !== undefined) return await stored.purge({ includesDelayed: false });
     return await (await this.#sharingOf(channels, group)).purge();
+  }
+
+  /**
+   * Deletes the positions of a subscriber's group, and keeps its dead letters. Meant for tools. Rejects with
+   * `ENGINE_REFUSED` if the group has members, belongs to a queue or a call, or does not exist.
+   */
+  async deleteGroup(group: string): Promise<void> {
+    await deleteGroup(this.#requireRunning().context, group);
   }
 
   /**

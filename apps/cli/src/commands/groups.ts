@@ -39,5 +39,5 @@ export function addGroups(program: Command): void {
   groups
     .command('delete <groups...>')
     .description('delete groups without members, with their offsets')
-    .action(lazyAction(async () => (await load()).remove));
+    .action(lazyAction(async () => (await import('../groups/delete.js')).remove));
 }

@@ -11,9 +11,15 @@ type Range = Pick<PartitionRange, 'start' | 'end'>;
 
 const EMPTY: Range = { start: 0, end: 0 };
 
-/** Counts the dead letters of every group that has any. */
-export async function countDeadLetters(session: Session): Promise<readonly DeadLetterCount[]> {
-  const ranges = await rangesOf(session, (channel) => /\.(dead|redriven)$/.test(channel));
+/** Counts the dead letters of every group that has any, or only those of `groups`. */
+export async function countDeadLetters(
+  session: Session,
+  groups?: readonly string[],
+): Promise<readonly DeadLetterCount[]> {
+  const ranges = await rangesOf(session, (channel) => {
+    const [, group] = /^(.*)\.(?:dead|redriven)$/.exec(channel) ?? [];
+    return group !== undefined && (groups?.includes(group) ?? true);
+  });
   const counts: DeadLetterCount[] = [];
   for (const [channel, range] of ranges) {
     if (!channel.endsWith(DEAD) || range.start === range.end) continue;

@@ -3,7 +3,7 @@ import { queueOfWorkers } from '@trunkline/kernel';
 import type { Session } from '../core/session.js';
 import { storedQueues } from '../queues/stored.js';
 import { type DescribedGroup, formatGroup, groupsTable, listedGroups } from './format.js';
-import { describeStoredGroup, requireOwnOffsets, storedGroups } from './stored-groups.js';
+import { describeStoredGroup, storedGroups } from './stored-groups.js';
 import { unfinishedByGroup } from './unfinished.js';
 
 export async function list(session: Session): Promise<void> {
@@ -30,12 +30,4 @@ export async function describe(session: Session, groupId: string): Promise<void>
     partitions: lags.get(groupId) ?? [],
   };
   session.print.result(described, () => formatGroup(described, session.print.isColored));
-}
-
-export async function remove(session: Session, groupIds: readonly string[]): Promise<void> {
-  const admin = await session.admin();
-  for (const groupId of groupIds) await requireOwnOffsets(session, groupId);
-  await session.confirm(`delete ${groupIds.join(', ')} and all committed offsets`);
-  (await admin.groups.delete(groupIds)).check();
-  session.print.result({ deleted: groupIds }, () => `deleted: ${groupIds.join(', ')}`);
 }

@@ -42,6 +42,10 @@ export async function consumeInGroup(session: Session, { from, ...rest }: GroupR
           await import('./engine-group.js')
         ).consumeEngineGroup(session, await session.engine(), read, { leases, stored });
   if (printed === 0 && !session.signal.aborted) session.print.note(`no new messages for group ${group}`);
+  if (!isWorkers) {
+    const advice = `when you no longer need it, run "trunkline groups delete ${group}"`;
+    session.print.note(`group ${group} keeps its position, and its unread messages can raise an alert; ${advice}`);
+  }
 }
 
 async function isShareGroup(session: Session, group: string): Promise<boolean> {

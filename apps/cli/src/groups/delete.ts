@@ -1,0 +1,43 @@
+import { readHistory, sharedChannels } from '@trunkline/bus/engine';
+import { asError, fromUtf8, utf8 } from '@trunkline/kernel';
+import { nodeClock } from '@trunkline/platform';
+import type { Session } from '../core/session.js';
+import { countDeadLetters } from '../dead/counts.js';
+import { requireOwnOffsets } from './stored-groups.js';
+
+export async function remove(session: Session, groupIds: readonly string[]): Promise<void> {
+  const redis = await session.redis();
+  for (const groupId of groupIds) await requireOwnOffsets(session, groupId);
+  await session.confirm(`delete ${groupIds.join(', ')} and all committed offsets`);
+  if (redis === undefined) (await (await session.admin()).groups.delete(groupIds)).check();
+  else for (const groupId of new Set(groupIds)) await redis.deleteGroup(groupId);
+  session.print.result({ deleted: groupIds }, () => `deleted: ${groupIds.join(', ')}`);
+  // The right to delete a group does not include its dead letters and checkpoints.
+  const warn = (failure: string) => (reason: unknown) =>
+    session.print.note(`warning: ${failure}: ${asError(reason).message}`);
+  await noteDeadLetters(session, groupIds).catch(warn('cannot count the dead letters'));
+  if (redis === undefined)
+    await deleteCheckpoints(session, groupIds).catch(warn('a subscriber that returns may report missed messages'));
+}
+
+async function noteDeadLetters(session: Session, groupIds: readonly string[]): Promise<void> {
+  for (const { group, letters, redriven } of await countDeadLetters(session, groupIds)) {
+    if (letters === redriven) continue;
+    const advice = `list them with "trunkline dead show ${group}", and discard each with "trunkline dead discard ${group} OFFSET", or all in the console`;
+    session.print.note(`the open dead letters of ${group} are kept (${letters - redriven}); ${advice}`);
+  }
+}
+
+/** A subscriber that finds its checkpoints but no offsets reports that the broker has lost its position. */
+async function deleteCheckpoints(session: Session, groupIds: readonly string[]): Promise<void> {
+  const topics = (await (await session.admin()).topics.list()).map(({ name }) => name);
+  for (const channel of topics.filter((name) => name.endsWith(sharedChannels().checkpoints.channel))) {
+    const engine = await session.engine();
+    const keys = new Set<string>();
+    for await (const { key } of readHistory({ engine, clock: nodeClock }, channel, {}, session.signal))
+      if (key !== null) keys.add(fromUtf8(key));
+    const own = [...keys].filter((key) => groupIds.some((group) => key.startsWith(`${group}/`)));
+    if (own.length === 0) continue;
+    await engine.publish(own.map((key) => ({ channel, key: utf8(key), value: null, headers: new Map() })));
+  }
+}
