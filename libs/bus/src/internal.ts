@@ -40,6 +40,7 @@ export { retryWithValue } from './queues/job-store/corrected-job.js';
 export { listJobsFrom } from './queues/job-store/job-list.js';
 export { writeReplayMark } from './pipeline/consume/replay-marks.js';
 export { replayWarnings } from './operations/admin/replay-warnings.js';
+export { SILENCE_MS_MAX, silenceLimitMs } from './operations/announcements/announcement-pacer.js';
 export { subscriberGroup } from './operations/admin/subscriber-group.js';
 export { KEYWORD, isSchema, mapSubschemas, tolerating, undescribed } from './core/contracts/json-schema.js';
 export { compareDocuments, describeGaps } from './operations/async-api/changes.js';

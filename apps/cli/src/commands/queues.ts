@@ -47,7 +47,9 @@ export function addQueues(program: Command): void {
     .action(lazyAction(async () => (await import('../queues/limits.js')).limits));
   queues
     .command('purge <queue>')
-    .description('discard the waiting and retrying jobs of a queue, and the delayed ones of a tracked queue')
+    .description(
+      'discard the waiting and retrying jobs of a queue, and the delayed ones of a tracked queue or a removed schedule',
+    )
     .action(lazyAction(async () => (await import('../queues/purge.js')).purge));
   queues
     .command('migrate <queue>')

@@ -1,4 +1,5 @@
 import { readHistory, sharedChannels } from '@trunkline/bus/engine';
+import { SILENCE_MS_MAX, silenceLimitMs } from '@trunkline/bus/internal';
 import { fromUtf8 } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { type ContractsOption, findContract } from '../contracts/payloads.js';
@@ -7,6 +8,8 @@ import type { Session } from '../core/session.js';
 
 /** Each process repeats its contracts in every few announcements, so the newest ones suffice. */
 const ANNOUNCEMENTS_READ = 1_000;
+
+type UncheckedAnnouncement = Readonly<Record<string, unknown>>;
 
 /** The options of a queue's contract that the job store does not know. */
 export interface QueueSettings {
@@ -30,37 +33,60 @@ export async function queueSettings(
 
 /** What a process has last announced about a queue. Undefined if none has, or the announcements cannot be read. */
 export async function announcedQueue(session: Session, name: string): Promise<QueueSettings | undefined> {
+  let settings: QueueSettings | undefined;
+  for await (const announcement of announcements(session, {}, ANNOUNCEMENTS_READ))
+    settings = settingsIn(announcement, name) ?? settings;
+  return settings;
+}
+
+/** The number of live processes that announce each schedule, by `<service>.<name>.schedule`. */
+export async function announcedSchedules(session: Session): Promise<ReadonlyMap<string, number>> {
+  const nowMs = Date.now();
+  const latest = new Map<unknown, UncheckedAnnouncement>();
+  for await (const each of announcements(session, { sinceMs: nowMs - SILENCE_MS_MAX }))
+    latest.set(each['instance'], each);
+  const counts = new Map<string, number>();
+  for (const { status, sentAtMs, intervalMs, handlers } of latest.values()) {
+    const isLive = status !== 'closed' && nowMs - Number(sentAtMs) <= silenceLimitMs(Number(intervalMs));
+    for (const { channel, schedule } of isLive && Array.isArray(handlers) ? handlers.filter(isRecord) : [])
+      if (schedule !== undefined && typeof channel === 'string') counts.set(channel, (counts.get(channel) ?? 0) + 1);
+  }
+  return counts;
+}
+
+/** The newest `limit` announcements under each prefix, oldest first. It ends early if they cannot be read. */
+async function* announcements(
+  session: Session,
+  times: { readonly sinceMs?: number },
+  limit = Infinity,
+): AsyncGenerator<UncheckedAnnouncement> {
   const engine = await session.engine();
   const { listChannels, admin } = engine.capabilities;
   const suffix = sharedChannels().announcements.channel;
-  let settings: QueueSettings | undefined;
   try {
     for (const { channel } of (await listChannels?.()) ?? []) {
       if (!channel.endsWith(suffix)) continue;
-      for (const { partition, start, end } of (await admin?.offsetRanges?.(channel)) ?? []) {
-        const range = {
-          partition,
-          since: { offset: Math.max(start, end - ANNOUNCEMENTS_READ) },
-          until: { offset: end },
-        };
+      for (const { partition, start, end } of (await admin?.offsetRanges?.(channel, times)) ?? []) {
+        const range = { partition, since: { offset: Math.max(start, end - limit) }, until: { offset: end } };
         for await (const { value } of readHistory({ engine, clock: nodeClock }, channel, range, session.signal))
-          settings = settingsIn(value, name) ?? settings;
+          yield parse(value);
       }
     }
   } catch {
     // Announcements are optional, and so is the right to read them.
   }
-  return settings;
 }
 
-function settingsIn(value: Uint8Array | null, name: string): QueueSettings | undefined {
-  let announcement: unknown;
+function parse(value: Uint8Array | null): UncheckedAnnouncement {
   try {
-    announcement = value === null ? undefined : JSON.parse(fromUtf8(value));
+    const parsed: unknown = value === null ? undefined : JSON.parse(fromUtf8(value));
+    return isRecord(parsed) ? parsed : {};
   } catch {
-    return undefined; // Any process can write to the channel.
+    return {}; // Any process can write to the channel.
   }
-  const contracts: unknown = isRecord(announcement) ? announcement['contracts'] : undefined;
+}
+
+function settingsIn({ contracts }: UncheckedAnnouncement, name: string): QueueSettings | undefined {
   if (!Array.isArray(contracts)) return undefined;
   const settings = contracts.filter(isRecord).find((each) => each['name'] === name && each['kind'] === 'queue')?.[
     'settings'

@@ -1,3 +1,4 @@
+import { serviceOfSchedules } from '@trunkline/bus/internal';
 import { type Admin, KafkaError } from '@trunkline/client';
 import { workersGroup } from '@trunkline/kernel';
 import { CliError } from '../core/errors.js';
@@ -7,11 +8,25 @@ import type { Session } from '../core/session.js';
 import { purge as cancelTracked } from '../jobs/jobs.js';
 import { isTracked } from '../jobs/tracked.js';
 import { requireTopic } from '../records/require-topic.js';
-import { channelsOf } from './channels.js';
-import { findStored, holdsSchedules } from './stored.js';
+import { announcedSchedules } from './announced.js';
+import { channelExists, channelsOf } from './channels.js';
+import { findSchedule, purgeSchedule } from './purge-schedule.js';
+import { SCHEDULE_SUFFIX, findStored } from './stored.js';
 
 export async function purge(session: Session, name: string): Promise<void> {
-  if (holdsSchedules(name)) throw new CliError(`${name} is a schedule, and purging it would end its runs`);
+  const service = serviceOfSchedules(name);
+  if (service !== undefined)
+    throw new CliError(`${name} is a schedule queue; purge one schedule as ${service}.NAME${SCHEDULE_SUFFIX}`);
+  if (name.endsWith(SCHEDULE_SUFFIX)) {
+    if ((await announcedSchedules(session)).has(name)) {
+      const advice = 'deploy its removal first; a process that has crashed counts for about a minute';
+      throw new CliError(`${name} is a schedule that a live process runs; ${advice}`);
+    }
+    const schedule = await findSchedule(session, name);
+    if (schedule !== undefined) return await purgeSchedule(session, name, schedule);
+    if (!(await channelExists(session, name)))
+      throw new CliError(`the schedule ${name} has no runs; "trunkline schedules" lists those that do`);
+  }
   await requireTopic(session, name);
   if ((await isTracked(session, name)) === true) return await cancelTracked(session, name);
   const [redis, channels] = [await session.redis(), await channelsOf(session, name)];

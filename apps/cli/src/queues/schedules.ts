@@ -3,6 +3,7 @@ import { listOffsets } from '../core/lag.js';
 import type { Session } from '../core/session.js';
 import { readRecords } from '../records/read.js';
 import { schedulesOf } from '../redis/lists.js';
+import { announcedSchedules } from './announced.js';
 import { delayedByTopic } from './delayed.js';
 import { type ListedSchedule, schedulesTable } from './format.js';
 import { SCHEDULE_SUFFIX, type StoredQueues, storedQueues, declaredSchedules } from './stored.js';
@@ -10,7 +11,7 @@ import { SCHEDULE_SUFFIX, type StoredQueues, storedQueues, declaredSchedules } f
 export async function schedules(session: Session): Promise<void> {
   const [redis, inStore, moved] = await Promise.all([
     session.redis(),
-    declaredSchedules(session),
+    announcedSchedules(session).then((announced) => declaredSchedules(session, announced)),
     // The channel of a schedule that was moved is an empty queue of the job store.
     storedQueues(session, (channel) => channel.endsWith(SCHEDULE_SUFFIX)),
   ]);

@@ -56,14 +56,16 @@ async function candidates(session: Session, isWanted: (channel: string) => boole
 }
 
 /** The schedules in the job store, by the name of the channel that each has on the log-based store. */
-export async function declaredSchedules(session: Session): Promise<ReadonlyMap<string, DeclaredSchedule>> {
+export async function declaredSchedules(
+  session: Session,
+  announced?: ReadonlyMap<string, number>,
+): Promise<ReadonlyMap<string, DeclaredSchedule>> {
   const queues = await storedQueues(session, (channel) => serviceOfSchedules(channel) !== undefined);
-  const schedules = [...queues].map(async ([channel, stored]) =>
-    (await summarizeSchedules(stored)).map(
-      (summary) =>
-        [`${serviceOfSchedules(channel)}.${summary.name}${SCHEDULE_SUFFIX}`, { ...summary, stored }] as const,
-    ),
-  );
+  const schedules = [...queues].map(async ([channel, stored]) => {
+    const fullName = (name: string): string => `${serviceOfSchedules(channel)}.${name}${SCHEDULE_SUFFIX}`;
+    const summaries = await summarizeSchedules(stored, (name) => announced?.get(fullName(name)) ?? 0);
+    return summaries.map((summary) => [fullName(summary.name), { ...summary, stored }] as const);
+  });
   return new Map((await Promise.all(schedules)).flat());
 }
 

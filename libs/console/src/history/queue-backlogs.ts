@@ -53,7 +53,8 @@ export class QueueBacklogs {
     const service = serviceOfSchedules(channel);
     if (stored === undefined) return service === undefined ? undefined : [];
     if (service === undefined) return channel.endsWith(SCHEDULE_SUFFIX) ? [] : [await storedBacklog(channel, stored)];
-    return (await scheduleEntries(stored, channel, service)).map(([name, { summary }]) => ({ ...summary, name }));
+    const entries = await scheduleEntries(stored, channel, service, (name) => this.directory.handlers(name).length);
+    return entries.map(([name, { summary }]) => ({ ...summary, name }));
   }
 
   async #log(name: string, existing: ReadonlySet<string>): Promise<readonly Backlog[]> {

@@ -68,7 +68,12 @@ export class Inventory {
     });
     this.#stored = new Cached(clock, async () => {
       const state = await this.cluster();
-      return await loadStoredQueues(context, state, await this.queueNames(state));
+      return await loadStoredQueues(
+        context,
+        state,
+        await this.queueNames(state),
+        (name) => activityOf(name).announced ?? 0,
+      );
     });
     this.#queues = new Cached(clock, async () => {
       const [state, stored, deadLetters] = await Promise.all([this.cluster(), this.#stored.get(), this.deadLetters()]);

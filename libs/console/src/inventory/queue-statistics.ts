@@ -25,7 +25,7 @@ type Measurement = Omit<ScheduleStats, 'name' | 'title' | 'group' | 'isPaused' |
 };
 
 /** What the workers of a queue have announced. */
-export type WorkerActivity = Pick<QueueStats, 'running' | 'finishedPerSecond'>;
+export type WorkerActivity = Pick<QueueStats, 'running' | 'finishedPerSecond'> & { readonly announced?: number };
 
 /** Computes the statistics of all queues and schedules from the state of the cluster. */
 export class QueueStatistics {

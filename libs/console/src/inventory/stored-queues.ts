@@ -13,6 +13,9 @@ import { type ClusterState, isOffline } from './source.js';
 
 export const SCHEDULE_SUFFIX = '.schedule';
 
+/** The number of live processes that announce a schedule. */
+type AnnouncedWorkers = (schedule: string) => number;
+
 /** A queue or a schedule whose jobs belong to the engine's job store. */
 export interface StoredEntry {
   readonly channel: string;
@@ -34,6 +37,7 @@ export async function loadStoredQueues(
   { engine }: Pick<ConsoleContext, 'engine'>,
   { topics }: ClusterState,
   candidates: Iterable<string>,
+  announced: AnnouncedWorkers,
 ): Promise<StoredQueues> {
   const { jobs } = engine.capabilities;
   const channels = new Set<string>();
@@ -48,7 +52,7 @@ export async function loadStoredQueues(
       const stored = await store.find(channel);
       if (stored === undefined) return [];
       channels.add(channel);
-      return await entriesOf(stored, channel);
+      return await entriesOf(stored, channel, announced);
     } catch (reason) {
       return [[channel, asError(reason).message]];
     }
@@ -57,7 +61,11 @@ export async function loadStoredQueues(
   return { entries: new Map(loaded.flat()), channels };
 }
 
-async function entriesOf(stored: EngineQueue, channel: string): Promise<(readonly [string, StoredEntry])[]> {
+async function entriesOf(
+  stored: EngineQueue,
+  channel: string,
+  announced: AnnouncedWorkers,
+): Promise<(readonly [string, StoredEntry])[]> {
   if (channel.endsWith(SCHEDULE_SUFFIX)) return [];
   const service = serviceOfSchedules(channel);
   if (service === undefined) {
@@ -65,16 +73,18 @@ async function entriesOf(stored: EngineQueue, channel: string): Promise<(readonl
     const oldestWaiting = summary.unfinished === 0 ? undefined : await findOldestWaiting(stored);
     return [[channel, { channel, stored, summary, oldestWaiting }]];
   }
-  return await scheduleEntries(stored, channel, service);
+  return await scheduleEntries(stored, channel, service, announced);
 }
 
 export async function scheduleEntries(
   stored: EngineQueue,
   channel: string,
   service: string,
+  announced: AnnouncedWorkers,
 ): Promise<(readonly [string, StoredEntry])[]> {
-  const schedules = await summarizeSchedules(stored);
-  return schedules.map((summary) => [`${service}.${summary.name}${SCHEDULE_SUFFIX}`, { channel, stored, summary }]);
+  const fullName = (name: string): string => `${service}.${name}${SCHEDULE_SUFFIX}`;
+  const schedules = await summarizeSchedules(stored, (name) => announced(fullName(name)));
+  return schedules.map((summary) => [fullName(summary.name), { channel, stored, summary }]);
 }
 
 export async function findOldestWaiting(stored: EngineQueue): Promise<OldestWaiting | undefined> {

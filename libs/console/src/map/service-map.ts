@@ -1,7 +1,7 @@
 import { type Catalog, type CatalogEntry, consumerCount, isNeverRead } from '../sampling/catalog.js';
 import { writeRate } from '../sampling/rates.js';
 import { type Sample, oncePerSample, uncheckedTopology } from '../sampling/sample.js';
-import { totalRate } from '../services/directory.js';
+import { instanceCount, totalRate } from '../services/directory.js';
 import { leastHealthy } from '../services/handler-state.js';
 import { type KnownService, recentServices } from '../services/service-status.js';
 import type { ContractNode, GroupNode, MapEdge, MapNode, ServiceMap } from './api-types.js';
@@ -32,7 +32,7 @@ export const serviceMap = oncePerSample((sample): ServiceMap => {
   }
   const nodes: MapNode[] = [
     ...services.map(({ name, status, live }) => {
-      return { id: `service:${name}`, kind: 'service', name, status, instances: live.length } as const;
+      return { id: `service:${name}`, kind: 'service', name, status, instances: instanceCount(live) } as const;
     }),
     ...[...contracts].map((contract) => contractNode(sample, contract)),
     ...groups.values(),

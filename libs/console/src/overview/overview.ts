@@ -5,7 +5,7 @@ import { backlogReasons } from '../queues/wait-reasons.js';
 import { type CatalogEntry, consumerCount, isNeverRead } from '../sampling/catalog.js';
 import { reportedSteps, writeRate } from '../sampling/rates.js';
 import { type Sample, oncePerSample } from '../sampling/sample.js';
-import { totalRate } from '../services/directory.js';
+import { instanceCount, totalRate } from '../services/directory.js';
 import type { Overview, QueueSummary, TopicSummary } from './api-types.js';
 import {
   callProblems,
@@ -52,7 +52,7 @@ export const overview = oncePerSample((sample): Overview => {
     unchecked,
     totals: {
       services: new Set(processes.map(({ announcement }) => announcement.service)).size,
-      instances: processes.length,
+      instances: instanceCount(processes),
       eventsPerSecond: total(topics.filter(({ isInternal }) => !isInternal).map(({ perSecond }) => perSecond)),
       jobsPerSecond: total(queues.map(({ addedPerSecond }) => addedPerSecond)),
       callsPerSecond: total(calls.map(({ perSecond }) => perSecond)),

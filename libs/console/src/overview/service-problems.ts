@@ -2,7 +2,7 @@ import { DRAINING_TEXT, MISSED_NOTICE } from '@trunkline/bus/internal';
 import { groupBy } from '@trunkline/kernel';
 import { sum } from '../inventory/source.js';
 import type { Sample } from '../sampling/sample.js';
-import type { KnownHandler, KnownProcess } from '../services/directory.js';
+import { type KnownHandler, type KnownProcess, instanceCount } from '../services/directory.js';
 import { handlerSubject, leastHealthy } from '../services/handler-state.js';
 import { handlerSeries } from '../services/process-record.js';
 import { type KnownService, recentServices } from '../services/service-status.js';
@@ -85,11 +85,12 @@ function serviceProblem(
     ];
   }
   // A graceful shutdown is not a problem, although it may last as long as the longest job.
-  const down = live
-    .map((each) => each.announcement)
-    .filter((each) => each.status === 'down' && each.reason !== DRAINING_TEXT && !explained.has(each.instance));
+  const down = live.filter(
+    ({ announcement: each }) =>
+      each.status === 'down' && each.reason !== DRAINING_TEXT && !explained.has(each.instance),
+  );
   if (down.length === 0) return [];
-  const detail = `In ${down.length} of ${counted(live.length, 'instance')}: ${down[0]?.reason ?? 'no reason was given'}`;
+  const detail = `In ${instanceCount(down)} of ${counted(instanceCount(live), 'instance')}: ${down[0]?.announcement.reason ?? 'no reason was given'}`;
   return [{ ...common, kind: 'service-down', severity: 'critical', title: `The service ${name} is down`, detail }];
 }
 

@@ -30,6 +30,7 @@ function createSources(context: ConsoleContext): Sources {
       const workers = directory.handlers(queue);
       const attempts = totalRate(workers);
       return {
+        announced: workers.length,
         running: workers.reduce((sum, { handler }) => sum + handler.inFlight, 0),
         finishedPerSecond: attempts && Math.max(0, attempts.perSecond - attempts.failedPerSecond),
       };

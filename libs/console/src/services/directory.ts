@@ -180,6 +180,13 @@ export class ServiceDirectory {
   }
 }
 
+/** Counts the processes of each service once, although the module and each transport have a bus of their own. */
+export function instanceCount(processes: readonly KnownProcess[]): number {
+  const keyOf = ({ announcement: { service, instance, host, pid } }: KnownProcess): string =>
+    host === undefined || pid === undefined ? instance : JSON.stringify([service, host, pid]);
+  return new Set(processes.map(keyOf)).size;
+}
+
 /** The sum of the rates that are known. Undefined if none is. */
 export function totalRate(activities: readonly { readonly rate: Rate | undefined }[]): Rate | undefined {
   const known = activities.flatMap(({ rate }) => rate ?? []);

@@ -5,15 +5,13 @@ import type {
   AnnouncedSend,
   Announcement,
 } from '@trunkline/bus/engine';
+import { silenceLimitMs } from '@trunkline/bus/internal';
 import { groupBy } from '@trunkline/kernel';
 import type { DayHistory, Subject } from '../history/day-history.js';
 import type { Rate } from './api-types.js';
 import { type OutcomeCounts, OutcomeSum } from './outcomes.js';
 import type { RateHistory } from './rate-history.js';
 
-/** A process is silent after it has missed this many announcements, and at least `SILENCE_MS.min` has passed. */
-const MISSED_MAX = 3;
-const SILENCE_MS = { min: 10_000, max: 900_000 };
 /** A current rate is the average of this many intervals. */
 const RATE_INTERVALS = 3;
 /** The clock offset is the smallest of this many, because a delayed announcement overstates it. */
@@ -89,8 +87,7 @@ export class ProcessRecord {
   }
 
   isSilent(nowMs: number): boolean {
-    const limitMs = Math.min(Math.max(MISSED_MAX * this.announcement.intervalMs, SILENCE_MS.min), SILENCE_MS.max);
-    return nowMs - this.seenAtMs > limitMs;
+    return nowMs - this.seenAtMs > silenceLimitMs(this.announcement.intervalMs);
   }
 
   /** The outcomes of the last few intervals. */

@@ -2,6 +2,14 @@ import { idleIntervalMs } from '../../pipeline/telemetry/telemetry-options.js';
 
 /** A console averages its rates over this many announcements, so they reach zero before the announcements slow down. */
 const REPEATS_BEFORE_IDLE = 3;
+const MISSED_MAX = 3;
+const SILENCE_MS_MIN = 10_000;
+export const SILENCE_MS_MAX = 900_000;
+
+/** How long after an announcement with this interval its process still counts as live. */
+export function silenceLimitMs(intervalMs: number): number {
+  return Math.min(Math.max(MISSED_MAX * intervalMs, SILENCE_MS_MIN), SILENCE_MS_MAX);
+}
 
 /**
  * Spaces out the announcements of a process while they do not change. Each stays complete and states its interval, so

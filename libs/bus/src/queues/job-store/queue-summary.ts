@@ -64,15 +64,20 @@ export function serviceOfSchedules(channel: string): string | undefined {
 
 /**
  * The schedules in a service's queue, found by their unfinished ticks. The store counts the workers of all schedules
- * together, so each schedule gets an equal share. That is exact while every process runs every schedule.
+ * together, so `announced` gives the live processes that announce a schedule. Workers that no announcement accounts for
+ * are divided equally.
  */
-export async function summarizeSchedules(stored: EngineQueue): Promise<ScheduleSummary[]> {
+export async function summarizeSchedules(
+  stored: EngineQueue,
+  announced: (name: string) => number = () => 0,
+): Promise<ScheduleSummary[]> {
   const { workers } = await stored.stats();
   // In the order in which a tick passes the states. Its successor is added while it runs, so `delayed` is read again.
   const ticks = new Map<number, StoredJob>();
   for (const state of ['delayed', ...AVAILABLE_STATES, 'delayed'] as const)
     for (const job of await jobsIn(stored, state)) ticks.set(job.offset, job);
   const names = [...new Set([...ticks.values()].map(({ kind }) => kind))].filter((name) => name !== '').sort();
+  const unannounced = Math.max(0, workers - names.reduce((sum, name) => sum + announced(name), 0));
   return await Promise.all(
     names.map(async (name) => {
       const own = [...ticks.values()].filter(({ kind }) => kind === name);
@@ -85,7 +90,7 @@ export async function summarizeSchedules(stored: EngineQueue): Promise<ScheduleS
         oldestAtMs: earliest(available.map(availableAtMs)),
         delayed: delayed.length,
         nextDueAtMs: earliest(delayed.map(({ dueAtMs }) => dueAtMs)),
-        workers: Math.ceil(workers / names.length),
+        workers: Math.min(workers, announced(name) + Math.ceil(unannounced / names.length)),
         lastAtMs: Math.max(0, ...[...recent, ...own].map(({ startedAtMs }) => startedAtMs)) || undefined,
       };
     }),
