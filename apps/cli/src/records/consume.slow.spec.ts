@@ -167,7 +167,8 @@ describe('consume --group', () => {
     await cli.output('produce', 'late', 'new');
     const command = cli.start(inGroup('late', '--from', 'latest', '--follow'));
     await until('the message is printed', () => command.stdout() !== '');
-    expect(await command.interrupt()).toMatchObject({ code: 130, stdout: 'new\n', stderr: '' });
+    const stderr = expect.stringMatching(/^group late-g keeps its position.*groups delete late-g"\n$/);
+    expect(await command.interrupt()).toMatchObject({ code: 130, stdout: 'new\n', stderr });
     expect(await cli.json('groups', 'describe', 'late-g')).toMatchObject([{ members: [], partitions: [{ lag: 0 }] }]);
   });
 
