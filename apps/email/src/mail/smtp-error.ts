@@ -29,14 +29,14 @@ export interface SmtpFailure extends Error {
   readonly command?: string;
 }
 
-export function toSmtpError(cause: SmtpFailure, server: string): SmtpError {
+export function toSmtpError(cause: SmtpFailure, server: string, from: string): SmtpError {
   const { code, responseCode, response = '', message } = cause;
   const where = `the mail server ${server} (SMTP_URL)`;
   if (isTlsFailure(cause)) {
     return new SmtpError(0, 'connection', `TLS failed with ${where}: ${message.trim()}`, { cause });
   }
   if (responseCode !== undefined) {
-    return new SmtpError(responseCode, scopeOf(responseCode, response, commandOf(cause)), response, { cause });
+    return new SmtpError(responseCode, scopeOf(responseCode, response, commandOf(cause), from), response, { cause });
   }
   if (code === 'EAUTH') return new SmtpError(0, 'account', `cannot log in to ${where}: ${message}`, { cause });
   // A port that expects TLS from the start sends no greeting in plain text.

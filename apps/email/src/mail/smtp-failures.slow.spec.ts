@@ -12,6 +12,9 @@ import { EmailSent, SendEmail } from '../contracts.js';
 import { LiveStatusReader } from './live-status.js';
 
 const ADDRESS = 'sender.relay@a.example';
+const UNVERIFIED =
+  '554 Message rejected: Email address is not verified. The following identities failed the check in region EU-WEST-1:';
+const NOT_AUTHORIZED = "554 Access denied: User `mailer' is not authorized to perform `ses:SendRawEmail'";
 type Command = Parameters<MailServer['failures']['set']>[0] | 'RCPT TO';
 
 let server: MailServer;
@@ -56,6 +59,12 @@ it.each<[Command, string]>([
   ['DATA', '550 5.4.5 daily sending limit exceeded'],
   ['DATA', '554 5.2.0 STOREDRV.Submission.Exception:SubmissionQuotaExceededException'],
   ['RCPT TO', '550 Sending limit exceeded'],
+  ['DATA', `${UNVERIFIED} shop@example.com`],
+  ['DATA', `${UNVERIFIED} ${ADDRESS}, Trunkline Shop <Shop@example.com>`],
+  ['DATA', '554 Message rejected: Sending paused for this account.'],
+  ['DATA', NOT_AUTHORIZED],
+  ['DATA', `${NOT_AUTHORIZED} on resource \`arn:aws:ses:eu-west-1:1:identity/shop@example.com'`],
+  ['DATA', '550 The from address does not match a verified Sender Identity.'],
 ])('%s rejected with "%s" is an outage: e-mails wait in order, and health gives the reason', async (command, text) => {
   reply(command, text);
   await send('first');
@@ -89,6 +98,9 @@ it.each<[Command, string, number]>([
   ['MAIL FROM', '552 5.3.4 message too big', 0],
   ['DATA', '552 5.2.3 message too long', 0],
   ['DATA', '550 5.1.1 unknown address in a header', 0],
+  ['DATA', `${UNVERIFIED} ${ADDRESS}`, 0],
+  ['DATA', `${UNVERIFIED} workshop@example.com`, 0],
+  ['DATA', `${NOT_AUTHORIZED} on resource \`arn:aws:ses:eu-west-1:1:identity/${ADDRESS}'`, 0],
 ])('%s rejected with "%s" dead-letters the e-mail and suppresses %i addresses', async (command, text, count) => {
   reply(command, text);
   await send('first');

@@ -8,8 +8,10 @@ import { SmtpError, type SmtpFailure, toSmtpError } from './smtp-error.js';
  * section 4.5.3.2: a server that is still checking an e-mail delivers it even if the client has given up.
  */
 const CONNECT_TIMEOUT_MS = 20_000;
-/** The options of a URL that apply to all connections together. */
+/** The options of a URL that apply to all connections together. `maxConnections` sets the worker's concurrency. */
 const POOL_OPTIONS = ['maxConnections', 'rateLimit', 'rateDelta'];
+
+type Mail = SendMailOptions & { readonly from: string };
 
 /**
  * Has one connection for each concurrent send. Nodemailer's own pool keeps using a connection on which the server takes
@@ -45,7 +47,7 @@ export class SmtpPool implements OnApplicationShutdown {
   }
 
   /** Resolves once the server has accepted the e-mail. Rejects with {@link SmtpError}. */
-  async send(mail: SendMailOptions): Promise<void> {
+  async send(mail: Mail): Promise<void> {
     if (this.#intervalMs > 0) await this.#waitForRate();
     const used = this.#idle.pop();
     try {
@@ -78,14 +80,14 @@ export class SmtpPool implements OnApplicationShutdown {
     return createTransport({ url: this.#url, pool: true, maxConnections: 1, ...timeouts });
   }
 
-  async #sendOn(connection: Transporter, mail: SendMailOptions): Promise<void> {
+  async #sendOn(connection: Transporter, mail: Mail): Promise<void> {
     this.#busy.set(connection, performance.now());
     try {
       const { rejectedErrors: [rejection] = [] } = await connection.sendMail(mail);
       if (rejection !== undefined) throw rejection; // With `lmtp`, a rejection after DATA is part of the result.
       this.#idle.push(connection);
     } catch (reason) {
-      const error = toSmtpError(reason as SmtpFailure, this.#server);
+      const error = toSmtpError(reason as SmtpFailure, this.#server, mail.from);
       if (error.isPermanent) this.#idle.push(connection);
       else connection.close();
       throw error;

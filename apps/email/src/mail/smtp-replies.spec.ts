@@ -1,7 +1,8 @@
 import { expect, it } from '@jest/globals';
 import { scopeOf } from './smtp-replies.js';
 
-const scope = (reply: string, command = 'RCPT TO') => scopeOf(Number(reply.slice(0, 3)), reply, command);
+const scope = (reply: string, command = 'RCPT TO') =>
+  scopeOf(Number(reply.slice(0, 3)), reply, command, 'shop@example.com');
 
 it.each([
   '550 5.1.1 <limit@spam.example>: Recipient address rejected: User unknown in relay recipient table',

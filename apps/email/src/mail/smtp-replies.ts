@@ -32,6 +32,10 @@ const BAD_SENDER_TEXT =
   /\b(sender('s)?|sending|your|from) (e?-?mail )?(account|address|domain|mailbox|user)( is| was| has been)? (unknown|not found|disabled|deactivated|suspended|locked|does(n't| not) exist)|(invalid|no such) sender|outgoing mail.* suspended/;
 /** The words of Exchange, GMX and Zoho for a limited account. */
 const PROVIDER_LIMIT_TEXT = /(submission|shutoff)quota|outboundspam|failure sending mail|unusual sending activity/;
+/** The words of Amazon SES and SendGrid for a paused account and an unverified sender. */
+const PROVIDER_SENDER_TEXT = /sending paused|verified sender identity/;
+/** Amazon SES says this of a sender, and in its sandbox also of a recipient. Only the addresses in the reply differ. */
+const IDENTITY_TEXT = /email address is not verified|not authorized to perform .ses:/;
 const LIMIT_TEXT = /limit|quota|exceed|too many|throttl|\brate\b/;
 /** A limit with these words is one of a recipient, a domain or a single message. */
 const NARROW_LIMIT_TEXT =
@@ -46,13 +50,18 @@ const UNKNOWN_MAILBOX_TEXT =
 const OTHER_CAUSE_TEXT =
   /limit|quota|too many|\brate\b|\bfull\b|temporar|try again|spam|block|blacklist|policy|reputation|relay(ing)? (access )?(denied|not)/;
 
-/** Classifies an error reply by its code, its enhanced status, its text and the command that it responds to. */
-export function scopeOf(replyCode: number, reply: string, command: string | undefined): FailureScope {
+/**
+ * Classifies an error reply by its code, its enhanced status, its text and the command that it responds to. `from` is the
+ * e-mail's sender, with or without a name.
+ */
+export function scopeOf(replyCode: number, reply: string, command: string | undefined, from: string): FailureScope {
   // Servers also throttle one domain with 421. If the server is really stopping, the next connection fails.
   if (replyCode === 421 && command !== 'RCPT TO') return 'connection';
   if (!MESSAGE_COMMANDS.includes(command ?? '') || LOGIN_CODES.includes(replyCode)) return 'account';
   const { status, text } = parse(reply);
   if ([SENDER_TEXT, BAD_SENDER_TEXT, PROVIDER_LIMIT_TEXT].some((pattern) => pattern.test(text))) return 'account';
+  if (PROVIDER_SENDER_TEXT.test(text)) return 'account';
+  if (IDENTITY_TEXT.test(text)) return namesOnlyOthers(reply, from) ? 'message' : 'account';
   if (replyCode >= 500 && SENDING_LIMIT_TEXT.test(text)) return 'account';
   if (MESSAGE_STATUSES.includes(status)) return 'message';
   const isLimit = LIMIT_TEXT.test(text);
@@ -74,6 +83,13 @@ export function namesOtherCause(reply: string): boolean {
   const { isTemporary, status, text } = parse(reply);
   const isOtherStatus = status.startsWith('7.') || [FULL_MAILBOX_STATUS, ...MESSAGE_STATUSES].includes(status);
   return isTemporary || isOtherStatus || OTHER_CAUSE_TEXT.test(text);
+}
+
+/** Whether the reply contains addresses, none of which is the sender's. */
+function namesOnlyOthers(reply: string, from: string): boolean {
+  const addressesIn = (text: string): string[] => text.toLowerCase().match(/[\w.+=-]{1,64}@[\w.-]*\w/g) ?? [];
+  const named = addressesIn(reply);
+  return named.length > 0 && !addressesIn(from).some((address) => named.includes(address));
 }
 
 /** qmail puts the status at the end, as `(#5.7.1)`. The text leaves out addresses and links, which may contain any word. */
