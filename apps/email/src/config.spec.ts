@@ -18,3 +18,18 @@ it.each([
 ])('accepts the SMTP_URL %s', (url) => {
   expect(emailConfig({ SMTP_URL: url }).smtpUrl).toBe(url);
 });
+
+it.each([
+  ['', '', 10],
+  ['', '50', 50],
+  ['?maxConnections=2', '', 2],
+  ['?maxConnections=50', '', 50],
+  ['?maxConnections=2', '50', 2],
+  ['?maxConnections=50', '2', 2],
+  ['?maxConnections=5000', '', 1_000],
+  ['?maxConnections=0', '', 10],
+  ['?maxConnections=many', '', 10],
+])('with the SMTP options "%s" and EMAIL_CONCURRENCY=%s, the concurrency is %i', (options, given, expected) => {
+  const { concurrency } = emailConfig({ SMTP_URL: `smtp://mail.example.com${options}`, EMAIL_CONCURRENCY: given });
+  expect(concurrency).toBe(expected);
+});

@@ -42,6 +42,8 @@ export interface EmailConfig {
 /** Nest's token for the {@link EmailConfig}. */
 export const EMAIL_CONFIG = Symbol('EmailConfig');
 
+const DEFAULT_CONCURRENCY = 10;
+const MAX_CONCURRENCY = 1_000;
 const integer = z.coerce.number().int();
 
 /** An unencoded `/`, `?` or `#` in the password would turn the rest of the URL into a path, a query or a fragment. */
@@ -66,7 +68,7 @@ const Environment = z.object({
     )
     .default('smtp://127.0.0.1:1025'),
   EMAIL_FROM: z.string().default('Trunkline Shop <shop@example.com>'),
-  EMAIL_CONCURRENCY: integer.min(1).max(1_000).default(10),
+  EMAIL_CONCURRENCY: integer.min(1).max(MAX_CONCURRENCY).optional(),
   EMAIL_DOMAIN_PER_SECOND: integer.min(1).max(100_000).default(100),
   EMAIL_ATTACHMENTS: z.string().optional(),
   EMAIL_ATTACHMENT_BYTES_MAX: integer.min(0).max(50_000_000).default(10_000_000),
@@ -90,7 +92,7 @@ export function emailConfig(environment: Readonly<Record<string, string | undefi
     dataDir,
     smtpUrl: settings.SMTP_URL,
     from: settings.EMAIL_FROM,
-    concurrency: settings.EMAIL_CONCURRENCY,
+    concurrency: concurrencyOf(settings.EMAIL_CONCURRENCY, settings.SMTP_URL),
     domainPerSecond: settings.EMAIL_DOMAIN_PER_SECOND,
     attachmentStore: attachmentStore(settings.EMAIL_ATTACHMENTS ?? join(dataDir, 'attachments'), environment),
     maxAttachmentBytes: settings.EMAIL_ATTACHMENT_BYTES_MAX,
@@ -100,4 +102,10 @@ export function emailConfig(environment: Readonly<Record<string, string | undefi
     bouncesToken: settings.EMAIL_BOUNCES_TOKEN,
     pageHeader: settings.DEMO_HEADER,
   };
+}
+
+/** Each concurrent e-mail has a connection, so the URL's `maxConnections` limits them too. */
+function concurrencyOf(given: number | undefined, smtpUrl: string): number {
+  const maxConnections = Math.floor(Number(new URL(smtpUrl).searchParams.get('maxConnections')));
+  return maxConnections >= 1 ? Math.min(maxConnections, given ?? MAX_CONCURRENCY) : (given ?? DEFAULT_CONCURRENCY);
 }

@@ -61,11 +61,11 @@ export class NewslettersController {
     const attachments = await this.attachments.store(files, true).catch(throwUnavailable);
     const readers = recipients.map((to) => ({ to }));
     const content = { id, subject, text, attachments };
-    const queued = await this.newsletters.send(content, readers, reportTo ?? '').catch(throwHttpError);
+    const { queued, isReused } = await this.newsletters.send(content, readers, reportTo ?? '').catch(throwHttpError);
     return {
       id,
       queued,
-      warnings: [...(await this.#skipWarnings(id, readers.length - queued)), ...this.links.warnings],
+      warnings: [...(await this.#skipWarnings(id, readers.length - queued, isReused)), ...this.links.warnings],
     };
   }
 
@@ -79,8 +79,9 @@ export class NewslettersController {
     const { form, path } = await receiveList(request);
     const { id = randomUUID(), subject, text, reportTo = '', encoding } = form;
     const list = new ReaderList(path, [subject, text].flatMap(placeholdersOf), encoding);
-    const queued = await this.newsletters.send({ id, subject, text }, list, reportTo).catch(throwHttpError);
-    const skipped = await this.#skipWarnings(id, list.report.accepted - queued);
+    const content = { id, subject, text };
+    const { queued, isReused } = await this.newsletters.send(content, list, reportTo).catch(throwHttpError);
+    const skipped = await this.#skipWarnings(id, list.report.accepted - queued, isReused);
     return { id, queued, ...list.report, warnings: [...skipped, ...list.warnings, ...this.links.warnings] };
   }
 
@@ -131,12 +132,14 @@ export class NewslettersController {
     return status;
   }
 
-  async #skipWarnings(id: string, count: number): Promise<string[]> {
+  async #skipWarnings(id: string, count: number, isReused: boolean): Promise<string[]> {
     if (count === 0) return [];
     const skipped = count === 1 ? '1 e-mail was skipped' : `${count} e-mails were skipped`;
     const status = await this.newsletters.statusIfKnown(id).catch(throwUnavailable);
     if (status?.isCancelled === true) return [`${skipped}, because newsletter ${id} was cancelled`];
-    return [`${skipped} as repeated: each address gets one e-mail with the id ${id}; give a new newsletter another id`];
+    // A sender who followed this advice after a repeated row would mail every reader again.
+    const advice = isReused ? '; if this is a new newsletter, give it another id' : '';
+    return [`${skipped} as repeated: each address gets one e-mail with the id ${id}${advice}`];
   }
 }
 

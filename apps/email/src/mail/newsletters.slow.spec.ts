@@ -27,11 +27,12 @@ async function start(
   jobStore: boolean | ReturnType<typeof embedded>,
   environment = {},
   isUpgraded = false,
+  smtpOptions = '',
 ): Promise<void> {
   server = await MailServer.start();
   const engine = typeof jobStore === 'boolean' ? embedded({ memory: true, client: { jobStore } }) : jobStore;
   const bus = await createTestBus({ engine });
-  const config = emailConfig({ SMTP_URL: server.url, EMAIL_CONCURRENCY: '1', ...environment });
+  const config = emailConfig({ SMTP_URL: server.url + smtpOptions, EMAIL_CONCURRENCY: '1', ...environment });
   const module = await bus.override(Test.createTestingModule({ imports: [AppModule.with(config)] })).compile();
   app = module.createNestApplication<NestFastifyApplication>(new FastifyAdapter());
   app.useGlobalPipes(new ValidationPipe({ transform: true, whitelist: true, forbidNonWhitelisted: true }));
@@ -263,6 +264,52 @@ it.each([
     queued: 1,
     warnings: [expect.stringContaining('3 e-mails were skipped as repeated')],
   });
+});
+
+it.each([
+  ['the job store', true],
+  ['the log-based store', false],
+])('with %s, only a reused id gets the advice to use another, and a repeated row does not', async (_, jobStore) => {
+  await start(jobStore, PUBLIC);
+  const list = 'email,name\nada@a.example,Ada\nbob@a.example,Bob\nADA@a.example,Ada';
+  const sends = [
+    () => upload('/newsletters/csv', list),
+    () => newsletter(['ada@a.example', 'bob@a.example', 'ada@a.example'], { id: 'n-2' }),
+  ];
+  for (const send of sends) {
+    expect((await send()).json()).toMatchObject({
+      queued: 2,
+      warnings: [expect.stringMatching(/^1 e-mail was skipped as repeated(?!.*another id)/)],
+    });
+    expect((await send()).json()).toMatchObject({ queued: 0, warnings: [expect.stringContaining('another id')] });
+  }
+});
+
+it('advises another id if a reused one has further readers', async () => {
+  await start(true, PUBLIC);
+  await newsletter(['ada@a.example']);
+  const { warnings } = (await newsletter(['ada@a.example', 'bob@a.example'])).json();
+  expect(warnings).toEqual([expect.stringContaining('another id')]);
+});
+
+it('leaves the failed e-mails of a cancelled newsletter out of a redrive', async () => {
+  await start(true);
+  server.failures.set('DATA', '554 5.7.1 rejected by policy');
+  await newsletter(['ada@a.example'], { id: 'wrong', subject: 'Wrong' });
+  await newsletter(['ada@a.example'], { id: 'right', subject: 'Right' });
+  await until('both have failed', async () => (await live()).died === 2);
+  await app.inject({ method: 'DELETE', url: '/newsletters/wrong' });
+  server.failures.clear();
+  expect((await post('/dead-letters/redrive', {})).json()).toMatchObject({ redriven: 1 });
+  await until('nothing waits', async () => (await live()).waiting === 0);
+  expect(server.subjects('ada@a.example')).toEqual(['Right']);
+});
+
+it('opens no more connections than maxConnections in SMTP_URL allows', async () => {
+  await start(true, { EMAIL_CONCURRENCY: '10' }, false, '?maxConnections=2');
+  await newsletter(Array.from({ length: 30 }, (_, index) => `reader@${index}.example`));
+  await until('all are sent', () => server.mails.length === 30);
+  expect(server.sessions.length).toBeLessThanOrEqual(2);
 });
 
 it('rejects a lone surrogate in an address, and deeply nested JSON, as bad requests', async () => {

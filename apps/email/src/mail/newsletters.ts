@@ -22,6 +22,13 @@ export interface NewsletterBatch {
   readonly isRepeat: boolean;
 }
 
+export interface QueuedNewsletter {
+  /** The number of new e-mails. */
+  readonly queued: number;
+  /** Whether an earlier request has used the id. The log-based store can tell only if no e-mail is new. */
+  readonly isReused: boolean;
+}
+
 export interface NewsletterStatus extends NewsletterCounts {
   readonly isFinished: boolean;
   readonly waiting: number;
@@ -37,7 +44,7 @@ export class Newsletters {
   ) {}
 
   /**
-   * Resolves with the number of new e-mails.
+   * Queues an e-mail for each reader who has none with the newsletter's id.
    *
    * @throws {TrunklineError} `UNSUPPORTED`, before anything is queued, for a report on the log-based store.
    */
@@ -45,7 +52,7 @@ export class Newsletters {
     newsletter: Newsletter,
     readers: AsyncIterable<Reader> | Iterable<Reader>,
     reportTo: string,
-  ): Promise<number> {
+  ): Promise<QueuedNewsletter> {
     const { id, subject } = newsletter;
     const hasSet = reportTo !== '' || (await this.bus.supports(SendEmail, 'jobStore'));
     const earlier = hasSet ? await this.status(id) : undefined;
@@ -63,7 +70,7 @@ export class Newsletters {
     }
     const payload = create(NewsletterFinishedSchema, { id, subject, reportTo });
     if (hasSet) await this.bus.jobSet(SendEmail, id).seal({ queue: ReportNewsletter, payload });
-    return queued;
+    return { queued, isReused: earlier !== undefined || queued === 0 };
   }
 
   /** Like {@link status}, but also undefined on the log-based store. */

@@ -53,7 +53,7 @@ it('logs in with a percent-encoded password', async () => {
   expect(logins).toEqual([['shop@example.com', 'a/b:c+%41']]);
 });
 
-it('has one connection per concurrent e-mail, whatever maxConnections says', async () => {
+it('has one connection per concurrent e-mail, and leaves maxConnections to the worker’s concurrency', async () => {
   await start({}, (url) => `${url}?maxConnections=2`);
   for (let round = 0; round < 5; round++) await Promise.all([send(), send(), send()]);
   expect(server.sessions).toHaveLength(3);
