@@ -16,7 +16,7 @@ export function assertOnlyTableFiles(query: readonly SyntaxNode[], files: readon
     if (files.some((file) => resolve(file) === resolve(expanded))) continue;
     throw new QueryError(
       'QUERY_REFUSED',
-      `Permission Error: Cannot access file "${path}": put it in the folder QUERY_FILES`,
+      `Permission Error: Cannot access file "${path}": query each file of the folder QUERY_FILES by its table name, which /tables lists`,
     );
   }
 }

@@ -130,6 +130,10 @@ it.each(['link.csv', '../outside.csv', '../orders-3.parquet', '../*.parquet'])('
   await expect(all(`FROM '${folder}/${path}'`)).rejects.toThrow('Permission Error');
 });
 
+it('advises the table name for the path of a CSV file in the folder', async () => {
+  await expect(all(`FROM '${folder}/quoted.csv'`)).rejects.toThrow('by its table name');
+});
+
 it('keeps a line of spaces in a quoted field', async () => {
   expect(await all('SELECT a FROM quoted')).toEqual([['5" disk'], ['y"\n \nz']]);
 });
