@@ -1,9 +1,58 @@
 import { text } from 'node:stream/consumers';
 import { expect, it } from '@jest/globals';
-import type { Page } from 'playwright-core';
+import type { Locator, Page } from 'playwright-core';
 import { until } from '@trunkline/testing';
 import { accessibilityViolations } from './accessibility.js';
 import { MARKUP, PHONE, demo, fetchJson, newPage, screenshot } from './harness.js';
+
+/** What a browser shows of a page on a screen of 1366 by 768. */
+const LAPTOP = { width: 1366, height: 650 };
+
+async function isInView(locator: Locator): Promise<boolean> {
+  const { y, height } = (await locator.boundingBox())!;
+  return y >= 0 && Math.floor(y + height) <= LAPTOP.height;
+}
+
+it('places an order in one click on a laptop, and shows the activity without scrolling', async () => {
+  const page = await newPage(demo.emailUrl);
+  await page.setViewportSize(LAPTOP);
+  await page.goto(demo.emailUrl);
+  const button = page.getByRole('button', { name: 'Place an order' });
+  expect(await isInView(button)).toBe(true);
+  await button.click();
+  await page.locator('#steps').getByText('you@example.com').first().waitFor();
+  expect(await isInView(page.getByRole('heading', { name: 'Activity' }))).toBe(true);
+  await screenshot(page, 'email-laptop');
+});
+
+it.each([
+  ['Run', 'anvil'],
+  ['Short query', 'JP'],
+])('shows the rows of a query on a laptop after one click on "%s"', async (name, cell) => {
+  const page = await newPage(demo.queryUrl);
+  await page.setViewportSize(LAPTOP);
+  // A job of the demo's own traffic would push the rows down.
+  await page.route(`${demo.queryUrl}/queries`, async (route) => {
+    if (route.request().method() === 'POST') return await route.continue();
+    const jobs = await fetchJson<{ caller: string }[]>(`${demo.queryUrl}/queries`);
+    await route.fulfill({ json: jobs.filter(({ caller }) => /^(you|button-1)$/.test(caller)) });
+  });
+  await page.goto(demo.queryUrl);
+  await page.getByRole('button', { name }).click();
+  await page.getByRole('cell', { name: cell }).waitFor();
+  expect(await isInView(page.getByRole('table'))).toBe(true);
+  await screenshot(page, `query-laptop-${cell}`);
+});
+
+it('says why a dead letter remains after a redrive', async () => {
+  const page = await newPage(demo.emailUrl);
+  const newest = [{ to: 'ada@example.com', reason: 'SMTP 554 rejected', attempts: 1, diedAtMs: 0 }];
+  await page.route(`${demo.emailUrl}/dead-letters`, (route) => route.fulfill({ json: { count: 1, newest } }));
+  await page.route(`${demo.emailUrl}/dead-letters/redrive`, (route) => route.fulfill({ json: { redriven: 0 } }));
+  await page.goto(demo.emailUrl);
+  await page.getByRole('button', { name: 'Redrive all' }).click();
+  await page.getByText('A redrive skips the e-mails of a cancelled newsletter').waitFor();
+});
 
 it('shows a newsletter in the inbox, and unsubscribes through its link', async () => {
   const to = 'leaving@example.com';
@@ -52,6 +101,7 @@ it('previews a list on a phone without queueing it, and says when a newsletter r
   await page.setViewportSize(PHONE);
   await page.getByRole('button', { name: 'Preview' }).click();
   await page.getByText('Rows: 1 accepted, 1 unsubscribed (read from Status)').waitFor();
+  expect(await page.locator('#result').innerText()).toContain('include repeated and suppressed addresses');
   expect(await page.locator('#mail').innerText()).toContain(`To: b@twice.example\nSubject: News for Zoë ${MARKUP}`);
   expect((await fetch(`${demo.emailUrl}/newsletters/twice`)).status).toBe(404);
   expect(await page.locator('html').evaluate((root) => root.scrollWidth)).toBe(PHONE.width);
@@ -106,7 +156,6 @@ it('shows intervals as SQL writes them', async () => {
   await page.getByLabel('SQL').fill(sql);
   await page.getByRole('button', { name: 'Run' }).click();
   const job = page.getByRole('listitem').filter({ hasText: sql });
-  await job.getByRole('button', { name: 'Rows' }).click();
   await job.getByRole('table').waitFor();
   expect(await job.locator('td').allInnerTexts()).toEqual(intervals);
 });

@@ -25,6 +25,7 @@ async function submit(path, headline) {
   if (email === undefined) return;
   byId('mail').textContent = `To: ${email.to}\nSubject: ${email.subject}\n\n${email.text.trimEnd()}`;
   byId('mail').hidden = false;
+  byId('result').append(' The accepted rows include repeated and suppressed addresses, which are skipped.');
 }
 
 function createRow(id) {

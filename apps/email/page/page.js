@@ -5,6 +5,7 @@ import { showNewsletters } from './newsletters.js';
 const LABELS = { RETRIED: 'retrying', SENT: 'sent', DIED: 'failed', LEFT_OUT: 'left out' };
 let lastStatus = {};
 
+/** Resolves with the number of dead letters. */
 async function showDeadLetters() {
   const { count, newest } = await request('/dead-letters');
   byId('deadCount').textContent = count > 0 ? `(${count})` : '';
@@ -13,6 +14,7 @@ async function showDeadLetters() {
     row(`${attempts} ×`, 'DIED', to, timeElement(diedAtMs), reason),
   );
   fill('dead', rows, 'None.');
+  return count;
 }
 
 async function showSuppressions() {
@@ -79,5 +81,7 @@ onClick(byId('news'), () => {
 });
 onClick(byId('redrive'), async () => {
   await request('/dead-letters/redrive', 'POST');
-  await showDeadLetters();
+  const remaining = await showDeadLetters();
+  byId('redriven').textContent =
+    remaining > 0 ? 'A redrive skips the e-mails of a cancelled newsletter, and those redriven three times.' : '';
 });

@@ -3,6 +3,8 @@ const byId = (id) => document.getElementById(id);
 const LABELS = { QUEUED: 'queued', RUNNING: 'running', DONE: 'done', FAILED: 'failed', CANCELLED: 'cancelled' };
 const POLL_INTERVAL_MS = 1_000;
 const PREVIEW_ROWS = 10;
+/** The jobs that this page has started, until they are done. Their rows are then shown without a click. */
+const awaitedIds = new Set();
 
 function element(name, text = '', className = '') {
   const node = document.createElement(name);
@@ -101,6 +103,7 @@ class JobEntry {
   #tag = element('span');
   #actions = element('span', '', 'actions');
   #details = element('small');
+  #rowsButton;
 
   constructor({ id, sql }) {
     this.path = `/queries/${id}`;
@@ -123,19 +126,24 @@ class JobEntry {
     this.#actions.replaceChildren(...this.#actionsAt(step, rows));
   }
 
+  showRows() {
+    this.#rowsButton?.click();
+  }
+
   #actionsAt(step, rows) {
     if (step === 'QUEUED' || step === 'RUNNING') return [button('Cancel', () => request(this.path, 'DELETE'))];
     if (step !== 'DONE' || rows === 0) return [];
     const all = element('a', 'JSON');
     all.href = `${this.path}/rows`;
     all.download = 'rows.jsonl';
-    const first = button(rows > PREVIEW_ROWS ? `First ${PREVIEW_ROWS} rows` : 'Rows', async () => {
+    this.#rowsButton = button(rows > PREVIEW_ROWS ? `First ${PREVIEW_ROWS} rows` : 'Rows', async () => {
       this.item.append(await tableOf(all.href));
-      first.remove();
+      this.#rowsButton.remove();
+      this.item.scrollIntoView({ block: 'nearest' });
     });
     const csv = element('a', 'CSV');
     csv.href = `${this.path}/rows?format=csv`;
-    return [first, csv, all];
+    return [this.#rowsButton, csv, all];
   }
 }
 
@@ -147,6 +155,12 @@ function show(jobs) {
   if (jobs.length === 0) byId('jobs').replaceChildren(element('li', 'No queries yet. Run one above.', 'meta'));
   else if ([...entries.keys()].join() !== before)
     byId('jobs').replaceChildren(...[...entries.values()].map(({ item }) => item));
+  for (const { id, step } of jobs) if (step === 'DONE' && awaitedIds.delete(id)) entries.get(id).showRows();
+}
+
+async function startJob(body) {
+  const { id } = await (await request('/queries', 'POST', body)).json();
+  awaitedIds.add(id);
 }
 
 function setStatus(text, className = '') {
@@ -182,12 +196,12 @@ async function showTables() {
 
 for (const [index, example] of document.querySelectorAll('[data-sql]').entries()) {
   const body = { sql: example.dataset.sql, caller: `button-${index + 1}` };
-  example.addEventListener('click', () => void attempt(() => request('/queries', 'POST', body)));
+  example.addEventListener('click', () => void attempt(() => startJob(body)));
 }
 byId('own').addEventListener('submit', (event) => {
   event.preventDefault();
   const body = { sql: byId('sql').value, caller: 'you', email: byId('email').value || undefined };
-  void attempt(() => request('/queries', 'POST', body));
+  void attempt(() => startJob(body));
 });
 byId('sql').addEventListener('keydown', (event) => {
   if (event.key !== 'Enter' || event.shiftKey || event.isComposing) return;

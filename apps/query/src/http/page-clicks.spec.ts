@@ -26,6 +26,8 @@ class Element {
 
   remove(): void {}
 
+  scrollIntoView(): void {}
+
   click(): void {
     if (!this.disabled) this.#clicked?.();
   }
