@@ -51,5 +51,6 @@ export const providers = [outbox];
 export async function withControllers(app: INestApplication, engine: BusEngine, brokers: readonly string[]) {
   app.connectMicroservice({ strategy: new TrunklineServer({ service: 'billing', engine: kafka({ brokers }) }) });
   await app.startAllMicroservices();
+  await app.init(); // or app.listen(port); TrunklineModule starts only here
   ClientsModule.register([{ name: 'BILLING', customClass: TrunklineClient, options: { service: 'shop', engine } }]);
 }

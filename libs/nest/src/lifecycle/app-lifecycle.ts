@@ -1,6 +1,7 @@
 import { Inject, Injectable, Logger } from '@nestjs/common';
 import { HttpAdapterHost, LazyModuleLoader, ModulesContainer } from '@nestjs/core';
 import { Bus, type BusHealth } from '@trunkline/bus';
+import type { Timer } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { HandlerBinder, checkBuses, warnOfRepeatedRoots } from '../discovery/binder.js';
 import { type DiscoveredHandler, HandlerExplorer } from '../discovery/explorer.js';
@@ -11,13 +12,17 @@ import { LoadedModules } from './loaded-modules.js';
 
 /** The interval of a timer that only keeps the process alive. */
 const KEEP_ALIVE_MS = 60_000;
+/** How long after a server began to listen the first hook is expected. A slow start looks like a missing `init()`. */
+const INIT_WARNING_MS = 3_000;
+const INIT_WARNING =
+  'TrunklineModule has not started yet, so its handlers do not run and its bus cannot send. Call app.init() or app.listen() after startAllMicroservices()';
 const STUB_NOTICE =
   'A stub has replaced a bus, so its handlers do not run. To run them, use createTestBus from trunkline/testing';
 
 /** A `TrunklineServer`. Importing the class would load `@nestjs/microservices`, which is optional. */
 interface TransportServer {
   readonly bus: Bus;
-  readonly startupGate: { expectInit(): void; initStarted(): void; open(): Promise<void> };
+  readonly startupGate: { expectInit(onListening: () => void): void; initStarted(): void; open(): Promise<void> };
   readonly joinsHealth: boolean;
   health(): BusHealth;
   stopConsuming(): Promise<void>;
@@ -37,6 +42,7 @@ export class AppLifecycle {
   #connected: Promise<void> | undefined;
   #consuming: Promise<void> | undefined;
   #isStopping = false;
+  #initCheck: Timer | undefined;
   #stopSweeping: (() => void) | undefined;
   #announceClosed: (() => void) | undefined;
 
@@ -118,7 +124,16 @@ export class AppLifecycle {
 
   #addServer(server: TransportServer): void {
     this.#servers.add(server);
-    if (this.#connected === undefined) server.startupGate.expectInit();
+    if (this.#connected !== undefined) return;
+    server.startupGate.expectInit(() => {
+      this.#initCheck ??= nodeClock.after(INIT_WARNING_MS, () => this.#warnIfNotInitialized());
+    });
+  }
+
+  #warnIfNotInitialized(): void {
+    if (this.#connected !== undefined || this.#isStopping) return;
+    this.#findBinders();
+    if (this.#binders.length > 0) new Logger('Trunkline').warn(INIT_WARNING);
   }
 
   #findBinders(): void {

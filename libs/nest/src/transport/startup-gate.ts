@@ -19,6 +19,7 @@ export class StartupGate {
   readonly #handlers = new Map<string | RegExp, readonly RegisteredHandler[]>();
   #phase: 'before-init' | 'initializing' | 'open' = 'open';
   #grace: Timer | undefined;
+  #onListening: (() => void) | undefined;
 
   constructor(bus: Bus) {
     this.#bus = bus;
@@ -35,8 +36,9 @@ export class StartupGate {
     }
   }
 
-  /** The application has not been initialized yet. */
-  expectInit(): void {
+  /** The application has not been initialized yet. `onListening` is called if the server listens before that. */
+  expectInit(onListening: () => void): void {
+    this.#onListening = onListening;
     this.#phase = 'before-init';
   }
 
@@ -76,6 +78,7 @@ export class StartupGate {
   #waitForInit(): void {
     if (this.#phase !== 'open') holding.add(this);
     if (this.#phase !== 'before-init') return;
+    this.#onListening?.();
     // This timer must keep the process alive, and those of a Clock do not.
     const timeout = setTimeout(() => {
       this.open().catch((reason: unknown) => {
