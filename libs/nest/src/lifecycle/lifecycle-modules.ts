@@ -83,6 +83,9 @@ export class TrunklineConsumersModule extends ShutdownHooks implements OnApplica
  */
 function setDistance(modules: ModulesContainer, type: object, distance: number): void {
   const host = [...modules.values()].find(({ metatype }) => metatype === type);
+  // Nest 12.8 sorts by `hooksPriority` first, which it overwrites just before that, so the setter ignores its value.
+  if (host !== undefined && 'hooksPriority' in host)
+    Reflect.defineProperty(host, 'hooksPriority', { configurable: true, get: () => distance, set: () => {} });
   if (typeof host?.distance === 'number' && Reflect.set(host, 'distance', distance)) return;
   new Logger('Trunkline').warn(
     'Cannot order lifecycle hooks in this version of Nest; handlers may run while other modules start or stop',
