@@ -99,6 +99,7 @@ export class AppLifecycle {
     const isRepeated = this.#isStopping;
     const startedMs = nodeClock.monotonicMs();
     this.#isStopping = true;
+    this.#initCheck?.cancel();
     announceShutdown();
     this.#stopSweeping ??= sweepIdleConnections(this.http.httpAdapter?.getHttpServer());
     this.#findBinders(); // An application can be closed without having been initialized.
@@ -131,7 +132,7 @@ export class AppLifecycle {
   }
 
   #warnIfNotInitialized(): void {
-    if (this.#connected !== undefined || this.#isStopping) return;
+    if (this.#connected !== undefined) return;
     this.#findBinders();
     if (this.#binders.length > 0) new Logger('Trunkline').warn(INIT_WARNING);
   }
