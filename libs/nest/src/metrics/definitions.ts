@@ -76,7 +76,7 @@ export const METRICS: readonly MetricDefinition[] = [
     'counter',
     'trunkline_messages_expired_total',
     'Messages dropped without running because they had expired',
-    ({ expired }) => expired,
+    ({ expired }, { cancelled = 0 }) => expired - cancelled,
   ),
   handlerMetric(
     'counter',
@@ -206,12 +206,12 @@ function handlerMetric(
   type: MetricDefinition['type'],
   name: string,
   help: string,
-  valueOf: (health: HandlerMetrics['health']) => number | undefined,
+  valueOf: (health: HandlerMetrics['health'], handler: HandlerMetrics) => number | undefined,
   aggregator: Aggregator = 'sum',
 ): MetricDefinition {
   const read: MetricDefinition['read'] = ({ handlers }) =>
     handlers.flatMap((handler) => {
-      const value = valueOf(handler.health);
+      const value = valueOf(handler.health, handler);
       return value === undefined ? [] : [{ labels: labelsOfHandler(handler), value }];
     });
   return { name, help, type, aggregator, read };

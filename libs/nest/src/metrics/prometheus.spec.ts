@@ -1,4 +1,5 @@
 import 'reflect-metadata';
+import { once } from 'node:events';
 import { Injectable } from '@nestjs/common';
 import { Test } from '@nestjs/testing';
 import { afterEach, expect, it } from '@jest/globals';
@@ -110,6 +111,18 @@ it('counts missed events and expired dead letters', async () => {
     async () => (await value('trunkline_dead_letters_expired_total', '"orders"')) === 1,
   );
   expect(await value('trunkline_messages_missed_total', '"orders"')).toBe(3);
+});
+
+it('counts an expired job as expired, but not a cancelled one', async () => {
+  const bus = await start('shop');
+  const Reports = queue('reports', json<number>(), { tracked: true });
+  const worker = bus.work(Reports, (_, { signal }) => once(signal, 'abort').then(() => {}));
+  const { id } = await bus.enqueue(Reports, 1);
+  await until('the job runs', () => worker.health().inFlight === 1);
+  await bus.job(Reports, id).cancel();
+  await bus.enqueue(Reports, 2, { expiresAt: new Date(Date.now() - 1_000) });
+  await until('both jobs are dropped', () => worker.health().expired === 2);
+  expect(await value('trunkline_messages_expired_total', '"reports"')).toBe(1);
 });
 
 it('reports the backlog of the queues that it works on or declares', async () => {

@@ -112,6 +112,8 @@ export interface HandlerMetrics {
    * a kind. The map is empty if there are no kinds.
    */
   readonly kindOutcomes?: ReadonlyMap<string, Outcomes>;
+  /** The jobs in `health.expired` that were cancelled or replaced, and did not expire. */
+  readonly cancelled?: number;
   /** Queries the engine for the group's unacknowledged messages. Undefined if that is unknown. Never rejects. */
   readonly lag: () => Promise<number | undefined>;
 }

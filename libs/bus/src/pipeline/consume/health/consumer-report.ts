@@ -34,6 +34,8 @@ interface ReportedConsumer {
 export class ConsumerReport {
   /** The counts since the process started. */
   readonly counters = { handled: 0, retried: 0, repeated: 0, deadLettered: 0, expired: 0 };
+  /** The jobs in `counters.expired` that were cancelled or replaced. */
+  cancelled = 0;
   /** The durations and outcomes of the handler's runs. */
   readonly outcomes: OutcomesByKind;
   readonly losses: HandlerLosses;
@@ -99,7 +101,8 @@ export class ConsumerReport {
   metrics(): HandlerMetrics {
     const lag = async (): Promise<number | undefined> =>
       this.consumer.status && (await lagOfConsumer(this.deps, this.consumer.spec));
-    return { health: this.health(), outcomes: this.outcomes.total, kindOutcomes: this.outcomes.kinds, lag };
+    const { outcomes, cancelled } = this;
+    return { health: this.health(), outcomes: outcomes.total, kindOutcomes: outcomes.kinds, cancelled, lag };
   }
 
   #state(status: SubscriptionStatus | undefined): Pick<HandlerHealth, 'state' | 'reason'> {
