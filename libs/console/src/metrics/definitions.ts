@@ -1,4 +1,5 @@
 import { longestWaitMs } from '../history/wait-sampler.js';
+import { sum } from '../inventory/source.js';
 import { overview } from '../overview/overview.js';
 import type { QueueStats } from '../queues/api-types.js';
 import type { Sample } from '../sampling/sample.js';
@@ -53,7 +54,7 @@ export const GAUGES: readonly Gauge[] = [
   ),
   gauge('queue_oldest_waiting_seconds', 'How long the oldest waiting job has waited', (sample) =>
     queuesOf(sample).flatMap((queue) => {
-      const waitMs = longestWaitMs(queue, queue.running ?? 0, sample.takenAtMs);
+      const waitMs = longestWaitMs(queue, runningIn(sample, queue), sample.takenAtMs);
       return known(destination(queue.name), waitMs && Math.max(0, waitMs) / 1_000);
     }),
   ),
@@ -109,6 +110,11 @@ function membersByGroup(sample: Sample): ReadonlyMap<string, number | undefined>
 
 function queuesOf({ queues }: Sample): readonly QueueStats[] {
   return queues === undefined ? [] : [...queues.queues, ...queues.schedules];
+}
+
+/** The job store's summary of a schedule does not count its running jobs, so the announcements supply that number. */
+function runningIn({ directory }: Sample, { name, running, workers }: QueueStats): number {
+  return running ?? (workers === 0 ? 0 : sum(directory.handlers(name).map(({ handler }) => handler.inFlight)));
 }
 
 /** The prefix keeps these apart from a service's own metrics, which may be in the same registry. */

@@ -1,7 +1,7 @@
 import 'reflect-metadata';
 import { afterEach, expect, it, jest } from '@jest/globals';
 import { Test } from '@nestjs/testing';
-import { Reject, json, queue, topic } from '@trunkline/bus';
+import { Reject, cron, json, queue, topic } from '@trunkline/bus';
 import { type AnyEngine, adaptEngine } from '@trunkline/bus/engine';
 import { MemoryStore, memory } from '@trunkline/engine-memory';
 import { silentLogger } from '@trunkline/kernel';
@@ -61,6 +61,24 @@ it('exports the lag, backlog, dead letters and problems of a service that has st
     'trunkline_problem{kind="queue-without-workers",severity="critical",subject="invoices"} 1',
   ]);
 });
+
+it('does not export the run of a schedule as waiting while it runs', async () => {
+  const store = new MemoryStore();
+  const shop = resources.service('shop', memory({ store }));
+  const finished = Promise.withResolvers<void>();
+  const second = (new Date().getUTCSeconds() + 3) % 60;
+  shop.schedule('report', cron(`${second} * * * * *`), () => finished.promise);
+  await shop.start();
+  const { scrape, pass } = await startExporter(memory({ store }));
+  const wait = 'trunkline_console_queue_oldest_waiting_seconds{messaging_destination_name="shop.report.schedule"}';
+  const isRunning = (lines: string[]) =>
+    lines.includes(`${wait} 0`) && lines.some((line) => /backlog_jobs.* 1$/.test(line));
+  try {
+    await until('the run is not waiting', async () => (pass(20_000), isRunning(await scrape())), 15_000);
+  } finally {
+    finished.resolve();
+  }
+}, 30_000);
 
 it('checks only when it is scraped, and shares the result for 20 s', async () => {
   const engine = memory();
