@@ -1,4 +1,7 @@
 # Scrape each cluster as one job whose name starts with "trunkline". docs/operations.md has the runbooks.
+# If one Prometheus scrapes several environments, give each target the label `env`.
+# One missed scrape does not resolve an alert. A rule with a short wait does not use last_over_time for that, because the
+# last value of a node that shuts down would outlast the wait.
 # The rules for your services are in apps/console/deploy/service-alerts.yaml.
 groups:
   - name: trunkline-broker
@@ -10,179 +13,218 @@ groups:
           severity: critical
         annotations:
           summary: '{{ $labels.instance }} does not respond to scrapes.'
+          description: 'Start the node, or fix its scrape. Its log says why it has stopped.'
       - alert: TrunklineNoActiveController
-        expr: sum by (job) (kafka_controller_kafkacontroller_activecontrollercount{job=~"trunkline.*"}) != 1
+        expr: |
+          sum by (env, job) (kafka_controller_kafkacontroller_activecontrollercount{job=~"trunkline.*"}) != 1
+          or sum by (env, job) (max_over_time(kafka_controller_kafkacontroller_activecontrollercount{job=~"trunkline.*"}[90s])) == 0
         for: 30s
         labels:
           severity: critical
         annotations:
-          summary: '{{ $labels.job }} has {{ $value }} active controllers. Start a majority of the voters.'
+          summary: '{{ $labels.job }} has {{ $value }} active controllers.'
+          description: 'Start a majority of the voters.'
       - alert: TrunklineNodeWithoutQuorum
-        expr: trunkline_quorum_connected{job=~"trunkline.*"} == 0
+        expr: |
+          trunkline_quorum_connected{job=~"trunkline.*"} == 0
+          or max_over_time(trunkline_quorum_connected{job=~"trunkline.*"}[90s]) == 0
         for: 30s
         labels:
           severity: critical
         annotations:
           summary: '{{ $labels.instance }} cannot reach an active controller, so its partition metrics may be outdated.'
+          description: 'Start a majority of the voters, or fix the network between the nodes.'
       - alert: TrunklineOfflinePartitions
-        expr: max by (job) (kafka_controller_kafkacontroller_offlinepartitionscount{job=~"trunkline.*"}) > 0
+        expr: |
+          max by (env, job) (kafka_controller_kafkacontroller_offlinepartitionscount{job=~"trunkline.*"}) > 0
+          or max by (env, job) (min_over_time(kafka_controller_kafkacontroller_offlinepartitionscount{job=~"trunkline.*"}[90s])) > 0
         for: 10s
         labels:
           severity: critical
         annotations:
-          summary: '{{ $value }} partitions of {{ $labels.job }} have no leader. Start their brokers.'
+          summary: '{{ $value }} partitions of {{ $labels.job }} have no leader.'
+          description: 'Start their brokers.'
       - alert: TrunklineUnderMinIsr
-        expr: sum by (job) (kafka_server_replicamanager_underminisrpartitioncount{job=~"trunkline.*"}) > 0
+        expr: |
+          sum by (env, job) (kafka_server_replicamanager_underminisrpartitioncount{job=~"trunkline.*"}) > 0
+          or sum by (env, job) (min_over_time(kafka_server_replicamanager_underminisrpartitioncount{job=~"trunkline.*"}[90s])) > 0
         for: 10s
         labels:
           severity: critical
         annotations:
-          summary: '{{ $value }} partitions of {{ $labels.job }} reject acks=all. Bring a replica back.'
+          summary: '{{ $value }} partitions of {{ $labels.job }} reject acks=all.'
+          description: 'Bring a replica back.'
       - alert: TrunklineOfflineReplicas
-        expr: kafka_server_replicamanager_offlinereplicacount{job=~"trunkline.*"} > 0
+        expr: last_over_time(kafka_server_replicamanager_offlinereplicacount{job=~"trunkline.*"}[90s]) > 0
         labels:
           severity: critical
         annotations:
-          summary: '{{ $value }} logs on {{ $labels.instance }} are unusable. The node logs why.'
+          summary: '{{ $value }} logs on {{ $labels.instance }} are unusable.'
+          description: 'Read the reason in the log of the node, fix its disk, and restart it.'
       - alert: TrunklineUncleanElection
-        expr: max by (job) (increase(kafka_controller_controllerstats_uncleanleaderelections_total{job=~"trunkline.*"}[10m])) > 0
+        expr: max by (env, job) (increase(kafka_controller_controllerstats_uncleanleaderelections_total{job=~"trunkline.*"}[10m])) > 0
         labels:
           severity: critical
         annotations:
           summary: 'A new leader in {{ $labels.job }} may lack acknowledged records.'
+          description: 'The logs of the nodes name the partition. Publish the lost records again from their source.'
       - alert: TrunklineDamagedReplicas
-        expr: kafka_server_replicamanager_damagedreplicacount{job=~"trunkline.*"} > 0
+        expr: last_over_time(kafka_server_replicamanager_damagedreplicacount{job=~"trunkline.*"}[90s]) > 0
         labels:
           severity: warning
         annotations:
-          summary: '{{ $value }} logs on {{ $labels.instance }} are damaged. Check the disk.'
+          summary: '{{ $value }} logs on {{ $labels.instance }} are damaged.'
+          description: 'Check the disk.'
       - alert: TrunklineFencedBrokers
-        expr: max by (job) (kafka_controller_kafkacontroller_fencedbrokercount{job=~"trunkline.*"}) > 0
+        expr: max by (env, job) (last_over_time(kafka_controller_kafkacontroller_fencedbrokercount{job=~"trunkline.*"}[90s])) > 0
         for: 5m
         labels:
           severity: warning
         annotations:
           summary: '{{ $value }} brokers of {{ $labels.job }} are down or cannot reach the controller.'
+          description: 'Start those brokers, or fix their network.'
       - alert: TrunklineUnderReplicatedPartitions
-        expr: sum by (job) (kafka_server_replicamanager_underreplicatedpartitions{job=~"trunkline.*"}) > 0
+        expr: sum by (env, job) (last_over_time(kafka_server_replicamanager_underreplicatedpartitions{job=~"trunkline.*"}[90s])) > 0
         for: 5m
         labels:
           severity: warning
         annotations:
           summary: '{{ $value }} partitions of {{ $labels.job }} have replicas out of sync.'
+          description: 'Start the brokers that are down. If all are running, check the disk and network of the one that lags.'
       - alert: TrunklineUncleanablePartitions
-        expr: kafka_log_logcleanermanager_uncleanable_partitions_count{job=~"trunkline.*"} > 0
+        expr: last_over_time(kafka_log_logcleanermanager_uncleanable_partitions_count{job=~"trunkline.*"}[90s]) > 0
         labels:
           severity: warning
         annotations:
-          summary: '{{ $value }} logs on {{ $labels.instance }} cannot be compacted. Health gives the reason.'
+          summary: '{{ $value }} logs on {{ $labels.instance }} cannot be compacted.'
+          description: 'Read the reason in /health/ready of the node, and fix it.'
       - alert: TrunklineCertificateExpiring
-        expr: trunkline_certificate_expiring{job=~"trunkline.*"} > 0
+        expr: last_over_time(trunkline_certificate_expiring{job=~"trunkline.*"}[90s]) > 0
         labels:
           severity: warning
         annotations:
           summary: 'The {{ $labels.store }} of listener {{ $labels.listener }} on {{ $labels.instance }} needs renewal.'
+          description: 'Replace the files of that store before the certificate expires.'
       - alert: TrunklineHangingTransactions
-        expr: kafka_server_replicamanager_partitionswithlatetransactionscount{job=~"trunkline.*"} > 0
+        expr: last_over_time(kafka_server_replicamanager_partitionswithlatetransactionscount{job=~"trunkline.*"}[90s]) > 0
         labels:
           severity: warning
         annotations:
           summary: 'Transactions block read_committed consumers of {{ $value }} partitions on {{ $labels.instance }}.'
+          description: 'Run "trunkline transactions find-hanging", and then "trunkline transactions abort".'
       - alert: TrunklineStalledSharePartitions
-        expr: trunkline_share_stalled_partitions{job=~"trunkline.*"} > 0
+        expr: |
+          trunkline_share_stalled_partitions{job=~"trunkline.*"} > 0
+          or min_over_time(trunkline_share_stalled_partitions{job=~"trunkline.*"}[90s]) > 0
         for: 1m
         labels:
           severity: warning
         annotations:
           summary: '{{ $value }} share partitions on {{ $labels.instance }} cannot read or write their state.'
+          description: 'Read the reason in the log of the node. Start the brokers that are down.'
       - alert: TrunklineUnreachableVoters
-        expr: max by (job) (trunkline_quorum_unreachable_voters{job=~"trunkline.*"}) > 0
+        expr: max by (env, job) (last_over_time(trunkline_quorum_unreachable_voters{job=~"trunkline.*"}[90s])) > 0
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: '{{ $value }} voters of {{ $labels.job }} are unreachable. Start them, or run "trunkline quorum remove".'
+          summary: '{{ $value }} voters of {{ $labels.job }} are unreachable.'
+          description: 'Start them, or run "trunkline quorum remove".'
       - alert: TrunklineInternalTopicsWithTooFewReplicas
-        expr: max by (job) (trunkline_internal_topics_with_too_few_replicas{job=~"trunkline.*"}) > 0
+        expr: max by (env, job) (last_over_time(trunkline_internal_topics_with_too_few_replicas{job=~"trunkline.*"}[90s])) > 0
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: 'A lost disk in {{ $labels.job }} can lose offsets or transactions. Run "trunkline cluster balance".'
+          summary: 'A lost disk in {{ $labels.job }} can lose offsets or transactions.'
+          description: 'Run "trunkline cluster balance".'
       - alert: TrunklineUnreplicatedTopics
-        expr: max by (job) (trunkline_unreplicated_topics{job=~"trunkline.*"}) > 0
+        expr: max by (env, job) (last_over_time(trunkline_unreplicated_topics{job=~"trunkline.*"}[90s])) > 0
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: '{{ $value }} topics of {{ $labels.job }} have one replica. Run "trunkline cluster balance --replication-factor 3".'
+          summary: '{{ $value }} topics of {{ $labels.job }} have one replica.'
+          description: 'Run "trunkline cluster balance --replication-factor 3".'
       - alert: TrunklineVoterLag
-        expr: trunkline_quorum_voter_lag_records{job=~"trunkline.*"} > 1000
+        expr: |
+          trunkline_quorum_voter_lag_records{job=~"trunkline.*"} > 1000
+          or min_over_time(trunkline_quorum_voter_lag_records{job=~"trunkline.*"}[90s]) > 1000
         for: 1m
         labels:
           severity: warning
         annotations:
           summary: 'Voter {{ $labels.voter }} lacks {{ $value }} metadata records.'
+          description: 'Check the disk and network of that voter.'
       - alert: TrunklineJobStoreFull
         expr: max_over_time(trunkline_job_store_full_queues{job=~"trunkline.*"}[5m]) > 0
         labels:
           severity: critical
         annotations:
-          summary: 'The job store of {{ $labels.instance }} is full and rejects jobs. Its log names the queues to drain or purge.'
+          summary: 'The job store of {{ $labels.instance }} is full and rejects jobs.'
+          description: 'Drain or purge the queues that its log names.'
       - alert: TrunklineJobStoreFilling
-        expr: trunkline_job_store_memory_bytes{job=~"trunkline.*"} / trunkline_job_store_memory_max_bytes{job=~"trunkline.*"} > 0.8
+        expr: last_over_time(trunkline_job_store_memory_bytes{job=~"trunkline.*"}[90s]) / last_over_time(trunkline_job_store_memory_max_bytes{job=~"trunkline.*"}[90s]) > 0.8
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: 'The job store of {{ $labels.instance }} is over 80 % full. At its limit it forgets finished jobs, and then rejects new ones.'
+          summary: 'The job store of {{ $labels.instance }} is over 80 % full.'
+          description: 'Drain or purge the largest queue, or add memory. At its limit the store forgets finished jobs, and then rejects new ones.'
       - alert: TrunklineJobStoreNotLoaded
-        expr: trunkline_job_store_loading_queues{job=~"trunkline.*"} > 0
+        expr: last_over_time(trunkline_job_store_loading_queues{job=~"trunkline.*"}[90s]) > 0
         for: 5m
         labels:
           severity: critical
         annotations:
           summary: '{{ $value }} queues of {{ $labels.instance }} are not loaded, so their jobs do not run.'
+          description: 'Read the reason in the log of the node, and in its /health/ready.'
       - alert: TrunklineDiskFull
         expr: max_over_time(trunkline_disk_full{job=~"trunkline.*"}[5m]) > 0
         labels:
           severity: critical
         annotations:
-          summary: '{{ $labels.dir }} on {{ $labels.instance }} is full and rejects producers. Enlarge the volume, or delete topics.'
+          summary: '{{ $labels.dir }} on {{ $labels.instance }} is full and rejects producers.'
+          description: 'Enlarge the volume, or delete topics.'
       - alert: TrunklineDiskFilling
-        expr: trunkline_disk_free_bytes{job=~"trunkline.*"} / trunkline_disk_size_bytes{job=~"trunkline.*"} < 0.15
+        expr: last_over_time(trunkline_disk_free_bytes{job=~"trunkline.*"}[90s]) / last_over_time(trunkline_disk_size_bytes{job=~"trunkline.*"}[90s]) < 0.15
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: '{{ $labels.dir }} on {{ $labels.instance }} has under 15 % free. Enlarge the volume, or shorten retention.ms.'
+          summary: '{{ $labels.dir }} on {{ $labels.instance }} has under 15 % free.'
+          description: 'Enlarge the volume, or shorten retention.ms.'
       - alert: TrunklineLogsOutgrowDisk
-        expr: delta(trunkline_disk_log_bytes{job=~"trunkline.*"}[1h]) * 6 > trunkline_disk_free_bytes{job=~"trunkline.*"}
+        expr: delta(trunkline_disk_log_bytes{job=~"trunkline.*"}[1h]) * 6 > last_over_time(trunkline_disk_free_bytes{job=~"trunkline.*"}[90s])
         for: 30m
         labels:
           severity: warning
         annotations:
           summary: 'At their current growth, the logs fill {{ $labels.dir }} on {{ $labels.instance }} within six hours.'
+          description: 'Enlarge the volume, or shorten retention.ms.'
       - alert: TrunklineDiskStalled
-        expr: trunkline_disk_pending_seconds{job=~"trunkline.*"} > 10
+        expr: last_over_time(trunkline_disk_pending_seconds{job=~"trunkline.*"}[90s]) > 10
         labels:
           severity: critical
         annotations:
-          summary: 'A write or sync of {{ $labels.instance }} has not returned for over 10 s. Check the volume.'
+          summary: 'A write or sync of {{ $labels.instance }} has not returned for over 10 s.'
+          description: 'Check the volume.'
       - alert: TrunklineDiskSlow
         expr: rate(trunkline_disk_sync_seconds_total{job=~"trunkline.*"}[5m]) / rate(trunkline_disk_syncs_total{job=~"trunkline.*"}[5m]) > 0.25
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: 'The syncs of {{ $labels.instance }} take over 250 ms, and sends wait for them. Check the limits of the volume.'
+          summary: 'The syncs of {{ $labels.instance }} take over 250 ms, and sends wait for them.'
+          description: 'Check the limits of the volume.'
       - alert: TrunklineEventLoopLag
-        expr: nodejs_eventloop_lag_p99_seconds{job=~"trunkline.*"} > 0.05
+        expr: last_over_time(nodejs_eventloop_lag_p99_seconds{job=~"trunkline.*"}[90s]) > 0.05
         for: 5m
         labels:
           severity: warning
         annotations:
           summary: '{{ $labels.instance }} is near its CPU limit.'
+          description: 'Give the node more CPU, or add a broker and run "trunkline cluster balance".'
   # These metrics come from your services. service-alerts.yaml replaces these rules, so they are off where it is loaded.
   # The waits let it start first. A loss is often found at start-up, before the first scrape, which increase() misses.
   - name: trunkline-services
@@ -195,22 +237,29 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: 'A full broker or Redis rejects the sends of {{ $labels.instance }}. Drain or purge the largest queue, or add memory or disk space.'
+          summary: 'A full broker or Redis rejects the sends of {{ $labels.instance }}.'
+          description: 'Drain or purge the largest queue, or add memory or disk space.'
       - alert: TrunklineMessagesMissed
         expr: |
-          (increase(trunkline_messages_missed_total[1h]) > 0 or (trunkline_messages_missed_total > 0 unless trunkline_messages_missed_total offset 1h))
+          (increase(trunkline_messages_missed_total[1h]) > 0
+            or (last_over_time(trunkline_messages_missed_total[90s]) > 0
+              unless last_over_time(trunkline_messages_missed_total[90s] offset 1h)))
           unless on () trunkline:service_rules
         for: 1m
         labels:
           severity: critical
         annotations:
-          summary: '{{ $labels.instance }} has missed messages of {{ $labels.messaging_destination_name }}. Its log names the offsets.'
+          summary: '{{ $labels.instance }} has missed messages of {{ $labels.messaging_destination_name }}.'
+          description: 'Its log names the offsets. Publish those messages again from their source, and raise the retention of the topic.'
       - alert: TrunklineDeadLettersExpired
         expr: |
-          (increase(trunkline_dead_letters_expired_total[1h]) > 0 or (trunkline_dead_letters_expired_total > 0 unless trunkline_dead_letters_expired_total offset 1h))
+          (increase(trunkline_dead_letters_expired_total[1h]) > 0
+            or (last_over_time(trunkline_dead_letters_expired_total[90s]) > 0
+              unless last_over_time(trunkline_dead_letters_expired_total[90s] offset 1h)))
           unless on () trunkline:service_rules
         for: 1m
         labels:
           severity: critical
         annotations:
           summary: 'Dead letters of {{ $labels.messaging_destination_name }} have expired unresolved.'
+          description: 'The log has the error and id of each, from when it failed. Resolve dead letters sooner, or keep them for longer.'

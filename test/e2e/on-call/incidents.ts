@@ -63,6 +63,7 @@ export const INCIDENTS: readonly Incident[] = [
     name: 'all instances of a service are gone',
     alerts: ['NoWorkers exports', 'NoSubscribers visits.archive', 'NoWorkers archive.compact.schedule'],
     withoutConsole: ['FallingBehind exports'],
+    optional: ['ServiceSilent archive'],
     problems: [
       'queue-without-workers exports',
       'group-without-members visits.archive',

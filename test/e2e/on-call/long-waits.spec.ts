@@ -1,29 +1,19 @@
 // Runs the shipped rules in promtool with their real waits, for the cases that would take hours on a stage.
-import { spawnSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
-import { afterAll, expect, it } from '@jest/globals';
-import { parse, stringify } from 'yaml';
+import { readFileSync } from 'node:fs';
+import { expect, it } from '@jest/globals';
+import { parse } from 'yaml';
 import { anchorsOf } from '../../examples/markdown.js';
 import { RULES_FILE } from './prometheus.js';
-
-/** A series' value at a time in minutes. Undefined means that it is absent. */
-type Values = (minute: number) => number | undefined;
+import { type Scenario, type Values, testRules } from './promtool.js';
 
 interface Rule {
   readonly alert: string;
   readonly for?: string;
-  readonly annotations: { readonly runbook_url?: string };
+  readonly annotations: { readonly description?: string; readonly runbook_url?: string };
 }
 
-interface Case {
+interface Case extends Scenario {
   readonly name: string;
-  /** Default: the rules for services. */
-  readonly files?: readonly string[];
-  readonly series: Record<string, Values>;
-  /** By minute: all alerts that have fired until then, as `name subject`. */
-  readonly fired: Record<number, readonly string[]>;
 }
 
 const one: Values = () => 1;
@@ -35,6 +25,12 @@ const ORDERS = 'messaging_destination_name="orders",messaging_consumer_group_nam
 const EMAILS = 'messaging_destination_name="emails",messaging_consumer_group_name="emails.workers"';
 const QUOTE = 'messaging_destination_name="quote",messaging_consumer_group_name="quote.responders"';
 const REQUEST = 'messaging_operation_name="request",messaging_destination_name';
+const SENT =
+  'messaging_client_sent_messages_total{service_name="shop",messaging_operation_name="enqueue",messaging_destination_name="emails"';
+const problem = (kind: string, subject: string) =>
+  `trunkline_problem{kind="${kind}",severity="critical",subject="${subject}"}`;
+const dueRun = (schedule: string) =>
+  `trunkline_console_queue_oldest_waiting_seconds{messaging_destination_name="${schedule}"}`;
 const BEHIND = 'trunkline_problem{kind="subscriber-behind",severity="warning",subject="orders.billing"}';
 const LAG = `trunkline_console_group_lag_messages{${ORDERS}}`;
 const BROKER_RULES_FILE = 'apps/broker/deploy/prometheus-alerts.yaml';
@@ -197,35 +193,105 @@ const CASES: readonly Case[] = [
     },
     fired: { 30: ['CheckFailed Queues', 'Problem quote'] },
   },
+  {
+    name: 'stopped services page on time',
+    series: {
+      trunkline_console_up: one,
+      [problem('queue-without-workers', 'emails')]: one,
+      [problem('group-without-members', 'orders.billing')]: one,
+      [problem('call-without-responders', 'quote')]: one,
+    },
+    fired: { 2: [], 4: ['NoWorkers emails', 'NoSubscribers orders.billing', 'NoResponders quote'] },
+  },
+  {
+    name: 'a brief outage does not page, and does not restart the wait of another alert',
+    series: {
+      trunkline_console_up: (at) => Number(at !== 3),
+      [problem('server-unreachable', 'redis')]: during(3, 3.5),
+      [problem('handler-not-consuming', 'orders.billing')]: (at) => (at >= 1 && at !== 3 ? 1 : undefined),
+    },
+    fired: { 5: ['HandlerDown orders.billing'] },
+  },
+  {
+    name: 'a worker that starts after 90 s does not page',
+    series: { trunkline_console_up: one, [problem('queue-without-workers', 'emails')]: during(5, 6.5) },
+    fired: { 15: [] },
+  },
+  {
+    name: 'a long rolling deploy does not page for the handlers that it closes',
+    series: Object.fromEntries(
+      Array.from({ length: 10 }, (_, instance): [string, Values] => [
+        `trunkline_handler_up{service_name="billing",instance="${instance}"}`,
+        (at) => (at > 5 + instance ? undefined : Number(at < 5 + instance)),
+      ]),
+    ),
+    fired: { 20: [] },
+  },
+  {
+    name: 'a run that stays due warns, unless its schedule is paused or another alert names the cause',
+    series: {
+      trunkline_console_up: one,
+      [dueRun('shop.due.schedule')]: (at) => 60 * at,
+      [dueRun('shop.held.schedule')]: (at) => 60 * at,
+      'trunkline_problem{kind="handler-paused",subject="shop.held.schedule.workers",paused="true"}': one,
+      [dueRun('shop.hung.schedule')]: (at) => 60 * at,
+      [problem('handler-not-consuming', 'shop.hung.schedule.workers')]: one,
+    },
+    fired: { 14: ['ScheduleOverdue shop.due.schedule', 'HandlerDown shop.hung.schedule.workers'] },
+  },
+  {
+    name: 'one burst into a full queue does not alert',
+    series: {
+      [`${SENT}}`]: (at) => 10 * at,
+      [`${SENT},error_type="QUEUE_FULL"}`]: (at) => (at < 5 ? 1 : 5_000),
+    },
+    fired: { 40: [] },
+  },
+  {
+    name: 'a paused queue that has filled up only warns',
+    series: { [`${SENT},error_type="QUEUE_FULL"}`]: (at) => 60 * at, [`trunkline_handler_paused{${EMAILS}}`]: one },
+    fired: { 25: ['SomeSendsRejected emails'] },
+  },
+  {
+    name: 'the sends that fail in an outage do not page again',
+    series: {
+      [`${SENT},error_type="ENGINE_UNAVAILABLE"}`]: (at) => 60 * at,
+      'trunkline_up{service_name="shop"}': () => 0,
+    },
+    fired: { 25: ['ServiceDown shop'] },
+  },
+  {
+    name: 'jobs that poll for half an hour do not alert when their traffic begins',
+    series: {
+      'trunkline_queue_backlog_jobs{messaging_destination_name="emails"}': (at) => 10 * Math.min(at, 30),
+      [`messaging_client_consumed_messages_total{${EMAILS}}`]: (at) => 300 * at,
+      [`trunkline_messages_handled_total{${EMAILS}}`]: (at) => 10 * Math.max(0, at - 30),
+    },
+    fired: { 90: [] },
+  },
+  {
+    name: "the broker's alerts stay with their cluster",
+    files: [BROKER_RULES_FILE],
+    series: {
+      'kafka_controller_kafkacontroller_activecontrollercount{job="trunkline"}': one,
+      'kafka_server_replicamanager_underminisrpartitioncount{job="trunkline"}': one,
+      'kafka_server_replicamanager_underreplicatedpartitions{job="trunkline"}': one,
+    },
+    fired: { 6: ['UnderMinIsr ', 'UnderReplicatedPartitions '] },
+  },
 ];
 
-const folder = mkdtempSync(join(tmpdir(), 'trunkline-promtool-'));
-afterAll(() => rmSync(folder, { recursive: true }));
+it.each(CASES)(
+  '$name',
+  async (scenario) => {
+    expect(await testRules(scenario)).toContain('SUCCESS');
+  },
+  120_000,
+);
 
-it.each(CASES)('$name', ({ files = [RULES_FILE], series, fired }) => {
-  const minutes = Array.from({ length: 2 * Math.max(...Object.keys(fired).map(Number)) + 1 }, (_, at) => at / 2);
-  const test = {
-    interval: '30s',
-    input_series: Object.entries(series).map(([name, valueAt]) => ({
-      series: name,
-      values: minutes.map((minute) => valueAt(minute) ?? 'stale').join(' '),
-    })),
-    promql_expr_test: Object.entries(fired).map(([minute, alerts]) => ({
-      expr: 'count by (alertname, subject) (max_over_time(ALERTS{alertstate="firing"}[1d]))',
-      eval_time: `${minute}m`,
-      exp_samples: alerts.map((alert) => ({
-        labels: alert.replace(/(\w+) (.*)/, '{alertname="Trunkline$1",subject="$2"}').replace(',subject=""', ''),
-        value: 1,
-      })),
-    })),
-  };
-  const file = join(folder, 'test.yaml');
-  writeFileSync(
-    file,
-    stringify({ rule_files: files.map((each) => resolve(each)), evaluation_interval: '30s', tests: [test] }),
-  );
-  const { stdout, stderr } = spawnSync('promtool', ['test', 'rules', file], { encoding: 'utf8' });
-  expect(stdout + stderr).toContain('SUCCESS');
+it.each([RULES_FILE, BROKER_RULES_FILE])('every alert of %s has a description', (file) => {
+  const rules: Rule[] = parse(readFileSync(file, 'utf8')).groups.flatMap((group: { rules: Rule[] }) => group.rules);
+  expect(rules.filter((rule) => 'alert' in rule && rule.annotations.description === undefined)).toEqual([]);
 });
 
 it('every alert waits, and links to its own section of the reference', () => {

@@ -5,6 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import * as healthy from './healthy.js';
 import { DECLARED, INCIDENTS, type Incident, SECRET, stageIncidents } from './incidents.js';
 import { DASHBOARD_FILE } from './prometheus.js';
+import { replay } from './replay.js';
 import { type Engine, Stage, type View } from './stage.js';
 
 const VIEWS: readonly View[] = ['both', 'console', 'services'];
@@ -32,12 +33,14 @@ async function firedAlerts(stage: Stage, required: (view: View) => readonly stri
 }
 
 /** The titles of the dashboard's panels that have a query without a result. Rejects if a query is invalid. */
-async function emptyPanels({ prometheus }: Stage, view: View): Promise<string[]> {
+async function emptyPanels({ prometheus }: Stage, view: View, env = '.*'): Promise<string[]> {
   const { panels } = JSON.parse(readFileSync(DASHBOARD_FILE, 'utf8'));
   const empty = new Set<string>();
   for (const { title, targets } of panels) {
-    for (const { expr } of targets)
-      if ((await prometheus[view].query(expr.replaceAll('$__rate_interval', '1m'))).length === 0) empty.add(title);
+    for (const { expr } of targets) {
+      const query = expr.replaceAll('$__rate_interval', '1m').replaceAll('$env', env);
+      if ((await prometheus[view].query(query)).length === 0) empty.add(title);
+    }
   }
   return [...empty];
 }
@@ -53,11 +56,12 @@ async function run(stage: Stage) {
   await sleep(120_000 - (performance.now() - startedMs));
   const { problems } = await stage.overview();
   const scrape = await (await fetch(stage.metricsUrl)).text();
-  const incidents = await firedAlerts(
-    stage,
-    (view) => INCIDENTS.flatMap((each) => requiredBy(each, view)),
-    INCIDENTS_MS,
-  );
+  // The replay has its own server, and uses the time in which this stage only waits.
+  const [incidents, replayed] = await Promise.all([
+    firedAlerts(stage, (view) => INCIDENTS.flatMap((each) => requiredBy(each, view)), INCIDENTS_MS),
+    replay(stage.engine).catch((error: Error) => error.stack),
+  ]);
+  const emptyForOtherEnv = await emptyPanels(stage, 'both', 'staging');
   const panels = { both: await emptyPanels(stage, 'both'), services: await emptyPanels(stage, 'services') };
   await deleteEvents();
   const loss = await firedAlerts(stage, afterLoss, STEP_MS);
@@ -71,7 +75,7 @@ async function run(stage: Stage) {
     if (recovered.includes('trunkline_console_up 1')) break;
   }
   const listed = problems.map(({ kind, subject }) => `${kind} ${subject}`);
-  return { listed, scrape, incidents, panels, loss, outage, failures, recovered };
+  return { listed, scrape, incidents, replayed, panels, emptyForOtherEnv, loss, outage, failures, recovered };
 }
 
 type Result = Awaited<ReturnType<typeof run>>;
@@ -92,6 +96,10 @@ export function testOnCall(engine: Engine): void {
 
   testAlerts(() => result);
 
+  it('alerts on rejected sends, expired and postponed jobs, a dropped schedule and a crashed sender', () => {
+    expect(result.replayed).toContain('SUCCESS');
+  });
+
   it('evaluates every rule, and gets no series twice', () => {
     expect(result.failures).toEqual([]);
   });
@@ -109,6 +117,10 @@ export function testOnCall(engine: Engine): void {
 
   it('has data for every panel, and without a console for all that do not need one', () => {
     expect(result.panels).toEqual({ both: [], services: ['Problems', 'Health', 'Members', 'Open dead letters'] });
+  });
+
+  it('has no data in any panel for another environment', () => {
+    expect(result.emptyForOtherEnv).toHaveLength(JSON.parse(readFileSync(DASHBOARD_FILE, 'utf8')).panels.length);
   });
 }
 

@@ -10,7 +10,7 @@ export const RULES_FILE = 'apps/console/deploy/service-alerts.yaml';
 export const DASHBOARD_FILE = 'apps/console/deploy/service-dashboard.json';
 /** The rules' waits and windows, and their longest scrape interval of 30 s, are this many times shorter. Their thresholds are unchanged. */
 export const SPEED = 4;
-const UNIT_MS = { m: 60_000, h: 3_600_000, d: 86_400_000 };
+const UNIT_MS = { s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 
 export interface Target {
   readonly address: string;
@@ -24,7 +24,7 @@ export interface Series {
 
 function shortenedRules(): string {
   return readFileSync(RULES_FILE, 'utf8').replaceAll(
-    /(?<=for: |offset |\[)(\d+)([mhd])\b/g,
+    /(?<=for: |offset |\[)(\d+)([smhd])\b/g,
     (_, count: string, unit: keyof typeof UNIT_MS) => `${(Number(count) * UNIT_MS[unit]) / SPEED}ms`,
   );
 }

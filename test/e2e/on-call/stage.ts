@@ -21,6 +21,13 @@ export type Engine = 'redis' | 'broker';
 /** What a Prometheus scrapes. */
 export type View = 'both' | 'console' | 'services';
 
+type Contracts = Parameters<typeof TrunklineModule.forFeature>[0];
+
+interface StartOptions {
+  readonly declared?: Contracts;
+  readonly announcements?: false;
+}
+
 export interface Instance {
   readonly bus: Bus;
   stop(): Promise<void>;
@@ -51,16 +58,22 @@ export class Stage {
 
   readonly defer = (cleanup: () => unknown): void => void this.#cleanups.push(cleanup);
 
-  async open(declared: Parameters<typeof TrunklineModule.forFeature>[0]): Promise<void> {
+  async open(declared: Contracts): Promise<void> {
     this.server = await startServer(this.engine);
     this.defer(() => this.server.close());
     if (this.engine === 'redis') this.server.cli('config', 'set', 'appendfsync', 'everysec');
-    this.shop = (await this.start('shop', [], declared)).bus;
+    this.shop = (await this.start('shop', [], { declared })).bus;
   }
 
-  async start(service: string, providers: Type[], declared: Parameters<Stage['open']>[0] = []): Promise<Instance> {
+  async start(service: string, providers: Type[], { declared = [], ...options }: StartOptions = {}): Promise<Instance> {
     const metrics = new Registry();
-    const root = TrunklineModule.forRoot({ service, engine: this.server.engine(), logger: silentLogger, metrics });
+    const root = TrunklineModule.forRoot({
+      service,
+      engine: this.server.engine(),
+      logger: silentLogger,
+      metrics,
+      ...options,
+    });
     const imports = [root, TrunklineModule.forFeature(declared)];
     const app = await (await Test.createTestingModule({ imports, providers }).compile()).init();
     const at = this.#registries.push(metrics) - 1;
@@ -78,7 +91,7 @@ export class Stage {
   }
 
   async startMonitoring(): Promise<void> {
-    await this.#startConsole();
+    await this.startConsole();
     const http = createServer(({ url = '' }, response) => {
       const registry = this.#registries[Number(url.slice(1))];
       if (registry === undefined) response.writeHead(503).end();
@@ -99,9 +112,19 @@ export class Stage {
     this.isMonitored = true;
   }
 
+  /** The metrics of the console and of each running instance. */
+  scrape(): Promise<string[]> {
+    const services = this.#registries.map(async (registry) => (await registry?.metrics()) ?? '');
+    return Promise.all([fetch(this.metricsUrl).then((response) => response.text()), ...services]);
+  }
+
+  async api(path: string): Promise<string> {
+    const response = await fetch(`${this.#origin}/api/${path}`, { headers: { authorization: `Bearer ${TOKEN}` } });
+    return await response.text();
+  }
+
   async overview(): Promise<Overview> {
-    const response = await fetch(`${this.#origin}/api/overview`, { headers: { authorization: `Bearer ${TOKEN}` } });
-    return (await response.json()) as Overview;
+    return JSON.parse(await this.api('overview'));
   }
 
   async close(): Promise<void> {
@@ -111,7 +134,7 @@ export class Stage {
     await closeServer?.();
   }
 
-  async #startConsole(): Promise<void> {
+  async startConsole(): Promise<void> {
     const cli = new CommandLine(() => ({ TRUNKLINE_BROKERS: this.address, TRUNKLINE_CONSOLE_TOKEN: TOKEN }));
     let [output, child] = ['', undefined as ChildProcess | undefined];
     const ended = cli.run(['console', '--port', '0', '--metrics-port', '0', '--output', 'json'], {
