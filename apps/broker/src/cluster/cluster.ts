@@ -98,8 +98,11 @@ function loadPlan({ nodes, basePort, dataDir, settings }: ClusterOptions): Clust
   return plan;
 }
 
+/** An unchanged plan is not rewritten, because another `start-node` may be reading the file. */
 function savePlan(plan: ClusterPlan, dataDir: string): void {
-  writeFileSync(join(dataDir, PLAN), `${JSON.stringify(plan, null, 2)}\n`);
+  const path = join(dataDir, PLAN);
+  const text = `${JSON.stringify(plan, null, 2)}\n`;
+  if (!existsSync(path) || readTextFileSync(path) !== text) writeFileSync(path, text);
 }
 
 /** Formats the nodes that have no directory. A node is recorded in the plan only after its directory exists. */
