@@ -1,6 +1,5 @@
-import { execFileSync } from 'node:child_process';
 import { hash } from 'node:crypto';
-import { cpSync, existsSync, readFileSync, readdirSync, statSync } from 'node:fs';
+import { readFileSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterAll, expect, it } from '@jest/globals';
@@ -12,8 +11,7 @@ afterAll(() => Promise.all([repository.close(), app.close()]));
 
 /** Commits the working tree to a new repository, so that uncommitted changes are tested too, as in the tarball. */
 async function commitWorkingTree(): Promise<void> {
-  const listed = execFileSync('git', ['ls-files', '-z', '--cached', '--others', '--exclude-standard']);
-  for (const path of String(listed).split('\0').filter(existsSync)) cpSync(path, join(repository.dir, path));
+  repository.copyWorkingTree();
   await repository.run('git', 'init');
   await repository.run('git', 'add', '.');
   await repository.run('git', '-c', 'user.name=test', '-c', 'user.email=test@example.com', 'commit', '-m', 'test');

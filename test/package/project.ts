@@ -1,5 +1,5 @@
-import { execFile, spawn } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { execFile, execFileSync, spawn } from 'node:child_process';
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { until } from '@trunkline/testing';
@@ -85,6 +85,12 @@ export class Project {
     };
     this.#running.add(program);
     return program;
+  }
+
+  /** Copies the checkout's files, without those that Git ignores. */
+  copyWorkingTree(): void {
+    const listed = execFileSync('git', ['ls-files', '-z', '--cached', '--others', '--exclude-standard']);
+    for (const path of String(listed).split('\0').filter(existsSync)) cpSync(path, join(this.dir, path));
   }
 
   has(path: string): boolean {
