@@ -87,6 +87,7 @@ export const GATE = [
     ...engines(...STORES, ...KAFKA),
     specs: ['test/integration/engines/postgres/**/!(*.slow.spec.*)'],
   },
+  { name: 'demo-cluster', ...e2e(), specs: ['test/e2e/demo-cluster/tour.*'] },
   { name: 'stored-formats', ...upgrade, specs: ['test/upgrade/{api,data}/**'] },
   { name: 'simulation-short', command: 'RUNS=8 npm run test:sim' },
   {
@@ -128,6 +129,7 @@ const BEFORE_RELEASE = [
   { name: 'site', command: 'npm run test:site', programs: ['chromium'] },
   { name: 'publish', ...installed, specs: ['test/package/publish/**'], programs: ['curl'] },
   { name: 'gateway-guide', ...installed, specs: ['test/package/gateway.*'], programs: ['curl'] },
+  { name: 'nest-cli', ...installed, specs: ['test/package/nest-cli.*'], programs: [] },
   { name: 'package', ...installed, specs: ['test/package/**'], programs: [...installed.programs, 'pgbouncer'] },
 ];
 

@@ -62,6 +62,7 @@ describe('npm start', () => {
     expect(output).toMatch(/large result -> streamed call query.rows: [\d,]+ rows/);
     expect(output).toContain('job query.jobs -> event query.finished -> job email.send -> SMTP');
     expect(output).toContain('curl');
+    expect(output).toContain('npm start -- --cluster');
     expect(output).not.toMatch(/^warning/m);
   });
 
@@ -253,12 +254,16 @@ describe('npm start', () => {
     expect((await fetch(new URL(/^console +(\S+)$/m.exec(output)![1]!).origin)).status).toBe(200);
   });
 
-  it('names a port that is in use and how to choose another', async () => {
+  it('names the ports and the data directory that are in use, and how to choose others', async () => {
     const second = spawn(process.execPath, [DEMO], { env: { ...process.env, ...environment, NODE_OPTIONS: '' } });
     let output = '';
     second.stderr.on('data', (bytes) => (output += String(bytes)));
     const [code] = (await once(second, 'close')) as [number];
     expect(code).toBe(1);
     expect(output).toContain(`port ${environment['TRUNKLINE_PORT']} for the broker is in use: choose another with`);
+    expect(output).toContain(`the data directory ${dataDir} is in use by another demo`);
+    expect(output).toMatch(
+      /^ +TRUNKLINE_DATA_DIR=\S+ TRUNKLINE_PORT=\d+ EMAIL_PORT=\d+ QUERY_PORT=\d+ INBOX_PORT=\d+ npm start$/m,
+    );
   });
 });

@@ -2,17 +2,17 @@ import { Bus } from '@trunkline/bus';
 import { type Route, consoleRoutes, startConsoleServer } from '@trunkline/console';
 import { kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom, stderrLogger } from '@trunkline/platform';
-import type { DemoConfig } from './config.js';
+import { type DemoConfig, brokerAddresses } from './config.js';
 
 export interface DemoConsole {
   readonly loginUrl: string;
   close(): Promise<void>;
 }
 
-/** Serves the console for the demo's broker. `onFirstUse` is called when a screen is first opened. */
+/** Serves the console for the demo's brokers. `onFirstUse` is called when a screen is first opened. */
 export async function startConsole(config: DemoConfig, port: number, onFirstUse: () => void): Promise<DemoConsole> {
-  const target = `${config.host}:${config.brokerPort}`;
-  const engine = kafka({ brokers: [target] });
+  const brokers = brokerAddresses(config);
+  const engine = kafka({ brokers });
   const bus = new Bus({ service: 'console', engine, clock: nodeClock, random: nodeRandom, announcements: false });
   await bus.start();
   let isUsed = false;
@@ -27,7 +27,7 @@ export async function startConsole(config: DemoConfig, port: number, onFirstUse:
   const server = await startConsoleServer({
     bus,
     engine,
-    target,
+    target: brokers.join(','),
     host: config.host,
     port,
     mayChangePort: config.consolePort === undefined,

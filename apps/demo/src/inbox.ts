@@ -33,7 +33,7 @@ export class Inbox {
   readonly #smtp: SMTPServer;
   readonly #http: Server;
   readonly #mails: Mail[] = [];
-  readonly #waiters = new Set<() => void>();
+  readonly #listeners = new Set<(mail: Mail) => void>();
   readonly #rejectionCounts = new Map<string, number>();
   #receivedCount = 0;
 
@@ -77,18 +77,24 @@ export class Inbox {
     return this.#mails;
   }
 
+  /** Calls `listener` with each future e-mail, until the returned function is called. */
+  onMail(listener: (mail: Mail) => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
+  }
+
   /** Resolves with the first stored or future e-mail that `matches` accepts. Rejects when `signal` is aborted. */
   waitFor(matches: (mail: Mail) => boolean, signal: AbortSignal): Promise<Mail> {
     return new Promise((resolve, reject) => {
       const check = (): void => {
         const mail = this.#mails.find(matches);
         if (mail === undefined) return;
-        this.#waiters.delete(check);
+        stopListening();
         resolve(mail);
       };
-      this.#waiters.add(check);
+      const stopListening = this.onMail(check);
       signal.addEventListener('abort', () => {
-        this.#waiters.delete(check);
+        stopListening();
         reject(
           new Error('the e-mail did not arrive; its address may be suppressed, or earlier e-mails may be waiting'),
         );
@@ -139,7 +145,7 @@ export class Inbox {
     this.#receivedCount += 1;
     this.#mails.push(mail);
     if (this.#mails.length > MAX_MAILS) this.#mails.shift();
-    for (const check of this.#waiters) check();
+    for (const listener of this.#listeners) listener(mail);
   }
 
   #rejectionFor(address: string): Error | null {

@@ -1,14 +1,17 @@
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { parseArgs } from 'node:util';
 import { asError } from '@trunkline/kernel';
 import { shellHints } from '@trunkline/platform';
-import { DEFAULT_CONSOLE_PORT, type DemoConfig, demoConfig } from './config.js';
+import { Cluster, RESTART_DELAY_MS } from './cluster.js';
+import { DEFAULT_CONSOLE_PORT, type DemoConfig, IGNORED_VARIABLES, brokerAddresses, demoConfig } from './config.js';
+import { rejectConflicts } from './conflicts.js';
 import type { DemoConsole } from './console.js';
 import { Inbox } from './inbox.js';
 import { type PageLinks, pageHeader } from './page-header.js';
-import { reservePort, unavailablePorts } from './ports.js';
-import { Service } from './service.js';
+import { reservePort } from './ports.js';
+import { BROKER_PROGRAM, Service } from './service.js';
 import { tour } from './tour.js';
 import { Traffic } from './traffic.js';
 
@@ -18,9 +21,10 @@ const STOP_TIMEOUT_MS = 1_200;
 const DEFAULT_PORT = 9092;
 
 const log = (line: string): void => void process.stdout.write(`${line}\n`);
+const logUntilStop = (line: string): void => void (stopping || log(line));
 const apps = fileURLToPath(new URL('../../', import.meta.url));
 const startedMs = performance.now();
-const services: Service[] = [];
+const services: (Service | Cluster)[] = [];
 let inbox: Inbox | undefined;
 let webConsole: DemoConsole | undefined;
 let traffic: Traffic | undefined;
@@ -48,16 +52,13 @@ function onServiceExit(description: string): void {
 
 async function start(config: DemoConfig): Promise<void> {
   const { host, brokerPort, emailPort, queryPort, inboxPort, consolePort, dataDir } = config;
-  const problems = await unavailablePorts(host, [
-    { service: 'the broker', variable: 'TRUNKLINE_PORT', port: brokerPort },
-    { service: 'the email service', variable: 'EMAIL_PORT', port: emailPort },
-    { service: 'the query service', variable: 'QUERY_PORT', port: queryPort },
-    { service: 'the inbox', variable: 'INBOX_PORT', port: inboxPort },
-    { service: 'the console', variable: 'CONSOLE_PORT', port: consolePort ?? 0 },
-  ]);
-  if (problems.length > 0) throw new Error(problems.join('\n'));
+  for (const [variable, reason] of Object.entries(IGNORED_VARIABLES)) {
+    if (process.env[variable]) log(`the demo ignores ${variable}: ${reason}`);
+    delete process.env[variable];
+  }
+  await rejectConflicts(config);
   // Another service may have been given the console's default port.
-  const isDefaultTaken = [brokerPort, emailPort, queryPort, inboxPort].includes(DEFAULT_CONSOLE_PORT);
+  const isDefaultTaken = [...config.brokerPorts, emailPort, queryPort, inboxPort].includes(DEFAULT_CONSOLE_PORT);
   const reserved = await reservePort(host, consolePort ?? (isDefaultTaken ? 0 : DEFAULT_CONSOLE_PORT));
   const url = (port: number): string => `http://${host}:${port}/`;
   const links: PageLinks = {
@@ -67,14 +68,10 @@ async function start(config: DemoConfig): Promise<void> {
     Console: url(reserved.port),
   };
   inbox = await Inbox.start(host, inboxPort, 0, pageHeader(links, 'Inbox'));
-  const brokers = { TRUNKLINE_BROKERS: `${host}:${brokerPort}` };
-  const broker = new Service(
-    'broker',
-    join(apps, 'broker/bin/trunkline-broker.js'),
-    ['start', '--listeners', `PLAINTEXT://${host}:${brokerPort}`, '--data-dir', join(dataDir, 'broker')],
-    {},
-    onServiceExit,
-  );
+  const brokers = { TRUNKLINE_BROKERS: brokerAddresses(config).join(',') };
+  const cluster = config.isCluster ? new Cluster(config, logUntilStop) : undefined;
+  const args = ['start', '--listeners', `PLAINTEXT://${host}:${brokerPort}`, '--data-dir', join(dataDir, 'broker')];
+  const broker = cluster ?? new Service('broker', BROKER_PROGRAM, args, {}, onServiceExit);
   const emailEnv = {
     SMTP_URL: `smtp://${host}:${inbox.smtpPort}`,
     EMAIL_PORT: String(emailPort),
@@ -93,17 +90,29 @@ async function start(config: DemoConfig): Promise<void> {
   if (process.env['QUERY_FILES']) log('reading QUERY_FILES; a new CSV file takes a few minutes per GB');
   const { startConsole } = await import('./console.js'); // Loaded while the services start.
   await Promise.all(services.map(({ ready }) => ready));
-  log(`broker, email and query are up (${Math.round(performance.now() - startedMs)} ms)`);
-  await tour(config, inbox, (line) => void (stopping || log(line)));
+  log(
+    `${cluster ? 'three brokers' : 'broker'}, email and query are up (${Math.round(performance.now() - startedMs)} ms)`,
+  );
+  await tour(config, inbox, logUntilStop, cluster ? [(await import('./failover.js')).failoverStep(cluster)] : []);
   if (stopping) return;
   traffic = config.hasTraffic ? new Traffic(config) : undefined;
   await reserved.release();
   webConsole = await startConsole(config, reserved.port, () => traffic?.placeFailingOrders());
   traffic?.start();
-  printUsage(config, webConsole.loginUrl);
+  printUsage(config, webConsole.loginUrl, cluster);
 }
 
-function printUsage({ host, brokerPort, emailPort, queryPort, inboxPort }: DemoConfig, consoleUrl: string): void {
+function printUsage(config: DemoConfig, consoleUrl: string, cluster: Cluster | undefined): void {
+  const { host, brokerPort, emailPort, queryPort, inboxPort } = config;
+  const brokers = brokerAddresses(config).map((address, index) =>
+    cluster === undefined
+      ? `broker           ${address} (for any Kafka client, such as kcat)`
+      : `broker ${index + 1}         ${address}, process ${cluster.pidOf(index + 1) ?? 'exited'}`,
+  );
+  const failover =
+    cluster === undefined
+      ? 'To see three replicated brokers survive a kill, stop this demo and run: npm start -- --cluster'
+      : `Kill a broker's process, and watch the console's cluster page. It starts again after ${RESTART_DELAY_MS / 1_000} s.`;
   const { quote } = shellHints;
   const order = '{"email":"you@example.com","name":"You","items":[{"product":"clock","quantity":1,"price":9.5}]}';
   const sql = 'SELECT product, sum(quantity) FROM orders GROUP BY 1';
@@ -114,13 +123,14 @@ e-mails, live    http://${host}:${emailPort}
 email service    http://${host}:${emailPort}/docs
 queries, live    http://${host}:${queryPort}
 query service    http://${host}:${queryPort}/docs
-broker           ${host}:${brokerPort} (for any Kafka client, such as kcat)
+${brokers.join('\n')}
 
 try
   curl http://${host}:${emailPort}/orders -H ${quote('content-type: application/json')} -d ${quote(order)}
   curl -G http://${host}:${queryPort}/query --data-urlencode ${quote(`sql=${sql}`)}
   npm run trunkline -- tail orders.placed${brokerPort === DEFAULT_PORT ? '' : ` --brokers ${host}:${brokerPort}`}
 
+${failover}
 Press Ctrl-C to stop all services. The data is kept for the next start.
 ready`);
 }
@@ -130,7 +140,8 @@ process.on('SIGTERM', () => void stop(0));
 process.on('SIGHUP', () => void stop(0));
 
 try {
-  await start(demoConfig(process.env));
+  const { values } = parseArgs({ options: { cluster: { type: 'boolean', default: false } } });
+  await start(demoConfig(process.env, values.cluster));
 } catch (reason) {
   if (!stopping) process.stderr.write(`${asError(reason).message}\n`);
   await stop(1);

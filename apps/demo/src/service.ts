@@ -1,10 +1,12 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
+import { fileURLToPath } from 'node:url';
 import { terminateChild } from '@trunkline/platform';
 
 /** The number of stderr lines that are kept to explain an unexpected exit. */
 const MAX_STDERR_LINES = 20;
 const PRELOAD = new URL('end-with-demo.js', import.meta.url).href;
+export const BROKER_PROGRAM = fileURLToPath(new URL('../../broker/bin/trunkline-broker.js', import.meta.url));
 
 /** A child process of the demo. It prints a line that starts with `ready` once it is serving. */
 export class Service {
@@ -14,13 +16,14 @@ export class Service {
   readonly ready: Promise<void>;
   #stopping = false;
 
-  /** `onExit` is called if the process exits before `stop` was called. */
+  /** `onExit` is called if the process exits before `stop` was called. `onLine` receives its stdout. */
   constructor(
     readonly name: string,
     file: string,
     args: readonly string[],
     environment: Readonly<Record<string, string>>,
     onExit: (description: string) => void,
+    onLine: (line: string) => void = () => {},
   ) {
     // The child gets its own process group, so Ctrl-C reaches only the demo, which then stops the services in order.
     this.#child = spawn(process.execPath, ['--import', PRELOAD, file, ...args], {
@@ -41,7 +44,7 @@ export class Service {
       this.#stderrTail.push(line);
       if (this.#stderrTail.length > MAX_STDERR_LINES) this.#stderrTail.shift();
     });
-    const lines = createInterface({ input: this.#child.stdout! });
+    const lines = createInterface({ input: this.#child.stdout! }).on('line', onLine);
     this.ready = Promise.race([
       new Promise<void>((resolve) => lines.on('line', (line) => line.startsWith('ready') && resolve())),
       this.#exited.then((description) => Promise.reject(new Error(description))),
@@ -64,6 +67,8 @@ export class Service {
 
   #describeExit(code: number | null, signal: NodeJS.Signals | null): string {
     const cause = signal === null ? `with code ${code}` : `on ${signal}`;
-    return [`${this.name} exited ${cause}`, ...this.#stderrTail.map((line) => `  ${line}`)].join('\n');
+    // The broker advises its own flag, which the demo does not have.
+    const tail = this.#stderrTail.map((line) => `  ${line.replace('--data-dir (log.dirs)', 'TRUNKLINE_DATA_DIR')}`);
+    return [`${this.name} exited ${cause}`, ...tail].join('\n');
   }
 }

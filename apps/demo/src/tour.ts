@@ -7,10 +7,16 @@ import type { Inbox } from './inbox.js';
 const STEP_TIMEOUT_MS = 20_000;
 const HEALTH_TIMEOUT_MS = 5_000;
 
-type Log = (line: string) => void;
+export type Log = (line: string) => void;
 
-/** Each step with the channels that it needs. */
-const STEPS = [
+export interface Step {
+  readonly name: string;
+  readonly run: (config: DemoConfig, log: Log, inbox: Inbox) => Promise<void>;
+  /** The channels whose handlers the step needs. */
+  readonly channels: readonly string[];
+}
+
+const STEPS: readonly Step[] = [
   { name: 'the order', run: placeOrder, channels: ['orders.placed', 'email.send'] },
   { name: 'the query', run: runQuery, channels: ['query.run'] },
   { name: 'the streamed query', run: streamQuery, channels: ['query.rows'] },
@@ -21,8 +27,8 @@ const STEPS = [
  * Sends an order, a query, a streamed query and a query job through the running services, and logs the result of each.
  * A step that fails is a warning, because the user may need the console to fix its cause.
  */
-export async function tour(config: DemoConfig, inbox: Inbox, log: Log): Promise<void> {
-  for (const { name, run, channels } of STEPS) {
+export async function tour(config: DemoConfig, inbox: Inbox, log: Log, extraSteps: readonly Step[]): Promise<void> {
+  for (const { name, run, channels } of [...STEPS, ...extraSteps]) {
     try {
       const paused = (await handlersOf(config, channels)).find(({ state }) => state === 'paused');
       if (paused !== undefined) throw new Error(`${paused.channel} is paused; resume it in the console`);
