@@ -21,7 +21,7 @@ const STOP_TIMEOUT_MS = 1_200;
 const DEFAULT_PORT = 9092;
 
 const log = (line: string): void => void process.stdout.write(`${line}\n`);
-const logUntilStop = (line: string): void => void (stopping || log(line));
+const logUntilStop = (line: string): void => (stopping ? undefined : log(line));
 const apps = fileURLToPath(new URL('../../', import.meta.url));
 const startedMs = performance.now();
 const services: (Service | Cluster)[] = [];
