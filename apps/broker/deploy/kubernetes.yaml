@@ -134,7 +134,7 @@ spec:
             - name: http
               containerPort: 9644
           # Readiness is a few seconds old, and does not show that a partition has no other replica. This check does.
-          # It cannot succeed while the whole cluster stops, so the file stop-cluster turns it off.
+          # The check cannot succeed while the whole cluster stops, so the file /dev/shm/stop-cluster turns it off.
           lifecycle:
             preStop:
               exec:

@@ -226,7 +226,8 @@ groups:
           summary: '{{ $labels.instance }} is near its CPU limit.'
           description: 'Give the node more CPU, or add a broker and run "trunkline cluster balance".'
   # These metrics come from your services. service-alerts.yaml replaces these rules, so they are off where it is loaded.
-  # The waits let it start first. A loss is often found at start-up, before the first scrape, which increase() misses.
+  # Each `for` gives that file's rules time to be evaluated first. A loss is often found at start-up, before the first
+  # scrape. increase() misses that, so a new series above 0 also alerts.
   - name: trunkline-services
     rules:
       - alert: TrunklineServerFull

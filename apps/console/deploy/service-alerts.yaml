@@ -118,8 +118,8 @@ groups:
           summary: 'A full broker or Redis rejects the sends of {{ $labels.subject }}.'
           description: 'Drain or purge the largest queue, or add memory or disk space.'
           runbook_url: node_modules/trunkline/docs/reference/alerts.md#trunklineserverfull
-      # It is left to the other alerts if they name the cause. A handler is also down while its instance shuts down, so
-      # its last value is not kept.
+      # This alert stays silent if another one names the cause. A handler is also down while its instance shuts down,
+      # so its last value is not kept.
       - alert: TrunklineServiceDown
         expr: |
           group by (env, subject, service_name) (
@@ -149,7 +149,7 @@ groups:
           summary: 'The handler {{ $labels.subject }} of {{ $labels.service_name }} is not consuming.'
           description: "Read the reason in the console's overview, such as a missing right, an open circuit breaker or a hung schedule."
           runbook_url: node_modules/trunkline/docs/reference/alerts.md#trunklinehandlerdown
-      # The time falls whenever the oldest run ends, so a handler that is only busy does not alert.
+      # The stalled time drops whenever the oldest run ends, so a handler that is only busy does not alert.
       - alert: TrunklineHandlerStalled
         expr: |
           trunkline:stalled_seconds{subject!~".+[.]workers"} unless resets(trunkline:stalled_seconds[2m]) > 0
@@ -270,7 +270,8 @@ groups:
           summary: 'Most jobs of {{ $labels.subject }} expire without running.'
           description: 'Add workers, raise the limit that holds the jobs back, or give them a later expiresAt. Enqueue again those that are still needed.'
           runbook_url: node_modules/trunkline/docs/reference/alerts.md#trunklinejobsexpiring
-      # A loss is often found at start-up, before the first scrape, which increase() misses.
+      # Missed messages are often found at start-up, before the first scrape. increase() misses those, so a new series
+      # above 0 also alerts.
       - alert: TrunklineMessagesMissed
         expr: |
           group by (env, subject) (trunkline:problem{kind="messages-missed"})
@@ -341,7 +342,7 @@ groups:
           summary: 'The workers of {{ $labels.subject }} postpone most runs, and its backlog keeps growing.'
           description: 'Find out why the handler throws RetryLater, such as an API that responds with 429. If your jobs poll for this long, raise the wait of this rule.'
           runbook_url: node_modules/trunkline/docs/reference/alerts.md#trunklinepostponedbacklog
-      # It is left to the other alerts if they name the cause.
+      # This alert stays silent if another one names the cause.
       - alert: TrunklineScheduleOverdue
         expr: |
           max by (env, subject) (label_join(
@@ -398,7 +399,7 @@ groups:
           summary: 'The last instance of {{ $labels.subject }} has ended without closing its bus.'
           description: 'Read its last log lines, and start it again. If it is meant to exit, close its app or bus first.'
           runbook_url: node_modules/trunkline/docs/reference/alerts.md#trunklineservicesilent
-      # Only a console knows whether they are still open.
+      # Only a console knows whether dead letters are unresolved. Without one, any new dead letter alerts for an hour.
       - alert: TrunklineDeadLetters
         expr: |
           group by (env, subject) (label_join(

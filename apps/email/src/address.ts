@@ -1,6 +1,9 @@
 import { IS_EMAIL, ValidateBy, type ValidationOptions, buildMessage, isEmail } from 'class-validator';
 
-/** `isEmail` throws on an unpaired surrogate, which JSON can contain. */
+/**
+ * Whether a value is an e-mail address. Unpaired surrogates, which JSON can contain, are checked first because
+ * `isEmail` throws on them.
+ */
 export function isValidAddress(value: unknown): value is string {
   return typeof value === 'string' && !/\p{Surrogate}/u.test(value) && isEmail(value);
 }

@@ -46,7 +46,10 @@ const DEFAULT_CONCURRENCY = 10;
 const MAX_CONCURRENCY = 1_000;
 const integer = z.coerce.number().int();
 
-/** An unencoded `/`, `?` or `#` in the password would turn the rest of the URL into a path, a query or a fragment. */
+/**
+ * Whether a text is a valid SMTP URL. That excludes an unencoded `/`, `?` or `#` in the password, which would turn the
+ * rest of the URL into a path, a query or a fragment.
+ */
 function isSmtpUrl(text: string): boolean {
   if (!/^smtps?:\/\/[^/?#]+\/?(\?[^@=#]*(=[^#]*)?)?$/.test(text) || !URL.canParse(text)) return false;
   const { username, password } = new URL(text);

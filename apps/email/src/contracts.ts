@@ -38,7 +38,10 @@ export const SendEmail = queue('email.send', proto(SendEmailSchema), {
   retry: { attempts: 8, backoff: exponential(1_000, 60_000) },
 });
 
-/** A newsletter is about to be queued, or has got further readers. The key is the newsletter's id. */
+/**
+ * Published before a newsletter's e-mails are queued, and again when readers are added to it. The key is the
+ * newsletter's id.
+ */
 export const NewsletterStarted = topic('email.newsletters', json<{ id: string; subject: string }>(), {
   partitions: 1,
   retentionMs: WEEK_MS,

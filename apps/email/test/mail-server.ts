@@ -8,11 +8,11 @@ export class MailServer {
   readonly rejections = new Map<string, string>();
   /** The reply to every command of a kind, while it is set: `535 5.7.8 bad credentials`. */
   readonly failures = new Map<'CONNECT' | 'AUTH' | 'MAIL FROM' | 'DATA', string>();
-  /** One for each connection. */
+  /** The SMTP session of each connection that the server has accepted. */
   readonly sessions: SMTPServerSession[] = [];
   /** The reply to every recipient once a connection has delivered this many e-mails. */
   connectionLimit = { mails: Infinity, reply: '' };
-  /** The final reply waits for this, although the e-mail is already in `mails`. */
+  /** The server delays its reply to DATA until this promise resolves. By then the e-mail is already in `mails`. */
   beforeReply: Promise<unknown> = Promise.resolve();
   readonly #server: SMTPServer;
 

@@ -42,9 +42,9 @@ export interface QueryLimits {
   readonly jobTimeoutMs: number;
   /** The JSON size of a job's result, which is stored until it expires. A job's output is limited to 256 MiB. */
   readonly maxJobBytes: number;
-  /** DuckDB's memory limit. The queries of a process share it, and the next one. */
+  /** DuckDB's memory limit. All queries of a process share this limit, and also `maxSpillBytes`. */
   readonly maxMemoryBytes: number;
-  /** The size of DuckDB's temporary files. */
+  /** The maximum total size of DuckDB's temporary files. */
   readonly maxSpillBytes: number;
 }
 

@@ -16,7 +16,10 @@ import {
 } from './gen/trunkline/query/v1/query_pb.js';
 import { DatabaseProcess, type JsonQuery } from './process/database-process.js';
 
-/** Most of these requests wait for one of the `QuerySlots`, where they are rejected sooner than in the bus's queue. */
+/**
+ * The responders' concurrency. It is far above the number of `QuerySlots`, so that excess requests wait there instead
+ * of in the bus's queue. Under overload, `QuerySlots` rejects them sooner.
+ */
 const MAX_OPEN_REQUESTS = 256;
 
 /** Responds to the calls `query.run` and `query.rows`, so that callers need no database of their own. */

@@ -9,7 +9,7 @@ import type { OutgoingMessage } from '@trunkline/bus/engine';
  *   theirs with a score that ends in .5. An unmarked one does not say which key it was for, so it holds for every key.
  */
 
-/** How many base64url characters of the hash of a key and dedupe ID are kept: 132 bits. */
+/** The length of the stored hash of a key and dedupe ID, in base64url characters. That is 132 bits. */
 const HASH_LENGTH = 22;
 
 /**

@@ -52,8 +52,9 @@ function exportsOf(exported: unknown, depth: number): readonly (readonly [name: 
 }
 
 /**
- * Searches the exports, and the plain objects, arrays, maps and static fields in them. Other instances, such as a
- * database client, are not searched. A direct export takes precedence over a nested contract of the same name.
+ * Finds the contracts in a module. Searches its exports, and the plain objects, arrays, maps and static fields in them.
+ * Other instances, such as a database client, are not searched. A direct export takes precedence over a nested contract
+ * of the same name.
  */
 function contractsIn(exported: unknown): Contract[] {
   const values = new Set<unknown>(exportsOf(exported, MAX_DEPTH).map(([, value]) => value));
@@ -69,7 +70,8 @@ function membersOf(value: unknown): readonly unknown[] {
   const prototype = Reflect.getPrototypeOf(value);
   const isPlain = prototype === null || Reflect.getPrototypeOf(prototype) === null;
   if (!isPlain && !Array.isArray(value) && typeof value !== 'function') return [];
-  // A compiler turns `export * as orders` into getters. Other getters may throw or create objects without end.
+  // Getters are read only on module objects, because a compiler turns `export * as orders` into getters. Other getters
+  // may throw, or return new objects endlessly.
   const readsGetters = '__esModule' in value || Reflect.get(value, Symbol.toStringTag) === 'Module';
   if (readsGetters) return Object.values(value);
   return Object.keys(value).map((key): unknown => Reflect.getOwnPropertyDescriptor(value, key)?.value);

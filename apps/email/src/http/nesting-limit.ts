@@ -2,7 +2,10 @@ import { type ArgumentMetadata, BadRequestException, type PipeTransform } from '
 
 const MAX_DEPTH = 32;
 
-/** Rejects a body that would overflow the stack of `ValidationPipe`. That pipe skips a body without a class. */
+/**
+ * Rejects a body that is nested so deeply that it would overflow the stack in `ValidationPipe`. A body without a DTO
+ * class is not checked, because `ValidationPipe` skips it.
+ */
 export class NestingLimit implements PipeTransform {
   transform(value: unknown, { metatype }: ArgumentMetadata): unknown {
     if (metatype === Object || !isDeeperThan(value, MAX_DEPTH)) return value;

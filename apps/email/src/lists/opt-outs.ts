@@ -4,13 +4,22 @@ const NO = /^(no?|f|false|0+|off|☐|nein|falsch|non|faux|falso|n[ãa]o|nee|nej|
 const EMPTY = /^(|null|none|na[nt]?|never)$/;
 const OPTED_OUT =
   /^(unsub|no[nt]subscribed|neversubscribed|opt(ed)?out|donot(e?mail|contact|allow|send)|cleaned|bounced|complained|suppressed|bl[ao]cklisted|abgemeldet|d[ée]sabonn|d[ée]sinscri)/;
-/** In a status, these may describe an order as well as a subscription. */
+/**
+ * Values of a status column that may or may not mean an opt-out, because they can describe an order as well as a
+ * subscription.
+ */
 const DOUBTFUL = /^(cancell?ed|inactive|disabled|unconfirmed)$/;
 const STATUS_COLUMN = /statu[st]|state|subscri/;
-/** Such a column is about another channel, or has a value for every reader. */
+/**
+ * Matches the names of columns that never mark an e-mail opt-out. They concern another medium, such as SMS, or have a
+ * value for every reader, such as an unsubscribe link.
+ */
 const UNRELATED_COLUMN = /sms|phone|call|fax|whatsapp|tracking|(url|link|token|code|key|hash|id)$/;
 
-/** By the name of a column, the test for a value that opts out. The first match applies. */
+/**
+ * Pairs of a pattern for a column's name and a test for the values in that column that mean an opt-out. The first
+ * matching pattern applies.
+ */
 const RULES: readonly (readonly [RegExp, (value: string) => boolean])[] = [
   [
     /unsub|opt(ed)?out|donot(e?mail|contact|(allow|send)?(bulk)?email)|e?mails?disabled|disabled?e?mail|suppressed|bl[ao]cklisted|abgemeldet|d[ée]sabonn|d[ée]sinscri/,
@@ -34,7 +43,7 @@ export interface OptOutColumn {
   readonly index: number;
   /** Whether the cell marks its row as unsubscribed. */
   optsOut(cell: string): boolean;
-  /** Whether the cell may mean that, but may also mean something else. */
+  /** Whether the cell is ambiguous: it may mark its row as unsubscribed, but may also mean something else. */
   isDoubtful(cell: string): boolean;
 }
 

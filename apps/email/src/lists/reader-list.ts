@@ -79,11 +79,11 @@ export class ReaderList implements AsyncIterable<Reader> {
     throw new InvalidList(first ? `${problem}; line ${first.line}: ${first.reason}` : problem);
   }
 
-  /** Reads the whole list for its report, and resolves with the first reader. */
+  /** Reads the whole mailing list, to collect its counts and warnings, and resolves with its first recipient. */
   async check(): Promise<Reader> {
     let first: Reader | undefined;
     for await (const reader of this) first ??= reader;
-    return first!; // A list without a reader has thrown.
+    return first!; // The iteration throws if the list has no recipient.
   }
 
   async #readLayout(): Promise<ListLayout> {

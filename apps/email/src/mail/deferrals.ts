@@ -2,9 +2,12 @@ import { Injectable } from '@nestjs/common';
 import { type Message, Reject, RetryLater } from 'trunkline';
 
 const MAX_DELAY_MS = 900_000;
-/** How long a deferral or an outage is waited out: five days (RFC 5321, section 4.5.4.1). */
+/**
+ * How long an e-mail is retried while the mail server defers it or is unreachable: five days (RFC 5321, section
+ * 4.5.4.1).
+ */
 export const GIVE_UP_MS = 432_000_000;
-/** Shorter deferrals are routine, and do not affect health. */
+/** Health reports a deferred e-mail from this attempt on. Fewer deferrals are routine. */
 const REPORTED_ATTEMPT = 4;
 
 /** Retries the e-mails that the server defers. The server is working, so they must not open the circuit breaker. */

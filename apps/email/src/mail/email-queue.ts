@@ -15,8 +15,9 @@ export class EmailQueue {
   }
 
   /**
-   * Resolves with false for a repeat. Domains take turns as tenants, so a slow one cannot occupy every connection. Sets
-   * and tenants need the job store.
+   * Enqueues one e-mail of a newsletter. Resolves with false if that e-mail was enqueued before. Each recipient's
+   * domain is a tenant, so a slow domain cannot occupy every SMTP connection. Sets and tenants need the job store;
+   * without it, `set` is undefined.
    */
   addToNewsletter(email: Email, set: string | undefined): Promise<boolean> {
     return this.enqueue(email, set === undefined ? {} : { set, tenant: domainOf(email.to) });

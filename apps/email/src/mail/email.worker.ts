@@ -79,7 +79,10 @@ export class EmailWorker {
     await this.attachments.remove(job.attachments);
   }
 
-  /** Never rejects, because a failed job would send the e-mail again. It waits out an outage of the broker instead. */
+  /**
+   * Publishes `EmailSent`. Never rejects, because a failed job would send the e-mail again. It waits out an outage of
+   * the broker instead.
+   */
   async #announce({ id, to }: SendEmailJob, messageId: string): Promise<void> {
     const sent = create(EmailSentSchema, { id, to, messageId, sentAtMs: BigInt(Date.now()) });
     for (;;) {

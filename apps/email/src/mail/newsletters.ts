@@ -46,7 +46,8 @@ export class Newsletters {
   /**
    * Queues an e-mail for each reader who has none with the newsletter's id.
    *
-   * @throws {TrunklineError} `UNSUPPORTED`, before anything is queued, for a report on the log-based store.
+   * @throws {TrunklineError} `UNSUPPORTED`, before anything is queued, if `reportTo` asks for a report and the queue is
+   *   log-based.
    */
   async send(
     newsletter: Newsletter,
@@ -73,7 +74,7 @@ export class Newsletters {
     return { queued, isReused: earlier !== undefined || queued === 0 };
   }
 
-  /** Like {@link status}, but also undefined on the log-based store. */
+  /** Like {@link status}, but resolves with undefined instead of rejecting if the queue is log-based. */
   async statusIfKnown(id: string): Promise<NewsletterStatus | undefined> {
     return (await this.bus.supports(SendEmail, 'jobStore')) ? await this.status(id) : undefined;
   }

@@ -3,9 +3,9 @@ import { Bus } from 'trunkline';
 import { NewsletterStarted, SendEmail } from '../contracts.js';
 import { type NewsletterStatus, Newsletters } from './newsletters.js';
 
-/** This many are listed even if they have finished. */
+/** This many of the newest newsletters are listed even if they have finished. */
 const MAX_NEWEST = 10;
-/** Each one costs a request to the job store. */
+/** The most newsletters whose status is looked up for the list. Each lookup is a request to the job store. */
 const MAX_LOOKUPS = 100;
 
 export interface RecentNewsletter extends NewsletterStatus {
@@ -14,7 +14,10 @@ export interface RecentNewsletter extends NewsletterStatus {
   readonly startedAtMs: number;
 }
 
-/** Lists newsletters by time. The job store has their counts, but neither their subjects nor their order. */
+/**
+ * Lists recent newsletters. Their subjects and order come from the topic `NewsletterStarted`, because the job store has
+ * only their counts.
+ */
 @Injectable()
 export class RecentNewsletters {
   constructor(
@@ -24,9 +27,13 @@ export class RecentNewsletters {
     bus.declare([NewsletterStarted]);
   }
 
-  /** Newest first. Older ones stay while they are unfinished, so that they can be cancelled. */
+  /**
+   * Lists the newest newsletters first. Older ones are included while they are unfinished, so that they can be
+   * cancelled.
+   */
   async list(): Promise<RecentNewsletter[]> {
-    // Rejects without the job store, where an empty list would claim that nothing was sent.
+    // This call rejects if the queue is not in the job store. An empty list would wrongly suggest that nothing was
+    // sent.
     await this.bus.jobs(SendEmail).sets({ limit: 1 });
     const started = new Map<string, Omit<RecentNewsletter, keyof NewsletterStatus>>();
     for await (const { payload, message } of this.bus.history(NewsletterStarted)) {

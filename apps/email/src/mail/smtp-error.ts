@@ -50,7 +50,10 @@ function isTlsFailure({ code, originalCode = '', response, message }: SmtpFailur
   return response === undefined && /\bTLS\b/.test(message);
 }
 
-/** With pipelining, nodemailer reports a 421 reply to RCPT TO as the end of the connection, and no other reply that way. */
+/**
+ * The SMTP command that failed. With pipelining, nodemailer reports a 421 reply to RCPT TO as a closed connection
+ * (`CONN`). It reports no other reply that way, so that case is mapped back to RCPT TO.
+ */
 function commandOf({ command, message }: SmtpFailure): string | undefined {
   return command === 'CONN' && message.startsWith('Server closed the connection: 421') ? 'RCPT TO' : command;
 }

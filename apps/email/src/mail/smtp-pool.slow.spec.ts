@@ -17,7 +17,7 @@ afterEach(async () => {
 });
 
 const send = (to = 'ada@a.example') => pool.send({ from: 'shop@example.com', to, subject: 'Hi', text: 'Hi.' });
-/** The server then offers its built-in certificate, which no client trusts. */
+/** Server options that enable STARTTLS. The server then offers its built-in certificate, which no client trusts. */
 const STARTTLS = { disabledCommands: [] };
 
 it.each<[string, object, (url: string) => string]>([

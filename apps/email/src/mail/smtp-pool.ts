@@ -8,14 +8,17 @@ import { SmtpError, type SmtpFailure, toSmtpError } from './smtp-error.js';
  * section 4.5.3.2: a server that is still checking an e-mail delivers it even if the client has given up.
  */
 const CONNECT_TIMEOUT_MS = 20_000;
-/** The options of a URL that apply to all connections together. `maxConnections` sets the worker's concurrency. */
+/**
+ * The nodemailer options in the SMTP URL that concern the whole pool, and so must not be applied to each connection.
+ */
 const POOL_OPTIONS = ['maxConnections', 'rateLimit', 'rateDelta'];
 
 type Mail = SendMailOptions & { readonly from: string };
 
 /**
- * Has one connection for each concurrent send. Nodemailer's own pool keeps using a connection on which the server takes
- * no more e-mails, so each connection is a transport of its own here, which can be closed alone.
+ * A pool of SMTP connections, with one for each concurrent send. Nodemailer's own pool would keep using a connection on
+ * which the server accepts no more e-mails. Each connection is therefore a separate nodemailer transport here, which
+ * can be closed individually.
  */
 export class SmtpPool implements OnApplicationShutdown {
   readonly #url: string;
@@ -24,7 +27,7 @@ export class SmtpPool implements OnApplicationShutdown {
   /** The time between two e-mails that the URL's `rateLimit` and `rateDelta` ask for. */
   readonly #intervalMs: number;
   readonly #idle: Transporter[] = [];
-  /** With the start of their send, oldest first. */
+  /** The connections that are sending, each with the time at which its send started, oldest first. */
   readonly #busy = new Map<Transporter, number>();
   #nextSendAtMs = 0;
   #isClosed = false;
@@ -53,14 +56,18 @@ export class SmtpPool implements OnApplicationShutdown {
     try {
       await this.#sendOn(used ?? this.#connect(), mail);
     } catch (reason) {
-      // Some servers take only a few e-mails per connection. Their reply proves that this one was not accepted.
+      // Some servers accept only a few e-mails per connection, so retry once on a new one. The error reply proves that
+      // this e-mail was not accepted.
       const mayBeExhausted = reason instanceof SmtpError && reason.replyCode >= 400 && !reason.isPermanent;
       if (used === undefined || !mayBeExhausted) throw reason;
       await this.#sendOn(this.#connect(), mail);
     }
   }
 
-  /** The bus has already waited for the e-mails in flight, so this ends those that remain. */
+  /**
+   * Closes all connections. The bus has already waited for the e-mails in flight, so any send that is still running is
+   * aborted.
+   */
   onApplicationShutdown(): void {
     this.#isClosed = true;
     for (const connection of [...this.#idle.splice(0), ...this.#busy.keys()]) connection.close({ force: true });
@@ -73,7 +80,7 @@ export class SmtpPool implements OnApplicationShutdown {
     await sleep(atMs - nowMs, undefined, { ref: false });
   }
 
-  /** The options in the URL override these. */
+  /** Creates a transport with a single connection. Options in the SMTP URL override the defaults that are set here. */
   #connect(): Transporter {
     if (this.#isClosed) throw new SmtpError(0, 'connection', 'the service is shutting down');
     const timeouts = { connectionTimeout: CONNECT_TIMEOUT_MS, greetingTimeout: CONNECT_TIMEOUT_MS };

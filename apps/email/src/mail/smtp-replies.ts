@@ -13,34 +13,49 @@ const MESSAGE_COMMANDS = ['MAIL FROM', 'RCPT TO', 'DATA'];
 const LOGIN_CODES = [530, 534, 535, 538];
 
 // Subject and detail of enhanced status codes (RFC 3463).
-/** A bad sender address, or a full, stopped or congested system. */
+/** Statuses that affect every e-mail: a bad sender address, or a mail system that is full, stopped or congested. */
 const ACCOUNT_STATUSES = ['1.7', '1.8', '3.1', '3.2', '4.5'];
 /** An unknown, moved or disabled mailbox, or a domain that takes no mail (RFC 7505). */
 const MAILBOX_STATUSES = ['1.1', '1.6', '1.10', '2.1'];
-/** These name no cause, so the text decides. */
+/** Enhanced status codes that name no cause, so the reply's text must decide. */
 const VAGUE_STATUSES = ['', '0.0', '1.0', '2.0', '3.0', '5.0'];
-/** The size of the message, or a non-ASCII address. A server may report both in reply to MAIL FROM. */
+/**
+ * Statuses that concern only one e-mail: it is too large, or has a non-ASCII address. A server may report both in reply
+ * to MAIL FROM.
+ */
 const MESSAGE_STATUSES = ['2.3', '3.4', '6.7'];
 const FULL_MAILBOX_STATUS = '2.2';
 
 // Many servers send no status, or a misleading one. The patterns apply to the reply's text in lower case.
-/** Postfix and Exim report a rejected client, greeting or sender only in reply to RCPT TO, and Exchange after DATA. */
+/**
+ * Matches a rejection of the client, its greeting or its sender. The command does not reveal these: Postfix and Exim
+ * report them only in reply to RCPT TO, and Exchange after DATA.
+ */
 const SENDER_TEXT =
   /\bsender (address rejected|verify failed|unknown)|unknown sender|(helo command|client host) rejected|sendasdenied|auth(entication)? (is )?required|must authenticate/;
-/** A bad sender is reported in the same words as a bad recipient. */
+/**
+ * Matches an unknown or disabled sender. Servers use the same words for a bad recipient, so the text must name the
+ * sender.
+ */
 const BAD_SENDER_TEXT =
   /\b(sender('s)?|sending|your|from) (e?-?mail )?(account|address|domain|mailbox|user)( is| was| has been)? (unknown|not found|disabled|deactivated|suspended|locked|does(n't| not) exist)|(invalid|no such) sender|outgoing mail.* suspended/;
-/** The words of Exchange, GMX and Zoho for a limited account. */
+/** The phrases with which Exchange, GMX and Zoho report that the sending account has reached a limit. */
 const PROVIDER_LIMIT_TEXT = /(submission|shutoff)quota|outboundspam|failure sending mail|unusual sending activity/;
 /** The words of Amazon SES and SendGrid for a paused account and an unverified sender. */
 const PROVIDER_SENDER_TEXT = /sending paused|verified sender identity/;
 /** Amazon SES says this of a sender, and in its sandbox also of a recipient. Only the addresses in the reply differ. */
 const IDENTITY_TEXT = /email address is not verified|not authorized to perform .ses:/;
 const LIMIT_TEXT = /limit|quota|exceed|too many|throttl|\brate\b/;
-/** A limit with these words is one of a recipient, a domain or a single message. */
+/**
+ * If a reply about a limit has these words, the limit applies to one recipient, domain or message, and not to the whole
+ * account.
+ */
 const NARROW_LIMIT_TEXT =
   /receiv|incoming|mailbox|inbox|storage|size|length|\bhops?\b|recipient('s| is| has| thread| rate| quota| over)|(for|to) (this |that |the )?(domain|recipient|destination)\b/;
-/** In a permanent reply, the mailbox or domain that has such a limit is the sender's. */
+/**
+ * Matches a sending limit. In a 5xx reply, such a limit is the sender's, even if the text also mentions a mailbox or a
+ * domain.
+ */
 const SENDING_LIMIT_TEXT = /(sending|outgoing|outbound) (limit|quota)(?!.*\b(recipient|destination)\b)/;
 const SENDING_TEXT =
   /\bsend(ing|er)\b|outgoing|outbound|relay|\byour?\b(?! (message|e?-?mail)\b(?! (limit|quota|rate)))|daily|hourly|per (minute|hour|day|month)/;
@@ -68,8 +83,8 @@ export function scopeOf(replyCode: number, reply: string, command: string | unde
   const isNarrow = status === FULL_MAILBOX_STATUS || (isLimit && NARROW_LIMIT_TEXT.test(text));
   if (command === 'MAIL FROM') return replyCode === 552 && /size|large|big/.test(text) ? 'message' : 'account';
   if (isNarrow) return 'message';
-  // A rate limit that names neither sender nor recipient may be one domain's.
-  // If the reply is temporary, a deferral is right in both cases.
+  // A rate limit that names neither sender nor recipient may apply to only one recipient domain. If the reply is
+  // temporary, deferring this e-mail is right either way, so only a 5xx reply is blamed on the account.
   const isAccountLimit = isLimit && (SENDING_TEXT.test(text) || (replyCode >= 500 && RATE_TEXT.test(text)));
   if (isAccountLimit || ACCOUNT_STATUSES.includes(status)) return 'account';
   if (command !== 'RCPT TO' || replyCode < 500 || namesOtherCause(reply)) return 'message';
@@ -78,7 +93,10 @@ export function scopeOf(replyCode: number, reply: string, command: string | unde
   return isUnknown || MAILBOX_STATUSES.includes(status) ? 'recipient' : 'message';
 }
 
-/** Whether a rejection says that it is temporary, or is due to a policy, a limit or the message. Its mailbox may be good. */
+/**
+ * Whether a rejection says that it is temporary, or is due to a policy, a limit or the message. The recipient's mailbox
+ * may then be valid.
+ */
 export function namesOtherCause(reply: string): boolean {
   const { isTemporary, status, text } = parse(reply);
   const isOtherStatus = status.startsWith('7.') || [FULL_MAILBOX_STATUS, ...MESSAGE_STATUSES].includes(status);
@@ -92,7 +110,10 @@ function namesOnlyOthers(reply: string, from: string): boolean {
   return named.length > 0 && !addressesIn(from).some((address) => named.includes(address));
 }
 
-/** qmail puts the status at the end, as `(#5.7.1)`. The text leaves out addresses and links, which may contain any word. */
+/**
+ * Splits a reply into its enhanced status code and its lower-case text. The code follows the reply code, or stands at
+ * the end, as in qmail's `(#5.7.1)`. Addresses and links are removed from the text, because they may contain any word.
+ */
 function parse(reply: string): { isTemporary: boolean; status: string; text: string } {
   const [, statusClass, status = ''] = /(?:^\d{3}[ -]|#)([45])\.(\d{1,3}\.\d{1,3})\b/.exec(reply) ?? [];
   const words = reply.replaceAll(/^\d{3}[ -]([45]\.\d+\.\d+)?/gm, '').split(/\s+/);

@@ -128,7 +128,8 @@ export class QueryDatabase {
 
 async function* rowsOf(result: DuckDBResult, connection: DuckDBConnection, watchdog: QueryWatchdog) {
   try {
-    yield []; // `query` takes this, because `return()` runs the `finally` only of a generator that has started.
+    // `query` consumes this empty batch to start the generator. Otherwise `return()` would skip the `finally` block.
+    yield [];
     let rowCount = 0;
     for (;;) {
       const chunk = await result.fetchChunk();

@@ -3,7 +3,10 @@ import { resolve } from 'node:path';
 import { QueryError } from './query-error.js';
 import { FILE_READERS, type SyntaxNode, field, functionName } from './sql-policy.js';
 
-/** These take no column as their argument, so DuckDB reads a name in double quotes as a string. */
+/**
+ * The table functions that read Parquet files. Their argument cannot be a column, so DuckDB treats a name in double
+ * quotes there as a path.
+ */
 const SCANS: readonly string[] = ['read_parquet', 'parquet_scan'];
 
 /**
@@ -25,7 +28,8 @@ function pathsIn(node: SyntaxNode): string[] {
   const reader = functionName(node);
   if (FILE_READERS.includes(reader))
     return listItems(childrenOf(node)[0]).map((item) => constantText(item, SCANS.includes(reader)));
-  // DuckDB reads the file that the parts of an unknown table name spell together, if that has an extension.
+  // For an unknown table name, DuckDB joins its catalog, schema and table with dots, and reads the result as a file
+  // path if it has an extension.
   const name = [node['catalog_name'], node['schema_name'], node['table_name']].filter(Boolean).join('.');
   return /[/\\]/.test(name) && name.includes('.') ? [name] : [];
 }
@@ -35,7 +39,10 @@ function listItems(argument: unknown): unknown[] {
   return isList ? childrenOf(argument) : [argument];
 }
 
-/** Other expressions are not evaluated, because they could have another value when the query runs. */
+/**
+ * The text of a path argument, which must be a string constant, or a cast or concatenation of constants. Any other
+ * expression is rejected, because it could have a different value when the query runs.
+ */
 function constantText(node: unknown, allowsName: boolean): string {
   const value = field(field(node, 'value'), 'value');
   if (field(node, 'class') === 'CONSTANT' && typeof value === 'string') return value;

@@ -1,6 +1,6 @@
 import { QueryError } from './query-error.js';
 
-/** Waiting queries are rejected if every slot is taken, and none has changed its owner for this long. */
+/** Waiting queries are rejected if every slot is taken, and no query has started for this long. */
 const STALL_MS = 1_000;
 
 /**

@@ -15,13 +15,16 @@ export async function limitedInstance(
     enable_external_file_cache: 'false',
   });
   const connection = await instance.connect();
-  // DuckDB accepts this as an option of `create` too, but then does not enforce it.
+  // DuckDB also accepts `max_temp_directory_size` as an option of `create`, but then does not enforce it.
   await connection.run(`SET max_temp_directory_size = '${limits.maxSpillBytes}B'`);
   connection.closeSync();
   return instance;
 }
 
-/** If DuckDB's error is about one of these limits, returns a message with the variable instead of DuckDB's setting. */
+/**
+ * If a DuckDB error is about the limit on memory or on temporary files, returns a message that names this service's
+ * environment variable instead of DuckDB's setting.
+ */
 export function exceededLimit(message: string): string | undefined {
   const [, cause] = /^[\w :]*?Out of Memory Error: (.*)/.exec(message) ?? [];
   if (cause === undefined) return undefined;

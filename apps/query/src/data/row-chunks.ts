@@ -27,7 +27,7 @@ export interface EncodedRows {
 const TIMED_OUT = Symbol('late');
 
 /**
- * Regroups the database's batches, which have from a few JSON rows to thousands, into chunks of similar size.
+ * Regroups the database's batches, which range from a few JSON rows to thousands, into chunks of similar size.
  * Otherwise a selective filter would produce many tiny messages, and wide rows would produce oversized ones.
  *
  * The first batch is yielded immediately, and a partial chunk is yielded if the query is slow to produce more. Nothing

@@ -48,14 +48,21 @@ async function isAmbiguous(column: TextColumn, delimiter: string): Promise<boole
   return delimiter !== ',' || (await column.has(column.matches(/.*,.*/)));
 }
 
-/** Where commas separate the fields, a quoted "1,3" may be two choices of a survey. "1,03" and "-1,3" are numbers. */
+/**
+ * Returns a warning if a column that is read as numbers with a decimal comma may really hold lists. In a
+ * comma-separated file, a quoted "1,3" may be two choices in a survey. A value such as "1,03" or "-1,3" shows that the
+ * column has numbers.
+ */
 async function choicesWarning(column: TextColumn): Promise<string | undefined> {
   if (await column.has(`NOT ${column.matches(/\d+(,(0|[1-9]\d*))?/)}`)) return undefined;
   const example = await column.find(column.matches(/.*,.*/));
   return `is read as numbers with a decimal comma, such as ${example}; if these are lists, put a space after each comma`;
 }
 
-/** As a number, the version 1.10 would equal 1.1. Prices have such zeros too, but then all have two decimals. */
+/**
+ * Decides whether a column holds decimals or version numbers, which must stay text: as a number, the version 1.10 would
+ * equal 1.1. Prices have trailing zeros too, but then every value has two decimals.
+ */
 async function decimalsOrVersions(column: TextColumn, sql: string): Promise<TypedColumn> {
   const example = await column.find(column.matches(/\d+\.[1-9]\d?0/));
   if (example === undefined) return { sql };

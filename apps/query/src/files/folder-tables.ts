@@ -24,11 +24,12 @@ export async function folderTables(config: QueryConfig, workDir?: string): Promi
   const files = entries.filter(({ name }) => DATA_FILE.test(name));
   const instance = await limitedInstance(config.limits, workDir, {
     threads: '1',
-    // One thread keeps the order anyway, and `ROW_GROUP_SIZE_BYTES` requires this.
+    // `ROW_GROUP_SIZE_BYTES` requires this setting. With one thread, the rows keep their order anyway.
     preserve_insertion_order: 'false',
   });
   const connection = await instance.connect();
-  // Each column's type takes several queries, and a wide file has a large footer.
+  // Detecting each column's type takes several queries. Without the cache, each would parse the Parquet footer again,
+  // which is large in a file with many columns.
   await connection.run('SET parquet_metadata_cache = true');
   const tables = new Map<string, string | Error>();
   for (const file of files) {

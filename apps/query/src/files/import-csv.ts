@@ -10,9 +10,12 @@ import { fileText } from './file-text.js';
 import { totalsWarnings } from './totals-row.js';
 
 const SAMPLE_LENGTH = 262_144;
-/** DuckDB's default. */
+/** The most rows in a Parquet row group, which is DuckDB's default. */
 const MAX_GROUP_ROWS = 122_880;
-/** The memory that is allowed for each value of a row group, and for each of its bytes. */
+/**
+ * The bytes of DuckDB's memory that an import is assumed to need for each value in a row group, and for each byte of
+ * the group's data.
+ */
 const MEMORY_PER_VALUE = 256;
 const MEMORY_PER_BYTE = 16;
 
@@ -58,7 +61,10 @@ export async function importCsv(
   }
 }
 
-/** DuckDB holds a row group in memory, with a dictionary for each column that it sizes by the number of rows. */
+/**
+ * The COPY options that keep a Parquet row group within the memory limit. DuckDB holds a whole row group in memory,
+ * with a dictionary for each column whose size depends on the number of rows.
+ */
 function rowGroupOptions(columnCount: number, maxMemoryBytes: number): string {
   const rows = Math.min(MAX_GROUP_ROWS, Math.ceil(maxMemoryBytes / MEMORY_PER_VALUE / columnCount));
   return `ROW_GROUP_SIZE ${rows}, ROW_GROUP_SIZE_BYTES ${Math.ceil(maxMemoryBytes / MEMORY_PER_BYTE)}`;

@@ -1,6 +1,9 @@
 import { type ArgumentMetadata, BadRequestException, type PipeTransform } from '@nestjs/common';
 
-/** Rejects what makes `ValidationPipe` throw: deep nesting overflows its stack, and `IsEmail` cannot encode a lone surrogate. */
+/**
+ * Rejects, with a 400, the bodies on which `ValidationPipe` would crash: deep nesting overflows its stack, and
+ * `IsEmail` throws on an unpaired surrogate.
+ */
 export class FlatBodyPipe implements PipeTransform {
   transform(body: unknown, { type }: ArgumentMetadata): unknown {
     if (type !== 'body' || typeof body !== 'object' || body === null) return body;

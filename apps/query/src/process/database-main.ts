@@ -19,7 +19,10 @@ interface OpenQuery {
 const queries = new Map<number, OpenQuery>();
 let directory: WorkDirectory | undefined;
 
-/** A file named `orders` replaces the generated table. */
+/**
+ * Imports the files in QUERY_FILES and opens the database. A file named `orders` replaces the generated table of that
+ * name.
+ */
 async function open(config: QueryConfig): Promise<unknown> {
   const warnings: string[] = [];
   try {
@@ -83,7 +86,8 @@ async function reply(id: number, run: () => Promise<unknown>): Promise<void> {
       error: { code: error instanceof QueryError ? error.code : undefined, message: error.message },
     }),
   );
-  process.send?.(message, () => {}); // It fails only if the service has exited, and `exit` then follows.
+  // Sending fails only if the parent process has exited, and the `disconnect` event then calls `exit`.
+  process.send?.(message, () => {});
 }
 
 function exit(): void {
@@ -94,7 +98,8 @@ function exit(): void {
   }
 }
 
-// A terminal or a service manager signals both processes, and the service still needs this one while it drains.
+// Ignore signals. A terminal or a service manager sends them to both processes, and the parent still needs this one
+// while it drains.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => {});
 process.once('disconnect', exit);
 process.once('message', (config: QueryConfig) => void reply(OPEN_ID, () => open(config)));

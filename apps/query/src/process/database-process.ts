@@ -6,9 +6,15 @@ import type { RunningQuery, TableInfo } from '../data/database.js';
 import { QueryError } from '../data/query-error.js';
 import { type Command, OPEN_ID, type Reply } from './messages.js';
 
-/** The path is also right from `src`, where the specs run this file. */
+/**
+ * The child process's compiled entry point. The path goes through `dist`, so that it also works when the specs run this
+ * file from `src`.
+ */
 const PROGRAM = new URL('../../dist/process/database-main.js', import.meta.url);
-/** More than the calls, streams and jobs that the service admits together. */
+/**
+ * The size of the child's thread pool. Each running query needs a thread, so this exceeds the number of calls, streams
+ * and jobs that the service runs at once.
+ */
 const POOL_THREADS = 64;
 
 /** A running query whose rows are JSON arrays. */
@@ -36,7 +42,8 @@ export class DatabaseProcess implements OnApplicationShutdown {
     this.#child.on('message', (reply: Reply) => this.#waiting.get(reply.id)?.(reply));
     this.#child.once('exit', (code, signal) => {
       if (this.#isClosing) return;
-      // The service cannot work without it. Other workers, or this one after a restart, run the interrupted jobs.
+      // The service cannot work without its database process, so it exits too. Other workers, or this one after a
+      // restart, run the interrupted jobs.
       Logger.fatal(`the database process exited with ${signal ?? code}; if memory ran out, lower QUERY_MEMORY_MAX`);
       process.exit(1);
     });
@@ -91,7 +98,8 @@ export class DatabaseProcess implements OnApplicationShutdown {
 
   async *#rows(id: number, close: () => void): JsonQuery['rows'] {
     try {
-      yield []; // `query` takes this, because `return()` runs the `finally` only of a generator that has started.
+      // `query` consumes this empty batch to start the generator. Otherwise `return()` would skip the `finally` block.
+      yield [];
       for (;;) {
         const rows = await this.#request<string[] | undefined>(id, { id, type: 'next' });
         if (rows === undefined) return;
@@ -113,6 +121,7 @@ export class DatabaseProcess implements OnApplicationShutdown {
   }
 
   #send(message: Command | QueryConfig): void {
-    this.#child.send(message, () => {}); // It fails only if the process has exited, which is handled above.
+    // Sending fails only if the child has exited, which the `exit` listener handles.
+    this.#child.send(message, () => {});
   }
 }

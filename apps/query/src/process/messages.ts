@@ -11,7 +11,7 @@ export type Command =
 export interface Reply {
   readonly id: number;
   readonly value?: unknown;
-  /** It has a code if it is a `QueryError`. */
+  /** Set if the command has failed. `code` is set only for a `QueryError`. */
   readonly error?: { readonly code: QueryErrorCode | undefined; readonly message: string };
 }
 

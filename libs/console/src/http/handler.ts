@@ -44,7 +44,7 @@ export interface HandlerOptions extends ConsoleSource {
   readonly routes?: (context: ConsoleContext) => readonly Route[];
   /** Default: the page that is shipped with the package. */
   readonly pageDirectory?: string | undefined;
-  /** The Prometheus registries that get the console's metrics until it closes. */
+  /** The Prometheus registries in which the console exposes its metrics until it is closed. */
   readonly registries?: readonly MetricsRegistry[];
 }
 

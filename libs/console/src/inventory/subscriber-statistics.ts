@@ -13,10 +13,16 @@ export interface SubscriberState {
   readonly oldestAtMs: ReadonlyMap<string, ReadonlyMap<string, number | undefined>>;
 }
 
-/** Finds out how far the subscribers are behind in time. A subscriber without a lag costs no request. */
+/**
+ * Measures the age of each subscriber group's oldest unfinished message. A group without lag needs no request to the
+ * server.
+ */
 export class SubscriberStatistics {
   readonly #controls: GroupControls;
-  /** A lookup reads each partition at one position, so the nth group that lags in a partition uses the nth of these. */
+  /**
+   * Readers of message timestamps. Each reads only one offset per partition, so if several groups lag in the same
+   * partition, the first group uses the first reader, the second group the second, and so on.
+   */
   readonly #lookups: Timestamps[] = [];
 
   constructor(

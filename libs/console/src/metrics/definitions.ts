@@ -12,9 +12,9 @@ export interface Series {
   readonly value: number;
 }
 
-/** What one round of checks has found. */
+/** The results of one round of the console's checks, from which the gauges are computed. */
 export interface Findings {
-  /** Undefined while the engine has never connected. */
+  /** The state of the queues, groups and services. Undefined if the engine has never connected. */
   readonly sample: Sample | undefined;
   /** The name of an engine whose server does not respond. */
   readonly unreachable: string | undefined;
@@ -26,7 +26,10 @@ export interface Gauge {
   readonly read: (findings: Findings) => readonly Series[];
 }
 
-/** A value that could not be read is left out, and `trunkline_problem` reports the check that failed. */
+/**
+ * The console's Prometheus gauges. If a check fails, the values that depend on it are left out, and `trunkline_problem`
+ * reports the failed check.
+ */
 export const GAUGES: readonly Gauge[] = [
   { name: 'trunkline_problem', help: '1 for each problem that the console has found', read: problems },
   {
@@ -90,7 +93,10 @@ function problems({ sample, unreachable }: Findings): readonly Series[] {
   return [...blind, ...found].map((labels) => ({ labels, value: 1 }));
 }
 
-/** A group that has no dead letters gets a zero, so that a chart shows when the last one was resolved. */
+/**
+ * The number of unresolved dead letters of each group. A group without any gets a zero, so that a chart shows when the
+ * last one was resolved.
+ */
 function openDeadLetters(sample: Sample): readonly Series[] {
   if (sample.deadLetters === undefined) return [];
   const counts = new Map([...membersByGroup(sample).keys()].map((group) => [group, 0]));
@@ -117,7 +123,10 @@ function runningIn({ directory }: Sample, { name, running, workers }: QueueStats
   return running ?? (workers === 0 ? 0 : sum(directory.handlers(name).map(({ handler }) => handler.inFlight)));
 }
 
-/** The prefix keeps these apart from a service's own metrics, which may be in the same registry. */
+/**
+ * Defines a gauge named `trunkline_console_<name>`. The prefix keeps it apart from a service's own metrics, which may
+ * be in the same registry.
+ */
 function gauge(name: string, help: string, read: (sample: Sample) => readonly Series[]): Gauge {
   return { name: `trunkline_console_${name}`, help, read: ({ sample }) => (sample === undefined ? [] : read(sample)) };
 }

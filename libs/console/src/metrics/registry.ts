@@ -3,7 +3,10 @@ import type { ConsoleContext } from '../core/context.js';
 import { GAUGES, type Gauge, type Series } from './definitions.js';
 import { ScrapeSampler } from './scrape-sampler.js';
 
-/** The consoles of a process can share a registry, in which each metric is registered once. */
+/**
+ * The samplers of the consoles that use each registry. Several consoles in a process can share a registry, in which
+ * each metric is registered only once.
+ */
 const exposed = new WeakMap<MetricsRegistry, Set<ScrapeSampler>>();
 
 /** Exposes the metrics of a console until it closes. */
@@ -19,9 +22,9 @@ export function exposeMetrics(registries: readonly MetricsRegistry[], context: C
   }
 }
 
-/** Implements the interface that a registry expects of its own metrics. */
+/** Wraps a gauge in an object that a Prometheus registry accepts as one of its own metrics. */
 function metricOf(gauge: Gauge, samplers: ReadonlySet<ScrapeSampler>): { get(): Promise<object>; reset(): void } {
-  // Every process of a node:cluster sees the same values.
+  // Every worker of a node:cluster reports the same values, so they are merged with `max` instead of being summed.
   const header = { name: gauge.name, help: gauge.help, type: 'gauge', aggregator: 'max' };
   return {
     ...header,
@@ -33,7 +36,10 @@ function metricOf(gauge: Gauge, samplers: ReadonlySet<ScrapeSampler>): { get(): 
   };
 }
 
-/** Keeps the highest of the series with equal labels, as of two instances of a handler. A scrape must not repeat one. */
+/**
+ * Of several series with equal labels, such as those of two instances of a handler, keeps only the highest value.
+ * Prometheus does not allow a scrape to repeat a series.
+ */
 function unique(all: readonly Series[]): Series[] {
   const ascending = all.toSorted((left, right) => left.value - right.value);
   return [...new Map(ascending.map((series) => [JSON.stringify(series.labels), series])).values()];

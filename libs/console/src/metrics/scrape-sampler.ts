@@ -7,18 +7,24 @@ import type { Sample } from '../sampling/sample.js';
 import { sourcesOf } from '../sampling/sources.js';
 import { GAUGES, type Gauge, type Series } from './definitions.js';
 
-/** The inventory may return a result that is 10 s old, so no scrape gets a value that is older than 30 s. */
+/**
+ * How long scrapes reuse one round of checks. The checks may use cached data that is 10 s old, so no scrape gets a
+ * value that is older than 30 s.
+ */
 const SHARED_MS = 20_000;
 
 export type Scrape = ReadonlyMap<Gauge, readonly Series[]>;
 
-/** Runs the checks for all scrapes together, and only when there is one. */
+/**
+ * Runs the console's checks when Prometheus scrapes its metrics, and shares the result among the scrapes of the next
+ * `SHARED_MS`. Without scrapes, it runs no checks.
+ */
 export class ScrapeSampler {
   #latest: { readonly scrape: Promise<Scrape>; readonly startedAtMs: number } | undefined;
 
   constructor(private readonly context: ConsoleContext) {}
 
-  /** Resolves within Prometheus's default timeout of 10 s, also in an outage. */
+  /** The values of all gauges. Resolves within Prometheus's default timeout of 10 s, also in an outage. */
   current(): Promise<Scrape> {
     const nowMs = this.context.clock.monotonicMs();
     if (this.#latest === undefined || nowMs - this.#latest.startedAtMs >= SHARED_MS) {
@@ -29,7 +35,7 @@ export class ScrapeSampler {
 
   async #take(): Promise<Scrape> {
     const [outage, sample] = await Promise.all([probeServers(this.context), this.#check()]);
-    // A server that has listed its channels is only slow.
+    // If the probe failed but the checks could list the channels, the server is only slow, not unreachable.
     const isUnreachable = outage !== undefined && sample?.cluster === undefined;
     const findings = { sample, unreachable: isUnreachable ? (outage.engine ?? this.context.engine.name) : undefined };
     return new Map(GAUGES.map((gauge) => [gauge, gauge.read(findings)]));
@@ -40,7 +46,8 @@ export class ScrapeSampler {
     const finished = new AbortController();
     try {
       const { directory, inventory } = sourcesOf(this.context);
-      // New checks have no earlier results. The inventory shares a load that is still in flight.
+      // A new `Checks` object cannot report stale results of an earlier round. If a query of that round is still in
+      // flight, the inventory reuses it instead of starting another.
       const checks = new Checks(clock, directory, inventory);
       await Promise.race([checks.refreshWithoutRates().done, sleep(clock, OVERDUE_MS, finished.signal)]);
       return checks.sample();

@@ -31,7 +31,8 @@ export class MountedConsole implements OnModuleInit, OnModuleDestroy {
   /** Nest has just bound the routes to the global guards, so a guard that is added later does not count. */
   onModuleInit(): void {
     const { readOnly, redact, allowedHosts, pageDirectory, metrics = false } = this.options;
-    // The same modules may also run as a worker without an HTTP server. Its handler gets no request.
+    // The same modules may also run as a worker without an HTTP server. The console then serves no page, and is needed
+    // only for its metrics.
     const isServed = Boolean(this.http.httpAdapter);
     if (!isServed && metrics === false) return;
     const bus = this.modules.get<Bus>(busToken(this.options.bus), { strict: false });

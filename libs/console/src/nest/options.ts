@@ -18,8 +18,8 @@ export interface TrunklineConsoleOptions {
   /** The names of payload fields and headers whose values never leave the server, such as `['password']`. */
   readonly redact?: readonly string[] | undefined;
   /**
-   * Exports the problems, lags and backlogs of all services: `true` to the default Prometheus registry, or to the given
-   * one. It adds no route. Default: false.
+   * Exports the problems, lags and backlogs of all services as Prometheus metrics. Pass `true` for the default
+   * registry, or pass a registry. This adds no route. Default: false.
    */
   readonly metrics?: boolean | MetricsRegistry | undefined;
   /** The `name` of the bus to show. Default: the unnamed bus. */

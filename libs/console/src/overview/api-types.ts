@@ -43,9 +43,9 @@ export interface Problem {
   readonly severity: 'critical' | 'warning';
   /** The name of the affected group, queue, call or service. A handler without a group is named by its contract. */
   readonly subject: string;
-  /** The service that has reported it, if one has. */
+  /** The service that has reported the problem, if one has. */
   readonly service?: string;
-  /** Present if a pause explains it. */
+  /** Present if the problem is caused by a deliberate pause of the group or its handlers. */
   readonly isPaused?: true;
   readonly title: string;
   readonly detail: string;

@@ -59,7 +59,7 @@ export function scheduleProblems({ queues }: Sample): readonly Problem[] {
 
 export function callProblems({ name, responders, perSecond = 0, outcomes }: CallSummary): readonly Problem[] {
   if (responders !== 0) return [];
-  // The current rate of a rare call is zero between its requests.
+  // A rarely used call has a rate of zero between its requests, so recent unanswered requests also count as use.
   const isCalled = perSecond > 0 || (outcomes?.unanswered ?? 0) + (outcomes?.timeouts ?? 0) > 0;
   return [
     {

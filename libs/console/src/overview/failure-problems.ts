@@ -20,7 +20,7 @@ const WINDOW_ATTEMPTS_MIN = 10;
 
 type Finding = Pick<Problem, 'severity' | 'detail'>;
 
-/** What is counted. */
+/** Describes what a failure rate counts, such as attempts or requests, and which errors are failures. */
 interface Unit {
   readonly noun: string;
   /** The error types that are not failures, such as that of a cancellation. */
@@ -30,7 +30,10 @@ interface Unit {
 }
 
 const CANCELLABLE_REQUEST: Unit = { noun: 'request', ignored: ['ABORTED'] };
-/** A caller cannot tell a rejection from a failure, so errors are left to a responder that announces them. */
+/**
+ * Counts only a caller's requests that got no response. A caller cannot tell a rejected request from a failed handler,
+ * so error responses are judged from the responder's own announcements instead.
+ */
 const UNANSWERED_REQUEST: Unit = { noun: 'request', ignored: ['ABORTED', 'REMOTE', 'INVALID_PAYLOAD'] };
 const UNITS: Readonly<Record<AnnouncedHandler['kind'], Unit>> = {
   subscribe: { noun: 'attempt' },

@@ -8,7 +8,7 @@ import { counted, duration, href } from './wording.js';
 /** A subscriber is behind if messages are waiting and its oldest unfinished one is older than this. */
 const BEHIND_MS = 60_000;
 
-/** The groups of topics that have stopped or are behind. */
+/** Reports the subscriber groups that have stopped consuming their topic, or are behind. */
 export function groupProblems(sample: Sample): readonly Problem[] {
   const topics = [...sample.catalog.values()].filter(({ kind, isInternal }) => kind === 'topic' && !isInternal);
   return topics.flatMap((topic) => [...topic.readers.values()].flatMap((reader) => problemOf(sample, topic, reader)));

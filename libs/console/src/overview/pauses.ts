@@ -1,7 +1,10 @@
 import type { Sample } from '../sampling/sample.js';
 import type { Problem } from './api-types.js';
 
-/** Marks the problem of a group that is paused as a whole, or in each of its processes. */
+/**
+ * Returns `isPaused: true`, for spreading into a group's problem, if the group is paused as a whole or its handler is
+ * paused in every process.
+ */
 export function pauseOf({ subscribers, catalog }: Sample, channel: string, group: string): Pick<Problem, 'isPaused'> {
   const members = catalog.get(channel)?.handlers.filter(({ handler }) => handler.group === group) ?? [];
   const arePaused = members.length > 0 && members.every(({ state }) => state === 'paused');

@@ -104,9 +104,13 @@ function outboxProblem({ name, live }: KnownService): readonly Problem[] {
   ];
 }
 
-/** A process that has stopped counts too, because its successor knows nothing of the loss. */
+/**
+ * Reports the handlers that have missed messages. Processes that have stopped are included, because the process that
+ * replaces one knows nothing of its missed messages.
+ */
 function missedProblems(processes: readonly KnownProcess[]): readonly Problem[] {
-  // The count of missed messages lasts as long as its process, but the handler's notice mentions them only for a day.
+  // Matches the notice of a handler that has missed messages. The console uses the notice because it expires after a
+  // day, whereas the count `missed` lasts as long as the process.
   const losses = processes.flatMap(({ announcement: { service, handlers } }) =>
     handlers.filter(({ notice = '' }) => MISSED_NOTICE.pattern.test(notice)).map((handler) => ({ service, handler })),
   );

@@ -20,7 +20,7 @@ export interface Sample {
   readonly unchecked: readonly UncheckedArea[];
 }
 
-/** The unchecked areas that matter to the map and the calls. */
+/** The areas whose checks have no result, limited to those that the service map and the page of calls depend on. */
 export function uncheckedTopology({ unchecked }: Sample): readonly UncheckedArea[] {
   return unchecked.filter(({ area }) => !['Queues', 'Dead letters', 'Subscribers'].includes(area));
 }

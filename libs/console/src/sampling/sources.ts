@@ -2,7 +2,7 @@ import type { ConsoleContext } from '../core/context.js';
 import { Inventory } from '../inventory/inventory.js';
 import { ServiceDirectory, totalRate } from '../services/directory.js';
 
-/** What the processes announce, and what the engine holds. */
+/** The console's two sources of data: the announcements of running processes, and the state that the engine stores. */
 export interface Sources {
   readonly directory: ServiceDirectory;
   readonly inventory: Inventory;
@@ -10,7 +10,10 @@ export interface Sources {
 
 const created = new WeakMap<ConsoleContext, Sources>();
 
-/** The routes and the metrics of a console share these. Throws while the engine is not connected. */
+/**
+ * Returns a console's data sources, which its HTTP routes and its metrics share. Throws while the engine is not
+ * connected.
+ */
 export function sourcesOf(context: ConsoleContext): Sources {
   const sources = created.get(context) ?? createSources(context);
   created.set(context, sources);

@@ -19,7 +19,7 @@ export function handlerSubject({ group, channel }: AnnouncedHandler): string {
   return group ?? channel;
 }
 
-/** By the process's own clock, at its last announcement. */
+/** How long a process had been running at its last announcement, by its own clock. */
 export function uptimeMs({ startedAtMs, sentAtMs }: Announcement): number {
   return Math.max(0, sentAtMs - startedAtMs);
 }

@@ -13,7 +13,7 @@ export interface OutcomeCounts {
 export class OutcomeSum {
   succeeded = 0;
   readonly failed = new Map<string, number>();
-  /** The bounds of the added histogram with the most buckets. */
+  /** The bucket bounds of the sum, taken from whichever added histogram has the most buckets. */
   boundsMs: readonly number[] = [];
   counts: number[] = [];
   sumMs = 0;
@@ -72,8 +72,9 @@ export class OutcomeSum {
   }
 
   /**
-   * A bucket with other bounds is counted in the one that holds its upper bound. The last bucket has none, and goes into
-   * the first one above its lower bound: a duration above 10 s from an earlier release must not read as over an hour.
+   * Adds a histogram whose bounds may differ from this one's. Each of its buckets is added to the bucket here that
+   * contains its upper bound. Its last bucket has no upper bound, and goes into the first bucket above its lower bound.
+   * Otherwise, "over 10 s" from an earlier release would be shown as over an hour.
    */
   #addBuckets({ boundsMs, counts }: Pick<OutcomeSum, 'boundsMs' | 'counts'>, share: number): void {
     let at = 0;
@@ -93,7 +94,10 @@ export class OutcomeSum {
   }
 }
 
-/** A process adds buckets with its first long duration. */
+/**
+ * Whether `later` continues the counters of `earlier`, so the process has not restarted. `later` may have more buckets,
+ * because a process adds some when it first measures a long duration.
+ */
 function isContinuation(earlier: AnnouncedOutcomes, later: AnnouncedOutcomes): boolean {
   return (
     later.succeeded >= earlier.succeeded &&

@@ -167,7 +167,10 @@ function send(value: unknown): AnnouncedSend {
   };
 }
 
-/** Returns one histogram, with the buckets of `longer` in place of the last count. */
+/**
+ * Parses announced outcomes into a single histogram. If the optional `longer` histogram is present, its buckets replace
+ * the last, open-ended bucket.
+ */
 function outcomes(value: unknown, field: string): AnnouncedOutcomes {
   const fields = object(value, field);
   const first = histogram(value, field);

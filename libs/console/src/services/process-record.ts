@@ -58,7 +58,10 @@ export function kindSeries(series: string, kind: string): string {
   return JSON.stringify(['kind', series, kind]);
 }
 
-/** The requests that a responder has rejected, within the series of its handler. */
+/**
+ * The key of the time series that counts a responder's rejected requests. `series` is the key of that handler's own
+ * series.
+ */
 export function rejectedSeries(series: string): string {
   return JSON.stringify(['rejected', series]);
 }
