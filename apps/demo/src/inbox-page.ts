@@ -1,6 +1,9 @@
 import type { Mail, MailAttachment } from './mail.js';
 
-/** Renders the inbox as an HTML page without scripts, newest e-mail first. `count` includes the dropped e-mails. */
+/**
+ * Renders the inbox as an HTML page without scripts, newest e-mail first. `count` is the number of all received
+ * e-mails, including old ones that are no longer kept.
+ */
 export function inboxPage(mails: readonly Mail[], count: number, header: string): string {
   const total = count.toLocaleString('en');
   const kept = count > mails.length ? ` The newest ${mails.length.toLocaleString('en')} are kept.` : '';

@@ -56,7 +56,10 @@ export class Inbox {
     this.#http = createServer((request, response) => this.#handleHttp(request, response));
   }
 
-  /** Listens for HTTP on `httpPort` and for SMTP on `smtpPort`. Port 0 selects a free port. `header` is HTML. */
+  /**
+   * Listens for HTTP on `httpPort` and for SMTP on `smtpPort`. Port 0 selects a free port. `header` is HTML for the top
+   * of the inbox page.
+   */
   static async start(host: string, httpPort: number, smtpPort: number, header = ''): Promise<Inbox> {
     const inbox = new Inbox(header);
     await new Promise<void>((resolve, reject) => {

@@ -1,7 +1,7 @@
 /** The address of each page, by its label in the header. */
 export type PageLinks = Readonly<Record<'E-mails' | 'Inbox' | 'Queries' | 'Console', string>>;
 
-/** The colors are those of the console's `tokens.css`. */
+/** The header's CSS. Its colors are copied from the console's `tokens.css`. */
 const STYLE = `<style>
   .demo-header { display: flex; flex-wrap: wrap; align-items: center; gap: 0.4rem 1.5rem; padding: 0.6rem 1rem;
     font: 500 15px/1.5 system-ui, sans-serif; color: light-dark(#191d27, #e7eaf0);
@@ -15,7 +15,10 @@ const LOGO = `<svg width="26" height="26" viewBox="0 0 32 32" aria-hidden="true"
 <path d="M7 11h18M16 11v13" stroke="#fff" stroke-width="2.6"/>
 <g fill="#fff"><circle cx="7.5" cy="11" r="2.8"/><circle cx="24.5" cy="11" r="2.8"/><circle cx="16" cy="23.5" r="2.8"/></g></svg>`;
 
-/** Renders the header that the demo's pages share. They have no login, so no link may contain the console's token. */
+/**
+ * Renders the header that the demo's pages share. Those pages have no login, so no link may contain the console's
+ * token.
+ */
 export function pageHeader(links: PageLinks, current: keyof PageLinks): string {
   const anchors = Object.entries(links).map(
     ([label, url]) => `<a href="${url}"${label === current ? ' aria-current="page"' : ''}>${label}</a>`,

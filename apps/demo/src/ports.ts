@@ -1,7 +1,10 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 
-/** Holds `preferred`, or else a free port, so that pages can link to a server before it starts. */
+/**
+ * Reserves the port `preferred`, or a free port if that is taken, until `release` is called. Pages can then link to a
+ * server before it starts.
+ */
 export async function reservePort(
   host: string,
   preferred: number,

@@ -25,7 +25,8 @@ const STEPS: readonly Step[] = [
 
 /**
  * Sends an order, a query, a streamed query and a query job through the running services, and logs the result of each.
- * A step that fails is a warning, because the user may need the console to fix its cause.
+ * A step that fails only logs a warning and leaves the demo running, because the user may need the console to fix the
+ * cause.
  */
 export async function tour(config: DemoConfig, inbox: Inbox, log: Log, extraSteps: readonly Step[]): Promise<void> {
   for (const { name, run, channels } of [...STEPS, ...extraSteps]) {
@@ -42,7 +43,10 @@ export async function tour(config: DemoConfig, inbox: Inbox, log: Log, extraStep
   }
 }
 
-/** The health of the channels' handlers, in the services that respond. */
+/**
+ * Fetches the health of these channels' handlers from the two sample services. A service that does not respond is
+ * skipped.
+ */
 async function handlersOf(config: DemoConfig, channels: readonly string[]): Promise<HandlerHealth[]> {
   const read = async (port: number): Promise<readonly HandlerHealth[]> => {
     const signal = AbortSignal.timeout(HEALTH_TIMEOUT_MS);

@@ -31,8 +31,8 @@ interface Unit {
 
 const CANCELLABLE_REQUEST: Unit = { noun: 'request', ignored: ['ABORTED'] };
 /**
- * Counts only a caller's requests that got no response. A caller cannot tell a rejected request from a failed handler,
- * so error responses are judged from the responder's own announcements instead.
+ * For callers: a request counts as failed only if it got no response. A caller cannot tell a rejected request from a
+ * failed handler, so error responses are judged from the responder's own announcements instead.
  */
 const UNANSWERED_REQUEST: Unit = { noun: 'request', ignored: ['ABORTED', 'REMOTE', 'INVALID_PAYLOAD'] };
 const UNITS: Readonly<Record<AnnouncedHandler['kind'], Unit>> = {
