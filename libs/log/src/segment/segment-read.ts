@@ -100,7 +100,7 @@ class SegmentCursor {
     private readonly span: SegmentSpan,
     private readonly range: ReadRange,
     private readonly rules: ReadRules,
-    private readonly start: IndexEntry,
+    start: IndexEntry,
     private readonly verifiesSkipped: boolean,
   ) {
     this.#position = start.position;

@@ -117,7 +117,7 @@ export class CallRecorder {
 
   /**
    * Call this when a responder has sent a reply, or a caller has received one. On the memory engine, it writes the
-   * waiting copies.
+   * recorded copies of requests and replies to their channels now, because a test may never fire the timer for that.
    */
   answered(): void {
     if (this.#isImmediate) this.flush();

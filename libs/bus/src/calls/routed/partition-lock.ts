@@ -71,7 +71,7 @@ export class PartitionLock {
     return this.#waiting.delete(waiter) ? waiter.run() : undefined;
   }
 
-  /** Gives back the requests that have not started. */
+  /** Returns the requests that have not started to their router, which finds another responder. */
   close(): void {
     this.#timer?.cancel();
     this.#partition = undefined;

@@ -262,7 +262,8 @@ export class RoutedCaller implements ExchangeOwner {
   }
 
   /**
-   * Cancels the recording of a request that no responder has received. If its copy is already written, the copy stays.
+   * Requests are copied to the call's channel for the console. This cancels the copy of one that no responder has
+   * received, unless it is already written.
    */
   #withdrawCopy(exchange: RoutedExchange): void {
     if (exchange.copy?.isDue !== true || exchange.losses > 0) return;

@@ -181,7 +181,8 @@ export class RoutedSubscription implements Subscription {
     }
     const hasSlot = isBorrowing || (!this.#leaving.signal.aborted && this.#slots.admits(this.#arrived.count));
     if (!hasSlot || this.#isPaused) {
-      this.#report(); // Report before declining, so that the router does not send the request here again.
+      // The router first learns the current slots and pause state, so that it does not send the request here again.
+      this.#report();
       return this.connection.send({ kind: 'decline', call, id, hasStarted: false });
     }
     const arrivedMs = clock.monotonicMs();

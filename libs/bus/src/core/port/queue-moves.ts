@@ -29,7 +29,8 @@ export interface QueueMoves {
    */
   readonly takesQueues: boolean;
   /**
-   * Reads a channel's stage from the server, never from a cache. Calls in the same event-loop tick share one request.
+   * Reads how far a queue's move to the job store has come, from the server and never from a cache.
+   * Calls in the same event-loop tick share one request.
    */
   stageOf(channel: string): Promise<MoveStage>;
   /**

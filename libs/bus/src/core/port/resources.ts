@@ -78,8 +78,8 @@ export interface PlannedResources {
 }
 
 /**
- * The resources that a queue or schedule needs if it is log-based, although the plan assumes that it is in the job
- * store.
+ * A plan of a service's topics and ACLs is made without a server, and assumes that queues and schedules are in the job
+ * store. These are the resources that one of them needs if it turns out to be log-based instead.
  */
 export interface LogStoreFallback extends PlannedResources {
   /**

@@ -96,9 +96,9 @@ export interface SubscriptionOptions {
    */
   readonly tenants?: TenantDefaults;
   /**
-   * Counts the deliveries whose handler has returned, so that new ones can start before those have settled. With
-   * leases, up to `concurrency` such deliveries do not count against `concurrency`. With `isRequests`, none of them
-   * counts. An engine may ignore this.
+   * The bus's count of the deliveries whose handler has returned, but whose outcome is still being stored. The engine
+   * may give their slots to new deliveries: at most `concurrency` of those slots if it leases jobs, and all of them for
+   * a responder (`isRequests`). An engine may ignore this.
    */
   readonly finishing?: FinishingDeliveries;
   /**

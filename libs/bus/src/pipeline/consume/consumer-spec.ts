@@ -61,7 +61,7 @@ export interface ConsumerSpec {
   readonly recurrence?: { readonly text: string; next(afterMs: number): number | undefined } | undefined;
   /** The deliveries that the handler acknowledged without running application code. They do not count as handled. */
   readonly ignored?: WeakSet<Delivery> | undefined;
-  /** A concurrency limit that the consumer shares with other handlers of this process. See `SharedSlots`. */
+  /** For health: how long messages have waited for the `SharedSlots` that this handler shares with others. */
   readonly slots?: { readonly stalledMs: number } | undefined;
   readonly lease?: SharedLease;
   /** Counts the deliveries whose handler has returned and whose outcome is still being stored. */

@@ -2,14 +2,14 @@ import { fromUtf8, utf8 } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import { errorMessage } from '../../core/errors/thrown-value.js';
 
-/** In the channel of pauses, a replay mark has the key `<group>/replay`. */
+/** The time for {@link ReplayMarks} is stored in the channel that also holds groups' pauses, under `<group>/replay`. */
 const REPLAY_SUFFIX = '/replay';
 /** The number of groups whose marks are remembered. The oldest is dropped first. */
 const GROUPS_MAX = 10_000;
 
 /**
- * The replay mark of each group: the time before which the group had finished every event when it was moved. See
- * {@link writeReplayMark}.
+ * The replay mark of each group: the time before which the group had finished every event when its positions were reset.
+ * See {@link writeReplayMark}.
  */
 export class ReplayMarks {
   readonly #byGroup = new Map<string, number>();
@@ -24,8 +24,8 @@ export class ReplayMarks {
     if (!key.endsWith(REPLAY_SUFFIX)) return false;
     const group = key.slice(0, -REPLAY_SUFFIX.length);
     const markMs = value === null ? NaN : Number(fromUtf8(value));
-    // If a group is moved again during a replay, the new mark is earlier. The latest time is kept, because the events
-    // before it have still been finished once.
+    // If a group's positions are reset again during a replay, it reports an earlier time as finished than at the first
+    // reset. The later time is kept, because the group has handled every event before that time at least once.
     if (Number.isFinite(markMs) && markMs > this.of(group)) this.#byGroup.set(group, markMs);
     const [oldest = group] = this.#byGroup.keys();
     if (this.#byGroup.size > GROUPS_MAX) this.#byGroup.delete(oldest);

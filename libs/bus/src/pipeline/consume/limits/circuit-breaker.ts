@@ -47,8 +47,8 @@ interface Run {
 
 /**
  * Pauses a handler after consecutive failures, and then lets one message at a time run as a probe, until one succeeds.
- * The breaker also decides which failures use an attempt. None does while it is open. While it is closed, a message's
- * last attempt is used only if {@link FailureHistory} blames the message and not an outage.
+ * The breaker also decides which failures use an attempt. While it is open, no failure does. While it is closed, a
+ * message's last attempt is used only if {@link FailureHistory} blames the message and not an outage.
  */
 export class CircuitBreaker {
   readonly #history: FailureHistory;
