@@ -9,15 +9,19 @@ export async function remove(session: Session, groupIds: readonly string[]): Pro
   const redis = await session.redis();
   for (const groupId of groupIds) await requireOwnOffsets(session, groupId);
   await session.confirm(`delete ${groupIds.join(', ')} and all committed offsets`);
-  if (redis === undefined) (await (await session.admin()).groups.delete(groupIds)).check();
-  else for (const groupId of new Set(groupIds)) await redis.deleteGroup(groupId);
-  session.print.result({ deleted: groupIds }, () => `deleted: ${groupIds.join(', ')}`);
+  const deleteOne = async (groupId: string): Promise<unknown> =>
+    redis === undefined ? (await (await session.admin()).groups.delete([groupId])).check() : redis.deleteGroup(groupId);
+  const unique = [...new Set(groupIds)];
+  const results = await Promise.allSettled(unique.map(deleteOne));
+  const deleted = unique.filter((_, at) => results[at]!.status === 'fulfilled');
   // The right to delete a group does not include its dead letters and checkpoints.
   const warn = (failure: string) => (reason: unknown) =>
     session.print.note(`warning: ${failure}: ${asError(reason).message}`);
-  await noteDeadLetters(session, groupIds).catch(warn('cannot count the dead letters'));
-  if (redis === undefined)
-    await deleteCheckpoints(session, groupIds).catch(warn('a subscriber that returns may report missed messages'));
+  await noteDeadLetters(session, deleted).catch(warn('cannot count the dead letters'));
+  if (redis === undefined && deleted.length > 0)
+    await deleteCheckpoints(session, deleted).catch(warn('a subscriber that returns may report missed messages'));
+  for (const result of results) if (result.status === 'rejected') throw result.reason;
+  session.print.result({ deleted: groupIds }, () => `deleted: ${groupIds.join(', ')}`);
 }
 
 async function noteDeadLetters(session: Session, groupIds: readonly string[]): Promise<void> {

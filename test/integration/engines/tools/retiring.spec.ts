@@ -104,7 +104,8 @@ function retiring(startServer: typeof startBroker, isBroker: boolean) {
       );
       await bus.publish(Clicks, 2);
       await eventually(async () => expect(await problemsOf('peek')).toEqual(['group-without-members']));
-      await cli.output('groups', 'delete', 'peek', '--yes');
+      // An unknown group does not keep the others from being deleted.
+      expect(await cli.run(['groups', 'delete', 'typo', 'peek', '--yes'])).toMatchObject(refusal('group typo'));
       await eventually(async () => expect(await problemsOf('peek')).toEqual([]));
     },
     TEST_MS,
