@@ -126,21 +126,25 @@ it('starts a filling batch at a pause, so that its permits are not lost', async 
   expect(batches).toEqual([[20, [0, 1]]]);
 });
 
-it('uses no attempt for a pause if an interceptor has replaced the message', async () => {
+it('gives a message that an interceptor has replaced back to an open breaker, without using an attempt', async () => {
   const bus = createBus();
   const replacing: Interceptor = (next) => (exchange) => {
     const { id, key, signal } = exchange.message;
     return next({ ...exchange, message: { id, key, signal } as Message });
   };
-  const retry = { attempts: 1, backoff: fixed(1) };
-  const worker = bus.work(Rows, writer(0), { ...SMALL, retry, interceptors: [replacing] });
+  const worker = bus.work(Rows, writer(1_000, new Error('down')), {
+    batch: { size: 2, waitMs: 2_000 },
+    concurrency: 2,
+    breaker: { failures: 1, backoff: fixed(5_000) },
+    retry: { attempts: 1, backoff: fixed(1) },
+    interceptors: [replacing],
+  });
   await bus.start();
-  await trickle(1, 10, (row) => bus.enqueue(Rows, row));
-  worker.pause();
-  await world.pass(100);
-  worker.resume();
-  await world.pass(1_000);
-  expect(worker.health()).toMatchObject({ handled: 1, deadLettered: 0 });
+  await trickle(3, 0, (row) => bus.enqueue(Rows, row));
+  await world.pass(4_000);
+  expect(sizes()).toEqual([2]);
+  await world.pass(30_000);
+  expect(worker.health()).toMatchObject({ handled: 3, deadLettered: 0 });
 });
 
 it('does not hold a message back for the rate of another name', async () => {
@@ -295,6 +299,22 @@ it('holds the next batch back while the breaker is open, and runs its probe', as
   expect(sizes()).toEqual([1]);
   await world.pass(30_000);
   expect(worker.health()).toMatchObject({ handled: 3, breaker: 'closed' });
+});
+
+it('gives back a filling batch when the breaker opens, so that the probe runs alone', async () => {
+  const bus = createBus();
+  const options = {
+    batch: { size: 2, waitMs: 4_000 },
+    concurrency: 2,
+    breaker: { failures: 1, backoff: fixed(1_000) },
+  };
+  const worker = bus.work(Rows, writer(1_000, new Error('down')), options);
+  await bus.start();
+  await trickle(3, 0, (row) => bus.enqueue(Rows, row));
+  await world.pass(1_500);
+  expect(worker.health()).toMatchObject({ breaker: 'open', inFlight: 0 });
+  await world.pass(5_000);
+  expect(sizes()).toEqual([2, 1]);
 });
 
 it('gives back the jobs of a tenant that the previous batch has slowed', async () => {

@@ -16,10 +16,8 @@ export interface BatchLimits {
   /** How many batches may run. */
   concurrency(): number;
   isPaused(): boolean;
-  /**
-   * Whether a message must go back to the engine instead of starting, as when the circuit breaker has opened since it
-   * joined.
-   */
+  isBreakerOpen(): boolean;
+  /** Whether a job must go back to its store instead of starting, because its tenant was slowed after it joined. */
   isWithheld(message: DeliveredMessage): boolean;
   /** Called when `capacity` may have changed. */
   resize(): void;
@@ -116,11 +114,11 @@ export class BatchScheduler {
   }
 
   /**
-   * Whether the consumer is paused or closing. No further messages are coming then, so a batch starts immediately, or
-   * goes back to the engine if no slot is free.
+   * Whether the consumer is closing, paused or behind an open breaker. No further messages are coming then, so a batch
+   * starts immediately if it may, and otherwise goes back to the engine.
    */
   get #isStopped(): boolean {
-    return this.#isClosing || this.limits.isPaused();
+    return this.#isClosing || this.limits.isPaused() || this.limits.isBreakerOpen();
   }
 
   #open(handler: BatchHandler<never>): Batch {
@@ -149,7 +147,7 @@ export class BatchScheduler {
     void new Promise<void>((resolve) => (this.#wake = resolve)).then(() => {
       this.#awaitWake();
       const batch = this.#waiting.find(({ timer }) => timer === undefined || this.#isStopped);
-      if (batch !== undefined && this.#freeSlots > 0) void this.#run(batch);
+      if (batch !== undefined && this.#freeSlots > 0 && !this.limits.isBreakerOpen()) void this.#run(batch);
       else if (this.#isStopped) this.giveBackAll();
     });
   }

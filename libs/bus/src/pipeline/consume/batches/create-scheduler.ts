@@ -13,12 +13,9 @@ export function createBatchScheduler(
   const limits: BatchLimits = {
     concurrency: () => consumer().spec.limits!.concurrency,
     isPaused: () => consumer().pauses.isPausedByUser,
-    isWithheld: ({ delivery }) => {
-      const { pauses, spec } = consumer();
-      // A half-open breaker also pauses the subscription, but the batch with its probe must run.
-      const isBreakerOpen = pauses.has('breaker') && spec.breaker?.state === 'open';
-      return isBreakerOpen || spec.source?.current?.tracker?.withholds?.(delivery) === true;
-    },
+    // A half-open breaker also pauses the subscription, but the batch with its probe must run.
+    isBreakerOpen: () => consumer().pauses.has('breaker') && consumer().spec.breaker?.state === 'open',
+    isWithheld: ({ delivery }) => consumer().spec.source?.current?.tracker?.withholds?.(delivery) === true,
     resize: () => {
       consumer().resize();
       consumer().spec.limits?.rate?.wakeDue();
