@@ -21,9 +21,6 @@ export interface IdempotentOptions {
   readonly store?: DedupeStore;
 }
 
-/** The default of {@link BatchOptions.waitMs}. */
-export const BATCH_WAIT_MS = 50;
-
 /** How messages are collected into batches. */
 export interface BatchOptions {
   /** The maximum number of messages in a batch: 1 to 1,000. */

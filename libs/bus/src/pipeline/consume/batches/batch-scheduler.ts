@@ -1,7 +1,7 @@
 import { type Clock, type Timer, sleep } from '@trunkline/kernel';
 import { RetryLater, TrunklineError } from '../../../core/errors/error.js';
 import { DeliveredMessage, type Message, isAborted } from '../../../core/messages/message.js';
-import { BATCH_WAIT_MS, type BatchHandler, type BatchOptions } from '../../../core/options/handler-options.js';
+import type { BatchHandler, BatchOptions } from '../../../core/options/handler-options.js';
 import { type BatchItem, runBatch } from './run-batch.js';
 
 /**
@@ -49,7 +49,7 @@ export class BatchScheduler {
 
   constructor(
     private readonly handlerName: string,
-    { size, waitMs = BATCH_WAIT_MS }: BatchOptions,
+    { size, waitMs = 50 }: BatchOptions,
     private readonly limits: BatchLimits,
     private readonly clock: Clock,
   ) {
