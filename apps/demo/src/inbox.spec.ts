@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { createTransport } from 'nodemailer';
+import { type SendMailOptions, createTransport } from 'nodemailer';
 import { Inbox } from './inbox.js';
 
 describe('the inbox', () => {
@@ -9,9 +9,11 @@ describe('the inbox', () => {
   });
   afterAll(() => inbox.close());
 
-  const send = (to: string, subject: string): Promise<unknown> => {
+  const send = (to: string, subject: string, attachments: SendMailOptions['attachments'] = []): Promise<unknown> => {
     const transport = createTransport({ host: '127.0.0.1', port: inbox.smtpPort });
-    return transport.sendMail({ from: 'a@example.com', to, subject, text: 'Hello' }).finally(() => transport.close());
+    return transport
+      .sendMail({ from: 'a@example.com', to, subject, text: 'Hello', attachments })
+      .finally(() => transport.close());
   };
 
   it('stores an e-mail received over SMTP and resolves a waiting caller', async () => {
@@ -19,6 +21,11 @@ describe('the inbox', () => {
     await send('b@example.com', 'one');
     expect(await waiting).toMatchObject({ to: 'b@example.com', text: 'Hello\n' });
   });
+
+  it('accepts an attachment of 50 MB, the highest EMAIL_ATTACHMENT_BYTES_MAX', async () => {
+    await send('b@example.com', 'large', [{ filename: 'plan.pdf', content: Buffer.alloc(50_000_000) }]);
+    expect(inbox.mails.at(-1)?.attachments).toMatchObject([{ name: 'plan.pdf', bytes: 50_000_000 }]);
+  }, 60_000);
 
   it('rejects bounce addresses always, busy addresses twice and blocked addresses once', async () => {
     await expect(send('bounce@example.com', 'two')).rejects.toMatchObject({ responseCode: 550 });

@@ -8,8 +8,6 @@ import type { Mail } from './mail.js';
 
 /** The maximum number of stored e-mails. The oldest are dropped first. */
 const MAX_MAILS = 1_000;
-/** Larger e-mails are rejected with 552. The limit leaves room for 10 MB of attachments in base64. */
-const MAX_MAIL_BYTES = 16_000_000;
 /** Stored bodies are truncated to this many characters. */
 const MAX_TEXT_LENGTH = 100_000;
 
@@ -41,7 +39,6 @@ export class Inbox {
     this.#smtp = new SMTPServer({
       authOptional: true,
       disabledCommands: ['STARTTLS', 'AUTH'],
-      size: MAX_MAIL_BYTES,
       disableReverseLookup: true,
       closeTimeout: 500,
       logger: false,
@@ -122,7 +119,6 @@ export class Inbox {
   async #receive(stream: SMTPServerDataStream, to: string): Promise<Error | null> {
     try {
       const parsed = await simpleParser(stream, { checksumAlgo: 'sha256' });
-      if (stream.sizeExceeded) return smtpError(552, `message exceeds ${MAX_MAIL_BYTES} bytes`);
       const { from, subject = '', text = '', html, messageId = '', attachments } = parsed;
       this.#store({
         id: messageId,
