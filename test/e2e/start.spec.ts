@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { type TestProcess, freePort, startProcess, until } from '@trunkline/testing';
+import { type TestProcess, freePort, startProcess, startRedis, until } from '@trunkline/testing';
 
 const DEMO = 'apps/demo/dist/main.js';
 const CLI = 'apps/cli/bin/trunkline.js';
@@ -265,5 +265,21 @@ describe('npm start', () => {
     expect(output).toMatch(
       /^ +TRUNKLINE_DATA_DIR=\S+ TRUNKLINE_PORT=\d+ EMAIL_PORT=\d+ QUERY_PORT=\d+ INBOX_PORT=\d+ npm start$/m,
     );
+  });
+});
+
+describe('npm start with TRUNKLINE_REDIS_URL', () => {
+  it('keeps the queues on that Redis', async () => {
+    const [redis, dataDir] = [await startRedis(), mkdtempSync(join(tmpdir(), 'trunkline-start-'))];
+    let demo: TestProcess | undefined;
+    try {
+      demo = await startProcess(DEMO, [], { ...(await demoEnvironment(dataDir)), TRUNKLINE_REDIS_URL: redis.url });
+      expect(demo.lines.join('\n')).not.toMatch(/^(warning|the demo ignores)/m);
+      expect(redis.cli('keys', '*')).toContain('email.send');
+    } finally {
+      await demo?.stop();
+      await redis.close();
+      rmSync(dataDir, { recursive: true, force: true });
+    }
   });
 });

@@ -1,14 +1,10 @@
 import { join } from 'node:path';
 import { envNumber } from '@trunkline/platform';
 
-/**
- * The variables of the services and the broker that the demo overrides. They could connect it to a real mail server, or
- * to the queues and files of a real service.
- */
+/** The variables of the services and the broker that the demo overrides, with the reason that it prints for each. */
 export const IGNORED_VARIABLES: Readonly<Record<string, string>> = {
   SMTP_URL: 'every e-mail goes to its own inbox; use "npm run start:email" for a real mail server',
   TRUNKLINE_BROKERS: 'it starts its own brokers',
-  TRUNKLINE_REDIS_URL: 'it starts its own brokers',
   TRUNKLINE_LISTENERS: 'set TRUNKLINE_PORT instead',
   TRUNKLINE_LOG_DIRS: 'set TRUNKLINE_DATA_DIR instead',
   EMAIL_DATA_DIR: 'set TRUNKLINE_DATA_DIR instead',

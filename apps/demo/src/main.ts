@@ -52,7 +52,8 @@ function onServiceExit(description: string): void {
 
 async function start(config: DemoConfig): Promise<void> {
   const { host, brokerPort, emailPort, queryPort, inboxPort, consolePort, dataDir } = config;
-  for (const [variable, reason] of Object.entries(IGNORED_VARIABLES)) {
+  const ignoredOnCluster = config.isCluster ? { TRUNKLINE_REDIS_URL: '--cluster keeps the queues on its brokers' } : {};
+  for (const [variable, reason] of Object.entries({ ...IGNORED_VARIABLES, ...ignoredOnCluster })) {
     if (process.env[variable]) log(`the demo ignores ${variable}: ${reason}`);
     delete process.env[variable];
   }
