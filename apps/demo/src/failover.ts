@@ -53,7 +53,8 @@ async function killLeader(cluster: Cluster, admin: Admin, config: DemoConfig, lo
 }
 
 async function queueNewsletter(url: string, id: string): Promise<void> {
-  // Each tour has new addresses. An address's e-mails stay in order, so the lease of a killed demo could delay them.
+  // Each tour uses new addresses. An address's e-mails are sent in order, so one that a killed demo was sending would
+  // block the next until its lease expires.
   const recipients = Array.from({ length: READERS }, (_, index) => `reader-${index + 1}.${id}@example.com`);
   const response = await fetch(url, {
     method: 'POST',

@@ -137,7 +137,7 @@ export class NewslettersController {
     const skipped = count === 1 ? '1 e-mail was skipped' : `${count} e-mails were skipped`;
     const status = await this.newsletters.statusIfKnown(id).catch(throwUnavailable);
     if (status?.isCancelled === true) return [`${skipped}, because newsletter ${id} was cancelled`];
-    // A sender who followed this advice after a repeated row would mail every reader again.
+    // If the list only repeats an address, sending it with another id would mail every reader twice.
     const advice = isReused ? '; if this is a new newsletter, give it another id' : '';
     return [`${skipped} as repeated: each address gets one e-mail with the id ${id}${advice}`];
   }

@@ -25,7 +25,7 @@ export interface NewsletterBatch {
 export interface QueuedNewsletter {
   /** The number of new e-mails. */
   readonly queued: number;
-  /** Whether an earlier request has used the id. The log-based store can tell only if no e-mail is new. */
+  /** Whether an earlier request has used the id. Without the job store, that is assumed if no e-mail is new. */
   readonly isReused: boolean;
 }
 

@@ -83,7 +83,8 @@ export class TrunklineConsumersModule extends ShutdownHooks implements OnApplica
  */
 function setDistance(modules: ModulesContainer, type: object, distance: number): void {
   const host = [...modules.values()].find(({ metatype }) => metatype === type);
-  // Nest 12.8 sorts by `hooksPriority` first, which it overwrites just before that, so the setter ignores its value.
+  // Nest 12.8 sorts modules by `hooksPriority` before `distance`, and assigns that property just before it sorts. The
+  // empty setter discards that assignment.
   if (host !== undefined && 'hooksPriority' in host)
     Reflect.defineProperty(host, 'hooksPriority', { configurable: true, get: () => distance, set: () => {} });
   if (typeof host?.distance === 'number' && Reflect.set(host, 'distance', distance)) return;
