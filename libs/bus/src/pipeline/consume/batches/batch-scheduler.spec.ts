@@ -152,7 +152,7 @@ it('does not hold a message back for the rate of another name', async () => {
   const rate = { count: 1, perMs: 10_000, by: ({ key }: Message) => key ?? '' };
   bus.work(Rows, (rows) => writer(batches.length === 0 ? 9_000 : 0)(rows), { ...SMALL, rate });
   await bus.start();
-  // Row 1 starts late, so row 2 has its permit long before it may start.
+  // Row 1 takes its permit only after the slow batch, so row 2 is still waiting for one when row 3 arrives.
   await trickle(3, 100, (row) => bus.enqueue(Rows, row, { key: row === 0 ? 'slow' : 'limited' }));
   await world.pass(11_700);
   await bus.enqueue(Rows, 3, { key: 'other' });
@@ -317,6 +317,31 @@ it('gives back a filling batch when the breaker opens, so that the probe runs al
   expect(sizes()).toEqual([2, 1]);
 });
 
+it('does not start the batch of another kind after the failure that opens the breaker', async () => {
+  const bus = createBus();
+  const taps = topic('taps', json<number>(), { partitions: 1 });
+  const kinds = ['left', 'right'].map((name) => taps.eventKind(name, json<number>()));
+  // Each interceptor delays the failure on its way to the breaker.
+  const passing: Interceptor = (next) => async (exchange) => await next(exchange);
+  const options = { ...SMALL, breaker: { failures: 1, backoff: fixed(5_000) }, interceptors: [passing, passing] };
+  for (const kind of kinds) bus.subscribe(kind, writer(1_000, new Error('down')), options);
+  await bus.start();
+  await trickle(2, 0, (row) => bus.publish(kinds[row]!, row));
+  await world.pass(3_000);
+  expect(batches).toEqual([[50, [0]]]);
+});
+
+it('gives back the filling jobs of a tenant that another batch has slowed', async () => {
+  const bus = createBus();
+  bus.work(Rows, writer(1_000, new SlowTenant(10_000)), { batch: { size: 2, waitMs: 2_000 }, concurrency: 2 });
+  await bus.start();
+  await trickle(3, 0, (row) => bus.enqueue(Rows, row, { tenant: 'acme' }));
+  await world.pass(5_000);
+  expect(sizes()).toEqual([2]);
+  await world.pass(20_000);
+  expect(batches.slice(1).flatMap(([, rows]) => rows)).toHaveLength(3);
+});
+
 it('gives back the jobs of a tenant that the previous batch has slowed', async () => {
   const bus = createBus();
   bus.work(Rows, writer(1_000, new SlowTenant(10_000)), SMALL);
@@ -326,13 +351,16 @@ it('gives back the jobs of a tenant that the previous batch has slowed', async (
   expect(batches.map(([, rows]) => rows.toSorted((a, b) => a - b))).toEqual([[0], [2], [0, 1]]);
 });
 
-it('lets a partition move although its next batch waits for one that has timed out', async () => {
+it('lets a partition move although the batch of another kind waits for one that has timed out', async () => {
   const Views = topic('views', json<number>(), { partitions: 2 });
   const [stuck, other] = [createBus(), createBus()];
-  stuck.subscribe(Views, () => new Promise<void>(() => {}), { batch: { size: 20 }, order: 'none', timeoutMs: 1_000 });
+  const kinds = ['left', 'right'].map((name) => Views.eventKind(name, json<number>()));
+  const options = { batch: { size: 20 }, order: 'none', timeoutMs: 1_000 } as const;
+  for (const kind of kinds) stuck.subscribe(kind, () => new Promise<void>(() => {}), options);
   await stuck.start();
-  await trickle(12, 100, (row) => stuck.publish(Views, row, { key: `${row}` }));
-  other.subscribe(Views, writer(0), SMALL);
+  await trickle(12, 0, (row) => stuck.publish(kinds[row === 0 ? 0 : 1]!, row, { key: `${row}` }));
+  await world.pass(1_200);
+  for (const kind of kinds) other.subscribe(kind, writer(0), SMALL);
   await Promise.all([other.start(), world.pass(30_000)]);
   expect(batches.length).toBeGreaterThan(0);
 });
