@@ -200,7 +200,8 @@ export class JobLeases implements LeaseSource<LeasedJob> {
 
   /**
    * Reporting a wait for a permit costs two requests, so it is done only where the job's state matters: for a lookup by
-   * id, for a tenant's rate, which counts from the start, and for `maxWaiting`. Only `enqueue` sets that header.
+   * id, for a tenant's rate, which counts from the start, and for `maxWaiting`. That limit is either in the
+   * worker's contract or, if `enqueue` sent the job, in its header.
    */
   #reportsWait({ id, delivery: { headers } }: LeasedJob): boolean {
     const isBounded = this.deps.hasMaxWaiting === true || headers.has(JOB_HEADER.maxWaiting);
