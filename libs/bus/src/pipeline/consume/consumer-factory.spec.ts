@@ -18,6 +18,12 @@ it.each([
   expect(() => bus.work(Job, () => {}, options as never)).toThrow(`[MISUSE] work job: ${detail}`);
 });
 
+it('a handler that is looked up keeps its name in a copy', () => {
+  const bus = new BusWorld().bus();
+  bus.work(Job, () => {});
+  expect({ ...bus.handler('work job') }.name).toBe('work job');
+});
+
 describe('sharing', () => {
   const Partitioned = queue('job', text(), { sharing: 'partitions' });
 
