@@ -3,6 +3,7 @@ import { busTopics } from '@trunkline/bus/internal';
 import {
   type Admin,
   type BrokerDescription,
+  type ClusterDescription,
   type KafkaClient,
   KafkaError,
   type TopicPartition,
@@ -39,15 +40,18 @@ export class KafkaSource implements Source {
   }
 
   async state(needsOffsets: (topic: string) => boolean): Promise<ClusterState> {
-    const [cluster, described, { groups: listed, groupsError }] = await Promise.all([
-      this.admin.cluster.describe(),
-      this.#topics(),
+    const readCluster = (): Promise<[ClusterDescription, TopicView[]]> =>
+      Promise.all([this.admin.cluster.describe(), this.#topics()]);
+    const [first, { groups: listed, groupsError }] = await Promise.all([
+      readCluster(),
       this.#groups().then(
         (found) => ({ groups: found, groupsError: undefined }),
         // Listing groups needs every broker. The brokers and replicas matter most when one of them is down.
         (reason: unknown) => ({ groups: [], groupsError: KafkaError.from(reason, 'UNREACHABLE').message }),
       ),
     ]);
+    // The groups may have waited for a broker that had just died, and which the first read still lists as running.
+    const [cluster, described] = groupsError === undefined ? first : await readCluster();
     // A queue that was moved into the job store may have left a group, whose offsets no longer advance.
     const replaced = new Set(described.filter(({ isWork }) => isWork).map(({ name }) => workersGroup(name)));
     const groups = listed.filter(({ name }) => !replaced.has(name));

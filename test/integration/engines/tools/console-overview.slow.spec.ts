@@ -1,16 +1,19 @@
-import { afterEach, expect, it } from '@jest/globals';
+import { afterEach, expect, it, jest } from '@jest/globals';
 import { json, topic } from '@trunkline/bus';
 import { EmbeddedBroker, EmbeddedCluster } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
+import { nodeClock } from '@trunkline/platform';
 import {
   apacheKafkaVersion,
   describeUnless,
   freePort,
   startApacheKafka,
   startRedis,
+  until,
   whyLeftOut,
 } from '@trunkline/testing';
+import { KafkaSource } from '../../../../libs/console/src/inventory/kafka-source.js';
 import type { Overview } from '../../../../libs/console/src/overview/api-types.js';
 import { ANNOUNCEMENTS, announce, announcement } from '../../../../libs/console/test/announcements.js';
 import { runFailingHandlers } from '../../../../libs/console/test/failing-handlers.js';
@@ -69,6 +72,26 @@ it(
     });
     await cluster.restart(node);
     await eventually<Overview>(server, '/overview', ({ problems }) => expect(problems).toEqual([]));
+  },
+  TEST_MS,
+);
+
+it(
+  'does not list a broker as running that died while the groups were being read',
+  async () => {
+    const cluster = resources.add(await EmbeddedCluster.start({ nodes: 3, memory: true }));
+    const engine = resources.add(cluster.kafka());
+    await engine.start();
+    const source = new KafkaSource(engine.native(), nodeClock, () => true);
+    const node = cluster.nodes.find((id) => id !== cluster.controller)!;
+    jest.spyOn(source.admin.groups, 'list').mockImplementation(async () => {
+      await source.admin.cluster.describe();
+      await cluster.crash(node);
+      await until('it is fenced', async () => (await source.admin.cluster.describe()).brokers.length === 2, WAIT_MS);
+      throw new Error(`broker ${node} is unreachable`);
+    });
+    const { brokers } = await source.state(() => false);
+    expect(brokers.filter(({ address }) => address !== undefined)).toHaveLength(2);
   },
   TEST_MS,
 );
