@@ -23,8 +23,6 @@ export const RUN_WITHOUT_CRASHES = [
   'replays from a time once',
   'needs no instance, and skips unfinished events',
   'changes nothing while a handler runs',
-  // A batch starts without the permits that it cannot get within a second.
-  'keep a global rate for the messages that joined',
 ];
 
 /** Apache Kafka takes about ten seconds to elect new leaders, and these tests have shorter deadlines. */

@@ -53,6 +53,22 @@ export const WORKING: Scenario[] = [
     },
   },
   {
+    row: '`job.log`',
+    async bullmq({ queue, add, work, result }) {
+      work((job) => job.log('started').then(() => job.log('finished')));
+      await result(await add('a', { jobId: 'a' }));
+      return { lines: (await queue.getJobLogs('a')).logs };
+    },
+    async trunkline({ bus, lib: { json, queue, text }, define }) {
+      const Logged = queue(`${define().queue.name}-logged`, json(), { tracked: true, output: text() });
+      bus.work(Logged, (_, { emit }) => emit('started').then(() => emit('finished')));
+      await bus.enqueue(Logged, 'a', { id: 'a' });
+      const events = await Array.fromAsync(bus.job(Logged, 'a').watch());
+      return { lines: events.flatMap(({ type, value }) => (type === 'output' ? [value] : [])) };
+    },
+    both: { lines: ['started', 'finished'] },
+  },
+  {
     row: '`updateData` in the processor',
     async bullmq({ add, work, result, runs }) {
       work(async (job) => {
