@@ -1,9 +1,13 @@
-import { setImmediate } from 'node:timers';
+import { scheduler } from 'node:timers/promises';
 
+/** Two slices can follow each other: one that a socket's data has begun, and the one that continues its backlog. */
 const SLICE_MS = 20;
+/** A handler that awaits before it computes, as behind a guard, uses no time while it starts. So starts are limited too. */
+const STARTS_MAX = 90;
 
 /** When the current slice began. A slice ends when the event loop next runs its immediates. */
 let startedMs: number | undefined;
+let starts = 0;
 /** The backlogs that were told to wait, in the order in which they continue. */
 const waiting = new Set<() => void>();
 
@@ -12,16 +16,17 @@ const waiting = new Set<() => void>();
  * and sockets have been served. Handlers that await no I/O would otherwise run a whole backlog as one chain of promises.
  *
  * All backlogs of a process share one slice and take it round-robin, so that their number does not multiply the delay.
- * `setImmediate` is imported, because the global one may be a test's fake, which never fires.
  */
 export function yieldsToEventLoop(resume: () => void): boolean {
-  if (performance.now() - (startedMs ?? startSlice()) < SLICE_MS) return false;
+  if (performance.now() - (startedMs ?? startSlice()) < SLICE_MS && ++starts <= STARTS_MAX) return false;
   waiting.add(resume);
   return true;
 }
 
 function startSlice(): number {
-  setImmediate(endSlice);
+  // This works like `setImmediate`, but fake timers do not replace it. A fake would never end the slice.
+  void scheduler.yield().then(endSlice);
+  starts = 0;
   return (startedMs = performance.now());
 }
 
