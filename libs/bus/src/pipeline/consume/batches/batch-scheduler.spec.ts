@@ -67,6 +67,16 @@ it('fills the batches of a backlog after a small one', async () => {
   expect(sizes()).toEqual([1, 10, 10, 10, 10]);
 });
 
+it('does not wait a whole waitMs again after a busy period if the server is a few round trips away', async () => {
+  const bus = createBus();
+  const distant: Interceptor = (next) => (exchange) => sleep(world.clock, 100).then(() => next(exchange));
+  bus.work(Rows, writer(2_000), { batch: { size: 10, waitMs: 1_500 }, interceptors: [distant] });
+  await bus.start();
+  await trickle(2, 2_000, (row) => bus.enqueue(Rows, row));
+  await world.pass(5_000);
+  expect(batches.map(([atMs]) => atMs)).toEqual([1_600, 3_750]);
+});
+
 it('counts neither timeoutMs nor the time of a hung run while a batch fills', async () => {
   const bus = createBus();
   const limited = bus.work(Rows, writer(50_000), { ...SMALL, timeoutMs: 55_000 });

@@ -5,10 +5,11 @@ import type { BatchHandler, BatchOptions } from '../../../core/options/handler-o
 import { type BatchItem, runBatch } from './run-batch.js';
 
 /**
- * After a period without a free slot, the engine needs a moment to deliver the messages that have waited. A batch that
- * opens within this time counts that period towards its `waitMs`, but still waits this long for those messages, or
- * `waitMs` if that is shorter.
+ * While no slot is free, messages wait in the engine. One that arrives within this time after a slot has become free is
+ * taken to have waited there, and its batch counts that wait towards `waitMs`. It allows for a few round trips.
  */
+const DELIVERY_MS = 250;
+/** A batch whose first message has waited in the engine still waits this long for the other messages that did. */
 const REFILL_MS = 50;
 
 /** What decides when the batches of a consumer may start. */
@@ -126,7 +127,7 @@ export class BatchScheduler {
     this.#waiting.push(batch);
     // A message that arrives just after a busy period has probably waited in the engine, so its batch waits less.
     const { sinceMs, untilMs } = this.#busy;
-    const waitedMs = this.clock.monotonicMs() - untilMs <= REFILL_MS ? untilMs - sinceMs : 0;
+    const waitedMs = this.clock.monotonicMs() - untilMs <= DELIVERY_MS ? untilMs - sinceMs : 0;
     this.#delay(batch, Math.max(this.#waitMs - waitedMs, Math.min(this.#waitMs, REFILL_MS)));
     return batch;
   }
