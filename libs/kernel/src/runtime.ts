@@ -13,7 +13,7 @@ export interface Runtime {
   readonly pid: number;
   /** The smaller of the limits of the process's heap and of its container. */
   readonly memoryBytes?: number;
-  /** @internal Like `memoryBytes`, which errs on the low side, but with the heap's size as the user has set it. */
+  /** @internal The same, but with the heap limit that the user has set. `memoryBytes` subtracts a safety margin. */
   readonly heapBytes?: number;
   /** Whether its major version is newer than any that this release was tested on. Its internals are then not relied on. */
   readonly isUntested?: boolean;
@@ -27,7 +27,7 @@ export interface Runtime {
 
 /**
  * The default of `limits.maxPendingSends`, given the {@link Runtime.heapBytes} of the process. A small send that is
- * pending takes 3 to 4 kB of the heap, so this many fill at most about three quarters of it.
+ * pending takes about 3.5 kB of the heap, so this many fill about two thirds of it.
  */
 export function defaultPendingSends(heapBytes: number = Infinity): number {
   return Math.min(100_000, Math.ceil((200 * heapBytes) / 2 ** 20));

@@ -24,7 +24,10 @@ export class LateRuns {
   #running = 0;
   /** The late runs in a row that have not been reported yet, each with the number that were running when it ended. */
   #late: { readonly runMs: number; readonly running: number }[] = [];
-  /** The longest time that a run was allowed since one last ended in time. Requests do not state their whole timeout. */
+  /**
+   * An estimate of the callers' timeout: the largest `allowedMs` among the consecutive late runs. A request carries only
+   * the time that remains of its timeout.
+   */
   #timeoutMs = 0;
   #warnedMs = -Infinity;
 

@@ -41,7 +41,7 @@ export class LeasedJob implements Lease, LeaseReference {
   readonly kind: string;
   id: string | undefined;
   hasStarted = false;
-  /** Set while the job waits for a permit to start, if the store has to know that. */
+  /** Set while the job waits for a permit to start and the store is told so, to count the job as waiting. */
   permitWait: PermitWait | undefined;
   /** The job was cancelled or replaced. */
   isRevoked = false;
