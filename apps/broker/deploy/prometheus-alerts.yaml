@@ -1,7 +1,7 @@
 # Scrape each cluster as one job whose name starts with "trunkline". docs/operations.md has the runbooks.
 # If one Prometheus scrapes several environments, give each target the label `env`.
-# One missed scrape does not resolve an alert. A rule with a short wait does not use last_over_time for that, because the
-# last value of a node that shuts down would outlast the wait.
+# One missed scrape does not resolve an alert, because most rules read the last value within 90 s. In a rule with a
+# short wait, that would alert for a node that shuts down. Such a rule uses old values only if all within 90 s were bad.
 # The rules for your services are in apps/console/deploy/service-alerts.yaml.
 groups:
   - name: trunkline-broker
@@ -162,7 +162,7 @@ groups:
           severity: critical
         annotations:
           summary: 'The job store of {{ $labels.instance }} is full and rejects jobs.'
-          description: 'Drain or purge the queues that its log names.'
+          description: 'Add workers to the queues that its log names, or purge them.'
       - alert: TrunklineJobStoreFilling
         expr: last_over_time(trunkline_job_store_memory_bytes{job=~"trunkline.*"}[90s]) / last_over_time(trunkline_job_store_memory_max_bytes{job=~"trunkline.*"}[90s]) > 0.8
         for: 5m
@@ -170,7 +170,7 @@ groups:
           severity: warning
         annotations:
           summary: 'The job store of {{ $labels.instance }} is over 80 % full.'
-          description: 'Drain or purge the largest queue, or add memory. At its limit the store forgets finished jobs, and then rejects new ones.'
+          description: 'Add workers to the largest queue, purge it, or add memory. At its limit the store forgets finished jobs, and then rejects new ones.'
       - alert: TrunklineJobStoreNotLoaded
         expr: last_over_time(trunkline_job_store_loading_queues{job=~"trunkline.*"}[90s]) > 0
         for: 5m
@@ -239,7 +239,7 @@ groups:
           severity: critical
         annotations:
           summary: 'A full broker or Redis rejects the sends of {{ $labels.instance }}.'
-          description: 'Drain or purge the largest queue, or add memory or disk space.'
+          description: 'Add workers to the largest queue, purge it, or add memory or disk space.'
       - alert: TrunklineMessagesMissed
         expr: |
           (increase(trunkline_messages_missed_total[1h]) > 0

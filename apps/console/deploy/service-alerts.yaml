@@ -9,10 +9,11 @@ groups:
       # This turns off the three rules for services in the broker's prometheus-alerts.yaml, so that nothing pages twice.
       - record: trunkline:service_rules
         expr: vector(1)
-      # Present unless the console has just missed a scrape, failed a check or started.
+      # This series exists unless the console has just missed a scrape, failed a check or started.
       - record: trunkline:console_steady
         expr: group by (env) (trunkline_console_up >= max_over_time(trunkline_console_up[90s]) and trunkline_console_up offset 30s)
-      # A problem is kept only while the console cannot report it. Otherwise a brief one would outlast an alert's wait.
+      # The console's problems. While a scrape or a check fails, those of the last 90 s still count. If they always did,
+      # a brief problem would outlast an alert's wait.
       - record: trunkline:problem
         expr: |
           max by (env, kind, severity, subject, service_name, paused) (
@@ -116,10 +117,10 @@ groups:
           severity: critical
         annotations:
           summary: 'A full broker or Redis rejects the sends of {{ $labels.subject }}.'
-          description: 'Drain or purge the largest queue, or add memory or disk space.'
+          description: 'Add workers to the largest queue, purge it, or add memory or disk space.'
           runbook_url: node_modules/trunkline/docs/reference/alerts.md#trunklineserverfull
       # This alert stays silent if another one names the cause. A handler is also down while its instance shuts down,
-      # so its last value is not kept.
+      # so it counts only if it has been down for all of the last 90 s.
       - alert: TrunklineServiceDown
         expr: |
           group by (env, subject, service_name) (
@@ -159,7 +160,7 @@ groups:
           severity: critical
         annotations:
           summary: 'One message has blocked {{ $labels.subject }} for {{ $value | humanizeDuration }}.'
-          description: 'The log names the message. Restart the instance, and give the handler a timeoutMs.'
+          description: 'The log names the message. Restart the instance, and give the handler a timeoutMs. That ends a run only if the handler uses its signal.'
           runbook_url: node_modules/trunkline/docs/reference/alerts.md#trunklinehandlerstalled
       # Set this wait above the duration of your longest job.
       - alert: TrunklineJobStalled
@@ -171,7 +172,7 @@ groups:
           severity: critical
         annotations:
           summary: 'One job or scheduled run has blocked {{ $labels.subject }} for {{ $value | humanizeDuration }}.'
-          description: 'Cancel the job or restart its instance, and give the worker a timeoutMs. If your jobs take this long, raise the wait of this rule.'
+          description: 'Restart the instance, and give the worker a timeoutMs. A timeout or a cancellation ends a run only if the handler uses its signal. If your jobs take this long, raise the wait of this rule.'
           runbook_url: node_modules/trunkline/docs/reference/alerts.md#trunklinejobstalled
       # The console remembers failures for five minutes, so a shorter wait would page for a brief fault.
       - alert: TrunklineHandlerFailing
@@ -184,7 +185,7 @@ groups:
           severity: critical
         annotations:
           summary: 'At least half of the attempts of {{ $labels.subject }} fail.'
-          description: 'Read the error in the log or the console. If a dependency is down, pause the group, so that its messages keep their attempts.'
+          description: 'Read the error in the log or the console. If a dependency is down, pause the handler, so that its messages keep their attempts. Use "trunkline groups pause" for a subscriber, and "trunkline queues pause" without ".workers" for a queue or a schedule.'
           runbook_url: node_modules/trunkline/docs/reference/alerts.md#trunklinehandlerfailing
       - alert: TrunklineCallFailing
         expr: |
@@ -221,7 +222,7 @@ groups:
           severity: critical
         annotations:
           summary: 'Jobs wait in {{ $labels.subject }}, which has no workers.'
-          description: 'Start its service. If the queue or schedule is retired, run "trunkline queues purge {{ $labels.subject }}".'
+          description: 'Start its service. If the queue or schedule is retired, run "trunkline queues purge {{ $labels.subject }}". Repeat that when any delayed jobs that it keeps are due.'
           runbook_url: node_modules/trunkline/docs/reference/alerts.md#trunklinenoworkers
       - alert: TrunklineNoSubscribers
         expr: max by (env, subject) (trunkline:problem{kind="group-without-members", paused=""})
@@ -245,7 +246,7 @@ groups:
           summary: 'The outbox of {{ $labels.subject }} does not send its messages.'
           description: "Read the relay's error in the service's log. If there is none, look for a database session that holds the relay's lock."
           runbook_url: node_modules/trunkline/docs/reference/alerts.md#trunklineoutboxstalled
-      # A paused queue may fill up, which only warns.
+      # A paused queue may fill up and reject sends. That raises TrunklineSomeSendsRejected instead of this page.
       - alert: TrunklineSendsRejected
         expr: |
           sum by (env, subject) (trunkline:rejected_sends:rate2m) / sum by (env, subject) (trunkline:sends:rate2m) >= 0.5
@@ -285,7 +286,7 @@ groups:
           severity: critical
         annotations:
           summary: '{{ $labels.subject }} has missed messages.'
-          description: "The log names the offsets. Publish those messages again from their source, and raise the topic's retention."
+          description: "The log names the offsets. Publish those messages again from their source, and raise the topic's retentionMs. For an existing topic, a warning then gives the command that applies it."
           runbook_url: node_modules/trunkline/docs/reference/alerts.md#trunklinemessagesmissed
       - alert: TrunklineDeadLettersExpired
         expr: |
@@ -325,8 +326,10 @@ groups:
           summary: '{{ $labels.subject }} is behind by {{ $value | humanize }} messages, and is not catching up.'
           description: 'Add instances or concurrency. A subscriber must catch up before retention deletes its events.'
           runbook_url: node_modules/trunkline/docs/reference/alerts.md#trunklinefallingbehind
-      # A postponed run is an attempt without an error that is not handled. The backlog must keep over a quarter of the new
-      # jobs, which is a third of the handled ones. Set the wait above the time for which your jobs poll.
+      # A postponed run counts as an attempt without an error, but not as a handled job. So most runs are postponed if
+      # such attempts are over twice the handled jobs. Each new job is either handled or adds to the backlog, so a
+      # growth of over a third of the handled jobs is over a quarter of the new ones.
+      # Set the wait above the time for which your jobs poll.
       - alert: TrunklinePostponedBacklog
         expr: |
           delta(trunkline:backlog[30m]) >= 5
@@ -359,7 +362,7 @@ groups:
           summary: 'A run of {{ $labels.subject }} has been due for {{ $value | humanizeDuration }}.'
           description: 'Check that a running instance has this schedule, and read its health. If the schedule is retired, run "trunkline queues purge {{ $labels.subject }}".'
           runbook_url: node_modules/trunkline/docs/reference/alerts.md#trunklinescheduleoverdue
-      # It needs three rejections in 15 minutes. The wait is longer than that, so that one burst of them does not alert.
+      # This alert needs three rejections in 15 minutes (900 s). Its wait is longer, so one burst does not alert.
       - alert: TrunklineSomeSendsRejected
         expr: |
           avg_over_time(trunkline:rejected_sends:rate2m[15m]) * 900 >= 3

@@ -294,6 +294,11 @@ it.each([RULES_FILE, BROKER_RULES_FILE])('every alert of %s has a description', 
   expect(rules.filter((rule) => 'alert' in rule && rule.annotations.description === undefined)).toEqual([]);
 });
 
+it.each([RULES_FILE, BROKER_RULES_FILE])('no alert of %s advises a drain, which pauses the queue', (file) => {
+  const rules: Rule[] = parse(readFileSync(file, 'utf8')).groups.flatMap((group: { rules: Rule[] }) => group.rules);
+  expect(rules.filter((rule) => 'alert' in rule && /drain/i.test(rule.annotations.description ?? ''))).toEqual([]);
+});
+
 it('every alert waits, and links to its own section of the reference', () => {
   const rules: Rule[] = parse(readFileSync(RULES_FILE, 'utf8')).groups[0].rules;
   const alerts = rules.filter((rule) => 'alert' in rule);
