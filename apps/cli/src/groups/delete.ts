@@ -14,7 +14,7 @@ export async function remove(session: Session, groupIds: readonly string[]): Pro
   const unique = [...new Set(groupIds)];
   const results = await Promise.allSettled(unique.map(deleteOne));
   const deleted = unique.filter((_, at) => results[at]!.status === 'fulfilled');
-  // The right to delete a group does not include its dead letters and checkpoints.
+  // A user who may delete a group may lack the rights for its dead letters and checkpoints, so these steps only warn.
   const warn = (failure: string) => (reason: unknown) =>
     session.print.note(`warning: ${failure}: ${asError(reason).message}`);
   await noteDeadLetters(session, deleted).catch(warn('cannot count the dead letters'));
@@ -32,7 +32,7 @@ async function noteDeadLetters(session: Session, groupIds: readonly string[]): P
   }
 }
 
-/** A subscriber that finds its checkpoints but no offsets reports that the broker has lost its position. */
+/** Without this, a subscriber that returns would find checkpoints but no offsets, and report a lost position. */
 async function deleteCheckpoints(session: Session, groupIds: readonly string[]): Promise<void> {
   const topics = (await (await session.admin()).topics.list()).map(({ name }) => name);
   for (const channel of topics.filter((name) => name.endsWith(sharedChannels().checkpoints.channel))) {

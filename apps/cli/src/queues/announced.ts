@@ -54,7 +54,7 @@ export async function announcedSchedules(session: Session): Promise<ReadonlyMap<
   return counts;
 }
 
-/** The newest `limit` announcements under each prefix, oldest first. It ends early if they cannot be read. */
+/** Yields the newest `limit` announcements of each shared topic prefix, oldest first, and stops at a failed read. */
 async function* announcements(
   session: Session,
   times: { readonly sinceMs?: number },

@@ -36,7 +36,7 @@ export async function purgeSchedule(session: Session, name: string, schedule: St
     if (runs.some(({ id }) => id === undefined)) cancelled += await takeDueRuns(schedule);
     runs = await unfinishedRuns(schedule);
   }
-  // A process never adds a run whose id the store knows, so a later deploy would skip the time of a cancelled one.
+  // A process never adds a run whose id the store knows. Removing the cancelled ones lets a later deploy add them.
   for (const { id } of (await stored.list({ order: 'newest', state: 'cancelled', kind, limit: PAGE_SIZE })).jobs)
     if (id !== undefined) await stored.admin?.change(id, 'remove');
   if (runs.length > 0) {

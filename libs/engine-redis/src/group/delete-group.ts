@@ -5,7 +5,7 @@ import { type PartitionKeys, leaseKey } from '../keys.js';
 import { script, workerScript } from '../script.js';
 import { listMembers } from './member-list.js';
 
-/** Keys: log, groups. Arguments: group. A stream that has expired has its groups only in the set. */
+/** Keys: log, groups. Arguments: group. Once the stream has expired, only the set `groups` has the group. */
 const HAS_GROUP = script(`
 for _, group in ipairs(groups_of(KEYS[1])) do
   if group.name == ARGV[1] then return 1 end

@@ -64,8 +64,8 @@ export function serviceOfSchedules(channel: string): string | undefined {
 
 /**
  * The schedules in a service's queue, found by their unfinished ticks. The store counts the workers of all schedules
- * together, so `announced` gives the live processes that announce a schedule. Workers that no announcement accounts for
- * are divided equally.
+ * together, so a schedule's own are counted by `announced`, the number of live processes that announce it. Workers that
+ * no announcement accounts for are divided equally among the schedules.
  */
 export async function summarizeSchedules(
   stored: EngineQueue,
