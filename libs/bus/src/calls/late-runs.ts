@@ -49,8 +49,9 @@ export class LateRuns {
     const isLate = runMs >= allowedMs * (isAborted ? 1 - CANCELLATION_LEAD_SHARE : 1);
     this.#timeoutMs = isLate ? Math.max(this.#timeoutMs, allowedMs) : 0;
     if (!isLate) this.notice = undefined;
-    if (!isLate || running <= this.concurrency / 2) this.#late.length = 0;
-    else if (this.#late.push({ runMs, running }) === LATE_IN_A_ROW) this.#report();
+    if (isLate && running > this.concurrency / 2) this.#late.push({ runMs, running });
+    else if (this.#late.length > 0) this.#late = [];
+    if (this.#late.length === LATE_IN_A_ROW) this.#report();
   }
 
   #report(): void {

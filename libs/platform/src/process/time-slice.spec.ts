@@ -28,7 +28,7 @@ describe('the time slice', () => {
   });
 
   it('ends under fake timers, also if they replace those of node:timers', async () => {
-    jest.useFakeTimers();
+    jest.useFakeTimers({ doNotFake: ['performance'] });
     const timers = createRequire(import.meta.url)('node:timers') as { setImmediate(): unknown };
     jest.spyOn(timers, 'setImmediate').mockReturnValue(undefined);
     const order: string[] = [];

@@ -2,12 +2,9 @@ import { scheduler } from 'node:timers/promises';
 
 /** Two slices can follow each other: one that a socket's data has begun, and the one that continues its backlog. */
 const SLICE_MS = 20;
-/** A handler that awaits before it computes, as behind a guard, uses no time while it starts. So starts are limited too. */
-const STARTS_MAX = 90;
 
 /** When the current slice began. A slice ends when the event loop next runs its immediates. */
 let startedMs: number | undefined;
-let starts = 0;
 /** The backlogs that were told to wait, in the order in which they continue. */
 const waiting = new Set<() => void>();
 
@@ -18,7 +15,7 @@ const waiting = new Set<() => void>();
  * All backlogs of a process share one slice and take it round-robin, so that their number does not multiply the delay.
  */
 export function yieldsToEventLoop(resume: () => void): boolean {
-  if (performance.now() - (startedMs ?? startSlice()) < SLICE_MS && ++starts <= STARTS_MAX) return false;
+  if (performance.now() - (startedMs ?? startSlice()) < SLICE_MS) return false;
   waiting.add(resume);
   return true;
 }
@@ -26,7 +23,6 @@ export function yieldsToEventLoop(resume: () => void): boolean {
 function startSlice(): number {
   // This works like `setImmediate`, but fake timers do not replace it. A fake would never end the slice.
   void scheduler.yield().then(endSlice);
-  starts = 0;
   return (startedMs = performance.now());
 }
 

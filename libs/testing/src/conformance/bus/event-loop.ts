@@ -54,11 +54,11 @@ export function describeEventLoop(kit: Kit): void {
       if (subscribers === 1) expect(byKey(busy.seen)).toEqual(byKey(range(COUNT)));
     });
 
-    it('yields to the event loop if many slots await before they compute', async () => {
+    it('yields to the event loop if its handler awaits before it computes, as behind a guard', async () => {
       const changes = topic(kit.name('changes'), json<number>(), { partitions: 1 });
       const [bus, busy] = [kit.bus('shop'), new BusyHandler()];
       const guarded = (number: number): Promise<void> => Promise.resolve(number).then(busy.handle);
-      const handler = bus.subscribe(changes, guarded, { order: 'none', concurrency: 1_000 });
+      const handler = bus.subscribe(changes, guarded, { order: 'none' });
       await bus.start();
       await busy.catchUp([handler], (number) => bus.publish(changes, number));
       expect(busy.mostInOneTick).toBeLessThanOrEqual(IN_ONE_TICK_MAX);
