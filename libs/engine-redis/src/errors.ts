@@ -6,7 +6,7 @@ export const STILL_LOADING = 'it is still loading its data';
 
 /** Redis errors for which a retry may succeed, each with advice for the user. */
 const TRANSIENT_ERRORS: readonly (readonly [RegExp, string])[] = [
-  [/^OOM /, 'Redis is out of memory; raise its maxmemory, or drain or purge its queues'],
+  [/^OOM /, 'Redis is out of memory; raise its maxmemory, or work off or purge its queues'],
   [CLIENT_LIMIT, 'raise its maxclients, or close other connections'],
   [new RegExp(STILL_LOADING), 'try again when it has finished'],
   [/^MISCONF /, 'Redis cannot write to its disk; see its log'],

@@ -155,7 +155,7 @@ export class JobQueues implements JobPartitions {
 
   #fullMessage(queues: readonly QueueLoader[]): string {
     const names = queues.slice(0, QUEUES_NAMED_MAX).map(({ partition }) => partition.topic);
-    const remedy = `drain or purge ${names.join(', ')}, or raise trunkline.job.store.max.bytes (${this.options.bytesMax})`;
+    const remedy = `work off or purge ${names.join(', ')}, or raise trunkline.job.store.max.bytes (${this.options.bytesMax})`;
     return `the job store of broker ${this.options.config.nodeId} is full, so new jobs are rejected by its largest queues; ${remedy}`;
   }
 
