@@ -18,7 +18,7 @@ import {
   unlessAborted,
 } from '@trunkline/bus/engine';
 import { asError, sleep } from '@trunkline/kernel';
-import { yieldsToEventLoop } from '@trunkline/platform';
+import { nodeClock, yieldsToEventLoop } from '@trunkline/platform';
 import type { ChannelConfig } from './channels.js';
 import { reportTruncation } from './cursor.js';
 import { GroupReaders } from './group/group-readers.js';
@@ -59,7 +59,8 @@ export class RedisSubscription implements Subscription {
       lookAhead: options.lookAhead,
       log: options.isEvents === true ? { read: this.#reread.bind(this), missed: options.missed } : undefined,
       clock: context.settings.clock,
-      yields: yieldsToEventLoop,
+      // The slice is measured in real time, which a test's own clock does not tell.
+      yields: context.settings.clock === nodeClock ? yieldsToEventLoop : undefined,
       deliver: (delivery) => this.#group?.crashTracker?.deliver(delivery) ?? deliver(delivery),
       mayStart: (channel, partition) => this.#group?.mayStart(channel, partition) ?? true,
       events: {

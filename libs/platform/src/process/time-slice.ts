@@ -14,8 +14,8 @@ const waiting = new Set<() => void>();
  *
  * All backlogs of a process share one slice and take it round-robin, so that their number does not multiply the delay.
  */
-export function yieldsToEventLoop(resume: () => void): boolean {
-  if (performance.now() - (startedMs ?? startSlice()) < SLICE_MS) return false;
+export function yieldsToEventLoop(resume: () => void, nowMs: number = performance.now()): boolean {
+  if (nowMs - (startedMs ?? startSlice()) < SLICE_MS) return false;
   waiting.add(resume);
   return true;
 }

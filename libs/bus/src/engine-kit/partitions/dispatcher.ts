@@ -344,7 +344,7 @@ export class PartitionDispatcher {
   /** Whether the next start must wait for the event loop. A message that finds the dispatcher idle is not a backlog. */
   #yields(): boolean {
     const isBacklog = !this.#ready.isEmpty && (this.#running > 0 || this.#settlingMs !== undefined);
-    return isBacklog && this.#options.yields?.(this.#resumeBacklog) === true;
+    return isBacklog && this.#options.yields?.(this.#resumeBacklog, this.#settlingMs) === true;
   }
 
   #mayStart({ state, channel, partition }: PartitionQueue): boolean {

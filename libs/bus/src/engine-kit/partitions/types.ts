@@ -40,9 +40,10 @@ export interface DispatcherOptions {
   readonly events?: DispatcherEvents;
   /**
    * @internal Called before a message of a backlog starts. After true, the backlog waits until `resume` is called, so that
-   * the event loop can run. Default: a backlog never waits for that.
+   * the event loop can run. `monotonicMs` is the current time of `clock`, if that has just been read.
+   * Default: a backlog never waits for that.
    */
-  readonly yields?: ((resume: () => void) => boolean) | undefined;
+  readonly yields?: ((resume: () => void, monotonicMs?: number) => boolean) | undefined;
   /** See `SubscriptionOptions`. */
   readonly assigned?: ((partition: OwnedPartition) => void) | undefined;
   /** Called before each start. After false, the partition starts nothing until `recheck`. Default: always true. */
