@@ -69,7 +69,10 @@ it('fills the batches of a backlog after a small one', async () => {
 
 it('does not wait a whole waitMs again after a busy period if the server is a few round trips away', async () => {
   const bus = createBus();
-  const distant: Interceptor = (next) => (exchange) => sleep(world.clock, 100).then(() => next(exchange));
+  const distant: Interceptor = (next) => async (exchange) => {
+    await sleep(world.clock, 100);
+    return await next(exchange);
+  };
   bus.work(Rows, writer(2_000), { batch: { size: 10, waitMs: 1_500 }, interceptors: [distant] });
   await bus.start();
   await trickle(2, 2_000, (row) => bus.enqueue(Rows, row));
