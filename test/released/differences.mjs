@@ -1,5 +1,5 @@
 // The tests of a release that fail today, each with the reason why its result was wrong or never public.
-import { EIGHTH_RELEASE, FOURTH_RELEASE, THIRD_RELEASE } from '../upgrade/release.mjs';
+import { EIGHTH_RELEASE, FOURTH_RELEASE, NINTH_RELEASE, THIRD_RELEASE } from '../upgrade/release.mjs';
 
 /**
  * @typedef {object} Difference
@@ -20,6 +20,14 @@ const DUPLICATE_REQUEST =
 
 /** @type {readonly Difference[]} */
 export const DIFFERENCES = [
+  {
+    releases: [NINTH_RELEASE],
+    suites: ENGINES,
+    test: 'the batches of a',
+    error: /the next batch is filling/,
+    reason:
+      'The tests wait for a batch to fill while no slot is free. That let a hung batch take jobs from idle workers, and made a shutdown repeat them.',
+  },
   {
     releases: [EIGHTH_RELEASE],
     suites: ['broker', 'redis'],
