@@ -1,5 +1,5 @@
 // `npm run bench -- [--all | --documented | --jobs | --only NAME,...] [--json FILE] [--runs N]` measures Trunkline and its
-// baselines alternately in one run: by default the headline set, with `--documented` comparisons with other products,
+// baselines alternately in one run: by default the headline set, with `--documented` those of docs/performance.md,
 // with `--jobs` the job suites, with `--all` every suite. README.md describes the suites and their options.
 // Each value is the median of the runs. Goals are ratios, because absolute numbers depend on the machine.
 // For the suites on three nodes, `--peer-only` measures only Apache Kafka, and `--trace` prints
@@ -11,13 +11,12 @@ import { dirname } from 'node:path';
 import { parseArgs } from 'node:util';
 import { whyUnavailable } from '../upgrade/release.mjs';
 import { machine, nowMs } from './lib/measure.mjs';
-import { Report } from './lib/report.mjs';
+import { DOCUMENTED_FILE, Report } from './lib/report.mjs';
 import { DEFAULT_FLUSH } from './lib/servers.mjs';
 import { DOCUMENTED, HEADLINE, JOBS, suites } from './suites/index.mjs';
 
-const DOCUMENTED_FILE = '.bench/documented.json';
-/** The slowest documented suite takes about five minutes on two cores. */
-const DOCUMENTED_SUITE_TIMEOUT_MS = 480_000;
+/** The slowest documented suite takes about seven minutes on two cores. */
+const DOCUMENTED_SUITE_TIMEOUT_MS = 900_000;
 const JOB_STORES = new Map(Object.entries({ on: [true], off: [false], both: [true, false] }));
 
 const { values } = parseArgs({

@@ -30,8 +30,7 @@ export const addedMb = (beforeMb, afterMb) => Math.max(1, afterMb - beforeMb);
  * Systems that mostly wait can be measured `isConcurrent`. `brokers` replaces the one broker that `--flush` describes.
  */
 export async function compareJobs(report, runs, options, comparison) {
-  const { measure, isConcurrent, engines = ['broker', 'redis'], peers = [BULLMQ, SECOND_RELEASE] } = comparison;
-  const rows = options.documented ? onlyAgainstBullMq(comparison.rows) : comparison.rows;
+  const { rows, measure, isConcurrent, engines = ['broker', 'redis'], peers = [BULLMQ, SECOND_RELEASE] } = comparison;
   const named = rows.flatMap(({ against }) => against.flatMap(({ peer }) => peer ?? []));
   const systems = jobSystems({
     engines: engines.filter((engine) => engine === (options.engine ?? engine)),
@@ -50,12 +49,6 @@ export async function compareJobs(report, runs, options, comparison) {
     const ours = systems.filter(({ peer, engine }) => peer === undefined && engine === (row.engine ?? engine));
     for (const system of ours) addRow(report, results, row, system, options.allPeers ? peers : []);
   }
-}
-
-function onlyAgainstBullMq(rows) {
-  return rows
-    .map((row) => ({ ...row, against: row.against.filter(({ peer }) => peer === BULLMQ) }))
-    .filter(({ against }) => against.length > 0);
 }
 
 function addRow(report, results, { name, unit, field, against }, system, morePeers) {

@@ -1,10 +1,11 @@
 // Messages per second from a sender to a receiver in another process, with a fixed number of sends in flight.
 import { RUN_TIMEOUT_MS, bundledPrograms } from './job-systems.mjs';
-import { Role, cpuUs, median, scaled } from './measure.mjs';
+import { Role, cpuUs, median, peakResidentMb, scaled } from './measure.mjs';
 import { isAvailable } from './report.mjs';
 import { BROKER_ENV, DEFAULT_FLUSH, SYNC_ALWAYS, startBroker, startRedis, whyNoRedis } from './servers.mjs';
 
 const PROCESSES = ['sender', 'receiver', 'server'];
+const DOCUMENTED_LOADS = '1,200';
 
 /**
  * @typedef {object} System
@@ -12,6 +13,7 @@ const PROCESSES = ['sender', 'receiver', 'server'];
  * @property {() => Promise<{ port: number, pid: number, stop(): Promise<void> }>} startServer
  * @property {() => string | Promise<string>} program The role that is both the sender and the receiver.
  * @property {object} [args] More arguments of that role.
+ * @property {string[]} [nodeFlags] Node's flags for that role.
  * @property {() => string | undefined} [whyMissing]
  *
  * @typedef {object} Load
@@ -20,7 +22,8 @@ const PROCESSES = ['sender', 'receiver', 'server'];
  * @property {number} [maxMs] A round starts no send after this time.
  * @property {[ours: string, peer: string, goal?: object][]} comparisons The systems are given by their keys.
  *
- * @typedef {Record<'perSecond' | 'sender' | 'receiver' | 'server', number>} Round The CPU times are in µs per message.
+ * @typedef {Record<'perSecond' | 'sender' | 'receiver' | 'server' | 'receiverPeakMb', number>} Round
+ *   The fields that are named after a process hold its CPU time, in µs per message.
  */
 
 /**
@@ -73,7 +76,8 @@ export function selectLoads(loads, systems, options) {
   const available = selectFrom('--systems', options.systems, Object.keys(systems)).filter((key) =>
     isAvailable(key, systems[key].whyMissing?.()),
   );
-  return selectFrom('--load', options.load, [...byName.keys()]).map((name) => {
+  const selected = options.load ?? (options.documented ? DOCUMENTED_LOADS : undefined);
+  return selectFrom('--load', selected, [...byName.keys()]).map((name) => {
     const load = byName.get(name);
     const keys = available.filter((key) => options.systems !== undefined || load.comparisons.flat().includes(key));
     return { ...load, count: scaled(load.count, options), keys };
@@ -85,10 +89,10 @@ export function selectLoads(loads, systems, options) {
  *
  * @type {(system: System) => Promise<{ round(load: Load): Promise<Round>, stop(): Promise<void> }>}
  */
-export async function startSystem({ startServer, program, args }) {
+export async function startSystem({ startServer, program, args, nodeFlags }) {
   const server = await startServer();
   const startRole = async (side) => {
-    const role = new Role(await program(), { ...args, port: server.port, side });
+    const role = new Role(await program(), { ...args, port: server.port, side }, nodeFlags);
     await role.next();
     return role;
   };
@@ -101,7 +105,8 @@ export async function startSystem({ startServer, program, args }) {
       const { sent, firstSendMs } = await sender.request({ count, inFlight, maxMs }, RUN_TIMEOUT_MS);
       const { lastHandlerMs } = await receiver.request({ sent });
       const used = cpuTimes().map((us, index) => [PROCESSES[index], (us - before[index]) / sent]);
-      return { perSecond: (sent / (lastHandlerMs - firstSendMs)) * 1e3, ...Object.fromEntries(used) };
+      const perSecond = (sent / (lastHandlerMs - firstSendMs)) * 1e3;
+      return { perSecond, receiverPeakMb: peakResidentMb(receiver.pid), ...Object.fromEntries(used) };
     },
     async stop() {
       await Promise.all([sender.stop('SIGTERM'), receiver.stop('SIGTERM')]);
@@ -111,7 +116,7 @@ export async function startSystem({ startServer, program, args }) {
 }
 
 /**
- * Reports a load's comparisons, the rates that none of them shows, and each process's CPU time.
+ * Reports a load's comparisons, the rates that none of them shows, each process's CPU time, and the receiver's memory.
  *
  * @type {(report: object, subject: string, systems: Record<string, System>, load: Load, rounds: Map<string, Round[]>) => void}
  */
@@ -126,6 +131,8 @@ export function reportLoad(report, subject, systems, load, rounds) {
     if (!comparisons.flat().includes(key)) report.add(rateOf(key));
     for (const field of PROCESSES)
       report.add({ name: `${name}: ${field} CPU`, mode: systems[key].name, unit: 'µs', ours: medianOf(key, field) });
+    const peakMb = medianOf(key, 'receiverPeakMb');
+    report.add({ name: `${name}: receiver's peak memory`, mode: systems[key].name, unit: 'MB', ours: peakMb });
     console.log(`  msg/s of each run: ${all.map(({ perSecond }) => Math.round(perSecond)).join(', ')}`);
   }
 }

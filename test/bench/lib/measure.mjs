@@ -158,11 +158,17 @@ export function timeOnRequest(operation) {
 /** A size of a load, multiplied by `--scale`. */
 export const scaled = (size, { scale }, min = 1) => Math.max(min, Math.round(size * scale));
 
-/** The resident memory of a process, in MB. */
-export function residentMb(pid) {
+/** @type {(pid: number, field: string) => number} */
+function statusMb(pid, field) {
   const status = readFileSync(`/proc/${pid}/status`, 'utf8');
-  return Number(/VmRSS:\s+(\d+)/.exec(status)[1]) / 1024;
+  return Number(new RegExp(`${field}:\\s+(\\d+)`).exec(status)[1]) / 1024;
 }
+
+/** The resident memory of a process, in MB. */
+export const residentMb = (pid) => statusMb(pid, 'VmRSS');
+
+/** The highest resident memory that a process has had, in MB. */
+export const peakResidentMb = (pid) => statusMb(pid, 'VmHWM');
 
 /** The CPU time that a process has used, in µs. */
 export function cpuUs(pid) {

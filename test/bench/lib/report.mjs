@@ -1,5 +1,8 @@
 // Each row holds Trunkline's result, a baseline ("yardstick") from the same run, their ratio and a goal.
 
+/** Where `--documented` saves its rows, relative to the root of the repository. */
+export const DOCUMENTED_FILE = '.bench/documented.json';
+
 /** Collects result rows and prints each one as it is added. */
 export class Report {
   rows = [];

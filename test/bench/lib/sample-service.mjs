@@ -1,6 +1,7 @@
 // Starts a sample as a process, puts it under a load, and reports its peak memory.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { peakResidentMb } from './measure.mjs';
 import { DEFAULT_FLUSH, freePort, serve, startBroker } from './servers.mjs';
 
 /** Without these limits, V8 postpones collections for longer in a longer run, and the peak would measure garbage. */
@@ -8,9 +9,8 @@ const HEAP_LIMITS = ['--max-old-space-size=160', '--max-semi-space-size=16'];
 
 /** Adds the peaks of its children, because the query service runs DuckDB in one. */
 function peakMb({ pid }) {
-  const own = Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))[1]) / 1024;
   const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').match(/\d+/g) ?? [];
-  return children.reduce((sum, child) => sum + peakMb({ pid: child }), own);
+  return children.reduce((sum, child) => sum + peakMb({ pid: child }), peakResidentMb(pid));
 }
 
 /** Returns the peak of each process. With `isEmbedded`, the sample runs as a user starts it, without V8 flags. */

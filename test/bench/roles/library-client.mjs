@@ -8,7 +8,7 @@ import { Arrivals, args, nowMs, timeOnRequest, timeOperations, sendToParent } fr
 import { Echo, Event, Job, payload } from '../lib/contracts.mjs';
 import { createEngine } from '../lib/create-bus.mjs';
 
-const { system, port, workload, count, warm, inFlight, bytes } = args();
+const { system, port, record, workload, count, warm, inFlight, bytes } = args();
 const request = bytes === undefined ? payload : { ...payload, p: 'x'.repeat(bytes) };
 const arrivals = new Arrivals();
 
@@ -22,7 +22,7 @@ Subscribe(Event)(Subscriber.prototype, 'onEvent', Object.getOwnPropertyDescripto
 
 class App {}
 Module({
-  imports: [TrunklineModule.forRoot({ service: 'client', engine: createEngine({ system, port }) })],
+  imports: [TrunklineModule.forRoot({ service: 'client', engine: createEngine({ system, port }), record })],
   providers: workload === 'deliver' ? [Subscriber] : [],
 })(App);
 const app = await NestFactory.createApplicationContext(App, { logger: ['error'] });

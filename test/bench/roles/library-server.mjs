@@ -7,7 +7,7 @@ import { args, nowMs, sendToParent } from '../lib/measure.mjs';
 import { Echo, Event, Job } from '../lib/contracts.mjs';
 import { createEngine } from '../lib/create-bus.mjs';
 
-const { system, port, jobs, warm, concurrency, respond = { concurrency: 256 } } = args();
+const { system, port, record, jobs, warm, concurrency, respond = { concurrency: 256 } } = args();
 let done = 0;
 let startedMs = 0;
 
@@ -30,7 +30,7 @@ method(Subscribe(Event), 'onEvent');
 
 class App {}
 Module({
-  imports: [TrunklineModule.forRoot({ service: 'server', engine: createEngine({ system, port }) })],
+  imports: [TrunklineModule.forRoot({ service: 'server', engine: createEngine({ system, port }), record })],
   providers: [Handlers],
 })(App);
 const app = await NestFactory.createApplicationContext(App, { logger: ['error'] });

@@ -44,9 +44,22 @@ const LOADS = {
     bytes: 10_000,
     inFlight: 32,
     warmUpCount: 30_000,
+    isDocumented: true,
     rows: [
       { name: 'calls of 10 kB, 32 in flight', unit: '1/s', field: 'perSecond', goal: { atLeast: 0.5, aim: 0.8 } },
       { name: "Redis's CPU for a call of 10 kB", unit: 'µs', field: 'serverCpuUs', goal: { atMost: 2.5, aim: 1.3 } },
+    ],
+  },
+  sequential: {
+    ours: ON_REDIS,
+    mode: 'Redis',
+    bytes: 10_000,
+    inFlight: 1,
+    warmUpCount: 20_000,
+    isDocumented: true,
+    rows: [
+      { name: 'call of 10 kB p50, 1 in flight', unit: 'µs', field: 'p50' },
+      { name: 'call of 10 kB p99, 1 in flight', unit: 'µs', field: 'p99' },
     ],
   },
   stored: {
@@ -120,7 +133,8 @@ export async function callThroughputSuite(report, runs, options) {
   const { against } = options;
   const versions = against && [await bundledOnRedis(), await bundledOnRedis(against)];
   const isComparable = ({ ours, needsCommit }) => (against ? ours === ON_REDIS : !needsCommit);
-  for (const load of names.map((name) => LOADS[name]).filter(isComparable)) {
+  const loads = names.map((name) => LOADS[name]).filter((load) => load.isDocumented || !options.documented);
+  for (const load of loads.filter(isComparable)) {
     const results = await measure(versions ?? [load.ours, PEER], load, runs * ROUNDS_PER_RUN, options);
     for (const { field, ...row } of load.rows) {
       const [ours, yardstick] = results.map((rounds) => median(rounds.map((result) => result[field])));

@@ -1,5 +1,5 @@
 // Calls between two Nest processes on one node, on three and on Redis, against each of Nest's own transports. Every
-// system has its default settings. Each is warmed up once, and the systems then run alternately.
+// system has its default settings, unless its name says otherwise. Each is warmed up once, and the systems then run alternately.
 import { CALL_GOALS, CLUSTER_CALL_GOALS } from '../lib/goals.mjs';
 import { createTopic } from '../lib/kafka-wire.mjs';
 import { Role, median, scaled } from '../lib/measure.mjs';
@@ -27,12 +27,12 @@ const SEQUENTIAL = { count: 5_000, inFlight: 1, maxMs: 3_000 };
 const CONCURRENT = { count: 100_000, inFlight: 64, maxMs: 2_000 };
 const PACED = { count: 1_000, perSecond: 200 };
 
-const trunkline = (mode, startServer, system) => ({
+const trunkline = (mode, startServer, args) => ({
   name: `Trunkline on ${mode}`,
   mode,
   startServer,
-  responder: (port) => new Role('library-server.mjs', { system, port, jobs: 0, warm: 0, concurrency: 50 }),
-  caller: (port) => new Role('library-client.mjs', { system, port, workload: 'call' }),
+  responder: (port) => new Role('library-server.mjs', { ...args, port, jobs: 0, warm: 0, concurrency: 50 }),
+  caller: (port) => new Role('library-client.mjs', { ...args, port, workload: 'call' }),
 });
 
 async function startThreeNodes() {
@@ -43,7 +43,8 @@ async function startThreeNodes() {
 
 const ONE_NODE = trunkline('one node', () => startBroker(DEFAULT_FLUSH));
 const THREE_NODES = trunkline('three nodes', startThreeNodes);
-const ON_REDIS = trunkline('Redis', startRedis, 'redis');
+const UNRECORDED = trunkline('one node, record: false', ONE_NODE.startServer, { record: false });
+const ON_REDIS = trunkline('Redis', startRedis, { system: 'redis' });
 const ON_REDIS_GOALS = { p50: { aim: 1.3 } };
 
 /** On a cluster, the responder connects to the first server and the caller to the last. */
@@ -110,7 +111,7 @@ async function startSystem({ name, startServer, responder, caller }, running, op
 
 async function measureOnce(caller, options) {
   const run = (load) => caller.request(scaledLoad(load, options));
-  const paced = await run(PACED);
+  const paced = options.documented ? {} : await run(PACED);
   const { p50, p99 } = await run(SEQUENTIAL);
   const { perSecond } = await run(CONCURRENT);
   return { pacedP50: paced.p50, pacedP99: paced.p99, p50, p99, perSecond };
@@ -138,6 +139,7 @@ function addRows(report, results, comparisons) {
   for (const [name, unit, field] of ROWS) {
     const medianOf = (system) => median(results.get(system).map((result) => result[field]));
     for (const { ours, peer, goals } of comparisons) {
+      if (results.get(ours)[0][field] === undefined) continue;
       const yardstick = { yardstickName: peer.name, yardstick: medianOf(peer), goal: goals?.[field] };
       report.add({ name, mode: ours.mode, unit, ours: medianOf(ours), ...yardstick });
     }
@@ -146,16 +148,25 @@ function addRows(report, results, comparisons) {
 
 const comparisonWith = (peer) => ({ ours: peer.isCluster ? THREE_NODES : ONE_NODE, peer, goals: peer.goals });
 
+/** The comparisons with peers that can share the machine. The documented set has no clusters. */
+function sharedComparisons(peers, { headline, documented }) {
+  const comparisons = [{ ours: THREE_NODES, peer: ONE_NODE, goals: CLUSTER_CALL_GOALS }, ...peers.map(comparisonWith)];
+  if (headline) return comparisons;
+  comparisons.push({ ours: UNRECORDED, peer: ONE_NODE });
+  if (peers.includes(REDIS_TRANSPORT))
+    comparisons.push({ ours: ON_REDIS, peer: REDIS_TRANSPORT, goals: ON_REDIS_GOALS });
+  return comparisons.filter(({ ours }) => !documented || ours !== THREE_NODES);
+}
+
 /** Each system takes up to a minute, so the headline set has only the broker and Nest's Redis transport. */
 export async function callsSuite(report, runs, options) {
   const selected = options.headline ? [REDIS_TRANSPORT] : PEERS;
   const peers = selected.filter(({ name, whyMissing }) => isAvailable(name, whyMissing?.()));
   const together = peers.filter(({ runsAlone }) => !runsAlone);
-  const onRedis = !options.headline && peers.includes(REDIS_TRANSPORT) ? [ON_REDIS] : [];
-  const results = await measure([ONE_NODE, THREE_NODES, ...onRedis, ...together], runs, options);
-  const againstOneNode = { ours: THREE_NODES, peer: ONE_NODE, goals: CLUSTER_CALL_GOALS };
-  const redisEngine = onRedis.map((ours) => ({ ours, peer: REDIS_TRANSPORT, goals: ON_REDIS_GOALS }));
-  addRows(report, results, [againstOneNode, ...together.map(comparisonWith), ...redisEngine]);
+  const comparisons = sharedComparisons(together, options);
+  const systems = new Set(comparisons.flatMap(({ ours, peer }) => [ours, peer]));
+  const results = await measure([...systems], runs, options);
+  addRows(report, results, comparisons);
   for (const peer of peers.filter(({ runsAlone }) => runsAlone)) {
     results.set(peer, (await measure([peer], runs, options)).get(peer));
     addRows(report, results, [comparisonWith(peer)]);

@@ -2,10 +2,9 @@
 // parses the same topic. Each run starts a new console, so its first search is also its first use of that code.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { median, nowMs, runRole } from '../lib/measure.mjs';
+import { median, nowMs, peakResidentMb, runRole } from '../lib/measure.mjs';
 import { startBroker } from '../lib/servers.mjs';
 
 const COUNT = 1_000_000;
@@ -51,7 +50,7 @@ async function measureConsole(port) {
     const old = await search(loginUrl, 'id=order-7', 1);
     // Every batch contains these bytes, so each payload is parsed.
     const parsed = await search(loginUrl, 'state=anvil', 0);
-    const peakMb = Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${child.pid}/status`, 'utf8'))[1]) / 1024;
+    const peakMb = peakResidentMb(child.pid);
     return { commonMs: common.firstMs, oldMs: old.totalMs, parsedMs: parsed.totalMs, peakMb };
   } finally {
     kill();

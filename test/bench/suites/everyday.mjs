@@ -27,6 +27,8 @@ const RATES = [
   { perSecond: 20, seconds: 5, isTogether: true },
 ];
 
+const DOCUMENTED_LOADS = /^local \w+ (200|1000)\/s$/;
+
 const BROKER_GOALS = { 'local jobs 200/s: enqueue p50': { atMost: 1.4, aim: 1 } };
 const REDIS_GOALS = {
   'mock calls 20/s: reply p50': { atMost: 1.1, aim: 0.8 },
@@ -129,7 +131,7 @@ export async function everydaySuite(report, runs, options) {
   for (const site of SITES) {
     const loads = PATTERNS.flatMap((each) =>
       RATES.map((rate) => ({ ...each, ...rate, name: `${site.name} ${each.pattern} ${rate.perSecond}/s` })),
-    ).filter(({ name }) => options.isLoadSelected(name));
+    ).filter(({ name }) => options.isLoadSelected(name) && (!options.documented || DOCUMENTED_LOADS.test(name)));
     const isSelected = loads.length > 0 && site.engines.includes(options.engine ?? 'redis');
     if (!isSelected || !isAvailable(`everyday, ${site.name}`, whyNoRedis() ?? site.whyMissing?.())) continue;
     const systems = await Promise.all((await systemsOf(site, options)).map((each) => startSystem(site, each)));

@@ -71,22 +71,19 @@ export const JOBS = [
 ];
 
 /**
- * The suites of `--documented`, with the number of runs of each. Slow suites whose results vary little run once.
- * Together they must fit in 25 minutes on two cores. With `options.documented`, a suite compares only with other products.
+ * The suites that docs/performance.md needs, with the number of runs of each. With `options.documented`, a suite leaves
+ * out the loads that the page does not show. Together they should take under 40 minutes on two cores.
  */
 export const DOCUMENTED = {
-  'tracked-jobs': 3,
-  calls: 3,
+  everyday: 5,
+  'jobs-in-flight': 3,
+  'events-in-flight': 3,
+  calls: 5,
+  'call-throughput': 3,
   'log-throughput': 3,
-  transactions: 3,
-  'librdkafka-failover': 1,
-  'cluster-boot': 1,
-  'job-latency': 1,
-  'empty-jobs': 1,
-  'timed-jobs': 1,
+  'cluster-boot': 3,
   'killed-worker': 1,
-  'job-app': 1,
-  'idle-app': 1,
+  'librdkafka-failover': 2,
 };
 
 /** The suites by name. `--only` selects every suite whose name contains one of its values. */

@@ -35,10 +35,10 @@ function jobsPerSecond(system, load) {
   });
 }
 
-/** The headline and documented sets measure only the first load, against BullMQ. The former leaves out Redis. */
+/** The headline set measures only the first load, on the broker and against BullMQ. */
 export async function emptyJobsSuite(report, runs, options) {
   const size = sizeOf(options);
-  const loads = options.headline || options.documented ? [HEADLINE_LOAD] : EMPTY_LOADS;
+  const loads = options.headline ? [HEADLINE_LOAD] : EMPTY_LOADS;
   // BullMQ has no keys and always tracks its jobs, so its results serve every load.
   const bullMqResults = [];
   for (const { args, rows } of loads.filter(({ name }) => options.isLoadSelected(name))) {

@@ -10,7 +10,8 @@ const WARM_UP_JOBS_MIN = 20_000;
 
 const OURS = trunklineSystems('jobs');
 const REDIS_ALWAYS = { ...OURS.redis, name: 'redis, appendfsync always', startServer: () => startRedis(SYNC_ALWAYS) };
-const CURRENT = { ...OURS, 'redis-always': REDIS_ALWAYS, ...BULLMQ_SYSTEMS };
+const SEMI_SPACE = { ...OURS.broker, name: 'broker, semi-space of 16 MB', nodeFlags: ['--max-semi-space-size=16'] };
+const CURRENT = { ...OURS, 'redis-always': REDIS_ALWAYS, 'broker-semi-space': SEMI_SPACE, ...BULLMQ_SYSTEMS };
 
 const releasedSystems = (commit) =>
   Object.fromEntries(
@@ -47,6 +48,9 @@ const LOADS = [
     count: 50_000,
     comparisons: [
       ['broker', 'bullmq', { aimAtLeast: 5 }],
+      ['broker', 'bullmq-always'],
+      ['broker-os', 'bullmq'],
+      ['broker-semi-space', 'broker'],
       ['redis', 'bullmq', { aimAtLeast: 5 }],
       ['redis-always', 'bullmq-always'],
       ['broker', 'released-broker', { atLeast: 0.97 }],

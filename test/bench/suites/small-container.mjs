@@ -1,10 +1,9 @@
 // The peak memory of a service with a small heap that returns to a backlog on each of its topics.
-import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { json, topic } from '@trunkline/bus';
 import { againstLimit, compareJobs } from '../lib/compare-jobs.mjs';
 import { createBus } from '../lib/create-bus.mjs';
-import { Role, scaled, timeOperations } from '../lib/measure.mjs';
+import { Role, peakResidentMb, scaled, timeOperations } from '../lib/measure.mjs';
 
 const SUBSCRIBERS = 60;
 const EVENTS_PER_TOPIC = 4_400;
@@ -13,8 +12,6 @@ const HANDLER_MS = 1_000;
 const MEASURED_MS = 12_000;
 /** The heap of a container of 256 MB. */
 const HEAP_FLAGS = ['--max-old-space-size=128', '--max-semi-space-size=1'];
-
-const peakMb = (pid) => Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))[1]) / 1024;
 
 async function fill(address, topics) {
   const sender = createBus(address);
@@ -39,7 +36,7 @@ export function smallContainerSuite(report, runs, options) {
         await service.next();
         await sleep(scaled(MEASURED_MS, options, 2 * HANDLER_MS));
         if ((await service.request('count')) < topics.length) throw new Error('the subscribers made no progress');
-        return { peakMb: peakMb(service.pid) };
+        return { peakMb: peakResidentMb(service.pid) };
       } finally {
         await service.stop();
       }

@@ -72,7 +72,6 @@ export async function transactionsSuite(report, runs, options) {
   try {
     if (kafka) await warmUp(kafka, scaled(WARM_UP.kafkaMs, options));
     await compareBrokers(report, runs, kafka, options);
-    if (options.documented) return;
     const reason = kafka === undefined ? 'Apache Kafka is missing (npm run kafka:jars)' : whyUnavailable();
     if (reason === undefined) await compareReleases(report, runs, kafka);
     else console.log(`left out: transactional handlers: ${reason}`);

@@ -1,0 +1,19 @@
+// `npm run bench:tables -- [FILE]` writes the tables of docs/performance.md from the results of one documented run.
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { figuresOf, withTables } from './lib/page-tables.mjs';
+import { DOCUMENTED_FILE } from './lib/report.mjs';
+
+const PAGE = 'docs/performance.md';
+const file = process.argv[2] ?? DOCUMENTED_FILE;
+
+try {
+  if (!existsSync(file)) throw new Error('it does not exist; run `npm run bench -- --documented` first');
+  const { scale, failed, rows } = JSON.parse(readFileSync(file, 'utf8'));
+  if (scale !== 1) throw new Error(`it was measured with --scale ${scale}`);
+  if (failed.length > 0) throw new Error(`these suites failed: ${failed.join(', ')}`);
+  writeFileSync(PAGE, withTables(readFileSync(PAGE, 'utf8'), figuresOf(rows)));
+  console.log(`Wrote the tables of ${PAGE}. Update the figures in its text, and in the README, from the same run.`);
+} catch (error) {
+  console.error(`could not write the tables from ${file}: ${error.message}`);
+  process.exit(1);
+}
