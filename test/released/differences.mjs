@@ -5,6 +5,7 @@ import { EIGHTH_RELEASE, FOURTH_RELEASE, NINTH_RELEASE, THIRD_RELEASE } from '..
  * @typedef {object} Difference
  * @property {string[]} releases
  * @property {string[]} suites Engines, or `examples`. The test must fail in each of them.
+ * @property {string[]} [skippedIn] Suites that do not run the test, because it would fail only after a long wait.
  * @property {string} test A part of the test's full name.
  * @property {RegExp} error Any other failure of the test is unlisted.
  * @property {string} reason
@@ -22,7 +23,8 @@ const DUPLICATE_REQUEST =
 export const DIFFERENCES = [
   {
     releases: [NINTH_RELEASE],
-    suites: ENGINES,
+    suites: ['memory'],
+    skippedIn: ['embedded', 'broker', 'redis', 'kafka'],
     test: 'the batches of a',
     error: /the next batch is filling/,
     reason:

@@ -65,6 +65,18 @@ function choices(flag, list, known) {
 }
 
 /**
+ * The pattern of `-t`, without the tests that a difference skips in this suite.
+ *
+ * @type {(release: string, suite: string, namePattern: string | undefined) => string}
+ */
+function patternFor(release, suite, namePattern = '') {
+  const skipped = DIFFERENCES.filter(
+    ({ releases, skippedIn }) => releases.includes(release) && skippedIn?.includes(suite),
+  );
+  return `^${skipped.map(({ test }) => `(?![^]*${RegExp.escape(test)})`).join('')}[^]*?(?:${namePattern})`;
+}
+
+/**
  * @param {string} release
  * @param {string} suite
  * @param {import('./compare.mjs').Outcome[]} outcomes
@@ -100,7 +112,7 @@ function main() {
         const outcomes =
           suite === 'examples'
             ? [...tests.run(['examples/*.spec.ts'], namePattern), ...tests.compileExamples()]
-            : tests.run(ENGINE_SPECS[suite], namePattern);
+            : tests.run(ENGINE_SPECS[suite], patternFor(release, suite, namePattern));
         const { passed, failed } = report(release, suite, outcomes);
         total.passed += passed;
         total.failed += failed;
