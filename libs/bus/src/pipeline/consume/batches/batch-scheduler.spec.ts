@@ -80,6 +80,23 @@ it('does not wait a whole waitMs again after a busy period if the server is a fe
   expect(batches.map(([atMs]) => atMs)).toEqual([1_600, 3_750]);
 });
 
+it.each(['job', 'event'])('waits a whole waitMs for a lone %s that is sent just after a busy period', async (kind) => {
+  const bus = createBus();
+  const options = { batch: { size: 3, waitMs: 1_500 }, order: 'none' } as const;
+  if (kind === 'job') bus.work(Rows, writer(2_000), options);
+  else bus.subscribe(Clicks, writer(2_000), options);
+  const send = (row: number) => (kind === 'job' ? bus.enqueue(Rows, row) : bus.publish(Clicks, row));
+  await bus.start();
+  await trickle(3, 0, send);
+  await world.pass(2_100);
+  await trickle(2, 500, send);
+  await world.pass(5_000);
+  expect(batches).toEqual([
+    [0, [0, 1, 2]],
+    [3_600, [0, 1]],
+  ]);
+});
+
 it('counts neither timeoutMs nor the time of a hung run while a batch fills', async () => {
   const bus = createBus();
   const limited = bus.work(Rows, writer(50_000), { ...SMALL, timeoutMs: 55_000 });

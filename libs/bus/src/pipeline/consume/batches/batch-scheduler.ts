@@ -5,8 +5,8 @@ import type { BatchHandler, BatchOptions } from '../../../core/options/handler-o
 import { type BatchItem, runBatch } from './run-batch.js';
 
 /**
- * While no slot is free, messages wait in the engine. One that arrives within this time after a slot has become free is
- * taken to have waited there, and its batch counts that wait towards `waitMs`. It allows for a few round trips.
+ * While no slot is free, messages wait in the engine. One that arrives within this time after a slot has become free may
+ * have waited there, and its batch counts that wait towards `waitMs`. The time allows for a few round trips.
  */
 const DELIVERY_MS = 250;
 /** A batch whose first message has waited in the engine still waits this long for the other messages that did. */
@@ -78,8 +78,8 @@ export class BatchScheduler {
   add(handler: BatchHandler<never>, payload: unknown, message: Message): Promise<void> {
     return new Promise((resolve, reject) => {
       const last = this.#waiting.findLast((batch) => batch.handler === handler);
-      const batch = last !== undefined && last.items.length < this.#size ? last : this.#open(handler);
       const original = message instanceof DeliveredMessage ? message.original : undefined;
+      const batch = last !== undefined && last.items.length < this.#size ? last : this.#open(handler, original);
       if (original !== undefined) original.awaitsBatch = true;
       if (batch.items.push({ payload, message, original, resolve, reject }) === this.#size)
         this.#delay(batch, undefined);
@@ -122,12 +122,14 @@ export class BatchScheduler {
     return this.#isClosing || this.limits.isPaused() || this.limits.isBreakerOpen();
   }
 
-  #open(handler: BatchHandler<never>): Batch {
+  #open(handler: BatchHandler<never>, first: DeliveredMessage | undefined): Batch {
     const batch: Batch = { handler, items: [], timer: undefined };
     this.#waiting.push(batch);
-    // A message that arrives just after a busy period has probably waited in the engine, so its batch waits less.
+    // A message that arrives just after a busy period may have waited in the engine, but not for longer than its age.
     const { sinceMs, untilMs } = this.#busy;
-    const waitedMs = this.clock.monotonicMs() - untilMs <= DELIVERY_MS ? untilMs - sinceMs : 0;
+    const busyMs = this.clock.monotonicMs() - untilMs <= DELIVERY_MS ? untilMs - sinceMs : 0;
+    const ageMs = first === undefined ? Infinity : Math.max(0, this.clock.nowMs() - first.timestampMs);
+    const waitedMs = Math.min(busyMs, ageMs);
     this.#delay(batch, Math.max(this.#waitMs - waitedMs, Math.min(this.#waitMs, REFILL_MS)));
     return batch;
   }
