@@ -15,7 +15,7 @@ import { DOCUMENTED_FILE, Report } from './lib/report.mjs';
 import { DEFAULT_FLUSH } from './lib/servers.mjs';
 import { DOCUMENTED, HEADLINE, JOBS, suites } from './suites/index.mjs';
 
-/** The slowest documented suite takes about seven minutes on two cores. */
+/** The slowest documented suite takes about ten minutes on two cores. */
 const DOCUMENTED_SUITE_TIMEOUT_MS = 900_000;
 const JOB_STORES = new Map(Object.entries({ on: [true], off: [false], both: [true, false] }));
 

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { figuresOf, withTables } from '../bench/lib/page-tables.mjs';
 import { Report } from '../bench/lib/report.mjs';
 import { tempDirectory } from '../bench/lib/servers.mjs';
 import { runScript } from './run-script.mjs';
@@ -68,11 +69,25 @@ function checkVerdicts() {
   assert.equal(report.summary, '2 of 3 required goals and 2 of 4 aims reached');
 }
 
+function checkPageTables() {
+  const page = readFileSync('docs/performance.md', 'utf8');
+  const written = withTables(page, () => 12_345);
+  const withoutFigures = (text) => text.replaceAll(/(?<=\| )[\d.,]+(?= \|)/g, '');
+  assert.equal(withoutFigures(written), withoutFigures(page), 'the page and page-tables.mjs have different tables');
+  assert.match(written, /^\| BullMQ \| Yes \| 12,300 \| 12,300 \|$/m);
+
+  const row = { suite: 'suite', name: 'load', mode: 'broker', ours: 1, yardstick: 'peer', yardstickValue: 2 };
+  const figure = figuresOf([row, { ...row, yardstick: 'missing', yardstickValue: null }]);
+  assert.deepEqual([figure('suite', 'load', 'broker'), figure('suite', 'load', 'peer')], [1, 2]);
+  assert.throws(() => figure('suite', 'load', 'missing'), /has no result "load" for missing/);
+}
+
 const TINY_JOB_LOAD = ['--load', 'plain', '--engine', 'broker', '--scale', '0.002'];
 const TINY_IN_FLIGHT_LOAD = ['--load', '8', '--scale', '0.02'];
 
 export const benchChecks = [
   ['a result is judged against its required goal and its aim', checkVerdicts],
+  ['the tables of the performance page are written from results', checkPageTables],
   ['every benchmark suite loads and is registered', checkSuitesLoad],
   ['every role that a suite starts exists', checkRoleNames],
   ['the release benchmark reports results', () => checkSuiteRuns('release', '--load', 'calls', '--scale', '0.05')],

@@ -88,7 +88,7 @@ const TABLES = {
   Events: inFlightTable('Events a second', 'events-in-flight', 'events', EVENT_LINES),
   Calls: {
     title: 'Calls',
-    columns: ['Median, ms', 'p99, ms', 'A second'],
+    columns: ['Median, ms', 'p99, ms', 'Per second'],
     lines: CALL_LINES,
     cells: (figure, system, suite, latency, rate) => [
       ...['p50', 'p99'].map((percentile) =>
