@@ -1,5 +1,5 @@
 // `npm run bench -- [--all | --documented | --jobs | --only NAME,...] [--json FILE] [--runs N]` measures Trunkline and its
-// baselines alternately in one run: by default the headline set, with `--documented` those of docs/performance.md,
+// baselines alternately in one run: by default the headline set, with `--documented` the suites of docs/performance.md,
 // with `--jobs` the job suites, with `--all` every suite. README.md describes the suites and their options.
 // Each value is the median of the runs. Goals are ratios, because absolute numbers depend on the machine.
 // For the suites on three nodes, `--peer-only` measures only Apache Kafka, and `--trace` prints
@@ -15,7 +15,7 @@ import { DOCUMENTED_FILE, Report } from './lib/report.mjs';
 import { DEFAULT_FLUSH } from './lib/servers.mjs';
 import { DOCUMENTED, HEADLINE, JOBS, suites } from './suites/index.mjs';
 
-/** The slowest documented suite takes about ten minutes on two cores. */
+/** The slowest documented suite takes about seven minutes on two cores. */
 const DOCUMENTED_SUITE_TIMEOUT_MS = 900_000;
 const JOB_STORES = new Map(Object.entries({ on: [true], off: [false], both: [true, false] }));
 
@@ -113,7 +113,8 @@ const hardware = machine();
 const report = new Report();
 const failed = [];
 const secondsBySuite = {};
-const jsonFile = values.json ?? (values.documented ? DOCUMENTED_FILE : undefined);
+// A run of some documented suites must not overwrite the results of a whole run.
+const jsonFile = values.json ?? (values.documented && values.only === undefined ? DOCUMENTED_FILE : undefined);
 
 function saveResults() {
   if (jsonFile === undefined) return;

@@ -11,7 +11,7 @@ const rounded = (value, digits) => value.toLocaleString('en', { maximumSignifica
 /** @type {(ms: number) => string} */
 const formatMs = (ms) => ms.toFixed(ms < 10 ? 2 : 1);
 
-/** Each line of a table is its label, whether the system flushes, and the names that select its results. */
+/** Each line of a table is its label, whether the system flushes, and its arguments for the table's `cells`. */
 const LATENCY_LINES = [
   ['Call: broker', 'No', 'calls', 'reply', 'broker'],
   ['Call: Redis', 'No', 'calls', 'reply', 'redis'],
@@ -31,7 +31,7 @@ const JOB_LINES = [
   ['Broker', 'Yes', BROKER],
   ['Redis', 'Yes', 'redis, appendfsync always'],
   ['BullMQ', 'Yes', 'BullMQ, appendfsync always'],
-  ['Broker', 'No', 'broker, os'],
+  ['Broker, `flush=os`', 'No', 'broker, os'],
   ['Redis', 'No', 'redis'],
   ['BullMQ', 'No', 'BullMQ'],
 ];
@@ -39,7 +39,7 @@ const JOB_LINES = [
 const EVENT_LINES = [
   ['Broker', 'Yes', BROKER],
   ["Nest's RabbitMQ transport", 'Yes', "Nest's RabbitMQ transport"],
-  ['Broker', 'No', 'broker, os'],
+  ['Broker, `flush=os`', 'No', 'broker, os'],
   ['Redis', 'No', 'redis'],
   [NEST_KAFKA, 'No', NEST_KAFKA],
   ['NATS JetStream, without Nest', 'No', 'NATS JetStream'],
@@ -63,7 +63,7 @@ const CALL_LINES = [
 
 const LOG_LINES = [
   ['Broker', 'Yes', 'group-commit'],
-  ['Broker', 'No', 'os'],
+  ['Broker, `flush=os`', 'No', 'os'],
   ['Apache Kafka', 'No', 'Apache Kafka'],
 ];
 
@@ -75,7 +75,7 @@ const inFlightTable = (title, suite, subject, lines) => ({
     [1, 200].map((sends) => rounded(figure(suite, `${subject}, ${sends} in flight`, system), 3)),
 });
 
-/** The tables by the heading that they stand under. `cells` gets a `Figure` and the names of a line. */
+/** The tables by the heading that they stand under. `cells` gets a `Figure`, followed by a line's arguments. */
 const TABLES = {
   Latency: {
     title: 'Median, ms',
@@ -119,7 +119,7 @@ export const figuresOf = (rows) => (suite, name, system) => {
     named.find(({ mode }) => mode === system)?.ours ??
     named.find(({ yardstick }) => yardstick === system)?.yardstickValue;
   if (typeof value !== 'number')
-    throw new Error(`the suite ${suite} has no result "${name}" for ${system}; run it with that system installed`);
+    throw new Error(`the suite ${suite} has no result "${name}" for ${system}, so that system was missing or left out`);
   return value;
 };
 

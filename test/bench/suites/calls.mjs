@@ -148,7 +148,7 @@ function addRows(report, results, comparisons) {
 
 const comparisonWith = (peer) => ({ ours: peer.isCluster ? THREE_NODES : ONE_NODE, peer, goals: peer.goals });
 
-/** The comparisons with peers that can share the machine. The documented set has no clusters. */
+/** The comparisons with the peers that run alternately with Trunkline. The documented set has no clusters. */
 function sharedComparisons(peers, { headline, documented }) {
   const comparisons = [{ ours: THREE_NODES, peer: ONE_NODE, goals: CLUSTER_CALL_GOALS }, ...peers.map(comparisonWith)];
   if (headline) return comparisons;
