@@ -141,6 +141,12 @@ describe('after the group coordinator crashes', () => {
     await crashCoordinator(groupId);
     await send(60, 120);
     await until('the records sent after the crash are consumed', () => new Set(seen).size === 120, WAIT_MS);
+    // kafkajs commits after its handler, and does not repeat a failed commit when it disconnects.
+    await until(
+      'those records are committed',
+      async () => (await committed(groupId, topic)).every((offset) => offset === 120 / PARTITIONS),
+      WAIT_MS,
+    );
     for (const member of members) await member.disconnect();
     const before = seen.length;
     const late = await start();
