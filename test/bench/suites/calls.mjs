@@ -1,5 +1,6 @@
 // Calls between two Nest processes on one node, on three and on Redis, against each of Nest's own transports. Every
-// system has its default settings, unless its name says otherwise. Each is warmed up once, and the systems then run alternately.
+// system has its default settings, unless its name says otherwise. Each is warmed up once, and the systems then
+// run alternately.
 import { CALL_GOALS, CLUSTER_CALL_GOALS } from '../lib/goals.mjs';
 import { createTopic } from '../lib/kafka-wire.mjs';
 import { Role, median, scaled } from '../lib/measure.mjs';
@@ -82,9 +83,11 @@ const PEERS = [
   nestTransport('Kafka', { startServer: startKafkaWithTopics, whyMissing: whyNoApacheKafka, runsAlone: true }),
 ];
 
-const ROWS = [
+const PACED_ROWS = [
   [`call p50, ${PACED.perSecond} a second`, 'µs', 'pacedP50'],
   [`call p99, ${PACED.perSecond} a second`, 'µs', 'pacedP99'],
+];
+const UNPACED_ROWS = [
   ['call p50, 1 in flight', 'µs', 'p50'],
   ['call p99, 1 in flight', 'µs', 'p99'],
   ['calls, 64 in flight', '1/s', 'perSecond'],
@@ -135,11 +138,10 @@ async function measure(systems, runs, options) {
 }
 
 /** `comparisons` lists each Trunkline system with a yardstick, and the goals by field. */
-function addRows(report, results, comparisons) {
-  for (const [name, unit, field] of ROWS) {
+function addRows(report, results, comparisons, { documented }) {
+  for (const [name, unit, field] of documented ? UNPACED_ROWS : [...PACED_ROWS, ...UNPACED_ROWS]) {
     const medianOf = (system) => median(results.get(system).map((result) => result[field]));
     for (const { ours, peer, goals } of comparisons) {
-      if (results.get(ours)[0][field] === undefined) continue;
       const yardstick = { yardstickName: peer.name, yardstick: medianOf(peer), goal: goals?.[field] };
       report.add({ name, mode: ours.mode, unit, ours: medianOf(ours), ...yardstick });
     }
@@ -166,10 +168,10 @@ export async function callsSuite(report, runs, options) {
   const comparisons = sharedComparisons(together, options);
   const systems = new Set(comparisons.flatMap(({ ours, peer }) => [ours, peer]));
   const results = await measure([...systems], runs, options);
-  addRows(report, results, comparisons);
+  addRows(report, results, comparisons, options);
   for (const peer of peers.filter(({ runsAlone }) => runsAlone)) {
     results.set(peer, (await measure([peer], runs, options)).get(peer));
-    addRows(report, results, [comparisonWith(peer)]);
+    addRows(report, results, [comparisonWith(peer)], options);
   }
 }
 
@@ -183,5 +185,5 @@ export async function transportSuite(report, runs, options) {
     startServer: ONE_NODE.startServer,
   });
   const goals = { p50: { atMost: 1, aim: 0.75 }, perSecond: { atLeast: 1.2, aim: 2 } };
-  addRows(report, await measure([ours, peer], runs, options), [{ ours, peer, goals }]);
+  addRows(report, await measure([ours, peer], runs, options), [{ ours, peer, goals }], options);
 }

@@ -5,8 +5,8 @@ import type { BatchHandler, BatchOptions } from '../../../core/options/handler-o
 import { type BatchItem, runBatch } from './run-batch.js';
 
 /**
- * While no slot is free, messages wait in the engine. One that arrives within this time after a slot has become free may
- * have waited there, and its batch counts that wait towards `waitMs`. The time allows for a few round trips.
+ * While no slot is free, messages wait in the engine. One that arrives within this time after a slot has become free
+ * may have waited there, and its batch counts that wait towards `waitMs`. The time allows for a few round trips.
  */
 const DELIVERY_MS = 250;
 /** A batch whose first message has waited in the engine still waits this long for the other messages that did. */
