@@ -14,9 +14,15 @@ const DELIVERY_TIMEOUT_MS = 30_000;
 /** An outage counts as current for this long after it was last seen. */
 const OUTAGE_MS = 1_000;
 
+/** A call of `awaitAcks` that has not ended. Two calls can have the same name. */
+interface AckWait {
+  readonly name: string;
+}
+
 /** The one time limit of a shutdown. Only pending runs, sends and acknowledgements may use all of it. */
 export class ShutdownDeadline {
   readonly #pending = new Set<() => boolean>();
+  readonly #ackWaits = new Set<AckWait>();
   #atMs: number | undefined;
   #cleanupMs = CLEANUP_MS;
   #polledMs = -Infinity;
@@ -61,9 +67,11 @@ export class ShutdownDeadline {
     this.extend(0);
   }
 
-  /** Ends all waits, including later ones. */
+  /** Ends all waits, including later ones, and warns of the acknowledgements that are still awaited. */
   end(): void {
     this.#hasEnded = true;
+    // `awaitAcks` may never poll again, because its timer does not keep the process alive.
+    for (const wait of this.#ackWaits) this.#giveUpAcks(wait);
   }
 
   /** Returns the function that removes the condition. */
@@ -87,7 +95,9 @@ export class ShutdownDeadline {
 
   /** Implements `SubscriptionOptions.awaitAcks`. A handler may also be closed on its own, without a deadline. */
   async awaitAcks(name: string, stored: Promise<boolean>): Promise<void> {
-    const { clock, logger } = this.deps;
+    const { clock } = this.deps;
+    const wait = { name };
+    this.#ackWaits.add(wait);
     const sinceMs = clock.monotonicMs();
     const hasTime = (): boolean =>
       Number.isFinite(this.#atMs)
@@ -97,8 +107,8 @@ export class ShutdownDeadline {
     let hasSettled = false;
     while (!hasSettled && !this.#hasEnded && hasTime()) hasSettled = await this.poll(stored, POLL_MS);
     remove();
-    if (!(hasSettled && (await stored)))
-      logger.warn(`${name}: gave up acknowledging finished messages while closing; they may run again`);
+    if (hasSettled && (await stored)) this.#ackWaits.delete(wait);
+    else this.#giveUpAcks(wait);
   }
 
   /** Closes an engine, which drops its connections when the wait ends. */
@@ -116,5 +126,10 @@ export class ShutdownDeadline {
     const hasSettled = await waitAtMost(clock, delayMs, step);
     if (clock.monotonicMs() - dueMs > FLUSH_MS / 2) this.extend(0);
     return hasSettled;
+  }
+
+  #giveUpAcks(wait: AckWait): void {
+    if (!this.#ackWaits.delete(wait)) return;
+    this.deps.logger.warn(`${wait.name}: gave up acknowledging finished messages while closing; they may run again`);
   }
 }
