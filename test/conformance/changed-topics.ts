@@ -106,6 +106,20 @@ export function describeChangedTopics(bootstrap: () => string): void {
       expect(sorted(seen)).toEqual(range(0, 30));
     });
 
+    it("history yields each key's events in order, although the key moved and the reader has not noticed", async () => {
+      await publish(range(0, 12));
+      const bus = createBus({ metadataMaxAgeMs: 60_000 });
+      await bus.start();
+      await Array.fromAsync(bus.history(Prices));
+      await publish(range(100, 12));
+      await grow();
+      await publish(range(200, 12));
+      for (const key of range(0, 12)) {
+        const prices = await Array.fromAsync(bus.history(Prices, { key: String(key) }), ({ payload }) => payload);
+        expect(prices).toEqual([key, 100 + key, 200 + key]);
+      }
+    });
+
     it('a table holds the newest value of a key that moved to another partition', async () => {
       await publish(range(0, 30));
       await grow();

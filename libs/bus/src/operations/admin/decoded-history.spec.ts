@@ -1,8 +1,11 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { BusWorld } from '@trunkline/testing';
 import type { Bus } from '../../bus.js';
+import { utf8 } from '@trunkline/kernel';
 import { text } from '../../core/contracts/codec.js';
-import { queue } from '../../core/contracts/contract.js';
+import { queue, topic } from '../../core/contracts/contract.js';
+import { TrunklineError } from '../../core/errors/error.js';
+import { HEADER } from '../../core/messages/headers.js';
 
 const Job = queue('job', text(), { priorities: true });
 
@@ -35,6 +38,34 @@ it.each([
   ['until', { offset: Number.NaN }],
   ['partition', -1],
   ['partition', 0.5],
+  ['key', 7],
+  ['key', null],
+  ['skipUndecodable', 'yes'],
 ])('history rejects %s: %p', async (name, value) => {
   await expect(bus.history(Job, { [name]: value }).next()).rejects.toThrow(`[MISUSE] history job: ${name} must be`);
+});
+
+it.each([
+  ['INVALID_PAYLOAD', true],
+  ['STORE_UNAVAILABLE', false],
+] as const)('skipUndecodable at an error with the code %s: skips is %s', async (code, skips) => {
+  const decode = (): never => {
+    throw new TrunklineError(code, 'from the codec');
+  };
+  const Events = topic('events', { ...text(), decode });
+  await bus.publish(Events, 'first');
+  const next = await bus
+    .history(Events, { skipUndecodable: true })
+    .next()
+    .catch((reason: unknown) => reason);
+  expect(next).toMatchObject(skips ? { done: true } : { code });
+});
+
+it('skipUndecodable does not hide that this bus lacks the claim store', async () => {
+  const Events = topic('events', text());
+  await bus.publish(Events, 'first');
+  const ticket = { [HEADER.ceDataRef]: 'key', [HEADER.claimBytes]: '1', [HEADER.claimSha256]: '0'.repeat(64) };
+  const headers = new Map(Object.entries(ticket).map(([name, value]) => [name, utf8(value)]));
+  await bus.connection.engine.publish([{ channel: 'events', value: utf8(''), headers }]);
+  await expect(Array.fromAsync(bus.history(Events, { skipUndecodable: true }))).rejects.toThrow('claim store');
 });

@@ -1,20 +1,22 @@
 import { type Channels, channelsOf, controlChannel } from '../../core/channels.js';
 import type { Codec } from '../../core/contracts/codec.js';
-import type { BusContext } from '../../core/context.js';
+import { type BusContext, booleanOption } from '../../core/context.js';
 import type { Queue, Topic } from '../../core/contracts/contract.js';
 import { decodePayload } from '../../core/contracts/decoding.js';
-import type { HistoryPoint } from '../../core/engine.js';
-import { TrunklineError } from '../../core/errors/error.js';
+import type { Delivery, HistoryPoint } from '../../core/engine.js';
+import { type ErrorCode, TrunklineError } from '../../core/errors/error.js';
 import { HEADER } from '../../core/messages/headers.js';
-import { typeName } from '../../core/options/input-types.js';
-import { kindNameOf, payloadCodec } from '../../core/contracts/job-kinds.js';
+import { keyBytes } from '../../core/messages/key-text.js';
+import { checkContract, isBytes, typeName, wrongType } from '../../core/options/input-types.js';
+import { kindNameOf, payloadCodec, withoutKind } from '../../core/contracts/job-kinds.js';
 import { isInternalRecord } from '../../core/jobs/job-names.js';
 import { type Message, DeliveredMessage } from '../../core/messages/message.js';
 import { readHistory } from '../../engine-kit/read-history.js';
 import { type StoreSelector, schedulesChannel } from '../../queues/store-selector.js';
 import { definedKinds, messageKind } from '../../core/contracts/kinds.js';
+import { keyHistory } from './key-history.js';
 
-/** The range of messages to read. */
+/** The messages to read. */
 export interface HistoryOptions {
   /** The start, as a `Date` or `{ offset }`. Default: the oldest retained message. */
   readonly since?: Date | { readonly offset: number };
@@ -22,6 +24,10 @@ export interface HistoryOptions {
   readonly until?: Date | { readonly offset: number };
   /** The partition to read. Default: all. */
   readonly partition?: number;
+  /** Decodes and yields only the messages with this key, in order even if partitions were added. Default: all keys. */
+  readonly key?: string | Uint8Array;
+  /** Skips the messages whose payload is malformed, invalid or lost, instead of throwing. Default: false. */
+  readonly skipUndecodable?: boolean;
 }
 
 /** A stored message. */
@@ -37,19 +43,69 @@ interface HistoryDependencies extends Pick<BusContext, 'engine' | 'clock' | 'lim
   readonly stores: StoreSelector;
 }
 
+type Source = Topic<unknown, never> | Queue<unknown, never>;
+
+/** The errors that concern one message. Any other error, such as an outage, ends a history despite `skipUndecodable`. */
+const UNDECODABLE: readonly ErrorCode[] = ['DECODE_FAILED', 'INVALID_PAYLOAD', 'PAYLOAD_LOST'];
+
+/** The contract that a history reads, and the names of the kinds that it yields. Without names, it yields all kinds. */
+export function historySource(of: Source | readonly Source[]): { contract: Source; kinds: readonly string[] } {
+  const list = [of].flat();
+  for (const each of list) checkContract(each);
+  const [first, kinds] = [list[0], list.map(kindNameOf)];
+  if (first === of) return { contract: first, kinds: kinds.filter((kind) => kind !== '') };
+  if (first === undefined || kinds.includes('') || list.some((each) => withoutKind(each) !== withoutKind(first)))
+    throw new TrunklineError('MISUSE', 'history: a list must contain one or more kinds of the same topic or queue');
+  return { contract: withoutKind(first), kinds };
+}
+
 /**
  * Reads and decodes the stored messages of a topic or queue. On the log-based store, high-priority jobs follow the
- * normal ones. A kind yields only its own messages. Throws at a message that the contract cannot decode.
+ * normal ones. Throws at a message that the contract cannot decode, unless `skipUndecodable` is set.
  */
-export async function* decodedHistory<T, In>(
+export async function* decodedHistory(
   deps: HistoryDependencies,
-  contract: Topic<T, In> | Queue<T, In>,
-  { since, until, partition }: HistoryOptions,
-): AsyncGenerator<PastMessage<T>, void, undefined> {
+  { contract, kinds }: ReturnType<typeof historySource>,
+  options: HistoryOptions,
+): AsyncGenerator<PastMessage<unknown>, void, undefined> {
+  const skips = booleanOption(`history ${contract.name}: skipUndecodable`, options.skipUndecodable);
+  // In a service's queue of schedules, the kind names the schedule, and all ticks have one type.
+  const hasKinds = contract.kind === 'topic' || !contract.name.endsWith(schedulesChannel(''));
+  for await (const delivery of storedMessages(deps, contract, options)) {
+    if (contract.kind === 'queue' && isInternalRecord(delivery.headers)) continue;
+    // Earlier releases wrote a redriven event to its topic again.
+    if (contract.kind === 'topic' && delivery.headers.has(HEADER.forGroup)) continue;
+    // A call with `record: 'headers'` leaves no payload to decode.
+    if (delivery.headers.has(HEADER.recorded) && delivery.headers.has(HEADER.record)) continue;
+    const isTombstone = delivery.value === null && contract.kind === 'topic' && contract.tombstones;
+    const kind = hasKinds ? messageKind(contract, delivery.headers) : '';
+    if (kinds.length > 0 && !kinds.includes(kind)) continue;
+    let payload: unknown;
+    try {
+      payload = isTombstone ? null : await decodePayload(codecOf(contract, kind), delivery, deps);
+    } catch (reason) {
+      const lacksClaimStore = deps.claims === undefined && delivery.headers.has(HEADER.claimSha256);
+      if (skips && !lacksClaimStore && reason instanceof TrunklineError && UNDECODABLE.includes(reason.code)) continue;
+      throw reason;
+    }
+    const message = new DeliveredMessage(delivery);
+    message.asBuffer = deps.asBuffer;
+    if (contract.kind === 'topic') message.topic = contract;
+    yield { payload, message };
+  }
+}
+
+async function* storedMessages(
+  deps: HistoryDependencies,
+  contract: Source,
+  { since, until, partition, key }: HistoryOptions,
+): AsyncGenerator<Delivery, void, undefined> {
   const subject = `history ${contract.name}`;
   if (partition !== undefined && !(Number.isInteger(partition) && partition >= 0)) {
     throw new TrunklineError('MISUSE', `${subject}: partition must be a non-negative integer, got ${partition}`);
   }
+  if (key !== undefined && typeof key !== 'string' && !isBytes(key))
+    throw wrongType(`${subject}: key`, 'a string or a Uint8Array', key);
   const mode = {
     ...(since && { since: point(`${subject}: since`, since) }),
     ...(until && { until: point(`${subject}: until`, until) }),
@@ -59,26 +115,9 @@ export async function* decodedHistory<T, In>(
     contract.kind === 'queue' ? (await deps.stores.storeOf(contract)).channelsOf(contract) : channelsOf(contract);
   const other = contract.kind === 'topic' ? await engineOfRecords(deps, contract.name) : undefined;
   if (other === undefined) await deps.channels.create(specs);
-  // In a service's queue of schedules, the kind names the schedule, and all ticks have one type.
-  const hasKinds = contract.kind === 'topic' || !contract.name.endsWith(schedulesChannel(''));
-  const ownKind = kindNameOf(contract);
   for (const { channel } of specs) {
-    for await (const delivery of readHistory({ clock: deps.clock, engine: other ?? deps.engine }, channel, mode)) {
-      if (contract.kind === 'queue' && isInternalRecord(delivery.headers)) continue;
-      // Earlier releases wrote a redriven event to its topic again.
-      if (contract.kind === 'topic' && delivery.headers.has(HEADER.forGroup)) continue;
-      // A call with `record: 'headers'` leaves no payload to decode.
-      if (delivery.headers.has(HEADER.recorded) && delivery.headers.has(HEADER.record)) continue;
-      const isTombstone = delivery.value === null && contract.kind === 'topic' && contract.tombstones;
-      const kind = hasKinds ? messageKind(contract, delivery.headers) : '';
-      if (ownKind !== '' && kind !== ownKind) continue;
-      const codec = codecOf(contract, kind) as Codec<T, never>;
-      const payload = isTombstone ? (null as T) : await decodePayload(codec, delivery, deps);
-      const message = new DeliveredMessage(delivery);
-      message.asBuffer = deps.asBuffer;
-      if (contract.kind === 'topic') message.topic = contract;
-      yield { payload, message };
-    }
+    const read = readHistory.bind(undefined, { clock: deps.clock, engine: other ?? deps.engine }, channel);
+    yield* key === undefined ? read(mode) : keyHistory(read, mode, keyBytes(key)!);
   }
 }
 
@@ -94,7 +133,7 @@ async function engineOfRecords(
 }
 
 /** A publisher may add kinds of event, so the topic's codec reads those that this process has not defined. */
-function codecOf(contract: Topic<unknown, never> | Queue<unknown, never>, kind: string): Codec<unknown, never> {
+function codecOf(contract: Source, kind: string): Codec<unknown, never> {
   return contract.kind === 'queue'
     ? payloadCodec(contract, kind)
     : (definedKinds(contract).get(kind) ?? contract).codec;

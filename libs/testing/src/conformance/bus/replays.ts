@@ -1,0 +1,84 @@
+import { describe, expect, it } from '@jest/globals';
+import { json, queue, text, topic } from '@trunkline/bus';
+import type { Kit } from '../kit.js';
+import { MISUSE } from './job-names.js';
+import { started } from './tracked-jobs.js';
+
+const MALFORMED = { ...text(), contentType: 'application/json' };
+
+export function describeReplays(kit: Kit): void {
+  describe('replays', () => {
+    describeFilters(kit);
+  });
+}
+
+function describeFilters(kit: Kit): void {
+  it("read one key's events in order, and decode no others", async () => {
+    const events = topic(kit.name('events'), json<number>(), { partitions: 2 });
+    const [bus, other] = await Promise.all([started(kit, 'shop'), started(kit, 'other')]);
+    for (const number of [1, 2, 3]) {
+      await bus.publish(events, number, { key: 'acme' });
+      const others = [undefined, 'acme2', 'Acme', 'globex', 'initech'];
+      await Promise.all(others.map((key) => other.publish(topic(events.name, MALFORMED), '{', key ? { key } : {})));
+    }
+    await bus.publish(events, 4, { key: Uint8Array.of(0xff) });
+    const found = await all(bus.history(events, { key: 'acme' }));
+    expect(found.map(({ payload }) => payload)).toEqual([1, 2, 3]);
+    const [since, until] = [{ offset: found[1]!.message.offset }, { offset: found[2]!.message.offset }];
+    expect(await payloads(bus.history(events, { key: 'acme', since, until }))).toEqual([2]);
+    expect(await payloads(bus.history(events, { key: Uint8Array.of(0xff) }))).toEqual([4]);
+    expect(await payloads(bus.history(events, { key: 'nobody' }))).toEqual([]);
+    await expect(payloads(bus.history(events, { key: 'globex' }))).rejects.toMatchObject({ code: 'DECODE_FAILED' });
+  });
+
+  it('skip malformed events with skipUndecodable', async () => {
+    const events = topic(kit.name('events'), json<number>(), { partitions: 1 });
+    const [bus, other] = await Promise.all([started(kit, 'shop'), started(kit, 'other')]);
+    await bus.publish(events, 1);
+    await other.publish(topic(events.name, MALFORMED), '{');
+    await bus.publish(events, 2);
+    expect(await payloads(bus.history(events, { skipUndecodable: true }))).toEqual([1, 2]);
+    await expect(payloads(bus.history(events))).rejects.toMatchObject({ code: 'DECODE_FAILED' });
+  });
+
+  it('read a list of kinds of one topic', async () => {
+    const orders = topic(kit.name('orders'), json(), { partitions: 1 });
+    const [placed, paid] = [orders.eventKind('placed', json<number>()), orders.eventKind('paid', json<number>())];
+    const noted = orders.eventKind('noted', text());
+    const bus = await started(kit, 'shop');
+    await bus.publish(noted, 'first');
+    await bus.publish(paid, 1);
+    await bus.publish(placed, 2);
+    await bus.publish(orders, 3);
+    expect(await payloads<number | string>(bus.history([placed, noted]))).toEqual(['first', 2]);
+    const foreign = topic(kit.name('refunds'), json()).eventKind('issued', json());
+    for (const list of [[], [placed, foreign], [placed, orders as never]])
+      await expect(payloads(bus.history(list))).rejects.toMatchObject(MISUSE);
+  });
+
+  if (kit.tested.hasJobStore !== true) return;
+
+  it("read one key's jobs of a list of kinds", async () => {
+    const media = queue(kit.name('media'), json(), { partitions: 2 });
+    const [resize, scan] = [media.jobKind('resize', json<number>()), media.jobKind('scan', json<number>())];
+    const label = media.jobKind('label', text());
+    const bus = await started(kit, 'shop');
+    for (const key of ['a', 'b', 'c', 'd']) {
+      await bus.enqueue(resize, 1, { key });
+      await bus.enqueue(scan, 2, { key });
+      await bus.enqueue(label, key, { key });
+    }
+    for (const key of ['a', 'b', 'c', 'd'])
+      expect(await payloads(bus.history([resize, label], { key }))).toEqual([1, key]);
+  });
+}
+
+async function payloads<T>(history: AsyncIterable<{ readonly payload: T }>): Promise<T[]> {
+  return (await all(history)).map(({ payload }) => payload);
+}
+
+async function all<T>(source: AsyncIterable<T>): Promise<T[]> {
+  const found: T[] = [];
+  for await (const each of source) found.push(each);
+  return found;
+}
