@@ -56,6 +56,10 @@ export class MemoryPartition {
     return this.#messages.length - this.#dropped;
   }
 
+  get messages(): readonly Delivery[] {
+    return this.#messages.filter((message) => message !== undefined);
+  }
+
   get isCompacted(): boolean {
     return this.#compaction !== undefined;
   }

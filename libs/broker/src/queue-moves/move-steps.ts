@@ -77,12 +77,13 @@ function topicOf(topicId: Uuid, { metadata }: MoveComponents): TopicImage {
   return topic;
 }
 
-/** The first offset of each partition that the workers may not have finished. */
+/** The first offset of each partition that the workers may not have finished, or none if their group does not exist. */
 async function groupProgress(topic: TopicImage, components: MoveComponents): Promise<StepResult> {
   const groupId = workersGroup(topic.name);
   if (hasMembers(groupId, components)) return BUSY;
   const { machine } = components.groups.shardOf(groupId);
   if (topic.partitions.some((_, index) => machine.pendingOffsets.has(groupId, topic.name, index))) return BUSY;
+  if (machine.typeOf(groupId) === undefined) return idleAt([]);
   const offsets = await firstUnfinishedOffsets(groupId, topic, components);
   return hasMembers(groupId, components) ? BUSY : idleAt(offsets);
 }

@@ -1,5 +1,5 @@
 import { ApiError, type NodeId, sleep, type Uuid, ZERO_UUID, workersGroup } from '@trunkline/kernel';
-import type { TopicImage } from '@trunkline/metadata';
+import { CONFIG_RESOURCE_TYPES, JOB_STORE_CONFIG, type TopicImage } from '@trunkline/metadata';
 import { type JOB_MOVE_STAGES, QUEUE_MOVE_STEPS, QueueMove } from '@trunkline/protocol';
 import type { Partition } from '../replica/partition.js';
 import { coordinatorOf } from '../log-queues/group-progress.js';
@@ -82,21 +82,30 @@ export class QueueMover {
     const topic = this.components.metadata.image.topics.byId(this.partition.topicId);
     if (topic === undefined) return;
     const progress = await this.#progress(topic);
-    const ends = progress.isIdle ? await this.#drainedEnds(topic, progress.positions) : undefined;
-    // A worker that has joined meanwhile could finish records after those ends.
-    if (ends === undefined || !(await this.#progress(topic)).isIdle) return;
+    const starts = progress.isIdle ? await this.#starts(topic, progress.positions) : undefined;
+    if (starts === undefined) return;
+    // A worker that has joined meanwhile could finish records after those starts.
+    const { isIdle, positions } = await this.#progress(topic);
+    if (!isIdle || positions.length !== progress.positions.length) return;
     this.partition.mustLead(this.leaderEpoch);
     if (this.#holder !== holder) return;
     this.#requireUncompacted();
-    await this.#commit('take', attemptId, ends);
+    await this.#commit('take', attemptId, starts);
     this.#hold = undefined;
   }
 
-  async #progress({ name, partitions }: TopicImage): Promise<StepResult> {
+  async #progress({ name }: TopicImage): Promise<StepResult> {
     const coordinator = coordinatorOf(workersGroup(name), this.components);
-    return coordinator === undefined
-      ? idleAt(partitions.map(() => 0))
-      : await this.#requestStep(coordinator, 'progress', []);
+    return coordinator === undefined ? idleAt([]) : await this.#requestStep(coordinator, 'progress', []);
+  }
+
+  /** Where the jobs begin. Without `positions` no worker has read the topic, so all its records are jobs. */
+  async #starts(topic: TopicImage, positions: readonly Position[]): Promise<readonly Position[] | undefined> {
+    if (positions.length > 0) return await this.#drainedEnds(topic, positions);
+    const zeros = idleAt(topic.partitions.map(() => 0)).positions;
+    // A topic that has been a queue holds an outdated journal, which its next leader would replay.
+    const configs = this.components.metadata.image.configs.of(CONFIG_RESOURCE_TYPES.topic, topic.name);
+    return configs.has(JOB_STORE_CONFIG) ? await this.#drainedEnds(topic, zeros) : zeros;
   }
 
   /** Returns undefined if a partition has a message after its position. */

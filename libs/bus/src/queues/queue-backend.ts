@@ -25,6 +25,8 @@ export type AnyQueue = Queue<unknown, never>;
 export interface QueueBackend {
   /** Whether it was log-based when this process first used it, and this process would move it to the job store. */
   readonly canMove?: boolean;
+  /** Called before a worker starts. It moves a log-based queue that no worker has read to the job store. */
+  moveIfUnread?(): Promise<void>;
   /** The channels that hold the queue's jobs. */
   channelsOf(queue: AnyQueue): readonly ChannelSpec[];
   /** Throws or rejects. */

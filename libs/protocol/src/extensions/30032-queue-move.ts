@@ -5,7 +5,8 @@ import { array, bool, float64, int8, int16, int32, nullable, string, struct, uui
 /**
  * The index of a step is its code on the wire.
  *
- * - `progress`, to the coordinator of the queue's workers: returns their `positions`. It is idle without members.
+ * - `progress`, to the coordinator of the queue's workers: returns their `positions`, or none if their group does not
+ *   exist. It is idle without members.
  * - `drained`, to a leader: is idle if no message follows the `positions`, and returns the ends of the partitions.
  * - `take`, to the controller: marks the topic, whose jobs start at the `positions`.
  * - `finish`, to the controller: ends the import.

@@ -137,6 +137,7 @@ describe('on one broker', () => {
     expect(await queue.lookup('old')).toMatchObject({ state: 'waiting' }); // This writes the journal.
     expect(await jobs!.disown(channel)).toBe(true);
     const plain = await plainQueue(engine, channel);
+    expect(await plain.tryTake()).toBe(false); // It has no group, but its records include that journal.
     await plain.drain('partitions', 1);
     await plain.take();
     expect(await jobs!.disown(channel)).toBe(false);

@@ -55,6 +55,8 @@ export interface QueueMoves {
    * the holder still has its hold, and the group `<channel>.workers` has no member and no unfinished message in the
    * channel. The records that this group has finished never become jobs, and every later record does, in all
    * partitions. The dedupe windows of all partitions, and of `<channel>.high`, continue in partition 0.
+   *
+   * If that group does not exist, the channel is taken with its backlog: all its records become jobs.
    */
   take(channel: string, holder: string): Promise<boolean>;
   /**

@@ -6,11 +6,11 @@ import { errorMessage } from '../../core/errors/thrown-value.js';
 import { MOVING_POLL_MS, TRUSTED_MS } from './stage-gate.js';
 
 /** By then every sender has seen the hold, and has had a second for the sends that it began before. */
-const SENDERS_SETTLE_MS = TRUSTED_MS + 1_000;
+export const SENDERS_SETTLE_MS = TRUSTED_MS + 1_000;
 /** The longest that an attempt holds up senders. */
 const ATTEMPT_MS = 4_000;
 /** Longer than an attempt. It ends the hold of a process that has crashed. */
-const HOLD_MS = 6_000;
+export const HOLD_MS = 6_000;
 /** A queue whose oldest job is older would probably not drain during an attempt. */
 const DRAINABLE_AGE_MS = 2_000;
 const BACKOFF_FIRST_MS = 10_000;

@@ -28,6 +28,7 @@ import { KindlessJobs } from './kindless-jobs.js';
 import { movingSchedule } from './moving-schedule.js';
 import { type WorkerMoveDependencies, MovingSource } from './moving-source.js';
 import { IDLE_POLL_MS, StageGate, hasMoved } from './stage-gate.js';
+import { takeIfUnread } from './unread-queue.js';
 
 export interface MoveDependencies extends ImportDependencies, WorkerMoveDependencies, EarlyOutputDependencies {}
 
@@ -139,6 +140,12 @@ export class MovingQueue implements MovingBackend {
 
   schedule(schedule: ScheduleDefinition): ScheduleRunner {
     return movingSchedule(this.deps, this, schedule);
+  }
+
+  async moveIfUnread(): Promise<void> {
+    if (!this.canMove || (await this.settled()) !== undefined) return;
+    const isMover = await takeIfUnread(this.deps, this.queue);
+    if (isMover || hasMoved(await this.gate.afterHold())) await this.arrive(isMover);
   }
 
   async isHeld(): Promise<boolean> {

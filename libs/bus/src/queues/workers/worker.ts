@@ -47,6 +47,7 @@ export function createWorker(
     if (skipsBacklog) await stores.skipBacklog(queue);
     skipsBacklog = false;
     const store = await stores.storeOf(queue);
+    if (options.from !== 'latest') await store.moveIfUnread?.();
     const [feature] = features();
     if (feature !== undefined) await requireJobStore(stores, queue, feature);
     return store;

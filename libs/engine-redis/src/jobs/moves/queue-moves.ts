@@ -7,7 +7,7 @@ import {
 } from '@trunkline/bus/engine';
 import { workersGroup } from '@trunkline/kernel';
 import type { RedisContext } from '../../context.js';
-import { countLag } from '../../group-stats.js';
+import { countLag, hasPosition } from '../../group-stats.js';
 import { integerOf } from '../arguments.js';
 import { jobKeys, leasingKeys } from '../../keys.js';
 import type { Script } from '../../script.js';
@@ -67,7 +67,8 @@ export class RedisQueueMoves implements QueueMoves {
     const { channels, keys } = this.context;
     const group = workersGroup(channel);
     if ((await channels.refresh(channel))?.isStored !== false) return false;
-    if ((await countLag(this.context, channel, group)) > 0) return false;
+    const isRead = await hasPosition(this.context, channel, group);
+    if (isRead && (await countLag(this.context, channel, group)) > 0) return false;
     await gatherDedupeIds(this.context, channel);
     const names = [keys.config(channel), keys.hold(channel), keys.members(channel, group)];
     if ((await this.#runDurably(TAKE_CHANNEL, names, [holder])) !== 1) return false;

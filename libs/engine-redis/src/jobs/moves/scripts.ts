@@ -36,7 +36,8 @@ return 1`);
 
 /**
  * Locks the log-based workers out of a partition of a taken channel, and leaves their group's position before its first
- * unfinished job, where the store starts. Such a job was sent after the check for a drained queue.
+ * unfinished job, where the store starts. Such a job was sent after the check for a drained queue, or no worker
+ * has read the channel.
  *
  * Once the move has finished, a disowned partition has left the store, and the caller's settings are out of date.
  *

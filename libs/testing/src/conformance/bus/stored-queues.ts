@@ -4,6 +4,7 @@ import { JOB_HEADER, jobHistoryHeader, wrapEngine } from '@trunkline/bus/engine'
 import { until } from '../../until.js';
 import { Gate, type Kit, WAIT_MS, atLeast, bytesOf, message } from '../kit.js';
 import { started, trackedQueue } from './tracked-jobs.js';
+import { describeUnreadTopics } from './unread-topics.js';
 
 const HOUR_MS = 3_600_000;
 
@@ -15,6 +16,7 @@ export function describeStoredQueues(kit: Kit): void {
     describeWorking(kit);
     describePartitionOwners(kit);
     describeSchedules(kit);
+    describeUnreadTopics(kit);
   });
 }
 
