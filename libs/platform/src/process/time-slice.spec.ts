@@ -27,6 +27,17 @@ describe('the time slice', () => {
     expect(order.join('')).toBe('abcabcabc');
   });
 
+  it('lets every backlog continue in one tick if other work has used the time', async () => {
+    let nowMs = 0;
+    jest.spyOn(performance, 'now').mockImplementation(() => nowMs);
+    const resumed: string[] = [];
+    yieldsToEventLoop(() => {});
+    nowMs += 25;
+    const yields = ['a', 'b', 'c'].map((name) => yieldsToEventLoop(() => void resumed.push(name)));
+    await nextTick();
+    expect({ yields, resumed }).toEqual({ yields: [true, true, true], resumed: ['a', 'b', 'c'] });
+  });
+
   it('ends under fake timers, also if they replace those of node:timers', async () => {
     jest.useFakeTimers({ doNotFake: ['performance'] });
     const timers = createRequire(import.meta.url)('node:timers') as { setImmediate(): unknown };

@@ -15,22 +15,33 @@ const waiting = new Set<() => void>();
  * All backlogs of a process share one slice and take it round-robin, so that their number does not multiply the delay.
  */
 export function yieldsToEventLoop(resume: () => void, nowMs: number = performance.now()): boolean {
-  if (nowMs - (startedMs ?? startSlice()) < SLICE_MS) return false;
+  if (!isUsedUp(nowMs)) return false;
+  if (!waiting.has(resume)) onImmediate(resumeNext);
   waiting.add(resume);
   return true;
 }
 
+function isUsedUp(nowMs: number): boolean {
+  return nowMs - (startedMs ?? startSlice()) >= SLICE_MS;
+}
+
 function startSlice(): number {
-  // This works like `setImmediate`, but fake timers do not replace it. A fake would never end the slice.
-  void scheduler.yield().then(endSlice);
+  onImmediate(() => (startedMs = undefined));
   return (startedMs = performance.now());
 }
 
-function endSlice(): void {
-  startedMs = undefined;
+/**
+ * Runs once for each waiting backlog. Other work, such as a route, may have used up the slice that made them wait. So
+ * all of them continue in the same tick, until they have used up a slice themselves.
+ */
+function resumeNext(): void {
+  if (isUsedUp(performance.now())) return onImmediate(resumeNext);
   const [resume] = waiting;
-  if (resume === undefined) return;
-  waiting.delete(resume);
-  startSlice();
-  resume();
+  waiting.delete(resume!);
+  resume!();
+}
+
+/** Works like `setImmediate`, but fake timers do not replace it. A fake would never end the slice. */
+function onImmediate(run: () => void): void {
+  void scheduler.yield().then(run);
 }
