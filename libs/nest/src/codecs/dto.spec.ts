@@ -1,7 +1,7 @@
 import 'reflect-metadata';
 import { expect, it } from '@jest/globals';
 import { Expose, Transform, Type } from 'class-transformer';
-import { IsInt, IsString, ValidateNested } from 'class-validator';
+import { ArrayMaxSize, IsInt, IsString, ValidateNested } from 'class-validator';
 import { dto } from './dto.js';
 
 class Line {
@@ -20,6 +20,7 @@ class Entity {
 class Order extends Entity {
   @Expose({ name: 'order_lines' })
   @Type(() => Line)
+  @ArrayMaxSize(2)
   @ValidateNested({ each: true })
   lines!: Line[];
 }
@@ -39,4 +40,15 @@ it.each([
 
 it('reads stored messages that use the property names', async () => {
   expect(await codec.decode(Buffer.from(JSON.stringify(plain)))).toEqual(decoded);
+});
+
+it.each([
+  [2, ['orderId', 'lines.0.unitPrice', 'lines.1.unitPrice']],
+  [3, ['orderId', 'lines']],
+])('validates the items of a list of %i only if the list itself is valid', async (length, paths) => {
+  const bytes = Buffer.from(JSON.stringify({ order_lines: Array.from({ length }, () => ({})) }));
+  const { details } = (await Promise.resolve(codec.decode(bytes)).catch((reason: unknown) => reason)) as {
+    details: { path: string }[];
+  };
+  expect(details.map(({ path }) => path).toSorted()).toEqual(paths.toSorted());
 });
