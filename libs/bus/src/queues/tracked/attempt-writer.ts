@@ -26,7 +26,7 @@ export interface WrittenJob {
 
 /** One request: a checkpoint, or consecutive items of output. */
 interface Write {
-  readonly checkpoint: string | undefined;
+  checkpoint: string | undefined;
   readonly items: Uint8Array[];
   bytes: number;
   readonly stored: Promise<void>;
@@ -37,7 +37,7 @@ interface Write {
  * ones fail too, so that a checkpoint never passes missing output.
  */
 export class AttemptWriter {
-  /** The write that further items may join, because it has not started. */
+  /** The last write, until it starts. Further items may join its items, and a newer checkpoint replaces its checkpoint. */
   #open: Write | undefined;
   #last: Promise<void> = Promise.resolve();
 
@@ -55,6 +55,7 @@ export class AttemptWriter {
       const open = this.#open;
       const fits =
         open !== undefined &&
+        open.checkpoint === undefined &&
         open.items.length < JOB_LIMITS.pageSizeMax &&
         open.bytes + bytes.length <= 2 * JOB_LIMITS.outputItemBytesMax;
       const write = fits ? open : (this.#open = this.#append(undefined));
@@ -66,8 +67,10 @@ export class AttemptWriter {
 
   saveCheckpoint(checkpoint: unknown): Promise<void> {
     return this.#add(() => {
-      this.#open = undefined;
-      return this.#append(checkpointText(this.#subject, checkpoint)).stored;
+      const text = checkpointText(this.#subject, checkpoint);
+      if (this.#open?.checkpoint === undefined) this.#open = this.#append(text);
+      else this.#open.checkpoint = text;
+      return this.#open.stored;
     });
   }
 
