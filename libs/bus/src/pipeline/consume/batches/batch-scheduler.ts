@@ -1,5 +1,8 @@
+import { JOB_HEADER } from '@trunkline/jobs';
 import { type Clock, type Timer, sleep } from '@trunkline/kernel';
+import type { DeliveryOrder } from '../../../core/engine.js';
 import { RetryLater, TrunklineError } from '../../../core/errors/error.js';
+import { headerNumber } from '../../../core/messages/headers.js';
 import { DeliveredMessage, type Message, isAborted } from '../../../core/messages/message.js';
 import type { BatchHandler, BatchOptions } from '../../../core/options/handler-options.js';
 import { type BatchItem, runBatch } from './run-batch.js';
@@ -16,6 +19,7 @@ const REFILL_MS = 50;
 export interface BatchLimits {
   /** How many batches may run. */
   concurrency(): number;
+  order(): DeliveryOrder;
   isPaused(): boolean;
   isBreakerOpen(): boolean;
   /** Whether a job must go back to its store instead of starting, because its tenant was slowed after it joined. */
@@ -83,7 +87,7 @@ export class BatchScheduler {
       if (original !== undefined) original.awaitsBatch = true;
       if (batch.items.push({ payload, message, original, resolve, reject }) === this.#size)
         this.#delay(batch, undefined);
-      else if (this.#isStopped) this.#wake();
+      else if (this.#isStopped || this.#isAtCapacity) this.#wake();
     });
   }
 
@@ -114,6 +118,11 @@ export class BatchScheduler {
     return Math.max(0, this.limits.concurrency() - this.#running);
   }
 
+  /** Whether the waiting batches use up the capacity. With several kinds none may be full, although none can grow. */
+  get #isAtCapacity(): boolean {
+    return this.#waiting.reduce((sum, { items }) => sum + items.length, 0) >= this.#freeSlots * this.#size;
+  }
+
   /**
    * Whether the consumer is closing, paused or behind an open breaker. No further messages are coming then, so a batch
    * starts immediately if it may, and otherwise goes back to the engine.
@@ -125,13 +134,34 @@ export class BatchScheduler {
   #open(handler: BatchHandler<never>, first: DeliveredMessage | undefined): Batch {
     const batch: Batch = { handler, items: [], timer: undefined };
     this.#waiting.push(batch);
-    // A message that arrives just after a busy period may have waited in the engine, but not for longer than its age.
+    this.#delay(batch, Math.max(this.#waitMs - this.#waitedMs(first), Math.min(this.#waitMs, REFILL_MS)));
+    return batch;
+  }
+
+  /** An estimate of how long a message has waited in the engine: behind other messages, or for a slot. */
+  #waitedMs(message: DeliveredMessage | undefined): number {
     const { sinceMs, untilMs } = this.#busy;
     const busyMs = this.clock.monotonicMs() - untilMs <= DELIVERY_MS ? untilMs - sinceMs : 0;
-    const ageMs = first === undefined ? Infinity : Math.max(0, this.clock.nowMs() - first.timestampMs);
-    const waitedMs = Math.min(busyMs, ageMs);
-    this.#delay(batch, Math.max(this.#waitMs - waitedMs, Math.min(this.#waitMs, REFILL_MS)));
-    return batch;
+    if (message === undefined) return busyMs;
+    const availableAtMs = Math.max(message.timestampMs, headerNumber(message.headers, JOB_HEADER.dueAt) ?? 0);
+    const ageMs = Math.max(0, this.clock.nowMs() - availableAtMs);
+    // The messages ahead of this one may have run in another process, so only its age tells how long it has waited.
+    return this.#mayHaveQueued(message) ? ageMs : Math.min(busyMs, ageMs);
+  }
+
+  /** Whether a message can have waited behind its key, its tenant or its partition. */
+  #mayHaveQueued({ delivery, tenant }: DeliveredMessage): boolean {
+    // A message with `localState` has waited in this process, usually for a rate. Its batch collects further permits.
+    if (delivery.localState !== undefined) return false;
+    const order = this.limits.order();
+    return tenant !== undefined || order === 'partition' || (order === 'key' && delivery.key !== null);
+  }
+
+  /** The oldest batch that is due, or else the largest one if no further message can come. */
+  get #next(): Batch | undefined {
+    const due = this.#waiting.find(({ timer }) => timer === undefined || this.#isStopped);
+    if (due !== undefined || !this.#isAtCapacity) return due;
+    return this.#waiting.toSorted((one, other) => other.items.length - one.items.length)[0];
   }
 
   /** Makes a batch due after `delayMs`, or immediately if that is undefined. */
@@ -149,7 +179,7 @@ export class BatchScheduler {
   #awaitWake(): void {
     void new Promise<void>((resolve) => (this.#wake = resolve)).then(() => {
       this.#awaitWake();
-      const batch = this.#waiting.find(({ timer }) => timer === undefined || this.#isStopped);
+      const batch = this.#next;
       if (batch !== undefined && this.#freeSlots > 0 && !this.limits.isBreakerOpen()) void this.#run(batch);
       else if (this.#isStopped) this.giveBackAll();
     });

@@ -12,6 +12,7 @@ export function createBatchScheduler(
 ): BatchScheduler {
   const limits: BatchLimits = {
     concurrency: () => consumer().spec.limits!.concurrency,
+    order: () => consumer().spec.order,
     isPaused: () => consumer().pauses.isPausedByUser,
     // A half-open breaker also pauses the subscription, but the batch with its probe must run.
     isBreakerOpen: () => consumer().pauses.has('breaker') && consumer().spec.breaker?.state === 'open',
