@@ -9,7 +9,7 @@ import {
   createConsumer,
 } from '../pipeline/consume/consumer-factory.js';
 import type { BusContext } from '../core/context.js';
-import { bytes } from '../core/contracts/codec.js';
+import { bytes, ofAnyVersion } from '../core/contracts/codec.js';
 import { type Topic, groupName } from '../core/contracts/contract.js';
 import { eventKindsOf } from '../core/contracts/event-kinds.js';
 import { kindNameOf, labelOf } from '../core/contracts/job-kinds.js';
@@ -200,7 +200,7 @@ export class Subscriber {
       throw new TrunklineError('DECODE_FAILED', `${topic.name}: ${problem}`);
     };
     const { leaseMs } = this.#first.options;
-    const contract = { ...topic, tombstones: false, codec: { ...bytes(), decode: reject } };
+    const contract = { ...topic, tombstones: false, codec: { ...bytes(), decode: ofAnyVersion(reject) } };
     return this.#pipelineOf(
       this.#definitionOf(contract, { handler: reject, options: leaseMs === undefined ? {} : { leaseMs } }),
     );

@@ -2,6 +2,7 @@ import { workersGroup } from '@trunkline/kernel';
 import type { ChannelNames } from '../core/channel-names.js';
 import { type Codec, bindCodec } from '../core/contracts/codec.js';
 import type { Topic } from '../core/contracts/contract.js';
+import { forAnyVersion } from '../core/contracts/versioned.js';
 import type { ListedChannel } from '../core/engine.js';
 import { TrunklineError } from '../core/errors/error.js';
 import { checkOptionNames } from '../core/options/option-names.js';
@@ -40,7 +41,8 @@ export type PayloadOf<Topics extends TopicList> = Topics[number] extends infer E
 
 /**
  * Defines a pattern to subscribe to, which also matches topics that are created later. All matching topics must use
- * the codec. The bus's own channels, such as dead letters, and names that start with `_` never match.
+ * the codec, which reads every version as it is, unless it is `versioned`. The bus's own channels, such as dead
+ * letters, and names that start with `_` never match.
  *
  * @throws {TrunklineError} `MISUSE` if `pattern` is not a RegExp or an option is out of range.
  * @example
@@ -100,7 +102,8 @@ export function literalPrefix({ pattern, names }: MappedPattern): string {
 
 /** The contract of one topic that a pattern has matched. */
 export function matchedTopic({ codec, tombstones }: TopicPattern<unknown>, name: string): Topic<unknown, never> {
-  return Object.freeze({ kind: 'topic', name, codec: bindCodec(codec, name, 'value'), tombstones, compact: false });
+  const bound = forAnyVersion(bindCodec(codec, name, 'value'));
+  return Object.freeze({ kind: 'topic', name, codec: bound, tombstones, compact: false });
 }
 
 /** Brokers and their tools, such as a schema registry, start their internal topics with an underscore. */

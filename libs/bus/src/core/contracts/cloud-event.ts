@@ -3,6 +3,7 @@ import { typeName, wrongType } from '../options/input-types.js';
 import { type Codec, acceptsContentType, invalidPayload, isJsonType, isPromise, json, text } from './codec.js';
 import { toUncheckedJson } from './json-encoding.js';
 import { KEYWORD } from './json-schema.js';
+import { TrunklineError } from '../errors/error.js';
 
 /** An event in the JSON format of CloudEvents 1.0. Further properties are its extension attributes. */
 export interface CloudEvent<T> {
@@ -30,6 +31,8 @@ const TEXT_CODEC = text();
  */
 export function cloudEvent<T, In = T>(data: Codec<T, In>): Codec<CloudEvent<T>, CloudEvent<In>> {
   if (typeof Reflect.get(Object(data), 'decode') !== 'function') throw wrongType('cloudEvent: data', 'a codec', data);
+  if (data.earlierVersions !== undefined)
+    throw new TrunklineError('MISUSE', 'cloudEvent: versioned must be outermost, as in versioned(cloudEvent(codec))');
   return {
     contentType: 'application/cloudevents+json',
     validates: true,

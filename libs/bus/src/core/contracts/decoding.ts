@@ -7,6 +7,7 @@ import { HEADER, headerProblem } from '../messages/headers.js';
 import type { BusLimits } from '../options/limits.js';
 import { equalsAscii } from '../messages/message.js';
 import { errorMessage } from '../errors/thrown-value.js';
+import { codecOfVersion } from './message-version.js';
 
 /** The settings that decoding depends on. */
 export interface DecoderSettings {
@@ -18,19 +19,20 @@ export interface DecoderSettings {
 /**
  * Decodes a delivery's payload, fetching it from the claim store if necessary. Throws or rejects with `DECODE_FAILED`,
  * `INVALID_PAYLOAD` or `PAYLOAD_LOST`, which are permanent, or with the retriable `STORE_UNAVAILABLE`, from
- * the claim store or the codec.
+ * the claim store or the codec, or for a version that the codec does not know.
  *
  * A content type that the codec does not accept is an error. A message without one is decoded with the contract's
  * codec, because other clients of the log need not set the header, or may leave it empty.
  */
 export function decodePayload<T>(
-  codec: Codec<T, never>,
+  newest: Codec<T, never>,
   delivery: Delivery,
   settings: DecoderSettings,
 ): T | Promise<T> {
   const { value, headers, channel } = delivery;
   const problem = headerProblem(headers, settings.limits);
   if (problem !== undefined) throw new TrunklineError('DECODE_FAILED', `${channel}: ${problem}`);
+  const codec = codecOfVersion(newest, headers, channel);
   const header = headers.get(HEADER.contentType);
   const origin = header !== undefined && equalsAscii(header, codec.contentType) ? 'own' : 'foreign';
   const contentType = origin === 'own' ? undefined : rejectedContentType(codec, header);

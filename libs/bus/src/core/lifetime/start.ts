@@ -1,5 +1,6 @@
 import { sleep } from '@trunkline/kernel';
 import { CodecUnavailable } from '../contracts/codec.js';
+import { UnknownVersion } from '../contracts/message-version.js';
 import type { BusContext } from '../context.js';
 import { type ErrorCode, TrunklineError } from '../errors/error.js';
 import { MissingExternalTopic } from '../external-channels.js';
@@ -30,16 +31,17 @@ export class StartPolicy {
   ) {}
 
   /** For how long callers keep waiting for a step that fails with this error. */
-  waitMs({ code }: TrunklineError): number {
-    if (this.isBackground) return Infinity;
-    return code === 'ENGINE_UNAVAILABLE' ? (this.deps.engine.capabilities.setUpTimeouts?.connectMs ?? 0) : 0;
+  waitMs(error: TrunklineError): number {
+    if (this.isBackground || error instanceof UnknownVersion) return Infinity;
+    return error.code === 'ENGINE_UNAVAILABLE' ? (this.deps.engine.capabilities.setUpTimeouts?.connectMs ?? 0) : 0;
   }
 
   report(error: TrunklineError, attempt: number): void {
     const { clock, logger, engine } = this.deps;
     this.lastError = error;
-    if (!this.isBackground || clock.monotonicMs() - this.#loggedMs < LOG_INTERVAL_MS) return;
+    if (this.waitMs(error) < Infinity || clock.monotonicMs() - this.#loggedMs < LOG_INTERVAL_MS) return;
     this.#loggedMs = clock.monotonicMs();
+    if (error instanceof UnknownVersion) return logger.warn(`A table cannot load: ${error.message}`, { attempt });
     const subject = error instanceof CodecUnavailable ? "A codec's service" : `The ${engine.name} engine`;
     logger.warn(`${subject} is not available, retrying in the background: ${error.message}`, { attempt });
   }

@@ -11,6 +11,8 @@ import { isBytes, typeName, wrongType } from '../options/input-types.js';
 export const HEADER = {
   /** The codec's media type. */
   contentType: 'content-type',
+  /** The version of an event's or job's payload, from 2 on. A message without it has version 1. */
+  version: 'tl-version',
   /** The CloudEvents version, `1.0`. */
   ceSpecVersion: 'ce_specversion',
   /** The unique id of an event or job. */

@@ -1,12 +1,12 @@
 import type { JsonSchema } from '../../core/contracts/json-schema.js';
 import type { AsyncApiDocument, AsyncApiMessage } from './document.js';
-import { undescribedFields } from './payload-schemas.js';
+import { EARLIER_VERSIONS_FIELD, shapeOf, undescribedFields } from './payload-schemas.js';
 import { schemaMismatches } from './schema-mismatches.js';
 
 /**
  * Lists the changes that break services built against the old document, one sentence each. New handlers must be able to
- * read old messages, and old services must be able to read new events and replies. New contracts, optional properties
- * and errors are compatible: a caller has to expect undeclared errors anyway.
+ * read old messages, and old services must be able to read new events and replies. New contracts, versions, optional
+ * properties and errors are compatible: a caller has to expect undeclared errors anyway. An old version must not change.
  */
 export function breakingChanges(before: AsyncApiDocument, after: AsyncApiDocument): string[] {
   const breaking = Object.keys(before.operations)
@@ -20,17 +20,37 @@ export function breakingChanges(before: AsyncApiDocument, after: AsyncApiDocumen
     }
     for (const [id, previous] of Object.entries(messages)) {
       const next = current.messages[id];
-      const subject = subjectOf(name, id, previous);
       if (next === undefined) breaking.push(`${name}: ${describeMessage(id, previous)} was removed`);
-      else if (next.contentType !== previous.contentType)
-        breaking.push(`${subject}: its content type changed from ${previous.contentType} to ${next.contentType}`);
-      else {
-        for (const [path, change] of payloadChanges(before, name, previous.payload, next.payload))
-          breaking.push(`${subject}: payload${path} ${change}`);
-      }
+      else breaking.push(...messageChanges(before, name, id, previous, next));
     }
   }
   return breaking;
+}
+
+/** Compares each version that a message had with the same version in the new document. */
+function messageChanges(
+  before: AsyncApiDocument,
+  name: string,
+  id: string,
+  previous: AsyncApiMessage,
+  next: AsyncApiMessage,
+): string[] {
+  const versionsOf = (message: AsyncApiMessage): AsyncApiMessage[] => [
+    ...(message[EARLIER_VERSIONS_FIELD] ?? []),
+    message,
+  ];
+  const [message, versions] = [subjectOf(name, id, previous), versionsOf(next)];
+  return versionsOf(previous).flatMap(({ contentType, payload }, at) => {
+    const current = versions[at];
+    if (current === undefined) return `${message}: version ${at + 1} was removed`;
+    const subject = versions.length === 1 ? message : `${message}, version ${at + 1}`;
+    if (current.contentType !== contentType)
+      return `${subject}: its content type changed from ${contentType} to ${current.contentType}`;
+    const changes = payloadChanges(before, name, payload, current.payload);
+    if (changes.length === 0 && current !== next && shapeOf(payload) !== shapeOf(current.payload))
+      return `${subject}: its schema was edited; an old version must stay as it was published`;
+    return changes.map(([path, change]) => `${subject}: payload${path} ${change}`);
+  });
 }
 
 /**

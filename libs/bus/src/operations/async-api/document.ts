@@ -4,7 +4,7 @@ import { type Contract, type DeclaredError, isCall } from '../../core/contracts/
 import { HEADER } from '../../core/messages/headers.js';
 import { withoutKind } from '../../core/contracts/job-kinds.js';
 import { definedKinds } from '../../core/contracts/kinds.js';
-import { embedded } from './payload-schemas.js';
+import { EARLIER_VERSIONS_FIELD, embedded } from './payload-schemas.js';
 
 export const SCHEMA_VERSION_FIELD = 'x-trunkline-schema-version';
 
@@ -46,6 +46,8 @@ export interface AsyncApiMessage {
   readonly contentType: string;
   readonly payload: JsonSchema;
   readonly correlationId?: { readonly location: string };
+  /** For a `versioned` codec: the versions before the one that the message describes, oldest first. */
+  readonly 'x-trunkline-earlier-versions'?: readonly Pick<AsyncApiMessage, 'contentType' | 'payload'>[];
 }
 
 export interface AsyncApiOperation {
@@ -109,8 +111,13 @@ export function asyncApi({ title, version, description, contracts, handled = [] 
 
 function placedIn(channel: string, messages: AsyncApiChannel['messages']): AsyncApiChannel['messages'] {
   const placed = Object.entries(messages).map(([id, message]) => {
-    const payload = embedded(message.payload, `#/channels/${channel}/messages/${id}/payload`);
-    return [id, { ...message, payload }] as const;
+    const location = `#/channels/${channel}/messages/${id}`;
+    const earlier = message[EARLIER_VERSIONS_FIELD]?.map(({ contentType, payload }, at) => ({
+      contentType,
+      payload: embedded(payload, `${location}/${EARLIER_VERSIONS_FIELD}/${at}/payload`),
+    }));
+    const payload = embedded(message.payload, `${location}/payload`);
+    return [id, { ...message, payload, ...(earlier && { [EARLIER_VERSIONS_FIELD]: earlier }) }] as const;
   });
   return Object.fromEntries(placed);
 }
@@ -133,8 +140,25 @@ function codecsOf(contract: Contract): readonly [Codec<unknown, never>, Codec<un
   }
 }
 
-function messageOf({ contentType, jsonSchema }: Codec<unknown, never>, isOfCall: boolean): AsyncApiMessage {
-  return { contentType, payload: jsonSchema?.() ?? {}, ...(isOfCall && { correlationId: CORRELATION }) };
+function messageOf(
+  { contentType, jsonSchema, earlierVersions = [] }: Codec<unknown, never>,
+  isOfCall: boolean,
+  ownHeaders: Readonly<Record<string, string>> = {},
+): AsyncApiMessage {
+  const earlier = earlierVersions.map((codec) => messageOf(codec, false));
+  const headers = { ...ownHeaders, ...(earlier.length > 0 && { [HEADER.version]: String(earlier.length + 1) }) };
+  return {
+    ...(Object.keys(headers).length > 0 && { headers: headersSchema(headers) }),
+    contentType,
+    payload: jsonSchema?.() ?? {},
+    ...(isOfCall && { correlationId: CORRELATION }),
+    ...(earlier.length > 0 && { [EARLIER_VERSIONS_FIELD]: earlier }),
+  };
+}
+
+function headersSchema(values: Readonly<Record<string, string>>): JsonSchema {
+  const properties = Object.fromEntries(Object.entries(values).map(([name, value]) => [name, { const: value }]));
+  return { type: 'object', properties, required: Object.keys(values) };
 }
 
 /** A message's id may not contain every character that a kind may, so the others are escaped. */
@@ -142,8 +166,7 @@ function kindMessages(contract: Contract): Readonly<Record<string, AsyncApiMessa
   const header = contract.kind === 'topic' ? (contract.kindHeader ?? HEADER.eventKind) : JOB_HEADER.kind;
   const messages = [...definedKinds(contract)].map(([name, { codec }]) => {
     const id = name.replace(/[^A-Za-z0-9.-]/gu, (character) => `_${character.codePointAt(0)!.toString(16)}_`);
-    const headers = { type: 'object', properties: { [header]: { const: name } }, required: [header] };
-    return [`kind.${id}`, { name, headers, ...messageOf(codec, false) }] as const;
+    return [`kind.${id}`, { name, ...messageOf(codec, false, { [header]: name }) }] as const;
   });
   return Object.fromEntries(messages);
 }
@@ -156,6 +179,6 @@ function repliesOf(contract: Contract, reply: Codec<unknown, never>): Readonly<R
 
 /** The error code is in a header, and the error's details are the payload. */
 function errorOf({ code }: DeclaredError): AsyncApiMessage {
-  const headers = { type: 'object', properties: { [HEADER.errorCode]: { const: code } }, required: [HEADER.errorCode] };
+  const headers = headersSchema({ [HEADER.errorCode]: code });
   return { name: code, headers, contentType: 'application/json', payload: {}, correlationId: CORRELATION };
 }

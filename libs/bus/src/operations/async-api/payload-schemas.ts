@@ -1,6 +1,16 @@
 import { type JsonSchema, KEYWORD, isSchema, mapSubschemas, undescribed } from '../../core/contracts/json-schema.js';
 
-const PAYLOAD_LOCATION = /^#(\/channels\/[^/]+\/messages\/[^/]+\/payload)?/;
+export const EARLIER_VERSIONS_FIELD = 'x-trunkline-earlier-versions';
+
+const PAYLOAD_LOCATION = new RegExp(`^#(/channels/[^/]+/messages/[^/]+(/${EARLIER_VERSIONS_FIELD}/\\d+)?/payload)?`);
+
+/** A payload's schema as text, without its descriptions and without the place in the document that its references name. */
+export function shapeOf(payload: JsonSchema): string {
+  return JSON.stringify(payload, (key, value: unknown) => {
+    if (typeof value !== 'string') return value;
+    return key === 'description' ? undefined : key === '$ref' ? value.replace(PAYLOAD_LOCATION, '#') : value;
+  });
+}
 
 /**
  * Copies a self-contained schema so that it can be placed at `location` in a document. Its `$ref`s are rewritten to

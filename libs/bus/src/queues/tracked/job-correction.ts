@@ -10,6 +10,7 @@ const PAYLOAD_HEADERS: readonly string[] = [
   HEADER.claimBytes,
   HEADER.claimSha256,
   HEADER.isUndefined,
+  HEADER.version,
 ];
 /** The other headers of the bus identify the job and hold its options. */
 const BUS_HEADER = /^(tl-|ce_)/;
@@ -38,9 +39,12 @@ export function payloadCorrection(deps: CorrectionDependencies, contract: AnyQue
   };
 }
 
-/** For tools, which lack the codec. The value must have the content type of the job's message. */
+/** For tools, which lack the codec. The value must have the content type and the version of the job's message. */
 export function valueCorrection(value: Uint8Array): Correction {
-  return (message, send) => send(withContent(message, { value, headers: new Map() }));
+  return (message, send) => {
+    const headers = new Map([...message.headers].filter(([name]) => name === HEADER.version));
+    return send(withContent(message, { value, headers }));
+  };
 }
 
 function withContent(message: OutgoingMessage, content: Pick<OutgoingMessage, 'value' | 'headers'>): OutgoingMessage {

@@ -13,6 +13,7 @@ import { describeLongJobs } from './long-jobs.js';
 import { describeStoredRepairs } from './stored-repairs.js';
 import { describeStoredSchedules } from './stored-schedules.js';
 import { describeTenants } from './tenants.js';
+import { describeStoredVersions } from './versions.js';
 
 /** The features of queues that need the job store. */
 export function describeJobFeatures(kit: Kit): void {
@@ -30,5 +31,6 @@ export function describeJobFeatures(kit: Kit): void {
     describeTenants(kit);
     describeStoredSchedules(kit);
     describeChangedContracts(kit);
+    describeStoredVersions(kit);
   });
 }

@@ -5,12 +5,19 @@ import type { Clock } from '@trunkline/kernel';
  * attempt can take. Another process must then have resolved it.
  */
 const STALE_AFTER_MS = 600_000;
+/** Twice the longest backoff of a message with an unknown version. Only another process can see that message succeed. */
+const VERSION_STALE_AFTER_MS = 60_000;
+
+interface Partition {
+  readonly channel: string;
+  readonly partition: number;
+}
 
 interface Blocker {
   readonly reason: string;
   /** `channel/partition` */
   readonly partition: string;
-  readonly reportedMs: number;
+  readonly staleAtMs: number;
 }
 
 /**
@@ -24,8 +31,17 @@ export class Blockers {
   constructor(private readonly clock: Clock) {}
 
   /** Adds or renews a blocker. Call this after each failed attempt of the operation. */
-  set(id: string, reason: string, { channel, partition }: { channel: string; partition: number }): void {
-    this.#blockers.set(id, { reason, partition: `${channel}/${partition}`, reportedMs: this.clock.monotonicMs() });
+  set(id: string, reason: string, { channel, partition }: Partition, staleAfterMs = STALE_AFTER_MS): void {
+    const staleAtMs = this.clock.monotonicMs() + staleAfterMs;
+    this.#blockers.set(id, { reason, partition: `${channel}/${partition}`, staleAtMs });
+  }
+
+  /** All messages of a partition with unknown versions share one blocker. Returns whether it was already set. */
+  setUnknownVersion(reason: string, at: Partition): boolean {
+    const id = `${at.channel}/${at.partition}/version`;
+    const wasSet = this.clock.monotonicMs() < (this.#blockers.get(id)?.staleAtMs ?? -Infinity);
+    this.set(id, reason, at, VERSION_STALE_AFTER_MS);
+    return wasSet;
   }
 
   clear(id: string): void {
@@ -42,8 +58,8 @@ export class Blockers {
 
   /** The reason of the oldest blocker. Blockers of partitions that are no longer `assigned` are dropped. */
   reason(assigned: readonly string[]): string | undefined {
-    for (const [id, { reason, partition, reportedMs }] of this.#blockers) {
-      if (assigned.includes(partition) && this.clock.monotonicMs() - reportedMs < STALE_AFTER_MS) return reason;
+    for (const [id, { reason, partition, staleAtMs }] of this.#blockers) {
+      if (assigned.includes(partition) && this.clock.monotonicMs() < staleAtMs) return reason;
       this.#blockers.delete(id);
     }
     return this.#sources.map((source) => source()).find((reason) => reason !== undefined);
