@@ -6,8 +6,8 @@ import { packageFolderOf } from './third-party.mjs';
 export const NOTICES_FILE = 'THIRD-PARTY-LICENSES.md';
 
 const LICENSE_FILE = /^(licen[cs]e|copying|notice)/i;
-/** These do not require a notice, so a package need not have their text. */
-const PUBLIC_DOMAIN = ['Unlicense', 'CC0-1.0'];
+/** A package need not have the text of these: the first two require no notice, and our own LICENSE has the third. */
+const TEXT_OPTIONAL = ['Unlicense', 'CC0-1.0', 'Apache-2.0'];
 /** Packages without a license file, and a package of the same repository that has it. @type {Record<string, string>} */
 const LICENSE_SOURCES = { 'react-compiler-runtime': 'react' };
 /** Packages whose published files already contain other packages. @type {Record<string, string[]>} */
@@ -33,7 +33,7 @@ function noticeOf(folder) {
   const { name, version, license } = manifestOf(folder);
   const source = name in LICENSE_SOURCES ? join('node_modules', LICENSE_SOURCES[name]) : folder;
   const files = readdirSync(source).filter((file) => LICENSE_FILE.test(file));
-  if (files.length === 0 && !PUBLIC_DOMAIN.includes(license)) {
+  if (files.length === 0 && !TEXT_OPTIONAL.includes(license)) {
     throw new Error(`${name} is bundled, but ${source} has no license file to ship with it`);
   }
   const texts = files.map((file) => `~~~~text\n${readFileSync(join(source, file), 'utf8').trim()}\n~~~~`);

@@ -7,9 +7,14 @@ import { relative } from 'node:path';
  * prom-client, which `@trunkline/nest` loads with `require`.
  */
 export const BUNDLED_PACKAGES = [
+  '@exodus/bytes',
+  '@humanwhocodes/momoa',
   '@rgrove/parse-xml',
   'commander',
+  'dot-properties',
+  'escape-html',
   'jose',
+  'leven',
   'node-forge',
   'pino',
   'prom-client',

@@ -49,10 +49,11 @@ describe('a properties file', () => {
 
   it.each([
     ['Notepad, UTF-8 with BOM', Buffer.from(`\ufeff${text}`)],
-    ['Notepad, ANSI', Buffer.from(text, 'latin1')],
+    ['Notepad, ANSI', Buffer.from(`# Réglages\r\n${text.replace('ü', '\\u00fc')}`, 'latin1')],
     ['Notepad, UTF-16 BE', Buffer.from(`\ufeff${text}`, 'utf16le').swap16()],
     ['PowerShell redirection', Buffer.from(`\ufeff${text}`, 'utf16le')],
-    ['cmd /u, with the spaces of echo', Buffer.from(text.replace('ch', 'ch '), 'utf16le')],
+    ['echo, with its trailing spaces', Buffer.from(text.replace('ch', 'ch '))],
+    ['a browser, with no-break spaces', Buffer.from(`\u00a0# a\n\u00a0\n\u00a0${text.replace('=', '\u00a0=\u00a0')}`)],
     ['an editor that uses CR', Buffer.from(text.replaceAll('\n', ''))],
     ['cat, from two files with BOMs', Buffer.from(`\ufeff${text.replace('\n', '\n\ufeff')}`)],
     ['printf, without a final newline', Buffer.from(text.trimEnd())],
@@ -61,10 +62,17 @@ describe('a properties file', () => {
     expect(Object.fromEntries(readProperties(path).values)).toEqual({ 'broker.rack': 'Zürich', listeners: 'a,b' });
   });
 
+  it.each(['broker.rack=Zürich', 'broker.räck=a'])('has a problem with %s in Latin-1', (entry) => {
+    writeFileSync(path, `node.id=1\n${entry}`, 'latin1');
+    const { values, problems } = readProperties(path);
+    expect([...values.keys()]).toEqual(['node.id']);
+    expect(problems).toMatchObject([{ message: expect.stringMatching(/line 2: .* save the file as UTF-8/) }]);
+  });
+
   it.each([
-    [gzipSync(text), ': not a text file'],
-    [Buffer.concat([Buffer.from(text), Buffer.from('node.id=2\r\n', 'utf16le')]), ', line 4: not valid UTF-8'],
-  ])('is not read as Latin-1 when it is binary or mixes encodings (%#)', (bytes, message) => {
+    [gzipSync(text), ', line 1: not a text file'],
+    [Buffer.concat([Buffer.from(text), Buffer.from('node.id=2\r\n', 'utf16le')]), ', line 4: not a text file'],
+  ])('is rejected when it is binary or mixes encodings (%#)', (bytes, message) => {
     writeFileSync(path, bytes);
     expect(() => readProperties(path)).toThrow(path + message);
   });

@@ -1,6 +1,5 @@
 import { ConfigFault, type ConfigProblem } from '@trunkline/broker';
-import { parsePropertyEntries } from '@trunkline/kernel';
-import { TextFileError, readTextFileSync } from '@trunkline/platform';
+import { TextFileError, parsePropertyEntries, readTextFileSync } from '@trunkline/platform';
 
 /** The entries of a properties file. If a key occurs twice, the last one counts. */
 export interface Properties {
@@ -19,13 +18,13 @@ export interface Properties {
 const FREE_TEXT = /^(log\.dirs?|data\.dir|metadata\.log\.dir|broker\.rack)$/;
 
 /**
- * Reads a properties file. A file that is not Unicode is read as Latin-1, which is what Kafka assumes.
+ * Reads a properties file. Its comments may be in Latin-1, which is what Kafka assumes.
  *
  * @throws {ConfigFault} if the file cannot be read as text.
  */
 export function readProperties(path: string): Properties {
   try {
-    return parseProperties(readTextFileSync(path, { fallbackEncoding: 'latin1' }), path);
+    return parseProperties(readTextFileSync(path, { isLenient: true }), path);
   } catch (error) {
     throw error instanceof TextFileError ? new ConfigFault('config', error.message) : error;
   }
@@ -38,10 +37,9 @@ export function parseProperties(text: string, file: string): Properties {
   const problems: ConfigProblem[] = [];
   const warnings: string[] = [];
   const hints = new Map<string, string>();
-  for (const { key, value, line, pitfall } of parsePropertyEntries(text)) {
-    if (value === undefined) {
-      const message = `${file}, line ${line}: ${key} has a malformed \\uXXXX escape; write a backslash as \\\\`;
-      problems.push({ key, message });
+  for (const { key, value, line, problem, pitfall } of parsePropertyEntries(text)) {
+    if (problem !== undefined) {
+      problems.push({ key, message: `${file}, line ${line}: ${key} ${problem}` });
       continue;
     }
     values.set(key, value);

@@ -17,7 +17,7 @@ export interface QueryConfig {
   readonly dataDir: string;
   /** The folder whose CSV and Parquet files are tables. */
   readonly filesDir: string | undefined;
-  /** The encoding of the CSV files that are not Unicode. */
+  /** The encoding of the CSV files that have no byte order mark. */
   readonly filesEncoding: string | undefined;
   /** The number of rows in the generated table. */
   readonly rows: number;

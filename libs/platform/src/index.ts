@@ -23,6 +23,7 @@ export * from './security/load-security.js';
 export * from './testing/seeded-random.js';
 export * from './process/start-failure.js';
 export * from './process/time-slice.js';
+export * from './text-file/properties.js';
 export * from './text-file/text-file.js';
 export * from './network/tls-mistakes.js';
 export * from './network/tls-network.js';

@@ -7,8 +7,7 @@ import {
   nearestName,
   settingNames,
 } from '@trunkline/broker';
-import { unescapeProperty } from '@trunkline/kernel';
-import { TextFileError, readTextFileSync } from '@trunkline/platform';
+import { TextFileError, readTextFileSync, unescapeProperty } from '@trunkline/platform';
 
 /** What the `KAFKA_*` variables configure. */
 export interface KafkaVariables {

@@ -1,5 +1,5 @@
-import { type PropertyEntry, hasProviderPlaceholder, parsePropertyEntries } from '@trunkline/kernel';
-import { readTextFile } from '@trunkline/platform';
+import { hasProviderPlaceholder } from '@trunkline/kernel';
+import { type PropertyEntry, parsePropertyEntries, readTextFile } from '@trunkline/platform';
 import { UsageError } from '../core/errors.js';
 
 /** A line that has lost its continuation can put a secret in the place of a key, so only such keys are shown. */
@@ -16,11 +16,13 @@ export class ClientProperties {
     text: string,
   ) {
     this.#entries = new Map(parsePropertyEntries(text).map((entry) => [entry.key, entry]));
+    const damaged = [...this.#entries.values()].find(({ key }) => key.includes('\ufffd'));
+    if (damaged !== undefined) throw new UsageError(`${path}, line ${damaged.line}: the name ${damaged.problem}`);
   }
 
-  /** A file that is not Unicode is read as Latin-1, as Kafka reads it. */
+  /** The file's comments may be in Latin-1, which is what Kafka assumes. */
   static async read(path: string): Promise<ClientProperties> {
-    return new ClientProperties(path, await readTextFile(path, { fallbackEncoding: 'latin1' }));
+    return new ClientProperties(path, await readTextFile(path, { isLenient: true }));
   }
 
   /** The value, which may be empty. Throws UsageError if it cannot be read as written. */
@@ -28,7 +30,7 @@ export class ClientProperties {
     this.#read.add(key);
     const entry = this.#entries.get(key);
     if (entry === undefined) return undefined;
-    if (entry.value === undefined) throw this.error(key, 'has a malformed \\uXXXX escape; write a backslash as \\\\');
+    if (entry.problem !== undefined) throw this.error(key, entry.problem);
     if (this.#entries.has('config.providers') && hasProviderPlaceholder(entry.value)) {
       throw this.error(key, 'uses a config provider, which is not supported; write the value itself');
     }

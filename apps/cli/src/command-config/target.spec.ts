@@ -22,7 +22,7 @@ const FILE = `# Zürich\nbootstrap.servers = a:1, SASL_SSL://b:2\n${JAAS} \\\n  
 it.each([
   ['UTF-8', Buffer.from(FILE)],
   ['UTF-8 with a BOM and CRLF', Buffer.from(`\ufeff${FILE.replaceAll('\n', '\r\n')}`)],
-  ['Latin-1', Buffer.from(FILE, 'latin1')],
+  ['a file with a comment in Latin-1', Buffer.from(FILE.replace('ä', '\\u00e4'), 'latin1')],
   ['UTF-16', Buffer.from(`\ufeff${FILE}`, 'utf16le')],
 ])('reads escapes and continuation lines in %s', async (_, content) => {
   expect(await read(content)).toEqual({
@@ -31,6 +31,10 @@ it.each([
     credentials: { sasl: { mechanism: 'PLAIN', username: 'ops', password: 'päß"=;#' } },
     warnings: [],
   });
+});
+
+it.each([FILE, 'security.protocol\xa0=SASL_SSL'])('rejects a value or a name in Latin-1 (%#)', async (text) => {
+  await expect(read(Buffer.from(text, 'latin1'))).rejects.toThrow(/line \d: .* save the file as UTF-8/);
 });
 
 it('takes the brokers from --brokers, the file, then the environment', async () => {

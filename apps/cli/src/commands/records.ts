@@ -27,7 +27,10 @@ export function addRecords(program: Command): void {
         .conflicts('whole'),
     )
     .option('--whole', 'send the whole input as one message')
-    .option('--encoding <name>', 'encoding of the input, such as windows-1252 (default: UTF-8 or UTF-16, detected)')
+    .option(
+      '--encoding <name>',
+      'encoding of the input, such as windows-1252 (default: UTF-8; a byte order mark overrides it)',
+    )
     .addOption(new Option('--keep-partitions', 'with --input export: keep the partitions').conflicts('partition'))
     .option('--keep-timestamps', 'with --input export: keep the timestamps')
     .addOption(

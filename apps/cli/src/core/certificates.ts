@@ -1,11 +1,10 @@
-import { readTextFile } from '@trunkline/platform';
+import { TextFileError, readTextFile } from '@trunkline/platform';
 import { CliError } from './errors.js';
 
 /** Reads a PEM file of certificate authorities. Node would silently ignore a file that has no certificate. */
 export async function readCertificates(path: string): Promise<string> {
-  const pem = await readTextFile(path, { fallbackEncoding: 'windows-1252' }).catch((reason: unknown) => {
-    const code: unknown = Reflect.get(Object(reason), 'code');
-    if (code === 'BINARY' || code === 'INVALID_ENCODING') return '';
+  const pem = await readTextFile(path, { isLenient: true }).catch((reason: unknown) => {
+    if (reason instanceof TextFileError && reason.code === 'INVALID_ENCODING') return '';
     throw reason;
   });
   // OpenSSL skips a certificate whose first line is indented.

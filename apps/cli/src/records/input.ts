@@ -46,7 +46,7 @@ export async function* readMessages(
     return;
   }
   const name = file ?? 'standard input';
-  const textOptions = { name, encoding, encodingOption: '--encoding', maxLineBytes: MAX_MESSAGE_BYTES * 2 };
+  const textOptions = { name, encoding, encodingOption: '--encoding', maxLineLength: MAX_MESSAGE_BYTES * 2 };
   if (options.whole === true) {
     const value = await readWhole(file, textOptions, context);
     yield { origin: name, key: key === undefined ? null : utf8(key), value, headers: [] };

@@ -52,7 +52,7 @@ describe('produce from a file', () => {
     const { code, stderr } = await produceFile(content);
     expect([code, stderr]).toEqual([
       1,
-      expect.stringMatching(/line 2.*--encoding windows-1252.*\nNo messages were sent/),
+      expect.stringMatching(/line 2.*--encoding, such as windows-1252.*\nNo messages were sent/),
     ]);
     expect((await produceFile(content, ['--encoding', 'klingon'])).code).toBe(2);
     expect(await stored()).toEqual([]);

@@ -39,7 +39,6 @@ export async function listLayout(lines: readonly string[]): Promise<ListLayout> 
 
 function byName(lines: readonly string[]): ListLayout | undefined {
   for (const [index, text] of lines.slice(0, MAX_HEADER_LINE).entries()) {
-    if (text.includes('\0')) throw new InvalidList('the list is not a text file; save it as "CSV UTF-8"');
     for (const delimiter of DELIMITERS) {
       const names = parseRow(text, delimiter);
       if (!Array.isArray(names) || names.some(isAddress)) continue;

@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from '@jest/globals';
+import { InvalidList } from './list-layout.js';
 import { personalize, placeholdersOf } from './placeholders.js';
 import { ReaderList } from './reader-list.js';
 
@@ -34,21 +35,28 @@ it.each<[string, string | Buffer, string]>([
 
 it('reports bad rows by line, and keeps the rows after an unclosed quote', async () => {
   const rows = ['"Open,o@a.example', 'Cy,c@a.example', '"Di",d@a.example', 'Ed,ed', ',f@a.example', 'G,g@a.example,x'];
-  const { readers, errors } = await read(Buffer.concat([ANSI, Buffer.from(rows.join('\n'))]), undefined, 'utf-8');
+  const { readers, errors } = await read(LIST.replace('Š', '\ufffd') + rows.join('\n'));
   expect(readers).toEqual(['b@a.example Bob "B"', 'c@a.example Cy', 'd@a.example Di']);
   expect(errors.map(({ line, reason }) => `${line} ${reason}`)).toEqual(
-    [/^2 .*encoding/, /^5 a quote/, /^8 "ed" is not/, /^9 "first_name" is empty/, /^10 .*3 fields/].map((pattern) =>
+    [/^2 .*damaged/, /^5 a quote/, /^8 "ed" is not/, /^9 "first_name" is empty/, /^10 .*3 fields/].map((pattern) =>
       expect.stringMatching(pattern),
     ),
   );
 });
 
-it('reports an address whose domain is in another encoding', async () => {
-  const list = Buffer.concat([Buffer.from('email\na@müller.example\n'), Buffer.from('b@müller.example', 'latin1')]);
-  expect(await read(list, 'Hi')).toMatchObject({
-    readers: ['a@müller.example Hi'],
-    errors: [{ line: 3, reason: expect.stringContaining('give its encoding') }],
-  });
+it.each([
+  ['a byte in another encoding', 'b@müller.example', /line 20002: not valid UTF-8.* the field "encoding"/],
+  ['a NUL character', 'b@a.example\0', /line 20002: not a text file/],
+  ['a line over the limit', 'x'.repeat(100_001), /line 20002: the line is longer than 100000 characters/],
+])('rejects a list with %s before its first reader', async (_, row, message) => {
+  writeFileSync(join(dir, 'list.csv'), `email\n${'a@a.example\n'.repeat(20_000)}${row}`, 'latin1');
+  const first = new ReaderList(join(dir, 'list.csv'), [])[Symbol.asyncIterator]().next();
+  await expect(first).rejects.toThrow(InvalidList);
+  await expect(first).rejects.toThrow(message);
+});
+
+it('does not end a row at a Unicode line separator', async () => {
+  expect(await read('email,note\na@a.example,x\u2028y', 'Hi')).toMatchObject({ accepted: 1, rejected: 0 });
 });
 
 it('reports an address with an invisible character', async () => {
@@ -162,20 +170,8 @@ it('uses the default for a missing column, with a warning', async () => {
   });
 });
 
-const namedInBytes = (name: string) => Buffer.from(`email;first name\na@a.example;${name}`, 'latin1');
-
-it('reads Western text in Windows-1252, with a warning', async () => {
-  expect(await read(namedInBytes('Jürgen O\x92Größe'))).toMatchObject({
-    readers: ['a@a.example Jürgen O’Größe'],
-    warnings: [expect.stringContaining('windows-1252')],
-  });
-});
-
-it.each([
-  ['Mac OS', 'J\x9frgen'],
-  ['DOS', 'J\x94rg'],
-  ['Polish', 'Ma\xb3gorzata'],
-  ['Cyrillic', '\xc8\xe2\xe0\xed'],
-])('does not take %s text for Windows-1252', async (_, name) => {
-  await expect(read(namedInBytes(name))).rejects.toThrow('give its encoding');
+it('guesses no encoding for a Czech list, whose bytes are also valid Windows-1252', async () => {
+  const list = Buffer.from('email;first name\na@a.example;Ji\xf8\xed', 'latin1');
+  await expect(read(list)).rejects.toThrow('name its encoding');
+  expect((await read(list, undefined, 'windows-1250')).readers).toEqual(['a@a.example Jiří']);
 });

@@ -1,3 +1,4 @@
+import { TextFileError, readLineBatches } from '@trunkline/platform';
 import { isEmail } from 'class-validator';
 import type { Reader } from '../mail/email-composer.js';
 import { addressIn } from './addresses.js';
@@ -5,14 +6,12 @@ import { type CsvRow, csvRows } from './csv-rows.js';
 import { InvalidList, type ListLayout, listLayout } from './list-layout.js';
 import { type OptOutColumn, optOutColumns } from './opt-outs.js';
 import { type Placeholder, columnKey } from './placeholders.js';
-import { textLines } from './text-lines.js';
-import { looksLikeWindows1252 } from './western-text.js';
 
 /** The lines in which the column of addresses is looked for. */
 const SAMPLE_LINES = 500;
+const MAX_LINE_LENGTH = 100_000;
 const MAX_FIELD_LENGTH = 1_000;
 const MAX_LISTED_ERRORS = 1_000;
-const ENCODING_HINT = 'save the list as "CSV UTF-8", or give its encoding, such as windows-1252';
 
 export interface RowError {
   readonly line: number;
@@ -39,7 +38,7 @@ export class ReaderList implements AsyncIterable<Reader> {
   constructor(
     private readonly path: string,
     private readonly placeholders: readonly Placeholder[],
-    private encoding?: string,
+    private readonly encoding?: string,
   ) {}
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Reader, void, undefined> {
@@ -86,14 +85,21 @@ export class ReaderList implements AsyncIterable<Reader> {
     return first!; // The iteration throws if the list has no recipient.
   }
 
+  /** Reads to the end of the file, so that invalid text rejects the list before its first reader. */
   async #readLayout(): Promise<ListLayout> {
-    if (this.encoding === undefined && (await looksLikeWindows1252(this.path))) {
-      this.encoding = 'windows-1252';
-      this.warnings.add('the list is not UTF-8, and was read as windows-1252; give its encoding if that is another');
-    }
     const sample: string[] = [];
-    for await (const line of textLines(this.path, this.encoding)) if (sample.push(line) === SAMPLE_LINES) break;
+    for await (const line of this.#lines()) if (sample.length < SAMPLE_LINES) sample.push(line);
     return await listLayout(sample);
+  }
+
+  async *#lines(): AsyncGenerator<string, void, undefined> {
+    const names = { name: 'the list', encodingOption: 'the field "encoding"' };
+    const options = { ...names, encoding: this.encoding, maxLineLength: MAX_LINE_LENGTH };
+    try {
+      for await (const lines of readLineBatches(this.path, options)) yield* lines;
+    } catch (error) {
+      throw error instanceof TextFileError && error.line !== undefined ? new InvalidList(error.message) : error;
+    }
   }
 
   /** A separate pass, because an address can also have an earlier row without the mark. */
@@ -114,7 +120,7 @@ export class ReaderList implements AsyncIterable<Reader> {
   }
 
   async *#rows({ line, delimiter }: ListLayout): AsyncGenerator<CsvRow, void, undefined> {
-    const lines = textLines(this.path, this.encoding);
+    const lines = this.#lines();
     try {
       for (let skipped = 0; skipped < line; skipped++) await lines.next();
       yield* csvRows(lines, delimiter, line + 1);
@@ -128,12 +134,11 @@ export class ReaderList implements AsyncIterable<Reader> {
     const count = keys.filter((other) => other === key).length;
     if (count === 0 && key === 'email') return { name, hasDefault, key, index: addressIndex };
     const found = names.join(', ').slice(0, 500);
-    const hint = found.includes('\uFFFD') ? `; ${ENCODING_HINT}` : '';
     if (count === 0 && hasDefault)
-      this.warnings.add(`the list has no column "${name}", so every reader gets the default${hint}`);
+      this.warnings.add(`the list has no column "${name}", so every reader gets the default`);
     else if (line === 0) throw new InvalidList(`the list needs a header with the column "${name}"`);
     else if (count !== 1)
-      throw new InvalidList(`line ${line}: expected one column "${name}", found ${count} among ${found}${hint}`);
+      throw new InvalidList(`line ${line}: expected one column "${name}", found ${count} among ${found}`);
     return { name, hasDefault, key, index: keys.indexOf(key) };
   }
 
@@ -158,14 +163,14 @@ function rowReader(
     if (cells.slice(width).some(Boolean)) return `the row has ${cells.length} fields, and the header has ${width}`;
     const to = addressIn(cells[addressIndex] ?? '');
     if (to === '') return 'the row has no e-mail address';
-    if (to.includes('\uFFFD')) return `the address has invalid characters; ${ENCODING_HINT}`;
+    if (to.includes('\uFFFD')) return 'the address has a damaged character; type it again';
     if (/[\p{Cc}\p{Cf}]/u.test(to)) return 'the address has an invisible character; type it again';
     if (!isEmail(to)) return `${JSON.stringify(to.slice(0, 100))} is not an e-mail address`;
     const fields: Record<string, string> = {};
     for (const { name, key, index, hasDefault } of columns) {
       const value = (cells[index] ?? '').replaceAll(/\p{Cc}+/gu, ' ').trim();
       if (value === '' && !hasDefault) return `"${name}" is empty; fill it in, or write {{${name}|a default}}`;
-      if (value.includes('\uFFFD')) return `"${name}" has invalid characters; ${ENCODING_HINT}`;
+      if (value.includes('\uFFFD')) return `"${name}" has a damaged character; type it again`;
       if (value.length > MAX_FIELD_LENGTH) return `"${name}" has more than ${MAX_FIELD_LENGTH} characters`;
       fields[key] = value;
     }

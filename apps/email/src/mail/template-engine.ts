@@ -1,6 +1,6 @@
 import { join } from 'node:path';
+import { type TextFileError, readTextFileSync } from '@trunkline/platform';
 import { Eta, type EtaConfig } from 'eta';
-import { readTextFile } from './text-file.js';
 
 /** A template cannot be read, compiled or rendered. The message names the file and the cause. */
 export class TemplateError extends Error {
@@ -64,9 +64,10 @@ function rejectEmptyLayouts(eta: Eta, folder: string): void {
 
 function readTemplate(path: string): string {
   try {
-    return readTextFile(path);
+    return readTextFileSync(path);
   } catch (error) {
-    throw new TemplateError(path, (error as Error).message);
+    const { line, reason } = error as TextFileError;
+    throw new TemplateError(path, line === undefined ? reason : `line ${line}: ${reason}`);
   }
 }
 

@@ -5,6 +5,11 @@ const SAMPLE_ROWS = 100;
 /** Spreadsheets do not quote decimal commas in a file with one column. */
 const DECIMAL_COLUMN = /^([^\n,;\t|]+)\n(?:(?:-?\d+(?:,\d+)?)?\n)+[-\d,]*$/;
 const NUMBER_OR_DATE = /^-?\d[\d.,/-]*$/;
+/** A date with the name of its month, in any language, or with a time. */
+const LONG_DATE =
+  /^(\d\d?\.?[ /-]?\p{L}{3,9}\.?[ /-]?(\d\d){1,2}\b|\p{L}{3,9}\.? \d\d?,? \d{4}|[\d./-]{6,10}[ T]\d\d?:\d\d)/u;
+/** A year or a month, which may name any column but the first. */
+const PERIOD = /^(19|20)\d\d([-/]\d\d)?$/;
 
 export interface CsvLayout {
   readonly delimiter: string;
@@ -47,13 +52,17 @@ export function csvLayout(start: string): CsvLayout {
   };
 }
 
-/** A title can be rows of a label and a value. An empty row then follows, and a row that names more columns. */
+/** A title can be rows of a label and a value. An empty row then follows, and another title or a row that names more columns. */
 function isTitle(rows: readonly string[][], index: number): boolean {
   const [row = [], ...below] = rows.slice(index);
   const blank = below.findIndex((cells) => !hasText(cells));
-  const header = below.slice(blank).find(hasText) ?? [];
+  const next = rows.findIndex((cells, other) => other > index + blank && hasText(cells));
   const title = [row, ...below.slice(0, blank)];
-  return blank !== -1 && title.every((cells) => countText(cells) <= 2 && namesMore(header, cells));
+  if (blank === -1 || next === -1 || title.some((cells) => countText(cells) > 2)) return false;
+  // Every line may end in a delimiter.
+  const header = rows[next]!.slice(0, rows[next]!.findLastIndex((cell) => cell.trim() !== '') + 1);
+  const names = header.map((cell, column) => (column > 0 && PERIOD.test(cell.trim()) ? 'period' : cell));
+  return title.every((cells) => namesMore(names, cells)) || isTitle(rows, next);
 }
 
 /** Whether `row` has only names, and more of them than `other` has cells with text. */
@@ -69,7 +78,8 @@ function assertClearHeader(rows: readonly string[][], index: number): void {
   // A header with one name looks like a title.
   const followsOneCell = above.length === 1 && hasText(above) && above[0]?.startsWith('sep=') !== true;
   const mayBeOneColumn = followsOneCell && (header.length === 2 || header.some((cell) => cell.startsWith(' ')));
-  if (mayBeOneColumn || NUMBER_OR_DATE.test(header[0] ?? '')) throw unclearHeader(index);
+  const [first = ''] = header;
+  if (mayBeOneColumn || NUMBER_OR_DATE.test(first) || LONG_DATE.test(first)) throw unclearHeader(index);
   // The first column is often unnamed, above the labels of the rows.
   if (below.length === header.length && namesMore(below.slice(1), header.slice(1))) throw unclearHeader(next);
 }

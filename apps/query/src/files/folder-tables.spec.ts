@@ -6,7 +6,6 @@ import { queryConfig } from '../config.js';
 import { QueryDatabase } from '../data/database.js';
 import { ordersTable } from '../data/orders-table.js';
 import { sqlName } from '../data/sql-text.js';
-import { detectEncoding } from './file-text.js';
 import { folderTables } from './folder-tables.js';
 
 const dir = mkdtempSync(join(tmpdir(), 'trunkline-query-files-'));
@@ -16,7 +15,7 @@ const EQUIVALENT = {
   "Ada's [1]": SALES,
   german: `\ufeff${SALES.replaceAll(',', ';').replace('.', ',').replaceAll('\n', '\r\n')}`,
   utf16: Buffer.from(`\ufeff${SALES.replaceAll(',', '\t')}`, 'utf16le'),
-  ansi: Buffer.from(SALES.replaceAll('\n', '\r'), 'latin1'),
+  classic: SALES.replaceAll('\n', '\r'),
   captioned: `Sales\n${SALES}`,
   padded: SALES.replaceAll(',', ', '),
   dated: `Sales,,March\n,,\n${SALES}`,
@@ -40,6 +39,12 @@ const OTHERS = {
   quoted: 'a,b\n5" disk,x\n \n"y""\n \nz",x\n',
   totalled: 'item,units,price\nanvil,2,5\nbell,3,7\nGrand Total:,5,\n,,\n',
   untotalled: 'item,units\nTotal,2\nTotal Recall,3\n',
+  stray: Buffer.concat([Buffer.from(SALES), Buffer.from('Zoë,1,2\n', 'latin1')]),
+  statement: '26 Feb 2026,Rent,500.25\n27 Feb 2026,Grocer,7.50\n',
+  american: '"Feb 26, 2026",Rent,500.25\n"Feb 27, 2026",Grocer,7.50\n',
+  timed: '2026-02-26 10:15,Rent,500.25\n2026-02-27 08:00,Grocer,7.50\n',
+  yearly: 'Report,Sales by region,\n,,\nRegion,2023,2024\nNorth,10,20\nSouth,30,40\n',
+  bank: 'Source,Statistics,\n\nUpdated,2026-04-15,\n\nRegion,Code,2023,2024,\nNorth,N,10,20,\nSouth,S,30,40,\n',
   twin: 'a\nx\n',
 };
 let database: QueryDatabase;
@@ -54,7 +59,7 @@ beforeAll(async () => {
   for (const name of ['budget.xlsx', 'Old.XLS', 'Padded.xlsx']) writeFileSync(join(folder, name), 'PK');
   writeFileSync(join(dir, 'outside.csv'), SALES);
   symlinkSync(join(dir, 'outside.csv'), join(folder, 'link.csv'), 'junction');
-  const config = queryConfig({ QUERY_DATA_DIR: dir, QUERY_FILES: folder, QUERY_FILES_ENCODING: 'windows-1252' });
+  const config = queryConfig({ QUERY_DATA_DIR: dir, QUERY_FILES: folder });
   database = await QueryDatabase.open(await folderTables(config), config.limits);
 });
 afterAll(() => {
@@ -62,9 +67,9 @@ afterAll(() => {
   rmSync(dir, { recursive: true, force: true });
 });
 
-async function all(sql: string): Promise<unknown[]> {
+async function all(sql: string, from = database): Promise<unknown[]> {
   const rows: unknown[] = [];
-  for await (const batch of (await database.query(sql, new AbortController().signal)).rows) rows.push(...batch);
+  for await (const batch of (await from.query(sql, new AbortController().signal)).rows) rows.push(...batch);
   return rows;
 }
 
@@ -78,7 +83,21 @@ it.each(Object.keys(EQUIVALENT))('reads the same rows from %s', async (name) => 
 it('guesses neither ambiguous values nor an encoding', async () => {
   expect(await all('FROM ambiguous')).toEqual([['1.234', '1,234', '01/02/2024', '12345678901234567890123']]);
   expect(await all('FROM tabbed')).toEqual([['1.234', 1.5]]);
-  await expect(detectEncoding(join(folder, 'ansi.csv'), undefined)).rejects.toThrow('QUERY_FILES_ENCODING');
+  await expect(all('FROM stray')).rejects.toThrow(/stray.csv, line 5: not valid UTF-8.*QUERY_FILES_ENCODING/);
+});
+
+it('reads a file in the named encoding, unless it has a byte order mark', async () => {
+  const other = mkdtempSync(join(dir, 'other-'));
+  writeFileSync(join(other, 'named.csv'), 'name\nJi\xf8\xed', 'latin1');
+  writeFileSync(join(other, 'marked.csv'), '\ufeffname\nJiří');
+  const config = queryConfig({ QUERY_DATA_DIR: dir, QUERY_FILES: other, QUERY_FILES_ENCODING: 'windows-1250' });
+  const czech = await QueryDatabase.open(await folderTables(config), config.limits);
+  const rows = await all('FROM named UNION ALL FROM marked', czech).finally(() => czech.close());
+  expect(rows).toEqual([['Jiří'], ['Jiří']]);
+});
+
+it.each(['yearly', 'bank'])('skips the titles above the years of %s', async (name) => {
+  expect(await all(`SELECT region FROM ${name} WHERE "2024" = 40`)).toEqual([['South']]);
 });
 
 it('reads one column of decimal commas, and a file that declares its separator', async () => {
@@ -118,6 +137,9 @@ it.each([
   ['unnamed', /row 2 could be the header or data/],
   ['grouped', /row 2 could be the header or data/],
   ['headless', /row 1 could be the header or data/],
+  ['statement', /row 1 could be the header or data/],
+  ['american', /row 1 could be the header or data/],
+  ['timed', /row 1 could be the header or data/],
   ['broken', /cannot be read as Parquet/],
   ['budget', /budget.xlsx cannot be read: .*save each sheet as CSV/],
   ['old', /Old.XLS cannot be read: .*save each sheet as CSV/],

@@ -3,17 +3,17 @@ import { type Dirent, existsSync } from 'node:fs';
 import { mkdir, readFile, readdir, stat, writeFile } from 'node:fs/promises';
 import { join, parse, resolve } from 'node:path';
 import type { DuckDBConnection } from '@duckdb/node-api';
+import { TextFileError } from '@trunkline/platform';
 import type { QueryConfig } from '../config.js';
 import type { Tables } from '../data/database.js';
 import { exceededLimit, limitedInstance } from '../data/resource-limits.js';
-import { detectEncoding } from './file-text.js';
 import { importCsv } from './import-csv.js';
 
 /** Leaves out hidden files, and the lock files of spreadsheet programs. */
 const DATA_FILE = /^[^.~].*\.(csv|tsv|parquet)$/i;
 const WORKBOOK = /^[^.~].*\.(xls[xmb]?|ods|numbers)$/i;
 /** Raise it when the rules for CSV files change, so that unchanged files are converted again. */
-const RULES_VERSION = 4;
+const RULES_VERSION = 5;
 
 /** Returns a table for each data file of the configured folder. A file that cannot be read does not affect the others. */
 export async function folderTables(config: QueryConfig, workDir?: string): Promise<Tables> {
@@ -75,7 +75,7 @@ async function parquetOf(
   const version = JSON.stringify([size, mtimeMs, ctimeMs, filesEncoding, RULES_VERSION]);
   const importedVersion = await readFile(`${target}.version`, 'utf8').catch(() => '');
   if (version === importedVersion && existsSync(target)) return target;
-  await importCsv(connection, path, await detectEncoding(path, filesEncoding), target, {
+  await importCsv(connection, path, filesEncoding, target, {
     workDir: workDir ?? directory,
     maxMemoryBytes: limits.maxMemoryBytes,
   });
@@ -85,6 +85,7 @@ async function parquetOf(
 
 /** Omits DuckDB's advice, which is about options that the service does not have. */
 function unreadable({ name }: Dirent, cause: Error): Error {
+  if (cause instanceof TextFileError) return cause;
   const reason =
     exceededLimit(cause.message) ??
     cause.message.replace(/\s*Possible (fixes|solution).*/is, '').replaceAll(/\n+/g, '; ');

@@ -1,15 +1,17 @@
 import { mkdtemp, rename, rm, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import type { DuckDBConnection } from '@duckdb/node-api';
+import { readLineBatches } from '@trunkline/platform';
 import { WARNING_KEY } from '../data/column-warnings.js';
 import { sqlName, sqlString } from '../data/sql-text.js';
 import { emptyBlankLines } from './blank-lines.js';
 import { typedColumn } from './column-types.js';
 import { type CsvLayout, csvLayout } from './csv-layout.js';
-import { fileText } from './file-text.js';
 import { totalsWarnings } from './totals-row.js';
 
 const SAMPLE_LENGTH = 262_144;
+/** DuckDB rejects a longer row anyway. */
+const MAX_LINE_LENGTH = 4_194_304;
 /** The most rows in a Parquet row group, which is DuckDB's default. */
 const MAX_GROUP_ROWS = 122_880;
 /**
@@ -23,7 +25,7 @@ const MEMORY_PER_BYTE = 16;
 export async function importCsv(
   connection: DuckDBConnection,
   path: string,
-  encoding: string,
+  encoding: string | undefined,
   target: string,
   { workDir, maxMemoryBytes }: { readonly workDir: string; readonly maxMemoryBytes: number },
 ): Promise<void> {
@@ -34,9 +36,9 @@ export async function importCsv(
     join(scratch, 'typed.parquet'),
   ];
   try {
-    const layout = csvLayout(await readSample(path, encoding));
+    const layout = csvLayout(await readSample(fileLines(path, encoding)));
     const rowGroups = rowGroupOptions(layout.names.length, maxMemoryBytes);
-    await writeFile(utf8, emptyBlankLines(fileText(path, encoding), layout.delimiter));
+    await writeFile(utf8, emptyBlankLines(fileLines(path, encoding), layout.delimiter));
     await connection.run(`COPY (${selectText(utf8, layout)}) TO ${sqlString(untyped)} (${rowGroups})`);
     const columns: string[] = [];
     const warnings: string[] = [];
@@ -70,10 +72,16 @@ function rowGroupOptions(columnCount: number, maxMemoryBytes: number): string {
   return `ROW_GROUP_SIZE ${rows}, ROW_GROUP_SIZE_BYTES ${Math.ceil(maxMemoryBytes / MEMORY_PER_BYTE)}`;
 }
 
-async function readSample(path: string, encoding: string): Promise<string> {
+/** DuckDB cannot read the file itself, because it knows few encodings, and rejects mixed line endings. */
+function fileLines(path: string, encoding: string | undefined): AsyncIterable<string[]> {
+  const names = { name: basename(path), encodingOption: 'QUERY_FILES_ENCODING' };
+  return readLineBatches(path, { ...names, encoding, maxLineLength: MAX_LINE_LENGTH });
+}
+
+async function readSample(batches: AsyncIterable<string[]>): Promise<string> {
   let sample = '';
-  for await (const text of fileText(path, encoding)) {
-    sample += text;
+  for await (const lines of batches) {
+    sample += lines.map((line) => `${line}\n`).join('');
     if (sample.length >= SAMPLE_LENGTH) break;
   }
   return sample.replaceAll(/^ +$/gm, '');

@@ -1,4 +1,14 @@
-import { ApiError, fromUtf8, invariant, utf8, type Disk, type NodeId, type Random, type Uuid } from '@trunkline/kernel';
+import {
+  ApiError,
+  fromUtf8,
+  invariant,
+  toBase64Url,
+  utf8,
+  type Disk,
+  type NodeId,
+  type Random,
+  type Uuid,
+} from '@trunkline/kernel';
 import { readWhole, replaceFile } from '@trunkline/log';
 import { parentOf } from './metadata-files.js';
 
@@ -95,22 +105,15 @@ export async function changeClusterId(disk: Disk, dir: string, clusterId: string
 export function firstDirectoryId(clusterId: string, nodeId: NodeId): Uuid {
   let hash = FNV_OFFSET;
   for (const byte of utf8(`${nodeId}/${clusterId}`)) hash = BigInt.asUintN(128, (hash ^ BigInt(byte)) * FNV_PRIME);
-  const bytes = Array.from({ length: 16 }, (_, at) => Number((hash >> BigInt(8 * (15 - at))) & 0xffn));
+  const bytes = Uint8Array.from({ length: 16 }, (_, at) => Number((hash >> BigInt(8 * (15 - at))) & 0xffn));
   bytes[0] = bytes[0]! & 0x7f; // The id is used on command lines, so it must not start with a hyphen.
   bytes[6] = (bytes[6]! & 0x0f) | 0x80;
   bytes[8] = (bytes[8]! & 0x3f) | 0x80;
-  return base64Url(bytes) as Uuid;
+  return toBase64Url(bytes) as Uuid;
 }
 
 const FNV_OFFSET = 0x6c62272e07bb014262b821756295c58dn;
 const FNV_PRIME = 0x0000000001000000000000000000013bn;
-const DIGITS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_';
-
-/** Encodes 16 bytes as 22 digits, the last of which holds two bits. */
-function base64Url(bytes: readonly number[]): string {
-  const bits = bytes.map((byte) => byte.toString(2).padStart(8, '0')).join('') + '0000';
-  return (bits.match(/.{6}/g) ?? []).map((six) => DIGITS[Number.parseInt(six, 2)]).join('');
-}
 
 async function write(disk: Disk, dir: string, properties: MetaProperties): Promise<void> {
   await syncParents(disk, dir);

@@ -1,3 +1,5 @@
+import escapeHtml from 'escape-html';
+
 /** A string that is already HTML. */
 export class Markup {
   constructor(readonly text: string) {}
@@ -14,16 +16,4 @@ function render(value: Interpolation): string {
   if (value instanceof Markup) return value.text;
   if (typeof value === 'string') return escapeHtml(value);
   return typeof value === 'number' ? String(value) : value.map(render).join('');
-}
-
-const ENTITIES: Readonly<Record<string, string>> = {
-  '&': '&amp;',
-  '<': '&lt;',
-  '>': '&gt;',
-  '"': '&quot;',
-  "'": '&#39;',
-};
-
-function escapeHtml(text: string): string {
-  return text.replaceAll(/[&<>"']/g, (character) => ENTITIES[character] ?? '');
 }

@@ -1,48 +1,36 @@
+import { parse } from '@humanwhocodes/momoa';
+import { asError } from '@trunkline/kernel';
 import { TextFileError } from './text-file-error.js';
 
+interface Position {
+  readonly line: number;
+  readonly column: number;
+  readonly offset: number;
+}
+
 /**
- * Parses JSON text whose line endings are LF. `firstLine` is the line of `file` on which the text starts.
+ * Parses JSON text whose line endings are LF.
  *
- * @throws {TextFileError} `INVALID_JSON`, with the line and column of the first character that is not valid.
+ * @throws {TextFileError} `INVALID_JSON`, with the line and column of the first token that is not valid.
  */
-export function parseJsonText(text: string, file: string, firstLine = 1): unknown {
+export function parseJsonText(text: string, file: string): unknown {
   try {
     return JSON.parse(text);
   } catch (cause) {
     if (text.trim() === '') throw new TextFileError('INVALID_JSON', file, 'not valid JSON: it is empty', { cause });
-    const offset = errorOffset(text);
-    const lines = text.slice(0, offset).split('\n');
-    throw new TextFileError('INVALID_JSON', file, `not valid JSON: ${describeError(text, offset)}`, {
-      line: firstLine + lines.length - 1,
-      column: Array.from(lines.at(-1) ?? '').length + 1,
-      cause,
-    });
+    const { line, column, offset } = errorPosition(text);
+    const problem = offset === undefined ? asError(cause).message : describeError(text, offset);
+    throw new TextFileError('INVALID_JSON', file, `not valid JSON: ${problem}`, { line, column, cause });
   }
 }
 
-/** V8 gives no position for an unexpected token, so this bisects for the longest prefix that could still become JSON. */
-function errorOffset(text: string): number {
-  let valid = 0;
-  let invalid = text.length + 1;
-  while (invalid - valid > 1) {
-    const middle = (valid + invalid) >>> 1;
-    if (isJsonPrefix(text.slice(0, middle))) valid = middle;
-    else invalid = middle;
-  }
-  return valid;
-}
-
-function isJsonPrefix(prefix: string): boolean {
+/** V8 gives no position for an unexpected token. Momoa gives none if the nesting overflows its stack. */
+function errorPosition(text: string): Partial<Position> {
   try {
-    JSON.parse(prefix);
-    return true;
+    parse(`${text}\0`); // Without an invalid character at the end, Momoa blames the last token of unfinished text.
+    return {};
   } catch (error) {
-    // Under a test runner the error may come from another realm, so `instanceof` is not used.
-    const message = String(error);
-    const position = / JSON at position (\d+)(?: \(line \d+ column \d+\))?$/.exec(message)?.[1];
-    return position === undefined
-      ? message.endsWith('Unexpected end of JSON input')
-      : Number(position) >= prefix.length;
+    return error as Partial<Position>;
   }
 }
 

@@ -5,13 +5,12 @@ export type TextFileErrorCode =
   | 'UNREADABLE'
   | 'UNKNOWN_ENCODING'
   | 'INVALID_ENCODING'
-  | 'BINARY'
   | 'LINE_TOO_LONG'
   | 'INVALID_JSON';
 
 interface TextFileErrorDetails {
-  readonly line?: number;
-  readonly column?: number;
+  readonly line?: number | undefined;
+  readonly column?: number | undefined;
   readonly cause?: unknown;
 }
 

@@ -1,107 +1,109 @@
 import { createReadStream, readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { asError, systemCode } from '@trunkline/kernel';
-import { encodingByLabel } from './encoding.js';
-import { TextFileError } from './text-file-error.js';
+import { EMPTY_BYTES, asError, systemCode } from '@trunkline/kernel';
+import { FileDecoder, type TextOptions } from './decoder.js';
 import { parseJsonText } from './json.js';
-import { LineDecoder, type TextLine, type TextOptions } from './lines.js';
+import { TextFileError } from './text-file-error.js';
 
-export { TextFileError, type TextFileErrorCode } from './text-file-error.js';
+export type { TextOptions } from './decoder.js';
 export { parseJsonText } from './json.js';
-export type { TextLine, TextOptions } from './lines.js';
+export { TextFileError, type TextFileErrorCode } from './text-file-error.js';
 
 /** A path, or a stream of bytes such as `process.stdin`. */
 export type TextSource = string | AsyncIterable<Uint8Array>;
 
-export interface TextFileOptions extends TextOptions {
-  /** Used for a file that is not valid UTF-8, has no byte order mark and has no explicit `encoding`. */
-  readonly fallbackEncoding?: string | undefined;
+export interface LineOptions extends TextOptions {
+  /** In characters. Default: 128 Mi. */
+  readonly maxLineLength?: number | undefined;
 }
+
+export interface TextLine {
+  /** The line without its line ending and without a byte order mark. */
+  readonly text: string;
+  /** Counted from 1. Blank lines count. */
+  readonly number: number;
+}
+
+const DEFAULT_MAX_LINE_LENGTH = 128 * 1024 * 1024;
 
 /**
- * Reads a whole text file or stream. Byte order marks are removed, and CRLF and CR become LF.
+ * Reads a whole text file. Byte order marks are removed, and CRLF and CR become LF.
  *
- * @throws {TextFileError} if the file cannot be read or is not valid text. Invalid bytes are never replaced.
- * @example
- * const text = await readTextFile(path, { encoding: flags.encoding, encodingOption: '--encoding' });
+ * @throws {TextFileError} if the file cannot be read or is not valid text.
  */
-export async function readTextFile(source: TextSource, options: TextFileOptions = {}): Promise<string> {
-  const file = sourceName(source, options);
-  const chunks: Uint8Array[] = [];
-  try {
-    if (typeof source === 'string') chunks.push(await readFile(source));
-    else for await (const chunk of source) chunks.push(chunk);
-  } catch (error) {
-    throw readError(error, file);
-  }
-  return decodeText(Buffer.concat(chunks), file, options);
-}
-
-/** The synchronous form of {@link readTextFile}. */
-export function readTextFileSync(path: string, options: TextFileOptions = {}): string {
-  const file = sourceName(path, options);
-  let bytes: Uint8Array;
-  try {
-    bytes = readFileSync(path);
-  } catch (error) {
-    throw readError(error, file);
-  }
+export async function readTextFile(path: string, options: TextOptions = {}): Promise<string> {
+  const file = options.name ?? path;
+  const bytes = await readFile(path).catch((error: unknown) => Promise.reject(readError(error, file)));
   return decodeText(bytes, file, options);
 }
 
-/** Reads a file with {@link readTextFile} and parses it. A syntax error names the file, line and column. */
-export async function readJsonFile(source: TextSource, options: TextFileOptions = {}): Promise<unknown> {
-  return parseJsonText(await readTextFile(source, options), sourceName(source, options));
-}
-
-/**
- * Streams the lines of a file or stream, holding one chunk and one line in memory. Lines end at LF, CRLF or CR only.
- * Blank lines are yielded too. A line ending at the end of the input does not start another line.
- *
- * @throws {TextFileError} at the first invalid line, after the lines before it have been yielded.
- * @example
- * for await (const { text, number } of readTextLines(path ?? process.stdin)) send(text, number);
- */
-export async function* readTextLines(source: TextSource, options: TextOptions = {}): AsyncGenerator<TextLine, void> {
-  const file = sourceName(source, options);
-  // An unknown label is reported before any input is awaited.
-  if (options.encoding !== undefined) encodingByLabel(options.encoding, file);
-  const decoder = new LineDecoder(file, options);
-  const chunks: AsyncIterable<Uint8Array> = typeof source === 'string' ? createReadStream(source) : source;
+/** The synchronous form of {@link readTextFile}. */
+export function readTextFileSync(path: string, options: TextOptions = {}): string {
+  const file = options.name ?? path;
   try {
-    for await (const chunk of chunks) for (const line of decoder.push(chunk)) yield line;
+    return decodeText(readFileSync(path), file, options);
   } catch (error) {
     throw readError(error, file);
   }
-  // A blank line is held until the next one shows that it is not just the end of the input.
-  let blank: TextLine | undefined;
-  for (const line of decoder.end()) {
-    if (blank !== undefined) yield blank;
-    blank = line.text === '' ? line : undefined;
-    if (blank === undefined) yield line;
-  }
+}
+
+/** Reads a file with {@link readTextFile} and parses it. A syntax error names the file, line and column. */
+export async function readJsonFile(path: string, options: TextOptions = {}): Promise<unknown> {
+  return parseJsonText(await readTextFile(path, options), options.name ?? path);
 }
 
 /** Decodes bytes that are already in memory, as {@link readTextFile} does. `file` names them in errors. */
-export function decodeText(bytes: Uint8Array, file: string, options: TextFileOptions = {}): string {
-  const decoder = new LineDecoder(file, options);
-  try {
-    return [...decoder.push(bytes), ...decoder.end()].map((line) => line.text).join('\n');
-  } catch (error) {
-    const { encoding, fallbackEncoding } = options;
-    // Only a failure to read UTF-8 suggests a legacy encoding.
-    const notUtf8 = error instanceof TextFileError && error.reason.startsWith('not valid UTF-8;');
-    if (!notUtf8 || encoding !== undefined || fallbackEncoding === undefined) throw error;
-    try {
-      return decodeText(bytes, file, { ...options, encoding: fallbackEncoding });
-    } catch {
-      throw error;
-    }
-  }
+export function decodeText(bytes: Uint8Array, file: string, options: TextOptions = {}): string {
+  // Concatenated files have a byte order mark at the start of a later line.
+  return new FileDecoder(file, options).decode(bytes, { stream: false }).replaceAll('\n\ufeff', '\n');
 }
 
-function sourceName(source: TextSource, options: TextOptions): string {
-  return options.name ?? (typeof source === 'string' ? source : 'standard input');
+/**
+ * Streams the lines of a file or stream. Blank lines are yielded too, and a line ending at the end of the input does
+ * not start another line.
+ *
+ * @throws {TextFileError} for invalid text or a line over the limit.
+ * @example
+ * for await (const { text, number } of readTextLines(path ?? process.stdin)) send(text, number);
+ */
+export async function* readTextLines(source: TextSource, options: LineOptions = {}): AsyncGenerator<TextLine, void> {
+  let number = 0;
+  for await (const lines of readLineBatches(source, options))
+    for (const text of lines) yield { text, number: ++number };
+}
+
+/**
+ * Streams the lines that each chunk of a file or stream completes, and throws at the first invalid chunk.
+ * `node:readline` has no limit on a line's length, and ends a line at U+2028, which JSON and CSV values may contain.
+ */
+export async function* readLineBatches(source: TextSource, options: LineOptions = {}): AsyncGenerator<string[], void> {
+  const { maxLineLength = DEFAULT_MAX_LINE_LENGTH } = options;
+  const file = options.name ?? (typeof source === 'string' ? source : 'standard input');
+  const decoder = new FileDecoder(file, options);
+  let [rest, count] = ['', 0];
+  try {
+    const chunks: AsyncIterable<Uint8Array> = typeof source === 'string' ? createReadStream(source) : source;
+    for await (const bytes of chunks) {
+      const lines = decoder.decode(bytes, { stream: true }).split('\n');
+      lines[0] = rest + lines[0];
+      const tooLong = lines.findIndex(({ length }) => length > maxLineLength);
+      if (tooLong !== -1) {
+        const reason = `the line is longer than ${maxLineLength} characters`;
+        throw new TextFileError('LINE_TOO_LONG', file, reason, { line: count + tooLong + 1 });
+      }
+      rest = lines.pop() ?? '';
+      count += lines.length;
+      yield lines.map(withoutMark);
+    }
+  } catch (error) {
+    throw readError(error, file);
+  }
+  rest += decoder.decode(EMPTY_BYTES, { stream: false });
+  if (rest !== '') yield [withoutMark(rest)];
+}
+
+function withoutMark(line: string): string {
+  return line.startsWith('\ufeff') ? line.slice(1) : line;
 }
 
 function readError(cause: unknown, file: string): TextFileError {

@@ -1,4 +1,4 @@
-import { type Hashes, type Random, toBase64, utf8 } from '@trunkline/kernel';
+import { type Hashes, type Random, toBase64, toBase64Url, utf8 } from '@trunkline/kernel';
 import {
   type MetadataImage,
   SCRAM_ITERATIONS_MIN,
@@ -90,17 +90,13 @@ function saltOf({ style, length }: Shape, bytes: Uint8Array): Uint8Array {
   if (style === 'format') return utf8((uuidOf(bytes.slice(0, 16)) + uuidOf(bytes.slice(16, 32))).slice(0, length));
   const hex = Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
   if (style === 'java') return utf8(BigInt.asUintN(JAVA_SALT_BITS, BigInt(`0x${hex}`)).toString(36));
-  return utf8((style === 'hex' ? hex : base64Url(bytes)).slice(0, length));
+  return utf8((style === 'hex' ? hex : toBase64Url(bytes)).slice(0, length));
 }
 
 /** Spells bytes as `Random.uuid` would: with the version and variant bits set, and without a leading dash. */
 function uuidOf(bytes: Uint8Array): string {
   bytes[6] = (bytes[6]! & 0x0f) | 0x40;
   bytes[8] = (bytes[8]! & 0x3f) | 0x80;
-  const text = base64Url(bytes);
+  const text = toBase64Url(bytes);
   return text.startsWith('-') ? text[1]!.replace('-', '_') + text.slice(1) : text;
-}
-
-function base64Url(bytes: Uint8Array): string {
-  return toBase64(bytes).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
 }
