@@ -13,7 +13,7 @@ export function sidebar() {
   const listed = new Set([...sections.values()].flat());
   for (const path of MANUAL.filter((each) => !listed.has(each))) {
     const folder = posix.basename(posix.dirname(path));
-    const name = folder === 'docs' ? 'Other pages' : folder[0].toUpperCase() + folder.slice(1);
+    const name = folder === 'docs' ? 'Recipes' : folder[0].toUpperCase() + folder.slice(1);
     sections.set(name, [...(sections.get(name) ?? []), path]);
   }
   return [...sections].map(([text, paths], index) => ({

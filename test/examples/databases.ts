@@ -1,4 +1,4 @@
-// The examples of docs/reference/sql-libraries.md, and that of Sequelize in docs/postgres.md.
+// The examples of docs/reference/sql-libraries.md.
 // test/integration/engines/postgres/databases.spec.ts runs them on PostgreSQL.
 import type { Bus, Message } from 'trunkline/bus';
 import { Subscribe, json, topic } from 'trunkline';

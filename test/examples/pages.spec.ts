@@ -1,4 +1,5 @@
 import { readFileSync, readdirSync } from 'node:fs';
+import { posix } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { anchorsOf, brokenLinks, checkoutReferences, uncompiledCode } from './markdown.js';
 
@@ -45,6 +46,13 @@ describe.each(findPages())('%s', (page) => {
 it("users' pages name no commit, and do not mention ../shared", () => {
   const pages = findPages().filter((page) => /^(README\.md|docs\/|(apps|libs)\/)/.test(page));
   expect(pages.flatMap((page) => checkoutReferences(read(page)).map((text) => `${page}: ${text}`))).toEqual([]);
+});
+
+it('every page of the manual is within two clicks of the README', () => {
+  const linksOf = (page: string): string[] =>
+    Array.from(read(page).matchAll(/\]\(([^):#]+\.md)/g), ([, link]) => posix.join(posix.dirname(page), link!));
+  const reached = new Set(linksOf('README.md').flatMap((page) => [page, ...linksOf(page)]));
+  expect(findPages('docs/').filter((page) => !reached.has(page))).toEqual([]);
 });
 
 it('no guide redefines a contract of getting started, to whose app a reader adds its file', () => {

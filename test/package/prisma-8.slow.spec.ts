@@ -1,4 +1,4 @@
-// Runs the Prisma 8 example of docs/postgres.md on PostgreSQL, in a process of its own.
+// Runs the Prisma 8 example of docs/reference/sql-libraries.md on PostgreSQL, in a process of its own.
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { type PostgresServer, describeUnless, startPostgres, whyLeftOut } from '@trunkline/testing';
 import { Project } from './project.js';
@@ -61,7 +61,7 @@ describeUnless(whyLeftOut('postgresql'), 'Prisma 8', () => {
       event: "a '$1' ?",
       jobs: [[0, 255, 92], [], [3]],
       rollback: 'Error: sold out',
-      adapter: expect.stringContaining('docs/postgres.md#prisma-8'),
+      adapter: expect.stringContaining('docs/reference/sql-libraries.md#prisma-8'),
     });
   }, 120_000);
 });

@@ -43,14 +43,14 @@ void test('the sidebar leads to every page of the manual', async () => {
   await page.getByRole('heading', { level: 1, name: 'Getting started' }).waitFor();
 });
 
-void test('the first screen shows a handler and both commands, and messaging precedes migrating', async () => {
+void test('the first screen shows a handler and both commands, and use precedes migrating', async () => {
   await open('README.md');
   for (const text of ['@Work(', 'npm ci && npm start', 'npm ci && npm test']) {
     const { y, height } = await page.locator('main pre', { hasText: text }).first().boundingBox();
     assert.ok(y + height <= page.viewportSize().height, `${text} is below the first screen`);
   }
-  const sections = await page.locator('.VPSidebar h2', { hasText: /Messaging|Migrating/ }).allTextContents();
-  assert.deepEqual(sections, ['Messaging', 'Migrating']);
+  const sections = await page.locator('.VPSidebar h2', { hasText: /Use|Migrating/ }).allTextContents();
+  assert.deepEqual(sections, ['Use', 'Migrating']);
 });
 
 void test('every diagram is drawn', async () => {

@@ -1,4 +1,4 @@
-// The Prisma 8 example of docs/postgres.md. test/package/prisma-8.slow.spec.ts runs it.
+// The Prisma 8 example of docs/reference/sql-libraries.md. test/package/prisma-8.slow.spec.ts runs it.
 import { defineContract, postgres15, postgresDriver } from '@prisma/orm-postgres/contract-builder';
 import postgres, { type PostgresTransactionContext, param } from '@prisma/orm-postgres/runtime';
 import type { Pool } from 'pg';

@@ -44,7 +44,7 @@ export function prismaOutbox(prisma: PrismaClient, options: Partial<PostgresOutb
     'a PrismaClient',
     prisma,
     ['$transaction'],
-    '; for Prisma 8, see node_modules/trunkline/docs/postgres.md#prisma-8',
+    '; for Prisma 8, see node_modules/trunkline/docs/reference/sql-libraries.md#prisma-8',
   );
   return trackedOutbox('prismaOutbox', trackerOf(originalOf(prisma)), {
     ...options,
