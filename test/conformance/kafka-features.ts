@@ -11,7 +11,6 @@ export const KAFKA_FEATURES = {
   countsMembers: true,
   globalRates: false,
   globalConcurrency: false,
-  leases: false,
 } as const;
 
 /** Trunkline's broker adds the features that need its protocol extensions. */
@@ -20,5 +19,4 @@ export const TRUNKLINE_FEATURES = {
   dedupes: true,
   globalRates: true,
   globalConcurrency: true,
-  leases: true,
 } as const;

@@ -9,7 +9,7 @@ import { outdatedPages, readProofs, tableOf } from './matrix.js';
 
 const proofs = readProofs();
 /** The features that the Kafka engine knows only once it has connected. */
-const NEGOTIATED = ['transactions', 'leases', 'dedupes', 'globalRates', 'globalConcurrency'];
+const NEGOTIATED = ['transactions', 'dedupes', 'globalRates', 'globalConcurrency'];
 
 it('the generated tables match the results of the suite', () => {
   expect(outdatedPages(proofs)).toEqual([]);

@@ -14,7 +14,6 @@ const features = {
   countsMembers: true,
   globalRates: true,
   globalConcurrency: true,
-  leases: true,
 };
 
 describeEngine('memory', {

@@ -94,36 +94,3 @@ it.each(['writes', 'shop.report.schedule'])(
     await group.drain();
   },
 );
-
-it('a disconnected worker of the log-based store loses its job without a key, but not its key', async () => {
-  const options = { jobStore: false, graceMs: 60_000 };
-  const events: string[] = [];
-  let finishFirst!: () => void;
-  const firstMayFinish = new Promise<void>((resolve) => (finishFirst = resolve));
-  const network = new CuttableNetwork();
-  const [cutOff, other] = [createBus(options, network), createBus(options)];
-  cutOff.work(Writes, async (job) => {
-    events.push(`${job} starts`);
-    await firstMayFinish;
-    events.push(`${job} ends`);
-  });
-  await cutOff.start();
-  await cutOff.enqueue(Writes, 'keyed 1', { key: 'account' });
-  await cutOff.enqueue(Writes, 'keyless');
-  await until('both jobs are running', () => events.length === 2);
-  await cutOff.enqueue(Writes, 'keyed 2', { key: 'account' });
-  other.work(Writes, (job) => void events.push(`${job} starts`, `${job} ends`));
-  await other.start();
-
-  network.cut();
-  await until('the other worker has taken over', () => events.includes('keyless ends'));
-  network.isCut = false;
-  finishFirst();
-  await until('the second job of the key has run', () => events.includes('keyed 2 ends'));
-  expect(events.filter((event) => event.startsWith('keyed'))).toEqual([
-    'keyed 1 starts',
-    'keyed 1 ends',
-    'keyed 2 starts',
-    'keyed 2 ends',
-  ]);
-});

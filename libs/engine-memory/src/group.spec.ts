@@ -103,26 +103,4 @@ describe('with leases', () => {
     expect(worker.health().sharing).toBe('leases');
     await fixture.close();
   });
-
-  it('rejects a worker that disagrees with the running ones, and lets it take over once they have left', async () => {
-    const fixture = new BusWorld({ jobStore: false });
-    const [first, seen] = [fixture.bus(), [] as string[]];
-    const worker = first.work(Leased, (job) => void seen.push(job));
-    await first.start();
-    await first.enqueue(Leased, 'done');
-    await fixture.pass(1);
-    const start = (order: 'none' | 'partition'): Promise<void> => {
-      const bus = fixture.bus();
-      bus.work(Leased, (job) => void seen.push(job), { order });
-      return bus.start();
-    };
-    await expect(start('none')).rejects.toThrow("the running workers do not use order: 'none'");
-    await expect(start('partition')).rejects.toThrow('cannot own partitions');
-    await worker.close(0);
-    await first.enqueue(Leased, 'waiting');
-    await start('partition');
-    await fixture.pass(1);
-    expect(seen).toEqual(['done', 'waiting']);
-    await fixture.close();
-  });
 });

@@ -1,10 +1,4 @@
-import {
-  type GroupMove,
-  type Progress,
-  type SubscriptionOptions,
-  TrunklineError,
-  movedPosition,
-} from '@trunkline/bus/engine';
+import { type GroupMove, type Progress, type SubscriptionOptions, movedPosition } from '@trunkline/bus/engine';
 import type { MemoryPartition } from './partition.js';
 
 /** A subscription, as seen by its group. */
@@ -18,17 +12,11 @@ export interface Member {
   keep(partition: MemoryPartition): void;
 }
 
-/** The members and positions of a group that leases jobs instead of owning partitions. */
-export interface GroupLeases {
-  readonly size: number;
-  readonly channels: Map<string, { lag(partition: number): number; position(partition: number): number }>;
-}
-
 interface PartitionSource {
   partitionsOf(channel: string): readonly MemoryPartition[];
 }
 
-/** A consumer group. Either each partition of its channels is assigned to one member, or its members lease jobs. */
+/** A consumer group. Each partition of its channels is assigned to one member. */
 export class MemoryGroup {
   readonly #members: Member[] = [];
   /** Members that get no partitions, and have yet to close. */
@@ -37,24 +25,18 @@ export class MemoryGroup {
   readonly #owners = new Map<MemoryPartition, Member>();
   /** Revoked partitions whose handlers are still running. */
   readonly #moving = new Set<MemoryPartition>();
-  leases: GroupLeases | undefined;
   /** The state after each committed offset, as its last owner left it. */
   readonly progress = new Map<MemoryPartition, Progress>();
 
-  constructor(readonly store: PartitionSource) {}
+  constructor(private readonly store: PartitionSource) {}
 
   get size(): number {
-    return this.#members.length + this.#leaving.size + (this.leases?.size ?? 0);
+    return this.#members.length + this.#leaving.size;
   }
 
   /** See `CallRouting.unroutedMembers`. */
   get unroutedMembers(): number {
     return this.#members.filter(({ options }) => options.isRouted !== true).length;
-  }
-
-  /** Whether its members own partitions, or did so last. */
-  get ownsPartitions(): boolean {
-    return this.#committed.size > 0;
   }
 
   /** The number of messages of a channel that it has not committed. */
@@ -70,22 +52,17 @@ export class MemoryGroup {
   }
 
   lagIn(partition: MemoryPartition): number {
-    return (
-      this.leases?.channels.get(partition.channel)?.lag(partition.index) ??
-      partition.endOffset - this.committed(partition)
-    );
+    return partition.endOffset - this.committed(partition);
   }
 
   /** The offset at which the group resumes a partition. */
   committed(partition: MemoryPartition): number {
-    const offset =
-      this.leases?.channels.get(partition.channel)?.position(partition.index) ?? this.#committed.get(partition);
-    return Math.max(offset ?? 0, partition.startOffset);
+    return Math.max(this.#committed.get(partition) ?? 0, partition.startOffset);
   }
 
   /** Whether the group reads or has read a partition. */
   knows(partition: MemoryPartition): boolean {
-    return this.#committed.has(partition) || this.leases?.channels.has(partition.channel) === true;
+    return this.#committed.has(partition);
   }
 
   commit(partition: MemoryPartition, offset: number): void {
@@ -94,7 +71,6 @@ export class MemoryGroup {
 
   /** Adds a member. Partitions of other members move later, once their handlers have finished. */
   join(member: Member, from: 'earliest' | 'latest'): void {
-    if (this.leases !== undefined && this.leases.channels.size > 0) this.#returnToPartitions(this.leases);
     for (const partition of this.#partitionsOf(member)) {
       if (this.#committed.has(partition)) continue;
       this.#committed.set(partition, from === 'earliest' ? partition.startOffset : partition.endOffset);
@@ -138,32 +114,10 @@ export class MemoryGroup {
 
   /** Drops its position in a channel. It must have no members. */
   forget(channel: string): void {
-    this.leases?.channels.delete(channel);
     for (const partition of this.store.partitionsOf(channel)) {
       this.#committed.delete(partition);
       this.progress.delete(partition);
     }
-  }
-
-  /** Drops its committed offsets, and returns them. */
-  takePositions(): ReadonlyMap<MemoryPartition, number> {
-    const positions = new Map([...this.#committed.keys()].map((partition) => [partition, this.committed(partition)]));
-    this.#committed.clear();
-    return positions;
-  }
-
-  /** Continues from the first unfinished job of each partition, so later ones may be repeated. */
-  #returnToPartitions({ channels }: GroupLeases): void {
-    if (this.size > 0)
-      throw new TrunklineError(
-        'ENGINE_REFUSED',
-        'a member cannot own partitions while its group has members that lease',
-      );
-    for (const channel of channels.keys())
-      for (const partition of this.store.partitionsOf(channel))
-        this.#committed.set(partition, this.committed(partition));
-    channels.clear();
-    this.progress.clear();
   }
 
   /** Each partition moves independently, so none waits for another partition's long job. */

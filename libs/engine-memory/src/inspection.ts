@@ -10,7 +10,7 @@ export function inspectStore(store: MemoryStore): InspectedChannel[] {
       groups.push({
         group: name,
         members: group.size,
-        sharing: group.ownsPartitions ? 'partitions' : 'leases',
+        sharing: 'partitions',
         partitions: partitions.map((partition) => {
           return { partition: partition.index, position: group.committed(partition), lag: group.lagIn(partition) };
         }),

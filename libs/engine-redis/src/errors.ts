@@ -79,11 +79,3 @@ function engineError(code: ErrorCode, where: string, message: string, advice: st
   const details = message.startsWith('OOM ') ? { isServerFull: true } : undefined;
   return new TrunklineError(code, `Redis at ${where}: ${message.slice(0, 500)}; ${advice}`, { details });
 }
-
-export function leasingGroupError(group: string): TrunklineError {
-  return new TrunklineError(
-    'ENGINE_REFUSED',
-    `group ${group} leases its jobs, so no member can own its partitions; ` +
-      'use another group, or move the queue with "trunkline queues migrate QUEUE --to partitions"',
-  );
-}

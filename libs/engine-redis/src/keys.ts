@@ -14,7 +14,6 @@ const MAX_NAME_LENGTH = 100;
  * tl:{orders}:about                  hash    the channel's partition count and retention
  * tl:{orders}:hold                   string  the process that is moving the queue into the job store
  * tl:{orders}:members:billing        zset    the members of a group, scored by their expiry time (plus 0.5 if resting)
- * tl:{orders}:heartbeats:billing     zset    the members of a leasing group, scored by their last heartbeat
  * tl:{price}:router:state            hash    a call's responders, and its unanswered requests
  * tl:{price}:router:index            zset    a call's queue, and its timers
  * tl:{orders.billing}:rate:<name>    list    the times of the latest permits of a rate limit
@@ -27,12 +26,6 @@ const MAX_NAME_LENGTH = 100;
  * tl:{orders/3}:latest               hash    compacted channels: each key's latest entry, and how far that is known
  * tl:{orders/3}:tombstones           zset    compacted channels: deleted keys, scored by when their values were removed
  * tl:{orders/3}:lease:billing        hash    the group's owner, fencing number and progress past the position
- * tl:{orders/3}:ready:billing        list    leasing groups: the keys and jobs that can be claimed, in turn
- * tl:{orders/3}:queues:billing       hash    leasing groups: the unfinished jobs of each key
- * tl:{orders/3}:claims:billing       hash    leasing groups: the jobs of each claim
- * tl:{orders/3}:expiries:billing     zset    leasing groups: claims, scored by their expiry time
- * tl:{orders/3}:retries:billing      hash    leasing groups: the attempt, failures and lost leases of a job
- * tl:{orders/3}:delayed:billing      zset    leasing groups: keys and jobs that wait for a retry, scored by its time
  * tl:{orders/3}:jobs:state           string  the job store: counters
  * tl:{orders/3}:jobs:records         hash    the job store: jobs, results, IDs, keys and leases
  * tl:{orders/3}:jobs:index           zset    the job store: ready, delayed and finished jobs, and lease expiries
@@ -79,10 +72,6 @@ export class Keys {
 
   permits(group: string): string {
     return `${this.prefix}:{${group}}:permits`;
-  }
-
-  heartbeats(channel: string, group: string): string {
-    return `${this.prefix}:{${channel}}:heartbeats:${group}`;
   }
 
   /** The pub/sub channel of a worker of the job store, which is also its name. */
@@ -139,20 +128,10 @@ export function leaseKey({ base }: Pick<PartitionKeys, 'base'>, group: string): 
   return `${base}:lease:${group}`;
 }
 
-/** The keys of a group that leases the jobs of a partition. */
-export interface LeasingKeys {
-  /** Also the name of the pub/sub channel that announces jobs that became available again. */
-  readonly ready: string;
-  readonly claims: string;
-  readonly expiries: string;
-  /** In the order in which the scripts take them. */
-  readonly all: readonly string[];
-}
-
-export function leasingKeys({ base, log, end, groups }: PartitionKeys, group: string): LeasingKeys {
-  const key = (name: string): string => `${base}:${name}:${group}`;
-  const own = ['lease', 'ready', 'queues', 'claims', 'expiries', 'retries', 'delayed'].map(key);
-  return { ready: key('ready'), claims: key('claims'), expiries: key('expiries'), all: [log, end, groups, ...own] };
+/** The keys of a stream and of its group's lease index, in the order in which the scripts take them. */
+export function leaseIndexKeys({ base, log, end, groups }: PartitionKeys, group: string): readonly string[] {
+  const names = ['lease', 'ready', 'queues', 'claims', 'expiries', 'retries', 'delayed'];
+  return [log, end, groups, ...names.map((name) => `${base}:${name}:${group}`)];
 }
 
 /** The keys of the job store in a partition. */

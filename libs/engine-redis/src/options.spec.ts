@@ -16,8 +16,8 @@ function errorOf(options: RedisOptions): string {
 
 describe('the options of redis()', () => {
   it.each([
-    [{ graceMs: 1_500 }, { leaseMs: 1_500, jobLeaseMs: 30_000, blockMs: 60_000 }],
-    [{ graceMs: 90_000 }, { leaseMs: 90_000, jobLeaseMs: 90_000, blockMs: 90_000 }],
+    [{ graceMs: 1_500 }, { leaseMs: 1_500, blockMs: 60_000 }],
+    [{ graceMs: 90_000 }, { leaseMs: 90_000, blockMs: 90_000 }],
   ])('never shorten leases with graceMs: %j', (options, expected) => {
     expect(redisSettings({ url: URL, ...options })).toMatchObject(expected);
   });

@@ -6,7 +6,7 @@ export interface Script {
   readonly sha: string;
 }
 
-/** The owner of every partition of a group that leases jobs. */
+/** The owner of every partition of a group that has a lease index; see group/lease-index.ts. */
 export const LEASED = 'leases';
 
 /** The owner of every partition of the job store. It never expires, so workers of every release wait for it. */

@@ -164,7 +164,7 @@ return unfinished(KEYS[3], position, first, end_of(KEYS[2]))`);
 /**
  * Describes a partition. Keys: log, end, due, the prefix of its lease keys. Returns the message count, the time of the
  * last write (`0` if unknown), the delayed count, the next due time (`0` if none), the end offset, then each group's
- * name, its lag, and 1 if it leases.
+ * name, its lag, and 1 if it has a lease index.
  */
 export const PARTITION_STATS = script(`
 local last, first = '0', first_from(KEYS[1], 0)
@@ -223,7 +223,7 @@ return redis.call('EXISTS', KEYS[1]) == 0 and last or created_at(KEYS[1], last) 
  * lease ms, the extra ms for which the member keeps an expired lease while it is connected, a member that is known to be
  * disconnected, `1` to leave expired leases with their owners.
  *
- * Returns the fencing number (`0` if another member has the lease, `leases` if the group leases jobs), the position, the
+ * Returns the fencing number (`0` if another member has the lease, `leases` if the group has a lease index), the position, the
  * progress, the cursor time of the position, the crash record, and the owner and expiry of a lease that was not released.
  * If the owner is in its extra time, returns `0` and that owner.
  */

@@ -10,6 +10,5 @@ export const REDIS_FEATURES = {
   transactions: false,
   countsMembers: true,
   globalRates: true,
-  leases: true,
   globalConcurrency: true,
 } as const;

@@ -71,7 +71,7 @@ describe('a three-node cluster under faults', () => {
     const result = await runs[index]!;
     expect(result.anomalies.slice(0, 10)).toEqual([]);
     expect(result.jobs.anomalies.slice(0, 10)).toEqual([]);
-    expect(result.jobs.useLeases).toBe(!IS_KAFKA);
+    expect(result.jobs.useLeases).toBe(storeOf(seed) === 'server');
     expect(result.jobs.deadLettered).toBeGreaterThan(0);
     expect(result.missedByGroup).toBe(0);
     expect(result.errors).toEqual([]);

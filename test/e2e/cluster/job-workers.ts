@@ -42,7 +42,7 @@ export class JobWorkers {
     private readonly history: JobHistory,
   ) {}
 
-  /** Whether the workers lease their jobs. On Apache Kafka they own partitions. */
+  /** Whether the workers lease their jobs. On the log-based store they own partitions. */
   get useLeases(): boolean {
     return this.#all.every(({ process, isReady }) => !isReady || process.lines.includes('ready leases'));
   }

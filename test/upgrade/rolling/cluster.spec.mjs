@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { describeUnless, freePort } from '@trunkline/testing';
+import { describeUnless } from '@trunkline/testing';
 import { whyUnavailable } from '../release.mjs';
 import { expectEveryKindToArrive, expectNothingLost } from './checks.mjs';
 import { Deployment, buildVersions } from './deployment.mjs';
@@ -19,22 +19,11 @@ describeUnless(whyUnavailable(), 'a rolling upgrade of a three-node cluster', ()
   });
 
   it('replaces one node at a time under load, and loses and repeats no message', async () => {
-    const ports = await Promise.all(NODES.map(() => freePort()));
-    const connection = { brokers: ports.map((port) => `127.0.0.1:${port}`) };
-    const startNode = (version, id) =>
-      deployment.startBroker(version, id, ports[id - 1], {
-        'node.id': id,
-        'process.roles': 'broker,controller',
-        'controller.quorum.voters': NODES.map((voter) => `${voter}@${connection.brokers[voter - 1]}`).join(','),
-        'default.replication.factor': 3,
-        'offsets.topic.replication.factor': 3,
-        'min.insync.replicas': 2,
-      });
+    const cluster = await deployment.startCluster();
+    const connection = { brokers: cluster.brokers };
     const startBoth = (role) =>
       Promise.all(['old', 'new'].map((one) => deployment.startService(one, role, connection)));
 
-    for (const id of NODES) deployment.formatNode('old', id);
-    const oldNodes = await Promise.all(NODES.map((id) => startNode('old', id)));
     const workers = await startBoth('worker');
     const senders = await startBoth('sender');
     // The request itself can fail while a node restarts.
@@ -47,9 +36,9 @@ describeUnless(whyUnavailable(), 'a rolling upgrade of a three-node cluster', ()
     await waitForInSync(3);
 
     for (const id of NODES) {
-      expect(await oldNodes[id - 1].stop()).toBe(0);
+      expect(await cluster.stop(id)).toBe(0);
       await waitForInSync(2);
-      await startNode('new', id);
+      await cluster.start('new', id);
       await waitForInSync(3);
       await expectEveryKindToArrive(deployment, senders);
     }

@@ -1,10 +1,12 @@
 import { spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
+import { freePort } from '@trunkline/testing';
 import { NodeProcesses } from '../../e2e/node-processes.ts';
 import { SourceTree } from '../release.mjs';
 import { waitFor } from '../wait.mjs';
 
 const SERVICE = fileURLToPath(new URL('service.mjs', import.meta.url));
+const NODES = [1, 2, 3];
 const LOG_TAIL_LENGTH = 6_000;
 /** The kinds of records that report a handler call that did not complete its message. */
 const UNFINISHED_KINDS = new Set(['failure', 'hanging', 'aborted']);
@@ -82,6 +84,27 @@ export class Deployment {
       return exited;
     };
     return { stop };
+  }
+
+  /** Starts three nodes of the release. Returns their `brokers`, `stop(id)` and `start(version, id)`. */
+  async startCluster() {
+    const ports = await Promise.all(NODES.map(() => freePort()));
+    const brokers = ports.map((port) => `127.0.0.1:${port}`);
+    const nodes = new Map();
+    const start = async (version, id) => {
+      const node = await this.startBroker(version, id, ports[id - 1], {
+        'node.id': id,
+        'process.roles': 'broker,controller',
+        'controller.quorum.voters': NODES.map((voter) => `${voter}@${brokers[voter - 1]}`).join(','),
+        'default.replication.factor': 3,
+        'offsets.topic.replication.factor': 3,
+        'min.insync.replicas': 2,
+      });
+      nodes.set(id, node);
+    };
+    for (const id of NODES) this.formatNode('old', id);
+    await Promise.all(NODES.map((id) => start('old', id)));
+    return { brokers, start, stop: (id) => nodes.get(id).stop() };
   }
 
   /** Like `waitFor`, but a timeout includes the end of the processes' logs. */

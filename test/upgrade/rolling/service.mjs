@@ -5,6 +5,7 @@ import { kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
 import { nodeClock, nodeRandom, stderrLogger } from '@trunkline/platform';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { minInSync } from './in-sync.mjs';
 import { serveCommands } from './serve-commands.mjs';
 
 const { version, role, brokers, redisUrl } = JSON.parse(process.argv[2]);
@@ -73,16 +74,7 @@ const commands = {
   deadLetters: () => Array.fromAsync(bus.deadLetters('jobs.workers').list(), ({ error }) => error),
   storedEvents: () => Array.fromAsync(bus.history(Events), ({ payload }) => payload.id),
   /** The smallest in-sync replica set of any partition. */
-  async minInSync() {
-    const admin = bus.native().admin();
-    try {
-      const names = (await admin.topics.list()).map(({ name }) => name);
-      const topics = await admin.topics.describe([...new Set([...names, '__consumer_offsets'])]);
-      return Math.min(...[...topics].flatMap(([name]) => topics.value(name).partitions.map(({ isr }) => isr.length)));
-    } finally {
-      await admin.close();
-    }
-  },
+  minInSync: () => minInSync(bus.native()),
   drain: () => bus.drain(10_000),
 };
 

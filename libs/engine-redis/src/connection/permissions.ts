@@ -18,14 +18,11 @@ const COMMANDS = [
   'HEXISTS KEY f',
   'HGET KEY f',
   'HGETALL KEY',
-  'HINCRBY KEY f 1',
   'HMGET KEY f',
   'HSET KEY f v',
   'HSETNX KEY f v',
   'LINDEX KEY 0',
   'LLEN KEY',
-  'LPOP KEY',
-  'LPUSH KEY v',
   'LRANGE KEY 0 0',
   'LTRIM KEY 0 0',
   'MGET KEY',
@@ -63,7 +60,6 @@ const COMMANDS = [
   'ZREMRANGEBYRANK KEY 0 0',
   'ZREMRANGEBYSCORE KEY 0 0',
   'ZREVRANGEBYLEX KEY + -',
-  'ZSCAN KEY 0',
   'ZSCORE KEY m',
 ];
 

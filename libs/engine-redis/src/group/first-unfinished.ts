@@ -1,5 +1,5 @@
 /**
- * A read-only Lua function that finds the offset of a leasing group's oldest unfinished job in a partition, whose keys
+ * A read-only Lua function that finds the offset of the oldest unfinished job in the lease index of a partition, whose keys
  * start with `base`. The group's stored position is rounded down to a block of offsets. It returns nil if there are too
  * many claims and keys to search.
  */

@@ -12,11 +12,11 @@ import { withoutSubscriber } from '../connection/subscribers.js';
 import { type Cursor, reportTruncation } from '../cursor.js';
 import { type PartitionKeys, leaseKey } from '../keys.js';
 import type { RedisContext } from '../context.js';
-import { leasingGroupError } from '../errors.js';
 import { LEASED } from '../script.js';
 import { decodeProgress, encodeProgress } from '../progress-codec.js';
 import { COMMIT, ACQUIRE_LEASE } from '../scripts.js';
 import { decodeCrashRecord, encodeCrashRecord } from './crash-record.js';
+import { convertLeaseIndex } from './lease-index.js';
 import { processOf } from './member-list.js';
 
 /** Why a member no longer owns a partition. */
@@ -90,6 +90,7 @@ export async function acquire(
     )) as AcquireReply;
   };
   let reply = await request('');
+  if (reply[0] === LEASED && (await convertLeaseIndex(context, keys, group))) reply = await request('');
   const silentOwner = reply[0] === '0' ? reply[1] : undefined;
   if (silentOwner !== undefined) {
     // The script cannot check this: in a cluster, the owner may subscribe on another node.
@@ -97,8 +98,7 @@ export async function acquire(
     if (absent.length > 0) reply = await request(silentOwner);
   }
   const [fence, offset, progress, timeMs, crashes, previousOwner, expiredMs] = reply;
-  if (fence === LEASED) throw leasingGroupError(group);
-  if (fence === '0') return undefined;
+  if (fence === '0' || fence === LEASED) return undefined;
   // A resting owner would not notice the takeover. If this fails, it does at the end of its rest.
   if (processOf(previousOwner) !== undefined) context.reads.command('publish', [members, '']).catch(() => {});
   const position = Number(offset);

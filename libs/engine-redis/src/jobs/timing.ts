@@ -10,7 +10,7 @@ export interface JobTiming {
   readonly memberMs: number;
 }
 
-export function jobTiming({ jobLeaseMs }: RedisSettings): JobTiming {
-  const checkMs = Math.min(MAX_CHECK_INTERVAL_MS, Math.ceil(jobLeaseMs / 3));
+export function jobTiming({ blockMs }: RedisSettings): JobTiming {
+  const checkMs = Math.min(MAX_CHECK_INTERVAL_MS, Math.ceil(blockMs / 3));
   return { checkMs, memberMs: 3 * checkMs };
 }

@@ -16,6 +16,5 @@ export function featuresOf(capabilities: EngineCapabilities) {
     countsMembers: capabilities.members !== undefined,
     globalRates: capabilities.rates !== undefined,
     globalConcurrency: capabilities.permits !== undefined,
-    leases: capabilities.leases === true,
   };
 }

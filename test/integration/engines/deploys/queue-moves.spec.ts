@@ -13,7 +13,6 @@ import { DEMAND, NEVER, completed, job, join, openQueue, valueOf } from '../job-
 
 const PARTITIONS = [0, 1, 2, 3];
 const WAIT_MS = 30_000;
-const SHARINGS = ['leases', 'partitions'] as const;
 
 const engines: KafkaEngine[] = [];
 let names = 0;
@@ -32,8 +31,8 @@ async function plainQueue(engine: KafkaEngine, channel = `plain-${++names}`) {
   const [group, high, { moves }] = [`${channel}.workers`, `${channel}.high`, engine.capabilities.jobs!];
   await engine.ensure([channel, high].map((name) => ({ channel: name, isWork: true })));
   const seen: string[] = [];
-  const work = (sharing: (typeof SHARINGS)[number], channels = [channel]): Promise<Subscription> => {
-    const mode = { kind: 'group', group, ...(sharing === 'leases' && { leases: true }) } as const;
+  const work = (channels = [channel]): Promise<Subscription> => {
+    const mode = { kind: 'group', group } as const;
     const options = { channels, mode, order: 'key', concurrency: 8, from: 'earliest' } as const;
     return engine.subscribe(options, async ({ value }) => void seen.push(fromUtf8(value!)));
   };
@@ -43,12 +42,11 @@ async function plainQueue(engine: KafkaEngine, channel = `plain-${++names}`) {
     high,
     moves: moves!,
     seen,
-    work,
     tryTake,
     send: (name: string, to = channel) => engine.publish(PARTITIONS.map((partition) => job(to, name, { partition }))),
     take: () => until('the queue is taken', tryTake, WAIT_MS),
-    async drain(sharing: (typeof SHARINGS)[number], count: number, channels = [channel]) {
-      const worker = await work(sharing, channels);
+    async drain(count: number, channels = [channel]) {
+      const worker = await work(channels);
       await until(`${count} jobs have run`, () => seen.length >= count, WAIT_MS);
       await worker.close(WAIT_MS);
     },
@@ -93,20 +91,17 @@ describe('on one broker', () => {
     });
   });
 
-  it.each(SHARINGS)('lets a member with %s drain the high topic from its old position', async (sharing) => {
+  it('lets a member drain the high topic from its old position', async () => {
     const plain = await plainQueue(await connect(broker.bootstrap));
     await plain.send('old', plain.high);
-    await plain.drain(sharing, 4, [plain.channel, plain.high]);
+    await plain.drain(4, [plain.channel, plain.high]);
     await plain.take();
     await plain.send('late', plain.high);
     await plain.send('new');
 
     const after = await plainQueue(await restart(), plain.channel);
-    await after.drain(sharing, 4, [plain.high]);
+    await after.drain(4, [plain.high]);
     expect(after.seen).toEqual(['late', 'late', 'late', 'late']);
-    if (sharing === 'leases') {
-      await expect(after.work(sharing, [plain.channel, plain.high])).rejects.toThrow(/belongs to the job store/);
-    }
   });
 
   it('is not kept from a move by markers and aborted records, but by an open transaction', async () => {
@@ -120,7 +115,7 @@ describe('on one broker', () => {
     };
     await send('committed');
     await producer.commitTransaction();
-    await plain.drain('partitions', 1);
+    await plain.drain(1);
     await send('aborted');
     expect(await plain.tryTake()).toBe(false);
     await producer.abortTransaction();
@@ -138,7 +133,7 @@ describe('on one broker', () => {
     expect(await jobs!.disown(channel)).toBe(true);
     const plain = await plainQueue(engine, channel);
     expect(await plain.tryTake()).toBe(false); // It has no group, but its records include that journal.
-    await plain.drain('partitions', 1);
+    await plain.drain(1);
     await plain.take();
     expect(await jobs!.disown(channel)).toBe(false);
     await engine.publish([job(channel, 'new')]);
@@ -182,7 +177,7 @@ describe('on one broker', () => {
     const engine = await connect(broker.bootstrap);
     const plain = await plainQueue(engine);
     await plain.send('old');
-    await plain.drain('leases', 4);
+    await plain.drain(4);
     await plain.take();
     const { configs } = engine.native().admin();
     const [topic, name] = [{ type: 'topic', name: plain.channel } as const, 'trunkline.job.store.move'];
@@ -207,9 +202,9 @@ describe('on three brokers', () => {
     const engine = await connect(cluster.bootstrap);
     const queues = await Promise.all(Array.from({ length: 12 }, () => plainQueue(engine)));
     await Promise.all(
-      queues.map(async (plain, index) => {
+      queues.map(async (plain) => {
         await plain.send('old');
-        await plain.drain(SHARINGS[index % 2]!, 4);
+        await plain.drain(4);
         await plain.take();
         await plain.send('new');
       }),
@@ -238,10 +233,10 @@ describe('on three brokers', () => {
     const engine = await connect(cluster.bootstrap);
     const plain = await plainQueue(engine);
     await plain.send('old');
-    await plain.drain('leases', 4);
+    await plain.drain(4);
     await engine.publish([job(plain.channel, 'late', { partition })]);
     expect(await plain.tryTake()).toBe(false);
-    await plain.drain('leases', 5);
+    await plain.drain(5);
     await plain.take();
   });
 

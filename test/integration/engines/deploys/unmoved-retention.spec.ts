@@ -10,9 +10,7 @@ const WAIT_MS = 60_000;
 const EXPIRING = { 'segment.ms': '1', 'retention.ms': '1' };
 const OPTIONS = { partitions: 1, retry: { attempts: 100, backoff: fixed(2_000) } } as const;
 /** Their groups have different coordinators. */
-const WORKED = Array.from({ length: 6 }, (_, index) =>
-  queue(`worked-${index}`, text(), { ...OPTIONS, sharing: index % 2 === 0 ? 'leases' : 'partitions' }),
-);
+const WORKED = Array.from({ length: 6 }, (_, index) => queue(`worked-${index}`, text(), OPTIONS));
 const Unworked = queue('unworked', text(), OPTIONS);
 
 let cluster: EmbeddedCluster;

@@ -12,6 +12,7 @@ export class JobsFixture {
   #connection;
   #redis;
   #broker;
+  #cluster;
   #oldJobStore;
 
   /** With `jobStore: false`, the processes of the release create their queues on the log-based store. */
@@ -41,6 +42,16 @@ export class JobsFixture {
       this.#broker = { port, ...(await this.deployment.startBroker('old', 1, port)) };
       this.#connection = { brokers: [`127.0.0.1:${port}`] };
     }
+  }
+
+  async startCluster() {
+    this.#cluster = await this.deployment.startCluster();
+    this.#connection = { brokers: this.#cluster.brokers };
+  }
+
+  async upgradeNode(id) {
+    await this.#cluster.stop(id);
+    await this.#cluster.start('new', id);
   }
 
   /** Restarts the broker with the working tree, on the same data. Redis keeps running. */

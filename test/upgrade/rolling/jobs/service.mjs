@@ -14,8 +14,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Bus, Reject, every, fixed, json, nodeClock, nodeRandom, queue, stderrLogger, topic } from 'trunkline/bus';
 import { kafka } from 'trunkline/kafka';
 import { redis } from 'trunkline/redis';
+import { minInSync } from '../in-sync.mjs';
 import { serveCommands } from '../serve-commands.mjs';
-import { killAt } from './move-steps.mjs';
+import { killAt, killInConversion } from './move-steps.mjs';
 
 const settings = JSON.parse(process.argv[2]);
 const {
@@ -30,6 +31,7 @@ const {
   hasSubscriber,
   jobStore,
   killedAt,
+  isKilledInConversion,
 } = settings;
 const RESULT_TIMEOUT_MS = 60_000;
 
@@ -141,11 +143,15 @@ if (hasSchedule) {
 
 serveCommands({
   start: async () => {
+    if (isKilledInConversion) await killInConversion(engine);
     await bus.start();
     if (killedAt !== undefined) killAt(engine, killedAt);
   },
   stage: (name) => engine.capabilities.jobs.moves.stageOf(name),
   delayedJobs: async (name) => (await (await engine.capabilities.jobs.find(name)).stats()).counts.delayed,
+  /** Creates a queue's topic as another producer would. */
+  createTopic: (channel) => engine.ensure([{ channel, partitions: 3 }]),
+  minInSync: () => minInSync(engine.native()),
   leftovers,
   alterTopics,
   /** The ids of the jobs whose records the engine still has. */

@@ -61,10 +61,13 @@ describe('sharing', () => {
     await bus.start();
     for (let count = 0; count < 8; count++) await bus.enqueue(Job, 'a');
     await world.pass(1);
-    subscribe.mock.calls.find(([{ channels }]) => channels[0] === 'job')?.[0].leaseLost?.('job', 2, 1);
+    const { partition, offset } = running[1]!;
+    subscribe.mock.calls.find(([{ channels }]) => channels[0] === 'job')?.[0].leaseLost?.('job', partition, offset);
     const aborted = running.filter(({ signal }) => signal.aborted);
-    expect(aborted.map(({ signal }) => signal.reason.message)).toEqual([expect.stringContaining('job/2/1 was lost')]);
-    await world.pass(200); // The aborted job runs again.
+    expect(aborted.map(({ signal }) => signal.reason.message)).toEqual([
+      expect.stringContaining(`job/${partition}/${offset} was lost`),
+    ]);
+    await world.pass(60_000); // The aborted job runs again.
     await world.close();
   });
 

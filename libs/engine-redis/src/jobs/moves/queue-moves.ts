@@ -9,7 +9,7 @@ import { workersGroup } from '@trunkline/kernel';
 import type { RedisContext } from '../../context.js';
 import { countLag, hasPosition } from '../../group-stats.js';
 import { integerOf } from '../arguments.js';
-import { jobKeys, leasingKeys } from '../../keys.js';
+import { jobKeys, leaseIndexKeys } from '../../keys.js';
 import type { Script } from '../../script.js';
 import { gatherDedupeIds } from './dedupe-ids.js';
 import { readDelayed } from './delayed.js';
@@ -111,7 +111,7 @@ export class RedisQueueMoves implements QueueMoves {
     await Promise.all(
       Array.from({ length: partitions }, (_, index) => {
         const partition = keys.partition(channel, index);
-        return reads.run(TAKE_PARTITION, [...leasingKeys(partition, group).all, jobKeys(partition).state], args);
+        return reads.run(TAKE_PARTITION, [...leaseIndexKeys(partition, group), jobKeys(partition).state], args);
       }),
     );
   }

@@ -41,7 +41,7 @@ return 1`);
  *
  * Once the move has finished, a disowned partition has left the store, and the caller's settings are out of date.
  *
- * Keys: those of `leasingKeys`, then the store's state. Arguments: group, 1 if the move is unfinished.
+ * Keys: those of `leaseIndexKeys`, then the store's state. Arguments: group, 1 if the move is unfinished.
  */
 export const TAKE_PARTITION = workerScript(`${FIRST_UNFINISHED_LUA}
 local log, lock, group = KEYS[1], KEYS[4], ARGV[1]

@@ -137,7 +137,7 @@ export function describeBatches(kit: Kit): void {
       expect(batches.map((rows) => rows.toSorted((a, b) => a - b))).toEqual([[0, 1, 2]]);
     });
 
-    if (kit.tested.features.leases === true && pattern !== 'worker that owns partitions') {
+    if (kit.tested.hasJobStore === true && pattern !== 'worker that owns partitions') {
       it('leave later jobs to another worker while one hangs', async () => {
         const { contract, options, handler, gate, batches, send } = await blocked(pattern);
         for (const row of [1, 2, 3]) await send(row);

@@ -35,7 +35,7 @@ export function describeBusQueues(kit: Kit): void {
       expect(workers.map(({ handler }) => handler.health().sharing)).toEqual(['partitions', 'partitions']);
     });
 
-    if (kit.tested.features.leases === true) {
+    if (kit.tested.hasJobStore === true) {
       it('lease jobs by default, so more workers than partitions are busy', async () => {
         const send = emails(1);
         const gate = new Gate();

@@ -20,8 +20,8 @@ import {
 } from './redis-job-store-fixture.js';
 
 const GROUP = 'mail.workers';
-const MODE = { kind: 'group', group: GROUP, leases: true } as const;
-const LEASING = { channels: [CHANNEL], mode: MODE, order: 'key', concurrency: 1, from: 'earliest' } as const;
+const MODE = { kind: 'group', group: GROUP } as const;
+const OWNING = { channels: [CHANNEL], mode: MODE, order: 'key', concurrency: 1, from: 'earliest' } as const;
 const YEAR_MS = 365 * 86_400_000;
 
 /** A worker that does not know that the queue belongs to the store, and so runs the scripts of an earlier release. */
@@ -29,7 +29,7 @@ async function earlierRelease(server: RedisServer, options: RedisOptions, delive
   server.cli('hset', `tl:{${CHANNEL}}:about`, 'store', '0');
   const engine = await fixture.engine({ url: server.url, ...options });
   await engine.ensure([{ channel: CHANNEL, isWork: true }]);
-  await engine.subscribe(LEASING, deliver);
+  await engine.subscribe(OWNING, deliver);
   server.cli('hset', `tl:{${CHANNEL}}:about`, 'store', '1');
   return engine;
 }
@@ -121,7 +121,7 @@ describeUnless(whyLeftOut('redis-server'), 'the job store on Redis', () => {
     const stolen: unknown[] = [];
     const trimming = { replayMs: 0, maxReplayMessages: 0 };
     const earlier = await earlierRelease(server, trimming, async (delivery) => void stolen.push(delivery));
-    await expect(engine.subscribe(LEASING, async () => {})).rejects.toThrow('gets its jobs from the job store');
+    await expect(engine.subscribe(OWNING, async () => {})).rejects.toThrow('gets its jobs from the job store');
 
     const values = numbered('job', 5_500); // More than one step indexes, and enough to start the trimmer.
     await earlier.publish(values.map((id) => job(id, { id })));

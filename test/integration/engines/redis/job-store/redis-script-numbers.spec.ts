@@ -56,7 +56,7 @@ describeUnless(whyLeftOut('redis-server'), 'the scripts of the Redis engine', ()
       await bus.drain(5_000);
     }
     const members = (key: string) => server.cli('smembers', key).split('\n').filter(Boolean).toSorted();
-    expect(members('commands')).toEqual(expect.arrayContaining(['LINDEX', 'LPOP', 'XADD', 'ZRANGEBYLEX']));
+    expect(members('commands')).toEqual(expect.arrayContaining(['LINDEX', 'XADD', 'ZRANGEBYLEX']));
     expect(members('numbers')).toEqual([]);
   });
 

@@ -9,7 +9,7 @@ const fixture = new RedisFixture();
 const CHANNEL = 'mail';
 const GROUP = 'mail.workers';
 const SPEC = { channel: CHANNEL, partitions: 3, isWork: true };
-const LEASING = { kind: 'group', group: GROUP, leases: true } as const;
+const MODE = { kind: 'group', group: GROUP } as const;
 
 const jobsOf = (engine: RedisEngine) => engine.capabilities.jobs!;
 const movesOf = (engine: RedisEngine) => jobsOf(engine).moves!;
@@ -40,7 +40,7 @@ async function take(engine: RedisEngine) {
 }
 
 function work(engine: RedisEngine, channel: string, deliver: (value: string) => unknown) {
-  const options = { channels: [channel], mode: LEASING, order: 'key', concurrency: 1, from: 'earliest' } as const;
+  const options = { channels: [channel], mode: MODE, order: 'key', concurrency: 1, from: 'earliest' } as const;
   return engine.subscribe(options, async ({ value }: Delivery) => void (await deliver(fromUtf8(value!))));
 }
 

@@ -13,10 +13,10 @@ const RATE = { count: 10, perMs: 1_000 };
 const BY_TENANT: RateLimit = { ...RATE, by: (message) => message.header('tenant') ?? '' };
 
 /** The health of a worker five seconds after one tenant has enqueued a backlog. */
-async function healthWithBacklog(sharing: 'leases' | 'partitions', rate: RateLimit, backlog: number) {
+async function healthWithBacklog(rate: RateLimit, backlog: number) {
   const clock = new VirtualClock();
   bus = new Bus({ service: 'shop', engine: new MemoryEngine({ clock, jobStore: false }), clock, random: nodeRandom });
-  const Mail = queue('mail', text(), { partitions: 1, sharing });
+  const Mail = queue('mail', text(), { partitions: 1 });
   const worker = bus.work(Mail, () => {}, { rate });
   await bus.start();
   const send = (index: number) => bus.enqueue(Mail, 'hello', { key: `${index}`, headers: { tenant: 'large' } });
@@ -25,24 +25,20 @@ async function healthWithBacklog(sharing: 'leases' | 'partitions', rate: RateLim
   return worker.health();
 }
 
-describe.each(['leases', 'partitions'] as const)(
-  'a rate-limited backlog on the log-based store, with %s',
-  (sharing) => {
-    it('is a stall if it hides the jobs of other tenants', async () => {
-      const { stalledMs, notice = '' } = await healthWithBacklog(sharing, BY_TENANT, 1_500);
-      expect(stalledMs).toBeGreaterThan(4_000);
-      expect(notice.includes('rate.by')).toBe(sharing === 'leases');
-    });
+describe('a rate-limited backlog on the log-based store', () => {
+  it('is a stall if it hides the jobs of other tenants', async () => {
+    const { stalledMs } = await healthWithBacklog(BY_TENANT, 1_500);
+    expect(stalledMs).toBeGreaterThan(4_000);
+  });
 
-    it.each([
-      ['the worker can look past it', BY_TENANT, 900],
-      ['all jobs have the same limit', RATE, 1_500],
-    ])('is not a stall if %s', async (_, rate, backlog) => {
-      const { stalledMs, notice } = await healthWithBacklog(sharing, rate, backlog);
-      expect({ stalledMs, notice }).toEqual({ stalledMs: 0, notice: undefined });
-    });
-  },
-);
+  it.each([
+    ['the worker can look past it', BY_TENANT, 900],
+    ['all jobs have the same limit', RATE, 1_500],
+  ])('is not a stall if %s', async (_, rate, backlog) => {
+    const { stalledMs, notice } = await healthWithBacklog(rate, backlog);
+    expect({ stalledMs, notice }).toEqual({ stalledMs: 0, notice: undefined });
+  });
+});
 
 describe('a rate-limited backlog in the job store', () => {
   async function start(rate: RateLimit) {

@@ -37,7 +37,6 @@ async function start(jobStore: boolean, options: Pick<QueueOptions, 'priorities'
 
 describe.each([
   ['the job store', true, {}],
-  ['the log-based store', false, { sharing: 'leases' }],
   ['partitions', false, { sharing: 'partitions' }],
 ] as const)('priorities under rate.by, on %s', (_, jobStore, options) => {
   it('give the next permits to the higher priority, every eighth to the lower, and keep rate and key order', async () => {
