@@ -25,6 +25,7 @@ export * from './process/start-failure.js';
 export * from './process/time-slice.js';
 export * from './text-file/properties.js';
 export * from './text-file/text-file.js';
+export * from './network/site-check.js';
 export * from './network/tls-mistakes.js';
 export * from './network/tls-network.js';
 export * from './testing/virtual-clock.js';

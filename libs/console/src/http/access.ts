@@ -1,8 +1,8 @@
 import { createHash, createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
-import { isIP } from 'node:net';
 import { TrunklineError } from '@trunkline/bus';
-import { printable } from '@trunkline/kernel';
+import { asError } from '@trunkline/kernel';
+import { SiteCheck } from '@trunkline/platform';
 import { HttpError } from '../core/route.js';
 
 const TOKEN_FORMAT = /^[\x21-\x7e]{16,512}$/;
@@ -55,50 +55,11 @@ function isEqual(left: string, right: string): boolean {
   return timingSafeEqual(digest(left), digest(right));
 }
 
-/** Rejects requests that another site makes through the user's browser. */
-export class SiteCheck {
-  readonly #allowedHosts: ReadonlySet<string>;
-
-  /** @param option The name of the setting that allows a host, for the error message. */
-  constructor(
-    allowedHosts: readonly string[],
-    private readonly option: string,
-  ) {
-    const invalid = allowedHosts.find((host) => !/^[\w.-]+$/.test(host));
-    if (invalid !== undefined) {
-      throw new TrunklineError('MISUSE', `${option} takes host names without a scheme or port, got "${invalid}"`);
-    }
-    this.#allowedHosts = new Set(allowedHosts.map((host) => host.toLowerCase()));
-  }
-
-  /** Prevents DNS rebinding. That attack needs a name, so every IP address is accepted. */
-  requireHost({ headers }: IncomingMessage): void {
-    const name = (headers.host ?? '').replace(/:\d+$/, '').toLowerCase();
-    if (this.#isAllowed(name)) return;
-    throw new HttpError(403, `The console does not serve the host "${printable(name)}". Add it with ${this.option}.`);
-  }
-
-  requireSameOrigin({ headers }: IncomingMessage): void {
-    const { origin, host = '', 'sec-fetch-site': site = 'none' } = headers;
-    if ((site === 'none' || site === 'same-origin') && (origin === undefined || this.#isOwn(origin, host, site)))
-      return;
-    throw new HttpError(
-      403,
-      'The console does not accept requests from another origin. A proxy must pass on the Host header, with its port.',
-    );
-  }
-
-  #isAllowed(name: string): boolean {
-    return name === 'localhost' || isIP(name.replace(/^\[(.*)\]$/, '$1')) !== 0 || this.#allowedHosts.has(name);
-  }
-
-  #isOwn(origin: string, host: string, site: string): boolean {
-    if (!URL.canParse(origin)) return false;
-    const url = new URL(origin);
-    if (url.host === host.toLowerCase()) return true;
-    // A reverse proxy may replace the Host header, or drop its port. Only the browser can then compare the ports, and
-    // it reports the result only over HTTPS and on loopback.
-    if (site === 'same-origin') return this.#isAllowed(url.hostname);
-    return url.port === '' && this.#allowedHosts.has(url.hostname);
+/** Throws `MISUSE` for an invalid host. `option` is the name under which the user sets `allowedHosts`. */
+export function consoleSiteCheck(allowedHosts: readonly string[], option: string): SiteCheck {
+  try {
+    return new SiteCheck('The console', allowedHosts, option);
+  } catch (reason) {
+    throw new TrunklineError('MISUSE', asError(reason).message);
   }
 }

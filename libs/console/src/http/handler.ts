@@ -1,11 +1,12 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { MetricsRegistry } from '@trunkline/nest';
+import type { SiteCheck } from '@trunkline/platform';
 import type { ConsoleContext } from '../core/context.js';
 import { type ConsoleSource, createContext } from '../core/create-context.js';
 import { HttpError, type Route } from '../core/route.js';
 import { exposeMetrics } from '../metrics/registry.js';
 import { consoleRoutes } from '../routes.js';
-import { SiteCheck, TokenCheck } from './access.js';
+import { TokenCheck, consoleSiteCheck } from './access.js';
 import { Api } from './api.js';
 import { toErrorBody } from './errors.js';
 import { readJsonBody, sendJson } from './json.js';
@@ -61,7 +62,7 @@ export class ConsoleHandler {
     const { token, readOnly = false, target = options.engine.name, routes = consoleRoutes } = options;
     this.#context = createContext(options, this.#closed.signal);
     this.#tokens = token === false ? undefined : new TokenCheck(token);
-    this.#sites = new SiteCheck(options.allowedHosts ?? [], options.allowedHostsOption ?? 'allowedHosts');
+    this.#sites = consoleSiteCheck(options.allowedHosts ?? [], options.allowedHostsOption ?? 'allowedHosts');
     this.#api = new Api(this.#context, { target, isReadOnly: readOnly, createRoutes: routes });
     this.#page = new PageFiles(options.pageDirectory);
     exposeMetrics(options.registries ?? [], this.#context);
@@ -102,7 +103,8 @@ export class ConsoleHandler {
     mountPath: string,
     parsedBody: unknown,
   ): Promise<void> {
-    this.#sites.requireHost(request);
+    const hostError = this.#sites.hostError(request.headers);
+    if (hostError !== undefined) throw new HttpError(403, hostError);
     const { url = '', method } = request;
     const [fullPath = ''] = url.split('?', 1);
     if (!fullPath.startsWith('/')) throw new HttpError(400, 'The request target must be a path.');
@@ -114,7 +116,8 @@ export class ConsoleHandler {
       return cookie !== undefined;
     };
     if (path === '/api' || path.startsWith('/api/')) {
-      this.#sites.requireSameOrigin(request);
+      const originError = this.#sites.originError(request.headers);
+      if (originError !== undefined) throw new HttpError(403, originError);
       if (method === 'POST' && path === '/api/login') {
         if (!logIn((await readJsonBody(request, parsedBody))['token'])) throw new HttpError(401, 'The token is wrong.');
         return sendJson(response, 200, null);
