@@ -27,6 +27,8 @@ export interface DemoConfig {
   readonly emailPort: number;
   readonly queryPort: number;
   readonly inboxPort: number;
+  /** The inbox's host names besides `localhost` and IP addresses (`INBOX_ALLOWED_HOSTS`). */
+  readonly inboxHosts: readonly string[];
   /** `CONSOLE_PORT`, if it is set. 0 selects a free port. */
   readonly consolePort: number | undefined;
   /** Whether the demo keeps sending orders and queries (`DEMO_TRAFFIC`). */
@@ -49,6 +51,7 @@ export function demoConfig(environment: Readonly<Record<string, string | undefin
     emailPort: envNumber(environment, 'EMAIL_PORT', 3001, 1, 65_535),
     queryPort: envNumber(environment, 'QUERY_PORT', 3002, 1, 65_535),
     inboxPort: envNumber(environment, 'INBOX_PORT', 3003, 1, 65_535),
+    inboxHosts: environment['INBOX_ALLOWED_HOSTS']?.match(/[^\s,]+/g) ?? [],
     consolePort: environment['CONSOLE_PORT'] ? envNumber(environment, 'CONSOLE_PORT', 0, 0, 65_535) : undefined,
     hasTraffic: envNumber(environment, 'DEMO_TRAFFIC', 1, 0, 1) === 1,
     // A stored cluster cannot change its ports, so each port has its own cluster.

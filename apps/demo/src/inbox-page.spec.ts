@@ -19,3 +19,11 @@ it('counts the dropped e-mails too, and says how many it keeps', () => {
   expect(page).toContain('The newest 2 are kept.');
   expect(inboxPage([mail], 1, '')).not.toContain('are kept');
 });
+
+it('turns web addresses into links, and leaves all other text as text', () => {
+  const text = '<b> javascript:alert(1) (http://127.0.0.1:3001/u?a=1&b=-x_--0).';
+  const link = 'http://127.0.0.1:3001/u?a=1&amp;b=-x_--0';
+  expect(inboxPage([{ ...mail, text }], 1, '')).toContain(
+    `<pre>&lt;b&gt; javascript:alert(1) (<a href="${link}">${link}</a>).</pre>`,
+  );
+});

@@ -1,4 +1,8 @@
+import { escapeUTF8 as escapeHtml } from 'entities';
+import { LinkifyIt } from 'linkify-it';
 import type { Mail, MailAttachment } from './mail.js';
+
+const links = new LinkifyIt({ fuzzyLink: false, fuzzyEmail: false });
 
 /**
  * Renders the inbox as an HTML page without scripts, newest e-mail first. `count` is the number of all received
@@ -11,7 +15,7 @@ export function inboxPage(mails: readonly Mail[], count: number, header: string)
     (mail) => `<article>
   <h2>${escapeHtml(mail.subject)}</h2>
   <p class="meta">to ${escapeHtml(mail.to)} &middot; from ${escapeHtml(mail.from)} &middot; <time datetime="${escapeHtml(mail.receivedAt)}">${escapeHtml(shortTime(mail.receivedAt))}</time></p>
-  <pre>${escapeHtml(mail.text)}</pre>${mail.attachments.map(attachmentHtml).join('')}
+  <pre>${linkedHtml(mail.text)}</pre>${mail.attachments.map(attachmentHtml).join('')}
 </article>`,
   );
   return `<!doctype html>
@@ -49,6 +53,12 @@ function shortTime(iso: string): string {
   return `${iso.slice(0, 19).replace('T', ' ')} UTC`;
 }
 
-function escapeHtml(text: string): string {
-  return text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;').replaceAll('"', '&quot;');
+function linkedHtml(text: string): string {
+  let html = '';
+  let end = 0;
+  for (const { index, lastIndex, url, raw } of links.match(text) ?? []) {
+    html += `${escapeHtml(text.slice(end, index))}<a href="${escapeHtml(url)}">${escapeHtml(raw)}</a>`;
+    end = lastIndex;
+  }
+  return html + escapeHtml(text.slice(end));
 }

@@ -1,13 +1,21 @@
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type SendMailOptions, createTransport } from 'nodemailer';
 import { Inbox } from './inbox.js';
+import { MailFolder } from './mail-folder.js';
 
 describe('the inbox', () => {
+  const dataDir = mkdtempSync(join(tmpdir(), 'trunkline-inbox-'));
   let inbox: Inbox;
   beforeAll(async () => {
-    inbox = await Inbox.start('127.0.0.1', 0, 0);
+    inbox = await Inbox.start({ host: '127.0.0.1', inboxPort: 0, inboxHosts: [], dataDir });
   });
-  afterAll(() => inbox.close());
+  afterAll(async () => {
+    await inbox.close();
+    rmSync(dataDir, { recursive: true, force: true });
+  });
 
   const send = (to: string, subject: string, attachments: SendMailOptions['attachments'] = []): Promise<unknown> => {
     const transport = createTransport({ host: '127.0.0.1', port: inbox.smtpPort });
@@ -26,6 +34,17 @@ describe('the inbox', () => {
     await send('b@example.com', 'large', [{ filename: 'plan.pdf', content: Buffer.alloc(50_000_000) }]);
     expect(inbox.mails.at(-1)?.attachments).toMatchObject([{ name: 'plan.pdf', bytes: 50_000_000 }]);
   }, 60_000);
+
+  it('keeps the newest 1,000 e-mails and their count for the next start, even after a kill during a write', async () => {
+    await send('b@example.com', 'kept');
+    const dir = join(dataDir, 'full');
+    const folder = new MailFolder(dir);
+    for (let number = 1; number <= 1_002; number++) folder.add({ ...inbox.mails.at(-1)!, id: String(number) });
+    expect(readdirSync(dir)).toHaveLength(1_000);
+    writeFileSync(join(dir, '1003.json'), '{"id":');
+    const { count, mails } = new MailFolder(dir);
+    expect({ count, first: mails[0]?.id, mails }).toEqual({ count: 1_002, first: '3', mails: folder.mails });
+  });
 
   it('rejects bounce addresses always, busy addresses twice and blocked addresses once', async () => {
     await expect(send('bounce@example.com', 'two')).rejects.toMatchObject({ responseCode: 550 });

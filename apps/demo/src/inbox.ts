@@ -1,13 +1,17 @@
 import { type IncomingMessage, type Server, type ServerResponse, createServer } from 'node:http';
 import { type AddressInfo } from 'node:net';
+import { join } from 'node:path';
 import { asError } from '@trunkline/kernel';
+import { SiteCheck } from '@trunkline/platform';
 import { simpleParser } from 'mailparser';
 import { SMTPServer, type SMTPServerDataStream } from 'smtp-server';
+import type { DemoConfig } from './config.js';
 import { inboxPage } from './inbox-page.js';
+import { MAX_MAILS, MailFolder } from './mail-folder.js';
 import type { Mail } from './mail.js';
 
-/** The maximum number of stored e-mails. The oldest are dropped first. */
-const MAX_MAILS = 1_000;
+type InboxConfig = Pick<DemoConfig, 'host' | 'inboxPort' | 'inboxHosts' | 'dataDir'>;
+
 /** Stored bodies are truncated to this many characters. */
 const MAX_TEXT_LENGTH = 100_000;
 
@@ -21,7 +25,7 @@ const REJECTIONS = [
 ];
 
 /**
- * A local SMTP server for demos and tests. It stores e-mails in memory and serves them as JSON at `GET /mails` and as a
+ * A local SMTP server for demos and tests. It stores e-mails in a folder and serves them as JSON at `GET /mails` and as a
  * page at `GET /`.
  *
  * Addresses that start with `bounce` always get a permanent error. Those that start with `busy` get a temporary error
@@ -30,12 +34,14 @@ const REJECTIONS = [
 export class Inbox {
   readonly #smtp: SMTPServer;
   readonly #http: Server;
-  readonly #mails: Mail[] = [];
   readonly #listeners = new Set<(mail: Mail) => void>();
   readonly #rejectionCounts = new Map<string, number>();
-  #receivedCount = 0;
 
-  private constructor(private readonly header: string) {
+  private constructor(
+    private readonly folder: MailFolder,
+    private readonly sites: SiteCheck,
+    private readonly header: string,
+  ) {
     this.#smtp = new SMTPServer({
       authOptional: true,
       disabledCommands: ['STARTTLS', 'AUTH'],
@@ -53,18 +59,16 @@ export class Inbox {
     this.#http = createServer((request, response) => this.#handleHttp(request, response));
   }
 
-  /**
-   * Listens for HTTP on `httpPort` and for SMTP on `smtpPort`. Port 0 selects a free port. `header` is HTML for the top
-   * of the inbox page.
-   */
-  static async start(host: string, httpPort: number, smtpPort: number, header = ''): Promise<Inbox> {
-    const inbox = new Inbox(header);
+  /** Listens for HTTP on `inboxPort`, and for SMTP on a free port. `header` is HTML for the top of the inbox page. */
+  static async start({ host, inboxPort, inboxHosts, dataDir }: InboxConfig, header = ''): Promise<Inbox> {
+    const sites = new SiteCheck('The inbox', inboxHosts, 'INBOX_ALLOWED_HOSTS');
+    const inbox = new Inbox(new MailFolder(join(dataDir, 'inbox')), sites, header);
     await new Promise<void>((resolve, reject) => {
-      inbox.#http.once('error', reject).listen(httpPort, host, resolve);
+      inbox.#http.once('error', reject).listen(inboxPort, host, resolve);
     });
     await new Promise<void>((resolve, reject) => {
       inbox.#smtp.server.once('error', reject);
-      inbox.#smtp.listen(smtpPort, host, resolve);
+      inbox.#smtp.listen(0, host, resolve);
     });
     return inbox;
   }
@@ -74,7 +78,7 @@ export class Inbox {
   }
 
   get mails(): readonly Mail[] {
-    return this.#mails;
+    return this.folder.mails;
   }
 
   /** Calls `listener` with each future e-mail, until the returned function is called. */
@@ -87,7 +91,7 @@ export class Inbox {
   waitFor(matches: (mail: Mail) => boolean, signal: AbortSignal): Promise<Mail> {
     return new Promise((resolve, reject) => {
       const check = (): void => {
-        const mail = this.#mails.find(matches);
+        const mail = this.mails.find(matches);
         if (mail === undefined) return;
         stopListening();
         resolve(mail);
@@ -141,9 +145,7 @@ export class Inbox {
   }
 
   #store(mail: Mail): void {
-    this.#receivedCount += 1;
-    this.#mails.push(mail);
-    if (this.#mails.length > MAX_MAILS) this.#mails.shift();
+    this.folder.add(mail);
     for (const listener of this.#listeners) listener(mail);
   }
 
@@ -156,12 +158,14 @@ export class Inbox {
   }
 
   #handleHttp(request: IncomingMessage, response: ServerResponse): void {
+    const hostError = this.sites.hostError(request.headers);
+    if (hostError !== undefined) return void response.writeHead(403, { 'content-type': 'text/plain' }).end(hostError);
     const { pathname } = new URL(request.url ?? '/', 'http://inbox');
     const [status, type, body] =
       pathname === '/mails'
-        ? [200, 'application/json', JSON.stringify(this.#mails)]
+        ? [200, 'application/json', JSON.stringify(this.mails)]
         : pathname === '/'
-          ? [200, 'text/html', inboxPage(this.#mails, this.#receivedCount, this.header)]
+          ? [200, 'text/html', inboxPage(this.mails, this.folder.count, this.header)]
           : [404, 'text/plain', 'not found; try / or /mails\n'];
     response.writeHead(status, {
       'content-type': `${type}; charset=utf-8`,

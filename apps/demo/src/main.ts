@@ -68,7 +68,7 @@ async function start(config: DemoConfig): Promise<void> {
     Queries: url(queryPort),
     Console: url(reserved.port),
   };
-  inbox = await Inbox.start(host, inboxPort, 0, pageHeader(links, 'Inbox'));
+  inbox = await Inbox.start(config, pageHeader(links, 'Inbox'));
   const brokers = { TRUNKLINE_BROKERS: brokerAddresses(config).join(',') };
   const cluster = config.isCluster ? new Cluster(config, logUntilStop) : undefined;
   const args = ['start', '--listeners', `PLAINTEXT://${host}:${brokerPort}`, '--data-dir', join(dataDir, 'broker')];
