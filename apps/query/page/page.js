@@ -1,10 +1,15 @@
 // Shows the jobs of all workers, and polls them once a second while the page is visible.
 const byId = (id) => document.getElementById(id);
+const number = (value) => value.toLocaleString('en');
 const LABELS = { QUEUED: 'queued', RUNNING: 'running', DONE: 'done', FAILED: 'failed', CANCELLED: 'cancelled' };
 const POLL_INTERVAL_MS = 1_000;
-const PREVIEW_ROWS = 10;
-/** The jobs that this page has started, until they are done. Their rows are then shown without a click. */
+const PAGE_ROWS = 10;
+const MAX_OWN_JOBS = 50;
+/** The jobs that this page has started, until they are done. Their outcome is then shown without a click. */
 const awaitedIds = new Set();
+/** The ids of the jobs that this browser has started, newest first. They have a list of their own. */
+const ownIds = () => JSON.parse(localStorage.getItem('queries') ?? '[]');
+const storeOwnIds = (ids) => localStorage.setItem('queries', JSON.stringify(ids.slice(0, MAX_OWN_JOBS)));
 
 function element(name, text = '', className = '') {
   const node = document.createElement(name);
@@ -13,14 +18,17 @@ function element(name, text = '', className = '') {
   return node;
 }
 
+const isUnfinished = (step) => step === 'QUEUED' || step === 'RUNNING';
 const warningElement = (text) => element('small', `Warning: ${text}`, 'error');
 
 async function request(path, method = 'GET', body) {
   const json = { headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) };
   const response = await fetch(path, { method, ...(body && json) });
-  if (response.ok) return response;
+  if (response.ok) return method === 'DELETE' ? undefined : response.json();
   const { message } = await response.json().catch(() => ({}));
-  throw new Error([message ?? `${path} failed with status ${response.status}`].flat().join('; '));
+  throw new Error([message ?? `${path} failed with status ${response.status}`].flat().join('; '), {
+    cause: response.status,
+  });
 }
 
 /** Runs an action, shows its error if it fails, and refreshes the list. */
@@ -31,13 +39,16 @@ async function attempt(run) {
   } catch (reason) {
     byId('error').textContent = `Request failed: ${reason.message}`;
     byId('error').hidden = false;
+    byId('error').scrollIntoView({ block: 'nearest' });
   }
   await refresh();
 }
 
-function button(text, run) {
-  const node = element('button', text);
-  node.addEventListener('click', async () => {
+/** Runs an action when the button is clicked, and only once for a double click. */
+function onClick(node, run) {
+  node.addEventListener('click', async (event) => {
+    event.preventDefault();
+    if (event.detail > 1) return;
     node.disabled = true;
     await attempt(run);
     node.disabled = false;
@@ -45,55 +56,40 @@ function button(text, run) {
   return node;
 }
 
-/** Reads the column line and the first rows, and cancels the rest of the download. */
-async function firstLines(path) {
-  const { body } = await request(path);
-  const reader = body.pipeThrough(new TextDecoderStream()).getReader();
-  let lines = [''];
-  while (lines.length <= PREVIEW_ROWS + 1) {
-    const { done, value } = await reader.read();
-    if (done) break;
-    lines = (lines.join('\n') + value).split('\n');
-  }
-  await reader.cancel();
-  return lines
-    .slice(0, PREVIEW_ROWS + 1)
-    .filter(Boolean)
-    .map((line) => JSON.parse(line));
-}
+const button = (text, run) => onClick(element('button', text), run);
 
-/** Writes an interval as SQL does, such as `1 month 2 days 03:04:05.5`. */
-function intervalText({ months, days, micros }) {
-  const counted = (count, unit) => (count === 0 ? '' : `${count} ${unit}${Math.abs(count) === 1 ? '' : 's'}`);
-  const date = [counted(Math.trunc(months / 12), 'year'), counted(months % 12, 'month'), counted(days, 'day')];
-  const total = BigInt(micros.replace('-', ''));
-  const clock = [total / 3_600_000_000n, (total / 60_000_000n) % 60n, (total / 1_000_000n) % 60n];
-  const fraction = `.${String(total % 1_000_000n).padStart(6, '0')}`.replace(/\.?0*$/, '');
-  const time = `${micros.startsWith('-') ? '-' : ''}${clock.map((part) => String(part).padStart(2, '0')).join(':')}${fraction}`;
-  return [...date, total === 0n ? '' : time].filter(Boolean).join(' ') || time;
-}
-
-function cellText(cell, type) {
-  if (cell === null) return '';
-  if (type === 'INTERVAL') return intervalText(cell);
-  return typeof cell === 'object' ? JSON.stringify(cell) : String(cell);
-}
-
-async function tableOf(path) {
-  const [columns, ...rows] = await firstLines(path);
+/** Creates a table with buttons that page through a job's `total` rows. */
+async function pagedTable(path, total) {
+  const [pager, position, table] = [element('p', '', 'pager'), element('span'), element('table')];
+  const lastOffset = Math.floor((total - 1) / PAGE_ROWS) * PAGE_ROWS;
+  let shownOffset = 0;
+  const targets = () => [
+    0,
+    Math.max(0, shownOffset - PAGE_ROWS),
+    Math.min(lastOffset, shownOffset + PAGE_ROWS),
+    lastOffset,
+  ];
+  const buttons = ['First', 'Previous', 'Next', 'Last'].map((text) => element('button', text));
   const line = (cells, name) => {
-    const node = document.createElement('tr');
+    const node = element('tr');
     node.append(...cells.map((cell) => element(name, cell)));
     return node;
   };
-  const table = document.createElement('table');
-  const headings = columns.map(({ name }) => name);
-  const texts = rows.map((cells) => cells.map((cell, index) => cellText(cell, columns[index].type)));
-  table.append(line(headings, 'th'), ...texts.map((cells) => line(cells, 'td')));
+  const load = async (offset) => {
+    const { columns, rows } = await request(`${path}/table?offset=${offset}`);
+    shownOffset = offset;
+    table.replaceChildren(line(columns, 'th'), ...rows.map((cells) => line(cells, 'td')));
+    position.textContent = `Rows ${number(offset + 1)} to ${number(offset + rows.length)} of ${number(total)}`;
+    for (const [index, target] of targets().entries()) buttons[index].disabled = target === offset;
+  };
+  for (const [index, node] of buttons.entries()) node.onclick = () => void attempt(() => load(targets()[index]));
+  await load(0);
+  position.role = 'status';
+  pager.append(...buttons, position);
   const scrollBox = element('div', '', 'rows');
   scrollBox.tabIndex = 0; // Lets the keyboard scroll it.
   scrollBox.append(table);
-  return scrollBox;
+  return total > PAGE_ROWS ? [pager, scrollBox] : [scrollBox];
 }
 
 /** A job in the list. Its element is reused, so a click, a text selection or an open table survives a refresh. */
@@ -110,34 +106,37 @@ class JobEntry {
     this.item.append(this.#tag, element('code', sql), this.#actions, this.#details);
   }
 
-  show({ step, rows, tookMs, worker, caller, error, warnings = [] }) {
+  show(job) {
+    const { step, rows, tookMs, worker, caller, error, warnings = [] } = (this.job = job);
     const details = [
-      rows === 1 ? '1 row' : `${rows.toLocaleString('en')} rows`,
+      rows === 1 ? '1 row' : `${number(rows)} rows`,
       `${(tookMs / 1_000).toFixed(1)} s`,
       `caller ${caller}`,
     ];
     if (worker !== '') details.push(`worker ${worker}`);
-    this.#details.textContent = error === '' ? details.join(' · ') : error;
+    if (error === '') this.#details.textContent = details.join(' · ');
     if (step === this.#step) return;
     this.#step = step;
+    if (error !== '') this.#details.replaceWith(Object.assign(element('pre', error, 'error'), { tabIndex: 0 }));
     this.item.append(...warnings.map(warningElement));
     this.#tag.textContent = LABELS[step] ?? step;
     this.#tag.className = `tag ${step}`;
     this.#actions.replaceChildren(...this.#actionsAt(step, rows));
   }
 
-  showRows() {
+  showOutcome() {
+    this.item.scrollIntoView({ block: 'nearest' });
     this.#rowsButton?.click();
   }
 
   #actionsAt(step, rows) {
-    if (step === 'QUEUED' || step === 'RUNNING') return [button('Cancel', () => request(this.path, 'DELETE'))];
+    if (isUnfinished(step)) return [button('Cancel', () => request(this.path, 'DELETE'))];
     if (step !== 'DONE' || rows === 0) return [];
     const all = element('a', 'JSON');
     all.href = `${this.path}/rows`;
     all.download = 'rows.jsonl';
-    this.#rowsButton = button(rows > PREVIEW_ROWS ? `First ${PREVIEW_ROWS} rows` : 'Rows', async () => {
-      this.item.append(await tableOf(all.href));
+    this.#rowsButton = button('Rows', async () => {
+      this.item.append(...(await pagedTable(this.path, rows)));
       this.#rowsButton.remove();
       this.item.scrollIntoView({ block: 'nearest' });
     });
@@ -149,18 +148,43 @@ class JobEntry {
 
 let entries = new Map();
 function show(jobs) {
-  const before = [...entries.keys()].join();
+  const own = new Set(ownIds());
   entries = new Map(jobs.map((job) => [job.id, entries.get(job.id) ?? new JobEntry(job)]));
   for (const job of jobs) entries.get(job.id).show(job);
-  if (jobs.length === 0) byId('jobs').replaceChildren(element('li', 'No queries yet. Run one above.', 'meta'));
-  else if ([...entries.keys()].join() !== before)
-    byId('jobs').replaceChildren(...[...entries.values()].map(({ item }) => item));
-  for (const { id, step } of jobs) if (step === 'DONE' && awaitedIds.delete(id)) entries.get(id).showRows();
+  const itemsOf = (ids) => ids.flatMap((id) => entries.get(id)?.item ?? []);
+  fill(byId('jobs'), itemsOf([...own]), 'No queries yet. Run one above.');
+  fill(byId('others'), itemsOf([...entries.keys()].filter((id) => !own.has(id))), 'None.');
+  for (const { id, step } of jobs) if (!isUnfinished(step) && awaitedIds.delete(id)) entries.get(id).showOutcome();
+}
+
+/** Items that remain are not moved, because that would reset their scroll position and focus. */
+function fill(list, items, emptyText) {
+  for (const child of Array.from(list.children)) if (!items.includes(child)) child.remove();
+  for (const [index, item] of items.entries()) {
+    if (list.children[index] !== item) list.insertBefore(item, list.children[index] ?? null);
+  }
+  if (items.length === 0) list.append(element('li', emptyText, 'meta'));
+}
+
+/** The service lists only the latest jobs. This adds the older ones of this browser, until they expire. */
+async function withOwnJobs(latest) {
+  const jobs = [...latest];
+  for (const id of ownIds().filter((ownId) => !latest.some((job) => job.id === ownId))) {
+    const known = entries.get(id)?.job;
+    try {
+      jobs.push(known === undefined || isUnfinished(known.step) ? await request(`/queries/${id}`) : known);
+    } catch (reason) {
+      if (reason.cause !== 404) throw reason;
+      if (!awaitedIds.has(id)) storeOwnIds(ownIds().filter((ownId) => ownId !== id));
+    }
+  }
+  return jobs;
 }
 
 async function startJob(body) {
-  const { id } = await (await request('/queries', 'POST', body)).json();
+  const { id } = await request('/queries', 'POST', body);
   awaitedIds.add(id);
+  storeOwnIds([id, ...ownIds()]);
 }
 
 function setStatus(text, className = '') {
@@ -169,7 +193,7 @@ function setStatus(text, className = '') {
 
 async function refresh() {
   try {
-    show(await (await request('/queries')).json());
+    show(await withOwnJobs(await request('/queries')));
     setStatus('Long-running SQL queries as background jobs. This page updates live.');
   } catch (reason) {
     setStatus(`Cannot reach the service. Retrying … (${reason.message})`, 'error');
@@ -177,7 +201,7 @@ async function refresh() {
 }
 
 async function showTables() {
-  const tables = await (await request('/tables')).json();
+  const tables = await request('/tables');
   const items = tables.map(({ name, columns, error, warnings = [] }) => {
     const item = element('li');
     const select = element('button', name);
@@ -196,17 +220,16 @@ async function showTables() {
 
 for (const [index, example] of document.querySelectorAll('[data-sql]').entries()) {
   const body = { sql: example.dataset.sql, caller: `button-${index + 1}` };
-  example.addEventListener('click', () => void attempt(() => startJob(body)));
+  onClick(example, () => startJob(body));
 }
-byId('own').addEventListener('submit', (event) => {
-  event.preventDefault();
-  const body = { sql: byId('sql').value, caller: 'you', email: byId('email').value || undefined };
-  void attempt(() => startJob(body));
+onClick(byId('run'), async () => {
+  if (!byId('own').reportValidity()) return;
+  await startJob({ sql: byId('sql').value, caller: 'you', email: byId('email').value || undefined });
 });
 byId('sql').addEventListener('keydown', (event) => {
   if (event.key !== 'Enter' || event.shiftKey || event.isComposing) return;
   event.preventDefault();
-  byId('own').requestSubmit();
+  if (!event.repeat) byId('run').click();
 });
 void attempt(showTables);
 setInterval(() => document.hidden || void refresh(), POLL_INTERVAL_MS);

@@ -1,12 +1,16 @@
 import { join } from 'node:path';
-import { type DynamicModule, Module } from '@nestjs/common';
+import { type DynamicModule, Inject, Module, type NestModule } from '@nestjs/common';
+import { HttpAdapterHost } from '@nestjs/core';
+import type { FastifyAdapter } from '@nestjs/platform-fastify';
 import { embedded } from 'trunkline/embedded';
 import { kafka } from 'trunkline/kafka';
 import { redis } from 'trunkline/redis';
 import { TrunklineModule, combined } from 'trunkline';
-import { QUERY_CONFIG, type QueryConfig } from './config.js';
+import { QUERY_CONFIG } from './config.js';
+import type { QueryConfig } from './config.js';
 import { HealthController } from './http/health.controller.js';
 import { MetricsController } from './http/metrics.controller.js';
+import { rejectOtherSites } from './http/other-sites.js';
 import { PageController } from './http/page.controller.js';
 import { QueriesController } from './http/queries.controller.js';
 import { QueryController } from './http/query.controller.js';
@@ -20,7 +24,12 @@ import { DatabaseProcess } from './process/database-process.js';
 import { QueryResponder } from './query.responder.js';
 
 @Module({})
-export class AppModule {
+export class AppModule implements NestModule {
+  constructor(
+    private readonly http: HttpAdapterHost<FastifyAdapter>,
+    @Inject(QUERY_CONFIG) private readonly config: QueryConfig,
+  ) {}
+
   static with(config: QueryConfig): DynamicModule {
     const topics =
       config.brokers.length > 0
@@ -53,5 +62,9 @@ export class AppModule {
         QueryWorker,
       ],
     };
+  }
+
+  configure(): void {
+    rejectOtherSites(this.http.httpAdapter, this.config.allowedHosts);
   }
 }

@@ -5,6 +5,8 @@ export interface QueryConfig {
   /** The address of the HTTP server. */
   readonly host: string;
   readonly port: number;
+  /** The host names that the service is reached under, besides `localhost` and IP addresses. */
+  readonly allowedHosts: readonly string[];
   /** The base URL of links in e-mails, without a trailing slash. */
   readonly publicUrl: string;
   /** Bootstrap brokers as `host:port`. If empty, the service uses an embedded broker. */
@@ -78,6 +80,7 @@ const size = z
 const Environment = z.object({
   QUERY_HOST: z.string().default('127.0.0.1'),
   QUERY_PORT: integer.min(0).max(65_535).default(3002),
+  QUERY_ALLOWED_HOSTS: z.string().default(''),
   QUERY_PUBLIC_URL: z
     .url({ protocol: /^https?$/, error: 'expected a URL such as https://queries.example.com' })
     .optional(),
@@ -106,9 +109,11 @@ export function queryConfig(environment: Readonly<Record<string, string | undefi
   if (error !== undefined) throw new Error(`invalid settings\n${z.prettifyError(error)}`);
   const { QUERY_HOST: host, QUERY_PORT: port } = settings;
   const publicUrl = settings.QUERY_PUBLIC_URL ?? `http://${host.includes(':') ? `[${host}]` : host}:${port}`;
+  const ownNames = [host, new URL(publicUrl).hostname].filter((name) => !name.includes(':')); // IPv6 needs no entry.
   return {
     host,
     port,
+    allowedHosts: [...(settings.QUERY_ALLOWED_HOSTS.match(/[^\s,]+/g) ?? []), ...ownNames],
     publicUrl: publicUrl.replace(/\/$/, ''),
     brokers: settings.TRUNKLINE_BROKERS.split(',').filter((broker) => broker !== ''),
     redisUrl: settings.TRUNKLINE_REDIS_URL,

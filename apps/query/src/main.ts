@@ -8,7 +8,7 @@ import { queryConfig } from './config.js';
 import { FlatBodyPipe } from './http/flat-body.pipe.js';
 
 const ORDERS_COLUMNS =
-  'order_id BIGINT, placed_at TIMESTAMP, customer_id BIGINT, country VARCHAR, product VARCHAR, quantity INTEGER, amount DOUBLE';
+  'order_id BIGINT, placed_at TIMESTAMP, customer_id BIGINT, country VARCHAR, product VARCHAR, quantity INTEGER, amount DECIMAL(18,2)';
 
 async function start(): Promise<void> {
   const config = queryConfig(process.env);

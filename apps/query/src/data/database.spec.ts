@@ -112,7 +112,7 @@ describe('the query database', () => {
     "SELECT (FROM 'SPILL/rows.csv')",
     "PIVOT 'SPILL/rows.csv' ON secret IN (1)",
     "FROM Read_Parquet('SPILL/rows.parquet')",
-    "FROM parquet_scan(['SPILL/../orders-200000.parquet', 'SPILL/rows.parquet'])",
+    "FROM parquet_scan(['SPILL/../orders-200000-v2.parquet', 'SPILL/rows.parquet'])",
     "FROM parquet_schema(current_setting('temp_directory') || '/rows.parquet')",
     "FROM (SELECT 'SPILL/rows.parquet' AS path), parquet_metadata(path)",
     'FROM read_parquet("SPILL/rows.parquet")',
@@ -122,18 +122,18 @@ describe('the query database', () => {
   });
 
   it('lets a query name the file of a table', async () => {
-    const file = join(dir, 'orders-200000.parquet');
+    const file = join(dir, 'orders-200000-v2.parquet');
     expect(await all(`FROM '${file}', parquet_schema(['${file}']) LIMIT 1`)).toHaveLength(1);
   });
 
   it.each([
-    '"DIR/orders-200000.parquet"',
-    "ARRAY['DIR/orders-200000.parquet']",
-    "'DIR/orders-200000.parquet'::VARCHAR",
-    "'DIR/' || 'orders-200000.parquet'",
-    "concat('DIR', '/', 'orders-200000.parquet')",
-    "'file://DIR/orders-200000.parquet'",
-    "'~/FROM_HOME/orders-200000.parquet'",
+    '"DIR/orders-200000-v2.parquet"',
+    "ARRAY['DIR/orders-200000-v2.parquet']",
+    "'DIR/orders-200000-v2.parquet'::VARCHAR",
+    "'DIR/' || 'orders-200000-v2.parquet'",
+    "concat('DIR', '/', 'orders-200000-v2.parquet')",
+    "'file://DIR/orders-200000-v2.parquet'",
+    "'~/FROM_HOME/orders-200000-v2.parquet'",
   ])('lets read_parquet name the file of a table as %s', async (argument) => {
     const path = argument.replace('DIR', dir).replace('FROM_HOME', relative(homedir(), dir));
     expect(await all(`FROM read_parquet(${path}) LIMIT 1`)).toHaveLength(1);
@@ -142,7 +142,7 @@ describe('the query database', () => {
   it.each(['read_parquet', 'parquet_scan', 'parquet_schema', 'parquet_metadata'])(
     'does not let %s take its path from a column that is named like the file of a table',
     async (reader) => {
-      const column = `"${join(dir, 'orders-200000.parquet')}"`;
+      const column = `"${join(dir, 'orders-200000-v2.parquet')}"`;
       const select = `SELECT '${spill}/rows.parquet' AS ${column}`;
       for (const sql of [
         `FROM (${select}), ${reader}(${column})`,
@@ -153,7 +153,7 @@ describe('the query database', () => {
   );
 
   it.each(['list_value', 'concat'])('does not overlook the first argument of a chained %s', async (name) => {
-    const file = join(dir, 'orders-200000.parquet');
+    const file = join(dir, 'orders-200000-v2.parquet');
     const sql = `FROM (SELECT '${spill}/rows.parquet' AS path), parquet_metadata(path.${name}('${file}'))`;
     expect((await errorOf(sql)).message).toMatch(/computed path|column "path" was not found/);
   });

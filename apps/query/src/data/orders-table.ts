@@ -4,14 +4,14 @@ import { DuckDBInstance } from '@duckdb/node-api';
 import { sqlString } from './sql-text.js';
 
 /**
- * Generates `orders-<rows>.parquet` in `dir` if it does not exist, and returns its path.
+ * Generates `orders-<rows>-v2.parquet` in `dir` if it does not exist, and returns its path.
  *
  * Values are derived from hashes of the row number, so every machine gets the same table. A row takes about 20 bytes on
  * disk. The file is written under a temporary name and renamed, so a partial file is never used.
  */
 export async function ordersTable(dir: string, rows: number, workDir = dir): Promise<string> {
   mkdirSync(dir, { recursive: true, mode: 0o750 });
-  const path = join(dir, `orders-${rows}.parquet`);
+  const path = join(dir, `orders-${rows}-v2.parquet`);
   if (existsSync(path)) return path;
   const temporaryPath = join(workDir, `orders-${rows}.${process.pid}.tmp`);
   const instance = await DuckDBInstance.create(':memory:');
@@ -35,7 +35,7 @@ function generateSql(rows: number, path: string): string {
            ['AT', 'BR', 'DE', 'FR', 'IN', 'JP', 'US'][1 + (hash(i + 1) % 7)::INT] AS country,
            ['anvil', 'bell', 'clock', 'drum', 'easel'][1 + (hash(i + 2) % 5)::INT] AS product,
            (1 + hash(i + 3) % 9)::INTEGER AS quantity,
-           round((hash(i + 4) % 50000) / 100.0 + 1, 2) AS amount
+           ((hash(i + 4) % 50000) / 100.0 + 1)::DECIMAL(18, 2) AS amount
     FROM range(${rows}) AS numbers(i)
   ) TO ${sqlString(path)} (FORMAT parquet)`;
 }

@@ -1,4 +1,4 @@
-import { DuckDBInstance } from '@duckdb/node-api';
+import { DuckDBDecimalValue, DuckDBInstance } from '@duckdb/node-api';
 import { afterAll, expect, it } from '@jest/globals';
 import { sqlName, sqlString } from '../data/sql-text.js';
 import { typedColumn } from './column-types.js';
@@ -13,7 +13,8 @@ afterAll(() => {
 async function read(cells: string, name = 'amount') {
   const source = `unnest(string_split(${sqlString(cells)}, '|')) AS cells(${sqlName(name)})`;
   const { sql, warning } = await typedColumn(connection, source, name, ',');
-  return { values: (await connection.runAndReadAll(`SELECT ${sql} FROM ${source}`)).getRows().flat(), warning };
+  const values = (await connection.runAndReadAll(`SELECT ${sql} FROM ${source}`)).getRows().flat();
+  return { values: values.map((value) => (value instanceof DuckDBDecimalValue ? value.toDouble() : value)), warning };
 }
 
 it.each<[string, unknown[]]>([
@@ -67,4 +68,17 @@ it('keeps versions apart, or warns that it cannot recognize them', async () => {
     values: [1.9, 1.1],
     warning: expect.stringContaining('"1.10"'),
   });
+});
+
+it.each([
+  ['0.10|0.20', '0.30'],
+  ['0.1|0.2|3|NA', '3.3'],
+  ['1.234,5|-0,07', '1234.43'],
+  ['999999999999999.99|0.0001', '999999999999999.9901'],
+  ['0.1|2.0e-1', '0.30000000000000004'],
+  ['0.12345|1', '1.12345'],
+])('sums %s as %s', async (cells, sum) => {
+  const source = `unnest(string_split(${sqlString(cells)}, '|')) AS cells(amount)`;
+  const { sql } = await typedColumn(connection, source, 'amount', ';');
+  expect((await connection.runAndReadAll(`SELECT sum(${sql})::VARCHAR FROM ${source}`)).getRows()).toEqual([[sum]]);
 });

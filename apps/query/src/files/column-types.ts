@@ -10,6 +10,7 @@ const DATE_WITH_MONTH_NAME = String.raw`(?i:(\d\d?\.?[ /-]?)?(jan|feb|mar|apr|ma
 const SORTABLE = /\+?\d+|\d\d(:\d\d)+|\d{4}[-/]\d\d([-/]\d\d)?/;
 const GROUPED_INTEGER = /[+-]?(\d+|[1-9]\d{0,2}[.,]\d{3})/;
 const VERSION_COLUMN = /(^|[^a-z])(version|ver|release|revision|section|chapter)( ?_?(number|no))?$/;
+const MAX_AMOUNT_DECIMALS = 4;
 
 export interface TypedColumn {
   /** The expression that selects the column. */
@@ -28,7 +29,8 @@ export async function typedColumn(
   const column = await TextColumn.open(connection, source, name);
   if (!(await column.has('true'))) return { sql: sqlName(name) };
   for (const { type, pattern, needs, normalize } of VALUE_FORMATS) {
-    const sql = `try_cast(${normalize?.(column.value) ?? column.value} AS ${type})`;
+    const text = normalize?.(column.value) ?? column.value;
+    const sql = `try_cast(${text} AS ${type})`;
     if (await column.has(`NOT ${column.matches(pattern)} OR ${sql} IS NULL`)) continue;
     if (needs !== undefined && !(await column.has(column.matches(needs)))) continue;
     if (type === 'DOUBLE' && (await isAmbiguous(column, delimiter))) {
@@ -37,9 +39,22 @@ export async function typedColumn(
     }
     if (type !== 'DOUBLE') return { sql };
     const warning = delimiter === ',' ? await choicesWarning(column) : undefined;
-    return warning === undefined ? await decimalsOrVersions(column, sql) : { sql, warning };
+    if (warning !== undefined) return { sql, warning };
+    return await decimalsOrVersions(column, (await exactDecimals(column, text)) ?? sql);
   }
   return await unconverted(column);
+}
+
+/**
+ * Returns the SQL that reads amounts as DECIMAL, whose sums are exact. Values with an exponent or many decimals are
+ * measurements, and stay DOUBLE. With the width 38, a product of large amounts does not overflow.
+ */
+async function exactDecimals(column: TextColumn, text: string): Promise<string | undefined> {
+  for (let scale = 1; scale <= MAX_AMOUNT_DECIMALS; scale++) {
+    const fits = `regexp_full_match(${text}, ${sqlString(String.raw`[+-]?\d*(\.\d{1,${scale}})?`)})`;
+    if (!(await column.has(`NOT ${fits}`))) return `cast(${text} AS DECIMAL(38, ${scale}))`;
+  }
+  return undefined;
 }
 
 /** Three decimals could be a group of thousands, except after a point in a file that commas separate. */
@@ -75,7 +90,7 @@ async function decimalsOrVersions(column: TextColumn, sql: string): Promise<Type
     return { sql };
   return {
     sql,
-    warning: `is read as numbers, so ${example} loses its last zero; if these are versions, end the column's name with "version"`,
+    warning: `is read as numbers, so the last zero of ${example} does not count; if these are versions, end the column's name with "version"`,
   };
 }
 

@@ -75,14 +75,14 @@ async function all(sql: string, from = database): Promise<unknown[]> {
 
 it.each(Object.keys(EQUIVALENT))('reads the same rows from %s', async (name) => {
   expect(await all(`SELECT name, zip, price FROM ${sqlName(name)}`)).toEqual([
-    ['Zoë', '01234', 1.5],
-    ['A\n"B"', '99999', -2],
+    ['Zoë', '01234', '1.5'],
+    ['A\n"B"', '99999', '-2.0'],
   ]);
 });
 
 it('guesses neither ambiguous values nor an encoding', async () => {
   expect(await all('FROM ambiguous')).toEqual([['1.234', '1,234', '01/02/2024', '12345678901234567890123']]);
-  expect(await all('FROM tabbed')).toEqual([['1.234', 1.5]]);
+  expect(await all('FROM tabbed')).toEqual([['1.234', '1.5']]);
   await expect(all('FROM stray')).rejects.toThrow(/stray.csv, line 5: not valid UTF-8.*QUERY_FILES_ENCODING/);
 });
 
@@ -101,7 +101,7 @@ it.each(['yearly', 'bank'])('skips the titles above the years of %s', async (nam
 });
 
 it('reads one column of decimal commas, and a file that declares its separator', async () => {
-  expect(await all('SELECT price FROM prices')).toEqual([[1.5], [-2.25]]);
+  expect(await all('SELECT price FROM prices')).toEqual([['1.50'], ['-2.25']]);
   expect(await all('SELECT a, b FROM declared')).toEqual([['x', 'y']]);
 });
 
@@ -148,7 +148,7 @@ it.each([
   await expect(all(`SELECT count(*) FROM ${name}`)).rejects.toThrow(reason);
 });
 
-it.each(['link.csv', '../outside.csv', '../orders-3.parquet', '../*.parquet'])('does not read %s', async (path) => {
+it.each(['link.csv', '../outside.csv', '../orders-3-v2.parquet', '../*.parquet'])('does not read %s', async (path) => {
   await expect(all(`FROM '${folder}/${path}'`)).rejects.toThrow('Permission Error');
 });
 

@@ -19,7 +19,7 @@ export class PageController {
   @Header('content-type', 'text/html; charset=utf-8')
   @Header(
     'content-security-policy',
-    "default-src 'none'; style-src 'unsafe-inline'; script-src 'self'; connect-src 'self'",
+    "default-src 'none'; style-src 'unsafe-inline'; script-src 'self'; connect-src 'self'; frame-ancestors 'none'",
   )
   page(): string {
     return this.#page.replace('<!-- header -->', () => this.config.pageHeader);

@@ -17,7 +17,12 @@ let app: NestFastifyApplication;
 
 beforeAll(async () => {
   const bus = await createTestBus({ engine: embedded({ memory: true }) });
-  const config = queryConfig({ QUERY_DATA_DIR: dir, QUERY_ROWS: '1000' });
+  const config = queryConfig({
+    QUERY_DATA_DIR: dir,
+    QUERY_ROWS: '1000',
+    QUERY_PUBLIC_URL: 'https://queries.example',
+    QUERY_ALLOWED_HOSTS: 'query',
+  });
   const module = await bus.override(Test.createTestingModule({ imports: [AppModule.with(config)] })).compile();
   app = module.createNestApplication<NestFastifyApplication>(new FastifyAdapter());
   await app.listen(0, '127.0.0.1');
@@ -41,9 +46,7 @@ it('serves a page with every element that its script fills', async () => {
 it('runs the page’s example queries, and reports their states and rows', async () => {
   const page = (await app.inject('/')).body;
   const [short = '', many = '', endless = ''] = [...page.matchAll(/data-sql="(.+?)"/g)].map(([, sql]) => sql);
-  const code = (await app.inject('/page.js')).body;
-  const [, source = ''] = /show\(await \(await request\('(.+?)'\)\)/.exec(code) ?? [];
-  const jobs = async (): Promise<QueryJobDto[]> => (await app.inject(source)).json();
+  const jobs = async (): Promise<QueryJobDto[]> => (await app.inject('/queries')).json();
   expect(await jobs()).toEqual([]);
   const start = (sql: string, caller: string) =>
     app.inject({ method: 'POST', url: '/queries', payload: { sql: sql.replace('&gt;', '>'), caller } });
@@ -66,4 +69,20 @@ it('runs the page’s example queries, and reports their states and rows', async
   const lines = (await (await fetch(`${await app.getUrl()}/queries/${done.id}/rows`)).text()).trimEnd().split('\n');
   expect(lines).toHaveLength(1 + 7);
   expect(JSON.parse(lines[0]!)).toMatchObject([{ name: 'country' }, { name: 'orders' }, { name: 'amount' }]);
+});
+
+it('returns ten rows from any offset, also across the stored pages', async () => {
+  const payload = { sql: "SELECT range AS n, repeat('x', 60000) AS wide FROM range(25)", caller: 'pages' };
+  const { id } = (await app.inject({ method: 'POST', url: '/queries', payload })).json();
+  await until('it is done', async () => (await app.inject(`/queries/${id}`)).json().step === 'DONE');
+  const from = async (offset: number) =>
+    (await app.inject(`/queries/${id}/table?offset=${offset}`)).json().rows.map(([n]: string[]) => Number(n));
+  expect(await from(10)).toEqual([10, 11, 12, 13, 14, 15, 16, 17, 18, 19]);
+  expect(await from(20)).toEqual([20, 21, 22, 23, 24]);
+  expect(await from(30)).toEqual([]);
+});
+
+it('serves the host of QUERY_PUBLIC_URL and those of QUERY_ALLOWED_HOSTS', async () => {
+  const under = async (host: string) => (await app.inject({ url: '/tables', headers: { host } })).statusCode;
+  expect(await Promise.all(['queries.example', 'query:3002', 'other.example'].map(under))).toEqual([200, 200, 403]);
 });

@@ -9,12 +9,14 @@ import {
   NotFoundException,
   Param,
   ParseBoolPipe,
+  ParseIntPipe,
   Post,
   Query,
   Res,
 } from '@nestjs/common';
 import {
   ApiAcceptedResponse,
+  ApiExcludeEndpoint,
   ApiOkResponse,
   ApiOperation,
   ApiProperty,
@@ -29,6 +31,7 @@ import { QueryJobStore } from '../jobs/query-job-store.js';
 import { IncompleteResult, QueryResults } from '../jobs/query-results.js';
 import { ROW_FORMATS } from './row-formats.js';
 import { toHttpError, streamRows } from './stream-rows.js';
+import { type TablePage, tablePage } from './table-page.js';
 
 const MAX_LISTED = 50;
 
@@ -140,14 +143,21 @@ export class QueriesController {
     const state = await this.#find(id);
     const canFollow = follow === true && (state.step === QueryStep.QUEUED || state.step === QueryStep.RUNNING);
     if (state.step !== QueryStep.DONE && !canFollow) throwHttpError(IncompleteResult.of(state));
-    const disconnected = new AbortController();
-    reply.raw.once('close', () => disconnected.abort());
-    await streamRows(
-      this.results.read(state, disconnected.signal),
-      ROW_FORMATS[format],
-      reply,
-      disconnected.signal,
-    ).catch(throwHttpError);
+    const signal = closeSignal(reply);
+    await streamRows(this.results.read(state, signal), ROW_FORMATS[format], reply, signal).catch(throwHttpError);
+  }
+
+  @Get(':id/table')
+  @ApiExcludeEndpoint()
+  async table(
+    @Param('id') id: string,
+    @Query('offset', ParseIntPipe) offset: number,
+    @Res({ passthrough: true }) reply: FastifyReply,
+  ): Promise<TablePage> {
+    if (offset < 0) throw new BadRequestException('offset must not be negative');
+    const state = await this.#find(id);
+    if (state.step !== QueryStep.DONE) throwHttpError(IncompleteResult.of(state));
+    return await tablePage(this.results.read(state, closeSignal(reply)), offset).catch(throwHttpError);
   }
 
   async #find(id: string): Promise<QueryState> {
@@ -156,6 +166,12 @@ export class QueriesController {
       throw new NotFoundException(`query ${id} not found; queries expire an hour after they finish`);
     return state;
   }
+}
+
+function closeSignal(reply: FastifyReply): AbortSignal {
+  const closed = new AbortController();
+  reply.raw.once('close', () => closed.abort());
+  return closed.signal;
 }
 
 function throwHttpError(reason: unknown): never {

@@ -1,6 +1,7 @@
 import type { Json } from '@duckdb/node-api';
 import Papa from 'papaparse';
 import type { ResultColumn } from '../data/database.js';
+import { cellText } from './cell-text.js';
 
 /** How a result is written to an HTTP response. */
 export interface RowFormat {
@@ -29,16 +30,16 @@ export const ROW_FORMATS = {
     rows: (json, columns) => {
       const isNumeric = columns.map(({ type }) => NUMERIC_TYPE.test(type));
       const rows = JSON.parse(json) as Json[][];
-      return csvLines(rows.map((row) => row.map((value, index) => (isNumeric[index] ? value : asText(value)))));
+      const cell = (value: Json, index: number): Json =>
+        isNumeric[index] ? value : asText(cellText(value, columns[index]?.type));
+      return csvLines(rows.map((row) => row.map(cell)));
     },
     error: (error) => csvLines([[`error: ${error}`]]),
   },
 } satisfies Record<string, RowFormat>;
 
-function asText(value: Json): string | null {
-  if (value === null) return null;
-  const text = typeof value === 'string' ? value : JSON.stringify(value);
-  return FORMULA.test(text) ? `'${text}` : text;
+function asText(text: string | null): string | null {
+  return text !== null && FORMULA.test(text) ? `'${text}` : text;
 }
 
 /** Also quotes the empty string, to distinguish it from NULL, and the delimiters of other locales. */

@@ -17,6 +17,12 @@ import { QueryRunner } from './query-runner.js';
 import { splitPage } from './result-pages.js';
 
 /**
+ * If a worker stops together with its broker, its queries block their callers for one and a half times this long.
+ * DuckDB runs in a child process and never blocks the worker, so the lease can be much shorter than the default.
+ */
+const LEASE_MS = 6_000;
+
+/**
  * Runs query jobs and emits their rows as output. If a worker crashes, another restarts the query instead of resuming
  * from a checkpoint, because a second run may produce the rows in a different order.
  */
@@ -30,7 +36,7 @@ export class QueryWorker {
   ) {}
 
   /** A query that DuckDB rejects is an outcome for its caller, so it completes the job and leaves no dead letter. */
-  @Work(QueryJobs, { order: 'key', concurrency: 2, requireOutput: false })
+  @Work(QueryJobs, { order: 'key', concurrency: 2, requireOutput: false, leaseMs: LEASE_MS })
   async run(job: QueryJob, message: JobMessage<QueryPage>): Promise<QueryState> {
     if (message.jobId !== job.id) {
       // Another sender has set no job id. The HTTP routes need a job with the query's id.
