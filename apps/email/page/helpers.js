@@ -27,12 +27,15 @@ export async function request(path, method = 'GET', body) {
   const response = await fetch(path, { method, ...(body instanceof FormData ? { body } : body && json) });
   if (response.ok) return response.status === 204 ? undefined : response.json();
   const { message } = await response.json().catch(() => ({}));
-  throw new Error([message ?? `${path} failed with status ${response.status}`].flat().join('; '));
+  throw new Error([message ?? `${path} failed with status ${response.status}`].flat().join('; '), {
+    cause: response.status,
+  });
 }
 
-/** Runs an action when the button is clicked, and shows its error if it fails. */
+/** Runs an action when the button is clicked, once for a double click, and shows its error if it fails. */
 export function onClick(button, run, alert = byId('error')) {
-  button.addEventListener('click', async () => {
+  button.addEventListener('click', async ({ detail: clickCount }) => {
+    if (clickCount > 1) return;
     button.disabled = true;
     alert.hidden = true;
     const error = await run().then(

@@ -5,47 +5,85 @@ const MIN_REFRESH_MS = 1_000;
 /** The rows are updated in place, because replacing one would swallow a click on its button. */
 let rowsById = new Map();
 let nextRefreshAtMs = 0;
+const RESUME_ADVICE = 'upload the whole list again with the same id; nobody gets the newsletter twice';
+
+/** A browser cannot read a chosen file once it has changed, and would report that as a network error. */
+async function requireUnchanged(input) {
+  const [file] = input.files;
+  await file
+    .slice(0, 1)
+    .arrayBuffer()
+    .catch(() => {
+      input.value = '';
+      throw new Error(`${file.name} was changed or moved after you chose it; choose it again`);
+    });
+}
+
+/** Says how many rows get an e-mail, and why the others do not. Only a preview has `toSend` and the reasons after it. */
+function countsText({ accepted, toSend, repeated, alreadyQueued, suppressed, unsubscribed, optOutColumns, rejected }) {
+  const leftOut = [
+    [repeated, 'repeated'],
+    [alreadyQueued, 'already queued with this id'],
+    [suppressed, 'suppressed after an unsubscribe or a bounce'],
+    [unsubscribed, `unsubscribed (read from ${optOutColumns.join(', ')})`],
+    [rejected, 'rejected'],
+  ].filter(([count]) => count > 0);
+  const counts = [toSend === undefined ? [accepted, 'accepted'] : [toSend, 'to send'], ...leftOut];
+  return `Rows: ${counts.map(([count, label]) => `${number(count)} ${label}`).join(', ')}.`;
+}
 
 /** Posts the form, and shows the report on its list. `headline` describes the response. */
 async function submit(path, headline) {
   if (!byId('upload').reportValidity()) return;
   for (const id of ['warnings', 'badRows']) byId(id).replaceChildren();
   byId('mail').hidden = true;
+  byId('result').textContent = '';
+  await requireUnchanged(byId('upload').elements.list);
   byId('result').textContent = 'Reading the list …';
   const form = new FormData(byId('upload'));
   const report = await request(path, 'POST', form).finally(() => (byId('result').textContent = ''));
-  const { accepted, unsubscribed, optOutColumns, rejected, errors, warnings, email } = report;
-  const leftOut =
-    unsubscribed > 0 ? `, ${number(unsubscribed)} unsubscribed (read from ${optOutColumns.join(', ')})` : '';
+  const { rejected, errors, warnings, email } = report;
   const shown = rejected > errors.length ? ` The first ${number(errors.length)} are listed.` : '';
-  const counts = `Rows: ${number(accepted)} accepted${leftOut}, ${number(rejected)} rejected.${shown}`;
-  byId('result').replaceChildren(element('strong', headline(report)), ` ${counts}`);
+  byId('result').replaceChildren(element('strong', headline(report)), ` ${countsText(report)}${shown}`);
   byId('warnings').append(...warnings.map((warning) => row('warning', 'RETRIED', warning, '')));
   byId('badRows').append(...errors.map(({ line, reason }) => row(`line ${line}`, 'DIED', reason, '')));
   if (email === undefined) return;
   byId('mail').textContent = `To: ${email.to}\nSubject: ${email.subject}\n\n${email.text.trimEnd()}`;
   byId('mail').hidden = false;
-  byId('result').append(' The accepted rows include repeated and suppressed addresses, which are skipped.');
 }
 
 function createRow(id) {
   const node = document.createElement('li');
   const [cancel, bar] = [element('button', 'Cancel'), element('progress', '')];
+  const advice = element('small', `Unless its upload is still running, ${RESUME_ADVICE}.`, 'RETRIED');
   cancel.ariaLabel = `Cancel ${id}`;
   bar.ariaLabel = `Progress of ${id}`;
   onClick(cancel, () => request(`/newsletters/${id}`, 'DELETE'));
-  node.append(element('span', ''), cancel, bar, element('small', ''));
+  node.append(element('span', ''), cancel, bar, element('small', ''), advice);
   return node;
 }
 
-function updateRow({ id, subject, startedAtMs, isFinished, isCancelled, waiting, sent, failed, suppressed }) {
-  const [title, cancel, bar, detail] = rowsById.get(id).children;
+function updateRow({
+  id,
+  subject,
+  startedAtMs,
+  isFinished,
+  isCancelled,
+  isIncomplete,
+  waiting,
+  sent,
+  failed,
+  suppressed,
+}) {
+  const [title, cancel, bar, detail, advice] = rowsById.get(id).children;
   const done = sent + failed + suppressed;
   const counts = `${number(sent)} sent, ${number(waiting)} waiting, ${number(failed)} failed, ${number(suppressed)} left out`;
   title.textContent = subject;
   cancel.hidden = isFinished;
-  Object.assign(bar, { max: done + waiting, value: done, hidden: isFinished });
-  detail.textContent = `${isCancelled ? 'Cancelled: ' : ''}${counts} · ${id} · ${new Date(startedAtMs).toLocaleString('en-GB')}`;
+  Object.assign(bar, { max: done + waiting, value: done, hidden: isFinished || isIncomplete });
+  advice.hidden = !isIncomplete;
+  const state = isCancelled ? 'Cancelled: ' : isIncomplete ? 'Incomplete: ' : '';
+  detail.textContent = `${state}${counts} · ${id} · ${new Date(startedAtMs).toLocaleString('en-GB')}`;
 }
 
 /** Does nothing while an earlier call is waiting for its response, and for a second afterwards. */
@@ -68,4 +106,10 @@ export async function showNewsletters() {
 const previewHeadline = () => 'Preview: nothing was queued.';
 const sendHeadline = ({ queued }) => `New e-mails: ${number(queued)}.`;
 onClick(byId('preview'), () => submit('/newsletters/preview', previewHeadline), byId('formError'));
-onClick(byId('send'), () => submit('/newsletters/csv', sendHeadline), byId('formError'));
+const send = () =>
+  submit('/newsletters/csv', sendHeadline).catch((error) => {
+    // `fetch` rejects with a TypeError if the connection is lost.
+    const mayBePartial = error instanceof TypeError || error.cause >= 500;
+    throw mayBePartial ? new Error(`${error.message}. When the service is back, ${RESUME_ADVICE}.`) : error;
+  });
+onClick(byId('send'), send, byId('formError'));

@@ -10,6 +10,7 @@ import { type Message, TrunklineModule, combined } from 'trunkline';
 import { EMAIL_CONFIG } from './config.js';
 import type { EmailConfig } from './config.js';
 import { SendEmail } from './contracts.js';
+import { BodyLimitsPipe } from './http/body-limits.pipe.js';
 import { BouncesController } from './http/bounces.controller.js';
 import { DeadLettersController } from './http/dead-letters.controller.js';
 import { EmailsController } from './http/emails.controller.js';
@@ -17,9 +18,9 @@ import { HealthController } from './http/health.controller.js';
 import { allowLargeBodies } from './http/large-bodies.js';
 import { LiveController } from './http/live.controller.js';
 import { MetricsController } from './http/metrics.controller.js';
-import { NestingLimit } from './http/nesting-limit.js';
 import { NewslettersController } from './http/newsletters.controller.js';
 import { OrdersController } from './http/orders.controller.js';
+import { rejectOtherSites } from './http/other-sites.js';
 import { ShipmentsController } from './http/shipments.controller.js';
 import { TracedRequests } from './http/traced-requests.js';
 import { SuppressionsController } from './http/suppressions.controller.js';
@@ -30,6 +31,7 @@ import { EmailWorker } from './mail/email.worker.js';
 import { EmailComposer } from './mail/email-composer.js';
 import { EmailQueue, domainOf } from './mail/email-queue.js';
 import { LiveStatusReader } from './mail/live-status.js';
+import { NewsletterPreviews } from './mail/newsletter-previews.js';
 import { Newsletters } from './mail/newsletters.js';
 import { Notifications } from './mail/notifications.js';
 import { RecentNewsletters } from './mail/recent-newsletters.js';
@@ -73,7 +75,7 @@ export class AppModule implements NestModule {
       ],
       providers: [
         { provide: APP_INTERCEPTOR, useClass: TracedRequests },
-        { provide: APP_PIPE, useClass: NestingLimit },
+        { provide: APP_PIPE, useClass: BodyLimitsPipe },
         { provide: SmtpPool, useFactory: () => new SmtpPool(config.smtpUrl) },
         Smtp,
         { provide: EMAIL_CONFIG, useValue: config },
@@ -94,6 +96,7 @@ export class AppModule implements NestModule {
         Notifications,
         EmailQueue,
         Newsletters,
+        NewsletterPreviews,
         RetiredQueues,
         RecentNewsletters,
         Deferrals,
@@ -104,6 +107,7 @@ export class AppModule implements NestModule {
 
   /** Nest calls this before it registers the routes. */
   configure(): void {
+    rejectOtherSites(this.http.httpAdapter, this.config.allowedHosts);
     void this.http.httpAdapter.getInstance().register(multipart);
     allowLargeBodies(this.http.httpAdapter, this.config.maxAttachmentBytes);
   }

@@ -1,3 +1,4 @@
+import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { PayloadStore } from 'trunkline/claims';
@@ -9,6 +10,8 @@ export interface EmailConfig {
   /** The address of the HTTP server. */
   readonly host: string;
   readonly port: number;
+  /** The host names that the service is reached under, besides `localhost` and IP addresses. */
+  readonly allowedHosts: readonly string[];
   /** Bootstrap brokers as `host:port`. If empty, the service uses an embedded broker. */
   readonly brokers: readonly string[];
   /** If set, only the topics are on the brokers, and everything else is on this Redis. */
@@ -35,7 +38,7 @@ export interface EmailConfig {
   readonly publicUrl: string;
   /** Signs the links in e-mails. All processes must use the same secret. Default: one that the bus stores. */
   readonly secret: string | undefined;
-  /** The token that `POST /bounces?token=` requires. If empty, no token is required. */
+  /** The token that `POST /bounces?token=` requires. If empty, that route refuses every request. */
   readonly bouncesToken: string;
   /** The HTML with which the demo links its pages. It is empty if the service runs alone. */
   readonly pageHeader: string;
@@ -61,6 +64,7 @@ function isSmtpUrl(text: string): boolean {
 const Environment = z.object({
   EMAIL_HOST: z.string().default('127.0.0.1'),
   EMAIL_PORT: integer.min(0).max(65_535).default(3001),
+  EMAIL_ALLOWED_HOSTS: z.string().default(''),
   EMAIL_PUBLIC_URL: z.url('expected a URL such as https://mail.example.com').optional(),
   TRUNKLINE_BROKERS: z.string().default(''),
   TRUNKLINE_REDIS_URL: z.url({ protocol: /^rediss?$/, error: 'expected redis://host:port' }).optional(),
@@ -90,9 +94,11 @@ export function emailConfig(environment: Readonly<Record<string, string | undefi
   const { data: settings, error } = Environment.safeParse(Object.fromEntries(given));
   if (error !== undefined) throw new Error(`invalid settings\n${z.prettifyError(error)}`);
   const { EMAIL_HOST: host, EMAIL_PORT: port, EMAIL_DATA_DIR: dataDir } = settings;
+  const ownNames = isIP(host) === 0 ? [host] : [];
   return {
     host,
     port,
+    allowedHosts: [...(settings.EMAIL_ALLOWED_HOSTS.match(/[^\s,]+/g) ?? []), ...ownNames],
     brokers: settings.TRUNKLINE_BROKERS.split(',').filter((broker) => broker !== ''),
     redisUrl: settings.TRUNKLINE_REDIS_URL,
     redisDurability: settings.TRUNKLINE_REDIS_DURABILITY,

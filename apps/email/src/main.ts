@@ -1,11 +1,10 @@
 import 'reflect-metadata';
-import { Logger, ValidationPipe } from '@nestjs/common';
+import { ValidationPipe } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { FastifyAdapter, type NestFastifyApplication } from '@nestjs/platform-fastify';
 import { DocumentBuilder, SwaggerModule } from '@nestjs/swagger';
 import { AppModule } from './app.module.js';
 import { emailConfig } from './config.js';
-import { UnsubscribeLinks, isLocalUrl } from './recipients/unsubscribe-links.js';
 
 async function start(): Promise<void> {
   const config = emailConfig(process.env);
@@ -25,8 +24,6 @@ async function start(): Promise<void> {
   await app.listen(config.port, config.host).catch((cause: Error) => {
     throw new Error(`${cause.message}; check EMAIL_HOST and EMAIL_PORT`, { cause });
   });
-  // A mail server on this machine, as in the demo, usually delivers nothing.
-  if (!isLocalUrl(config.smtpUrl)) for (const warning of app.get(UnsubscribeLinks).warnings) Logger.warn(warning);
   process.stdout.write(`ready ${(await app.getUrl()).replace('[::1]', 'localhost')}\n`);
 }
 

@@ -68,7 +68,8 @@ export class BouncesController {
   })
   async receive(@Body() body: unknown, @Query('token') token = ''): Promise<void> {
     const { bouncesToken } = this.config;
-    if (bouncesToken !== '' && token !== bouncesToken) {
+    if (bouncesToken === '') throw new ForbiddenException('set EMAIL_BOUNCES_TOKEN, and pass it as ?token=');
+    if (token !== bouncesToken) {
       throw new ForbiddenException('the token query parameter does not match EMAIL_BOUNCES_TOKEN');
     }
     if (!Array.isArray(body)) throw new BadRequestException('the body must be a JSON array of events');

@@ -28,7 +28,7 @@ export class LiveController {
   @Header('content-type', 'text/html; charset=utf-8')
   @Header(
     'content-security-policy',
-    "default-src 'none'; style-src 'unsafe-inline'; script-src 'self'; connect-src 'self'",
+    "default-src 'none'; style-src 'unsafe-inline'; script-src 'self'; connect-src 'self'; frame-ancestors 'none'",
   )
   page(): string {
     return this.#page;

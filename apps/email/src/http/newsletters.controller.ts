@@ -21,10 +21,10 @@ import { placeholdersOf } from '../lists/placeholders.js';
 import { InvalidList } from '../lists/list-layout.js';
 import { ReaderList } from '../lists/reader-list.js';
 import { Attachments } from '../mail/attachments.js';
-import { EmailComposer } from '../mail/email-composer.js';
-import { NewsletterClosed, Newsletters } from '../mail/newsletters.js';
+import { NewsletterPreviews } from '../mail/newsletter-previews.js';
+import { NewsletterClosed, type NewsletterStatus, Newsletters } from '../mail/newsletters.js';
 import { RecentNewsletters } from '../mail/recent-newsletters.js';
-import { UnsubscribeLinks } from '../recipients/unsubscribe-links.js';
+import { UnsubscribeLinks, isLocalUrl } from '../recipients/unsubscribe-links.js';
 import { decodeAttachments } from './attachments.dto.js';
 import { receiveList } from './list-upload.js';
 import {
@@ -45,7 +45,7 @@ export class NewslettersController {
   constructor(
     private readonly newsletters: Newsletters,
     private readonly recent: RecentNewsletters,
-    private readonly composer: EmailComposer,
+    private readonly previews: NewsletterPreviews,
     private readonly attachments: Attachments,
     private readonly links: UnsubscribeLinks,
     @Inject(EMAIL_CONFIG) private readonly config: EmailConfig,
@@ -56,6 +56,7 @@ export class NewslettersController {
   @ApiOperation({ summary: 'Sends a newsletter to each recipient who has not unsubscribed' })
   @ApiAcceptedResponse({ type: NewsletterAccepted, description: 'All e-mails are queued' })
   async send(@Body() newsletter: SendNewsletter): Promise<NewsletterAccepted> {
+    this.#requireReachableLinks();
     const { id = randomUUID(), subject, text, recipients, reportTo } = newsletter;
     const files = decodeAttachments(newsletter, this.config.maxAttachmentBytes);
     const attachments = await this.attachments.store(files, true).catch(throwUnavailable);
@@ -76,6 +77,7 @@ export class NewslettersController {
   @ApiBody({ type: UploadNewsletter })
   @ApiAcceptedResponse({ type: ListAccepted, description: 'The e-mails of all valid rows are queued' })
   async upload(@Req() request: FastifyRequest): Promise<ListAccepted> {
+    this.#requireReachableLinks();
     const { form, path } = await receiveList(request);
     const { id = randomUUID(), subject, text, reportTo = '', encoding } = form;
     const list = new ReaderList(path, [subject, text].flatMap(placeholdersOf), encoding);
@@ -87,7 +89,7 @@ export class NewslettersController {
 
   @Post('preview')
   @HttpCode(200)
-  @ApiOperation({ summary: "Counts the rows of a CSV list and renders its first reader's e-mail, but queues nothing" })
+  @ApiOperation({ summary: 'Counts who in a CSV list would get an e-mail and renders the first, but queues nothing' })
   @ApiConsumes('multipart/form-data')
   @ApiBody({ type: UploadNewsletter })
   @ApiOkResponse({ type: ListPreview })
@@ -95,16 +97,12 @@ export class NewslettersController {
     const { form, path } = await receiveList(request);
     const { id = randomUUID(), subject, text, encoding } = form;
     const list = new ReaderList(path, [subject, text].flatMap(placeholdersOf), encoding);
-    const { to, fields } = await list.check().catch(throwHttpError);
-    const email = this.composer.newsletter({ id, subject, text }, to, fields);
     const earlier = await this.newsletters.statusIfKnown(id).catch(throwUnavailable);
-    const consequence = earlier?.isCancelled === true ? 'was cancelled' : 'exists, and its readers will be skipped';
-    const reuse = earlier === undefined ? [] : [`newsletter ${id} ${consequence}; give a new newsletter another id`];
-    return {
-      email: { to, subject: email.subject, text: email.text },
-      ...list.report,
-      warnings: [...reuse, ...list.warnings, ...this.links.warnings],
-    };
+    const preview = await this.previews
+      .create({ id, subject, text }, list, earlier !== undefined)
+      .catch(throwHttpError);
+    const reuse = earlier === undefined ? [] : [reuseWarning(id, earlier)];
+    return { ...preview, ...list.report, warnings: [...reuse, ...list.warnings, ...this.links.warnings] };
   }
 
   @Get()
@@ -132,6 +130,12 @@ export class NewslettersController {
     return status;
   }
 
+  /** A mail server on this machine, as in the demo, usually delivers nothing, so it only gets the warning. */
+  #requireReachableLinks(): void {
+    const [problem] = this.links.warnings;
+    if (problem !== undefined && !isLocalUrl(this.config.smtpUrl)) throw new ConflictException(problem);
+  }
+
   async #skipWarnings(id: string, count: number, isReused: boolean): Promise<string[]> {
     if (count === 0) return [];
     const skipped = count === 1 ? '1 e-mail was skipped' : `${count} e-mails were skipped`;
@@ -141,6 +145,13 @@ export class NewslettersController {
     const advice = isReused ? '; if this is a new newsletter, give it another id' : '';
     return [`${skipped} as repeated: each address gets one e-mail with the id ${id}${advice}`];
   }
+}
+
+function reuseWarning(id: string, { isCancelled = false, isIncomplete = false }: NewsletterStatus): string {
+  if (isCancelled) return `newsletter ${id} was cancelled; give a new newsletter another id`;
+  return isIncomplete
+    ? `newsletter ${id} is incomplete; send the whole list again with the same id, and nobody gets it twice`
+    : `newsletter ${id} exists, and its readers will be skipped; keep the id to continue it, and change it only for a new newsletter`;
 }
 
 function throwHttpError(reason: unknown): never {

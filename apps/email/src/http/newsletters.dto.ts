@@ -12,6 +12,7 @@ import {
 } from 'class-validator';
 import { IsAddress } from '../address.js';
 import type { RowError } from '../lists/reader-list.js';
+import type { NewsletterPreview } from '../mail/newsletter-previews.js';
 import type { NewsletterStatus } from '../mail/newsletters.js';
 import type { RecentNewsletter } from '../mail/recent-newsletters.js';
 import { WithAttachments } from './attachments.dto.js';
@@ -101,13 +102,25 @@ export class ListAccepted extends NewsletterAccepted {
 }
 
 /** The response to `POST /newsletters/preview`. */
-export class ListPreview extends OmitType(ListAccepted, ['id', 'queued']) {
-  @ApiProperty({
+export class ListPreview extends OmitType(ListAccepted, ['id', 'queued']) implements NewsletterPreview {
+  @ApiProperty({ description: 'The accepted rows that would get an e-mail' })
+  toSend!: number;
+
+  @ApiProperty({ description: 'The accepted rows that repeat the address of an earlier one' })
+  repeated!: number;
+
+  @ApiProperty({ description: 'The accepted rows whose address is on the suppression list' })
+  suppressed!: number;
+
+  @ApiProperty({ description: 'The accepted rows whose address already has an e-mail with this id' })
+  alreadyQueued!: number;
+
+  @ApiPropertyOptional({
     type: Object,
-    description: "The first reader's e-mail, as plain text",
+    description: 'The first e-mail that would be sent, as plain text',
     example: { to: 'ada@example.com', subject: 'New bells', text: 'Dear Ada, they ring.' },
   })
-  email!: { to: string; subject: string; text: string };
+  email?: { to: string; subject: string; text: string };
 }
 
 /** The response to `GET /newsletters/ID`. */
@@ -129,6 +142,11 @@ export class NewsletterStatusDto implements NewsletterStatus {
 
   @ApiPropertyOptional({ description: 'Present if the newsletter was cancelled' })
   isCancelled?: boolean;
+
+  @ApiPropertyOptional({
+    description: 'Present until its whole list is queued. After an interruption, send that again.',
+  })
+  isIncomplete?: boolean;
 }
 
 /** An item of `GET /newsletters`. */

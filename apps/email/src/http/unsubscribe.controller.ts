@@ -1,17 +1,23 @@
 import {
+  type ArgumentsHost,
+  Catch,
   Controller,
+  type ExceptionFilter,
   ForbiddenException,
   Get,
   Header,
   HttpCode,
+  HttpException,
   type OnModuleInit,
   Post,
   Query,
   UnsupportedMediaTypeException,
+  UseFilters,
 } from '@nestjs/common';
 import { HttpAdapterHost } from '@nestjs/core';
 import type { FastifyAdapter } from '@nestjs/platform-fastify';
 import { ApiOperation, ApiTags } from '@nestjs/swagger';
+import type { FastifyReply } from 'fastify';
 import { SuppressionReason } from '../gen/trunkline/email/v1/email_pb.js';
 import { SuppressionList } from '../recipients/suppressions.js';
 import { UnsubscribeLinks } from '../recipients/unsubscribe-links.js';
@@ -21,12 +27,26 @@ import { throwUnavailable } from './unavailable.js';
 const FORM_TYPE = 'application/x-www-form-urlencoded';
 const MAX_FORM_BYTES = 10_000;
 
+/** Readers open the links in a browser, so an error is a page too. */
+@Catch(HttpException)
+class ErrorPage implements ExceptionFilter<HttpException> {
+  catch(error: HttpException, host: ArgumentsHost): void {
+    const advice =
+      error instanceof ForbiddenException
+        ? 'This link is invalid or incomplete. Open it again from the e-mail, or copy all of it into the address bar.'
+        : 'We cannot process this link at the moment. Try again in a few minutes.';
+    const reply = host.switchToHttp().getResponse<FastifyReply>().code(error.getStatus());
+    void reply.type('text/html; charset=utf-8').send(page('You are not unsubscribed yet', `<p>${advice}</p>`));
+  }
+}
+
 /**
  * The target of the unsubscribe links in newsletters. Mail clients POST to it directly (RFC 8058). A GET only shows a
  * page with a button, because security scanners open every link in an e-mail.
  */
 @ApiTags('recipients')
 @Controller('unsubscribe')
+@UseFilters(ErrorPage)
 export class UnsubscribeController implements OnModuleInit {
   constructor(
     private readonly suppressions: SuppressionList,
@@ -74,8 +94,7 @@ export class UnsubscribeController implements OnModuleInit {
   }
 
   #check(address: string, signature: string): void {
-    if (this.links.isValid(String(address), String(signature))) return;
-    throw new ForbiddenException('this unsubscribe link is invalid or incomplete; open it again from the e-mail');
+    if (!this.links.isValid(String(address), String(signature))) throw new ForbiddenException();
   }
 }
 

@@ -78,13 +78,6 @@ export class ReaderList implements AsyncIterable<Reader> {
     throw new InvalidList(first ? `${problem}; line ${first.line}: ${first.reason}` : problem);
   }
 
-  /** Reads the whole mailing list, to collect its counts and warnings, and resolves with its first recipient. */
-  async check(): Promise<Reader> {
-    let first: Reader | undefined;
-    for await (const reader of this) first ??= reader;
-    return first!; // The iteration throws if the list has no recipient.
-  }
-
   /** Reads to the end of the file, so that invalid text rejects the list before its first reader. */
   async #readLayout(): Promise<ListLayout> {
     const sample: string[] = [];

@@ -117,7 +117,7 @@ export class EmailComposer {
     );
     const unsubscribeUrl = this.links.create(to);
     const rendered = this.templates.render('newsletter', { subject, text, unsubscribeUrl } satisfies NewsletterData);
-    const envelope = { id: `newsletter-${id}-${to.toLowerCase()}`, to, unsubscribeUrl, attachments };
+    const envelope = { id: newsletterEmailId(id, to), to, unsubscribeUrl, attachments };
     return create(SendEmailSchema, { ...envelope, ...rendered });
   }
 
@@ -131,4 +131,8 @@ export class EmailComposer {
     const data: QueryData = { id, sql, error, rowCount, preview, rowsUrl: link, warnings };
     return create(SendEmailSchema, { id: `query-${id}`, to: email, ...this.templates.render('query-result', data) });
   }
+}
+
+export function newsletterEmailId(newsletterId: string, to: string): string {
+  return `newsletter-${newsletterId}-${to.toLowerCase()}`;
 }

@@ -35,7 +35,7 @@ export class EmailQueue {
 }
 
 /** Identifies an e-mail by its id and recipient. The start is readable, and the hash keeps it within an id's length. */
-export function jobIdOf({ id, to }: Email): string {
+export function jobIdOf({ id, to }: Pick<Email, 'id' | 'to'>): string {
   const hash = createHash('sha256').update(`${id}\n${to.toLowerCase()}`).digest('base64url');
   return `${id.slice(0, 100).replaceAll(/[^ -~]/g, '_')}.${hash.slice(0, 16)}`;
 }

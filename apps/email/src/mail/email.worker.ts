@@ -12,6 +12,7 @@ import { SuppressionList } from '../recipients/suppressions.js';
 import { Attachments } from './attachments.js';
 import { Deferrals, GIVE_UP_MS } from './deferrals.js';
 import { jobIdOf } from './email-queue.js';
+import { Newsletters } from './newsletters.js';
 import { Smtp } from './smtp.js';
 import { SmtpError } from './smtp-error.js';
 
@@ -36,11 +37,12 @@ export class EmailWorker {
     private readonly suppressions: SuppressionList,
     private readonly attachments: Attachments,
     private readonly deferrals: Deferrals,
+    private readonly newsletters: Newsletters,
   ) {}
 
   /**
-   * The job of a suppressed e-mail is cancelled, so that only sent e-mails count as completed. The handler ignores its
-   * signal, because an e-mail that is aborted in flight may arrive twice.
+   * The job of an e-mail that is left out is cancelled, so that only sent e-mails count as completed. The handler
+   * ignores its signal, because an e-mail that is aborted in flight may arrive twice.
    */
   @Work(SendEmail, {
     order: 'key',
@@ -54,7 +56,8 @@ export class EmailWorker {
       subject: job.subject.slice(0, 80),
     } satisfies EmailLabel);
     const suppression = await this.suppressions.find(job.to, job.unsubscribeUrl === '');
-    if (suppression === undefined) {
+    const isCancelled = message.set !== undefined && (await this.newsletters.isCancelled(message.set));
+    if (suppression === undefined && !isCancelled) {
       return await this.send(job).catch((reason: unknown) => {
         const isDeferred = reason instanceof SmtpError && reason.scope === 'message';
         throw isDeferred ? this.deferrals.defer(message, reason.message) : reason;

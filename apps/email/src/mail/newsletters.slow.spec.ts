@@ -3,7 +3,7 @@ import { create } from '@bufbuild/protobuf';
 import { ValidationPipe } from '@nestjs/common';
 import { FastifyAdapter, type NestFastifyApplication } from '@nestjs/platform-fastify';
 import { Test } from '@nestjs/testing';
-import { afterEach, describe, expect, it } from '@jest/globals';
+import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { Bus } from 'trunkline';
 import { embedded } from 'trunkline/embedded';
 import { createTestBus } from 'trunkline/testing';
@@ -16,6 +16,7 @@ import { SendEmailSchema, SuppressionReason } from '../gen/trunkline/email/v1/em
 import { QueryFinishedSchema } from '../gen/trunkline/query/v1/query_pb.js';
 import { SuppressionList } from '../recipients/suppressions.js';
 import { LiveStatusReader } from './live-status.js';
+import { Newsletters } from './newsletters.js';
 import { ExpandNewsletter, RequestEmail } from './retired-queues.js';
 
 const PUBLIC = { EMAIL_PUBLIC_URL: 'https://news.example.com' };
@@ -120,6 +121,10 @@ describe('on the job store', () => {
     expect(await preview()).toEqual({
       email: { to: 'ada@a.example', subject: 'For Ada', text: expect.stringContaining('Ding.') },
       accepted: 2,
+      toSend: 2,
+      repeated: 0,
+      suppressed: 0,
+      alreadyQueued: 0,
       unsubscribed: 1,
       optOutColumns: ['Opt out'],
       rejected: 1,
@@ -129,7 +134,11 @@ describe('on the job store', () => {
     expect(await preview('email,name\nnobody,No')).toMatchObject({ statusCode: 400 });
     expect((await app.inject('/newsletters')).json()).toEqual([]);
     expect((await upload('/newsletters/csv', list)).json()).toMatchObject({ queued: 2, optOutColumns: ['Opt out'] });
-    expect((await preview()).warnings).toEqual([expect.stringContaining('n-1 exists')]);
+    expect(await preview()).toMatchObject({
+      toSend: 0,
+      alreadyQueued: 2,
+      warnings: [expect.stringContaining('n-1 exists')],
+    });
     expect((await upload('/newsletters/csv', list)).json()).toMatchObject({
       accepted: 2,
       queued: 0,
@@ -169,6 +178,42 @@ describe('on the job store', () => {
     const report = await until('the report', () => server.mails.find(({ subject }) => subject === 'Report: Bells'));
     expect(report.text).toContain('was cancelled');
     expect((await newsletter(['ada@a.example'])).statusCode).toBe(409);
+  });
+
+  it('a cancellation counts the e-mails in flight as sent, and starts no others', async () => {
+    await start(true, { EMAIL_CONCURRENCY: '3' });
+    const reply = Promise.withResolvers<void>();
+    server.beforeReply = reply.promise;
+    await newsletter(Array.from({ length: 50 }, (_, index) => `reader@${index}.example`));
+    await until('three are in flight', () => server.mails.length === 3);
+    const cancelled = app.inject({ method: 'DELETE', url: '/newsletters/n-1' }).then((response) => response.json());
+    await until('it is cancelled', async () => (await app.inject('/newsletters/n-1')).json().isCancelled);
+    reply.resolve();
+    expect(await cancelled).toMatchObject({ isFinished: true, sent: 3, suppressed: 47 });
+    expect(server.mails).toHaveLength(3);
+  });
+
+  it('an interrupted newsletter is incomplete until its list is sent again with the same id', async () => {
+    await start(true, PUBLIC);
+    const readers = [{ to: 'ada@a.example' }];
+    await app
+      .get(Newsletters)
+      .queueBatch({ newsletter: { id: 'n-1', subject: 'Bells', text: 'Ding.' }, readers, hasSet: true });
+    expect((await app.inject('/newsletters/n-1')).json()).toMatchObject({ isIncomplete: true, isFinished: false });
+    expect((await newsletter(['ada@a.example', 'bob@a.example'])).json()).toMatchObject({
+      queued: 1,
+      warnings: [expect.not.stringContaining('another id')],
+    });
+    expect((await app.inject('/newsletters/n-1')).json()).not.toHaveProperty('isIncomplete');
+  });
+
+  it('a long text is queued for a few readers at a time', async () => {
+    await start(true);
+    await app.get(Bus).group(SendEmail).drain();
+    const batches = jest.spyOn(app.get(Newsletters), 'queueBatch');
+    const recipients = Array.from({ length: 40 }, (_, index) => `reader-${index}@a.example`);
+    expect((await newsletter(recipients, { text: 'x'.repeat(100_000) })).json()).toMatchObject({ queued: 40 });
+    expect(Math.max(...batches.mock.calls.map(([{ readers }]) => readers.length))).toBeLessThanOrEqual(10);
   });
 
   it('a repeated newsletter reaches only its new readers, even if the store has forgotten the others', async () => {
@@ -310,7 +355,7 @@ it('opens no more connections than maxConnections in SMTP_URL allows', async () 
 });
 
 it('rejects a lone surrogate in an address, and deeply nested JSON, as bad requests', async () => {
-  await start(true);
+  await start(true, { EMAIL_BOUNCES_TOKEN: 'secret' });
   const address = 'a\ud800@a.example';
   const content = { subject: 'Hi', text: 'Hi.' };
   const bodies = {
@@ -326,7 +371,9 @@ it('rejects a lone surrogate in an address, and deeply nested JSON, as bad reque
     const response = await app.inject({ method: 'POST', url, headers, payload: nested });
     expect(response.json()).toMatchObject({ statusCode: 400, message: expect.stringContaining('nested') });
   }
-  expect((await app.inject({ method: 'POST', url: '/bounces', headers, payload: `[${nested}]` })).statusCode).toBe(204);
+  expect(
+    (await app.inject({ method: 'POST', url: '/bounces?token=secret', headers, payload: `[${nested}]` })).statusCode,
+  ).toBe(204);
 });
 
 it('on an engine that cannot drop duplicates, a repeated request still sends one e-mail', async () => {

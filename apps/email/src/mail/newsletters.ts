@@ -1,13 +1,18 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { create } from '@bufbuild/protobuf';
 import { Injectable } from '@nestjs/common';
-import { Bus, Work } from 'trunkline';
+import { Bus, type JobSet, Work } from 'trunkline';
 import { NewsletterStarted, ReportNewsletter, SendEmail } from '../contracts.js';
 import { type NewsletterFinished, NewsletterFinishedSchema } from '../gen/trunkline/email/v1/email_pb.js';
 import { EmailComposer, type Newsletter, type NewsletterCounts, type Reader } from './email-composer.js';
 import { EmailQueue } from './email-queue.js';
 
-/** The JSON length of a batch's readers: a few hundred of them. */
-const BATCH_LENGTH = 16_000;
+/** The limits of a batch. Its e-mails are enqueued concurrently, so they must fit in the engine's send buffer. */
+const MAX_BATCH_READERS = 500;
+const MAX_BATCH_CHARACTERS = 500_000;
+/** How long a cancellation waits for the e-mails in flight, and how often it checks them. */
+const CANCEL_WAIT_MS = 15_000;
+const CANCEL_POLL_MS = 50;
 
 /** The newsletter's id takes no more readers. */
 export class NewsletterClosed extends Error {}
@@ -23,13 +28,15 @@ export interface NewsletterBatch {
 export interface QueuedNewsletter {
   /** The number of new e-mails. */
   readonly queued: number;
-  /** Whether an earlier request has used the id. Without the job store, that is assumed if no e-mail is new. */
+  /** Whether an earlier request queued its whole list with the id. Without the job store: whether no e-mail is new. */
   readonly isReused: boolean;
 }
 
 export interface NewsletterStatus extends NewsletterCounts {
   readonly isFinished: boolean;
   readonly waiting: number;
+  /** Present until a request has queued its whole list. That request may be running, or may have been interrupted. */
+  readonly isIncomplete?: boolean;
 }
 
 /** Sends each newsletter as a set of jobs, which the job store counts. */
@@ -62,14 +69,14 @@ export class Newsletters {
     // A new newsletter is announced first, so that no e-mail is ever queued for one that is not listed.
     if (hasSet && earlier === undefined) await announce();
     let queued = 0;
-    for await (const batch of inBatches(readers)) {
+    for await (const batch of inBatches(readers, newsletter.text.length)) {
       const added = await this.queueBatch({ newsletter, readers: batch, hasSet });
       if (earlier !== undefined && queued === 0 && added > 0) await announce();
       queued += added;
     }
     const payload = create(NewsletterFinishedSchema, { id, subject, reportTo });
     if (hasSet) await this.bus.jobSet(SendEmail, id).seal({ queue: ReportNewsletter, payload });
-    return { queued, isReused: earlier !== undefined || queued === 0 };
+    return { queued, isReused: earlier === undefined ? queued === 0 : earlier.isIncomplete !== true };
   }
 
   /** Like {@link status}, but resolves with undefined instead of rejecting if the queue is log-based. */
@@ -77,8 +84,35 @@ export class Newsletters {
     return (await this.bus.supports(SendEmail, 'jobStore')) ? await this.status(id) : undefined;
   }
 
+  /**
+   * Cancelling the set would also count its running jobs as cancelled, although their e-mails arrive. So the workers are
+   * first stopped from starting more, and the set is cancelled once the running jobs have ended. If they take too long,
+   * the set stays as it is, and the workers cancel its other jobs one by one.
+   */
   async cancel(id: string): Promise<void> {
+    await this.#stopSignal(id).cancel();
+    const deadlineMs = performance.now() + CANCEL_WAIT_MS;
+    let cursor: string | undefined;
+    do {
+      const running = await this.bus.jobs(SendEmail).list({ set: id, state: 'running', limit: 1_000, cursor });
+      for (const job of running.jobs) {
+        while ((await this.bus.job(SendEmail, job.id).status())?.state === 'running') {
+          if (performance.now() > deadlineMs) return;
+          await sleep(CANCEL_POLL_MS);
+        }
+      }
+      cursor = running.cursor;
+    } while (cursor !== undefined);
     await this.bus.jobSet(SendEmail, id).cancel();
+  }
+
+  async isCancelled(id: string): Promise<boolean> {
+    return (await this.#stopSignal(id).status()) !== undefined;
+  }
+
+  /** An empty set that exists once the newsletter is cancelled. Every worker sees it immediately. */
+  #stopSignal(id: string): JobSet {
+    return this.bus.jobSet(SendEmail, `${id}/cancelled`);
   }
 
   async status(id: string): Promise<NewsletterStatus | undefined> {
@@ -86,9 +120,11 @@ export class Newsletters {
     if (set === undefined) return undefined;
     const { delayed, waiting, running, retrying, completed, failed, cancelled } = set.counts;
     const unfinished = delayed + waiting + running + retrying;
-    const isFinished = (set.state !== 'open' || set.isCancelled) && unfinished === 0;
+    const isCancelled = set.isCancelled || (await this.isCancelled(id));
+    const isIncomplete = set.state === 'open' && !isCancelled;
+    const isFinished = !isIncomplete && unfinished === 0;
     const status = { isFinished, waiting: unfinished, sent: completed, failed, suppressed: cancelled };
-    return set.isCancelled ? { ...status, isCancelled: true } : status;
+    return { ...status, ...(isCancelled && { isCancelled }), ...(isIncomplete && { isIncomplete }) };
   }
 
   @Work(ReportNewsletter)
@@ -97,29 +133,29 @@ export class Newsletters {
     if (status !== undefined) await this.emails.add(this.composer.newsletterReport(newsletter, status));
   }
 
-  /** Resolves with the number of new e-mails. */
+  /** Resolves with the number of new e-mails. Only the first reader with an address gets one. */
   async queueBatch({ newsletter, readers, hasSet }: NewsletterBatch): Promise<number> {
-    const emails = readers.map(({ to, fields }) => this.composer.newsletter(newsletter, to, fields));
+    const seen = new Set<string>();
+    const distinct = readers.filter(({ to }) => !seen.has(to.toLowerCase()) && seen.add(to.toLowerCase()));
+    const emails = distinct.map(({ to, fields }) => this.composer.newsletter(newsletter, to, fields));
     const set = hasSet ? newsletter.id : undefined;
     const areNew = await Promise.all(emails.map((email) => this.emails.addToNewsletter(email, set)));
     return areNew.filter(Boolean).length;
   }
 }
 
-/** Within a batch, only the first reader with an address is kept. */
-async function* inBatches(
+/** Groups readers, each of whose e-mails will contain their fields and a text of `textLength` characters. */
+export async function* inBatches(
   readers: AsyncIterable<Reader> | Iterable<Reader>,
+  textLength: number,
 ): AsyncGenerator<Reader[], void, undefined> {
-  const batch = new Map<string, Reader>();
+  const batch: Reader[] = [];
   let length = 0;
   for await (const reader of readers) {
-    const address = reader.to.toLowerCase();
-    if (!batch.has(address)) batch.set(address, reader);
-    length += JSON.stringify(reader).length;
-    if (length < BATCH_LENGTH) continue;
-    yield [...batch.values()];
-    batch.clear();
+    length += JSON.stringify(reader).length + textLength;
+    if (batch.push(reader) < MAX_BATCH_READERS && length < MAX_BATCH_CHARACTERS) continue;
+    yield batch.splice(0);
     length = 0;
   }
-  if (batch.size > 0) yield [...batch.values()];
+  if (batch.length > 0) yield batch;
 }

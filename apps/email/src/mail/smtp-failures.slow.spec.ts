@@ -24,7 +24,7 @@ let app: NestFastifyApplication;
 beforeEach(async () => {
   server = await MailServer.start();
   bus = await createTestBus();
-  const config = emailConfig({ SMTP_URL: server.url.replace('//', '//shop:secret@') });
+  const config = emailConfig({ EMAIL_BOUNCES_TOKEN: 'secret', SMTP_URL: server.url.replace('//', '//shop:secret@') });
   const module = await bus.override(Test.createTestingModule({ imports: [AppModule.with(config)] })).compile();
   app = module.createNestApplication<NestFastifyApplication>(new FastifyAdapter());
   await app.init();
@@ -151,7 +151,7 @@ it.each([
 it("suppresses no address for a provider's bounce that names another cause", async () => {
   const reasons = ['552 5.2.2 mailbox full', '550 5.7.1 rejected', 'Daily limit exceeded', '550 5.1.1 unknown'];
   const payload = reasons.map((reason, index) => ({ email: `reader-${index}@a.example`, event: 'bounce', reason }));
-  await app.inject({ method: 'POST', url: '/bounces', payload });
+  await app.inject({ method: 'POST', url: '/bounces?token=secret', payload });
   await bus.idle();
   await until('one is suppressed', suppressed);
   expect((await app.inject('/suppressions')).json().newest).toMatchObject([{ address: 'reader-3@a.example' }]);

@@ -43,6 +43,8 @@ it.each([
   "550 5.1.1 Sender's mailbox not found",
   '550 5.1.1 Invalid sender',
   '550 Outgoing mail from "shop@example.com" has been suspended.',
+  '554 Message rejected: Sending suspended for this account.',
+  '554 Sending has been temporarily disabled',
   '550 Hourly sending limit exceeded for this mailbox',
   '554 Outgoing quota for domain example.com reached',
 ])('"%s" is about the sending account', (reply) => {

@@ -41,8 +41,9 @@ const BAD_SENDER_TEXT =
   /\b(sender('s)?|sending|your|from) (e?-?mail )?(account|address|domain|mailbox|user)( is| was| has been)? (unknown|not found|disabled|deactivated|suspended|locked|does(n't| not) exist)|(invalid|no such) sender|outgoing mail.* suspended/;
 /** The phrases with which Exchange, GMX and Zoho report that the sending account has reached a limit. */
 const PROVIDER_LIMIT_TEXT = /(submission|shutoff)quota|outboundspam|failure sending mail|unusual sending activity/;
-/** The words of Amazon SES and SendGrid for a paused account and an unverified sender. */
-const PROVIDER_SENDER_TEXT = /sending paused|verified sender identity/;
+/** The words of Amazon SES and SendGrid for a stopped account and an unverified sender. */
+const PROVIDER_SENDER_TEXT =
+  /\bsending (is |was |has been )?(temporarily )?(paused|suspended|disabled)|verified sender identity/;
 /** Amazon SES says this of a sender, and in its sandbox also of a recipient. Only the addresses in the reply differ. */
 const IDENTITY_TEXT = /email address is not verified|not authorized to perform .ses:/;
 const LIMIT_TEXT = /limit|quota|exceed|too many|throttl|\brate\b/;

@@ -1,7 +1,7 @@
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import type { LinkSecret } from './link-secret.js';
 
-const LOCAL_HOST = /^(localhost|127(\.\d+){3}|0\.0\.0\.0|\[::1?\])$/;
+const LOCAL_HOST = /^((.+\.)?localhost|127(\.\d+){3}|0\.0\.0\.0|\[::1?\])$/i;
 
 export function isLocalUrl(url: string): boolean {
   return URL.canParse(url) && LOCAL_HOST.test(new URL(url).hostname);

@@ -77,6 +77,7 @@ describeUnless(missing, 'the samples on Apache Kafka and Redis', () => {
       TRUNKLINE_BROKERS: kept(await startApacheKafka({ port: await freePorts(2) })).bootstrap,
       TRUNKLINE_REDIS_URL: kept(await startRedis()).url,
       SMTP_URL: smtp.url,
+      EMAIL_BOUNCES_TOKEN: 'secret',
       QUERY_ROWS: '20000',
     };
     const start = async (name: string) => {
@@ -138,7 +139,7 @@ describeUnless(missing, 'the samples on Apache Kafka and Redis', () => {
     expect(await email.json('GET /newsletters/n-1')).toMatchObject({ isFinished: true, sent: 1 });
     const [link] = /\/unsubscribe\S+/.exec(smtp.mails.find(({ subject }) => subject === 'News')!.text!)!;
     for (const method of ['GET', 'POST']) await email.send(`${method} ${link}`);
-    await email.send('POST /bounces', [{ email: 'gone@example.com', event: 'bounce' }]);
+    await email.send('POST /bounces?token=secret', [{ email: 'gone@example.com', event: 'bounce' }]);
     await until('both are suppressed', async () => (await email.json('GET /suppressions')).count === 2);
     await email.send('DELETE /suppressions?address=gone@example.com&reason=BOUNCED');
     await until('one is left', async () => (await email.json('GET /suppressions')).count === 1);
