@@ -40,9 +40,9 @@ afterEach(async () => {
 
 /**
  * A new page without cookies, which is closed after the test. The test fails on a page error, a CSP violation, an
- * `alert()` or a request to another host than `origin`, and if axe-core finds a violation in the page's final state.
+ * `alert()` or a request to a host outside `origins`, and if axe-core finds a violation in the page's final state.
  */
-export async function newPage(origin: string): Promise<Page> {
+export async function newPage(...origins: string[]): Promise<Page> {
   const context = await fixture.browser.newContext({ viewport: { width: 1360, height: 860 }, reducedMotion: 'reduce' });
   contexts.push(context);
   context.setDefaultTimeout(TIMEOUT_MS);
@@ -57,7 +57,8 @@ export async function newPage(origin: string): Promise<Page> {
     void dialog.dismiss();
   });
   context.on('request', (request) => {
-    if (!request.url().startsWith(`${origin}/`)) problems.push(`request to another host: ${request.url()}`);
+    const isOwn = origins.some((origin) => request.url().startsWith(`${origin}/`));
+    if (!isOwn) problems.push(`request to another host: ${request.url()}`);
   });
   return await context.newPage();
 }

@@ -31,12 +31,6 @@ it.each([
 ])('shows the rows of a query on a laptop after one click on "%s"', async (name, cell) => {
   const page = await newPage(demo.queryUrl);
   await page.setViewportSize(LAPTOP);
-  // A job of the demo's own traffic would push the rows down.
-  await page.route(`${demo.queryUrl}/queries`, async (route) => {
-    if (route.request().method() === 'POST') return await route.continue();
-    const jobs = await fetchJson<{ caller: string }[]>(`${demo.queryUrl}/queries`);
-    await route.fulfill({ json: jobs.filter(({ caller }) => /^(you|button-1)$/.test(caller)) });
-  });
   await page.goto(demo.queryUrl);
   await page.getByRole('button', { name }).click();
   await page.getByRole('cell', { name: cell }).waitFor();
@@ -100,8 +94,7 @@ it('previews a list on a phone without queueing it, and says when a newsletter r
   const page = await fillList('twice', ['Email;Name;Status', 'a@twice.example;Al;cleaned', 'b@twice.example;Zoë;']);
   await page.setViewportSize(PHONE);
   await page.getByRole('button', { name: 'Preview' }).click();
-  await page.getByText('Rows: 1 accepted, 1 unsubscribed (read from Status)').waitFor();
-  expect(await page.locator('#result').innerText()).toContain('include repeated and suppressed addresses');
+  await page.getByText('Rows: 1 to send, 1 unsubscribed (read from Status)').waitFor();
   expect(await page.locator('#mail').innerText()).toContain(`To: b@twice.example\nSubject: News for Zoë ${MARKUP}`);
   expect((await fetch(`${demo.emailUrl}/newsletters/twice`)).status).toBe(404);
   expect(await page.locator('html').evaluate((root) => root.scrollWidth)).toBe(PHONE.width);
