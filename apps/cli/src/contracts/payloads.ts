@@ -1,7 +1,8 @@
-import type { Codec, Contract } from '@trunkline/bus';
+import type { Codec, Contract, MessageHeaders } from '@trunkline/bus';
+import { codecOfVersion, messageVersion } from '@trunkline/bus/internal';
 import { asError, utf8 } from '@trunkline/kernel';
 import { CliError } from '../core/errors.js';
-import { textOf } from '../core/payload.js';
+import { type HeaderList, headersByName, textOf } from '../core/payload.js';
 import { escapeControls, quoted } from '../core/table.js';
 import { definedKinds, messageKind, topicOfGroup, withoutKind } from '@trunkline/bus/engine';
 import { loadChannelNames, loadContracts } from './load.js';
@@ -10,9 +11,6 @@ export interface ContractsOption {
   /** Paths of modules that export contracts. */
   readonly contracts?: readonly string[];
 }
-
-/** Header names and values, in order. */
-export type HeaderList = readonly { readonly key: string; readonly value: Uint8Array | null }[];
 
 /** Converts between the payloads of one codec and the text that a user reads and types. */
 export class PayloadConverter {
@@ -31,6 +29,11 @@ export class PayloadConverter {
 
   get contentType(): string {
     return this.codec.contentType;
+  }
+
+  /** The version that `encode` writes. */
+  get version(): number {
+    return this.codec.version ?? 1;
   }
 
   /** Whether the user types payloads as text. A codec for raw bytes has no such form. */
@@ -68,11 +71,18 @@ export class PayloadConverter {
     }
   }
 
+  /** Converts a stored payload of an earlier version to `version`. Rejects if a handler could not decode it. */
+  async upgrade(value: Uint8Array, headers: MessageHeaders): Promise<Uint8Array> {
+    return this.codec.encode((await codecOfVersion(this.codec, headers, this.name).decode(value)) as never);
+  }
+
+  /** The codec of the message's kind and version, or else the newest one. */
   #codecOf(headers: HeaderList): Codec<unknown, never> {
-    const { contract, codec } = this;
-    if (contract === undefined || definedKinds(contract).size === 0) return codec;
-    const byName = new Map(headers.flatMap(({ key, value }) => (value === null ? [] : [[key, value] as const])));
-    return definedKinds(contract).get(messageKind(contract, byName))?.codec ?? codec;
+    const { contract } = this;
+    if (contract === undefined) return this.codec;
+    const byName = headersByName(headers);
+    const codec = definedKinds(contract).get(messageKind(contract, byName))?.codec ?? this.codec;
+    return codec.earlierVersions?.[(messageVersion(byName) ?? 0) - 1] ?? codec;
   }
 }
 

@@ -1,5 +1,5 @@
 import type { DeadLetter, RedriveReport } from '@trunkline/bus';
-import { payloadText } from '../core/payload.js';
+import { payloadText, shownVersion, versionLabel } from '../core/payload.js';
 import { type TableView, escapeControls } from '../core/table.js';
 import { formatTime } from '../core/time.js';
 
@@ -20,7 +20,7 @@ export function deadTable(groups: readonly DeadLetterCount[]): TableView {
 
 export function toDeadLetterView(letter: DeadLetter): object {
   const { offset, key, value, diedAtMs, error, origin, attempts, redrives, isRedriven, isDiscarded } = letter;
-  const texts = { key: payloadText(key), value: payloadText(value) };
+  const texts = { key: payloadText(key), value: payloadText(value), version: shownVersion(letter.headers) };
   return {
     offset,
     time: formatTime(diedAtMs),
@@ -44,7 +44,7 @@ export function formatDeadLetter(letter: DeadLetter): string {
   return [
     `${offset}  ${formatTime(diedAtMs)}  ${escapeControls(error.code)}: ${escapeControls(error.text.replace(`[${error.code}] `, ''))}${outcome}`,
     `  from ${escapeControls(from)}${keySuffix}, attempts: ${attempts}`,
-    `  ${escapeControls(payloadText(value) ?? '(tombstone)')}`,
+    `  ${versionLabel(shownVersion(letter.headers))}${escapeControls(payloadText(value) ?? '(tombstone)')}`,
     ...stack.map((line) => `    ${escapeControls(line, true)}`),
   ].join('\n');
 }

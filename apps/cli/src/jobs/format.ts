@@ -1,6 +1,7 @@
 import type { JobStatus } from '@trunkline/bus';
 import { type TableView, escapeControls, formatFields, quoted } from '../core/table.js';
 import { formatTime } from '../core/time.js';
+import type { ShownPayload } from './stored-message.js';
 
 export type FilterOptions = { readonly [Name in (typeof FILTERS)[number]]?: string | undefined };
 
@@ -25,7 +26,7 @@ export function jobsTable(jobs: readonly JobStatus[]): TableView {
   };
 }
 
-export function formatJob(job: JobStatus, payload?: string): string {
+export function formatJob(job: JobStatus, shown?: ShownPayload): string {
   const { id, state, kind, priority, tenant, set, attempt, progress, error, times } = job;
   const fields = formatFields({
     id,
@@ -43,7 +44,8 @@ export function formatJob(job: JobStatus, payload?: string): string {
     started: time(times.startedAtMs),
     'next retry': time(times.retryAtMs),
     finished: time(times.finishedAtMs),
-    payload,
+    'payload version': shown?.payloadVersion,
+    payload: shown?.payload,
   });
   return job.stack === undefined ? fields : `${fields}\n\n${escapeControls(job.stack, true)}`;
 }

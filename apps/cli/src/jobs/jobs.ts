@@ -41,8 +41,8 @@ export async function counts(session: Session, name: string, filter: FilterOptio
 
 export async function show(session: Session, name: string, id: string, options: ShowOptions): Promise<void> {
   const status = withKnownLimit(await requireStatus(await jobOf(session, name, id), name));
-  const payload = options.payload === true ? await payloadAsText(session, name, id, options) : undefined;
-  session.print.result({ ...status, payload }, () => formatJob(status, payload));
+  const shown = options.payload === true ? await payloadAsText(session, name, id, options) : undefined;
+  session.print.result({ ...status, ...shown }, () => formatJob(status, shown));
 }
 
 export async function cancel(session: Session, name: string, id: string): Promise<void> {

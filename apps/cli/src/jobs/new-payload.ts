@@ -4,7 +4,7 @@ import { asError, utf8 } from '@trunkline/kernel';
 import { readFile } from 'node:fs/promises';
 import { type ContractsOption, isTextType, messageConverter } from '../contracts/payloads.js';
 import { CliError, UsageError } from '../core/errors.js';
-import { textOf } from '../core/payload.js';
+import { shownVersion, textOf } from '../core/payload.js';
 import { escapeControls } from '../core/table.js';
 
 export interface PayloadOptions extends ContractsOption {
@@ -18,6 +18,8 @@ export interface NewPayload {
   readonly value: Uint8Array;
   /** Undefined if neither the job nor the options name one. */
   readonly contentType: string | undefined;
+  /** The newest version of the contracts. Without them, that of the stored payload. */
+  readonly version: number;
 }
 
 export function hasNewPayload({ payload, payloadFile }: PayloadOptions): boolean {
@@ -29,12 +31,14 @@ export async function newPayload(queue: string, headers: MessageHeaders, options
   const { payload = '', payloadFile } = options;
   const input = payloadFile === undefined ? utf8(payload) : await readPayload(payloadFile);
   const converter = await messageConverter(queue, { ...options, kind: jobOptionsOf(headers).kind });
-  const header = headers.get(HEADER.contentType);
+  const stored = shownVersion(headers) ?? 1;
+  const version = converter?.version ?? stored;
+  const header = version === stored ? headers.get(HEADER.contentType) : undefined;
   const contentType = options.contentType ?? ((header && textOf(header)) || converter?.contentType);
-  if (converter !== undefined) return { value: await converter.encode(input), contentType };
+  if (converter !== undefined) return { value: await converter.encode(input), contentType, version };
   if (/[/+]json\s*(;|$)/i.test(contentType ?? '')) requireJson(input);
   if (contentType === undefined || isTextType(contentType) || payloadFile !== undefined)
-    return { value: input, contentType };
+    return { value: input, contentType, version };
   const advice = 'pass --contracts to convert JSON, or the encoded bytes with --payload-file';
   throw new UsageError(`the payload has the content type ${escapeControls(contentType)}; ${advice}`);
 }

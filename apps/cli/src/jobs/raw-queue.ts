@@ -1,4 +1,4 @@
-import { type JobStatus, type TrackedQueue, bytes, queue } from '@trunkline/bus';
+import { type Codec, type JobStatus, type TrackedQueue, bytes, queue } from '@trunkline/bus';
 
 export type RawQueue = TrackedQueue<Uint8Array, Uint8Array, void, void, Uint8Array>;
 
@@ -7,10 +7,14 @@ const UNKNOWN_ATTEMPTS = 0;
 
 /**
  * A contract that reads the payloads and output of a queue, or of one of its kinds, without decoding them. It sends
- * payloads with `contentType`.
+ * payloads in `format`.
  */
-export function rawQueue(name: string, kind?: string, contentType?: string): RawQueue {
-  const codec = contentType === undefined ? bytes() : { ...bytes(), contentType };
+export function rawQueue(
+  name: string,
+  kind?: string,
+  format?: Pick<Codec<unknown>, 'contentType' | 'version'>,
+): RawQueue {
+  const codec = { ...bytes(), ...format };
   const contract = queue(name, codec, { tracked: true, output: bytes() });
   const selected = kind === undefined ? contract : contract.jobKind(kind, codec, { output: bytes() });
   return { ...selected, retry: { ...selected.retry, attempts: UNKNOWN_ATTEMPTS } };

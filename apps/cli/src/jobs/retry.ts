@@ -47,10 +47,10 @@ async function retryCorrected(session: Session, name: string, id: string, option
       name,
       'only a failed job with a stored payload can be corrected',
     );
-  const { value, contentType } = await newPayload(name, headers, options);
+  const { value, contentType, version } = await newPayload(name, headers, options);
   if (contentType === undefined)
     throw new UsageError('the job has no content type; pass --contracts, or --content-type such as application/json');
-  const job = (await session.bus()).job(rawQueue(name, jobOptionsOf(headers).kind, contentType), id);
+  const job = (await session.bus()).job(rawQueue(name, jobOptionsOf(headers).kind, { contentType, version }), id);
   if (!(await job.retry({ payload: value }))) throw await wrongState(job, name, RULE);
 }
 

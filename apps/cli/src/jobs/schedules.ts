@@ -2,7 +2,7 @@ import { type Recurrence, type RecurrenceDefinition, type ScheduleStatus, cron, 
 import { type ScheduleRecords, scheduleRecords } from '@trunkline/bus/internal';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { CliError, UsageError } from '../core/errors.js';
-import { payloadText } from '../core/payload.js';
+import { payloadText, shownVersion } from '../core/payload.js';
 import type { Session } from '../core/session.js';
 import { type TableView, formatFields, quoted } from '../core/table.js';
 import { formatTime } from '../core/time.js';
@@ -34,7 +34,10 @@ export async function show(session: Session, queue: string, id: string): Promise
   const { kind } = await requireSchedule(session, queue, id);
   const found = await requireSchedule(session, queue, id, kind);
   const { recurrence, nextRunAtMs, tenant, key, priority, retry, payloadError } = found;
-  const schedule = { ...summaryOf(found), payloadError, payload: found.payload && payloadText(found.payload) };
+  const stored = payloadError === undefined ? await (await recordsOf(session, queue)).get(id) : undefined;
+  const payloadVersion = stored && shownVersion(stored.message.headers);
+  const payload = found.payload && payloadText(found.payload);
+  const schedule = { ...summaryOf(found), payloadError, payload, payloadVersion };
   session.print.result(schedule, () =>
     formatFields({
       id,
@@ -47,7 +50,8 @@ export async function show(session: Session, queue: string, id: string): Promise
       retry: retry && JSON.stringify(retry),
       headers: schedule.headers && JSON.stringify(schedule.headers),
       error: payloadError?.text,
-      payload: schedule.payload ?? undefined,
+      'payload version': payloadVersion,
+      payload: payload ?? undefined,
     }),
   );
 }
@@ -60,7 +64,8 @@ export async function edit(session: Session, queue: string, id: string, options:
   if (current === undefined) throw unknownSchedule(queue, id);
   const recurrence = newRecurrence(current.recurrence, options);
   const payload = hasNewPayload(options) ? await newPayload(queue, current.message.headers, options) : undefined;
-  if (!(await records.edit(id, { recurrence, value: payload?.value }))) throw unknownSchedule(queue, id);
+  const format = payload?.contentType === undefined ? undefined : { ...payload, contentType: payload.contentType };
+  if (!(await records.edit(id, { recurrence, value: payload?.value, format }))) throw unknownSchedule(queue, id);
   await show(session, queue, id);
 }
 

@@ -1,8 +1,9 @@
-import { HEADER, type OutgoingMessage, jobOptionsOf } from '@trunkline/bus/engine';
+import { HEADER, type MessageHeaders, type OutgoingMessage, jobOptionsOf } from '@trunkline/bus/engine';
 import { JobInspector } from '@trunkline/bus/internal';
+import { utf8 } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { type ContractsOption, messageConverter } from '../contracts/payloads.js';
-import { payloadText } from '../core/payload.js';
+import { payloadText, shownVersion } from '../core/payload.js';
 import type { Session } from '../core/session.js';
 import { findStored } from '../queues/stored.js';
 
@@ -20,13 +21,22 @@ export async function storedMessage(
   return await inspector.storedMessage(id);
 }
 
-/** Prints a note and resolves with undefined if the payload is unavailable. */
+export interface ShownPayload {
+  readonly payload: string | undefined;
+  /** Absent for version 1. */
+  readonly payloadVersion: number | undefined;
+}
+
+/**
+ * Prints a note and resolves with undefined if the payload is unavailable. With contracts, the payload is upgraded to
+ * their newest version, in which a correction with the same contracts must be written.
+ */
 export async function payloadAsText(
   session: Session,
   queue: string,
   id: string,
   options: ContractsOption,
-): Promise<string | undefined> {
+): Promise<ShownPayload | undefined> {
   const note = (problem: string): undefined => {
     session.print.note(`the payload is ${problem}`);
   };
@@ -35,6 +45,17 @@ export async function payloadAsText(
   const { value, headers } = message;
   if (headers.has(HEADER.claimSha256)) return note('in a claim store');
   const converter = await messageConverter(queue, { ...options, kind: jobOptionsOf(headers).kind });
-  const list = [...headers].map(([key, header]) => ({ key, value: header }));
-  return payloadText(converter?.display(value, list, note) ?? value) ?? undefined;
+  const show = (shown: Uint8Array | null, own: MessageHeaders): ShownPayload => {
+    const list = [...own].map(([key, header]) => ({ key, value: header }));
+    const payload = payloadText(converter?.display(shown, list, note) ?? shown) ?? undefined;
+    return { payload, payloadVersion: shownVersion(own) };
+  };
+  const stored = shownVersion(headers) ?? 1;
+  if (converter === undefined || value === null || stored >= converter.version) return show(value, headers);
+  const upgraded = await converter.upgrade(value, headers).catch(() => undefined);
+  note(
+    `stored in version ${stored}${upgraded ? '' : `, and cannot be upgraded; correct it in version ${converter.version}`}`,
+  );
+  if (upgraded === undefined) return show(value, headers);
+  return show(upgraded, new Map([[HEADER.version, utf8(String(converter.version))]]));
 }

@@ -1,4 +1,4 @@
-import type { HeaderList } from '../contracts/payloads.js';
+import type { HeaderList } from '../core/payload.js';
 import { CliError } from '../core/errors.js';
 import { isRecord } from '../core/json.js';
 import { textOf } from '../core/payload.js';

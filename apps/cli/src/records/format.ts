@@ -1,6 +1,6 @@
 import type { FetchedRecord } from '@trunkline/client';
 import { prettyJson } from '../core/json.js';
-import { payloadText, textOf } from '../core/payload.js';
+import { headersByName, payloadText, shownVersion, textOf, versionLabel } from '../core/payload.js';
 import { escapeControls } from '../core/table.js';
 import { formatTime } from '../core/time.js';
 
@@ -20,12 +20,15 @@ export interface RecordView {
   readonly time: string;
   readonly key: string | null;
   readonly value: string | null;
+  /** The version of the value. Absent for version 1. */
+  readonly version?: number;
   /** In their original order. Names may repeat. */
   readonly headers: readonly { readonly key: string; readonly value: string | null }[];
 }
 
 export function toRecordView(record: ReadRecord): RecordView {
   const { topic, partition, offset, timestampMs, key, value, headers } = record;
+  const version = shownVersion(headersByName(headers));
   return {
     topic,
     partition,
@@ -33,6 +36,7 @@ export function toRecordView(record: ReadRecord): RecordView {
     time: formatTime(timestampMs),
     key: payloadText(key),
     value: payloadText(value),
+    ...(version !== undefined && { version }),
     headers: headers.map((header) => ({ key: header.key, value: payloadText(header.value) })),
   };
 }
@@ -45,7 +49,10 @@ export interface RecordStyle {
 /** Formats a message as `partition/offset time key value`. Headers and indented values go on the following lines. */
 export function formatRecord(record: RecordView, { pretty = false, headers = false }: RecordStyle): string {
   const { partition, offset, time, key, value } = record;
-  const valueText = value === null ? '(tombstone)' : escapeControls(pretty ? prettyJson(value) : value, true);
+  const valueText =
+    value === null
+      ? '(tombstone)'
+      : versionLabel(record.version) + escapeControls(pretty ? prettyJson(value) : value, true);
   const topicPartition = `${partition}/${offset}  ${time}  ${key === null ? '-' : escapeControls(key)}`;
   const lines = headers
     ? record.headers.map((header) => `  ${escapeControls(`${header.key}: ${header.value ?? ''}`)}`)

@@ -37,6 +37,12 @@ export async function produce(
   const headers = header.map(([key, value]) => ({ key, value: utf8(value) }));
   if (typeHeader === undefined && contentType !== undefined)
     headers.push({ key: 'content-type', value: utf8(contentType) });
+  if (converter !== undefined && new Map(header).has(HEADER.version))
+    throw new UsageError(
+      `--contracts writes the newest version, so it cannot be used with the header ${HEADER.version}`,
+    );
+  if (converter !== undefined && converter.version > 1)
+    headers.push({ key: HEADER.version, value: utf8(String(converter.version)) });
   const { kind, ...withoutKind } = options;
   const events = converter?.contract?.kind === 'topic' ? converter.contract : undefined;
   if (events !== undefined && kind !== undefined)

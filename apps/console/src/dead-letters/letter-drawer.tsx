@@ -79,6 +79,7 @@ function Details(details: DeadLetterDetails): ReactNode {
         items={[
           ['Status', <LetterStatus key="status" status={status} />],
           ['Code', error.code],
+          ['Version', message.version],
           ['Key', message.key && <span className="mono wrap">{bytesText(message.key)}</span>],
           [
             'Job',

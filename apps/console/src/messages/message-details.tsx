@@ -55,6 +55,7 @@ export function MessageDetails({ message, onLoadAll }: DetailsProps): ReactNode 
           ['Kind', <KindBadge key="kind" kind={message.kind} />],
           ['Channel', place],
           ['Event kind', message.eventKind],
+          ['Version', message.version],
           ['Time', time],
           ['Key', keyFact],
           ['ID', id === undefined ? null : <Copyable text={id} label="Copy ID" />],

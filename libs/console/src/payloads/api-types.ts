@@ -45,6 +45,8 @@ export interface MessageSummary {
   readonly kind: MessageKind;
   /** The kind of an event within its topic. */
   readonly eventKind?: string;
+  /** The version of the payload. Absent for version 1. */
+  readonly version?: number;
   /** `ce_id`, or the correlation id of a request or reply. Messages of other clients may have none. */
   readonly id?: string;
   readonly key: BytesView | null;

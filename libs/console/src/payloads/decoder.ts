@@ -1,5 +1,6 @@
 import { HEADER } from '@trunkline/bus';
 import type { AnnouncedCodec, AnnouncedContract, Delivery } from '@trunkline/bus/engine';
+import { messageVersion } from '@trunkline/bus/internal';
 import type { MessageKind, MessageSummary, MessageView, PayloadView } from './api-types.js';
 import { bytesView, utf8Prefix } from './bytes-view.js';
 import { messageId, shortHeader } from './message-identity.js';
@@ -77,6 +78,7 @@ export class PayloadDecoder {
     const { channel, partition, offset, timestampMs, key, value, headers } = message;
     const id = messageId(headers);
     const eventKind = eventKindOf(headers, this.contractOf(message));
+    const version = messageVersion(headers) ?? 1;
     const payload = payloadView(message, this.codecOf(message), {
       maxLength: PREVIEW_LENGTH,
       isCompact: true,
@@ -89,6 +91,7 @@ export class PayloadDecoder {
       timestampMs,
       kind: this.kindOf(message),
       ...(eventKind !== undefined && { eventKind }),
+      ...(version > 1 && { version }),
       ...(id !== undefined && { id }),
       key: key === null ? null : bytesView(key, MAX_KEY_BYTES),
       // A substring would keep the whole decoded payload in memory for as long as the summary lives.

@@ -2,6 +2,7 @@ import { isUtf8 } from 'node:buffer';
 import { isDeepStrictEqual } from 'node:util';
 import { HEADER, headerText } from '@trunkline/bus';
 import { type AnnouncedCodec, jobOptionsOf } from '@trunkline/bus/engine';
+import { messageVersion } from '@trunkline/bus/internal';
 import { HttpError } from '../core/route.js';
 import type { PayloadDecoder, StoredMessage } from '../payloads/decoder.js';
 import { payloadView } from '../payloads/payload-view.js';
@@ -11,7 +12,7 @@ import type { PayloadDraft } from './api-types.js';
 const LENGTH_MAX = 1_048_576;
 const TOO_LARGE = { unsupported: 'It is larger than 1 MiB.' };
 
-/** Converts the payload of one job to text and back, in the format in which it is stored. */
+/** Converts the payload of one job to text and back, in the format and version in which it is stored. */
 export class PayloadEditor {
   readonly #codec: AnnouncedCodec;
 
@@ -24,7 +25,8 @@ export class PayloadEditor {
       headerText(message.headers, HEADER.contentType) || (announced?.contentType ?? 'application/json');
     // The JSON Schema of a queue does not apply to its kinds. A protobuf type is named in the content type.
     const isOwn = jobOptionsOf(message.headers).kind === undefined || announced?.protobuf !== undefined;
-    this.#codec = isOwn && announced?.contentType === contentType ? announced : { contentType };
+    const isAnnouncedVersion = messageVersion(message.headers) === (announced?.version ?? 1);
+    this.#codec = isOwn && isAnnouncedVersion && announced?.contentType === contentType ? announced : { contentType };
   }
 
   /** A payload that cannot be shown completely has no draft, because saving it would lose the rest. */

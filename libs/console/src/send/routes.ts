@@ -10,8 +10,6 @@ import { sendMessage } from './send-message.js';
 import { codecOfKind } from '../payloads/event-kinds.js';
 
 const MAX_PENDING_SENDS = 8;
-/** Kinds of job are not announced, and the schema of their queue does not apply to them. */
-const KIND_CODEC = { contentType: 'application/json' };
 
 export function sendRoutes(context: ConsoleContext, directory: ServiceDirectory, decoder: PayloadDecoder): Route[] {
   let pending = 0;
@@ -48,7 +46,8 @@ export function sendRoutes(context: ConsoleContext, directory: ServiceDirectory,
     pending += 1;
     try {
       const response = await sendMessage(context, decoder, { ...options, contract, value, signal });
-      const unchecked = contract.payload !== KIND_CODEC ? [] : ['The payload of a kind is not validated.'];
+      const unchecked =
+        contract.kind === 'queue' && kind !== undefined ? ['The payload of a kind is not validated.'] : [];
       return { ...response, notes: [...notes, ...unchecked, ...response.notes] };
     } finally {
       pending -= 1;
@@ -62,7 +61,12 @@ export function sendRoutes(context: ConsoleContext, directory: ServiceDirectory,
 }
 
 function kindCodec(contract: AnnouncedContract, kind: string): AnnouncedCodec {
-  const codec = contract.kind === 'queue' ? KIND_CODEC : codecOfKind(contract, kind);
+  if (contract.kind === 'queue') {
+    // Only the version of a kind of job is announced, and the schema of its queue does not apply to it.
+    const versions = contract.jobKindVersions?.filter(({ name }) => name === kind).map(({ version }) => version);
+    return { contentType: 'application/json', version: Math.max(1, ...(versions ?? [])) };
+  }
+  const codec = codecOfKind(contract, kind);
   if (codec !== undefined) return codec;
   throw new HttpError(400, `No service announces the kind ${JSON.stringify(kind)} of ${contract.name}.`);
 }

@@ -77,6 +77,7 @@ function contract(value: unknown): AnnouncedContract {
     payload: codec(fields['payload'], 'payload'),
     ...optional(fields, 'reply', codec),
     ...optional(fields, 'eventKinds', (kinds, field) => list(kinds, field, eventKind)),
+    ...optional(fields, 'jobKindVersions', (kinds, field) => list(kinds, field, jobKindVersion)),
     settings: settings(fields['settings']),
   };
 }
@@ -86,10 +87,16 @@ function eventKind(value: unknown, field: string): { readonly name: string; read
   return { name: name(fields['name'], 'the name of a kind'), payload: codec(fields['payload'], 'payload') };
 }
 
+function jobKindVersion(value: unknown, field: string): { readonly name: string; readonly version: number } {
+  const fields = object(value, field);
+  return { name: text(fields['name'], 'the name of a kind'), version: number(fields['version'], 'version') };
+}
+
 function codec(value: unknown, field: string): AnnouncedCodec {
   const fields = object(value, field);
   return {
     contentType: text(fields['contentType'], 'contentType'),
+    ...optional(fields, 'version', number),
     ...optional(fields, 'jsonSchema', schema),
     ...optional(fields, 'protobuf', (protobuf) => {
       const { typeName, descriptorSet } = object(protobuf, 'protobuf');

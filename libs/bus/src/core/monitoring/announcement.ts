@@ -54,6 +54,8 @@ export interface AnnouncedContract {
   readonly reply?: AnnouncedCodec;
   /** The kinds that the process has defined for a topic, if any. */
   readonly eventKinds?: readonly { readonly name: string; readonly payload: AnnouncedCodec }[];
+  /** The kinds of a queue whose payloads are beyond version 1, if any. */
+  readonly jobKindVersions?: readonly { readonly name: string; readonly version: number }[];
   /** Such as `tracked`, `priorities`, `broadcast`, `partitions`, `timeoutMs` and `attempts`. */
   readonly settings: AnnouncedSettings;
 }
@@ -61,6 +63,8 @@ export interface AnnouncedContract {
 /** What a process without the contract needs in order to decode and encode its payloads. */
 export interface AnnouncedCodec {
   readonly contentType: string;
+  /** The version that the other fields describe, and that a sender writes. Absent for version 1. */
+  readonly version?: number;
   readonly jsonSchema?: Readonly<Record<string, unknown>>;
   /** The message's full name, and a `FileDescriptorSet` in base64 that defines it. */
   readonly protobuf?: { readonly typeName: string; readonly descriptorSet: string };

@@ -3,6 +3,7 @@ import type { Codec } from '../../core/contracts/codec.js';
 import { handlerCodecs, senderCodecs } from '../../core/contracts/contract-codecs.js';
 import { type Contract, isBroadcastCall, isTracked } from '../../core/contracts/contract.js';
 import { eventKindsOf } from '../../core/contracts/event-kinds.js';
+import { kindsOf } from '../../core/contracts/job-kinds.js';
 import { type JsonSchema, KEYWORD, mapSubschemas } from '../../core/contracts/json-schema.js';
 
 type AnyCodec = Codec<unknown, never>;
@@ -18,15 +19,24 @@ const described = new WeakMap<AnyCodec, AnnouncedCodec>();
 
 /** Describes a contract, with or without the schemas of its payloads. */
 export function announcedContract(contract: Contract, withSchemas: boolean): AnnouncedContract {
-  const describe = withSchemas ? describeCodec : ({ contentType }: AnyCodec): AnnouncedCodec => ({ contentType });
+  const describe = withSchemas ? describeCodec : formatOf;
   const [reply] = handlerCodecs(contract);
   const eventKinds = [...eventKindsOf(contract)].map(([name, { codec }]) => ({ name, payload: describe(codec) }));
+  const jobKindVersions = [...kindsOf(contract)].flatMap(
+    ([
+      name,
+      {
+        codec: { version = 1 },
+      },
+    ]) => (version > 1 ? { name, version } : []),
+  );
   return {
     name: contract.name,
     kind: contract.kind,
     payload: describe(senderCodecs(contract)[0]!),
     ...(reply !== undefined && { reply: describe(reply) }),
     ...(eventKinds.length > 0 && { eventKinds }),
+    ...(jobKindVersions.length > 0 && { jobKindVersions }),
     settings: settingsOf(contract),
   };
 }
@@ -70,6 +80,10 @@ function settingsOf(contract: Contract): AnnouncedSettings {
   return definedSettings({ ...channel, timeoutMs, ...jobs, ...kept });
 }
 
+function formatOf({ contentType, version = 1 }: AnyCodec): AnnouncedCodec {
+  return { contentType, ...(version > 1 && { version }) };
+}
+
 function describeCodec(codec: AnyCodec): AnnouncedCodec {
   let description = described.get(codec);
   if (description === undefined) {
@@ -77,7 +91,7 @@ function describeCodec(codec: AnyCodec): AnnouncedCodec {
     const given = serializable(() => codec.jsonSchema?.());
     const jsonSchema = given && declaredTypes(given);
     const protobuf = serializable(() => codec.protobuf?.());
-    description = { contentType: codec.contentType, ...(jsonSchema && { jsonSchema }), ...(protobuf && { protobuf }) };
+    description = { ...formatOf(codec), ...(jsonSchema && { jsonSchema }), ...(protobuf && { protobuf }) };
     described.set(codec, description);
   }
   return description;

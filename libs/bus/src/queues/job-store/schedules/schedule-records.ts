@@ -1,5 +1,5 @@
 import { INTERNAL_ID_PREFIX, JOB_HEADER } from '@trunkline/jobs';
-import { bytesEqual } from '@trunkline/kernel';
+import { bytesEqual, utf8 } from '@trunkline/kernel';
 import type { BusContext } from '../../../core/context.js';
 import type { OutgoingMessage } from '../../../core/engine.js';
 import { TrunklineError } from '../../../core/errors/error.js';
@@ -32,8 +32,10 @@ export interface ScheduleRecordDependencies extends Pick<BusContext, 'random'>, 
 export interface ScheduleEdit {
   /** From `every` or `cron`, or the `text` of one. */
   readonly recurrence?: Recurrence | string | undefined;
-  /** The encoded payload, in the content type of the stored one. */
+  /** The encoded payload, by default in the content type and version of the stored one. */
   readonly value?: Uint8Array | undefined;
+  /** With `value`: its format, if that may differ from the stored one. */
+  readonly format?: { readonly contentType: string; readonly version: number } | undefined;
 }
 
 /** The stored schedules of a queue, for a tool that does not have its contract. */
@@ -80,13 +82,13 @@ export class ScheduleRecords {
   }
 
   /** Keeps everything that `edit` omits. Resolves with false if the id is unknown. */
-  async edit(id: string, { recurrence, value }: ScheduleEdit): Promise<boolean> {
+  async edit(id: string, { recurrence, value, format }: ScheduleEdit): Promise<boolean> {
     const definition = recurrence === undefined ? undefined : definitionOf(scheduleName(this.queue, id), recurrence);
     for (;;) {
       const existing = await this.#lookup(id);
       if (existing?.record === undefined) return false;
       const current = carriedJob(existing.record);
-      const message = value === undefined ? current.message : { ...current.message, value };
+      const message = value === undefined ? current.message : withValue(current.message, value, format);
       if (await this.#store(id, existing, { ...current, message, recurrence: definition ?? current.recurrence }))
         return true;
     }
@@ -146,6 +148,14 @@ export class ScheduleRecords {
     if (firstMs !== undefined) return firstMs;
     throw new TrunklineError('MISUSE', `${scheduleName(this.queue, id)}: ${recurrence.text} has no future time`);
   }
+}
+
+function withValue(message: OutgoingMessage, value: Uint8Array, format: ScheduleEdit['format']): OutgoingMessage {
+  if (format === undefined) return { ...message, value };
+  const headers = new Map(message.headers).set(HEADER.contentType, utf8(format.contentType));
+  if (format.version > 1) headers.set(HEADER.version, utf8(String(format.version)));
+  else headers.delete(HEADER.version);
+  return { ...message, value, headers };
 }
 
 /** A damaged schedule can still be replaced. */
