@@ -37,6 +37,17 @@ it.each([
       'A-3 is cancelled: stock released, payment voided',
     ],
   ],
+  [
+    'webhooks',
+    [
+      '/globex got {"units":3}',
+      '/acme got {"units":1}',
+      '/acme got {"units":2}',
+      'replaying acme',
+      '/acme got {"units":1}',
+      '/acme got {"units":2}',
+    ],
+  ],
   ['worker-thread', ['78498 primes below 1,000,000', 'the endless job is running', 'the endless job is cancelled']],
 ])('%s prints its results and exits', async (name, lines) => {
   expect(await run(name)).toEqual(lines);
