@@ -29,7 +29,10 @@ export const ERROR_CODES = {
   PAYLOAD_LOST: { retriable: false },
   /** The payload was deliberately removed from the claim store after it was used. */
   PAYLOAD_REMOVED: { retriable: false },
-  /** The claim store, deduplication store or schema registry is unreachable, timed out or rejected the login. */
+  /**
+   * The claim store, deduplication store or schema registry is unreachable, timed out or rejected the login. Or a message
+   * has a newer version than the contract.
+   */
   STORE_UNAVAILABLE: { retriable: true },
   /** No tracked job has this id, or the job finished and is no longer kept. */
   JOB_NOT_FOUND: { retriable: false },
