@@ -4,7 +4,7 @@ import { Test, type TestingModule } from '@nestjs/testing';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { memory } from '@trunkline/engine-memory';
 import { Bus, type Message, Respond, Schedule, Subscribe, TrunklineModule, Work } from '../index.js';
-import { call, every, fixed, json, queue, topic } from '../index.js';
+import { call, every, fixed, json, queue, topic, versioned } from '../index.js';
 import { type TestBus, createTestBus } from './index.js';
 
 const OrderPlaced = topic('orders.placed', json<{ id: number }>());
@@ -101,6 +101,13 @@ describe('a test bus in memory', () => {
     expect(await bus.deadLetters(SendEmail)).toMatchObject([
       { payload: 'bad', group: 'email.send.workers', attempts: 3, error: { text: 'no such address' } },
     ]);
+  });
+
+  it('upgrades the payloads of dead letters to the newest version', async () => {
+    await app.get(Bus).enqueue(SendEmail, 'bad');
+    await bus.time.advance(120_000);
+    const codec = versioned(json<string>()).next(json<{ to: string }>(), (to) => ({ to }));
+    expect(await bus.deadLetters(queue(SendEmail.name, codec))).toMatchObject([{ payload: { to: 'bad' } }]);
   });
 
   it('runs schedules and batches when they are due', async () => {

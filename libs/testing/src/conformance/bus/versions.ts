@@ -121,7 +121,7 @@ function describeReaders(kit: Kit): void {
     await bus.publish(before, { calls: 1 });
     await bus.publish(after, { units: 2 });
     expect(await payloadsOf(bus.history(after))).toEqual(units(1, 2));
-    await expect(payloadsOf(bus.history(before))).rejects.toThrow(UNKNOWN);
+    await expect(payloadsOf(bus.history(before, { skipUndecodable: true }))).rejects.toThrow(UNKNOWN);
   });
 
   it('are all accepted by bytes, text and patterns, and only those after the first have a header', async () => {
