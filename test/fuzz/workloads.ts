@@ -54,28 +54,6 @@ const share: Workload = async (client, attempt, round) => {
   await attempt(() => consumer.close());
 };
 
-const lease: Workload = async (client, attempt, round) => {
-  const consumer = client.leaseConsumer({
-    groupId: 'leased',
-    topics: ['a'],
-    from: 'earliest',
-    order: 'key',
-    onRecords: (records) => {
-      for (const record of records) {
-        if (round.chance(50)) consumer.accept(record);
-        else consumer.release(record, { delayMs: WAIT_MS, state: Uint8Array.of(1) });
-      }
-    },
-  });
-  await attempt(() => consumer.ready(5_000));
-  await repeat(async () => {
-    await attempt(() => consumer.setDemand('a', 4, 2));
-    await sleep(client.cluster.ports.clock, WAIT_MS);
-    await attempt(() => consumer.flush(2_000));
-  });
-  await attempt(() => consumer.close());
-};
-
 const administer: Workload = async (client, attempt, round) => {
   const admin = client.admin();
   const options = { timeoutMs: 3_000 };
@@ -100,4 +78,4 @@ const administer: Workload = async (client, attempt, round) => {
 };
 
 /** Ordinary uses of the client. They run concurrently. */
-export const WORKLOADS: readonly Workload[] = [produce, transact, consume, consume, share, lease, administer];
+export const WORKLOADS: readonly Workload[] = [produce, transact, consume, consume, share, administer];

@@ -1,10 +1,10 @@
 // Three buses under a steady load are cut from one broker, and must resume when the fault ends. They use neither relays
-// nor the job store, the lease extension or routed calls, as on Apache Kafka.
+// nor the job store nor routed calls, as on Apache Kafka.
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { Bus, call, json, queue, topic } from '@trunkline/bus';
 import { KafkaError } from '@trunkline/client';
 import { KafkaEngine } from '@trunkline/engine-kafka';
-import { DedupeProduce, JobExchange, LeaseFetch, OpenCalls } from '@trunkline/protocol';
+import { DedupeProduce, JobExchange, OpenCalls, ReadShareProgress } from '@trunkline/protocol';
 import { bootstrapOf } from './cluster/node.js';
 import { ProbedCluster } from './cluster/probed-cluster.js';
 import { SimHost } from './system/host.js';
@@ -42,7 +42,7 @@ function hideExtensions(): void {
   const prototype = Object.getPrototypeOf(new SimHost(cluster.sim, cluster.network, 'unused').client().cluster);
   const { versionOf } = prototype;
   jest.spyOn(prototype, 'versionOf').mockImplementation(function (this: unknown, ...args: unknown[]) {
-    if (![DedupeProduce, JobExchange, LeaseFetch, OpenCalls].some((api) => api === args[1]))
+    if (![DedupeProduce, JobExchange, OpenCalls, ReadShareProgress].some((api) => api === args[1]))
       return versionOf.apply(this, args);
     return Promise.reject(new KafkaError('UNSUPPORTED_BROKER', 'hidden by the test'));
   });

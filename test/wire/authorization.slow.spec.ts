@@ -301,25 +301,6 @@ describe('a single node', () => {
       expect((await fetch('one')).responses).toHaveLength(1);
     });
 
-    it('leases nothing to a member that is over its quota, and still serves its renewals', async () => {
-      await start();
-      const topicId = await newTopic(test, 'orders');
-      for (let count = 0; count < 2; count++) await produce(test, 'orders');
-      await setQuota({ user: 'ANONYMOUS' }, 'consumer_byte_rate', 1);
-      const member = { topicId, startAtEarliest: true, leaseMs: 60_000, maxBytes: 1_000, maxRecords: 1, released: [] };
-      const lease = async (more = {}) =>
-        (await sendGenerated(test, apis.LeaseFetch, 0, { ...member, ...more })).topics[0]!.partitions[0]!;
-      await test.send(apis.FindCoordinator, 3, { key: 'x' });
-      await until('a record is leased', async () => {
-        await sendGenerated(test, apis.ShareGroupHeartbeat, 1, { subscribedTopicNames: ['orders'] });
-        return (await lease()).records.length > 0;
-      });
-      const renewal = { held: null, renew: true };
-      expect(await lease(renewal)).toMatchObject({ errorCode: 0, records: { length: 0 }, hasMore: false });
-      await setQuota({ user: 'ANONYMOUS' }, 'consumer_byte_rate', 1_000);
-      expect((await lease(renewal)).records.length).toBeGreaterThan(0);
-    });
-
     it('throttles by request time', async () => {
       await start();
       await setQuota({ user: 'alice' }, 'request_percentage', 1e-9);

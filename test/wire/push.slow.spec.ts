@@ -32,17 +32,6 @@ describe('a subscription', () => {
     expect(client.hasEnded(-1)).toBe(false);
   });
 
-  it('to LeaseFetch, which released clients send, is declined without harm to the connection', async () => {
-    const { client, topic } = await subscribed();
-    const member = { groupId: 'g', memberId: 'm', keyOrder: true, leaseMs: 30_000, disconnectGraceMs: 0 };
-    const fetch = { startAtEarliest: true, maxWaitMs: 0, maxBytes: 1_000, leave: false, topics: [] };
-    client.write(-2, apis.LeaseFetch, 0, { ...member, ...fetch });
-    await client.waitForEnd(-2);
-    expect(client.framesOf(-2)).toHaveLength(1);
-    await produce(client, topic, batchOf(['a']));
-    await client.waitForValues(-1, 1);
-  });
-
   it('waits for credit without blocking produces or other subscriptions', async () => {
     const { client, topic } = await subscribed(1_000);
     const values = ['a', 'b', 'c'].map((letter) => letter.repeat(1_000));
@@ -161,7 +150,7 @@ describe('push mode', () => {
   it('is neither advertised nor opened with trunkline.push.enable=false', async () => {
     const client = (await start({ config: { 'trunkline.push.enable': 'false' } })).connect();
     const keys = (await roundTrip(client)).apiKeys.map(({ apiKey }) => apiKey);
-    expect(keys).toContain(apis.LeaseFetch.key);
+    expect(keys).toContain(apis.JobExchange.key);
     expect(keys).not.toContain(apis.OpenPush.key);
     expect(errorsIn(await client.send(apis.OpenPush, 0, { windowBytes: 1 }))).toEqual(['UNSUPPORTED_VERSION']);
   });

@@ -12,7 +12,6 @@ import {
   errorOf,
   join,
 } from './job-exchange-fixture.js';
-import { Leases } from '../../libs/broker/src/compat/leases/leases.js';
 
 let test: TestBroker;
 let clock: ManualClock;
@@ -71,18 +70,6 @@ describe('the move of a plain topic', () => {
     expect(await stage()).toBe('importing');
     await alter([{ name: 'trunkline.job.store', value: 'false' }]);
     expect(await stage()).toBe('log');
-  });
-
-  it('fences a lease member that is still attached', async () => {
-    await test.send(apis.FindCoordinator, 3, { key: groupId, keyType: 0 });
-    const member = { groupId, memberId: WORKER, subscribedTopicNames: [QUEUE] };
-    await test.send(apis.ShareGroupHeartbeat, 1, { ...member, memberEpoch: 0 });
-    await test.send(apis.ShareGroupHeartbeat, 1, { ...member, memberEpoch: -1 });
-    const { metadata, shares } = test.broker.components;
-    const key = { groupId, topicId: metadata.image.topics.byName(QUEUE)!.id, partition: 1 };
-    const attached = Leases.of(shares).open(key, { keyOrder: true, startAtEarliest: true }, false);
-    await take();
-    expect(() => attached.use()).toThrow(/belongs to the job store/);
   });
 });
 

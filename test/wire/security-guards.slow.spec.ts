@@ -4,14 +4,13 @@ import * as apis from '@trunkline/protocol';
 import {
   LinkClient,
   ManualClock,
-  RecordingLogger,
   type TestBroker,
   type TestBrokerOptions,
   startTestBroker,
   until,
 } from '@trunkline/testing';
 import { PLAIN_MODULE, logIn, scramLogIn, setPassword } from './authentication-fixture.js';
-import { AUTHORIZER, errorsIn, newTopic, sendGenerated } from './authorization/fixture.js';
+import { errorsIn, newTopic, sendGenerated } from './authorization/fixture.js';
 import { type Sender, batchOf } from './data-fixture.js';
 
 let test: TestBroker;
@@ -176,12 +175,5 @@ describe('a secured broker', () => {
     const message = await start(Object.fromEntries(lines.map((line) => [line, '']))).catch(String);
     expect(lines.filter((line) => message.includes(line.slice(0, 20)))).toEqual([]);
     expect(message).toContain('backslash');
-  });
-
-  it('audits a reset of leased offsets', async () => {
-    const logger = new RecordingLogger();
-    await start({ ...AUTHORIZER, 'super.users': 'User:ANONYMOUS' }, { logger });
-    await test.send(apis.LeaseReset, 0, { groupId: 'mail', topic: 'orders', partitions: [] });
-    expect(logger.lines.at(-1)?.fields).toMatchObject({ audit: 'change', api: 'LeaseReset' });
   });
 });

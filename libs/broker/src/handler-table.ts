@@ -77,7 +77,7 @@ import { deleteShareGroupOffsets } from './handlers/share/92-delete-share-group-
 import { createAcls, deleteAcls, describeAcls } from './handlers/security/29-31-acls.js';
 import { alterClientQuotas, describeClientQuotas } from './handlers/security/48-49-client-quotas.js';
 import { requireRules } from './handlers/authorization/guarded-handlers.js';
-import { withLeaseQuota, leaseFetch, leaseReset, leaseState } from './compat/index.js';
+import { readShareProgress } from './handlers/share/30003-read-share-progress.js';
 import { withMutationQuota } from './quotas/mutation-quota.js';
 import { saslAuthenticate, saslHandshake } from './handlers/security/17-36-sasl.js';
 import { delegationTokenHandlers } from './handlers/security/38-41-delegation-tokens.js';
@@ -184,9 +184,7 @@ export const HANDLERS: readonly AnyHandler[] = withApiVersions(
     ratePermit,
     concurrencyPermits,
     dedupeProduce,
-    withLeaseQuota(leaseFetch),
-    leaseReset,
-    leaseState,
+    readShareProgress,
     openPush,
     pushControl,
     jobExchange,

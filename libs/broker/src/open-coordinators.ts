@@ -1,5 +1,4 @@
 import type { CloseStack } from './core/close-stack.js';
-import { requestJournal } from './compat/index.js';
 import type { BrokerComponents } from './components.js';
 import { type HostResources, resourceLimits } from './config/resource-limits.js';
 import { GroupCoordinator } from './groups/group-coordinator.js';
@@ -29,7 +28,7 @@ export async function openCoordinators(
   closeStack.add(async () => groups.close());
   const transactional = await openTransactions({ ...deps, stateBytesMax: limits.transactionStateBytesMax });
   closeStack.add(async () => transactional.transactions.close());
-  const shares = await Shares.open({ ...deps, ...groupOptions, groups, requestJournal });
+  const shares = await Shares.open({ ...deps, ...groupOptions, groups });
   closeStack.add(async () => shares.close());
   const globalLimits = await GlobalLimits.open(deps, resources);
   closeStack.add(async () => globalLimits.close());

@@ -75,7 +75,6 @@ export async function startBroker(options: StartOptions, closeStack: CloseStack)
   closeStack.add(async () => groups.drain()); // So would group members that wait for a rebalance.
   closeStack.add(async () => components.suspects?.close());
   closeStack.add(async () => components.transactions.drain());
-  closeStack.add(async () => components.shares.drain());
   closeStack.add(async () => components.jobSessions.drain());
   closeStack.add(async () => components.calls.close());
   closeStack.add(() => server.stopListening());

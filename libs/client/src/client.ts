@@ -4,7 +4,6 @@ import { KafkaCluster } from './cluster/kafka-cluster.js';
 import { type ClientSettings, type ClientOptions, clientConfig } from './config.js';
 import { Consumer } from './consumer/consumer.js';
 import type { ConsumerOptions } from './consumer/consumer-options.js';
-import { LeaseConsumer, type LeaseConsumerOptions } from './compat/index.js';
 import type { ClientPorts } from './ports.js';
 import { Producer } from './producer/producer.js';
 import type { ProducerOptions } from './producer/producer-options.js';
@@ -60,11 +59,6 @@ export class KafkaClient {
 
   shareConsumer(options: ShareConsumerOptions): ShareConsumer {
     return this.#track(new ShareConsumer(this.cluster, options));
-  }
-
-  /** Creates a member of a share group that uses Trunkline's lease extension. Check `supportsLeases` first. */
-  leaseConsumer(options: LeaseConsumerOptions): LeaseConsumer {
-    return this.#track(new LeaseConsumer(this.cluster, options));
   }
 
   admin(options: AdminOptions = {}): Admin {

@@ -6,7 +6,7 @@ export const PREFIX = 'trunkline';
 const CRASH_RECORD =
   /^trunkline(?: holder=(?<holder>[\w-]{1,64}))?(?: begun=(?<begun>[\d,]+))?(?: deaths=(?<crashes>[\d:,]+))?/;
 const PROGRESS =
-  /(?: at=(?<at>\d{1,16})(?: done=(?<done>[\w-]+))?(?: again=(?<again>[\w-]+))?(?: open=(?<open>[\w-]+))?\.)?$/;
+  /(?: at=(?<at>\d{1,16})(?: done=(?<done>[\w-]+))?(?: again=(?<again>[\w-]+))?(?: open=(?<open>[\w-]+))?(?: journal=(?<journal>\d{1,16}:\d{1,16}))?\.)?$/;
 const METADATA = new RegExp(CRASH_RECORD.source + PROGRESS.source);
 
 /** Splits commit metadata into its fields. Foreign or malformed metadata has none. */

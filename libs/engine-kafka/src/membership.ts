@@ -24,9 +24,10 @@ import { type Timer, type Uuid, ZERO_UUID, asError, ExponentialBackoff, sleep } 
 import { decodeCrashRecord, encodeCrashRecord } from './crash-record.js';
 import { FinalCommits } from './final-commits.js';
 import { GroupSession, type GroupSessionOptions } from './group-session.js';
+import { committedProgress } from './leases/journal-progress.js';
 import type { KafkaSettings } from './options.js';
 import { type PartitionState, hasChanged, hasFinished } from './partition-state.js';
-import { NO_PROGRESS, decodeProgress, ownMetadata, withProgress } from './progress-codec.js';
+import { NO_PROGRESS, ownMetadata, withProgress } from './progress-codec.js';
 import type { PartitionReader } from './reader.js';
 import { Revocations } from './revocations.js';
 import { type StartPolicy, startOffsets } from './start-offsets.js';
@@ -244,15 +245,15 @@ export class Membership implements TransactionalMember {
     const committed = await this.#member.committed(added);
     const uncommitted = added.filter((_, index) => committed[index] === undefined);
     const starts = await startOffsets(this.cluster, uncommitted, this.options);
+    const progresses = await committedProgress(this.cluster, this.options.group, added, committed);
     const wanted = new Set(remaining());
     const first: GroupOffset[] = [];
     added.forEach((partition, index) => {
       if (!wanted.has(partition)) return;
       const name = nameOfPartition(partition);
       const { offset, leaderEpoch } = committed[index] ?? starts.get(name)!;
-      const metadata = ownMetadata(committed[index]);
-      const state = this.#stateAt(offset, leaderEpoch, decodeProgress(offset, metadata));
-      const record = decodeCrashRecord(metadata);
+      const state = this.#stateAt(offset, leaderEpoch, progresses[index]);
+      const record = decodeCrashRecord(ownMetadata(committed[index]));
       this.#committed.set(name, state);
       if (this.session.isRetained(partition) && this.#resume(partition, state, record)) return;
       this.#topicIds.set(name, topicIds[index]!);

@@ -20,9 +20,10 @@ export const NO_PROGRESS: Progress = { finished: [], retries: [] };
  * They reject new fields too, so a leading zero of the position marks a commit that has a `leaderEpoch`.
  */
 export function withProgress(prefix: string, position: number, progress: Progress, leaderEpoch = -1): string {
-  const { finished, retries, summary } = progress;
+  const { finished, retries, summary, importedUntil } = progress;
   if (finished.length === 0 && retries.length === 0 && summary === undefined) return prefix;
-  let available = MAX_METADATA_LENGTH - prefix.length - FRAMING_LENGTH;
+  const journal = importedUntil === undefined ? '' : ` journal=${importedUntil}:${countOffsets(finished)}`;
+  let available = MAX_METADATA_LENGTH - prefix.length - FRAMING_LENGTH - journal.length;
   const share = retries.length === 0 ? 1 : FINISHED_SHARE;
   let done = encodeFinished(position, finished, available * share);
   let open = '';
@@ -37,7 +38,7 @@ export function withProgress(prefix: string, position: number, progress: Progres
   if (done.text !== '') fields.push(`done=${done.text}`);
   if (again !== '') fields.push(`again=${again}`);
   if (open !== '') fields.push(`open=${open}`);
-  return `${fields.join(' ')}.`; // The final dot reveals truncation.
+  return `${fields.join(' ')}${journal}.`; // The final dot reveals truncation.
 }
 
 /**
@@ -51,13 +52,20 @@ export function ownMetadata(commit?: { readonly metadata: string; readonly leade
 
 /** Decodes the progress past `position`. Foreign or malformed metadata has none. */
 export function decodeProgress(position: number, metadata: string): Progress {
-  const { at, done = '', again = '', open = '' } = metadataFields(metadata);
+  const { at, done = '', again = '', open = '', journal } = metadataFields(metadata);
   if (at === undefined || Number(at) !== position) return NO_PROGRESS;
   const finished = decodeFinished(position, decodeNumbers(done));
   const retries = decodeRetries(position, decodeNumbers(again));
   if (finished === undefined || retries === undefined) return NO_PROGRESS;
   const summary = decodeSummary(position, open);
-  return { finished, retries, ...(summary !== undefined && { summary }) };
+  if (journal === undefined) return { finished, retries, ...(summary !== undefined && { summary }) };
+  // The ranges may end early, so a summary that names no message supplies the count for the group's lag.
+  const [importedUntil = 0, finishedCount = 0] = journal.split(':').map(Number);
+  return { finished, retries, importedUntil, summary: summary ?? { until: position, unfinished: [], finishedCount } };
+}
+
+function countOffsets(ranges: Progress['finished']): number {
+  return ranges.reduce((sum, { from, until }) => sum + until - from, 0);
 }
 
 /** Encodes each range as its gap from the previous range, and its length. */

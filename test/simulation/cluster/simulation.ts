@@ -1,8 +1,5 @@
 import { findAnomalies } from '../../e2e/cluster/checker.js';
 import { History } from '../../e2e/cluster/history.js';
-import { LEASES_CONFIG, LEASE_STATE, hasLeases } from '../leases/environment.js';
-import { JOBS } from '../leases/job-ledger.js';
-import { LeaseWorkload } from '../leases/lease-workload.js';
 import { CallWorkload } from '../push/call-workload.js';
 import { Committer } from '../push/committer.js';
 import { hasCalls, hasCommitter } from '../push/settings.js';
@@ -49,8 +46,6 @@ const RECOVERY_MS_MAX = 45_000;
 const SEEDS_PER_DAMAGE = 5;
 /** Even seeds whose brokers sync end with this many restarts of all nodes, each with damaged copies. */
 const DAMAGED_RESTARTS = 2;
-/** Leasing workers cost more per step than plain clients, so their runs are shorter. */
-const LEASE_STEPS_SHARE = 0.75;
 const TRANSACTION_STATE = { name: '__transaction_state', partitions: 2 };
 const TOPICS_MAX = 4;
 const WRITERS_MAX = 3;
@@ -78,7 +73,6 @@ class ClusterSimulation {
   #ledger: GroupLedger | undefined;
   #operator: Operator | undefined;
   #transactions: TransactionWorkload | undefined;
-  #leases: LeaseWorkload | undefined;
   #calls: CallWorkload | undefined;
   #committer: Committer | undefined;
   #creating = 0;
@@ -95,7 +89,6 @@ class ClusterSimulation {
     const config = {
       flush: ['os', 'group-commit', 'group-commit', 'interval'][random.below(4)]!,
       ...(hasTransactions('cluster', options.seed) && TRANSACTIONS_CONFIG),
-      ...(hasLeases(options.seed) && LEASES_CONFIG),
       // The topics of calls are never synced, so the fault injector must expect a power cut to lose data.
       ...(hasCalls(options.seed) && { flush: 'os' }),
     };
@@ -108,7 +101,7 @@ class ClusterSimulation {
   async run(): Promise<ClusterResult> {
     try {
       for (const node of this.#nodes) node.start();
-      await (hasLeases(this.options.seed) ? this.#runLeases() : this.#runClients());
+      await this.#runClients();
     } catch (reason) {
       this.#violations.push(
         reason instanceof SimTimeoutError ? `timed out: ${reason.message}` : `failed: ${String(reason)}`,
@@ -117,12 +110,11 @@ class ClusterSimulation {
     this.#isPassing();
     for (const { host } of this.#clients()) if (host.alive) host.crash(true);
     this.#transactions?.end();
-    this.#leases?.end();
     for (const node of this.#nodes) node.kill();
     const { hash, steps: events, nowMs: virtualMs, lines, injected } = this.#sim;
     const acknowledged = this.#writers.reduce(
       (sum, writer) => sum + writer.acknowledged,
-      (this.#transactions ?? this.#leases)?.acknowledgedCount ?? 0,
+      this.#transactions?.acknowledgedCount ?? 0,
     );
     return { violations: this.#violations, hash, events, virtualMs, acknowledged, injected, lines: () => lines };
   }
@@ -134,7 +126,6 @@ class ClusterSimulation {
       ...all.flatMap(({ violations }) => violations.splice(0)),
       ...(this.#ledger?.violations.splice(0) ?? []),
       ...(this.#transactions?.takeViolations() ?? []),
-      ...(this.#leases?.takeViolations() ?? []),
     );
     return this.#violations.length === 0;
   }
@@ -146,33 +137,6 @@ class ClusterSimulation {
     if (this.#isPassing() && this.options.seed % SEEDS_PER_DAMAGE === 0) await this.#inject(checkClosedSegmentDamage);
     if (this.options.seed % 2 !== 0 || this.#env.config['flush'] !== 'group-commit') return;
     for (let round = 0; round < DAMAGED_RESTARTS && this.#isPassing(); round++) await this.#inject(checkDamagedRestart);
-  }
-
-  async #runLeases(): Promise<void> {
-    await this.#until('the cluster start', () => this.#healthProblems(), START_MS_MAX);
-    const workload = new LeaseWorkload({ sim: this.#sim, nodes: this.#nodes, host: (kind) => this.#host(kind) });
-    this.#leases = workload;
-    this.#operator = new Operator(this.#host('operator'), this.#env.brokers);
-    await this.#until('the workload setup', () => workload.healthProblems(), START_MS_MAX);
-    const steps = this.options.steps * LEASE_STEPS_SHARE;
-    for (let step = 0; step < steps && this.#isPassing(); step++) await this.#stepLeases(workload);
-    workload.beginRecovery();
-    await this.#until('the last freeze', () => workload.frozenWorkers(), RECOVERY_MS_MAX);
-    await this.#endFaults();
-    await this.#until('the end of the faults', () => [...this.#healthProblems(), ...workload.pendingWork()], RECOVERY_MS_MAX); // prettier-ignore
-    await this.#until('the last job', () => workload.engineBacklog(), RECOVERY_MS_MAX);
-    if (this.#isPassing()) workload.check();
-  }
-
-  async #stepLeases(workload: LeaseWorkload): Promise<void> {
-    const { random } = this.#sim;
-    const roll = random.below(1000);
-    if (roll < 350) workload.enqueue();
-    else if (roll < 400) this.#faultInjector.injectRandom();
-    else if (roll < 480) workload.act();
-    else if (roll < 500) this.#operator?.act([JOBS, LEASE_STATE]);
-    else if (roll < 560) await this.#sim.run(random.below(3_000));
-    else await this.#sim.run(random.below(60));
   }
 
   async #setUp(): Promise<void> {
@@ -436,7 +400,7 @@ class ClusterSimulation {
 
   #hosts(): readonly string[] {
     const hosts = this.#clients().map(({ host }) => host);
-    return [...hosts, ...((this.#transactions ?? this.#leases)?.hosts ?? [])].map(({ name }) => name);
+    return [...hosts, ...(this.#transactions?.hosts ?? [])].map(({ name }) => name);
   }
 
   #host(kind: string, usesPush?: boolean): SimHost {

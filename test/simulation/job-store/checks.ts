@@ -1,5 +1,5 @@
 import { findLeaseAnomalies, isExcusedStart } from '../../e2e/cluster/lease-history.js';
-import { LEASE_MS } from '../leases/worker.js';
+import { LEASE_MS } from './worker.js';
 import type { StoreJob, StoreLedger, StoreRun } from './ledger.js';
 
 /** The virtual time at which the fastest of the brokers' clocks shows a wall time. */

@@ -1,8 +1,9 @@
 import { type Delivery, type Message, every } from '@trunkline/bus';
-import { LEASE_MS } from '../leases/worker.js';
-import { BusProcess } from '../system/bus-process.js';
+import { BusProcess, SESSION_TIMEOUT_MS } from '../system/bus-process.js';
 import type { SimHost } from '../system/host.js';
 import { ATTEMPTS, PlainJobs, type Result, SCHEDULE, type StoreLedger, type StoreRun, TrackedJobs } from './ledger.js';
+
+export const LEASE_MS = SESSION_TIMEOUT_MS;
 
 /** The broker keeps a result of this size in a record of its own. */
 const LARGE_RESULT = 'r'.repeat(300);

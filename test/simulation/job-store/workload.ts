@@ -1,7 +1,6 @@
 import { JobExchange } from '@trunkline/protocol';
-import { recordDisconnects } from '../leases/disconnects.js';
-import type { LeaseEnvironment } from '../leases/environment.js';
-import { disturbWorkers, isolate } from '../leases/worker-faults.js';
+import { recordDisconnects } from './disconnects.js';
+import { type WorkerEnvironment, disturbWorkers, isolate } from './worker-faults.js';
 import type { SimHost } from '../system/host.js';
 import { findViolations } from './checks.js';
 import { QueueMonitor } from './queue-monitor.js';
@@ -28,7 +27,7 @@ export class StoreWorkload {
   #workers: StoreWorker[] = [];
   #recoveryStartMs = Infinity;
 
-  constructor(private readonly env: LeaseEnvironment) {
+  constructor(private readonly env: WorkerEnvironment) {
     this.monitor = new QueueMonitor(env.sim, env.nodes);
     this.sender = new StoreSender(env.host('sender'), this.#ledger);
     this.setSender = new SetSender(env.host('sender'), this.#setLedger);

@@ -14,16 +14,6 @@ const TRANSACTION_EVENTS = [
   'crash in a segment swap',
 ];
 
-const LEASE_EVENTS = [
-  'isolated worker',
-  'lease connection closed',
-  'blocked event loop',
-  'running job aborted',
-  'job redelivered after a lost lease',
-  'job longer than its lease',
-  'tracked queue checked',
-];
-
 const PUSH_EVENTS = [
   'records pushed without a new fetch',
   'subscription stopped mid-stream',
@@ -40,7 +30,6 @@ const REQUIRED_FAULTS = {
     'damaged copy after a crash of all nodes',
     'damaged copy after a clean stop of all nodes',
     ...TRANSACTION_EVENTS,
-    ...LEASE_EVENTS,
     ...PUSH_EVENTS,
     'leader change mid-stream',
     'stream completed',

@@ -53,8 +53,8 @@ export function addQueues(program: Command): void {
     .action(lazyAction(async () => (await import('../queues/purge.js')).purge));
   queues
     .command('migrate <queue>')
-    .description('change how the workers of a queue divide its jobs; they must be stopped')
-    .addOption(new Option('--to <sharing>', 'the new mode').choices(['leases', 'partitions']).default('leases'))
+    .description('let the workers of a queue own partitions; they must be stopped')
+    .addOption(new Option('--to <sharing>', 'the new mode').choices(['partitions']).makeOptionMandatory())
     .action(lazyAction(async () => (await import('../queues/migrate.js')).migrate));
   addImport(queues);
 }

@@ -84,7 +84,7 @@ describe('trunkline dev', () => {
     }
   });
 
-  it('finds workers that outnumber partitions, and migrates their queue', async () => {
+  it('finds workers that outnumber partitions, and has nothing to migrate for them', async () => {
     const jobs = queue('crowded', json(), { partitions: 1, sharing: 'partitions' });
     const buses = [1, 2].map(() => {
       const engine = kafka({ brokers: [brokers], heartbeatMs: 100 });
@@ -96,25 +96,21 @@ describe('trunkline dev', () => {
       await Promise.all(buses.map((bus) => bus.start()));
       await until('one is idle', () => buses.some((bus) => bus.health().lanes[0]?.notice?.includes('outnumber')));
       expect(await cli.output('doctor')).toContain('queue crowded has more workers (2) than partitions (1)');
-      expect((await cli.run(['queues', 'migrate', 'crowded'])).stderr).toContain('stop its workers first');
     } finally {
       await Promise.all(buses.map((bus) => bus.close()));
     }
     await cli.output('produce', 'crowded', '1', '2');
     expect(await cli.output('queues')).toMatch(/crowded +2 +0 +0 +0 +partitions/);
-    expect(await cli.output('queues', 'migrate', 'crowded')).toContain('migrated crowded to leases');
-    expect(await cli.output('queues', 'migrate', 'crowded')).toContain('nothing to migrate');
-    expect(await cli.output('queues')).toMatch(/crowded +2 +0 +0 +0 +leases/);
+    expect(await cli.output('queues', 'migrate', 'crowded', '--to', 'partitions')).toContain('nothing to migrate');
+    expect((await cli.run(['queues', 'migrate', 'crowded'])).stderr).toContain('--to');
     expect(await cli.output('doctor')).toContain('group crowded.workers has no members and a lag of 2');
     await cli.output('groups', 'reset', 'crowded.workers', '--to', '1', '--yes');
     expect(await cli.output('groups', 'describe', 'crowded.workers')).toMatch(/crowded +0 +1 +2 +1 +none/);
-    await cli.output('queues', 'migrate', 'crowded', '--to', 'partitions');
     expect(await cli.output('queues')).toMatch(/crowded +1 +0 +0 +0 +partitions/);
-    await cli.output('queues', 'migrate', 'crowded');
     expect(await cli.output('consume', 'crowded', '--group', 'crowded.workers', '--value-only', '--yes')).toBe('2\n');
-    expect(await cli.output('queues')).toMatch(/crowded +0 +0 +0 +0 +leases/);
+    expect(await cli.output('queues')).toMatch(/crowded +0 +0 +0 +0 +partitions/);
     for (const name of ['crowdde', 'sample.minute.schedule']) {
-      expect((await cli.run(['queues', 'migrate', name])).code).toBe(1);
+      expect((await cli.run(['queues', 'migrate', name, '--to', 'partitions'])).code).toBe(1);
     }
   });
 

@@ -11,30 +11,20 @@ const OBSTACLES = {
   jobs: 'it has unfinished jobs, stored schedules or sealed sets; let its workers finish the jobs, delete the rest',
 };
 
-export interface MigrateOptions {
-  readonly to: 'leases' | 'partitions';
-}
-
-export async function migrate(session: Session, name: string, { to }: MigrateOptions): Promise<void> {
+export async function migrate(session: Session, name: string): Promise<void> {
   if (holdsSchedules(name)) throw new CliError(`${name} is a schedule, and only queues can be migrated`);
   await requireTopic(session, name);
-  const engine = await session.engine();
-  const method = to === 'leases' ? 'migrateToLeases' : 'migrateToPartitions';
+  const { admin } = (await session.engine()).capabilities;
   const stored = await findStored(session, name);
   // An interrupted migration can leave a queue that only looks plain.
-  if (to === 'partitions') await leaveJobStore(session, name, stored);
-  // After a move to the job store, the channel of high-priority jobs still uses leases.
-  const ofLog =
-    stored && to === 'leases'
-      ? 'unchanged'
-      : await engine.capabilities.admin?.[method]?.(await channelsOf(session, name), workersGroup(name));
-  const outcome = stored && to === 'partitions' ? 'migrated' : ofLog;
-  if (outcome === undefined) throw new CliError(`the ${engine.name} engine cannot migrate a queue to ${to}`);
+  await leaveJobStore(session, name, stored);
+  const ofLog = await admin?.migrateToPartitions?.(await channelsOf(session, name), workersGroup(name));
+  const outcome = stored === undefined ? (ofLog ?? 'unchanged') : 'migrated';
   const text =
     outcome === 'migrated'
-      ? `migrated ${name} to ${to}; start its workers again`
-      : `nothing to migrate: ${name} does not use ${to === 'leases' ? 'partitions' : 'leases'}`;
-  session.print.result({ queue: name, to, outcome }, () => text);
+      ? `migrated ${name} to partitions; start its workers again`
+      : `nothing to migrate: ${name} is not in the job store or a share group`;
+  session.print.result({ queue: name, to: 'partitions', outcome }, () => text);
 }
 
 async function leaveJobStore(session: Session, name: string, stored: EngineQueue | undefined): Promise<void> {

@@ -24,7 +24,7 @@ export async function consumeEngineGroup(
   let activeMs = Date.now();
   let limit = read.limit;
   const sharing = leases
-    ? ({ mode: { kind: 'group', group, leases }, order: engine.capabilities.leases === true ? 'key' : 'none' } as const)
+    ? ({ mode: { kind: 'group', group, leases }, order: stored === undefined ? 'none' : 'key' } as const)
     : ({ mode: { kind: 'group', group }, order: 'partition' } as const);
   // One delivery at a time, so pausing in the handler stops the next one from starting.
   const subscribe: BusEngine['subscribe'] = (options, deliver) => {

@@ -7,7 +7,6 @@ import {
   DescribeLogDirs,
   DescribeProducers,
   Fetch,
-  LeaseFetch,
   ListOffsets,
   OffsetForLeaderEpoch,
   Produce,
@@ -48,7 +47,6 @@ const PARTITIONS_OF = new Map([
   uses(DescribeProducers, ({ topics }) => topics.map((one) => of(one.name, one.partitionIndexes))),
   uses(DescribeLogDirs, ({ topics }) => topics && topics.map((one) => of(one.topic, one.partitions))),
   uses(ShareFetch, ({ topics }) => topics.map((one) => of('', one.partitions.map(byPartitionIndex), one.topicId))),
-  uses(LeaseFetch, ({ topics }) => topics.map((one) => of('', one.partitions.map(byPartition), one.topicId))),
   uses(DedupeProduce, ({ topic, partition }) => [of(topic, [partition])]),
   uses(WriteTxnMarkers, ({ markers }) =>
     markers.flatMap(({ topics }) => topics.map((one) => of(one.name, one.partitionIndexes))),

@@ -17,7 +17,6 @@ import {
   JOB_ORDERS,
   JOB_SETTLEMENT_KINDS,
   JOB_TENANT_SETTINGS,
-  LEASE_LIMITS,
 } from '@trunkline/protocol';
 import { requireRange } from '../core/require-range.js';
 import { tenantChangeOf, tenantDefaultsOf } from './tenant-changes.js';
@@ -161,8 +160,8 @@ function validateMove({ partition, hold, release, take }: DecodedJobCall): void 
 
 function validateJoin({ epoch, leaseMs, disconnectGraceMs, lostClaims, retention }: Body<'join'>): void {
   requireInteger('epoch', epoch);
-  requireRange('leaseMs', leaseMs, LEASE_LIMITS.leaseMsMin, JOB_EXCHANGE_LIMITS.leaseMsMax);
-  requireRange('disconnectGraceMs', disconnectGraceMs, 0, LEASE_LIMITS.leaseMsMax);
+  requireRange('leaseMs', leaseMs, JOB_EXCHANGE_LIMITS.leaseMsMin, JOB_EXCHANGE_LIMITS.leaseMsMax);
+  requireRange('disconnectGraceMs', disconnectGraceMs, 0, JOB_EXCHANGE_LIMITS.disconnectGraceMsMax);
   requireRange('the number of lost claims', lostClaims.length, 0, LOST_CLAIMS_MAX);
   if (retention === null) return;
   requireRange('keepFinishedMs', retention.keepFinishedMs, 0, Infinity);

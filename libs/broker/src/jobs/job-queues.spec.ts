@@ -9,7 +9,6 @@ import { startTestBroker, type TestBroker, type TestBrokerOptions, until } from 
 import { FIRST_SEGMENT } from '../../test/test-partition.js';
 import { jobsOf, purge, recordOf, TestQueue, YEAR_MS } from '../../test/test-queue.js';
 import { buildQueueBatch, encodeJournalRecord } from './queue-records.js';
-import { Leases } from '../compat/leases/leases.js';
 
 let node: TestBroker;
 afterEach(() => node.stop());
@@ -301,7 +300,6 @@ describe('the mark of a queue', () => {
     expect(responses[2]).toMatchObject({ errorMessage: expect.stringContaining('belongs to the job store') });
     const key = { groupId: 'q.workers', topicId: node.broker.components.replicas.topicId('q')!, partition: 0 };
     const { shares } = node.broker.components;
-    expect(() => Leases.of(shares).open(key, { keyOrder: true }, false)).toThrow('belongs to the job store');
     expect(() => shares.partitions.open(key)).toThrow('belongs to the job store');
   });
 });

@@ -45,14 +45,14 @@ function storedPositions(
   { groups, shares }: ProgressComponents,
 ): Promise<StoredPosition[]> {
   const { machine } = groups.shardOf(groupId);
-  const leased = new Set(
+  const shared = new Set(
     machine.shareGroups.initializedTopics(groupId).find(({ topicId }) => topicId === topic.id)?.partitions,
   );
   const positionOf = async (partition: number): Promise<StoredPosition> => {
     // A share group has committed offsets only until it has imported them, so they are its latest progress.
     const committed = machine.offset(groupId, topic.name, partition);
     if (committed !== undefined && [ZERO_UUID, topic.id].includes(committed.topicId)) return committed;
-    if (!leased.has(partition)) return NO_POSITION;
+    if (!shared.has(partition)) return NO_POSITION;
     const key = { groupId, topicId: topic.id, partition };
     const { startOffset, leaderEpoch } = await shares.state.sendWithRetries(key, { kind: 'summarize' });
     // The summary has no time, so its epoch alone places it before or after a loss.

@@ -5,8 +5,6 @@ import {
   DescribeQuorum,
   Fetch,
   type FetchRequest,
-  LeaseFetch,
-  type LeaseFetchResponse,
   OpenCalls,
   Produce,
   PushControl,
@@ -51,14 +49,10 @@ class RequestMeter implements Meter {
     private readonly context: RequestContext,
   ) {}
 
-  finish(requestBytes: number, responseBytes: number, response: unknown): number {
+  finish(requestBytes: number, responseBytes: number): number {
     if (this.#isExempt()) return 0;
     const { key } = this.handler.api;
     const { applied } = this;
-    // Renewals are free, or they could keep a client over a small quota. See `withLeaseQuota` for the throttling.
-    if (key === LeaseFetch.key && hasLeasedRecords(response as LeaseFetchResponse)) {
-      this.#charge(applied.consumer_byte_rate, responseBytes);
-    }
     return Math.max(
       PRODUCES.has(key) ? this.#charge(applied.producer_byte_rate, requestBytes) : 0,
       FETCHES.has(key) ? this.#charge(applied.consumer_byte_rate, responseBytes) : 0,
@@ -85,8 +79,4 @@ class RequestMeter implements Meter {
     if (api.key === AddPartitionsToTxn.key) return this.context.apiVersion >= TXN_FROM_BROKERS_SINCE;
     return between === 'nodes' || api.key === WriteTxnMarkers.key;
   }
-}
-
-function hasLeasedRecords({ topics }: Partial<LeaseFetchResponse>): boolean {
-  return topics?.some(({ partitions }) => partitions.some(({ records }) => records.length > 0)) === true;
 }

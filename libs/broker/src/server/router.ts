@@ -39,7 +39,7 @@ export interface Meter {
   /** The time that the request has occupied the event loop. */
   busyMs: number;
   /** Charges the request and its encoded response, and returns how long the client must wait. */
-  finish(requestBytes: number, responseBytes: number, response: unknown): number;
+  finish(requestBytes: number, responseBytes: number): number;
 }
 
 interface Route<Components> {
@@ -271,7 +271,7 @@ export class Router<Components> implements Routing {
     const startedMs = clock.monotonicMs();
     const outcome = this.#outcomeOf(call, response);
     meter.busyMs += clock.monotonicMs() - startedMs;
-    const chargedMs = meter.finish(call.frameBytes, outcome.kind === 'response' ? outcome.bytes : 0, response);
+    const chargedMs = meter.finish(call.frameBytes, outcome.kind === 'response' ? outcome.bytes : 0);
     if (outcome.kind !== 'response') return outcome.kind === 'none' ? { kind: 'none', muteMs: chargedMs } : outcome;
     // The active controller has already set the delay of a mutation quota.
     const body = response as { readonly throttleTimeMs?: number };

@@ -3,13 +3,13 @@ import { ApiError } from '@trunkline/kernel';
 import { CONFIG_RESOURCE_TYPES, logLossesOf } from '@trunkline/metadata';
 import { type OutdatedCommitDependencies, OutdatedCommits } from '../groups/outdated-commits.js';
 
-type Read = Extract<ShareStateOperation, { readonly kind: 'read' | 'open-journal' | 'summarize' }>;
+type Read = Extract<ShareStateOperation, { readonly kind: 'read' | 'summarize' }>;
 type Submit = (operation: ShareStateOperation, loss?: ShareStateInput['loss']) => Promise<ShareStateView>;
 
 const UNKNOWN_END = BigInt(Number.MAX_SAFE_INTEGER);
 
 export function isRead(operation: ShareStateOperation): operation is Read {
-  return operation.kind === 'read' || operation.kind === 'open-journal' || operation.kind === 'summarize';
+  return operation.kind === 'read' || operation.kind === 'summarize';
 }
 
 /** Reads the state of a share partition without the progress on records that its log has lost. */

@@ -1,6 +1,5 @@
 import type {
   ConversionStep,
-  ConvertedOffset,
   GroupError,
   NamedSharedTopic,
   SharePartitionKey,
@@ -56,20 +55,13 @@ export class ShareGroupState {
     topics: readonly NamedSharedTopic[],
     startOffsetOf: (key: SharePartitionKey) => number,
   ): Promise<readonly PartitionOutcome[]> {
-    return this.replace(groupId, topics, (key, stateEpoch) => {
-      return { kind: 'initialize', stateEpoch, startOffset: startOffsetOf(key) };
-    });
-  }
-
-  /** Like {@link reset}, with the operation that initializes each partition. */
-  replace(
-    groupId: string,
-    topics: readonly NamedSharedTopic[],
-    operationOf: (key: SharePartitionKey, stateEpoch: number) => ShareStateOperation,
-  ): Promise<readonly PartitionOutcome[]> {
     return this.#serially(groupId, async () => {
       const plan = await this.#step(groupId, { kind: 'begin-reset', topics });
-      const outcomes = await this.#perform(groupId, plan, (key) => operationOf(key, plan.stateEpoch));
+      const outcomes = await this.#perform(groupId, plan, (key) => ({
+        kind: 'initialize',
+        stateEpoch: plan.stateEpoch,
+        startOffset: startOffsetOf(key),
+      }));
       await this.#endInitialize(
         groupId,
         outcomes.filter(({ error }) => error === undefined),
@@ -93,18 +85,14 @@ export class ShareGroupState {
     });
   }
 
-  /** Turns an empty classic group into a share group that starts at its committed offsets. */
-  async convertToShare(groupId: string): Promise<void> {
-    await this.#serially(groupId, () => this.#step(groupId, { kind: 'convert-to-share' }));
-  }
-
-  /** Turns an empty share group into a classic group. If it is interrupted, the share group continues at `offsets`. */
-  convertToClassic(groupId: string, offsets: readonly ConvertedOffset[]): Promise<void> {
+  /**
+   * Turns a share group into a classic group, in one write. The share state is deleted afterwards, so that no
+   * interruption loses progress. State that cannot be deleted now goes with its topic.
+   */
+  convertToClassic(groupId: string, conversion: Omit<ConversionStep, 'kind'>, keepsState: boolean): Promise<void> {
     return this.#serially(groupId, async () => {
-      await this.#step(groupId, { kind: 'begin-convert-to-classic', offsets });
-      const failed = (await this.#delete(groupId, undefined)).find(({ error }) => error !== undefined);
-      if (failed?.error !== undefined) throw failed.error;
-      await this.#step(groupId, { kind: 'end-convert-to-classic' });
+      const plan = await this.#step(groupId, { kind: 'convert-to-classic', ...conversion });
+      if (!keepsState) await this.#perform(groupId, plan, () => ({ kind: 'delete' }));
     });
   }
 

@@ -1,5 +1,4 @@
 import {
-  type LeaseOperation,
   type SharePartitionKey,
   type ShareStateOperation,
   type ShareStateView,
@@ -46,23 +45,10 @@ export interface LocalShareCoordinator {
   submit(key: SharePartitionKey, operation: ShareStateOperation): Promise<ShareStateView>;
 }
 
-/** Sends an operation that Kafka's state RPCs cannot express to another node. */
-export type JournalRequester = (
-  node: NodeId,
-  key: SharePartitionKey,
-  operation: LeaseOperation,
-  options: { readonly peers: Peers; readonly timeoutMs: number },
-) => Promise<ShareStateView>;
-
-function isJournalOperation(operation: ShareStateOperation): operation is LeaseOperation {
-  return !(operation.kind in STATE_RPCS);
-}
-
 export interface ShareStateClientOptions {
   readonly nodeId: NodeId;
   readonly clock: Clock;
   readonly peers: Peers;
-  readonly requestJournal: JournalRequester;
   readonly local: LocalShareCoordinator;
   /** share.coordinator.write.timeout.ms */
   readonly timeoutMs: number;
@@ -70,7 +56,7 @@ export interface ShareStateClientOptions {
 
 interface Call {
   readonly key: SharePartitionKey;
-  readonly operation: Exclude<ShareStateOperation, LeaseOperation>;
+  readonly operation: ShareStateOperation;
   readonly resolve: (state: ShareStateView) => void;
   readonly reject: (reason: unknown) => void;
 }
@@ -96,7 +82,7 @@ export class ShareStateClient {
 
   /** Makes one attempt. Rejects with an ApiError; see {@link isTransient}. */
   async send(key: SharePartitionKey, operation: ShareStateOperation): Promise<ShareStateView> {
-    const { local, nodeId, requestJournal } = this.options;
+    const { local, nodeId } = this.options;
     const id = coordinatorKeyOf(key);
     let node = local.coordinatorOf(id);
     if (node === undefined) {
@@ -107,7 +93,6 @@ export class ShareStateClient {
     if (node === undefined || node < 0) {
       throw new ApiError('COORDINATOR_NOT_AVAILABLE', 'the partition of __share_group_state has no leader');
     }
-    if (isJournalOperation(operation)) return await requestJournal(node, key, operation, this.options);
     return new Promise((resolve, reject) => this.#enqueue(node, { key, operation, resolve, reject }));
   }
 

@@ -3,7 +3,6 @@ import { type ApiError, printable } from '@trunkline/kernel';
 import { CONFIG_RESOURCE_TYPES } from '@trunkline/metadata';
 import type { GroupCoordinator } from '../groups/group-coordinator.js';
 import { RateLimitedLog } from '../core/rate-limited-log.js';
-import type { Scheduler } from '../server/scheduler.js';
 import { afterMetadataChange } from './after-metadata-change.js';
 import { ShareCoordinator, type ShareCoordinatorOptions } from './share-coordinator.js';
 import { shareGroupSettingsOf } from './share-group-settings.js';
@@ -12,33 +11,10 @@ import { ShareMemory } from './share-memory.js';
 import type { SharePartitionLeader } from './share-partition-leader.js';
 import { SharePartitions } from './share-partitions.js';
 import { ShareSessions } from './share-sessions.js';
-import { type JournalRequester, ShareStateClient, isTransient } from './share-state-client.js';
+import { ShareStateClient, isTransient } from './share-state-client.js';
 
 export interface SharesOptions extends ShareCoordinatorOptions {
   readonly groups: GroupCoordinator;
-  readonly scheduler: Scheduler;
-  readonly requestJournal: JournalRequester;
-}
-
-/** Another kind of share partition, which counts in the health and metrics of share groups. */
-export interface ShareExtension {
-  readonly counts: ExtensionCounts;
-  /** Describes each partition that makes no progress. */
-  problems(): readonly string[];
-  close(): void;
-}
-
-export interface ExtensionCounts extends Pick<ShareStats, 'partitions' | 'lockedRecords' | 'memoryBytes'> {
-  /** The records that wait for a member. */
-  readonly backlog: number;
-}
-
-export interface ExtensionHost extends SharesOptions {
-  readonly state: ShareStateClient;
-  readonly counters: DeliveryCounters;
-  readonly isDraining: () => boolean;
-  /** Logs a problem. One that is permanent has closed its partition, so the extension no longer lists it. */
-  readonly onProblem: (subject: string, message: string, isPermanent: boolean) => void;
 }
 
 /** The share groups of a broker, for metrics. */
@@ -60,7 +36,7 @@ const STALLED_AFTER_MS = 10_000;
 /** A failure that no client has run into for this long is no longer reported. */
 const FAILURE_KEPT_MS = 60_000;
 const STATE_FULL =
-  'the memory for share group state is used up, so workers get only the earliest jobs of each partition; finish jobs, delete unused share groups, or raise trunkline.group.state.max.bytes';
+  'the memory for share group state is used up, so acknowledgements that would grow it are rejected; delete unused share groups, or raise trunkline.group.state.max.bytes';
 const FAILURES_MAX = 100;
 
 /** Wires together the parts of share groups (KIP-932) that are outside the group coordinator. */
@@ -75,11 +51,9 @@ export class Shares {
   readonly #log: RateLimitedLog;
   /** Recent failures that only a client's next request retries, by what has failed. */
   readonly #failures = new Map<string, { readonly atMs: number; readonly message: string }>();
-  #extension: ShareExtension | undefined;
-  #isDraining = false;
 
   private constructor(private readonly options: SharesOptions) {
-    const { config, clock, logger, peers, replicas, groups, requestJournal } = options;
+    const { config, clock, logger, peers, replicas, groups } = options;
     this.#log = new RateLimitedLog(logger, clock, 1);
     this.coordinator = new ShareCoordinator(options);
     const timeoutMs = config.integer('share.coordinator.write.timeout.ms');
@@ -89,7 +63,6 @@ export class Shares {
       peers,
       local: this.coordinator,
       timeoutMs,
-      requestJournal,
     });
     this.groupState = new ShareGroupState(groups, this.state, (groupId, error) => this.#onInitialized(groupId, error));
     this.#memory = new ShareMemory(options.stateBytesMax, ({ detail }) => this.#report('memory', detail));
@@ -115,21 +88,6 @@ export class Shares {
     return shares;
   }
 
-  get extension(): ShareExtension | undefined {
-    return this.#extension;
-  }
-
-  extend<Extension extends ShareExtension>(create: (host: ExtensionHost) => Extension): Extension {
-    return (this.#extension = create({
-      ...this.options,
-      state: this.state,
-      counters: this.#counters,
-      isDraining: () => this.#isDraining,
-      onProblem: (subject, message, isPermanent) =>
-        isPermanent ? this.#report(subject, message) : this.#log.warn(message),
-    }));
-  }
-
   /** share.record.lock.duration.ms of a group. */
   lockDurationMs(groupId: string): number {
     return Number(this.options.groups.environment.groupConfig(groupId, 'share.record.lock.duration.ms'));
@@ -145,38 +103,29 @@ export class Shares {
       ),
       ...this.#stalled().map((leader) => describeFailure(leader, leader.stalled!.error)),
       ...(this.coordinator.sizeBytes >= this.options.stateBytesMax ? [STATE_FULL] : []),
-      ...(this.#extension?.problems() ?? []),
       ...[...this.#failures.values()].filter(({ atMs }) => atMs > recentMs).map(({ message }) => message),
     ];
   }
 
   stats(): ShareStats {
     const leaders = this.partitions.all();
-    const extended = this.#extension?.counts ?? { partitions: 0, lockedRecords: 0, memoryBytes: 0 };
-    let { lockedRecords } = extended;
+    let lockedRecords = 0;
     for (const { state } of leaders) {
       for (const { first, last, owner } of state?.runs ?? []) if (owner !== '') lockedRecords += last - first + 1;
     }
     return {
       sessions: this.sessions.size,
-      partitions: leaders.length + extended.partitions,
-      stalledPartitions: this.#stalled().length + (this.#extension?.problems().length ?? 0),
+      partitions: leaders.length,
+      stalledPartitions: this.#stalled().length,
       lockedRecords,
-      memoryBytes: this.#memory.bytes + extended.memoryBytes + this.coordinator.sizeBytes,
+      memoryBytes: this.#memory.bytes + this.coordinator.sizeBytes,
       records: { ...this.#counters },
     };
   }
 
-  /** Prepares for shutdown. Connections close from now on because the broker stops, so members keep their leases. */
-  drain(): void {
-    this.#isDraining = true;
-  }
-
   close(): void {
-    this.drain();
     this.state.close();
     this.partitions.close();
-    this.#extension?.close();
     this.coordinator.close();
   }
 

@@ -19,8 +19,8 @@ const TO_COORDINATOR = new Set([
 /** A coordinator holds these during a rebalance, for an unknown time. */
 const REBALANCING = new Set(['JoinGroup', 'SyncGroup', 'LeaveGroup']);
 /** Repeating these may duplicate records or give up leases. */
-const STATEFUL = new Set(['Produce', 'DedupeProduce', 'ShareFetch', 'ShareAcknowledge', 'LeaseFetch', 'JobExchange']);
-const RESUMABLE = new Set(['LeaseFetch', 'JobExchange']);
+const STATEFUL = new Set(['Produce', 'DedupeProduce', 'ShareFetch', 'ShareAcknowledge', 'JobExchange']);
+const RESUMABLE = new Set(['JobExchange']);
 const SHARE_SESSION = new Set(['ShareFetch', 'ShareAcknowledge']);
 /** Kafka's default `group.initial.rebalance.delay.ms`. */
 const REBALANCE_HOLD_MS = 3_000;
@@ -47,7 +47,7 @@ export const isForShareSession = ({ api }: Request): boolean => SHARE_SESSION.ha
 export const isRepeatable = ({ api: { name }, isIdempotent }: Request): boolean =>
   isIdempotent || MOVABLE.has(name) || TO_LEADER.has(name) || TO_COORDINATOR.has(name);
 
-/** Whether its connection may be replaced although it works. The job store and leases resume on the next one. */
+/** Whether a request's working connection may be replaced. The job store resumes on the next one. */
 export const isInterruptible = (request: Request): boolean =>
   request.settled || isRepeatable(request) || REBALANCING.has(request.api.name) || RESUMABLE.has(request.api.name);
 

@@ -11,7 +11,6 @@ import {
 import { buildBatch } from '@trunkline/records';
 import { HostileHarness, NO_LEAKS, TOPIC_ID } from '../../test/hostile-harness.js';
 import { KafkaError } from '../error.js';
-import { LeaseConsumer } from '../compat/leases/lease-consumer.js';
 import { ShareConsumer } from '../share/share-consumer.js';
 import type { ShareConsumerOptions } from '../share/share-options.js';
 
@@ -94,21 +93,6 @@ async function tenSeconds(): Promise<(number | string)[]> {
   }
   return log;
 }
-
-describe('a lease consumer that is not ready yet', () => {
-  it.each(['UNKNOWN_MEMBER_ID', 'FENCED_MEMBER_EPOCH'] as const)('joins again after %s', async (fenced) => {
-    await start();
-    const errors: ErrorName[] = [fenced, fenced];
-    harness
-      .broker()
-      .on(ShareGroupHeartbeat, ({ groupId }) =>
-        heartbeatResponse(groupId === 'leases' ? code(errors.shift() ?? 'GROUP_AUTHORIZATION_FAILED') : {}),
-      );
-    const leases = new LeaseConsumer(harness.client.cluster, { groupId: 'leases', topics: ['t'], onRecords: () => {} });
-    expect(await harness.outcome(leases.ready(), TEN_SECONDS)).toBe('GROUP_AUTHORIZATION_FAILED');
-    await harness.outcome(leases.close(), TEN_SECONDS);
-  });
-});
 
 describe('a hostile share group broker', () => {
   it.each([

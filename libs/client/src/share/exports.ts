@@ -1,3 +1,4 @@
+export { type ShareProgress, canReadShareProgress, readShareProgress } from './read-share-progress.js';
 export { ShareConsumer } from './share-consumer.js';
 export {
   type AcknowledgementMode,

@@ -8,20 +8,3 @@ export * from './share-state-codec.js';
 export * from './share-state-records.js';
 export * from './share-state-shard.js';
 export { DELIVERY_STATE, type ShareProgress, type StateBatch } from './state-batches.js';
-export {
-  type LeaseChanges,
-  type LeaseHolder,
-  type RecordDetails,
-  countOffsets,
-  encodeEntry,
-  replayEntries,
-  JournalWriter,
-  NO_KEY,
-  JOURNAL_ENTRY_BYTES_MAX,
-  type JournalAppend,
-  type JournalOperation,
-  type JournalPage,
-  type LeaseAttachment,
-  type LeaseMember,
-  LeasePartition,
-} from '../compat/index.js';

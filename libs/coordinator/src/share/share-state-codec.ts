@@ -9,11 +9,11 @@ import {
   ShareUpdateValue,
 } from '@trunkline/protocol';
 import type { RecordCodec, ShardRecord } from '../state-machine.js';
-import type { JournalAppend } from '../compat/index.js';
+import type { JournalAppend } from './lease-journal.js';
 import { decodeValue, encodeKey, encodeValue } from './record-format.js';
 import type { ShareStateRecord, ShareStateUpdate } from './share-state-records.js';
 
-/** Kafka's `__share_group_state` format, and the record type that leases add to it. */
+/** Kafka's `__share_group_state` format, and the record type of lease journals. */
 export const shareStateCodec: RecordCodec<ShareStateRecord> = { encode, decode };
 
 function encode({ kind, key, value }: ShareStateRecord): ShardRecord {
@@ -41,8 +41,7 @@ function decode(record: ShardRecord): ShareStateRecord | undefined {
   return { kind: 'snapshot', key, value: { ...updateOf(body), stateEpoch: body.stateEpoch, ...times } };
 }
 
-/** Converts a decoded record or request. */
-export function journalAppendOf(body: Decoded<typeof LeaseJournalValue>): JournalAppend {
+function journalAppendOf(body: Decoded<typeof LeaseJournalValue>): JournalAppend {
   return {
     stateEpoch: body.stateEpoch,
     leaderEpoch: body.leaderEpoch,

@@ -1,5 +1,5 @@
 import type { Uuid } from '@trunkline/kernel';
-import type { JournalAppend } from '../compat/index.js';
+import type { JournalAppend } from './lease-journal.js';
 import type { ShareProgress } from './state-batches.js';
 
 /** Identifies the state of one partition for one share group. */
@@ -9,16 +9,9 @@ export interface SharePartitionKey {
   readonly partition: number;
 }
 
-const coordinatorKeys = new WeakMap<SharePartitionKey, string>();
-
 /** The key as FindCoordinator takes it. Its hash chooses the partition of `__share_group_state`. */
 export function coordinatorKeyOf(key: SharePartitionKey): string {
-  return coordinatorKeys.get(key) ?? `${key.groupId}:${key.topicId}:${key.partition}`;
-}
-
-/** For a key that is used many times. One write looks it up in several maps, and each new string is hashed again. */
-export function cacheCoordinatorKey(key: SharePartitionKey): void {
-  coordinatorKeys.set(key, coordinatorKeyOf(key));
+  return `${key.groupId}:${key.topicId}:${key.partition}`;
 }
 
 /** A change to the state of a share partition. */

@@ -1,6 +1,6 @@
-import { ApiError, type Uuid } from '@trunkline/kernel';
+import { ApiError, type Uuid, queueOfWorkers } from '@trunkline/kernel';
 import type { Now, Reply, StateMachine, Step } from '../state-machine.js';
-import { type JournalAppend, type JournalOperation, type JournalPage, LeaseJournal } from '../compat/index.js';
+import { type JournalAppend, LeaseJournal, type RecordStates } from './lease-journal.js';
 import {
   type SharePartitionKey,
   type ShareStateRecord,
@@ -10,29 +10,22 @@ import {
 import {
   type ShareProgress,
   INT32_MAX,
+  acknowledgedBatches,
   areValidBatches,
   countFinished,
+  finishedRanges,
   mergeBatches,
   progressBefore,
 } from './state-batches.js';
 
-/** One operation on the state of a share partition. Apart from those of leases, each is one of Kafka's state RPCs. */
+/** One operation on the state of a share partition. Each is one of Kafka's state RPCs. */
 export type ShareStateOperation =
   | { readonly kind: 'initialize'; readonly stateEpoch: number; readonly startOffset: number }
   | { readonly kind: 'read'; readonly leaderEpoch: number }
   | ({ readonly kind: 'write'; readonly stateEpoch: number; readonly leaderEpoch: number } & ShareProgress)
   | { readonly kind: 'delete' }
-  | { readonly kind: 'summarize' }
-  | LeaseOperation;
-
-/** The operations of the lease extension. */
-export type LeaseOperation =
-  | JournalOperation
-  /** Like `initialize`, with a first entry for the journal. */
-  | ({ readonly kind: 'initialize-journal' } & Pick<
-      JournalAppend,
-      'stateEpoch' | 'startOffset' | 'finishedCount' | 'entry'
-    >);
+  /** Only a caller on the coordinator's node can set `listsRecords`. */
+  | { readonly kind: 'summarize'; readonly listsRecords?: boolean };
 
 /** The state as `read` and `summarize` return it. The other operations return {@link NO_SHARE_STATE}. */
 export interface ShareStateView extends ShareProgress {
@@ -40,10 +33,8 @@ export interface ShareStateView extends ShareProgress {
   readonly leaderEpoch: number;
   /** Set by `summarize`: the leader epoch of the progress, and when the state was created or reset. */
   readonly age?: { readonly leaderEpoch: number; readonly resetMs: number } | undefined;
-  /** Set by `open-journal` and `read-journal`. */
-  readonly page?: JournalPage | undefined;
-  /** Set by the operations on a journal: {@link ShareStateEnvironment.memoryUsage} after the operation. */
-  readonly memoryUsage?: number | undefined;
+  /** Set by `summarize` with `listsRecords`. */
+  readonly records?: (RecordStates & { readonly hasJournal: boolean }) | undefined;
 }
 
 export const NO_SHARE_STATE: ShareStateView = Object.freeze({
@@ -73,8 +64,6 @@ export interface ShareStateEnvironment {
 type OperationOf<Kind> = Extract<ShareStateOperation, { readonly kind: Kind }>;
 interface Outcome {
   readonly record?: ShareStateRecord | undefined;
-  /** Follows `record` in the same append. */
-  readonly append?: JournalAppend | undefined;
   readonly result?: ShareStateView;
 }
 
@@ -121,7 +110,8 @@ export class ShareStateShard implements StateMachine<ShareStateInput, ShareState
     const before = this.#states.get(id)?.value;
     if (record.kind === 'journal' && !this.#replayJournal(id, before, record.value)) return;
     const value = record.kind === 'snapshot' ? record.value : updated(before, record);
-    if (value?.stateEpoch !== before?.stateEpoch) this.#dropJournal(id);
+    // An update after a journal is a share consumer's, which has taken over the progress.
+    if (value?.stateEpoch !== before?.stateEpoch || record.kind === 'update') this.#dropJournal(id);
     this.#sizeBytes += sizeOf(id, value) - sizeOf(id, before);
     if (value === null) this.#states.delete(id);
     else this.#states.set(id, { key: record.key, value });
@@ -129,16 +119,9 @@ export class ShareStateShard implements StateMachine<ShareStateInput, ShareState
 
   decide({ key, operation, loss, reply }: ShareStateInput, now: Now): Step<ShareStateRecord> {
     try {
-      const {
-        record,
-        append,
-        result = NO_SHARE_STATE,
-      } = this.#decideAfterLoss(key, operation, loss) ?? this.#decide(key, operation, now);
-      const records = record === undefined ? [] : [record];
-      if (append !== undefined) records.push({ kind: 'journal', key, value: append });
-      if (!operation.kind.endsWith('-journal')) return { records, replies: [() => reply(result)] };
-      // Rejecting an append would discard acknowledgements, so its writer is told to stop the growth instead.
-      return { records, replies: [() => reply({ ...result, memoryUsage: this.environment.memoryUsage() })] };
+      const { record, result = NO_SHARE_STATE } =
+        this.#decideAfterLoss(key, operation, loss) ?? this.#decide(key, operation, now);
+      return { records: record === undefined ? [] : [record], replies: [() => reply(result)] };
     } catch (reason) {
       if (!(reason instanceof ApiError)) throw reason;
       return { records: [], replies: [() => reply(reason)] };
@@ -209,21 +192,21 @@ export class ShareStateShard implements StateMachine<ShareStateInput, ShareState
     const stored = this.#states.get(coordinatorKeyOf(key))?.value;
     if (stored?.stateEpoch !== loss.stateEpoch || this.#ageOf(key, stored).leaderEpoch > loss.leaderEpoch)
       return undefined;
-    const journal = this.#journals.get(coordinatorKeyOf(key));
     const kept = { ...stored, ...progressBefore(stored, loss.endOffset) };
+    const journal = this.#journals.get(coordinatorKeyOf(key));
     if (operation.kind === 'summarize') {
-      const count = journal?.countFinished(kept.startOffset, loss.endOffset) ?? kept.deliveryCompleteCount;
-      return { result: { ...kept, deliveryCompleteCount: Math.min(count, INT32_MAX) } };
+      const records = recordsOf(kept, journal, loss.endOffset);
+      return {
+        result: { ...kept, deliveryCompleteCount: countFinished(acknowledgedBatches(records.finished)), records },
+      };
     }
-    if (operation.kind !== 'read' && operation.kind !== 'open-journal') return undefined;
+    if (operation.kind !== 'read') return undefined;
     const { leaderEpoch } = operation;
     if (leaderEpoch <= loss.leaderEpoch || leaderEpoch < stored.leaderEpoch) return undefined;
-    // An update cannot move the state back, so a snapshot replaces it. A journal is rewritten by its leader.
+    if (journal !== undefined) throw journalOnly(key);
+    // An update cannot move the state back, so a snapshot replaces it.
     const value = { ...kept, leaderEpoch, snapshotEpoch: stored.snapshotEpoch + 1 };
-    const record = journal === undefined ? ({ kind: 'snapshot', key, value } as const) : undefined;
-    if (operation.kind === 'read') return record && { record, result: value };
-    const { append, page } = (journal ?? new LeaseJournal()).decide(kept, operation, loss.leaderEpoch);
-    return { record, append, result: { ...kept, page } };
+    return { record: { kind: 'snapshot', key, value }, result: value };
   }
 
   #decide(key: SharePartitionKey, operation: ShareStateOperation, now: Now): Outcome {
@@ -236,31 +219,21 @@ export class ShareStateShard implements StateMachine<ShareStateInput, ShareState
       throw new ApiError('UNKNOWN_TOPIC_OR_PARTITION', `topic ${key.topicId} has no partition ${key.partition}`);
     }
     if (operation.kind === 'initialize') return this.#initialize(key, stored, operation, now);
-    if (operation.kind === 'initialize-journal') {
-      const { record } = this.#initialize(key, stored, operation, now);
-      const { stateEpoch, startOffset, finishedCount, entry } = operation;
-      const grows = entry.length > Math.max(STATE_BYTES, this.#journals.get(coordinatorKeyOf(key))?.sizeBytes ?? 0);
-      if (record !== undefined && grows && this.environment.memoryUsage() >= NEW_STATE_USAGE_MAX) throw outOfMemory();
-      const position = { stateEpoch, leaderEpoch: stored?.leaderEpoch ?? 0, writer: 0, sequence: 0, keepFrom: 0 };
-      return { record, append: record && { ...position, startOffset, finishedCount, entry } };
+    const journal = this.#journals.get(coordinatorKeyOf(key));
+    if (operation.kind === 'summarize') {
+      if (stored === undefined) return {};
+      const records = operation.listsRecords === true ? recordsOf(stored, journal, Infinity) : undefined;
+      return { result: { ...stored, age: this.#ageOf(key, stored), records } };
     }
-    if (operation.kind === 'summarize') return stored ? { result: { ...stored, age: this.#ageOf(key, stored) } } : {};
     if (stored === undefined) {
       throw new ApiError('INVALID_REQUEST', 'the share group has no state for this partition; join the group first');
     }
     if (operation.leaderEpoch !== -1 && operation.leaderEpoch < stored.leaderEpoch) {
       throw new ApiError('FENCED_LEADER_EPOCH', `the partition has a leader in epoch ${stored.leaderEpoch}`);
     }
-    const journal = this.#journals.get(coordinatorKeyOf(key));
-    if (operation.kind !== 'read' && operation.kind !== 'write') {
-      const { append, page } = (journal ?? new LeaseJournal()).decide(stored, operation);
-      return { append, result: { ...stored, page } };
-    }
     if (journal !== undefined) {
-      throw new ApiError(
-        'INVALID_REQUEST',
-        "the share group uses Trunkline's leases, which plain share consumers cannot join",
-      );
+      if (operation.kind === 'write') throw journalOnly(key);
+      return takeOver(key, { ...stored, leaderEpoch: Math.max(operation.leaderEpoch, stored.leaderEpoch) }, journal);
     }
     if (operation.kind === 'write') return this.#write(key, stored, operation);
     if (operation.leaderEpoch <= stored.leaderEpoch) return { result: stored };
@@ -271,7 +244,7 @@ export class ShareStateShard implements StateMachine<ShareStateInput, ShareState
   #initialize(
     key: SharePartitionKey,
     stored: StoredShareState | undefined,
-    { stateEpoch, startOffset }: OperationOf<'initialize' | 'initialize-journal'>,
+    { stateEpoch, startOffset }: OperationOf<'initialize'>,
     now: Now,
   ): Outcome {
     if (stored !== undefined && stateEpoch < stored.stateEpoch) throw fencedState(stored);
@@ -313,6 +286,30 @@ export class ShareStateShard implements StateMachine<ShareStateInput, ShareState
     }
     return { record: { kind: 'update', key, value } };
   }
+}
+
+function recordsOf(
+  { startOffset, stateBatches }: ShareProgress,
+  journal: LeaseJournal | undefined,
+  endOffset: number,
+): NonNullable<ShareStateView['records']> {
+  if (journal !== undefined) return { ...journal.read(startOffset, endOffset), hasJournal: true };
+  return { finished: finishedRanges(stateBatches), details: [], hasJournal: false };
+}
+
+/** Replaces a lease journal by state batches, for the first share consumer that reads its partition. */
+function takeOver(key: SharePartitionKey, stored: StoredShareState, journal: LeaseJournal): Outcome {
+  const stateBatches = acknowledgedBatches(journal.read(stored.startOffset, Infinity).finished);
+  // State batches have no place for the attempts of a queue's jobs, so its workers convert the journal themselves.
+  if (queueOfWorkers(key.groupId) !== undefined || stateBatches.length > STATE_BATCHES_MAX) throw journalOnly(key);
+  const value = { ...stored, stateBatches, deliveryCompleteCount: countFinished(stateBatches) };
+  return { record: { kind: 'update', key, value }, result: value };
+}
+
+function journalOnly({ groupId }: SharePartitionKey): ApiError {
+  const remedy =
+    queueOfWorkers(groupId) === undefined ? "reset the group's offsets" : 'upgrade the workers of its queue';
+  return new ApiError('INVALID_REQUEST', `a share consumer cannot continue this group's lease journal; ${remedy}`);
 }
 
 /** An update without a snapshot is ignored: the log starts between two snapshots of its key. */

@@ -1,3 +1,5 @@
+import { type OffsetRanges, appendRange } from '@trunkline/protocol';
+
 /** The states of a record in a share partition, with Kafka's codes. `acquired` is never stored. */
 export const DELIVERY_STATE = { available: 0, acquired: 1, acknowledged: 2, archived: 4 } as const;
 export type DeliveryState = (typeof DELIVERY_STATE)[keyof typeof DELIVERY_STATE];
@@ -33,6 +35,25 @@ export function countFinished(batches: readonly StateBatch[]): number {
   const finished = batches.filter(({ deliveryState }) => isFinished(deliveryState));
   const count = finished.reduce((sum, { firstOffset, lastOffset }) => sum + lastOffset - firstOffset + 1, 0);
   return Math.min(count, INT32_MAX);
+}
+
+/** The offsets that are never delivered again. */
+export function finishedRanges(batches: readonly StateBatch[]): OffsetRanges {
+  const ranges: number[] = [];
+  for (const { firstOffset, lastOffset, deliveryState } of batches) {
+    if (isFinished(deliveryState)) appendRange(ranges, firstOffset, lastOffset + 1);
+  }
+  return ranges;
+}
+
+/** The reverse of {@link finishedRanges}. */
+export function acknowledgedBatches(ranges: OffsetRanges): StateBatch[] {
+  return Array.from({ length: ranges.length / 2 }, (_, at) => ({
+    firstOffset: ranges[2 * at]!,
+    lastOffset: ranges[2 * at + 1]! - 1,
+    deliveryState: DELIVERY_STATE.acknowledged,
+    deliveryCount: 1,
+  }));
 }
 
 /** Forgets the progress from `endOffset` on. */

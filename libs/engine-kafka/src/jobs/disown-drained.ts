@@ -46,7 +46,7 @@ async function commitOffsets(cluster: Cluster, admin: Admin, topic: string, ends
   const group = workersGroup(topic);
   if ((await groupTypeOf(cluster, admin, group, TIMEOUT_MS)) === 'share') {
     const starts = ends.map((startOffset, partition) => ({ topic, partition, startOffset }));
-    return await admin.shareGroups.convert(group, 'classic', starts);
+    return await admin.shareGroups.convertToClassic(group, starts);
   }
   const offsets = ends.map((offset, partition) => ({ topic, partition, offset, metadata: '' }));
   (await admin.groups.alterOffsets(group, offsets, { timeoutMs: TIMEOUT_MS })).check();

@@ -8,8 +8,6 @@ export interface LeaseMember<L extends Lease> extends LeaseSource<L> {
   readonly stalledMs?: number;
   /** Resolves once every message published afterwards will be delivered. */
   ready(): Promise<void>;
-  /** Stops asking for messages until the next claim. */
-  cancelClaim?(): void;
   /** Gives back what it still holds, and leaves the group. Never rejects. */
   close(): Promise<void>;
 }

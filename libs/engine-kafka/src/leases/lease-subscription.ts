@@ -81,7 +81,6 @@ export class LeaseSubscription<L extends Lease> implements Subscription {
 
   pause(): void {
     this.#dispatcher.pause();
-    this.#member.cancelClaim?.();
   }
 
   resume(): void {
@@ -100,9 +99,7 @@ export class LeaseSubscription<L extends Lease> implements Subscription {
   async #close(deadlineMs: number): Promise<void> {
     this.#topics.close();
     try {
-      const drained = this.#dispatcher.close(deadlineMs);
-      this.#member.cancelClaim?.();
-      await drained;
+      await this.#dispatcher.close(deadlineMs);
       await this.#member.close();
     } finally {
       this.spec.shared.open.delete(this);

@@ -5,7 +5,7 @@ import {
   JOB_STORE_CONFIG,
   KafkaError,
   type TopicImage,
-  supportsLeases,
+  canReadShareProgress,
 } from '@trunkline/client';
 import { existingTopic } from '../channels.js';
 import { asTrunklineError } from '../errors.js';
@@ -14,7 +14,7 @@ import type { KafkaSettings } from '../options.js';
 import type { Publisher } from '../publisher.js';
 import { READY_TIMEOUT_MS } from '../readiness.js';
 import { KafkaSubscription, type SharedState, partitionsOf } from '../subscription.js';
-import { type BrokerLease, BrokerLeases, importProgress } from '../compat/index.js';
+import { convertForWorker } from './conversion.js';
 import { findShareGroup, groupTypeOf } from './group-type.js';
 import { LeaseSubscription } from './lease-subscription.js';
 import { canUseShareGroups, prepareShareGroup } from './share-groups/setup.js';
@@ -40,7 +40,7 @@ export function wantsLeases({
   return 'leases' in mode && order !== 'partition' && transactional !== true;
 }
 
-/** Subscribes with leases if they are requested and both the cluster and the group allow it, or else with partitions. */
+/** Joins a share group if leases are requested and both the cluster and the group allow it, or else owns partitions. */
 export async function openGroup(
   deps: GroupDependencies,
   group: string,
@@ -73,35 +73,30 @@ async function openLeases(
   options: SubscriptionOptions,
   deliver: Deliver,
 ): Promise<Subscription | undefined> {
-  const hasExtension = await supportsLeases(cluster);
-  if (!hasExtension && !(await canUseShareGroups(cluster, options))) return undefined;
-  const [type, topics] = await Promise.all([
-    groupTypeOf(cluster, admin, group, READY_TIMEOUT_MS),
-    currentTopics(cluster, options.channels),
+  const [canShare, canConvert] = await Promise.all([
+    canUseShareGroups(cluster, options),
+    canReadShareProgress(cluster),
   ]);
-  if (type === 'classic') return undefined;
-  const spec = { cluster, options, topics, deliver, shared };
+  if (!canShare && !canConvert) return undefined;
+  const type = await groupTypeOf(cluster, admin, group, READY_TIMEOUT_MS);
+  const worker = { ...options, canShare, graceMs: settings.sessionTimeoutMs };
+  if (type === 'share' && canConvert && (await convertForWorker(cluster, admin, group, worker))) return undefined;
+  if (type === 'classic' || !canShare) return undefined;
+  const topics = await currentTopics(cluster, options.channels);
   const partitions = partitionsOf(topics, undefined);
-  const warnIfExpired = (): void => {
-    if (type === undefined && options.from === 'earliest') {
-      for (const { topic, partition } of partitions) options.noPosition?.(topic, partition);
-      if (!shared.deletesFinished(options.channels[0]!))
-        void warnAboutExpiredOffsets(cluster, group, partitions, READY_TIMEOUT_MS);
-    }
-  };
-  if (hasExtension) {
-    if (type === 'share') await completeMigration(cluster, admin, group);
-    warnIfExpired();
-    return await LeaseSubscription.open<BrokerLease>({
-      ...spec,
-      createMember: (sink) => new BrokerLeases(cluster, settings, group, options, sink),
-    });
-  }
   const limits = await prepareShareGroup(cluster, admin, { group, isNew: type === undefined, options, partitions });
   if (limits === undefined) return undefined;
-  warnIfExpired();
+  if (type === undefined && options.from === 'earliest') {
+    for (const { topic, partition } of partitions) options.noPosition?.(topic, partition);
+    if (!shared.deletesFinished(options.channels[0]!))
+      void warnAboutExpiredOffsets(cluster, group, partitions, READY_TIMEOUT_MS);
+  }
   return await LeaseSubscription.open<ShareJob>({
-    ...spec,
+    cluster,
+    options,
+    topics,
+    deliver,
+    shared,
     createMember: (sink) => new ShareLeases({ cluster, settings, publisher, group, options, limits, sink }),
   });
 }
@@ -111,19 +106,10 @@ async function currentTopics(cluster: Cluster, channels: readonly string[]): Pro
   return await Promise.all(channels.map((channel) => existingTopic(cluster, channel)));
 }
 
-async function completeMigration(cluster: Cluster, admin: Admin, group: string): Promise<void> {
-  try {
-    await importProgress(cluster, admin, group);
-  } catch (reason) {
-    // A worker joins only after the import, so another one has completed it.
-    if (!(reason instanceof KafkaError) || !reason.is('NON_EMPTY_GROUP')) throw reason;
-  }
-}
-
 function needsPartitions(group: string, { channels }: SubscriptionOptions, cause: Error): TrunklineError {
   const detail =
     `group ${group} leases its jobs, but this worker must own partitions, because of its options or its brokers; ` +
-    `stop the other workers and run "trunkline queues migrate ${channels[0]} --to partitions", ` +
+    `stop the other workers, upgrade the brokers and run "trunkline queues migrate ${channels[0]} --to partitions", ` +
     'or on Apache Kafka let the queue run empty and use a new one';
   return new TrunklineError('ENGINE_REFUSED', detail, { cause });
 }

@@ -27,6 +27,8 @@ export const JOB_EXCHANGE_LIMITS = {
   errorCodeLengthMax: 100,
   delayMsMax: 1e15,
   holderLengthMax: 256,
+  leaseMsMin: 100,
+  disconnectGraceMsMax: 3_600_000,
   leaseMsMax: 172_800_000,
   holdMsMax: 3_600_000,
   cursorLengthMax: 256,

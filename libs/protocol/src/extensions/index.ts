@@ -1,5 +1,5 @@
 import type { AnyApi } from '../api.js';
-import { LeaseFetch, LeaseReset, LeaseState } from '../compat/index.js';
+import { ReadShareProgress } from './30003-read-share-progress.js';
 import { RatePermit } from './30010-rate-permit.js';
 import { ConcurrencyPermits } from './30011-concurrency-permits.js';
 import { DedupeProduce } from './30012-dedupe-produce.js';
@@ -17,7 +17,7 @@ import { AcceptRelay, OpenRelay } from './30060-30061-relay.js';
 import { GroupHeartbeat } from './30070-group-heartbeat.js';
 import { OpenCalls } from './30080-open-calls.js';
 
-export * from '../compat/index.js';
+export * from './30003-read-share-progress.js';
 export * from './30010-rate-permit.js';
 export * from './30011-concurrency-permits.js';
 export * from './30012-dedupe-produce.js';
@@ -34,15 +34,14 @@ export * from './30053-describe-disks.js';
 export * from './30060-30061-relay.js';
 export * from './30070-group-heartbeat.js';
 export * from './30080-open-calls.js';
+export * from './lease-journal-records.js';
 export * from './offset-ranges.js';
 export * from './permit-records.js';
 export * from './routed-member.js';
 
 /** The APIs that Trunkline adds to Kafka's protocol. Their keys start at 30000, far above Kafka's. */
 export const EXTENSION_APIS: readonly AnyApi[] = [
-  LeaseFetch,
-  LeaseReset,
-  LeaseState,
+  ReadShareProgress,
   RatePermit,
   ConcurrencyPermits,
   DedupeProduce,

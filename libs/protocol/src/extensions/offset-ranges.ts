@@ -13,19 +13,6 @@ export function appendRange(ranges: number[], first: number, end: number): void 
   else ranges.push(first, end);
 }
 
-/** The offsets in ascending order. They usually are already, and are then not copied. */
-export function ascending(offsets: readonly number[]): readonly number[] {
-  const isSorted = offsets.every((offset, at) => at === 0 || offsets[at - 1]! <= offset);
-  return isSorted ? offsets : [...new Float64Array(offsets).sort()];
-}
-
-/** The ranges that cover these offsets, which may be in any order. */
-export function rangesOfOffsets(offsets: readonly number[]): OffsetRanges {
-  const ranges: number[] = [];
-  for (const offset of ascending(offsets)) appendRange(ranges, offset, offset + 1);
-  return ranges;
-}
-
 /** Encodes each boundary as an unsigned varint of its distance from the previous one. */
 export function packRanges(ranges: OffsetRanges): Uint8Array {
   if (ranges.length === 0) return NO_BYTES;
@@ -40,10 +27,10 @@ export function packRanges(ranges: OffsetRanges): Uint8Array {
   return new Uint8Array(bytes);
 }
 
-/** Reverses {@link packRanges}. Throws ApiError INVALID_REQUEST if malformed, or beyond `offsetsMax` offsets. */
-export function unpackRanges(bytes: Uint8Array, offsetsMax: number = Infinity): OffsetRanges {
+/** Reverses {@link packRanges}. Throws ApiError INVALID_REQUEST if malformed. */
+export function unpackRanges(bytes: Uint8Array): OffsetRanges {
   const ranges: number[] = [];
-  let [boundary, offsets] = [0, 0];
+  let boundary = 0;
   for (let at = 0; at < bytes.length;) {
     let distance = 0;
     for (let size = 0, scale = 1, byte = 128; byte >= 128; size++, scale *= 128) {
@@ -53,27 +40,10 @@ export function unpackRanges(bytes: Uint8Array, offsetsMax: number = Infinity): 
     }
     boundary += distance;
     if (!Number.isSafeInteger(boundary) || (distance === 0 && ranges.length > 0)) throw invalid('do not ascend');
-    if (ranges.length % 2 === 1) offsets += distance;
-    if (offsets > offsetsMax) throw invalid(`cover more than ${offsetsMax} offsets`);
     ranges.push(boundary);
   }
   if (ranges.length % 2 === 1) throw invalid('lack their last end');
   return ranges;
-}
-
-/** Packs offsets that are in any order. */
-export function packOffsets(offsets: readonly number[]): Uint8Array {
-  return packRanges(rangesOfOffsets(offsets));
-}
-
-/** Returns each packed offset, in ascending order. Throws as {@link unpackRanges} does. */
-export function unpackOffsets(bytes: Uint8Array, offsetsMax: number): number[] {
-  const ranges = unpackRanges(bytes, offsetsMax);
-  const offsets: number[] = [];
-  for (let at = 0; at < ranges.length; at += 2) {
-    for (let offset = ranges[at]!; offset < ranges[at + 1]!; offset++) offsets.push(offset);
-  }
-  return offsets;
 }
 
 function invalid(problem: string): ApiError {

@@ -1,5 +1,5 @@
 import { type RequestOf, type ResponseOf, api } from '../api.js';
-import { array, int16, int32, nullable, string, struct, tagged, uuid, withDefault } from '../schema.js';
+import { array, int16, int32, nullable, string, struct, uuid, withDefault } from '../schema.js';
 
 /**
  * ShareGroupHeartbeat (76): keeps a member of a share group alive, and returns its assignment (KIP-932).
@@ -13,8 +13,6 @@ const request = struct({
   memberEpoch: int32,
   rackId: withDefault(nullable(string), null),
   subscribedTopicNames: withDefault(nullable(array(string)), null),
-  /** Trunkline's extension: a session timeout below the group's. */
-  trunklineSessionTimeoutMs: tagged(10_000, int32),
 });
 
 const topicPartitions = struct({

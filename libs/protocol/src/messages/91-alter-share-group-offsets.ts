@@ -1,5 +1,5 @@
 import { type RequestOf, type ResponseOf, api } from '../api.js';
-import { array, int16, int32, int64, nullable, string, struct, tagged, uuid, withDefault } from '../schema.js';
+import { array, bool, int16, int32, int64, nullable, string, struct, tagged, uuid, withDefault } from '../schema.js';
 
 /**
  * AlterShareGroupOffsets (91): sets a share group’s start offsets.
@@ -14,12 +14,18 @@ const request = struct({
         struct({
           partitionIndex: int32,
           startOffset: int64,
+          /** Trunkline's extension, with `trunklineConvertTo`: the metadata of the commit. */
+          trunklineMetadata: tagged(10_000, string),
         }),
       ),
     }),
   ),
-  /** Trunkline's extension: `share` or `classic` changes the type of an empty group. Other brokers ignore it. */
+  /** Trunkline's extension: `classic` changes the type of an empty group. Other brokers ignore it. */
   trunklineConvertTo: tagged(10_000, string),
+  /** With `trunklineConvertTo`: the share state is not deleted, so that ReadShareProgress still returns it. */
+  trunklineKeepState: tagged(10_001, bool),
+  /** With `trunklineConvertTo`: the group need not be empty. */
+  trunklineRemoveMembers: tagged(10_002, bool),
 });
 
 const response = struct({

@@ -192,9 +192,6 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'leases on Apac
     await until('one is idle', () => notices().length === 1, WAIT_MS);
     expect(notices()[0]).toContain('outnumber');
     expect((await work('ordered', () => {})).status().sharing).toBeUndefined();
-    await expect(operator.capabilities.admin!.migrateToLeases!(['ordered'], 'ordered')).rejects.toMatchObject({
-      code: 'UNSUPPORTED',
-    });
   });
 
   it('rejects key order on a group that leases', async () => {

@@ -223,7 +223,7 @@ it('corrects the share state from before the loss, once, and keeps a later reset
   await expectDelivered('beyond', ['last']);
 });
 
-it('reports and migrates the corrected share state of stopped leased queues', async () => {
+it('reports and migrates the corrected progress of stopped queues', async () => {
   const { admin, start, startEngine, lose } = await startCluster();
   const queues = ['leased', 'owned', 'blocked'].map((name) => queue(name, json<string>(), { partitions: 1 }));
   const sender = await start(undefined, false);
@@ -241,7 +241,12 @@ it('reports and migrates the corrected share state of stopped leased queues', as
           handled[at]!.push(id);
           if (one.name === 'blocked' && id === 'kept-0') throw new Error('holds the position back');
         };
-        bus.work(one, handle, { transactional: one.name === owned, retry: { attempts: 2, backoff: fixed(600_000) } });
+        const order = one.name === 'leased' && owned !== 'leased' ? ({ order: 'none' } as const) : {};
+        bus.work(one, handle, {
+          ...order,
+          transactional: one.name === owned,
+          retry: { attempts: 2, backoff: fixed(600_000) },
+        });
       }
     }, false);
     await eventually(() => expect(handled.map((some) => some.toSorted())).toEqual([ids, ids, ids]));
@@ -252,12 +257,12 @@ it('reports and migrates the corrected share state of stopped leased queues', as
   await lose(async () => {
     await enqueue(['lost-0', 'lost-1']);
     await expectHandled(['lost-0', 'lost-1'], 'owned');
-    await engine.capabilities.admin!.migrateToLeases!(['owned'], await groupOf('owned'));
   });
   await enqueue(NEW);
 
-  const backlogs = await Promise.all(queues.map((one) => sender.backlog(one)));
-  expect(backlogs.map(({ jobs }) => jobs)).toEqual([6, 6, 7]);
+  // The finished ranges in the commit of `blocked` are corrected only by its next owner.
+  const backlogs = await Promise.all(queues.slice(0, 2).map((one) => sender.backlog(one)));
+  expect(backlogs.map(({ jobs }) => jobs)).toEqual([6, 6]);
   await engine.capabilities.admin!.migrateToPartitions!(['leased'], await groupOf('leased'));
   await expectHandled(NEW, 'leased');
 });

@@ -105,28 +105,28 @@ function queueCommands(jobStore: boolean, startServer: () => Promise<{ url: stri
     expect(await listed('mail')).toMatchObject({ open: 0, sharing: 'leases' });
   });
 
-  it('purges and migrates a queue with partitions once its workers are stopped', async () => {
+  it('purges a queue with partitions once its workers are stopped', async () => {
     const Owned = queue('owned', json<string>(), { sharing: 'partitions', partitions: 2 });
     const bus = await start();
     const owner = bus.work(Owned, () => {});
     await owner.ready();
-    for (const command of ['purge', 'migrate'])
-      expect(await cli.run(['queues', command, 'owned', '--yes'])).toMatchObject({
-        code: 1,
-        stderr: expect.stringMatching(/stop (them|its)/),
-      });
+    expect(await cli.run(['queues', 'purge', 'owned', '--yes'])).toMatchObject({
+      code: 1,
+      stderr: expect.stringMatching(/stop (them|its)/),
+    });
     await owner.close(1_000);
     await Promise.all(['a', 'b', 'c'].map((key) => bus.enqueue(Owned, 'old', { key })));
     expect(await cli.json('queues', 'purge', 'owned', '--yes')).toEqual([{ queue: 'owned', discarded: 3 }]);
     await bus.enqueue(Owned, 'new', { key: 'a' });
-    expect(await cli.json('queues', 'migrate', 'owned')).toMatchObject([{ outcome: 'migrated' }]);
-    expect(await listed('owned')).toMatchObject({ open: 1, sharing: 'leases' });
+    expect(await listed('owned')).toMatchObject({ open: 1, sharing: 'partitions' });
     const seen: string[] = [];
-    const worker = (await start()).work(queue('owned', json<string>()), (job) => void seen.push(job));
+    const worker = (await start()).work(Owned, (job) => void seen.push(job));
     await until('the new job has run', () => seen.includes('new'));
     await worker.close(1_000);
     expect(seen).toEqual(['new']);
-    expect(await cli.json('queues', 'migrate', 'owned', '--to', 'partitions')).toMatchObject([{ outcome: 'migrated' }]);
+    expect(await cli.json('queues', 'migrate', 'owned', '--to', 'partitions')).toMatchObject([
+      { outcome: 'unchanged' },
+    ]);
     expect(await listed('owned')).toMatchObject({ open: 0, sharing: 'partitions' });
   });
 

@@ -195,7 +195,6 @@ function tools(origin: 'new' | 'moved', startServer: typeof startBroker, isBroke
       { open: 0, delayed: 1 },
       { open: 0, delayed: 0 },
     ]);
-    expect(await cli.json('queues', 'migrate', 'mail')).toMatchObject([{ outcome: 'unchanged' }]);
     expect(await failure('queues', 'migrate', 'mail', '--to', 'partitions')).toContain('is in the job store');
   });
 }

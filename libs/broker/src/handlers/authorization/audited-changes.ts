@@ -28,7 +28,6 @@ const CHANGES: ReadonlyMap<number, Summarize> = new Map([
   items(apis.OffsetDelete, ({ groupId, topics }) => topics.map(({ name }) => ({ groupId, topic: name }))),
   items(apis.AlterShareGroupOffsets, ({ groupId, topics }) => topics.map((topic) => ({ groupId, ...topic }))),
   items(apis.DeleteShareGroupOffsets, ({ groupId, topics }) => topics.map((topic) => ({ groupId, ...topic }))),
-  items(apis.LeaseReset, ({ groupId, topic }) => [{ groupId, topic }]),
   items(apis.AlterConfigs, ({ resources }) => resources.map(configNames)),
   items(apis.IncrementalAlterConfigs, ({ resources }) => resources.map(configNames)),
   items(apis.CreateAcls, ({ creations }) =>

@@ -28,7 +28,7 @@ const STATE_WAIT_MS = 2_000;
 export const shareGroupHeartbeat = handler<typeof ShareGroupHeartbeat, Dependencies>({
   api: ShareGroupHeartbeat,
   async handle(request, components, context) {
-    const { groupId, memberId, memberEpoch, rackId, subscribedTopicNames, trunklineSessionTimeoutMs } = request;
+    const { groupId, memberId, memberEpoch, rackId, subscribedTopicNames } = request;
     const { metadata, groups } = components;
     requireShareGroups(metadata.image);
     if (groupId === '') throw new ApiError('INVALID_REQUEST', 'The group id must not be empty');
@@ -40,14 +40,7 @@ export const shareGroupHeartbeat = handler<typeof ShareGroupHeartbeat, Dependenc
       );
     }
     const { clientHost } = context;
-    const member = {
-      groupId,
-      memberId,
-      rackId,
-      clientId: context.clientId ?? '',
-      clientHost,
-      sessionTimeoutMs: trunklineSessionTimeoutMs,
-    };
+    const member = { groupId, memberId, rackId, clientId: context.clientId ?? '', clientHost };
     if (memberEpoch === 0) groups.inProcessMembers.joined(clientHost, memberId);
     let response = await submit({ ...member, memberEpoch, topicNames: subscribedTopicNames }, components);
     if (memberEpoch === -1) groups.inProcessMembers.left(memberId);

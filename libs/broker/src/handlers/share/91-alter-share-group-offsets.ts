@@ -1,6 +1,7 @@
+import type { ConvertedOffset } from '@trunkline/coordinator';
 import { ApiError, type Uuid, ZERO_UUID } from '@trunkline/kernel';
-import type { MetadataManager } from '@trunkline/metadata';
-import { AlterShareGroupOffsets } from '@trunkline/protocol';
+import type { MetadataImage, MetadataManager } from '@trunkline/metadata';
+import { AlterShareGroupOffsets, type AlterShareGroupOffsetsRequest } from '@trunkline/protocol';
 import { handler } from '../../server/handler.js';
 import { LARGE_ELEMENT_HEAP_BYTES } from '../../server/request-limits.js';
 import { requireShareGroups } from '../../share/share-group-settings.js';
@@ -13,6 +14,9 @@ interface Dependencies {
   readonly shares: Shares;
 }
 
+/** The default of offset.metadata.max.bytes. */
+const METADATA_LENGTH_MAX = 4_096;
+
 /**
  * AlterShareGroupOffsets (91), v0: sets the start offsets of a share group that has no members, and discards the
  * delivery state of those partitions. A group that does not exist is created.
@@ -22,9 +26,18 @@ interface Dependencies {
 export const alterShareGroupOffsets = handler<typeof AlterShareGroupOffsets, Dependencies>({
   api: AlterShareGroupOffsets,
   elementHeapBytes: LARGE_ELEMENT_HEAP_BYTES,
-  async handle({ groupId, topics, trunklineConvertTo }, { metadata: { image }, shares }) {
+  async handle(
+    { groupId, topics, trunklineConvertTo, trunklineKeepState, trunklineRemoveMembers },
+    { metadata: { image }, shares },
+  ) {
     requireShareGroups(image);
     requireGroupId(groupId);
+    if (trunklineConvertTo !== '') {
+      if (trunklineConvertTo !== 'classic') throw new ApiError('INVALID_REQUEST', 'a group can only become "classic"');
+      const conversion = { offsets: commitsOf(topics, image), removesMembers: trunklineRemoveMembers };
+      await shares.groupState.convertToClassic(groupId, conversion, trunklineKeepState);
+      return { throttleTimeMs: 0, errorCode: 0, responses: [] };
+    }
     const wanted = new Map<Uuid, { readonly topicName: string; readonly offsets: Map<number, number> }>();
     for (const { topicName, partitions } of topics) {
       const topic = image.topics.byName(topicName);
@@ -34,15 +47,6 @@ export const alterShareGroupOffsets = handler<typeof AlterShareGroupOffsets, Dep
       for (const { partitionIndex, startOffset } of partitions) {
         if (topic.partitions[partitionIndex] !== undefined) offsets.set(partitionIndex, Number(startOffset));
       }
-    }
-    if (trunklineConvertTo !== '') {
-      const offsets = [...wanted].flatMap(([topicId, { topicName, offsets: some }]) =>
-        Array.from(some, ([partition, offset]) => ({ topicId, topicName, partition, offset: BigInt(offset) })),
-      );
-      if (trunklineConvertTo === 'share') await shares.groupState.convertToShare(groupId);
-      else if (trunklineConvertTo === 'classic') await shares.groupState.convertToClassic(groupId, offsets);
-      else throw new ApiError('INVALID_REQUEST', 'a group can be converted to "share" or "classic"');
-      return { throttleTimeMs: 0, errorCode: 0, responses: [] };
     }
     const outcomes = await shares.groupState.reset(
       groupId,
@@ -67,3 +71,19 @@ export const alterShareGroupOffsets = handler<typeof AlterShareGroupOffsets, Dep
   },
   failed: (_request, error) => ({ throttleTimeMs: 0, ...errorFields(error), responses: [] }),
 });
+
+/** Returns one commit for each listed partition that exists. */
+function commitsOf(topics: AlterShareGroupOffsetsRequest['topics'], image: MetadataImage): ConvertedOffset[] {
+  const commits = new Map<string, ConvertedOffset>();
+  for (const { topicName, partitions } of topics) {
+    const topic = image.topics.byName(topicName);
+    for (const { partitionIndex: partition, startOffset: offset, trunklineMetadata: metadata } of partitions) {
+      if (topic?.partitions[partition] === undefined) continue;
+      if (metadata.length > METADATA_LENGTH_MAX) {
+        throw new ApiError('OFFSET_METADATA_TOO_LARGE', `the metadata exceeds ${METADATA_LENGTH_MAX} characters`);
+      }
+      commits.set(`${topic.id}:${partition}`, { topicId: topic.id, topicName, partition, offset, metadata });
+    }
+  }
+  return [...commits.values()];
+}

@@ -93,6 +93,7 @@ export class LookAhead {
   /** A fetch may deliver far more than the look-ahead. Starting them all could leave more retries than a commit can name. */
   defers({ queue, retry, offset, delivery }: Entry): boolean {
     if (queue.isRestoring) return true;
+    if (queue.isImported && delivery?.insertion === undefined && this.#isBeyondLimit(queue, offset)) return true;
     if (retry !== undefined || offset < queue.finishedUntil) return false;
     if (queue.retrying >= this.#maxCount) return true;
     return (
@@ -117,6 +118,15 @@ export class LookAhead {
       ? 'fix the cause of the failures, which start'
       : 'deploy the handler of the kind of event';
     return `${name} is stalled at the limit of ${limit}; ${advice} at offset ${queue.position}`;
+  }
+
+  /** Whether the look-ahead is filled by unfinished messages before `offset`. A commit may have no space for more. */
+  #isBeyondLimit({ entries, deferred }: PartitionQueue, offset: number): boolean {
+    if (offset > (deferred[0]?.offset ?? Infinity)) return true;
+    let count = 0;
+    for (let entry = entries.first; entry !== undefined && entry.offset < offset; entry = entry.next)
+      if (++count >= this.#maxCount) return true;
+    return false;
   }
 
   /** Returns false if a commit could not record that the message at `offset` has finished. */

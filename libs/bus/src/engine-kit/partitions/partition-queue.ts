@@ -44,6 +44,8 @@ export class PartitionQueue {
   finishedUntil = 0;
   /** The summary fits into a commit, whichever messages before this offset finish. */
   summarizableUntil = 0;
+  /** See `Progress.importedUntil`. */
+  #importedUntil = 0;
   /** Whether it is still finding the unfinished messages of an inherited summary. Nothing starts, so that it stays valid. */
   isRestoring = false;
   /** The ready messages that the look-ahead holds back. */
@@ -88,7 +90,8 @@ export class PartitionQueue {
     this.#next = nextOffset;
     if (known === undefined) return;
     this.#inherited = new ProgressCursor(known);
-    const { summary } = known;
+    const { summary, importedUntil = 0 } = known;
+    this.#importedUntil = importedUntil;
     // After a change of the order, the messages of a blocked key cannot be parked, and would not fit in memory.
     if (canPark && summary !== undefined)
       this.isRestoring = order === 'key' || !summary.unfinished.some(({ blocksKey }) => blocksKey);
@@ -105,6 +108,11 @@ export class PartitionQueue {
   /** Whether it accepts messages and schedules retries. */
   get isActive(): boolean {
     return this.state !== 'releasing' && this.state !== 'revoked';
+  }
+
+  /** Whether the partition may have more unfinished messages than a commit can name. See `Progress.importedUntil`. */
+  get isImported(): boolean {
+    return this.#importedUntil > 0 && this.position < this.#importedUntil;
   }
 
   get nextOffset(): number {
@@ -131,7 +139,8 @@ export class PartitionQueue {
     const { finished, retries } = listed;
     const isLong = this.canPark && (this.parked.count > maxParked || finished.length > MAX_PLAIN_RANGES);
     const summary = inherited === undefined && isLong ? summarize(this) : inherited?.summaryFrom(this.position);
-    return { finished, retries, ...(summary !== undefined && { summary }) };
+    const imported = this.isImported && { importedUntil: this.#importedUntil };
+    return { finished, retries, ...(summary !== undefined && { summary }), ...imported };
   }
 
   /** Skips an offered message if the partition's previous owner finished it, and returns whether it did. */

@@ -8,6 +8,11 @@ export interface Progress {
   readonly retries: readonly PendingRetry[];
   /** Set if the ranges are many. `finished` may then end early, and a message is finished if either says so. */
   readonly summary?: ProgressSummary;
+  /**
+   * Set while the engine completes the progress before this offset from a read-only record that is larger than a commit.
+   * A message there starts only if a commit can then say that it has finished.
+   */
+  readonly importedUntil?: number;
 }
 
 /**

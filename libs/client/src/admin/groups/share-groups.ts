@@ -29,6 +29,13 @@ export interface ShareStartOffset extends TopicPartition {
   readonly startOffset: number;
 }
 
+interface ConversionOptions extends CallOptions {
+  /** The share state is not deleted, so that it can still be read. */
+  readonly keepState?: boolean;
+  /** Converts a group that still has members. Otherwise the group must be empty. */
+  readonly removeMembers?: boolean;
+}
+
 /** Manages the start offsets of share groups (KIP-932). Requires Kafka 4.1. */
 export class AdminShareGroups {
   readonly #scope: AdminScope;
@@ -93,22 +100,25 @@ export class AdminShareGroups {
   }
 
   /**
-   * Changes the type of a group that has no members. Only Trunkline's broker does this; check `hasKeyOrder` first.
+   * Turns a share group into a classic group with these commits. Only Trunkline's broker does this.
+   * Rejects with NON_EMPTY_GROUP, or with GROUP_ID_NOT_FOUND if there is no such share group.
    *
-   * A new share group starts at the committed offsets of the classic group, which stay readable. A new classic group gets
-   * `offsets`. Rejects with NON_EMPTY_GROUP, or with GROUP_ID_NOT_FOUND if there is no group to convert.
+   * @internal
    */
-  async convert(
+  async convertToClassic(
     groupId: string,
-    to: 'share' | 'classic',
-    offsets: readonly ShareStartOffset[] = [],
-    options: CallOptions = {},
+    offsets: readonly (ShareStartOffset & { readonly metadata?: string })[],
+    { keepState = false, removeMembers = false, ...options }: ConversionOptions = {},
   ): Promise<void> {
     const call = new AdminCall(this.#scope, options);
     for (const { startOffset } of offsets) requireInteger(startOffset, 'startOffset', 0, Number.MAX_SAFE_INTEGER);
     const topics = byTopic(offsets).map(({ topic, partitions }) => ({
       topicName: topic,
-      partitions: partitions.map(({ partition, startOffset }) => ({ partitionIndex: partition, startOffset })),
+      partitions: partitions.map(({ partition, startOffset, metadata = '' }) => ({
+        partitionIndex: partition,
+        startOffset,
+        trunklineMetadata: metadata,
+      })),
     }));
     const outcomes = await execute<string, void>(call, {
       kind: GROUP,
@@ -118,7 +128,9 @@ export class AdminShareGroups {
         const { body } = await call.request(target, AlterShareGroupOffsets, {
           groupId,
           topics,
-          trunklineConvertTo: to,
+          trunklineConvertTo: 'classic',
+          trunklineKeepState: keepState,
+          trunklineRemoveMembers: removeMembers,
         });
         tracker.complete(groupId, body.errorCode, body.errorMessage, noValue);
       },

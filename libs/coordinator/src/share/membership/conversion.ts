@@ -1,4 +1,4 @@
-import { ApiError, type Uuid, ZERO_UUID, printable } from '@trunkline/kernel';
+import { type Uuid, ZERO_UUID } from '@trunkline/kernel';
 import type { DecisionContext } from '../../group/decision-context.js';
 import type { GroupTypeHost } from '../../group/group-type.js';
 import type { ShareGroup } from './share-group.js';
@@ -6,62 +6,26 @@ import type { ShareGroupRecord } from './share-group-records.js';
 import type { ConversionStep, ShareStatePlan, ShareStateStep } from './share-requests.js';
 
 /**
- * Converts an empty group between the classic and the share type. This is an extension of Kafka's protocol.
- *
- * The group id stays in use throughout, so no consumer can create a new group under it. A share group inherits the
- * committed offsets: they stay readable and never expire until their partitions have share state, which starts there.
- *
- * Throws ApiError NON_EMPTY_GROUP or GROUP_ID_NOT_FOUND.
+ * Turns a share group into a classic group with these commits. This is an extension of Kafka's protocol. The group
+ * id stays in use throughout, so no consumer can create a new group under it.
  */
-export function decideConversion(
-  context: DecisionContext,
-  host: GroupTypeHost,
-  groupId: string,
-  group: ShareGroup | undefined,
-  step: ConversionStep,
-): void {
-  if (step.kind === 'convert-to-share') {
-    if (group === undefined) convertToShare(context, host, groupId);
-    return;
+export function convertToClassic(context: DecisionContext, group: ShareGroup, { offsets }: ConversionStep): void {
+  const { groupId } = group;
+  const { wallMs } = context.now;
+  for (const { topicId, topicName: topic, partition, offset, metadata } of offsets) {
+    const value = { offset, leaderEpoch: -1, metadata, committedMs: wallMs, expiresMs: -1, topicId };
+    context.record({ kind: 'offset', groupId, topic, partition, value });
   }
-  if (group === undefined)
-    throw new ApiError('GROUP_ID_NOT_FOUND', `Group ${printable(groupId)} is not a share group.`);
-  if (group.size > 0) throw nonEmpty();
-  if (step.kind === 'begin-convert-to-classic') {
-    for (const { topicId, topicName: topic, partition, offset } of step.offsets) {
-      const value = { offset, leaderEpoch: -1, metadata: '', committedMs: context.now.wallMs, expiresMs: -1, topicId };
-      context.record({ kind: 'offset', groupId, topic, partition, value });
-    }
-    return;
-  }
-  const { initializingTopics, initializedTopics, deletingTopics } = group.partitions;
-  // State exists again only if a member has joined since it was deleted.
-  if (initializingTopics.length + initializedTopics.length + deletingTopics.length > 0) throw nonEmpty();
   // The retention of the offsets starts now, however long ago they were inherited.
   const empty = { protocolType: 'consumer', generation: 0, protocol: null, leader: null, members: [] };
-  context.record({ kind: 'group', groupId, value: { ...empty, sinceMs: context.now.wallMs } });
+  context.record({ kind: 'group', groupId, value: { ...empty, sinceMs: wallMs } });
   for (const record of group.records()) context.record({ ...record, value: null } satisfies ShareGroupRecord);
 }
 
-function convertToShare(context: DecisionContext, host: GroupTypeHost, groupId: string): void {
-  if (host.typeOf(groupId) !== 'classic') {
-    throw new ApiError('GROUP_ID_NOT_FOUND', `Group ${printable(groupId)} is not a classic group.`);
-  }
-  const classic = host.classicGroup(groupId, context.now);
-  if ((classic !== undefined && classic.phase !== 'Empty') || context.stored.pending.countOf(groupId) > 0) {
-    throw nonEmpty();
-  }
-  // The share group owns the id from its first record on, so a crash before the tombstone changes nothing.
-  context.record({ kind: 'share-epoch', groupId, memberId: '', value: 1 });
-  if (context.stored.get(groupId)?.group) context.record({ kind: 'group', groupId, value: null });
-  host.setClassicGroup(groupId, undefined);
-}
-
-function nonEmpty(): ApiError {
-  return new ApiError('NON_EMPTY_GROUP', 'The group has members; stop its consumers first');
-}
-
-/** Adds the inherited offsets to a plan for new state, and drops them once the state is stored or deleted. */
+/**
+ * A stored share group can have commits from its time as a classic group, or from an interrupted conversion. This adds
+ * them to a plan for new state, and drops them once the state is stored or deleted.
+ */
 export function withInheritedOffsets(
   context: DecisionContext,
   host: GroupTypeHost,

@@ -8,7 +8,7 @@ import { joinError } from '../../group/rebalance.js';
 import type { GroupError, GroupInput, MemberClaim } from '../../group/requests.js';
 import type { Now } from '../../state-machine.js';
 import { removeGroup } from '../../group/expiry.js';
-import { decideConversion, withInheritedOffsets } from './conversion.js';
+import { convertToClassic, withInheritedOffsets } from './conversion.js';
 import { ShareGroup } from './share-group.js';
 import { type NamedSharedTopic, type ShareGroupRecord, isShareGroupRecord } from './share-group-records.js';
 import {
@@ -19,7 +19,7 @@ import {
   unknownMember,
   validateShareHeartbeat,
 } from './share-heartbeat.js';
-import { type ShareDecision, decideStateStep } from './share-partitions-metadata.js';
+import { type ShareDecision, decideStateStep, requireEmpty } from './share-partitions-metadata.js';
 import type {
   ConversionStep,
   DescribedShareGroup,
@@ -201,24 +201,21 @@ export class ShareGroups implements GroupType {
     // A member that only follows the assignment is never rejected for memory.
     const isOptional = decision.records.some(({ kind }) => kind === 'share-member');
     const response = this.#record(context, group, decision, isOptional);
-    const { sessionTimeoutMs = 0 } = request;
-    const chosenMs = sessionTimeoutMs > 0 ? Math.max(sessionTimeoutMs, CHOSEN_SESSION_MS_MIN) : Infinity;
-    timers.set(memberId, 'session', context.now.monotonicMs + Math.min(chosenMs, this.#sessionTimeoutMs(groupId)));
+    timers.set(memberId, 'session', context.now.monotonicMs + this.#sessionTimeoutMs(groupId));
     this.#schedule(groupId, timers);
     const intervalMs = Number(environment.groupConfig(groupId, 'share.heartbeat.interval.ms'));
-    return { ...response, heartbeatIntervalMs: Math.min(intervalMs, Math.floor(chosenMs / 3)) };
+    return { ...response, heartbeatIntervalMs: intervalMs };
   }
 
   #stateStep(context: DecisionContext, groupId: string, step: ShareStateStep | ConversionStep): ShareStatePlan {
-    if (
-      step.kind === 'convert-to-share' ||
-      step.kind === 'begin-convert-to-classic' ||
-      step.kind === 'end-convert-to-classic'
-    ) {
-      decideConversion(context, this.host, groupId, this.#groups.get(groupId), step);
-      return { stateEpoch: 0, topics: [] };
-    }
     const group = step.kind === 'begin-reset' ? this.#findOrCreate(groupId) : this.#find(groupId);
+    if (step.kind === 'convert-to-classic') {
+      if (!step.removesMembers) requireEmpty(group);
+      const { initializingTopics, initializedTopics } = group.partitions;
+      convertToClassic(context, group, step);
+      this.#schedule(groupId, new MemberTimers());
+      return { stateEpoch: 0, topics: [...initializingTopics, ...initializedTopics] };
+    }
     const decision = decideStateStep(group, step, this.host.environment.topics());
     const plan = this.#record(
       context,
@@ -274,7 +271,6 @@ export class ShareGroups implements GroupType {
 }
 
 const DEFAULT_SIZE_MAX = 200;
-const CHOSEN_SESSION_MS_MIN = 1_000;
 
 /** The caller deletes the share state first. If some remains, a member came and went meanwhile, and a retry helps. */
 function deleteGroup(context: DecisionContext, group: ShareGroup): GroupError {

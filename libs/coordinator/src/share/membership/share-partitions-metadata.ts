@@ -22,9 +22,7 @@ export function decideStateStep(
   step: ShareStateStep,
   catalog: TopicCatalog,
 ): ShareDecision<ShareStatePlan> {
-  if ((step.kind === 'begin-reset' || step.kind === 'begin-delete') && group.size > 0) {
-    throw new ApiError('NON_EMPTY_GROUP', 'The share group has members; stop its consumers first');
-  }
+  if (step.kind === 'begin-reset' || step.kind === 'begin-delete') requireEmpty(group);
   const before = withoutDeletedTopics(group.partitions, catalog);
   const { after, topics } = applyStep(before, step, group, catalog);
   // State that is created or reset gets an epoch that no earlier state of the group had.
@@ -38,6 +36,11 @@ export function decideStateStep(
     records.push({ kind: 'share-partitions', ...ids, value: after });
   }
   return { records, response: { stateEpoch, topics } };
+}
+
+/** Throws ApiError NON_EMPTY_GROUP if the group has members. */
+export function requireEmpty(group: ShareGroup): void {
+  if (group.size > 0) throw new ApiError('NON_EMPTY_GROUP', 'The share group has members; stop its consumers first');
 }
 
 function applyStep(

@@ -12,8 +12,6 @@ export interface ShareHeartbeatRequest {
   readonly topicNames: readonly string[] | null;
   readonly clientId: string;
   readonly clientHost: string;
-  /** Applies instead of the group's if it is positive and shorter. The heartbeat interval is then a third of it. */
-  readonly sessionTimeoutMs?: number;
 }
 
 export interface ShareHeartbeatResponse {
@@ -39,18 +37,20 @@ export type ShareStateStep =
   | { readonly kind: 'begin-delete'; readonly topicIds?: readonly Uuid[] | undefined }
   | { readonly kind: 'end-delete'; readonly topicIds: readonly Uuid[] };
 
-/** A step of changing the type of an empty group. */
-export type ConversionStep =
-  | { readonly kind: 'convert-to-share' }
-  /** Commits the offsets. The caller then deletes the share state. */
-  | { readonly kind: 'begin-convert-to-classic'; readonly offsets: readonly ConvertedOffset[] }
-  | { readonly kind: 'end-convert-to-classic' };
+/** Returns the topics whose share state the caller may then delete. */
+export interface ConversionStep {
+  readonly kind: 'convert-to-classic';
+  readonly offsets: readonly ConvertedOffset[];
+  /** Converts a group that still has members. Otherwise the group must be empty. */
+  readonly removesMembers: boolean;
+}
 
 export interface ConvertedOffset {
   readonly topicId: Uuid;
   readonly topicName: string;
   readonly partition: number;
   readonly offset: bigint;
+  readonly metadata: string;
 }
 
 /** The partitions that a `begin` step applies to. */

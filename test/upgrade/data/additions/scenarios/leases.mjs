@@ -1,4 +1,4 @@
-// A paused queue whose worker crashed with leases, retries and waiting jobs.
+// A paused queue whose worker crashed with leases, retries and waiting jobs. The reader's worker converts that state.
 import { RetryLater, json, queue } from '@trunkline/bus';
 import { waitFor } from '../../../wait.mjs';
 import { retryPolicy } from '../../application.mjs';
@@ -47,7 +47,7 @@ export async function read(store) {
   const { bus, engine } = await store.startBus('parcels');
   const wasPaused = await bus.group(Parcels).isPaused();
   await bus.group(Parcels).resume();
-  const { worker, until } = recordRuns(bus, Parcels, OPTIONS, (job) => {
+  const { until } = recordRuns(bus, Parcels, OPTIONS, (job) => {
     if (job === 'retrying') throw new Error('the carrier is still unavailable');
   });
   const runs = await until(expected().runs);
@@ -55,7 +55,6 @@ export async function read(store) {
   await waitUntilUp(bus);
   return {
     wasPaused,
-    sharing: worker.health().sharing,
     runs,
     deadAfterAttempts: await Array.fromAsync(bus.deadLetters('parcels.workers').list(), ({ attempts }) => attempts),
   };
@@ -63,7 +62,6 @@ export async function read(store) {
 
 export const expected = () => ({
   wasPaused: true,
-  sharing: 'leases',
   runs: {
     leased: [
       ['running', 1],

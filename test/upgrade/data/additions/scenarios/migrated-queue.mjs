@@ -1,4 +1,5 @@
-// A queue that was moved from partitions to leases with a pending retry, and has had no worker since.
+// A queue that was moved from partitions to leases with a pending retry, and has had no worker since. The reader's
+// worker converts it back.
 import { json, queue } from '@trunkline/bus';
 import { waitFor } from '../../../wait.mjs';
 import { retryPolicy } from '../../application.mjs';
@@ -26,10 +27,10 @@ export async function write(store) {
 export async function read(store) {
   const Refunds = refunds();
   const { bus, engine } = await store.startBus('refunds');
-  const { worker, until } = recordRuns(bus, Refunds, OPTIONS);
+  const { until } = recordRuns(bus, Refunds, OPTIONS);
   const runs = await until(RUNS);
   await waitForLag(engine, Refunds, 0);
-  return { sharing: worker.health().sharing, runs };
+  return { runs };
 }
 
-export const expected = () => ({ sharing: 'leases', runs: RUNS });
+export const expected = () => ({ runs: RUNS });

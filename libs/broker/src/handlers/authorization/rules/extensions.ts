@@ -9,46 +9,21 @@ import {
   DescribeReplicaLogs,
   EarlierClients,
   JobExchange,
-  LeaseFetch,
-  LeaseReset,
-  LeaseState,
   OpenCalls,
   QueueMove,
   ReportImpairments,
   RatePermit,
-  errorCode,
+  ReadShareProgress,
 } from '@trunkline/protocol';
 import { enforceNamedTopics } from '../../../authorization/named-topics.js';
-import { type Rule, clusterAction, mapResponse, requires, rule, screen } from '../rule.js';
-
-const NO_BYTES = new Uint8Array(0);
-const NO_LEASES = { notHeld: NO_BYTES, hasMore: false, backlog: -1n, records: NO_BYTES, details: [] };
+import { type Rule, clusterAction, requires, rule } from '../rule.js';
 
 /** The rules of the APIs that only this broker has. Each needs the rights of the Kafka API that is closest to it. */
 export const EXTENSION_RULES: readonly Rule[] = [
-  rule(LeaseFetch, (request, call) => {
-    call.access.enforce('Read', 'Group', request.groupId);
-    const screened = screen(request.topics, ({ topicId }) => call.access.checkTopicId('Read', topicId));
-    if (screened === undefined) return call.handle(request);
-    const errors = [...screened.denied].flatMap(([{ code, detail }, topics]) => {
-      const failure = { ...NO_LEASES, errorCode: errorCode(code), errorMessage: detail };
-      return topics.map(({ topicId, partitions }) => ({
-        topicId,
-        partitions: partitions.map(({ partition }) => ({ partition, ...failure })),
-      }));
-    });
-    return mapResponse(call.handle({ ...request, maxWaitMs: 0, topics: screened.allowed }), (response) => ({
-      ...response,
-      topics: [...response.topics, ...errors],
-    }));
-  }),
-
-  requires(LeaseReset, ({ groupId, topic }, access) => {
+  requires(ReadShareProgress, ({ groupId, topic }, access) => {
     access.enforce('Read', 'Group', groupId);
     access.enforce('Read', 'Topic', topic);
   }),
-
-  clusterAction(LeaseState),
 
   requires(RatePermit, ({ groupId }, access) => access.enforce('Read', 'Group', groupId)),
   requires(ConcurrencyPermits, ({ groupId }, access) => access.enforce('Read', 'Group', groupId)),

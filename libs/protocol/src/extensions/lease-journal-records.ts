@@ -1,4 +1,4 @@
-// The records that leases add to __share_group_state.
+// The records of lease journals in __share_group_state. No new entry is written, but snapshots repeat the stored ones.
 import { message, recordMessage } from '../api.js';
 import { array, bytes, int32, int64, nullable, string, struct, uuid } from '../schema.js';
 

@@ -1,16 +1,23 @@
-import { Lifetime } from '../simulator.js';
+import type { ClusterNode } from '../cluster/node.js';
+import { Lifetime, type Simulator } from '../simulator.js';
 import type { SimHost } from '../system/host.js';
-import type { LeaseEnvironment } from './environment.js';
-import { LEASE_MS, type LeasingWorker } from './worker.js';
+import { LEASE_MS, type StoreWorker } from './worker.js';
 
 const WORKERS_MAX = 3;
 /** Freezes and partitions end before or after the leases do. */
 const FAULT_MS_MAX = 2 * LEASE_MS;
 
-type Worker = Pick<LeasingWorker, 'host' | 'isFrozen' | 'crash' | 'leave' | 'freeze'>;
+export interface WorkerEnvironment {
+  readonly sim: Simulator;
+  readonly nodes: readonly ClusterNode[];
+  /** Creates a client process whose name starts with `kind`. */
+  host(kind: string): SimHost;
+}
+
+type Worker = Pick<StoreWorker, 'host' | 'isFrozen' | 'crash' | 'leave' | 'freeze'>;
 
 /** Starts, stops or disturbs a worker. */
-export function disturbWorkers(env: LeaseEnvironment, workers: readonly Worker[], addWorker: () => void): void {
+export function disturbWorkers(env: WorkerEnvironment, workers: readonly Worker[], addWorker: () => void): void {
   const { random } = env.sim;
   const roll = random.below(100);
   if (workers.length < 2 || (roll < 25 && workers.length < WORKERS_MAX)) return addWorker();
@@ -23,7 +30,7 @@ export function disturbWorkers(env: LeaseEnvironment, workers: readonly Worker[]
 }
 
 /** Blocks the routes between a worker and every node, in one direction or both. The default duration is random. */
-export function isolate({ sim, network, name }: SimHost, { nodes }: LeaseEnvironment, durationMs?: number): void {
+export function isolate({ sim, network, name }: SimHost, { nodes }: WorkerEnvironment, durationMs?: number): void {
   const direction = sim.random.below(4);
   const routes = nodes.flatMap((node) => [
     ...(direction === 0 ? [] : [[name, node.name] as const]),
