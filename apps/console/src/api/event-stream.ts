@@ -1,3 +1,4 @@
+import { EventSourceParserStream } from 'eventsource-parser/stream';
 import type { ErrorBody } from '../../../../libs/console/src/core/api-types.js';
 import { ApiError, request } from './client.js';
 
@@ -15,36 +16,28 @@ export interface StreamListener {
  */
 export async function readEventStream(url: string, signal: AbortSignal, listener: StreamListener): Promise<void> {
   const connection = new AbortController();
-  const watch = (): number => window.setTimeout(() => connection.abort(), SILENCE_MAX_MS);
-  let watchdog = watch();
+  let watchdog: number | undefined;
+  const watch = (): void => {
+    clearTimeout(watchdog);
+    watchdog = window.setTimeout(() => connection.abort(), SILENCE_MAX_MS);
+  };
+  watch();
   try {
     const headers = { accept: 'text/event-stream' };
     const response = await request(url, { headers, signal: AbortSignal.any([signal, connection.signal]) });
-    const reader = response.body!.pipeThrough(new TextDecoderStream()).getReader();
+    const parser = new EventSourceParserStream({ onComment: watch });
+    const reader = response.body!.pipeThrough(new TextDecoderStream()).pipeThrough(parser).getReader();
     listener.onOpen();
-    let partial = '';
-    for (let chunk = await reader.read(); !chunk.done && !signal.aborted; chunk = await reader.read()) {
-      clearTimeout(watchdog);
-      watchdog = watch();
-      const events = (partial + chunk.value).split('\n\n');
-      partial = events.pop()!;
-      for (const event of events) if (dispatch(event, listener) === 'end') return;
+    for (let next = await reader.read(); !next.done && !signal.aborted; next = await reader.read()) {
+      watch();
+      if (next.value.event === 'end') return;
+      const value: unknown = JSON.parse(next.value.data);
+      if (next.value.event === 'failure') throw new ApiError((value as ErrorBody).status, (value as ErrorBody).message);
+      listener.onValue(value);
     }
     throw new ApiError(0, "The connection to the console's server was lost.");
   } finally {
     clearTimeout(watchdog);
     connection.abort();
   }
-}
-
-function dispatch(event: string, listener: StreamListener): 'end' | undefined {
-  if (event.startsWith(':')) return undefined;
-  if (event.startsWith('event: end\n')) return 'end';
-  const value: unknown = JSON.parse(event.slice(event.indexOf('data: ') + 'data: '.length));
-  if (event.startsWith('event: failure\n')) {
-    const { status, message } = value as ErrorBody;
-    throw new ApiError(status, message);
-  }
-  listener.onValue(value);
-  return undefined;
 }

@@ -133,6 +133,8 @@ it('runs a destructive action only for a confirmed JSON POST, and logs it withou
   expect(await statusOf('/api/purge?confirm=true', bearer())).toBe(405);
   expect(await post('{"confirm":true}', { 'content-type': 'text/plain' })).toBe(415);
   for (const body of ['{}', '{"confirm":"true"}', '{', 'null', '[]']) expect(await post(body)).toBe(400);
+  const latin1 = { method: 'POST', body: Buffer.from('{"confirm":true,"group":"Zoë"}', 'latin1') };
+  expect((await served.request('/purge', latin1)).status).toBe(400);
   expect(await post(JSON.stringify({ confirm: true, more: 'x'.repeat(4_200_000) }))).toBe(413);
   expect([state.purged, state.log]).toEqual([0, []]);
   expect(await served.post('/purge', { confirm: true, group: 'mail', payload: 'private' })).toBe(1);

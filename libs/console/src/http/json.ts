@@ -21,14 +21,14 @@ export async function readJsonBody(
   if (!/^application\/json\s*(;|$)/i.test(request.headers['content-type'] ?? '')) {
     throw new HttpError(415, 'The request body must have the content type application/json.');
   }
-  const body = request.readableEnded ? (parsed ?? {}) : parse(await readText(request));
+  const body = request.readableEnded ? (parsed ?? {}) : parse(await readBytes(request));
   if (typeof body !== 'object' || body === null || Array.isArray(body)) {
     throw new HttpError(400, 'The request body must be a JSON object.');
   }
   return body as Record<string, unknown>;
 }
 
-function readText(request: IncomingMessage): Promise<string> {
+function readBytes(request: IncomingMessage): Promise<Buffer> {
   return new Promise((resolve, reject) => {
     const chunks: Buffer[] = [];
     let bytes = 0;
@@ -37,15 +37,15 @@ function readText(request: IncomingMessage): Promise<string> {
       if (bytes <= BODY_BYTES_MAX) chunks.push(chunk);
       else reject(new HttpError(413, `The request body is larger than ${BODY_BYTES_MAX} bytes.`));
     });
-    request.on('end', () => resolve(Buffer.concat(chunks).toString()));
+    request.on('end', () => resolve(Buffer.concat(chunks)));
     request.on('error', (cause) => reject(new HttpError(400, 'The request body is incomplete.', { cause })));
   });
 }
 
-function parse(text: string): unknown {
+function parse(bytes: Buffer): unknown {
   try {
-    return text === '' ? {} : JSON.parse(text);
+    return bytes.length === 0 ? {} : JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes));
   } catch (cause) {
-    throw new HttpError(400, 'The request body is not valid JSON.', { cause });
+    throw new HttpError(400, 'The request body is not valid JSON in UTF-8.', { cause });
   }
 }

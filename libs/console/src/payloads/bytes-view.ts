@@ -13,15 +13,15 @@ export function messageBytes({ key, value, headers }: Pick<Delivery, 'key' | 'va
   return bytes;
 }
 
-const strict = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
+const STRICT = { fatal: true, ignoreBOM: true };
+const strict = new TextDecoder('utf-8', STRICT);
 
 /** Decodes at most `maxBytes`, without splitting a character. Undefined if those bytes are not UTF-8. */
 export function utf8Prefix(bytes: Uint8Array, maxBytes: number): string | undefined {
-  let end = Math.min(bytes.byteLength, maxBytes);
-  const lowest = Math.max(0, end - 3);
-  while (end > lowest && end < bytes.byteLength && (bytes[end]! & 0xc0) === 0x80) end--;
+  const isCut = bytes.byteLength > maxBytes;
   try {
-    return strict.decode(bytes.subarray(0, end));
+    // A streaming decoder holds back a split character, so it cannot be used for the next payload.
+    return (isCut ? new TextDecoder('utf-8', STRICT) : strict).decode(bytes.subarray(0, maxBytes), { stream: isCut });
   } catch {
     return undefined;
   }
