@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { afterEach, expect } from '@jest/globals';
-import type { Browser, BrowserContext, Page } from 'playwright-core';
+import type { Browser, BrowserContext, Locator, Page } from 'playwright-core';
 import { accessibilityViolations } from './accessibility.js';
 
 interface Demo {
@@ -106,3 +106,6 @@ export async function screenshot(page: Page, name: string): Promise<void> {
     await page.screenshot({ path: join(directory, `${name}-${colorScheme}.png`), fullPage: true });
   }
 }
+
+export const button = (scope: Page | Locator, name: string) => scope.getByRole('button', { name, exact: true });
+export const stat = (page: Page, name: string) => page.getByRole('group', { name, exact: true });

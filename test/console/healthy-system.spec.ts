@@ -4,13 +4,12 @@ import { kafka } from '@trunkline/engine-kafka';
 import { memory } from '@trunkline/engine-memory';
 import type { Page } from 'playwright-core';
 import { Resources } from '../../libs/console/test/overview-scenario.js';
-import { PHONE, demo, openConsole, screenshot } from './harness.js';
+import { PHONE, demo, openConsole, screenshot, stat } from './harness.js';
 
 const resources = new Resources();
 afterAll(() => resources.close());
 
 const region = (page: Page, name: string) => page.getByRole('region', { name, exact: true });
-const stat = (page: Page, name: string) => page.getByRole('group', { name, exact: true });
 
 async function startService(name: string, jobStore = true) {
   const bus = resources.service(name, kafka({ brokers: [demo.brokers], jobStore }));

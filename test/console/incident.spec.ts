@@ -4,8 +4,8 @@ import { startConsoleServer } from '@trunkline/console';
 import { kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { until } from '@trunkline/testing';
-import type { Locator, Page } from 'playwright-core';
-import { MARKUP, demo, fetchJson, openConsole, screenshot } from './harness.js';
+import type { Page } from 'playwright-core';
+import { MARKUP, button, demo, fetchJson, openConsole, screenshot } from './harness.js';
 
 const WAIT_MS = 40_000;
 const HOUR_MS = 3_600_000;
@@ -24,7 +24,6 @@ const Charges = queue('incident.charges', json<Charge>(), {
   retry: { attempts: 4, backoff: fixed(HOUR_MS) },
 });
 
-const button = (scope: Page | Locator, name: string) => scope.getByRole('button', { name, exact: true });
 const region = (page: Page, name: string) => page.getByRole('region', { name, exact: true });
 const row = (page: Page, table: string, hasText: string) => region(page, table).getByRole('row').filter({ hasText });
 
@@ -109,7 +108,7 @@ it('limits the queue, pauses an idle tenant, and says why its job waits', async 
   await page.getByLabel('Concurrency in each process').fill('two');
   await page.getByLabel('Concurrency of each tenant').fill('1');
   await button(page, 'Save limits').click();
-  await page.getByText('concurrency must be an integer').waitFor();
+  await page.getByText('“Concurrency in each process” must be an integer').waitFor();
   await screenshot(page, 'incident-limits');
   await page.getByLabel('Concurrency in each process').fill('2');
   await button(page, 'Save limits').click();

@@ -3,8 +3,8 @@ import { Bus, every, fixed, json, queue } from '@trunkline/bus';
 import { kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { until } from '@trunkline/testing';
-import type { Locator, Page } from 'playwright-core';
-import { MARKUP, demo, openConsole, screenshot } from './harness.js';
+import type { Page } from 'playwright-core';
+import { MARKUP, button, demo, openConsole, screenshot } from './harness.js';
 
 const WAIT_MS = 40_000;
 const HOUR_MS = 3_600_000;
@@ -12,7 +12,6 @@ const NAME = `${MARKUP} {a}:b/c?d&e=%2F# 日本 😀`;
 const Media = queue('features.media', json(), { tracked: true, priorities: 4 });
 const Odd = Media.jobKind(NAME, json(), { output: json() });
 
-const button = (scope: Page | Locator, name: string) => scope.getByRole('button', { name, exact: true });
 const region = (page: Page, name: string) => page.getByRole('region', { name, exact: true });
 const row = (page: Page, table: string) => region(page, table).getByRole('row').filter({ hasText: NAME });
 
@@ -41,7 +40,7 @@ it('filters jobs by name, and controls a tenant, a set and a stored schedule', a
   await button(row(page, 'Tenants'), 'Limits').click();
   await page.getByLabel('Weight').fill('five');
   await button(page, 'Save limits').click();
-  await page.getByText('weight must be').waitFor();
+  await page.getByText('“Weight” must be').waitFor();
   await page.getByLabel('Weight').fill('5');
   await screenshot(page, 'tenant-limits');
   await button(page, 'Save limits').click();

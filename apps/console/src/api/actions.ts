@@ -1,12 +1,13 @@
 import { useMutation } from '@tanstack/react-query';
 import { toast } from '../ui/toasts.js';
+import { useMounted } from '../ui/use-mounted.js';
 import { type ApiError, postJson } from './client.js';
 import { refreshQueries, useReadOnly } from './queries.js';
 
 export interface ActionOptions<Result> {
   /** The text of the toast after a success. Default: no toast. */
   readonly success?: string | ((result: Result) => string) | undefined;
-  /** The caller shows `error` itself, so a failure needs no toast. */
+  /** The caller shows `error` itself, so a failure needs a toast only if the caller was closed meanwhile. */
   readonly inlineError?: boolean;
 }
 
@@ -28,13 +29,14 @@ export function useAction<Body extends object = object, Result = unknown>(
   { success, inlineError = false }: ActionOptions<Result> = {},
 ): Action<Body, Result> {
   const isReadOnly = useReadOnly();
+  const isMounted = useMounted();
   const { mutateAsync, reset, data, error, isPending } = useMutation<Result, ApiError, Body>({
     mutationFn: (body) => postJson<Result>(target, body),
     onSuccess: (result) => {
       if (success !== undefined) toast(typeof success === 'string' ? success : success(result));
     },
     onError: ({ message }) => {
-      if (!inlineError) toast(message, 'danger');
+      if (!inlineError || !isMounted.current) toast(message, 'danger');
     },
     onSettled: refreshQueries,
   });

@@ -79,7 +79,7 @@ function Groups(): ReactNode {
           {(groups) => (
             <DataTable
               label="Groups with dead letters"
-              rows={groups.filter(({ group }) => group.toLowerCase().includes(q.toLowerCase()))}
+              rows={groups.filter(({ group }) => group.toLowerCase().includes(q.trim().toLowerCase()))}
               columns={COLUMNS}
               rowKey={({ group }) => group}
               rowHref={({ group }) => deadLettersHref(group)}

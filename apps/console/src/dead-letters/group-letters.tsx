@@ -76,10 +76,10 @@ export function GroupLetters({ group }: { readonly group: string }): ReactNode {
         <ResolveDialog
           {...pending}
           onClose={() => setPending(undefined)}
+          onSettled={scan.restart}
           onDone={() => {
             setPending(undefined);
             setFilters({ offset: '', ...(offset === '' && { error: '' }) });
-            scan.restart();
           }}
         />
       )}

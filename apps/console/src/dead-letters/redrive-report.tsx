@@ -59,11 +59,14 @@ interface RedriveReportProps {
   readonly onClose: () => void;
 }
 
+export function redriveSummary({ redriven, skipped }: RedriveResult): string {
+  return `Redrove ${plural(redriven, 'dead letter')}${skipped === 0 ? '' : ` and left ${formatCount(skipped)} open`}`;
+}
+
 /** What a redrive did with each dead letter. */
 export function RedriveReport({ result, onClose }: RedriveReportProps): ReactNode {
-  const { redriven, skipped, outcomes, letters } = result;
+  const { skipped, outcomes, letters } = result;
   const unlisted = Object.values(outcomes).reduce((rest, count) => rest + count, -letters.length);
-  const open = skipped === 0 ? '' : ` and left ${formatCount(skipped)} open`;
   return (
     <Dialog
       wide
@@ -75,7 +78,7 @@ export function RedriveReport({ result, onClose }: RedriveReportProps): ReactNod
         </Button>
       }
     >
-      <Notice tone={skipped === 0 ? 'success' : 'warning'} title={`Redrove ${plural(redriven, 'dead letter')}${open}`}>
+      <Notice tone={skipped === 0 ? 'success' : 'warning'} title={redriveSummary(result)}>
         <Facts
           items={ORDER.map((outcome) => [
             OUTCOMES[outcome].label,

@@ -7,7 +7,8 @@ import type {
 } from '../../../../libs/console/src/dead-letters/api-types.js';
 import { useAction } from '../api/index.js';
 import { Breakdown, Checkbox, ConfirmDialog, Facts, Notice, formatCount, plural, toast } from '../ui/index.js';
-import { RedriveReport } from './redrive-report.js';
+import { useMounted } from '../ui/use-mounted.js';
+import { RedriveReport, redriveSummary } from './redrive-report.js';
 import { ScanProgress } from './scan-progress.js';
 import { useScan } from './use-scan.js';
 
@@ -18,13 +19,16 @@ export type Resolution = 'redrive' | 'discard';
 interface ResolveDialogProps {
   readonly kind: Resolution;
   readonly selection: DeadLetterSelection;
+  /** Called when the action's request has ended, even if it has failed or the dialog was closed before. */
+  readonly onSettled: () => void;
   readonly onDone: () => void;
   readonly onClose: () => void;
 }
 
 /** Does a dry run for the selection, and then acts on exactly the dead letters that it counted. */
-export function ResolveDialog({ kind, selection, onDone, onClose }: ResolveDialogProps): ReactNode {
+export function ResolveDialog({ kind, selection, onSettled, onDone, onClose }: ResolveDialogProps): ReactNode {
   const scan = useScan({ ...selection });
+  const isOpen = useMounted();
   const [force, setForce] = useState(false);
   const [includeStale, setIncludeStale] = useState(false);
   const action = useAction<object, RedriveResult | DiscardResult>(`/dead-letters/${kind}`, { inlineError: true });
@@ -34,9 +38,12 @@ export function ResolveDialog({ kind, selection, onDone, onClose }: ResolveDialo
   const verb = kind === 'discard' ? 'Discard' : 'Redrive';
   const confirm = async (): Promise<void> => {
     const result = preview && (await action.run({ ...preview.selection, force, includeStale, confirm: true }));
-    if (result === undefined || !('discarded' in result)) return;
-    toast(`Discarded ${plural(result.discarded, 'dead letter')}`);
-    onDone();
+    onSettled();
+    if (result === undefined) return;
+    if ('discarded' in result) {
+      toast(`Discarded ${plural(result.discarded, 'dead letter')}`);
+      if (isOpen.current) onDone();
+    } else if (!isOpen.current) toast(redriveSummary(result), result.skipped === 0 ? 'success' : 'danger');
   };
   if (action.data !== undefined && 'redriven' in action.data)
     return <RedriveReport result={action.data} onClose={onDone} />;
@@ -58,6 +65,7 @@ export function ResolveDialog({ kind, selection, onDone, onClose }: ResolveDialo
         Dead letters that arrive after this dry run are not affected.
       </p>
       <ScanProgress scan={scan} />
+      {action.isPending && <Notice>If you close this dialog, the {kind} continues and reports its result.</Notice>}
       {preview && <DryRun kind={kind} preview={preview} count={count} />}
       {kind === 'redrive' && preview !== undefined && preview.overLimit > 0 && (
         <Checkbox

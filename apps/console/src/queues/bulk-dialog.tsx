@@ -1,5 +1,5 @@
 import { useQuery } from '@tanstack/react-query';
-import { type ReactNode, useEffect, useRef, useState } from 'react';
+import { type ReactNode, useState } from 'react';
 import type {
   BulkAction,
   BulkResult,
@@ -10,6 +10,7 @@ import { postJson } from '../api/client.js';
 import { path } from '../api/index.js';
 import { refreshQueries } from '../api/queries.js';
 import { Breakdown, ConfirmDialog, Facts, Loaded, Notice, Progress, formatCount, plural, toast } from '../ui/index.js';
+import { useMounted } from '../ui/use-mounted.js';
 import { BLOCKED_KEY } from './job-controls.js';
 
 /** A request stays within a proxy's timeout, and within the default body limit of a Nest app. */
@@ -93,11 +94,7 @@ interface Batches {
 
 function useBatches(queue: string, action: BulkAction, jobs: readonly JobTarget[]): Batches {
   const [state, setState] = useState({ sent: 0, changed: 0, isRunning: false, error: null as Error | null });
-  const isOpen = useRef(true);
-  useEffect(() => {
-    isOpen.current = true;
-    return () => void (isOpen.current = false);
-  }, []);
+  const isOpen = useMounted();
   const run = async (): Promise<boolean> => {
     let { sent, changed } = state;
     try {

@@ -4,13 +4,18 @@ import { path } from '../api/index.js';
 import { Gauge } from '../ui/icons.js';
 import { ActionDialog, DialogButton, Field, IntegerField } from '../ui/index.js';
 
-type FieldName =
-  | 'concurrency'
-  | 'globalConcurrency'
-  | 'tenantConcurrency'
-  | 'rateIsGlobal'
-  | `${'rate' | 'tenantRate'}${'Count' | 'PerMs'}`;
-type Draft = Readonly<Record<FieldName, string>>;
+const LABELS = {
+  concurrency: 'Concurrency in each process',
+  globalConcurrency: 'Concurrency in all processes',
+  'rate.count': 'Rate: jobs',
+  'rate.perMs': 'Rate: per milliseconds',
+  tenantConcurrency: 'Concurrency of each tenant',
+  'tenantRate.count': 'Tenant rate: jobs',
+  'tenantRate.perMs': 'Tenant rate: per milliseconds',
+};
+
+type FieldName = keyof typeof LABELS;
+type Draft = Readonly<Record<FieldName | 'rateIsGlobal', string>>;
 
 export function QueueLimitsButton({ stats }: { readonly stats: QueueStats }): ReactNode {
   return (
@@ -28,8 +33,12 @@ function LimitsDialog({ stats, onClose }: { readonly stats: QueueStats; readonly
   const changes = Object.entries(limitsOf(draft)).filter(
     ([name, value]) => JSON.stringify(value) !== JSON.stringify(before[name]),
   );
-  const field = (label: string, name: FieldName): ReactNode => (
-    <IntegerField label={label} value={draft[name]} onChange={(value) => setDraft({ ...draft, [name]: value })} />
+  const field = (name: FieldName): ReactNode => (
+    <IntegerField
+      label={LABELS[name]}
+      value={draft[name]}
+      onChange={(value) => setDraft({ ...draft, [name]: value })}
+    />
   );
   return (
     <ActionDialog
@@ -38,6 +47,7 @@ function LimitsDialog({ stats, onClose }: { readonly stats: QueueStats; readonly
       confirmLabel="Save limits"
       path={path`/queues/${stats.name}/limits`}
       body={{ limits: Object.fromEntries(changes) }}
+      labels={LABELS}
       disabled={changes.length === 0}
       success="Saved the limits"
       onClose={onClose}
@@ -47,12 +57,12 @@ function LimitsDialog({ stats, onClose }: { readonly stats: QueueStats; readonly
         worker’s code.
       </p>
       <div className="toolbar">
-        {field('Concurrency in each process', 'concurrency')}
-        {field('Concurrency in all processes', 'globalConcurrency')}
+        {field('concurrency')}
+        {field('globalConcurrency')}
       </div>
       <div className="toolbar">
-        {field('Rate: jobs', 'rateCount')}
-        {field('Rate: per milliseconds', 'ratePerMs')}
+        {field('rate.count')}
+        {field('rate.perMs')}
         <Field label="Rate: counted" grow>
           <select
             value={draft.rateIsGlobal}
@@ -66,9 +76,9 @@ function LimitsDialog({ stats, onClose }: { readonly stats: QueueStats; readonly
       </div>
       {stats.isStored && (
         <div className="toolbar">
-          {field('Concurrency of each tenant', 'tenantConcurrency')}
-          {field('Tenant rate: jobs', 'tenantRateCount')}
-          {field('Tenant rate: per milliseconds', 'tenantRatePerMs')}
+          {field('tenantConcurrency')}
+          {field('tenantRate.count')}
+          {field('tenantRate.perMs')}
         </div>
       )}
     </ActionDialog>
@@ -79,23 +89,23 @@ function draftOf({ concurrency, globalConcurrency, rate, tenantConcurrency, tena
   return {
     concurrency: String(concurrency ?? ''),
     globalConcurrency: String(globalConcurrency ?? ''),
-    rateCount: String(rate?.count ?? ''),
-    ratePerMs: String(rate?.perMs ?? ''),
+    'rate.count': String(rate?.count ?? ''),
+    'rate.perMs': String(rate?.perMs ?? ''),
     rateIsGlobal: String(rate?.global ?? ''),
     tenantConcurrency: String(tenantConcurrency ?? ''),
-    tenantRateCount: String(tenantRate?.count ?? ''),
-    tenantRatePerMs: String(tenantRate?.perMs ?? ''),
+    'tenantRate.count': String(tenantRate?.count ?? ''),
+    'tenantRate.perMs': String(tenantRate?.perMs ?? ''),
   };
 }
 
 function limitsOf(draft: Draft): Readonly<Record<string, unknown>> {
-  const rate = rateOf(draft.rateCount, draft.ratePerMs);
+  const rate = rateOf(draft['rate.count'], draft['rate.perMs']);
   return {
     concurrency: numberOf(draft.concurrency),
     globalConcurrency: numberOf(draft.globalConcurrency),
     rate: rate && { ...rate, ...(draft.rateIsGlobal !== '' && { global: draft.rateIsGlobal === 'true' }) },
     tenantConcurrency: numberOf(draft.tenantConcurrency),
-    tenantRate: rateOf(draft.tenantRateCount, draft.tenantRatePerMs),
+    tenantRate: rateOf(draft['tenantRate.count'], draft['tenantRate.perMs']),
   };
 }
 

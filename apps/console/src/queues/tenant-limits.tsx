@@ -5,6 +5,8 @@ import { Gauge } from '../ui/icons.js';
 import { ActionDialog, DialogButton, IntegerField } from '../ui/index.js';
 import { aboutName } from './named-list.js';
 
+const LABELS = { weight: 'Weight', concurrency: 'Concurrency', rateCount: 'Rate: jobs', ratePerMs: 'Per milliseconds' };
+
 interface TenantProps {
   readonly queue: string;
   readonly tenant: TenantView;
@@ -26,8 +28,12 @@ function LimitsDialog({ queue, tenant, onClose }: TenantProps & { readonly onClo
     rateCount: String(rate?.count ?? ''),
     ratePerMs: String(rate?.perMs ?? ''),
   });
-  const field = (label: string, name: keyof typeof draft): ReactNode => (
-    <IntegerField label={label} value={draft[name]} onChange={(value) => setDraft({ ...draft, [name]: value })} />
+  const field = (name: keyof typeof draft): ReactNode => (
+    <IntegerField
+      label={LABELS[name]}
+      value={draft[name]}
+      onChange={(value) => setDraft({ ...draft, [name]: value })}
+    />
   );
   return (
     <ActionDialog
@@ -35,17 +41,18 @@ function LimitsDialog({ queue, tenant, onClose }: TenantProps & { readonly onClo
       confirmLabel="Save limits"
       path={path`/queues/${queue}/tenant/limits`}
       body={{ ...draft, tenant: tenant.name }}
+      labels={LABELS}
       success="Saved the limits"
       onClose={onClose}
     >
       {aboutName(tenant.name, 'They also apply to jobs that already wait. An empty field uses the queue’s default.')}
       <div className="toolbar">
-        {field('Weight', 'weight')}
-        {field('Concurrency', 'concurrency')}
+        {field('weight')}
+        {field('concurrency')}
       </div>
       <div className="toolbar">
-        {field('Rate: jobs', 'rateCount')}
-        {field('Per milliseconds', 'ratePerMs')}
+        {field('rateCount')}
+        {field('ratePerMs')}
       </div>
     </ActionDialog>
   );

@@ -16,8 +16,8 @@ interface ActionButtonProps<Result> extends Omit<ButtonProps, 'onClick'> {
 /** A button that runs an action. It is disabled in read-only mode. */
 export function ActionButton<Result = unknown>(props: ActionButtonProps<Result>): ReactNode {
   const { path, body = {}, confirm, success, onDone, ...button } = props;
-  const action = useAction<object, Result>(path, { success, inlineError: confirm !== undefined });
   const [isAsking, setAsking] = useState(false);
+  const action = useAction<object, Result>(path, { success, inlineError: isAsking });
   const run = async (): Promise<void> => {
     const result = await action.run(confirm ? { ...body, confirm: true } : body);
     if (result === undefined) return;

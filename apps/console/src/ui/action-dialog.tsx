@@ -31,6 +31,8 @@ interface ActionDialogProps<Result> {
   readonly path: string;
   readonly body: object;
   readonly success: string | ((result: Result) => string);
+  /** The labels of the form's fields, by the names that the server's errors use for them. */
+  readonly labels?: Readonly<Record<string, string>>;
   readonly disabled?: boolean;
   readonly wide?: boolean;
   readonly onClose: () => void;
@@ -42,6 +44,7 @@ export function ActionDialog<Result = unknown>({
   path,
   body,
   success,
+  labels,
   ...dialog
 }: ActionDialogProps<Result>): ReactNode {
   const action = useAction<object, Result>(path, { success, inlineError: true });
@@ -53,8 +56,16 @@ export function ActionDialog<Result = unknown>({
       {...dialog}
       variant="primary"
       busy={action.isPending}
-      error={action.error}
+      error={action.error && labels ? withLabels(action.error, labels) : action.error}
       onConfirm={() => void confirm()}
     />
+  );
+}
+
+/** Turns `mail.workers: rate.count must be…, got string` into `“Rate: jobs” must be….` */
+function withLabels({ message }: Error, labels: Readonly<Record<string, string>>): Error {
+  const sentence = message.replace(/^\S+\.workers: /, '').replace(/, got \S+$/, '.');
+  return new Error(
+    sentence.replaceAll(/[\w.]*\w/g, (word) => (Object.hasOwn(labels, word) ? `“${labels[word]}”` : word)),
   );
 }

@@ -11,6 +11,7 @@ interface Appearance {
   readonly children?: ReactNode;
 }
 
+/** A button that runs an action always passes `busy`, and then ignores the second click of a double click. */
 export type ButtonProps = Appearance & ComponentProps<'button'> & { readonly busy?: boolean };
 
 function classOf({ variant = 'default', small, children }: Appearance): string {
@@ -18,14 +19,15 @@ function classOf({ variant = 'default', small, children }: Appearance): string {
 }
 
 export function Button(props: ButtonProps): ReactNode {
-  const { variant: _variant, small: _small, icon: Icon, busy = false, className = '', children, ...rest } = props;
+  const { variant: _variant, small: _small, icon: Icon, busy, className = '', children, ...rest } = props;
   return (
     <button
       type="button"
       title={rest['aria-label']}
       {...rest}
       className={`${classOf(props)} ${className}`}
-      disabled={busy || rest.disabled}
+      disabled={busy === true || rest.disabled}
+      onClick={(event) => (busy !== undefined && event.detail > 1 ? event.preventDefault() : rest.onClick?.(event))}
     >
       {busy ? <LoaderCircle className="spin" /> : Icon && <Icon />}
       {children}

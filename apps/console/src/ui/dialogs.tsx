@@ -35,7 +35,8 @@ function Modal({ kind, title, onClose, footer, wide, children }: DialogProps & {
         event.stopPropagation();
         onClose();
       }}
-      onMouseDown={({ target, currentTarget }) => target === currentTarget && onClose()}
+      // The second click of a double click on the button that opened the dialog lands on the backdrop.
+      onMouseDown={({ target, currentTarget, detail }) => target === currentTarget && detail < 2 && onClose()}
       onClick={(event) => event.stopPropagation()} // React would pass it on to a table row that renders the dialog.
     >
       <header>
