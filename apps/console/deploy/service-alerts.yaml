@@ -107,9 +107,18 @@ groups:
           summary: 'The console cannot reach its {{ $labels.subject }} server.'
           description: 'Start the server, or fix the network. Services reconnect by themselves.'
           runbook_url: node_modules/trunkline/docs/reference/alerts.md#trunklineserverunreachable
+      - alert: TrunklineQuorumLost
+        expr: max by (env, subject) (trunkline:problem{kind="quorum-lost"})
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The {{ $labels.subject }} has lost its quorum, so sends may hang.'
+          description: "Start the nodes that the console's cluster page shows as down, or fix the network between them."
+          runbook_url: node_modules/trunkline/docs/reference/alerts.md#trunklinequorumlost
       # An outage replaces the alerts that it causes, but only once it pages.
       - record: trunkline:outage
-        expr: group by (env) (ALERTS{alertname="TrunklineServerUnreachable", alertstate="firing"})
+        expr: group by (env) (ALERTS{alertname=~"Trunkline(ServerUnreachable|QuorumLost)", alertstate="firing"})
       - alert: TrunklineServerFull
         expr: max by (env, subject) (label_join(avg_over_time(trunkline_server_full[5m]) > 0.2, "subject", "", "service_name"))
         for: 1m

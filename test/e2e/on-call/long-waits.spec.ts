@@ -149,6 +149,14 @@ const CASES: readonly Case[] = [
     fired: { 30: ['ServerUnreachable redis'] },
   },
   {
+    name: 'a lost quorum pages once, and not for each service',
+    series: {
+      'trunkline_problem{kind="quorum-lost",severity="critical",subject="cluster"}': one,
+      'trunkline_up{service_name="billing"}': () => 0,
+    },
+    fired: { 2: ['QuorumLost cluster'], 30: ['QuorumLost cluster'] },
+  },
+  {
     name: 'a handler that is not consuming pages once, by its name',
     series: {
       'trunkline_problem{kind="handler-not-consuming",subject="orders.billing",service_name="billing"}': one,

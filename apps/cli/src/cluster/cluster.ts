@@ -1,9 +1,9 @@
-import type { FeatureUpdate } from '@trunkline/client';
+import { type FeatureUpdate, quorumHealth } from '@trunkline/client';
 import { CliError, UsageError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 import { escapeControls, formatTable } from '../core/table.js';
 import { describePartitions } from './partitions.js';
-import { formatQuorumHealth, quorumHealth } from './quorum-health.js';
+import { formatQuorumHealth } from './quorum-health.js';
 
 export async function describe(session: Session): Promise<void> {
   const admin = await session.admin();

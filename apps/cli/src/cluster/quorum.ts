@@ -1,12 +1,11 @@
-import type { NewRaftVoter, QuorumReplica, RaftVoter } from '@trunkline/client';
+import { type NewRaftVoter, type QuorumReplica, type RaftVoter, quorumHealthOf } from '@trunkline/client';
 import { CliError, UsageError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
-import { healthOf } from './quorum-health.js';
 
 export async function describe(session: Session): Promise<void> {
   const quorum = await (await session.admin()).cluster.describeQuorum();
   const { leaderId, leaderEpoch, highWatermark, voters, observers } = quorum;
-  const { unreachable } = healthOf(quorum);
+  const { unreachable } = quorumHealthOf(quorum);
   const endOffset = Math.max(...voters.map(({ logEndOffset }) => logEndOffset));
   const withRole = (role: string) => (replica: QuorumReplica) => ({
     ...replica,
@@ -49,7 +48,7 @@ export async function remove(session: Session, nodeId: number): Promise<void> {
   const { voters } = quorum;
   const voter = identify(nodeId, voters, 'voter');
   // Trunkline's broker checks this too, but Apache Kafka and earlier releases do not.
-  const unreachable = healthOf(quorum).unreachable.filter((id) => id !== nodeId);
+  const unreachable = quorumHealthOf(quorum).unreachable.filter((id) => id !== nodeId);
   if (unreachable.length > 0 && 2 * unreachable.length >= voters.length - 1) {
     throw new CliError(
       `removing voter ${nodeId} would stop the quorum; first start or remove voter ${unreachable.join(', ')}`,

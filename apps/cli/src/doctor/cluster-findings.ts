@@ -1,6 +1,6 @@
-import type { Admin, TopicDescription } from '@trunkline/client';
+import type { Admin, QuorumHealth, TopicDescription } from '@trunkline/client';
 import { listed } from '../cluster/operation.js';
-import { formatQuorumHealth, type QuorumHealth } from '../cluster/quorum-health.js';
+import { formatQuorumHealth } from '../cluster/quorum-health.js';
 import { MIN_ISR } from '../cluster/topic-configs.js';
 import type { Finding } from './findings.js';
 

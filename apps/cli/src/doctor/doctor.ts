@@ -5,10 +5,10 @@ import {
   type KafkaClient,
   KafkaError,
   type TopicDescription,
+  quorumHealth,
 } from '@trunkline/client';
 import { ApiVersions } from '@trunkline/protocol';
 import { asError, queueOfWorkers, workersGroup } from '@trunkline/kernel';
-import { quorumHealth } from '../cluster/quorum-health.js';
 import { sum } from '../core/lag.js';
 import { unfinishedByGroup } from '../groups/unfinished.js';
 import type { Session } from '../core/session.js';

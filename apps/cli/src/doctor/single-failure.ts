@@ -1,10 +1,9 @@
-import type { Admin, PartitionDescription, TopicDescription } from '@trunkline/client';
+import type { Admin, PartitionDescription, QuorumHealth, TopicDescription } from '@trunkline/client';
 import { Disks } from '../cluster/disks.js';
 import { DEFAULT_REPLICAS, SAFE_REPLICAS } from '../cluster/durability.js';
 import { NEEDS_ALL_TOPICS, hiddenTopics } from '../cluster/hidden-topics.js';
 import { counted, listed } from '../cluster/operation.js';
 import { type OngoingMove, ongoingMoves, partitionName } from '../cluster/partitions.js';
-import type { QuorumHealth } from '../cluster/quorum-health.js';
 import { MIN_ISR } from '../cluster/topic-configs.js';
 import type { Finding } from './findings.js';
 

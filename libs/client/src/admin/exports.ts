@@ -118,3 +118,4 @@ export {
 export { JOB_STORE_CONFIG, jobStoreTopics } from './reports/job-store-topics.js';
 export { type DescribedMember, groupMembers } from './reports/group-members.js';
 export { type OffsetTarget, offsetsAt, partitionOffsets } from './reports/partition-offsets.js';
+export { type QuorumHealth, quorumHealth, quorumHealthOf } from './reports/quorum-health.js';

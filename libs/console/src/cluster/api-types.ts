@@ -1,6 +1,6 @@
 export interface BrokerView {
   readonly nodeId: number;
-  /** Absent for a broker that holds replicas but is not registered with the cluster now. */
+  /** Absent for a broker that holds replicas, but is not registered with the cluster now or does not respond. */
   readonly address?: string;
   readonly rack?: string | undefined;
   readonly leaders: number;
@@ -10,7 +10,7 @@ export interface BrokerView {
 /** Only a Kafka-protocol cluster has the replica fields. */
 export interface PartitionView {
   readonly partition: number;
-  /** Null while the partition has no leader. */
+  /** Null while the partition has no leader, or its leader does not respond. */
   readonly leader?: number | null;
   readonly replicas?: readonly number[];
   readonly isr?: readonly number[];
@@ -50,6 +50,8 @@ export interface GroupSummary {
   /** `classic`, `consumer`, `share` or `streams` on a Kafka-protocol cluster, and otherwise `leases` or `partitions`. */
   readonly type: string;
   readonly state: string;
+  /** Present if the group is paused, which the engine's `state` does not show. */
+  readonly isPaused?: true | undefined;
   readonly memberCount: number;
   readonly lag: number;
   /** Why its members or offsets could not be read. */

@@ -82,7 +82,8 @@ async function ping(engine: BusEngine, signal: AbortSignal): Promise<void> {
   const kafka = kafkaOf(engine);
   if (kafka !== undefined) {
     const timeoutMs = PROBE_TIMEOUT_MS - 200; // The client's own error is more specific.
-    await kafka.admin({ timeoutMs }).cluster.describeFeatures({ signal });
+    const admin = kafka.admin({ timeoutMs });
+    await admin.cluster.describeFeatures({ signal }).finally(() => admin.close());
     return;
   }
   await native?.ping?.().catch((reason: unknown) => {

@@ -1,4 +1,4 @@
-import type { BusEngine } from '@trunkline/bus/engine';
+import { type BusEngine, sharedChannels } from '@trunkline/bus/engine';
 import type { Admin } from '@trunkline/client';
 import type { ClusterSummary } from '../cluster/api-types.js';
 import type { ConsoleContext } from '../core/context.js';
@@ -10,6 +10,7 @@ import { Cached } from './cached.js';
 import { CombinedSource } from './combined-source.js';
 import { DeadLetterCounter } from './dead-letter-counter.js';
 import { EngineSource } from './engine-source.js';
+import { GroupControls } from './group-controls.js';
 import { KafkaSource } from './kafka-source.js';
 import { QueueStatistics, type WorkerActivity, queueNames } from './queue-statistics.js';
 import { type ClusterState, type LogRange, type Source, isOffline, isUnderReplicated } from './source.js';
@@ -31,6 +32,7 @@ export class Inventory {
   readonly source: Source;
   /** Undefined unless the topics' engine speaks the Kafka protocol. */
   readonly admin: Admin | undefined;
+  readonly probes: KafkaSource['probes'] | undefined;
   /** Receives each new result of `queues`, from any caller. */
   onQueues: ((list: QueueList) => void) | undefined;
   readonly #cluster: Cached<ClusterState>;
@@ -38,6 +40,7 @@ export class Inventory {
   readonly #stored: Cached<StoredQueues>;
   readonly #queues: Cached<QueueList>;
   readonly #subscribers: Cached<SubscriberState>;
+  readonly #controls: GroupControls;
 
   /**
    * `announcedQueues` gives the queues that running processes use, `activityOf` what their workers report, and
@@ -53,10 +56,12 @@ export class Inventory {
     const { combination } = context.engine.capabilities;
     const topics = sourceOf(context, combination?.engines.topics ?? context.engine);
     this.admin = topics instanceof KafkaSource ? topics.admin : undefined;
+    this.probes = topics instanceof KafkaSource ? topics.probes : undefined;
     this.source =
       combination === undefined
         ? topics
         : new CombinedSource({ topics, rest: sourceOf(context, combination.engines.rest) }, combination);
+    this.#controls = new GroupControls(this.source, sharedChannels(context.sharedTopicPrefix).pauses.channel);
     const counter = new DeadLetterCounter(this.source);
     const statistics = new QueueStatistics(context, this.source, activityOf);
     this.#cluster = new Cached(clock, () => this.#loadCluster());
@@ -90,10 +95,15 @@ export class Inventory {
     return this.#cluster.get();
   }
 
-  /** Like `cluster`, with the workers of the job store as groups. It waits for the store, which `cluster` does not. */
+  /** Like `cluster`, with the pauses, and the job store's workers as groups. Unlike `cluster`, it waits for the store. */
   async clusterWithWorkers(): Promise<ClusterState> {
     const [state, stored] = await Promise.all([this.cluster(), this.#stored.get()]);
-    return withStoredGroups(state, stored);
+    // The groups are listed even if the console may not read the pauses. The overview reports that as a failed check.
+    const controls = await this.#controls.load(state, this.context.signal).catch(() => undefined);
+    const groups = new Map(withStoredGroups(state, stored).groups);
+    for (const [name, group] of groups)
+      if (controls?.paused.has(name) === true) groups.set(name, { ...group, isPaused: true });
+    return { ...state, groups };
   }
 
   async summary(): Promise<ClusterSummary> {
@@ -181,6 +191,6 @@ function sourceOf({ clock, signal }: ConsoleContext, engine: BusEngine): Source 
   const kafka = kafkaOf(engine);
   if (kafka === undefined) return new EngineSource({ engine, clock });
   const source = new KafkaSource(kafka, clock, () => engine.capabilities.jobs !== undefined);
-  signal.addEventListener('abort', () => void source.admin.close(), { once: true });
+  for (const part of [source.admin, source.probes]) signal.addEventListener('abort', () => void part.close());
   return source;
 }

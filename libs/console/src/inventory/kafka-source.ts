@@ -3,7 +3,6 @@ import { busTopics } from '@trunkline/bus/internal';
 import {
   type Admin,
   type BrokerDescription,
-  type ClusterDescription,
   type KafkaClient,
   KafkaError,
   type TopicPartition,
@@ -15,6 +14,7 @@ import {
 import { type PartitionProgress, countUnfinished, groupProgress, withUnreadPartitions } from '@trunkline/engine-kafka';
 import { type Clock, workersGroup } from '@trunkline/kernel';
 import type { BrokerView, GroupView, PartitionView, TopicView } from '../cluster/api-types.js';
+import { BrokerProbes } from './broker-probes.js';
 import { type ClusterState, type EndOffsets, type LogRange, type Source, isOffline, sum, sumEnds } from './source.js';
 
 const TIMEOUT_MS = 8_000;
@@ -27,9 +27,17 @@ interface PositionedGroup extends Omit<GroupView, 'lag' | 'partitions'> {
   readonly positions: readonly PartitionProgress[];
 }
 
+interface ProbedCluster extends Pick<ClusterState, 'clusterId'> {
+  readonly live: readonly BrokerDescription[];
+  /** The brokers that the metadata lists as running, but that do not respond. */
+  readonly silent: readonly number[];
+  readonly described: readonly TopicView[];
+}
+
 /** The source for Kafka-protocol clusters. The number of its requests does not depend on the number of topics. */
 export class KafkaSource implements Source {
   readonly admin: Admin;
+  readonly probes: BrokerProbes;
 
   constructor(
     private readonly client: KafkaClient,
@@ -37,21 +45,22 @@ export class KafkaSource implements Source {
     private readonly hasJobStore: () => boolean,
   ) {
     this.admin = client.admin({ timeoutMs: TIMEOUT_MS, requestTimeoutMs: TIMEOUT_MS, unknownTopicWaitMs: 0 });
+    this.probes = new BrokerProbes(client);
   }
 
   async state(needsOffsets: (topic: string) => boolean): Promise<ClusterState> {
-    const readCluster = (): Promise<[ClusterDescription, TopicView[]]> =>
-      Promise.all([this.admin.cluster.describe(), this.#topics()]);
-    const [first, { groups: listed, groupsError }] = await Promise.all([
-      readCluster(),
-      this.#groups().then(
-        (found) => ({ groups: found, groupsError: undefined }),
-        // Listing groups needs every broker. The brokers and replicas matter most when one of them is down.
-        (reason: unknown) => ({ groups: [], groupsError: KafkaError.from(reason, 'UNREACHABLE').message }),
-      ),
-    ]);
+    const first = await this.#cluster();
+    // Listing groups needs every broker. The brokers and replicas matter most when one of them is down.
+    const { groups: listed, groupsError } =
+      first.silent.length > 0
+        ? { groups: [], groupsError: `no response from broker ${first.silent.join(', ')}` }
+        : await this.#groups().then(
+            (found) => ({ groups: found, groupsError: undefined }),
+            (reason: unknown) => ({ groups: [], groupsError: KafkaError.from(reason, 'UNREACHABLE').message }),
+          );
     // The groups may have waited for a broker that had just died, and which the first read still lists as running.
-    const [cluster, described] = groupsError === undefined ? first : await readCluster();
+    const isOutdated = groupsError !== undefined && first.silent.length === 0;
+    const { clusterId, live, described } = isOutdated ? await this.#cluster() : first;
     // A queue that was moved into the job store may have left a group, whose offsets no longer advance.
     const replaced = new Set(described.filter(({ isWork }) => isWork).map(({ name }) => workersGroup(name)));
     const groups = listed.filter(({ name }) => !replaced.has(name));
@@ -69,8 +78,8 @@ export class KafkaSource implements Source {
     const topics = new Map([...all, ...measured].map((topic) => [topic.name, topic]));
     return {
       takenAtMs: this.clock.nowMs(),
-      clusterId: cluster.clusterId,
-      brokers: brokersOf(cluster.brokers, all),
+      clusterId,
+      brokers: brokersOf(live, all),
       topics,
       groups: new Map(groups.map((group) => [group.name, withLag(group, topics, ends)])),
       groupsError,
@@ -117,7 +126,16 @@ export class KafkaSource implements Source {
       yield { channel, partition, offset, key, value, headers, timestampMs, attempt: 1 };
   }
 
-  async #topics(): Promise<TopicView[]> {
+  async #cluster(): Promise<ProbedCluster> {
+    const { clusterId, brokers } = await this.admin.cluster.describe();
+    const silent = await this.probes.silent(brokers.map(({ nodeId }) => nodeId));
+    const live = brokers.filter(({ nodeId }) => !silent.includes(nodeId));
+    return { clusterId, silent, live, described: await this.#topics(silent) };
+  }
+
+  /** The `silent` brokers neither lead a partition nor count as in sync. */
+  async #topics(silent: readonly number[]): Promise<TopicView[]> {
+    const isUp = (nodeId: number | null): boolean => nodeId !== null && !silent.includes(nodeId);
     const names = (await this.admin.topics.list({ includeInternal: true })).map(({ name }) => name);
     if (names.length === 0) return [];
     const [described, queues] = await Promise.all([
@@ -127,7 +145,7 @@ export class KafkaSource implements Source {
     return [...described].flatMap(([name, { value }]) => {
       if (value === undefined) return []; // It was deleted after the listing.
       const partitions = value.partitions.map(({ partition, leader = null, replicas, isr }) => {
-        return { partition, leader, replicas, isr };
+        return { partition, leader: isUp(leader) ? leader : null, replicas, isr: isr.filter(isUp) };
       });
       return [{ name, isInternal: value.isInternal, partitions, ...(queues.has(name) && { isWork: true }) }];
     });

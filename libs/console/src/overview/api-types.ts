@@ -33,6 +33,7 @@ export type ProblemKind =
   | 'old-dead-letters'
   | 'under-replicated-partitions'
   | 'offline-partitions'
+  | 'quorum-lost'
   | 'call-failing'
   | 'call-without-responders';
 

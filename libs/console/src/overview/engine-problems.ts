@@ -91,7 +91,7 @@ export function deadLetterProblems({ deadLetters = [], takenAtMs }: Sample): rea
     }));
 }
 
-export function partitionProblems({ cluster }: Sample): readonly Problem[] {
+export function clusterProblems({ cluster, isQuorumLost }: Sample): readonly Problem[] {
   const down = (cluster?.brokers ?? []).flatMap(({ nodeId, address }) => (address === undefined ? String(nodeId) : []));
   const cause =
     down.length === 0
@@ -117,5 +117,15 @@ export function partitionProblems({ cluster }: Sample): readonly Problem[] {
       },
     ];
   };
-  return [...find('offline', isOffline), ...find('under-replicated', isUnderReplicated)];
+  const quorum: Problem = {
+    id: 'quorum',
+    kind: 'quorum-lost',
+    subject: 'cluster',
+    severity: 'critical',
+    title: 'The cluster has lost its quorum',
+    detail: `No leader can be elected, so sends may hang until a majority of the controllers is back.${cause}`,
+    action: { label: 'Show the brokers', href: '/cluster' },
+  };
+  const partitions = [...find('offline', isOffline), ...find('under-replicated', isUnderReplicated)];
+  return isQuorumLost === true ? [quorum, ...partitions] : partitions;
 }

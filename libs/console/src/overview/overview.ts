@@ -9,8 +9,8 @@ import { instanceCount, totalRate } from '../services/directory.js';
 import type { Overview, QueueSummary, TopicSummary } from './api-types.js';
 import {
   callProblems,
+  clusterProblems,
   deadLetterProblems,
-  partitionProblems,
   queueProblems,
   scheduleProblems,
 } from './engine-problems.js';
@@ -31,7 +31,7 @@ export const overview = oncePerSample((sample): Overview => {
     .map((queue) => queueSummary(sample, queue, statistics.get(queue.name), steps));
   const { calls } = callList(sample);
   const problems = [
-    ...partitionProblems(sample),
+    ...clusterProblems(sample),
     ...serviceProblems(sample).toSorted((left, right) => (left.id < right.id ? -1 : 1)),
     ...queues.flatMap((queue) => queueProblems(sample, queue)),
     ...calls.flatMap(callProblems),

@@ -26,6 +26,8 @@ interface Progress {
 /** The checks that the overview, the map and the calls are computed from. */
 export class Checks {
   readonly #cluster: Probe<ClusterState>;
+  /** Apart from the cluster, whose other requests may hang without a quorum. */
+  readonly #isQuorumLost: Probe<boolean | undefined>;
   readonly #queues: Probe<QueueList>;
   readonly #deadLetters: Probe<readonly DeadLetterCount[]>;
   readonly #subscribers: Probe<SubscriberState>;
@@ -38,6 +40,7 @@ export class Checks {
     private readonly inventory: Inventory,
   ) {
     this.#cluster = new Probe(clock);
+    this.#isQuorumLost = new Probe(clock);
     this.#queues = new Probe(clock);
     this.#deadLetters = new Probe(clock);
     this.#subscribers = new Probe(clock);
@@ -59,6 +62,7 @@ export class Checks {
     const listed = Promise.all([directory.ready(), this.#cluster.refresh(() => inventory.cluster())]);
     const done = Promise.all([
       listed,
+      this.#isQuorumLost.refresh(async () => await inventory.probes?.isQuorumLost()),
       this.#queues.refresh(() => inventory.queues()),
       this.#deadLetters.refresh(() => inventory.deadLetters()),
       this.#subscribers.refresh(() => directory.ready().then(() => inventory.subscribers())),
@@ -77,6 +81,7 @@ export class Checks {
       catalog: buildCatalog(directory, cluster.value, queues.value),
       offsetRates: offsetsError === undefined ? this.#offsetRates : new OffsetRates(),
       cluster: cluster.value,
+      isQuorumLost: this.#isQuorumLost.reading.value,
       queues: queues.value,
       deadLetters: deadLetters.value,
       subscribers: subscribers.value,

@@ -14,6 +14,7 @@ export interface Sample {
   readonly catalog: Catalog;
   readonly offsetRates: OffsetRates;
   readonly cluster: ClusterState | undefined;
+  readonly isQuorumLost: boolean | undefined;
   readonly queues: QueueList | undefined;
   readonly deadLetters: readonly DeadLetterCount[] | undefined;
   readonly subscribers: SubscriberState | undefined;

@@ -1,5 +1,6 @@
 import { expect, it } from '@jest/globals';
-import { type Admin, KafkaError } from '@trunkline/client';
+import { KafkaError } from '../../error.js';
+import type { Admin } from '../admin.js';
 import { quorumHealth } from './quorum-health.js';
 
 it.each([
