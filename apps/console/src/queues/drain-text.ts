@@ -10,9 +10,11 @@ export function drainText(stats: QueueStats): string {
   if (!unfinished) return '–';
   if (isPaused || workers === 0) return 'Stopped';
   if (unfinished <= running) return 'None waiting';
-  // A backlog that has shrunk through cancellations does not go on shrinking.
-  if (drainMs !== undefined && finishedPerSecond !== 0) return formatDuration(drainMs);
-  if (finishedPerSecond === undefined) return 'Measuring';
+  const runnable = unfinished - (stats.oldestWaiting?.pausedJobs ?? 0);
+  if (runnable <= 0) return 'Stopped';
+  // A backlog that has shrunk through cancellations does not go on shrinking, so workers must report finished jobs.
+  if (drainMs !== undefined && finishedPerSecond !== 0) return formatDuration((drainMs * runnable) / unfinished);
+  if (drainMs !== undefined || finishedPerSecond === undefined) return 'Measuring';
   // A job of unknown age counts as old.
   const waitedMs = Date.now() - (stats.oldestWaiting?.sinceMs ?? stats.oldestAtMs ?? 0);
   const trend = addedPerSecond > finishedPerSecond ? 'growing' : 'steady';

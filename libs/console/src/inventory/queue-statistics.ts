@@ -73,6 +73,7 @@ export class QueueStatistics {
       const hasRates = unfinished !== undefined && (added !== undefined || !name.endsWith(SCHEDULE_SUFFIX));
       const { running, finishedPerSecond } =
         measured.workers === 0 ? { running: 0, finishedPerSecond: 0 } : this.activityOf(name);
+      const isStopped = paused.has(group) || measured.workers === 0;
       return {
         name,
         group,
@@ -81,7 +82,8 @@ export class QueueStatistics {
         deadLetters: openLetters.get(group) ?? 0,
         ...(hasRates && { running }),
         ...measured,
-        ...(hasRates && this.#rates.record(name, { atMs: state.takenAtMs, added, unfinished, finishedPerSecond })),
+        ...(hasRates &&
+          this.#rates.record(name, { atMs: state.takenAtMs, added, unfinished, isStopped, finishedPerSecond })),
       };
     };
     return {

@@ -1,4 +1,4 @@
-import { type JobStore, type EngineQueue } from '@trunkline/bus/engine';
+import { JOB_LIMITS, type JobStore, type EngineQueue } from '@trunkline/bus/engine';
 import {
   type QueueSummary,
   type ScheduleSummary,
@@ -9,7 +9,7 @@ import {
 import { asError } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
 import type { OldestWaiting } from '../queues/api-types.js';
-import { type ClusterState, isOffline } from './source.js';
+import { type ClusterState, isOffline, sum } from './source.js';
 
 export const SCHEDULE_SUFFIX = '.schedule';
 
@@ -91,5 +91,9 @@ export async function findOldestWaiting(stored: EngineQueue): Promise<OldestWait
   const [job] = (await stored.list({ order: 'oldest', state: 'waiting', limit: 1 })).jobs;
   if (job === undefined) return undefined;
   const tenant = job.tenant === undefined ? undefined : await stored.tenants.get(job.tenant);
-  return { sinceMs: Math.max(job.enqueuedAtMs, job.dueAtMs), kind: job.kind, tenant };
+  const oldest = { sinceMs: Math.max(job.enqueuedAtMs, job.dueAtMs), kind: job.kind, tenant };
+  if (tenant?.settings.isPaused !== true) return oldest;
+  const { items } = await stored.tenants.list({ limit: JOB_LIMITS.pageSizeMax });
+  const paused = [tenant, ...items.filter(({ name, settings }) => settings.isPaused === true && name !== tenant.name)];
+  return { ...oldest, pausedJobs: sum(paused.map(({ counts }) => counts.waiting + counts.retrying)) };
 }

@@ -14,6 +14,8 @@ export interface OldestWaiting {
   /** Empty for a job without a kind. */
   readonly kind: string;
   readonly tenant: TenantView | undefined;
+  /** The waiting and retrying jobs of all paused tenants. Present only if this job's own tenant is paused. */
+  readonly pausedJobs?: number;
 }
 
 /** Why a job has not started. */
