@@ -1,7 +1,7 @@
 import { type ReactNode, useState } from 'react';
 import { useLocation } from 'wouter';
 import type { JobList, JobStateName } from '../../../../libs/console/src/queues/api-types.js';
-import { path, useApi } from '../api/index.js';
+import { getJson, path, useApi, withParams } from '../api/index.js';
 import { useReadOnly } from '../api/queries.js';
 import { Card, DataTable, EmptyState, Loaded, SearchInput, Tabs, formatCount, useFilters } from '../ui/index.js';
 import { BulkActions } from './bulk-actions.js';
@@ -121,11 +121,17 @@ function JobPager({ page: { cursor, total }, offset, onChange }: JobPagerProps):
 function JobLookup({ queue }: { readonly queue: string }): ReactNode {
   const [id, setId] = useState('');
   const [, navigate] = useLocation();
+  // Spaces around an id usually come from copying it, unless a job has exactly this id.
+  const open = async (): Promise<void> => {
+    const exact =
+      id !== id.trim() && (await getJson(withParams(path`/queues/${queue}/job`, { id })).catch(() => false));
+    navigate(jobHref(queue, exact === false ? id.trim() || id : id));
+  };
   return (
     <form
       onSubmit={(event) => {
         event.preventDefault();
-        if (id !== '') navigate(jobHref(queue, id));
+        if (id !== '') void open();
       }}
     >
       <SearchInput label="Open a job by id" value={id} onChange={setId} />

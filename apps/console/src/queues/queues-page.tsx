@@ -127,7 +127,7 @@ export function QueuesPage(): ReactNode {
   const query = useApi<QueueList>('/queues');
   const [{ q }, setFilters] = useFilters({ q: '' });
   const matching = <Row extends QueueStats>(rows: readonly Row[]): Row[] =>
-    rows.filter(({ name }) => name.toLowerCase().includes(q.toLowerCase()));
+    rows.filter(({ name }) => name.toLowerCase().includes(q.trim().toLowerCase()));
   const noMatch = <EmptyState title="No name matches the filter" />;
   return (
     <Page

@@ -2,7 +2,7 @@ import { HttpError } from '../core/route.js';
 import { type CatalogEntry, consumerCount } from '../sampling/catalog.js';
 import { perSecond, reportedSteps, writeRate } from '../sampling/rates.js';
 import { type Sample, oncePerSample, uncheckedTopology } from '../sampling/sample.js';
-import { totalRate } from '../services/directory.js';
+import { instanceCount, totalRate } from '../services/directory.js';
 import type { OutcomeSum } from '../services/outcomes.js';
 import { HISTORY_MS, STEP_MS } from '../services/rate-history.js';
 import type { CallDetail, CallList, CallOutcomes, CallService, CallStep, CallSummary, Latency } from './api-types.js';
@@ -68,7 +68,10 @@ function servicesOf(sample: Sample, call: Call, role: CallService['role']): read
   return [...new Set(series.map(([, service]) => service))].sort().map((service) => {
     const own = live.filter((each) => each.service === service);
     const keys = series.flatMap(([key, owner]) => (owner === service ? key : []));
-    const instances = new Set(own.map(({ instance }) => instance)).size;
+    const buses = new Set(own.map(({ instance }) => instance));
+    const instances = instanceCount(
+      sample.directory.processes().filter((each) => buses.has(each.announcement.instance)),
+    );
     return { service, role, instances, rate: totalRate(own), outcomes: outcomesOf(recent(sample, keys)) };
   });
 }

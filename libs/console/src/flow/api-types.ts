@@ -46,7 +46,7 @@ export interface FlowEvent {
   readonly phase: 'locating' | 'messages' | 'attempts' | 'done';
   readonly scanned: number;
   readonly rootId?: string;
-  /** Depth first: each node is followed by its effects, in order of time. */
+  /** Depth first: each node is followed by its effects, in the order in which they were sent. */
   readonly nodes: readonly FlowNode[];
   /** What may be missing from the flow, and why. */
   readonly gaps: readonly string[];

@@ -14,20 +14,19 @@ const STEP_ORDER: readonly FlowStep['type'][] = [
   'discard',
 ];
 
-/** The ids of one process end with a counter, which orders the messages that it sent in the same millisecond. */
 const BY_COUNTER = new Intl.Collator('en', { numeric: true });
 
 /** Groups records by message and orders the messages depth first. Headers are untrusted, so causes may form cycles. */
 export function buildTree(records: readonly FlowRecord[], linked: readonly LinkedStep[]): readonly FlowNode[] {
   const byTime = records.toSorted(
     (left, right) =>
+      left.createdAtMs - right.createdAtMs ||
       left.message.timestampMs - right.message.timestampMs ||
-      BY_COUNTER.compare(left.id, right.id) ||
       BY_COUNTER.compare(positionOf(left.message), positionOf(right.message)),
   );
   const copies = groupBy(byTime, ({ id }) => id);
   const steps = groupBy(linked, ({ id }) => id);
-  const nodes = [...copies].map(([id, own]) => nodeOf(id, own, steps.get(id) ?? []));
+  const nodes = inSendingOrder([...copies.keys()]).map((id) => nodeOf(id, copies.get(id)!, steps.get(id) ?? []));
   const effects = groupBy(nodes, ({ causeId }) => causeId ?? '');
   const ordered = new Map<string, FlowNode>();
   const visit = (node: FlowNode, depth: number): void => {
@@ -39,6 +38,16 @@ export function buildTree(records: readonly FlowRecord[], linked: readonly Linke
   for (const node of nodes) if (node.causeId === undefined || !copies.has(node.causeId)) visit(node, 0);
   for (const node of nodes) visit(node, 0);
   return [...ordered.values()];
+}
+
+/**
+ * Reorders the ids of each bus among themselves, by the counter that they end with. Times cannot do that: several
+ * messages share a millisecond, and a request is stamped only once it is on its way.
+ */
+function inSendingOrder(byTime: readonly string[]): string[] {
+  const busOf = (id: string): string => id.replace(/\.\d+$/, '');
+  const byBus = groupBy(byTime.toSorted(BY_COUNTER.compare), busOf);
+  return byTime.map((id) => byBus.get(busOf(id))!.shift()!);
 }
 
 function nodeOf(id: string, records: readonly FlowRecord[], linked: readonly LinkedStep[]): FlowNode {

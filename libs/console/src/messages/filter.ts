@@ -7,7 +7,7 @@ export interface NamedValue {
   readonly value: string | undefined;
 }
 
-/** All conditions must hold. They are compared literally and are case-sensitive. */
+/** All conditions must hold. They are case-sensitive. */
 export interface MessageFilter extends TimeRange {
   /** The id of the message or of its tracked job. */
   readonly id?: string | undefined;

@@ -4,6 +4,7 @@ import { asBuffer } from '../payloads/bytes-view.js';
 import type { PayloadDecoder, StoredMessage } from '../payloads/decoder.js';
 import { MAX_DECODED_BYTES } from '../payloads/payload-view.js';
 import { isRoundedByParsing, protobufType } from '../payloads/protobuf.js';
+import { shownTextSearch } from '../payloads/shown-text.js';
 import type { Matcher } from '../scan/window-reader.js';
 import type { MessageFilter, NamedValue } from './filter.js';
 import { hasField, parseJson } from './json-fields.js';
@@ -31,7 +32,8 @@ function allConditions(filter: MessageFilter, decoder: Codecs): Matcher {
   const { id, key, text, headers = [], fields = [], sinceMs = -Infinity, untilMs = Infinity } = filter;
   const conditions: Matcher[] = [];
   if (key !== undefined) conditions.push(keyIs(key));
-  if (id !== undefined) conditions.push(anyHeaderIs([HEADER.ceId, HEADER.correlationId, HEADER.jobId], [id]));
+  if (id !== undefined)
+    conditions.push(anyHeaderIs([HEADER.ceId, HEADER.correlationId, HEADER.jobId], [id, id.trim()]));
   conditions.push(...headers.map(headerIs));
   if (text !== undefined) conditions.push(containsText(text, decoder));
   if (fields.length > 0) conditions.push(fieldsAre(fields, decoder));
@@ -69,15 +71,21 @@ function headerIs({ name, value }: NamedValue): Matcher {
 }
 
 function containsText(text: string, decoder: Codecs): Matcher {
-  const wanted = Buffer.from(text);
+  const [wanted, isShownIn] = [Buffer.from(text), shownTextSearch(text)];
+  // Spacing and short escapes do not change these words, so bytes that lack one need not be decoded.
+  const words = text.split(/[\s{}[\],:"\\/]+/).map((word) => Buffer.from(word));
+  const mayBeIn = (bytes: Buffer): boolean =>
+    words.every((word) => bytes.includes(word)) || bytes.includes(UNICODE_ESCAPE);
   const isIn = (bytes: Uint8Array | null): boolean =>
-    bytes !== null && bytes.byteLength >= wanted.byteLength && asBuffer(bytes).includes(wanted);
+    bytes !== null &&
+    mayBeIn(asBuffer(bytes)) &&
+    (asBuffer(bytes).includes(wanted) || (bytes.byteLength <= MAX_DECODED_BYTES && isShownIn(fromUtf8(bytes))));
   return {
-    mayMatch: (channel, records) => records.includes(wanted) || mayHoldProtobuf(channel, records, decoder),
+    mayMatch: (channel, records) => mayBeIn(records) || mayHoldProtobuf(channel, records, decoder),
     matches: (message) => {
       if (isIn(message.value) || isIn(message.key)) return true;
       for (const value of message.headers.values()) if (isIn(value)) return true;
-      return protobufJson(message, decoder, false)?.includes(text) === true;
+      return isShownIn(protobufJson(message, decoder, false) ?? '');
     },
   };
 }

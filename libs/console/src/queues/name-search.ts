@@ -16,7 +16,7 @@ export async function searchNames<Item extends { readonly name: string }>(
   text: string | undefined,
 ): Promise<NamedPage<Item>> {
   if (text === undefined) return await source.list(query);
-  const wanted = text.toLowerCase();
+  const wanted = text.trim().toLowerCase();
   const items: Item[] = [];
   let { after } = query;
   for (let pages = 0; pages < PAGES_MAX; pages++) {
