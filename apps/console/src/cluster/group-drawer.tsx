@@ -1,8 +1,9 @@
 import { type ReactNode, useState } from 'react';
 import type { GroupMemberView, GroupPartitionView, GroupView } from '../../../../libs/console/src/cluster/api-types.js';
-import { useApi } from '../api/index.js';
-import { History } from '../ui/icons.js';
+import { path, useApi } from '../api/index.js';
+import { History, Play } from '../ui/icons.js';
 import {
+  ActionButton,
   Button,
   Card,
   type Column,
@@ -62,10 +63,19 @@ export function GroupDrawer({ name, onClose }: GroupDrawerProps): ReactNode {
   const query = useApi<GroupView>('/cluster/group', { params: { name } });
   const [isResetting, setResetting] = useState(false);
   const topics = [...new Set(query.data?.partitions.map(({ topic }) => topic))];
+  const [, queue] = /^(.+)\.workers$/.exec(name) ?? [];
+  const resume = queue === undefined ? '/cluster/resume' : path`/queues/${queue}/resume`;
   const footer = (
-    <Button icon={History} disabled={topics.length === 0} onClick={() => setResetting(true)}>
-      Reset offsets…
-    </Button>
+    <>
+      <Button icon={History} disabled={topics.length === 0} onClick={() => setResetting(true)}>
+        Reset offsets…
+      </Button>
+      {query.data?.isPaused && (
+        <ActionButton variant="primary" icon={Play} path={resume} body={{ group: name }} success={`Resumed ${name}`}>
+          Resume
+        </ActionButton>
+      )}
+    </>
   );
   return (
     <>

@@ -14,7 +14,7 @@ import {
   useFilters,
 } from '../ui/index.js';
 
-export function GroupState({ state, memberCount, lag, error }: GroupSummary): ReactNode {
+export function GroupState({ state, isPaused, memberCount, lag, error }: GroupSummary): ReactNode {
   if (error !== undefined)
     return (
       <Badge dot tone="danger" title={error}>
@@ -22,10 +22,10 @@ export function GroupState({ state, memberCount, lag, error }: GroupSummary): Re
       </Badge>
     );
   const idleTone = lag > 0 ? 'warning' : 'neutral';
-  const activeTone = state === 'Stable' ? 'success' : 'info';
+  const tone = memberCount === 0 ? idleTone : state === 'Stable' ? 'success' : 'info';
   return (
-    <Badge dot tone={memberCount === 0 ? idleTone : activeTone}>
-      {state}
+    <Badge dot tone={isPaused ? 'warning' : tone}>
+      {isPaused ? 'Paused' : state}
     </Badge>
   );
 }

@@ -49,20 +49,17 @@ export function ResetDialog({ group, topics, onClose }: ResetDialogProps): React
   const [to, setTo] = useState('earliest');
   const [text, setText] = useState('');
   const [topic, setTopic] = useState('');
-  const [isMoved, setMoved] = useState(false);
   const needsValue = to === 'time' || to === 'offset';
   const value = to === 'time' ? new Date(text).getTime() : text;
   const enabled = !needsValue || text !== '';
   const params = { group, to, topic, ...(needsValue && { value }) };
   const preview = useApi<ResetPreview>('/cluster/reset-preview', { params, enabled, refreshMs: false });
-  const action = useAction('/cluster/reset', { success: `Reset the offsets of ${group}`, inlineError: true });
   const { moves = [], keepsUnfinished, isPaused } = preview.data ?? {};
+  const success = `Reset the offsets of ${group}${isPaused === true ? '. It stays paused until you resume it' : ''}`;
+  const action = useAction('/cluster/reset', { success, inlineError: true });
   const confirm = async (): Promise<void> => {
-    if (!(await action.run({ group, moves, keepsUnfinished, confirm: true }))) return;
-    if (isPaused === true) setMoved(true);
-    else onClose();
+    if (await action.run({ group, moves, keepsUnfinished, confirm: true })) onClose();
   };
-  if (isMoved) return <ResumeDialog group={group} onClose={onClose} />;
   return (
     <ConfirmDialog
       wide
@@ -121,25 +118,6 @@ function PauseButton({ group, isPaused }: { readonly group: string; readonly isP
     <ActionButton key={path} path={path} body={{ group }} success={`${verb}d ${group}`}>
       {verb} the group
     </ActionButton>
-  );
-}
-
-function ResumeDialog({ group, onClose }: Omit<ResetDialogProps, 'topics'>): ReactNode {
-  const action = useAction('/cluster/resume', { success: `Resumed ${group}`, inlineError: true });
-  const resume = async (): Promise<void> => {
-    if (await action.run({ group })) onClose();
-  };
-  return (
-    <ConfirmDialog
-      title={`Resume ${group}?`}
-      confirmLabel="Resume"
-      busy={action.isPending}
-      error={action.error}
-      onConfirm={() => void resume()}
-      onClose={onClose}
-    >
-      The offsets were reset. The group stays paused until you resume it, now or from the reset dialog.
-    </ConfirmDialog>
   );
 }
 

@@ -42,7 +42,7 @@ function EditDialog({ queue, id, onClose }: ScheduleProps & { readonly onClose: 
       <Loaded query={query}>
         {(stored) => (
           <>
-            <Field label="Recurrence" hint="Such as “0 3 * * * Europe/Berlin” or “every 60000 ms”.">
+            <Field label="Recurrence" hint="Such as “0 3 * * * Europe/Berlin” or “every 1m 30s”.">
               <input
                 spellCheck={false}
                 value={recurrence ?? stored.recurrence ?? ''}

@@ -67,11 +67,11 @@ export function listGroups({ groups }: ClusterState, q: string): Listing<GroupSu
   return { items: matches.slice(0, ITEMS_MAX).map(summaryOf), total: matches.length };
 }
 
-function summaryOf({ name, type, state, memberCount, lag, error }: GroupView): GroupSummary {
-  return { name, type, state, memberCount, lag, error };
+function summaryOf({ name, type, state, isPaused, memberCount, lag, error }: GroupView): GroupSummary {
+  return { name, type, state, isPaused, memberCount, lag, error };
 }
 
 function named<Item extends { readonly name: string }>(items: readonly Item[], q: string): Item[] {
-  const wanted = q.toLowerCase();
+  const wanted = q.trim().toLowerCase();
   return items.filter(({ name }) => name.toLowerCase().includes(wanted)).sort((a, b) => (a.name < b.name ? -1 : 1));
 }

@@ -116,11 +116,12 @@ export async function applyReset(
   }
 }
 
-/** Pauses a group of subscribers for a reset, or resumes it afterwards. */
+/** Pauses or resumes a group of subscribers. */
 export async function setPaused(deps: ResetDependencies, name: string, isPaused: boolean): Promise<void> {
   const { subscribers } = await currentGroup(deps, name);
   if (subscribers === undefined) throw new HttpError(409, `${name} is not a group of Trunkline subscribers.`);
   await (isPaused ? subscribers.pause() : subscribers.resume());
+  deps.inventory.invalidate();
 }
 
 /** Like `offsetsAt`, for an engine without brokers. */

@@ -3,7 +3,7 @@ import type { CatalogEntry, Reader } from '../sampling/catalog.js';
 import type { Sample } from '../sampling/sample.js';
 import type { Problem } from './api-types.js';
 import { pauseOf } from './pauses.js';
-import { counted, duration, href } from './wording.js';
+import { counted, duration, openGroup } from './wording.js';
 
 /** A subscriber is behind if messages are waiting and its oldest unfinished one is older than this. */
 const BEHIND_MS = 60_000;
@@ -17,7 +17,7 @@ export function groupProblems(sample: Sample): readonly Problem[] {
 function problemOf(sample: Sample, { name, handlers }: Readonly<CatalogEntry>, reader: Reader): readonly Problem[] {
   const { group, members, lag } = reader;
   if (lag === 0) return [];
-  const action = { label: 'Open the group', href: href('/cluster', { tab: 'groups', group }) };
+  const action = openGroup(group);
   const common = { severity: 'warning', subject: group, action, ...pauseOf(sample, name, group) } as const;
   const behind = `${counted(lag, 'message')} behind in ${name}`;
   if (members === 0) {

@@ -7,20 +7,20 @@ import { handlerSubject, leastHealthy } from '../services/handler-state.js';
 import { handlerSeries } from '../services/process-record.js';
 import { type KnownService, recentServices } from '../services/service-status.js';
 import type { Problem } from './api-types.js';
-import { counted, duration, href } from './wording.js';
+import { counted, duration, href, openGroup } from './wording.js';
 
 const NAMED_KINDS_MAX = 5;
 const OUTBOX_STALLED_MS = 30_000;
 
 /** The problems that the announcements reveal. */
-export function serviceProblems({ directory, takenAtMs }: Sample): readonly Problem[] {
+export function serviceProblems({ directory, takenAtMs, subscribers }: Sample): readonly Problem[] {
   // While the console cannot read announcements, every process looks silent.
   if (directory.status().state !== 'following') return [];
   const handlers = [...groupBy(directory.handlers(), ({ series }) => series).values()];
   const explained = new Set(handlers.flat().flatMap(({ state, instance }) => (state === 'failed' ? instance : [])));
   const services = recentServices(directory, takenAtMs);
   return [
-    ...handlers.flatMap(handlerProblem),
+    ...handlers.flatMap((instances) => handlerProblem(instances, subscribers?.pausedGroups)),
     ...[...groupBy(handlers.flat(), ({ handler }) => handler.group).values()].flatMap(kindsProblem),
     ...services.flatMap((each) => serviceProblem(each, explained, takenAtMs)),
     ...services.flatMap(outboxProblem),
@@ -28,7 +28,7 @@ export function serviceProblems({ directory, takenAtMs }: Sample): readonly Prob
   ];
 }
 
-function handlerProblem(instances: readonly KnownHandler[]): readonly Problem[] {
+function handlerProblem(instances: readonly KnownHandler[], pausedGroups?: ReadonlySet<string>): readonly Problem[] {
   const { state, service, series, handler } = leastHealthy(instances)!;
   const affected = instances.filter((each) => each.state === state).length;
   const where = `In ${affected} of ${counted(instances.length, 'instance')} of ${service}`;
@@ -47,7 +47,10 @@ function handlerProblem(instances: readonly KnownHandler[]): readonly Problem[] 
   if (state !== 'paused') return [];
   const detail = `${where}. Its messages wait until it is resumed.`;
   const queue = { label: 'Open the queue', href: `/queues/${encodeURIComponent(handler.channel)}` };
-  const action = handler.kind === 'work' && handler.schedule === undefined ? queue : common.action;
+  const { group = '' } = handler;
+  // Only its own process can resume a handler that was paused apart from its group.
+  const other = pausedGroups?.has(group) === true ? openGroup(group) : common.action;
+  const action = handler.kind === 'work' && handler.schedule === undefined ? queue : other;
   const title = `${name} is paused`;
   return [{ ...common, kind: 'handler-paused', severity: 'warning', isPaused: true, title, detail, action }];
 }

@@ -1,3 +1,5 @@
+import type { Problem } from './api-types.js';
+
 /** `1 job`, `1,200 jobs` */
 export function counted(count: number, noun: string): string {
   return `${Math.round(count).toLocaleString('en-US')} ${noun}${count === 1 ? '' : 's'}`;
@@ -21,4 +23,8 @@ export function someOf(names: readonly string[]): string {
 /** A link to a screen of the console. */
 export function href(screen: string, filters: Readonly<Record<string, string>>): string {
   return `${screen}?${new URLSearchParams(filters).toString()}`;
+}
+
+export function openGroup(group: string): Problem['action'] {
+  return { label: 'Open the group', href: href('/cluster', { tab: 'groups', group }) };
 }

@@ -3,9 +3,12 @@ import { SCHEDULE_PREFIX, carriedJob, scheduleRecords, storedRecurrence } from '
 import { nodeRandom } from '@trunkline/platform';
 import type { ConsoleContext } from '../core/context.js';
 import { HttpError } from '../core/route.js';
+import { sum } from '../inventory/source.js';
 import type { PayloadDecoder } from '../payloads/decoder.js';
 import type { EditResult, NamedPage, StoredScheduleView } from './api-types.js';
 import { PayloadEditor } from './payload-editor.js';
+
+const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 
 /** The schedules that `bus.schedules` has stored in one queue. */
 export class StoredSchedules {
@@ -32,7 +35,8 @@ export class StoredSchedules {
   async edit(id: string, recurrence: string | undefined, payload: string | undefined): Promise<EditResult> {
     if ((recurrence ?? payload) === undefined) throw new HttpError(400, 'recurrence or payload is required.');
     const encoded = payload === undefined ? undefined : await (await this.#editor(id)).encode(payload);
-    if (!(await this.#records().edit(id, { recurrence, value: encoded?.bytes }))) this.#unknown(id);
+    const changes = { recurrence: recurrence && inMilliseconds(recurrence.trim()), value: encoded?.bytes };
+    if (!(await this.#records().edit(id, changes))) this.#unknown(id);
     return { notes: encoded?.notes ?? [] };
   }
 
@@ -71,4 +75,11 @@ export class StoredSchedules {
   #unknown(id: string): never {
     throw new HttpError(404, `${this.queue} has no stored schedule ${id}.`);
   }
+}
+
+/** The page writes an interval as `every 1m 30s`, and the bus reads only `every 90000 ms`. Other text is unchanged. */
+function inMilliseconds(recurrence: string): string {
+  if (!/^every( \d+(\.\d+)? ?(ms|s|m|h|d))+$/.test(recurrence)) return recurrence;
+  const parts = [...recurrence.matchAll(/([\d.]+) ?([a-z]+)/g)];
+  return `every ${Math.round(sum(parts.map(([, count, unit]) => Number(count) * UNITS_MS[unit!]!)))} ms`;
 }
