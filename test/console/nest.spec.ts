@@ -1,11 +1,11 @@
 import 'reflect-metadata';
 import { afterEach, expect, it } from '@jest/globals';
-import type { INestApplication } from '@nestjs/common';
+import { Controller, type INestApplication } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
-import { Bus, TrunklineModule, json, queue } from 'trunkline';
+import { Bus, Reject, TrunklineModule, Work, json, queue } from 'trunkline';
 import { TrunklineConsoleModule } from 'trunkline/console';
 import { memory } from 'trunkline/memory';
-import { openConsole, screenshot } from './harness.js';
+import { button, openConsole, screenshot } from './harness.js';
 
 const TOKEN = 'a-token-for-the-nest-app';
 let app: INestApplication | undefined;
@@ -61,4 +61,38 @@ it('masks secrets until they are revealed, and never shows redacted values', asy
   await page.getByRole('button', { name: 'Reveal secrets' }).first().click();
   await page.getByText('masked-2').waitFor();
   expect(new Set((await page.content()).match(/(masked|redacted)-\d/g))).toEqual(new Set(['masked-1', 'masked-2']));
+});
+
+it("corrects a failed job of the app's own handler, and tails it through the app's server", async () => {
+  const Invoices = queue('invoices', json<{ cents: number }>(), { tracked: true });
+  const booked: number[] = [];
+  @Controller()
+  class Ledger {
+    @Work(Invoices)
+    book({ cents }: { cents: number }) {
+      if (cents < 0) throw new Reject('a negative amount');
+      booked.push(cents);
+    }
+  }
+  const imports = [
+    TrunklineModule.forRoot({ service: 'shop', engine: memory(), metrics: false }),
+    TrunklineConsoleModule.forRoot({ path: '/admin/bus', token: TOKEN }),
+  ];
+  const root = { module: class AppModule {}, imports, controllers: [Ledger] };
+  app = await NestFactory.create(root, { logger: false, abortOnError: false });
+  await app.listen(0, '127.0.0.1');
+  await app.get(Bus).enqueue(Invoices, { cents: -5 }, { id: 'first' });
+  const loginUrl = `${await app.getUrl()}/admin/bus?token=${TOKEN}`;
+  const tail = await openConsole('/messages?view=tail&channel=invoices', loginUrl);
+  await tail.getByText('Live', { exact: true }).waitFor();
+
+  const page = await openConsole('/queues/invoices/jobs/first', loginUrl);
+  await page.getByText('a negative amount').first().waitFor();
+  await button(page, 'Edit and retry').click();
+  await page.getByRole('textbox', { name: 'Payload' }).fill('{ "cents": 5 }');
+  await page.getByRole('dialog').getByRole('button', { name: /retry/i }).click();
+  await page.getByText('Completed', { exact: true }).first().waitFor();
+  expect(booked).toEqual([5]);
+  await tail.getByText('{"cents":5}').waitFor();
+  await screenshot(page, 'nest-corrected');
 });
