@@ -1,6 +1,6 @@
 export interface BrokerView {
   readonly nodeId: number;
-  /** Absent for a broker that holds replicas, but is not registered with the cluster now or does not respond. */
+  /** Absent for a broker that does not respond, or that holds replicas but is not registered with the cluster now. */
   readonly address?: string;
   readonly rack?: string | undefined;
   readonly leaders: number;

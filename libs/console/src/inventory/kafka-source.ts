@@ -60,7 +60,7 @@ export class KafkaSource implements Source {
           );
     // The groups may have waited for a broker that had just died, and which the first read still lists as running.
     const isOutdated = groupsError !== undefined && first.silent.length === 0;
-    const { clusterId, live, described } = isOutdated ? await this.#cluster() : first;
+    const { clusterId, live, silent, described } = isOutdated ? await this.#cluster() : first;
     // A queue that was moved into the job store may have left a group, whose offsets no longer advance.
     const replaced = new Set(described.filter(({ isWork }) => isWork).map(({ name }) => workersGroup(name)));
     const groups = listed.filter(({ name }) => !replaced.has(name));
@@ -79,7 +79,7 @@ export class KafkaSource implements Source {
     return {
       takenAtMs: this.clock.nowMs(),
       clusterId,
-      brokers: brokersOf(live, all),
+      brokers: brokersOf(live, silent, all),
       topics,
       groups: new Map(groups.map((group) => [group.name, withLag(group, topics, ends)])),
       groupsError,
@@ -128,7 +128,7 @@ export class KafkaSource implements Source {
 
   async #cluster(): Promise<ProbedCluster> {
     const { clusterId, brokers } = await this.admin.cluster.describe();
-    const silent = await this.probes.silent(brokers.map(({ nodeId }) => nodeId));
+    const silent = await this.probes.silent(brokers.map(({ nodeId }) => nodeId).sort((a, b) => a - b));
     const live = brokers.filter(({ nodeId }) => !silent.includes(nodeId));
     return { clusterId, silent, live, described: await this.#topics(silent) };
   }
@@ -195,9 +195,15 @@ function withLag(
   return { ...group, partitions, lag: sum(partitions.map(({ lag }) => lag)) };
 }
 
-/** Includes the brokers that are down, which are known only from the replicas that they hold. */
-function brokersOf(live: readonly BrokerDescription[], topics: readonly TopicView[]): BrokerView[] {
-  const counts = new Map(live.map(({ nodeId }) => [nodeId, { leaders: 0, replicas: 0 }]));
+/** Includes the brokers that are down, which may be known only from the replicas that they hold. */
+function brokersOf(
+  live: readonly BrokerDescription[],
+  silent: readonly number[],
+  topics: readonly TopicView[],
+): BrokerView[] {
+  const counts = new Map(
+    [...live.map(({ nodeId }) => nodeId), ...silent].map((nodeId) => [nodeId, { leaders: 0, replicas: 0 }]),
+  );
   for (const { leader, replicas = [] } of topics.flatMap(({ partitions }) => partitions)) {
     for (const nodeId of replicas) {
       const count = counts.get(nodeId) ?? { leaders: 0, replicas: 0 };
