@@ -1,4 +1,4 @@
-import { type Clock, type Logger, PERMIT_RENEW_MS, type Timer, afterPendingIo } from '@trunkline/kernel';
+import { type Clock, type Logger, PERMIT_RENEW_MS, type Timer, afterPendingIo, soon } from '@trunkline/kernel';
 import { RedeliverAfter } from '../../../core/errors/engine-errors.js';
 import type { Delivery, GlobalConcurrency } from '../../../core/engine.js';
 import { TrunklineError } from '../../../core/errors/error.js';
@@ -60,6 +60,7 @@ export class ConcurrencyLimiter {
   #pollMs = POLL_MS.first;
   #isUpdating = false;
   #isOutdated = false;
+  #isUpdateDue = false;
   #isClosed = false;
   #isRetired = false;
   #timer: Timer | undefined;
@@ -97,7 +98,7 @@ export class ConcurrencyLimiter {
     } finally {
       this.#inUse -= 1;
       this.#pollMs = POLL_MS.first;
-      void this.#update();
+      this.#updateSoon();
     }
   }
 
@@ -155,9 +156,21 @@ export class ConcurrencyLimiter {
   #wait(redeliver: () => void): Timer {
     if (this.#isRetired) return this.options.clock.after(0, redeliver);
     this.#waiting.add(redeliver);
-    // The messages that are rejected in this tick share one request.
-    if (this.#waiting.size === 1) this.#updateIn(0);
+    if (this.#waiting.size === 1) this.#updateSoon();
     return { cancel: () => void this.#waiting.delete(redeliver) };
+  }
+
+  /**
+   * Lets the deliveries that end or start to wait together share one request. While there are spare permits, that
+   * request would take them from the messages that they were granted for, and a timer for the next one is already set.
+   */
+  #updateSoon(): void {
+    if (this.#isUpdateDue) return;
+    this.#isUpdateDue = true;
+    soon(() => {
+      this.#isUpdateDue = false;
+      if (this.#spare === 0) void this.#update();
+    });
   }
 
   #updateIn(delayMs: number): void {
