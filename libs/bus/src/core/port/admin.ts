@@ -1,6 +1,7 @@
 import type { InspectedChannel } from './inspection.js';
 import type { PlannedResources } from './resources.js';
 import type { ChannelSpec, PartitionRange, TimeRange } from './channels.js';
+import type { Delivery } from './messages.js';
 import type { GroupMove } from './positions.js';
 import type { SubscriptionMode, SubscriptionOptions } from './subscriptions.js';
 
@@ -30,6 +31,11 @@ export interface EngineAdmin {
    * channel does not exist; it is never created. The console needs it to read the newest messages first.
    */
   readonly offsetRanges?: (channel: string, times?: TimeRange) => Promise<readonly PartitionRange[]>;
+  /**
+   * Reads partition 0 of a channel from `offset` to its end, at a fraction of the cost of a `history` subscription.
+   * Resolves with undefined if that takes more than one small read.
+   */
+  readonly readTail?: (channel: string, offset: number) => Promise<readonly Delivery[] | undefined>;
   /**
    * Deletes the messages of a partition before `offset`, which is at most its end. The bus frees the space of resolved
    * dead letters with it. Rejects with `ENGINE_REFUSED` if the server or its ACLs forbid that.

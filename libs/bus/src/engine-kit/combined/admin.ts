@@ -17,6 +17,7 @@ export function combinedAdmin(combination: EngineCombination): EngineAdmin {
     ...(both('offsetRanges') && {
       offsetRanges: async (channel, times) => await (await of(channel)).offsetRanges!(channel, times),
     }),
+    readTail: async (channel, offset) => await (await of(channel)).readTail?.(channel, offset),
     ...(both('deleteBefore') && {
       deleteBefore: async (channel, ...position) => await (await of(channel)).deleteBefore!(channel, ...position),
     }),

@@ -100,7 +100,8 @@ export class FailedJobs implements FailedJobActions {
     let hasStarted = false;
     try {
       await ledger.createChannels();
-      const [index, resolutions] = await Promise.all([ledger.letters.read(), ledger.resolutions.read()]);
+      // The lock reveals a dead letter that was closed since the last read. Its job is then `busy`, and tried again.
+      const [index, resolutions] = await Promise.all([ledger.letters.read(), ledger.resolutions.readCached()]);
       const skipsDiscarded = action.change === 'retry' && action.includesDiscarded !== true;
       targets = (await withLetters(index, failed)).filter(
         ({ letter }) => !skipsDiscarded || (letter && resolutions.outcomeOf(letter)) !== 'discarded',
