@@ -1,7 +1,8 @@
-import { expect, it } from '@jest/globals';
+import { expect, it, jest } from '@jest/globals';
 import { SimRandom } from '@trunkline/testing';
 import { add, at } from '../test/machine-helpers.js';
 import { JobMachine, type JobQuery } from './index.js';
+import { Rows } from './table/rows.js';
 
 function listAll(machine: JobMachine, query: JobQuery): string[] {
   const { jobs, hasMore } = machine.list(query);
@@ -33,4 +34,30 @@ it('pages through many blocks in each order, while jobs change and their slots a
       });
     }
   }
+});
+
+it('finds a job by the offset that a list or a lookup has returned, without scanning the queue', () => {
+  const machine = new JobMachine();
+  for (let index = 0; index < 30_000; index++) add(machine, index % 2 === 0 ? { id: `job-${index}` } : {});
+  const scan = jest.spyOn(Rows.prototype, 'select');
+  const found: unknown[] = [];
+  for (let after = -1; after < 29_999; after += 1_000) {
+    const { jobs } = machine.list({ order: 'oldest', limit: 1_000, after });
+    found.push(...jobs.filter(({ offset }) => machine.at(offset)?.offset === offset));
+  }
+  const first = machine.at(machine.lookup('job-0')!.offset);
+  const scans = scan.mock.calls.length;
+  scan.mockRestore();
+  expect({ found: found.length, first: first?.id, scans }).toEqual({ found: 30_000, first: 'job-0', scans: 0 });
+  expect(machine.at(2)?.id).toBe('job-2');
+});
+
+it('does not find a listed job that was removed, also when another job has taken its slot', () => {
+  const machine = new JobMachine();
+  add(machine, { id: 'a' });
+  const [{ offset }] = machine.list({ order: 'oldest', limit: 1 }).jobs;
+  for (const change of ['cancel', 'remove'] as const) machine.change('a', change, at(0));
+  expect(machine.at(offset)).toBeUndefined();
+  add(machine, { id: 'b' });
+  expect(machine.at(offset)).toBeUndefined();
 });

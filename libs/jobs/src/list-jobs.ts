@@ -1,7 +1,7 @@
 import { utf8 } from '@trunkline/kernel';
 import { JOB_STATES } from './job-states.js';
 import { INTERNAL_ID_PREFIX } from './limits.js';
-import { type MachinePage, describeJob, isVisible, scopeTest, statesOf } from './queries.js';
+import { isVisible, scopeTest, statesOf } from './queries.js';
 import { BLOCK_SLOTS, INTERNAL_CLASS } from './table/block-bounds.js';
 import type { JobTable } from './table/job-table.js';
 import { FREE, NONE, reportedState } from './table/rows.js';
@@ -14,8 +14,11 @@ interface Ordering {
   readonly compare: (a: number, b: number) => number;
 }
 
-/** Scans the blocks in the order of their first jobs, until no further block can have a job of the page. */
-export function listJobs(table: JobTable, query: MultiStateQuery): MachinePage {
+/**
+ * The slots of the first jobs that a query selects, at most `wanted`. It scans the blocks in the order of their first
+ * jobs, until no further block can have one of them.
+ */
+export function listSlots(table: JobTable, query: MultiStateQuery, wanted: number): number[] {
   const { rows } = table;
   const states = statesOf(query);
   const isListed = JOB_STATES.map((state) => states.includes(state));
@@ -24,7 +27,6 @@ export function listJobs(table: JobTable, query: MultiStateQuery): MachinePage {
   const classes = isInternal ? [INTERNAL_CLASS] : states.map((state) => JOB_STATES.indexOf(state));
   const ordering = orderingOf(table, query);
   const { includes, isAfterCursor, compare } = ordering;
-  const wanted = query.limit + 1;
   let slots: number[] = [];
   let bound = NONE;
   for (const first of firstsOfBlocks(table, query, classes, ordering)) {
@@ -47,8 +49,7 @@ export function listJobs(table: JobTable, query: MultiStateQuery): MachinePage {
     slots = slots.sort(compare).slice(0, wanted);
     bound = slots.at(-1)!;
   }
-  const page = slots.sort(compare).slice(0, query.limit);
-  return { jobs: page.map((slot) => describeJob(table, slot)), hasMore: slots.length > query.limit };
+  return slots.sort(compare).slice(0, wanted);
 }
 
 /** The first job of each block that has one after the cursor, in order. */

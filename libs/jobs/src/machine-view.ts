@@ -1,17 +1,20 @@
 import { utf8 } from '@trunkline/kernel';
 import { kindNumbers } from './claim.js';
-import { JOB_LIMITS } from './limits.js';
-import { listJobs } from './list-jobs.js';
+import { JOB_LIMITS, STEPS_MAX } from './limits.js';
+import { listSlots } from './list-jobs.js';
 import { type MachineJob, type MachinePage, countJobs, describeJob, isVisible, keyTimes, statsOf } from './queries.js';
 import type { JobSetInfo } from './set-types.js';
 import type { JobTable } from './table/job-table.js';
 import type { NamePage } from './table/name-order.js';
-import { NONE } from './table/rows.js';
+import { RecentSlots } from './table/recent-slots.js';
+import { FREE, NONE } from './table/rows.js';
 import type { NameQuery, TenantInfo } from './tenant-types.js';
 import type { JobAdmission, JobScope, JobStats, KeyTimes, MultiStateQuery, Now } from './types.js';
 
 /** The operations of a `JobMachine` that change nothing. */
 export class MachineView {
+  readonly #recent = new RecentSlots();
+
   constructor(protected table: JobTable) {}
 
   /** The first offset that has not been added or skipped. */
@@ -68,13 +71,17 @@ export class MachineView {
 
   lookup(id: string): MachineJob | undefined {
     const slot = this.table.ids.find(utf8(id));
-    return slot === NONE ? undefined : describeJob(this.table, slot);
+    return slot === NONE ? undefined : this.#describe(slot);
   }
 
-  /** Scans all jobs. */
+  /** Scans all jobs, unless `list` or `lookup` has recently returned this one. */
   at(offset: number): MachineJob | undefined {
-    const table = this.table;
-    const [slot] = table.rows.select((each) => table.rows.offset[each] === offset && isVisible(table, each), 1);
+    const { table } = this;
+    const { rows } = table;
+    const matches = (slot: number): boolean => rows.offset[slot] === offset && isVisible(table, slot);
+    const recent = this.#recent.get(offset);
+    const isCurrent = recent !== undefined && rows.state[recent] !== FREE && matches(recent);
+    const slot = isCurrent ? recent : rows.select(matches, 1)[0];
     return slot === undefined ? undefined : describeJob(table, slot);
   }
 
@@ -84,7 +91,12 @@ export class MachineView {
   }
 
   list(query: MultiStateQuery): MachinePage {
-    return listJobs(this.table, { ...query, limit: Math.min(query.limit, JOB_LIMITS.pageSizeMax) });
+    const skip = Math.min(query.skip ?? 0, STEPS_MAX);
+    const end = skip + Math.min(query.limit, JOB_LIMITS.pageSizeMax);
+    const slots = listSlots(this.table, query, end + 1);
+    const jobs = slots.slice(skip, end).map((slot) => this.#describe(slot));
+    const skipped = Math.min(skip, slots.length);
+    return { jobs, hasMore: slots.length > end, ...(skipped > 0 && { skipped }) };
   }
 
   /** Scans all jobs, unless the scope is empty. */
@@ -122,5 +134,10 @@ export class MachineView {
   /** Scans all sets. */
   listSets(query: NameQuery): NamePage<JobSetInfo> {
     return this.table.sets.list(query);
+  }
+
+  #describe(slot: number): MachineJob {
+    this.#recent.set(this.table.rows.offset[slot]!, slot);
+    return describeJob(this.table, slot);
   }
 }

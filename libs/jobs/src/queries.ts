@@ -21,6 +21,8 @@ export interface MachineJob extends JobInfo {
 export interface MachinePage {
   readonly jobs: readonly MachineJob[];
   readonly hasMore: boolean;
+  /** See `JobQuery.skip`. Absent if no job was passed over. */
+  readonly skipped?: number;
 }
 
 const NO_DETAILS = new Details();

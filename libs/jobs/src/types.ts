@@ -286,6 +286,8 @@ export interface JobQuery extends JobScope {
   readonly limit: number;
   /** The id, or for the other orders the offset, of the previous page's last job. */
   readonly after?: string | number | undefined;
+  /** Passes over up to this many jobs before the page. A store may pass over fewer or none, and reports how many. */
+  readonly skip?: number | undefined;
   /** Includes stack traces, if the store keeps them. */
   readonly withStacks?: boolean | undefined;
 }

@@ -51,13 +51,14 @@ export function listJobs(call: JobCall, queue: QueueEndpoint, body: Body<'list' 
     prefix: body.prefix ?? undefined,
     limit: body.limit,
     after,
+    skip: body.skip,
   };
   return withinBudget(call, queue, async () => {
     const page = await queue.jobs.run((jobs) => jobs.list(query));
     const jobs = body.withStacks
       ? await withStacks(queue, page.jobs)
       : (await queue.jobs.readNotes(page.jobs)).map((job) => jobOf(job));
-    return { jobs, value: page.hasMore ? 1 : 0 };
+    return { jobs, value: page.hasMore ? 1 : 0, skipped: page.skipped ?? 0 };
   });
 }
 

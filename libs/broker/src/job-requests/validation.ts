@@ -215,11 +215,12 @@ function validateProgress({ token, json }: Body<'progress'>): void {
   requireJson('progress', json);
 }
 
-function validateList({ order, state, kind, tenant, set, prefix, limit, afterId, afterOffset }: Body<'list'>): void {
+function validateList({ order, state, prefix, limit, skip, afterId, afterOffset, ...scope }: Body<'list'>): void {
   requireRange('order', order, 0, JOB_ORDERS.length - 1);
   requireRange('state', state, -1, JOB_STATES.length - 1);
   requireRange('limit', limit, 0, JOB_LIMITS.pageSizeMax);
-  validateScope({ kind, tenant, set });
+  requireInteger('skip', skip);
+  validateScope(scope);
   requireText('a prefix', prefix ?? '', JOB_LIMITS.idBytesMax);
   requireText('a job id', afterId ?? '', JOB_LIMITS.idBytesMax);
   requireInteger('an offset', afterOffset, -1);

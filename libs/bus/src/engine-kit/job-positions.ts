@@ -1,6 +1,6 @@
 import { JOB_LIMITS, JOB_STATES, type JobQuery, type JobStats } from '@trunkline/jobs';
 import { utf8 } from '@trunkline/kernel';
-import type { StoredJob, EngineQueue } from '../core/port/job-store.js';
+import type { StoredJob, StoredPage } from '../core/port/job-store.js';
 
 // The port identifies a job by one number. That is its offset in partition 0. The jobs of further partitions get the
 // numbers above all of those, in the order of their partitions.
@@ -8,8 +8,6 @@ import type { StoredJob, EngineQueue } from '../core/port/job-store.js';
 /** The first number of the jobs outside partition 0. */
 export const OTHERS_FROM = 2 ** 52;
 const OFFSETS_PER_PARTITION = 2 ** 38;
-
-type Page = Awaited<ReturnType<EngineQueue['list']>>;
 
 const ORDERS: Record<JobQuery['order'], (left: StoredJob, right: StoredJob) => number> = {
   id: (left, right) => compareBytes(utf8(left.id ?? ''), utf8(right.id ?? '')),
@@ -30,8 +28,12 @@ export function locateJob(position: number): { readonly partition: number; reado
   return { partition: 1 + Math.floor(rest / OFFSETS_PER_PARTITION), offset: rest % OFFSETS_PER_PARTITION };
 }
 
-/** The query for one partition's share of a page. Undefined if the cursor has passed that partition. */
-export function partitionQuery(query: JobQuery, partition: number): JobQuery | undefined {
+/**
+ * The query for one partition's share of a page. Undefined if the cursor has passed that partition. Only the single
+ * partition of a queue skips jobs, because one of several cannot know how many of the skipped jobs are its own.
+ */
+export function partitionQuery(whole: JobQuery, partition: number, partitionCount: number): JobQuery | undefined {
+  const query = partitionCount > 1 ? { ...whole, skip: 0 } : whole;
   if (typeof query.after !== 'number') return query;
   const cursor = locateJob(query.after);
   const isPassed = query.order === 'newest' ? partition > cursor.partition : partition < cursor.partition;
@@ -39,7 +41,7 @@ export function partitionQuery(query: JobQuery, partition: number): JobQuery | u
 }
 
 /** Merges the pages of all partitions, which are given by partition. A passed partition has none. */
-export function mergeJobPages(query: JobQuery, pages: readonly (Page | undefined)[]): Page {
+export function mergeJobPages(query: JobQuery, pages: readonly (StoredPage | undefined)[]): StoredPage {
   if (pages.length === 1 && pages[0] !== undefined) return pages[0];
   const limit = Math.min(query.limit, JOB_LIMITS.pageSizeMax);
   const jobs = pages

@@ -37,6 +37,7 @@ import type { JobClient } from './job-client.js';
 import {
   type ReceivedJob,
   type ReceivedJobRecord,
+  type ReceivedPage,
   type ReceivedReport,
   countsOf,
   jobOf,
@@ -125,7 +126,7 @@ export class JobPartitionClient implements TopicPartition {
     return recordOf(await this.#request({ read: { offset } }), offset, this, this.client.cluster.ports.crc32c);
   }
 
-  async list(query: MultiStateQuery): Promise<{ readonly jobs: readonly ReceivedJob[]; readonly hasMore: boolean }> {
+  async list(query: MultiStateQuery): Promise<ReceivedPage> {
     const { state, after } = query;
     if (typeof after === 'string') requireFit('after', after, JOB_LIMITS.idBytesMax);
     const page = {
@@ -136,13 +137,14 @@ export class JobPartitionClient implements TopicPartition {
       afterId: typeof after === 'string' ? after : null,
       afterOffset: typeof after === 'number' ? after : -1,
       withStacks: query.withStacks === true,
+      skip: query.skip ?? 0,
     };
-    const { jobs, value } = await (query.states === undefined
+    const { jobs, value, skipped } = await (query.states === undefined
       ? this.#request({ list: { ...page, state: state === undefined ? -1 : JOB_STATES.indexOf(state) } })
       : this.#request({
           listStates: { ...page, states: statesOf(query).map((each) => JOB_STATES.indexOf(each)) },
         }));
-    return { jobs: jobs.map(jobOf), hasMore: value === 1 };
+    return { jobs: jobs.map(jobOf), hasMore: value === 1, ...(skipped > 0 && { skipped }) };
   }
 
   async stats(): Promise<JobStats & { readonly workers: number }> {

@@ -42,6 +42,13 @@ export interface ReceivedJob extends JobInfo {
 }
 
 /** @internal */
+export interface ReceivedPage {
+  readonly jobs: readonly ReceivedJob[];
+  readonly hasMore: boolean;
+  readonly skipped?: number;
+}
+
+/** @internal */
 export interface ReceivedReport {
   readonly job: ReceivedJob;
   readonly outputs: readonly JobOutput[];

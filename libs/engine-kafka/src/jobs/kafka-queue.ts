@@ -9,6 +9,7 @@ import {
   type StoredAdmin,
   type StoredJob,
   type StoredKeys,
+  type StoredPage,
   type EngineQueue,
   type StoredSets,
   type StoredTenants,
@@ -35,8 +36,6 @@ import { isPlainTopic, rethrow } from './store-errors.js';
 
 /** No broker's cursor contains it. */
 const CURSOR_SEPARATOR = ' ';
-
-type Page = Awaited<ReturnType<EngineQueue['list']>>;
 
 /** A queue of the broker's job store. Partition 0 is asked first, because the bus sends only to that one. */
 export class KafkaQueue implements EngineQueue {
@@ -128,8 +127,11 @@ export class KafkaQueue implements EngineQueue {
     return abortable(updatesOfAll([this.#first, ...this.#others()], after, random, signal), signal);
   }
 
-  async list(query: JobQuery): Promise<Page> {
-    return mergeJobPages(query, await this.#onAll((partition) => pageOf(partition, query)));
+  async list(query: JobQuery): Promise<StoredPage> {
+    const pages = await this.#onAll((partition) => pageOf(partition, query, this.#knownPartitions()));
+    // Partition 0 has skipped jobs as if it were the only one, and its result has revealed others.
+    if (pages.length > 1 && pages[0]?.skipped !== undefined) return await this.list({ ...query, skip: 0 });
+    return mergeJobPages(query, pages);
   }
 
   async record(position: number): Promise<JobRecord | undefined> {
@@ -207,8 +209,8 @@ function abortable<T>(wait: Promise<T>, signal: AbortSignal): Promise<T> {
 }
 
 /** The part of a page that one partition may contribute. Partition 0 is always asked, because it counts the others. */
-async function pageOf(client: JobPartitionClient, query: JobQuery): Promise<Page | undefined> {
-  const own = partitionQuery(query, client.partition);
+async function pageOf(client: JobPartitionClient, query: JobQuery, count: number): Promise<StoredPage | undefined> {
+  const own = partitionQuery(query, client.partition, count);
   return own === undefined ? await client.probe().then(() => undefined) : await client.list(own);
 }
 

@@ -120,9 +120,9 @@ export class MemoryEngineQueue implements EngineQueue {
     return machine.updates(after, nowOf(this.host.clock));
   }
 
-  async list(query: JobQuery): Promise<{ readonly jobs: readonly StoredJob[]; readonly hasMore: boolean }> {
-    const { jobs, hasMore } = this.#machine().list(query);
-    return { jobs: jobs.map((job) => (query.withStacks === true ? storedJobWithStack(job) : storedJob(job))), hasMore };
+  async list(query: JobQuery): ReturnType<EngineQueue['list']> {
+    const { jobs, ...page } = this.#machine().list(query);
+    return { ...page, jobs: jobs.map((job) => (query.withStacks === true ? storedJobWithStack(job) : storedJob(job))) };
   }
 
   async record(offset: number): Promise<JobRecord | undefined> {

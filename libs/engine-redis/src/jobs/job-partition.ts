@@ -4,6 +4,7 @@ import { type JobKeys, type PartitionKeys, jobKeys } from '../keys.js';
 import type { RedisSettings } from '../options.js';
 import { type Packable, packValues, ValueReader } from '../message-pack.js';
 import { JOB_REQUEST, type JobScript } from './scripts.js';
+import { SharedScript } from './shared-script.js';
 
 /** The most jobs, leases or ids that one script takes. */
 export const STEP_JOBS = 1_000;
@@ -11,6 +12,10 @@ export const STEP_JOBS = 1_000;
 /** Runs the scripts of the job store on one partition. lua/lib/request.lua describes the protocol. */
 export class JobPartition {
   readonly jobKeys: JobKeys;
+  readonly lookups = new SharedScript((args) => this.request('lookup', args), STEP_JOBS);
+  readonly records = new SharedScript((args) => this.request('record', args), STEP_JOBS);
+  readonly progress = new SharedScript((args) => this.request('progress', args), STEP_JOBS);
+  readonly changes = new SharedScript((args) => this.requestDurably('change', args), STEP_JOBS);
   readonly #scriptKeys: readonly string[];
 
   constructor(

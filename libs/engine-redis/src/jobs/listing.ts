@@ -1,4 +1,4 @@
-import { type StoredJob, sumJobCounts } from '@trunkline/bus/engine';
+import { type StoredJob, type StoredPage, sumJobCounts } from '@trunkline/bus/engine';
 import {
   JOB_LIMITS,
   JOB_STATES,
@@ -18,14 +18,16 @@ import { partitionStats } from './stats.js';
 const RARE_STATE_SHARE = 1 / 20;
 const RARE_STATE_JOBS = 20_000;
 
-export async function listJobs(
-  partition: JobPartition,
-  query: MultiStateQuery,
-): Promise<{ readonly jobs: readonly StoredJob[]; readonly hasMore: boolean }> {
+interface Scan {
+  readonly jobs: readonly StoredJob[];
+  readonly skipped: number;
+}
+
+export async function listJobs(partition: JobPartition, query: MultiStateQuery): Promise<StoredPage> {
   const limit = Math.min(integerOf(query.limit), JOB_LIMITS.pageSizeMax);
   const isSorted = query.order === 'id' && !query.prefix && (await hasRareState(partition, query));
-  const jobs = isSorted ? await sortById(partition, query) : await scan(partition, query, limit + 1);
-  return { jobs: jobs.slice(0, limit), hasMore: jobs.length > limit };
+  const { jobs, skipped } = await (isSorted ? sortById(partition, query) : scan(partition, query, limit + 1));
+  return { jobs: jobs.slice(0, limit), hasMore: jobs.length > limit, ...(skipped > 0 && { skipped }) };
 }
 
 /** A scope takes one step for about 1,000 jobs of the partition. */
@@ -50,28 +52,32 @@ async function hasRareState(partition: JobPartition, query: MultiStateQuery): Pr
   return listed <= Math.min(RARE_STATE_JOBS, RARE_STATE_SHARE * total);
 }
 
-async function sortById(partition: JobPartition, query: MultiStateQuery): Promise<StoredJob[]> {
+async function sortById(partition: JobPartition, query: MultiStateQuery): Promise<Scan> {
   const after = Buffer.from(String(query.after ?? ''));
-  const jobs = await scan(partition, { ...query, order: 'oldest', after: undefined }, 2 * RARE_STATE_JOBS);
-  return jobs
+  const { jobs } = await scan(partition, { ...query, order: 'oldest', after: undefined, skip: 0 }, 2 * RARE_STATE_JOBS);
+  const sorted = jobs
     .map((job) => ({ job, id: Buffer.from(job.id ?? '') }))
     .filter(({ id }) => id.compare(after) > 0)
     .toSorted((a, b) => a.id.compare(b.id))
     .map(({ job }) => job);
+  const skipped = Math.min(query.skip ?? 0, sorted.length);
+  return { jobs: sorted.slice(skipped), skipped };
 }
 
-async function scan(partition: JobPartition, query: MultiStateQuery, limit: number): Promise<StoredJob[]> {
-  const { order, prefix = '', withStacks = false } = query;
+async function scan(partition: JobPartition, query: MultiStateQuery, limit: number): Promise<Scan> {
+  const { order, prefix = '', skip = 0, withStacks = false } = query;
   const states = Uint8Array.from(statesOf(query), (state) => JOB_STATES.indexOf(state) + 1);
   const filter = [order, states, ...scopeArguments(query), prefix, Number(withStacks)];
   const jobs: StoredJob[] = [];
+  let unskipped = skip;
   for (let from = startOf(query); from !== 0 && jobs.length < limit;) {
-    const reader = await partition.request('list', [...filter, limit - jobs.length, from]);
+    const reader = await partition.request('list', [...filter, limit - jobs.length, unskipped, from]);
     reader.count();
     jobs.push(...readList(reader, () => readJob(reader, partition.keys.channel)));
     from = reader.isAtInteger ? reader.integer() : reader.string();
+    unskipped = reader.integer();
   }
-  return jobs;
+  return { jobs, skipped: skip - unskipped };
 }
 
 /** The previous id, or the first seq. A seq is an offset plus 1. */

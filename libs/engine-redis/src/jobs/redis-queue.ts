@@ -30,7 +30,6 @@ import {
 } from '@trunkline/jobs';
 import { partitionOfKey } from '../partitioning.js';
 import { integerOf, scopeArguments, sightingArguments } from './arguments.js';
-import { JobLookups } from './job-lookups.js';
 import type { JobPartition } from './job-partition.js';
 import { JobWaits } from './job-waits.js';
 import { countJobs, listJobs } from './listing.js';
@@ -77,7 +76,6 @@ export class RedisQueue implements EngineQueue {
   readonly #workers = new Set<RedisJobWorker>();
   readonly #monitor: QueueMonitor;
   readonly #waits: PartitionWaits[] = [];
-  readonly #lookups: JobLookups[] = [];
   readonly #updates: UpdateWaits;
 
   constructor(
@@ -132,8 +130,8 @@ export class RedisQueue implements EngineQueue {
   }
 
   async list(query: JobQuery): ReturnType<EngineQueue['list']> {
-    const pages = this.partitions.all.map(async (partition, index) => {
-      const own = partitionQuery(query, index);
+    const pages = this.partitions.all.map(async (partition, index, { length }) => {
+      const own = partitionQuery(query, index, length);
       return own && (await listJobs(partition, own));
     });
     return mergeJobPages(query, await Promise.all(pages));
@@ -142,8 +140,9 @@ export class RedisQueue implements EngineQueue {
   async record(position: number): Promise<JobRecord | undefined> {
     const { all, channel } = this.partitions;
     const { partition, offset } = locateJob(position);
-    const reader = await all[partition]?.request('record', [integerOf(offset + 1)]);
-    return reader && readOptional(reader, () => readRecord(reader, channel, partition));
+    return await all[partition]?.records.call([integerOf(offset + 1)], (reader) =>
+      readOptional(reader, () => readRecord(reader, channel, partition)),
+    );
   }
 
   detectCrashes(): Promise<void> {
@@ -219,16 +218,19 @@ export class RedisQueue implements EngineQueue {
     change: JobChange | FinishedJobChange,
     ifFailedAt?: number,
   ): Promise<boolean> {
-    const condition = ifFailedAt === undefined ? [] : [integerOf(ifFailedAt + 1)];
-    const isChanged = (await partition.requestDurably('change', [id, change, ...condition])).integer() === 1;
+    const failedSeq = ifFailedAt === undefined ? 0 : integerOf(ifFailedAt + 1);
+    const isChanged = await partition.changes.call([id, change, failedSeq], (reader) => reader.integer() === 1);
     if (isChanged) this.partitions.freed(partition, 1);
     return isChanged;
   }
 
   /** A sender that does not know the store may have written a tracked job to any partition. */
   #lookupAll(id: string, withRecord: boolean): Promise<(StoredJob | undefined)[]> {
-    const lookups = this.partitions.all.map((partition, at) => (this.#lookups[at] ??= new JobLookups(partition, at)));
-    return Promise.all(lookups.map((each) => each.find(id, withRecord)));
+    const { all, channel } = this.partitions;
+    const found = all.map(({ lookups }, at) =>
+      lookups.call([id, Number(withRecord)], (reader) => readOptional(reader, () => readJob(reader, channel, at))),
+    );
+    return Promise.all(found);
   }
 
   /** Resolves with the total of the counts, once the space of the removed jobs is free. */

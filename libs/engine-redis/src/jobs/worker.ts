@@ -170,7 +170,7 @@ export class RedisJobWorker implements JobWorker, MonitoredWorker {
 
   async progress({ partition, token }: LeaseReference, progress: string): Promise<void> {
     if (progress.length > JOB_LIMITS.progressLengthMax) return;
-    await this.#partition(partition).request('progress', [integerOf(token), progress]);
+    await this.#partition(partition).progress.call([integerOf(token), progress], (reader) => reader.integer());
   }
 
   async checkpoint({ partition, token }: LeaseReference, checkpoint: string): Promise<boolean> {

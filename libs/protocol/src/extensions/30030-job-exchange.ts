@@ -74,6 +74,8 @@ const page = {
   afterId: nullable(string),
   afterOffset: float64,
   withStacks: tagged(0, bool),
+  /** The most jobs to pass over before the page. The result's `skipped` is 0 from a broker that ignores this field. */
+  skip: tagged(1, float64),
 };
 
 /** A client of 0.9.0 rejects the result of one of these operations unless it has `isAdmin`. */
@@ -339,6 +341,8 @@ const result = struct({
    * release.
    */
   blocking: tagged(2, array(float64)),
+  /** The number of jobs that a list has passed over. */
+  skipped: tagged(3, float64),
 });
 
 const response = struct({

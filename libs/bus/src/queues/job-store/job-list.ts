@@ -54,7 +54,10 @@ export async function countStoredJobs(
   return { ...(await adminOf(stored, queue, `counts by ${field}`).counts(scopeOf(filter))) };
 }
 
-/** A page that starts `offset` jobs later. It pages through those, so that no request has to sort a whole queue. */
+/**
+ * A page that starts `offset` jobs later. The store skips those in steps, each of which returns one job as the cursor
+ * for the next. If a store skips none, they are read in pages instead.
+ */
 export async function listJobsFrom(
   stored: EngineQueue,
   queue: string,
@@ -62,13 +65,14 @@ export async function listJobsFrom(
   offset = 0,
 ): ReturnType<EngineQueue['list']> {
   let { after } = query;
-  for (let left = offset; left > 0;) {
-    const limit = Math.min(left, JOB_LIMITS.pageSizeMax);
-    const { jobs, hasMore } = await listPage(stored, queue, { ...query, after, limit, withStacks: false });
+  for (let left = offset, limit = 1; left > 0;) {
+    const step = { ...query, after, limit, skip: left - limit, withStacks: false };
+    const { jobs, hasMore, skipped = 0 } = await listPage(stored, queue, step);
     const last = jobs.at(-1);
     if (!hasMore || last === undefined) return { jobs: [], hasMore: false };
     after = query.order === 'id' ? last.id : last.offset;
-    left -= jobs.length;
+    left -= skipped + jobs.length;
+    limit = skipped > 0 ? 1 : Math.min(left, JOB_LIMITS.pageSizeMax);
   }
   return await listPage(stored, queue, { ...query, after });
 }

@@ -91,6 +91,8 @@ function describeOwnership(kit: Kit): void {
     };
     expect(await listAll('oldest')).toEqual(sent.map(({ value }) => value));
     expect(await listAll('newest')).toEqual(sent.map(({ value }) => value).toReversed());
+    const { jobs, skipped = 0 } = await queue.port.list({ order: 'oldest', limit: 1, skip: 3 });
+    expect(textOf((await queue.port.record(jobs[0]!.offset))!.value)).toBe(`job ${skipped}`);
   });
 
   it('keeps every state over a restart', async () => {
@@ -364,6 +366,26 @@ function describeQueries(kit: Kit): void {
     const { offset } = (await queue.port.list({ order: 'newest', limit: 1, kind: 'x' })).jobs[0]!;
     expect(await page({ order: 'newest', limit: 2, after: offset })).toBe('Z a …');
     expect(textOf((await queue.port.record(offset))?.value)).toBe('untracked');
+  });
+
+  it('passes over the jobs before a page without returning them', async () => {
+    const queue = await TestQueue.open(kit);
+    const ids = Array.from({ length: 1_500 }, (_, index) => `job-${1_000 + index}`);
+    await queue.admit(...ids.map((id, index) => ({ id, kind: index < 1_200 ? 'early' : 'late' })));
+    await Promise.all(['job-1070', 'job-2400'].map((id) => queue.port.change(id, 'cancel')));
+    await queue.port.admin!.change('job-2400', 'remove');
+    const page = async (query: Omit<JobQuery, 'limit'>): Promise<string> => {
+      const { jobs, hasMore, skipped } = await queue.port.list({ ...query, limit: 2 });
+      return [skipped, ...jobs.map(({ id }) => id), ...(hasMore ? ['…'] : [])].join(' ');
+    };
+    expect(await page({ order: 'oldest', skip: 1_400 })).toBe('1400 job-2401 job-2402 …');
+    expect(await page({ order: 'oldest', skip: 1_400, state: 'waiting' })).toBe('1400 job-2402 job-2403 …');
+    expect(await page({ order: 'newest', skip: 1_497 })).toBe('1497 job-1001 job-1000');
+    expect(await page({ order: 'newest', skip: 1_100, kind: 'early' })).toBe('1100 job-1099 job-1098 …');
+    expect(await page({ order: 'id', skip: 1_100, after: 'job-1009' })).toBe('1100 job-2110 job-2111 …');
+    expect(await page({ order: 'oldest', skip: 2_000 })).toBe('1499');
+    const { offset: after } = (await queue.port.lookup('job-1009'))!;
+    expect(await page({ order: 'oldest', skip: 200, after })).toBe('200 job-1210 job-1211 …');
   });
 
   it('reports the backlog, its age and the workers', async () => {

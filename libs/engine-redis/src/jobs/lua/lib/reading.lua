@@ -76,9 +76,18 @@ local function blocks_from(job_states, block, is_descending, count)
   return { unpack(blocks, 1, math.min(count, #blocks)) }
 end
 
+local function count_in_block(job_states, block)
+  local count = 0
+  for _, job_state in ipairs(job_states) do
+    count = count + string.byte(storage.get_field(struct.pack('>c1Bd', 'b', job_state, block)) or '\0')
+  end
+  return count
+end
+
 -- Calls `visit` with the seqs of the jobs in the given states, in order from `from` on, until it returns true or a
 -- step is full. Returns the seq to continue from, or 0 if there is none. The state of an internal job counts as 0.
-local function scan(job_states, from, is_descending, visit)
+-- The optional `skips` is asked before each whole block, with its number of such jobs. If true, they are not visited.
+local function scan(job_states, from, is_descending, visit, skips)
   local is_wanted, step, count = {}, is_descending and -1 or 1, math.floor(storage.STEP_JOBS / records.BLOCK)
   for _, job_state in ipairs(job_states) do
     is_wanted[job_state] = true
@@ -86,8 +95,15 @@ local function scan(job_states, from, is_descending, visit)
   local blocks = blocks_from(job_states, math.floor(from / records.BLOCK), is_descending, count)
   for _, block in ipairs(blocks) do
     local low, high = block * records.BLOCK, (block + 1) * records.BLOCK - 1
-    records.prefetch_range(low, high)
-    for seq = is_descending and math.min(from, high) or math.max(from, low), is_descending and low or high, step do
+    local first, last = is_descending and high or low, is_descending and low or high
+    local is_whole = (first - from) * step >= 0
+    if is_whole then from = first end
+    if is_whole and skips and skips(count_in_block(job_states, block)) then
+      from = last + step
+    else
+      records.prefetch_range(low, high)
+    end
+    for seq = from, last, step do
       local job = spans.find_stored(seq)
       from = seq + step
       local job_state = job and job.state

@@ -1,15 +1,14 @@
--- Changes a tracked job.
--- Arguments: id; `cancel`, `runNow`, `retry` or `remove`; optionally a seq, at which the job must be and have failed.
--- Result: 1, or 0 if the change does not apply.
+-- Changes tracked jobs.
+-- Arguments: for each job its id; `cancel`, `runNow`, `retry` or `remove`; a seq at which it must have failed, or 0.
+-- Result: for each job 1, or 0 if the change does not apply.
 local features = require('lib.features')
 local pending = require('lib.pending')
 local records = require('lib.records')
-local request = require('lib.request')
+local shared_calls = require('lib.shared_calls')
 local spans = require('lib.spans')
 local states = require('lib.states')
 local transitions = require('lib.transitions')
 
-local args = request.args
 local now = require('lib.storage').now
 local state = require('lib.partition').state
 
@@ -34,9 +33,9 @@ local function restart(job)
   enqueue_now(job)
 end
 
-return request.respond(function()
-  local job, change, failed_seq = spans.job_with_id(args[1]), args[2], args[3]
-  if not job or failed_seq and (job.seq ~= failed_seq or job.state ~= states.FAILED) then return 0 end
+return shared_calls.respond(3, function(id, change, failed_seq)
+  local job = spans.job_with_id(id)
+  if not job or failed_seq > 0 and (job.seq ~= failed_seq or job.state ~= states.FAILED) then return 0 end
   if change == 'cancel' and job.state < states.COMPLETED then
     transitions.finish(job, states.CANCELLED)
   elseif change == 'runNow' and job.state == states.DELAYED and not records.extra_of(job).is_parked then
