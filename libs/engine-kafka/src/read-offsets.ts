@@ -13,7 +13,6 @@ import {
   Fetcher,
   type KafkaError,
   type TopicPartition,
-  offsetsFor,
 } from '@trunkline/client';
 import { type Timer, asError } from '@trunkline/kernel';
 import { deliveryOf } from './delivery.js';
@@ -29,37 +28,15 @@ const FETCH_OPTIONS = {
   partitionMaxBytes: 65_536,
 } as const;
 const CONNECTION = 'rereads';
-/** A tail is held in memory, and its records may be large. */
-const TAIL_RECORDS_MAX = 16;
 
 /** Returns undefined for a subscription that parks no messages. */
 export function partitionLog(
   cluster: Cluster,
   { isEvents, missed, mode }: SubscriptionOptions,
 ): PartitionLog | undefined {
-  const read: PartitionLog['read'] = (topic, partition, offsets) => readOffsets(cluster, { topic, partition }, offsets);
+  const read: PartitionLog['read'] = (topic, partition, offsets) =>
+    new Promise((resolve, reject) => new OffsetRead(cluster, { topic, partition }, offsets, resolve, reject).start());
   return isEvents === true ? { read, missed, ...(mode.kind === 'group' && { summaryCapacity }) } : undefined;
-}
-
-/** See `EngineAdmin.readTail`. The end in a fetch response would not do, because a new leader's may still be too low. */
-export async function readTail(
-  cluster: Cluster,
-  topic: string,
-  offset: number,
-): Promise<readonly Delivery[] | undefined> {
-  const source = { topic, partition: 0 };
-  const [end] = await offsetsFor(cluster, [source], 'latest', {
-    timeoutMs: IDLE_TIMEOUT_MS,
-    isolationLevel: 'read_committed',
-  });
-  const length = end!.offset - offset;
-  if (end!.error !== undefined || length <= 0 || length > TAIL_RECORDS_MAX) return undefined;
-  const offsets = Array.from({ length }, (_, index) => offset + index);
-  return (await readOffsets(cluster, source, offsets)).deliveries;
-}
-
-function readOffsets(cluster: Cluster, source: TopicPartition, offsets: readonly number[]): Promise<StoredMessages> {
-  return new Promise((resolve, reject) => new OffsetRead(cluster, source, offsets, resolve, reject).start());
 }
 
 class OffsetRead implements FetchSink {

@@ -1,7 +1,6 @@
-import { type Delivery, type StoredMessages, copyDelivery } from '@trunkline/bus/engine';
+import { type StoredMessages, copyDelivery } from '@trunkline/bus/engine';
 import type { RedisContext } from './context.js';
 import { deliveryOf } from './delivery.js';
-import { EntryReader } from './entry-reader.js';
 
 /** See `PartitionLog.read`. An entry's id starts with its offset plus one. */
 export async function readOffsets(
@@ -26,14 +25,4 @@ export async function readOffsets(
     deliveries,
     logStart: first === undefined ? offsets.at(-1)! + 1 : deliveryOf(channel, partition, first).offset,
   };
-}
-
-/** See `EngineAdmin.readTail`. */
-export async function readTail(
-  context: RedisContext,
-  channel: string,
-  offset: number,
-): Promise<readonly Delivery[] | undefined> {
-  const read = await new EntryReader(context, { channel, partition: 0 }).read([String(offset + 1), '+'], 0);
-  return read.isExhausted ? read.deliveries : undefined;
 }

@@ -46,7 +46,7 @@ const LOADS = {
     warmUpCount: 30_000,
     isDocumented: true,
     rows: [
-      { name: 'calls of 10 kB, 32 in flight', unit: '1/s', field: 'perSecond', goal: { atLeast: 0.5, aim: 0.8 } },
+      { name: 'calls of 10 kB, 32 in flight', unit: '1/s', field: 'perSecond', goal: { atLeast: 0.6, aim: 1 } },
       { name: "Redis's CPU for a call of 10 kB", unit: 'µs', field: 'serverCpuUs', goal: { atMost: 2.5, aim: 1.3 } },
     ],
   },
@@ -59,7 +59,7 @@ const LOADS = {
     isDocumented: true,
     rows: [
       { name: 'call of 10 kB p50, 1 in flight', unit: 'µs', field: 'p50' },
-      { name: 'call of 10 kB p99, 1 in flight', unit: 'µs', field: 'p99' },
+      { name: 'call of 10 kB p99, 1 in flight', unit: 'µs', field: 'p99', goal: { aim: 3 } },
     ],
   },
   stored: {

@@ -1,4 +1,5 @@
 import { expect, it } from '@jest/globals';
+import { fromUtf8, utf8, utf8WithHeadroom } from '@trunkline/kernel';
 import fc from 'fast-check';
 import { MessageEncoder, decodeMessage, withAttempt } from './message-codec.js';
 
@@ -47,4 +48,22 @@ it('keeps the bytes that other releases read', () => {
   ]);
   const body = new MessageEncoder().encode({ key: Uint8Array.of(6), value: Uint8Array.of(9), headers });
   expect([...body]).toEqual([1, 0, 0, 0, 2, 6, 0, 2, 2, 0, 0, 0, 1, 7, 0, 0, 1, 120, 0, 0, 0, 1, 8, 9]);
+});
+
+it.each(['x', 'é', '😀', '\ud800'])('frames a long text of %j in its own buffer, once', (character) => {
+  const text = character.repeat(10_000);
+  const value = utf8WithHeadroom(text);
+  const encoder = new MessageEncoder();
+  const frame = (id: string) => encoder.encode({ value, headers: new Map([['tl-correlation-id', utf8(id)]]) });
+  const bodies = ['x'.repeat(600), 'first', 'second'].map(frame);
+  expect(bodies.map(({ buffer }) => buffer === value.buffer)).toEqual([false, true, false]);
+  const decoded = bodies.map((body) => decodeMessage(body)!);
+  expect(decoded.map(({ headers }) => headers.get('tl-correlation-id')!.length)).toEqual([600, 5, 6]);
+  for (const each of decoded) expect(fromUtf8(each.value)).toBe(text.toWellFormed());
+});
+
+it('never writes before a value that is a view of the bytes of its sender', () => {
+  const bytes = new Uint8Array(20_512).fill(7);
+  new MessageEncoder().encode({ value: bytes.subarray(512), headers: new Map() });
+  expect(bytes.every((byte) => byte === 7)).toBe(true);
 });

@@ -1,4 +1,4 @@
-import { fromUtf8, utf8 } from '@trunkline/kernel';
+import { fromUtf8, takeHeadroom, utf8 } from '@trunkline/kernel';
 
 /*
  * The body of a routed request or reply, with big-endian lengths:
@@ -53,7 +53,9 @@ export class MessageEncoder {
 
   encode(message: EncodableMessage): Uint8Array {
     const { key, value, headers } = message;
-    const body = this.#allocate(this.sizeOf(message));
+    const size = this.sizeOf(message);
+    const inPlace = value !== null && size > SLAB_BYTES / 4 ? takeHeadroom(value, size - value.byteLength) : undefined;
+    const body = inPlace ?? this.#allocate(size);
     body[0] = 1;
     let at = key === undefined ? 5 : writeBytes(body, writeUint(body, 1, key.byteLength + 1, 4), key);
     at = writeUint(body, at, headers.size, 2);
@@ -66,7 +68,7 @@ export class MessageEncoder {
       }
       at = writeBytes(body, writeUint(body, at, header.byteLength, 4), header);
     });
-    if (value !== null) body.set(value, at);
+    if (value !== null && inPlace === undefined) body.set(value, at);
     return body;
   }
 

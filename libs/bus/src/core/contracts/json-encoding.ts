@@ -1,4 +1,4 @@
-import { utf8 } from '@trunkline/kernel';
+import { utf8WithHeadroom } from '@trunkline/kernel';
 import { TrunklineError } from '../errors/error.js';
 import { typeName } from '../options/input-types.js';
 
@@ -31,7 +31,7 @@ export function toUncheckedJson(value: unknown): Uint8Array {
   const encoded: string | undefined = JSON.stringify(value);
   if (encoded === undefined)
     throw new TrunklineError('ENCODE_FAILED', `a value of type ${typeof value} cannot be encoded as JSON`);
-  return utf8(encoded);
+  return utf8WithHeadroom(encoded);
 }
 
 /**

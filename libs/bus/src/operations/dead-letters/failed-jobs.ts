@@ -100,8 +100,7 @@ export class FailedJobs implements FailedJobActions {
     let hasStarted = false;
     try {
       await ledger.createChannels();
-      // The lock reveals a dead letter that was closed since the last read. Its job is then `busy`, and tried again.
-      const [index, resolutions] = await Promise.all([ledger.letters.read(), ledger.resolutions.readCached()]);
+      const [index, resolutions] = await Promise.all([ledger.letters.read(), ledger.resolutions.read()]);
       const skipsDiscarded = action.change === 'retry' && action.includesDiscarded !== true;
       targets = (await withLetters(index, failed)).filter(
         ({ letter }) => !skipsDiscarded || (letter && resolutions.outcomeOf(letter)) !== 'discarded',

@@ -37,19 +37,14 @@ export class LogReplay<State extends ReplayedState> {
     return reading;
   }
 
-  /** Like `read`, but once there is a state, it may lack the latest records. */
-  async readCached(): Promise<State> {
-    return this.#last === undefined ? await this.read() : this.#state;
-  }
-
   /** Resolves with false if the last known record is missing, because it has expired or the channel was re-created. */
   async #catchUp(): Promise<boolean> {
     let expected = this.#last;
-    const { deps, channel } = this;
-    const since = expected && { offset: expected.offset };
-    // If the quick read fails, the subscription outlasts a short outage, or reports the cause.
-    const tail = since && (await deps.engine.capabilities.admin?.readTail?.(channel, since.offset).catch(() => {}));
-    for await (const record of tail ?? readHistory(deps, channel, since && { since })) {
+    for await (const record of readHistory(
+      this.deps,
+      this.channel,
+      expected && { since: { offset: expected.offset } },
+    )) {
       const { offset, timestampMs } = record;
       if (expected === undefined) this.#state.add(record);
       else if (offset !== expected.offset || timestampMs !== expected.timestampMs) return false;

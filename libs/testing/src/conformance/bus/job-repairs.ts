@@ -1,4 +1,4 @@
-import { describe, expect, it, jest } from '@jest/globals';
+import { describe, expect, it } from '@jest/globals';
 import {
   type Bus,
   type Codec,
@@ -42,7 +42,6 @@ export function describeJobRepairs(kit: Kit): void {
   describe('repairs', () => {
     describeStatuses(kit);
     describeChanges(kit);
-    describeRetrySeries(kit);
   });
 }
 
@@ -134,33 +133,5 @@ function describeChanges(kit: Kit): void {
     expect(await admin.jobs(payouts).clean({ state: 'completed', olderThanMs: HOUR_MS })).toBe(0);
     expect(await admin.jobs(payouts).clean({ state: 'completed' })).toBe(1);
     expect((await worker.jobs(payouts).list()).jobs).toMatchObject([{ id: 'later' }]);
-  });
-}
-
-function describeRetrySeries(kit: Kit): void {
-  it('read only the new dead letters for each further retry, and close them', async () => {
-    const payouts = queue(kit.name('payouts'), text(), TRACKED);
-    const engine = kit.world.engine();
-    const [admin, worker] = [kit.bus('admin', { engine }), kit.bus('worker')];
-    worker.work(payouts, () => Promise.reject(new Reject('closed')));
-    await Promise.all([admin.start(), worker.start()]);
-    const job = admin.job(payouts, (await admin.enqueue(payouts, 'a')).id);
-    const retry = async (bus: Bus): Promise<void> => {
-      await reaches(job, 'failed');
-      await bus.job(payouts, job.id).retry();
-    };
-    await retry(admin);
-    const subscribe = jest.spyOn(engine, 'subscribe');
-    for (const bus of [admin, worker, admin]) await retry(bus);
-    const replays = subscribe.mock.calls.filter(([{ channels }]) => /\.(dead|redriven)$/.test(channels[0]!));
-    // An engine without `readTail` subscribes twice for each retry.
-    expect(replays.length).toBeLessThanOrEqual(engine.capabilities.admin?.readTail === undefined ? 4 : 0);
-    // The other process writes more dead letters and markers than one small read returns.
-    for (let round = 0; round < 17; round++) await retry(worker);
-    await retry(admin);
-    await reaches(job, 'failed');
-    const closed: boolean[] = [];
-    for await (const { isRedriven } of admin.deadLetters(`${payouts.name}.workers`).list()) closed.push(isRedriven);
-    expect(closed).toEqual([...Array.from({ length: 22 }, () => true), false]);
   });
 }
