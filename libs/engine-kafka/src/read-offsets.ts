@@ -39,6 +39,20 @@ export function partitionLog(
   return isEvents === true ? { read, missed, ...(mode.kind === 'group' && { summaryCapacity }) } : undefined;
 }
 
+/** See `EngineAdmin.peek`. */
+export async function peek(
+  cluster: Cluster,
+  topic: string,
+  offset: number,
+  count: number,
+): Promise<readonly Delivery[]> {
+  const offsets = Array.from({ length: count }, (_, index) => offset + index);
+  const stored = await new Promise<StoredMessages>((resolve, reject) =>
+    new OffsetRead(cluster, { topic, partition: 0 }, offsets, resolve, reject, true).start(),
+  );
+  return stored.deliveries;
+}
+
 class OffsetRead implements FetchSink {
   readonly #fetcher: Fetcher;
   readonly #deliveries: Delivery[] = [];
@@ -52,6 +66,7 @@ class OffsetRead implements FetchSink {
     private readonly offsets: readonly number[],
     private readonly resolve: (stored: StoredMessages) => void,
     private readonly reject: (reason: Error) => void,
+    private readonly stopsAtEnd = false,
   ) {
     this.#fetcher = new Fetcher(cluster, FETCH_OPTIONS, this, CONNECTION);
   }
@@ -61,7 +76,7 @@ class OffsetRead implements FetchSink {
     this.#restartTimeout();
   }
 
-  records({ batches, nextOffset }: FetchedPartition): void {
+  records({ batches, nextOffset, lastStableOffset }: FetchedPartition): void {
     try {
       for (const batch of batches) {
         const records = batch.reader();
@@ -71,7 +86,8 @@ class OffsetRead implements FetchSink {
           if (wanted === record.offset) this.#deliveries.push(copyDelivery(deliveryOf(record)));
         }
       }
-      this.#continueFrom(nextOffset);
+      if (this.stopsAtEnd && nextOffset >= lastStableOffset) this.#finish();
+      else this.#continueFrom(nextOffset);
     } catch (reason) {
       this.#finish(asError(reason));
     }

@@ -1,4 +1,4 @@
-import { type StoredMessages, copyDelivery } from '@trunkline/bus/engine';
+import { type Delivery, type StoredMessages, copyDelivery } from '@trunkline/bus/engine';
 import type { RedisContext } from './context.js';
 import { deliveryOf } from './delivery.js';
 
@@ -25,4 +25,11 @@ export async function readOffsets(
     deliveries,
     logStart: first === undefined ? offsets.at(-1)! + 1 : deliveryOf(channel, partition, first).offset,
   };
+}
+
+/** See `EngineAdmin.peek`. */
+export async function peek(context: RedisContext, channel: string, offset: number, count: number): Promise<Delivery[]> {
+  const range = [context.keys.partition(channel, 0).log, offset + 1, '+', 'COUNT', count];
+  const entries = (await context.reads.command('xrange', range, true)) as readonly unknown[];
+  return entries.map((entry) => deliveryOf(channel, 0, entry));
 }

@@ -32,10 +32,10 @@ export interface EngineAdmin {
    */
   readonly offsetRanges?: (channel: string, times?: TimeRange) => Promise<readonly PartitionRange[]>;
   /**
-   * Reads partition 0 of a channel from `offset` to its end, at a fraction of the cost of a `history` subscription.
-   * Resolves with undefined if that takes more than one small read.
+   * Reads up to `count` small messages of partition 0 from `offset` on, at a fraction of the cost of a `history`
+   * subscription. It leaves out none, but may stop before the latest ones.
    */
-  readonly readTail?: (channel: string, offset: number) => Promise<readonly Delivery[] | undefined>;
+  readonly peek?: (channel: string, offset: number, count: number) => Promise<readonly Delivery[]>;
   /**
    * Deletes the messages of a partition before `offset`, which is at most its end. The bus frees the space of resolved
    * dead letters with it. Rejects with `ENGINE_REFUSED` if the server or its ACLs forbid that.

@@ -17,7 +17,7 @@ export function combinedAdmin(combination: EngineCombination): EngineAdmin {
     ...(both('offsetRanges') && {
       offsetRanges: async (channel, times) => await (await of(channel)).offsetRanges!(channel, times),
     }),
-    readTail: async (channel, offset) => await (await of(channel)).readTail?.(channel, offset),
+    peek: async (channel, ...range) => (await (await of(channel)).peek?.(channel, ...range)) ?? [],
     ...(both('deleteBefore') && {
       deleteBefore: async (channel, ...position) => await (await of(channel)).deleteBefore!(channel, ...position),
     }),

@@ -5,7 +5,7 @@ import type { GroupFailures } from './group-failures.js';
 import { type JobSource, type KnownJob, isPermanent, lettersOf } from './job-source.js';
 import { KeySequence } from './key-sequence.js';
 import type { IndexedLetter, LetterIndex } from './letter-index.js';
-import type { LetterScope, LockedMessage } from './letter-ledger.js';
+import type { LetterScope, LockedMessage, Resolutions } from './letter-ledger.js';
 import { pollWhile } from './polling.js';
 import { restoreJob } from './restore-job.js';
 
@@ -100,9 +100,15 @@ export class FailedJobs implements FailedJobActions {
     let hasStarted = false;
     try {
       await ledger.createChannels();
-      const [index, resolutions] = await Promise.all([ledger.letters.read(), ledger.resolutions.read()]);
+      let [index, resolutions] = await Promise.all([ledger.letters.readCached(), ledger.resolutions.readCached()]);
+      let found = await withLetters(index, failed);
+      // The lock reveals a dead letter that was closed meanwhile. Its job is then `busy`, and the next attempt reads.
+      if (!found.every((target) => hasCurrentLetter(target, resolutions))) {
+        [index, resolutions] = await Promise.all([ledger.letters.read(), ledger.resolutions.read()]);
+        found = await withLetters(index, failed);
+      }
       const skipsDiscarded = action.change === 'retry' && action.includesDiscarded !== true;
-      targets = (await withLetters(index, failed)).filter(
+      targets = found.filter(
         ({ letter }) => !skipsDiscarded || (letter && resolutions.outcomeOf(letter)) !== 'discarded',
       );
       const open = targets.flatMap(({ letter }) => (letter && resolutions.isOpen(letter, action) ? letter : []));
@@ -138,6 +144,11 @@ function withLetters(index: LetterIndex, targets: readonly Target[]): Promise<Ta
   return Promise.all(
     targets.map(async ({ id, job }) => ({ id, job, letter: (await lettersOf(job, index.withJobId(id))).at(-1) })),
   );
+}
+
+/** Whether the known dead letter is open and was written in the job's latest attempt, so that no newer one is missing. */
+function hasCurrentLetter({ job, letter }: Target, resolutions: Resolutions): boolean {
+  return letter !== undefined && letter.timestampMs >= (job.startedAtMs ?? Infinity) && resolutions.isOpen(letter, {});
 }
 
 /** Every change ends before this does, so that each one that succeeds gets its marker. */

@@ -32,6 +32,10 @@ export class LetterLocks {
     this.#byToken.set(token, { atMs, offsets: new Set(free) });
   }
 
+  has(token: string): boolean {
+    return this.#byToken.has(token);
+  }
+
   holds(token: string, offset: number): boolean {
     return this.#byToken.get(token)?.offsets.has(offset) === true;
   }

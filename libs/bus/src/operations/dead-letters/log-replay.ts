@@ -2,6 +2,9 @@ import type { BusContext } from '../../core/context.js';
 import type { Delivery } from '../../core/engine.js';
 import { readHistory } from '../../engine-kit/read-history.js';
 
+/** More than the markers of one batch of repairs. */
+const PEEK_RECORDS = 256;
+
 interface ReplayedState {
   add(record: Delivery): void;
 }
@@ -37,14 +40,34 @@ export class LogReplay<State extends ReplayedState> {
     return reading;
   }
 
-  /** Resolves with false if the last known record is missing, because it has expired or the channel was re-created. */
-  async #catchUp(): Promise<boolean> {
+  /** Like `read`, but once there is a state, it reads nothing and so may lack the latest records. */
+  async readCached(): Promise<State> {
+    return this.#last === undefined ? await this.read() : this.#state;
+  }
+
+  /** Like `read`, but may stop once the state `includes` a record that the caller has just written. */
+  async readUntil(includes: (state: State) => boolean): Promise<State> {
+    const peek = async (): Promise<void> => {
+      if (this.#last === undefined || includes(this.#state)) return;
+      const records = await this.deps.engine.capabilities.admin?.peek?.(this.channel, this.#last.offset, PEEK_RECORDS);
+      await this.#add(records ?? []);
+    };
+    // After a failure, `read` outlasts a short outage or reports the cause.
+    await (this.#running = this.#running.then(peek).catch(() => {}));
+    return includes(this.#state) ? this.#state : await this.read();
+  }
+
+  #catchUp(): Promise<boolean> {
+    return this.#add(readHistory(this.deps, this.channel, this.#last && { since: { offset: this.#last.offset } }));
+  }
+
+  /**
+   * Adds records that start with the last known one. Resolves with false if that one is missing, because it has expired
+   * or the channel was re-created.
+   */
+  async #add(records: Iterable<Delivery> | AsyncIterable<Delivery>): Promise<boolean> {
     let expected = this.#last;
-    for await (const record of readHistory(
-      this.deps,
-      this.channel,
-      expected && { since: { offset: expected.offset } },
-    )) {
+    for await (const record of records) {
       const { offset, timestampMs } = record;
       if (expected === undefined) this.#state.add(record);
       else if (offset !== expected.offset || timestampMs !== expected.timestampMs) return false;

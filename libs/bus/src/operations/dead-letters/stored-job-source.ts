@@ -25,6 +25,7 @@ export class StoredJobSource implements JobSource {
       await adminOf(stored, this.queue, change).change(id, change, { ifFailedAt });
     return {
       state: job.state,
+      startedAtMs: job.startedAtMs,
       finishedAtMs: job.finishedAtMs,
       isAt: ({ origin }) => origin === position,
       messageId: () =>

@@ -10,6 +10,8 @@ export interface FetchDependencies {
   delayMs(failures: number): number;
   /** Whether to subscribe at this broker instead of fetching. Default: never. */
   canSubscribe?(nodeId: number): boolean;
+  /** For a short-lived fetcher, which would need a further request to close its session. Default: false. */
+  readonly isSessionless?: boolean;
 }
 
 export function fetchDependencies(

@@ -85,7 +85,7 @@ export class LeaderFetches {
       return;
     }
     if (main === undefined) {
-      const step = this.dependencies.canSubscribe?.(this.nodeId) === true ? undefined : this.session.step(wanted);
+      const step = this.dependencies.canSubscribe?.(this.nodeId) === true ? undefined : this.#step(wanted);
       this.#send(0, wanted, step, this.settings.maxWaitMs, nowMs, budget, actions);
       return;
     }
@@ -183,6 +183,10 @@ export class LeaderFetches {
   }
 
   /** Without a `step`, it starts a subscription. */
+  #step(wanted: ReadonlyMap<PartitionState, PartitionFetchRequest>): SessionStep {
+    return this.dependencies.isSessionless === true ? sessionless(wanted) : this.session.step(wanted);
+  }
+
   #send(
     connectionIndex: number,
     wanted: ReadonlyMap<PartitionState, PartitionFetchRequest>,

@@ -1,4 +1,4 @@
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import {
   type Bus,
   type Codec,
@@ -42,6 +42,7 @@ export function describeJobRepairs(kit: Kit): void {
   describe('repairs', () => {
     describeStatuses(kit);
     describeChanges(kit);
+    describeRetrySeries(kit);
   });
 }
 
@@ -133,5 +134,35 @@ function describeChanges(kit: Kit): void {
     expect(await admin.jobs(payouts).clean({ state: 'completed', olderThanMs: HOUR_MS })).toBe(0);
     expect(await admin.jobs(payouts).clean({ state: 'completed' })).toBe(1);
     expect((await worker.jobs(payouts).list()).jobs).toMatchObject([{ id: 'later' }]);
+  });
+}
+
+function describeRetrySeries(kit: Kit): void {
+  it('close the dead letters of a series of retries, and read them only if they may have changed', async () => {
+    const payouts = queue(kit.name('payouts'), text(), TRACKED);
+    const engine = kit.world.engine();
+    const [admin, worker] = [kit.bus('admin', { engine }), kit.bus('worker')];
+    worker.work(payouts, () => Promise.reject(new Reject('closed')));
+    await Promise.all([admin.start(), worker.start()]);
+    for (const id of 'abcd') await reaches(admin.job(payouts, (await admin.enqueue(payouts, id, { id })).id), 'failed');
+    const retry = async (bus: Bus, id: string): Promise<void> => {
+      await bus.job(payouts, id).retry();
+      await reaches(admin.job(payouts, id), 'failed');
+    };
+    await retry(admin, 'a');
+    const subscribe = jest.spyOn(engine, 'subscribe');
+    for (const id of 'bc') await retry(admin, id);
+    const { admin: tools, jobs } = engine.capabilities;
+    // Only a job store knows when an attempt started. Without `peek`, each lock is read back by a subscription.
+    const expected = (await jobs?.find(payouts.name)) === undefined ? 6 : tools?.peek === undefined ? 2 : 0;
+    const replays = subscribe.mock.calls.filter(([{ channels }]) => /\.(dead|redriven)$/.test(channels[0]!));
+    expect(replays.length).toBeLessThanOrEqual(expected);
+    // The admin still knows the first dead letter of `d` as open, and has not read the second ones of `b` and `d`.
+    await retry(worker, 'd');
+    for (const id of 'db') await retry(admin, id);
+    const open: number[] = [];
+    for await (const { offset, isRedriven } of admin.deadLetters(`${payouts.name}.workers`).list())
+      if (!isRedriven) open.push(offset);
+    expect(open).toEqual([4, 6, 8, 9]);
   });
 }
