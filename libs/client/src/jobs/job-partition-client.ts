@@ -37,7 +37,6 @@ import type { JobClient } from './job-client.js';
 import {
   type ReceivedJob,
   type ReceivedJobRecord,
-  type ReceivedPage,
   type ReceivedReport,
   countsOf,
   jobOf,
@@ -126,7 +125,7 @@ export class JobPartitionClient implements TopicPartition {
     return recordOf(await this.#request({ read: { offset } }), offset, this, this.client.cluster.ports.crc32c);
   }
 
-  async list(query: MultiStateQuery): Promise<ReceivedPage> {
+  async list(query: MultiStateQuery): Promise<{ jobs: readonly ReceivedJob[]; hasMore: boolean; skipped?: number }> {
     const { state, after } = query;
     if (typeof after === 'string') requireFit('after', after, JOB_LIMITS.idBytesMax);
     const page = {

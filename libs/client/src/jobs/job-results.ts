@@ -42,12 +42,6 @@ export interface ReceivedJob extends JobInfo {
 }
 
 /** @internal */
-export interface ReceivedPage {
-  readonly jobs: readonly ReceivedJob[];
-  readonly hasMore: boolean;
-  readonly skipped?: number;
-}
-
 /** @internal */
 export interface ReceivedReport {
   readonly job: ReceivedJob;
