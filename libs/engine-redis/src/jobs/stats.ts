@@ -16,8 +16,9 @@ export interface PartitionStats extends QueueStats {
   readonly nowMs: number;
 }
 
-export async function partitionStats(partition: JobPartition): Promise<PartitionStats> {
-  return readStats(await partition.request('stats', []));
+/** It leaves out the position, because finding that reads up to a block of jobs. */
+export async function partitionStats(partition: JobPartition): Promise<Omit<PartitionStats, 'position'>> {
+  return readStats(await partition.request('stats', [0]));
 }
 
 /** The stats of each partition of a channel, or undefined if the store does not own it. */
@@ -30,14 +31,17 @@ export async function storedStats(
   if (partitions === 0) return undefined;
   const readers = await Promise.all(
     Array.from({ length: partitions }, (_, index) =>
-      new JobPartition(reads, settings, keys.partition(channel, index)).requestIfOwned('stats', []),
+      new JobPartition(reads, settings, keys.partition(channel, index)).requestIfOwned('stats', [1]),
     ),
   );
   return readers.every((reader) => reader !== undefined) ? readers.map(readStats) : undefined;
 }
 
-export function totalStats(partitions: readonly PartitionStats[]): QueueStats & Pick<PartitionStats, 'lag'> {
-  const sum = (of: (stats: PartitionStats) => number): number => partitions.reduce((all, each) => all + of(each), 0);
+export function totalStats(
+  partitions: readonly Omit<PartitionStats, 'position'>[],
+): QueueStats & Pick<PartitionStats, 'lag'> {
+  const sum = (of: (stats: (typeof partitions)[number]) => number): number =>
+    partitions.reduce((all, each) => all + of(each), 0);
   return {
     counts: countsOf((state) => sum(({ counts }) => counts[state])),
     oldestWaitingMs: Math.max(...partitions.map(({ oldestWaitingMs }) => oldestWaitingMs)),

@@ -53,6 +53,13 @@ describeUnless(whyLeftOut('redis-server'), 'concurrent calls on a queue on Redis
     expect({ read, runs: runsOf(server, 'record') }).toEqual({ read: IDS.slice(0, 20), runs: 2 });
   });
 
+  it('count jobs without reading a block of them', async () => {
+    const { server, queue } = await setUp();
+    const { waiting } = (await queue.stats()).counts;
+    const blocks = server.cli('slowlog', 'get', '-1').match(/^HMGET\n.*jobs:records$/gm);
+    expect({ waiting, blocks }).toEqual({ waiting: 50, blocks: null });
+  });
+
   it('all reject if their script fails', async () => {
     const { server, queue } = await setUp();
     server.cli('acl', 'setuser', 'default', '-hset');
