@@ -79,14 +79,19 @@ export class FailedJobs implements FailedJobActions {
 
   async #run(jobs: JobSource, ids: readonly string[], action: Action): Promise<ReadonlyMap<string, Result>> {
     const results = new Map<string, Result>();
+    let lookedUp: ReturnType<typeof findEach> | undefined;
     for (let at = 0; at < ids.length; at += BATCH_SIZE) {
       let pending = ids.slice(at, at + BATCH_SIZE);
       const attempt = async (): Promise<void> => {
-        const found = await Promise.all(pending.map(async (id) => ({ id, job: await jobs.find(id) })));
+        const found = await (lookedUp ?? findEach(jobs, pending));
+        // The next batch is looked up while this one is changed.
+        const next = findEach(jobs, ids.slice(at + BATCH_SIZE, at + 2 * BATCH_SIZE));
+        next.catch(() => {});
         for (const id of pending) results.set(id, false);
         const failed = found.filter((each): each is Target => each.job?.state === 'failed');
         if (failed.length > 0) await this.#attempt(failed, action, results);
         pending = pending.filter((id) => results.get(id) === 'busy');
+        lookedUp = pending.length === 0 ? next : undefined;
       };
       await pollWhile(this.failures.deps.clock, () => pending.length > 0, attempt);
       if (pending.length > 0) throw this.failures.busy(`job "${pending[0]}"`);
@@ -138,6 +143,10 @@ export class FailedJobs implements FailedJobActions {
       `${change} cannot close dead letters, so a redrive may run their jobs again; ${advice}`,
     );
   }
+}
+
+function findEach(jobs: JobSource, ids: readonly string[]): Promise<{ id: string; job: KnownJob | undefined }[]> {
+  return Promise.all(ids.map(async (id) => ({ id, job: await jobs.find(id) })));
 }
 
 function withLetters(index: LetterIndex, targets: readonly Target[]): Promise<Target[]> {

@@ -67,6 +67,22 @@ describe.each([true, false])('with jobStore: %p', (jobStore) => {
     expect((await reports).filter(({ redriven }) => redriven === 1)).toHaveLength(1);
   });
 
+  it('retries more failed jobs than one batch holds, each once, while another process retries some', async () => {
+    const { bus, app, paid, box } = await setUp(jobStore);
+    const other = world.bus('console');
+    await other.start();
+    const names = Array.from({ length: 250 }, (_, index) => `job-${100 + index}`);
+    for (const id of names) await bus.enqueue(Pay, id, { id });
+    await paid();
+    app.isBroken = false;
+    const singles = ['job-150', 'job-250', 'job-349'].map((id) => other.job(Pay, id).retry());
+    const retried = Promise.all([bus.jobs(Pay).retry(), ...singles]);
+    await world.pass(1_000);
+    expect((await retried).reduce((sum, count) => sum + Number(count), 0)).toBe(250);
+    expect((await paid()).toSorted()).toEqual(names);
+    expect(await box.redrive({ dryRun: true })).toMatchObject({ matched: 0 });
+  });
+
   it('leaves a dead letter open after a crash in its redrive', async () => {
     const { engine, box, fail, paid } = await setUp(jobStore);
     await fail('ada');
