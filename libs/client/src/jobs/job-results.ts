@@ -42,7 +42,6 @@ export interface ReceivedJob extends JobInfo {
 }
 
 /** @internal */
-/** @internal */
 export interface ReceivedReport {
   readonly job: ReceivedJob;
   readonly outputs: readonly JobOutput[];
