@@ -13,7 +13,6 @@ const notStarted = (): Promise<never> => Promise.reject(new TrunklineError('CLOS
 export const KNOWN_BEFORE_START: Partial<EngineCapabilities> = {
   dedupes: true,
   transactions: true,
-  leases: true,
   rates: { acquire: notStarted },
   permits: { update: notStarted },
 };

@@ -51,12 +51,9 @@ export interface EngineAdmin {
   /** Changes the positions of a group. Resolves with false, and changes nothing, if the group has members. */
   readonly moveGroup?: (move: GroupMove) => Promise<boolean>;
   /**
-   * Converts a group whose members own partitions into one whose members lease single messages. Afterwards the group
-   * receives its unfinished messages, but not its finished ones. Rejects while the group has members. It may be called
-   * again after a failure.
+   * Converts a share group into one whose members own partitions. Rejects while the group has members, or if a finished
+   * message would be delivered again. It may be called again after a failure.
    */
-  readonly migrateToLeases?: (channels: readonly string[], group: string) => Promise<'migrated' | 'unchanged'>;
-  /** The reverse of `migrateToLeases`. It also rejects if a finished message would be delivered again. */
   readonly migrateToPartitions?: (channels: readonly string[], group: string) => Promise<'migrated' | 'unchanged'>;
 }
 

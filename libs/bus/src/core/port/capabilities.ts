@@ -54,8 +54,6 @@ export interface ServerCapabilities {
    * Otherwise the bus publishes such an event to its topic again, and the other groups skip it.
    */
   readonly insertsDeliveries?: true;
-  /** The engine supports subscriptions in `LeaseMode`, with the order `key` or `none`. */
-  readonly leases?: true;
   /** The `leaseMs` that the engine applies to a handler that sets none. Default: 60,000. */
   readonly defaultLeaseMs?: number | undefined;
   /** Present if the server keeps the state of each job. Otherwise the bus builds queues from plain logs. */

@@ -11,7 +11,6 @@ export function combinedAdmin(combination: EngineCombination): EngineAdmin {
   return {
     ...(topics.plan && { plan: (uses, options) => topics.plan!(uses.filter(isOnTopics), options) }),
     ...(topics.deniedSubscribers && { deniedSubscribers: topics.deniedSubscribers }),
-    ...(rest.migrateToLeases && { migrateToLeases: rest.migrateToLeases }),
     ...(rest.migrateToPartitions && { migrateToPartitions: rest.migrateToPartitions }),
     ...(both('inspect') && { inspect: async () => (await Promise.all([topics.inspect!(), rest.inspect!()])).flat() }),
     ...(both('offsetRanges') && {

@@ -5,16 +5,7 @@ import type { JobStore } from '../../core/port/job-store.js';
 import { combinedAdmin } from './admin.js';
 import type { ChannelRoles } from './channel-roles.js';
 
-const OF_REST = [
-  'nativeDelay',
-  'dedupes',
-  'leases',
-  'defaultLeaseMs',
-  'calls',
-  'rates',
-  'permits',
-  'requireWrite',
-] as const;
+const OF_REST = ['nativeDelay', 'dedupes', 'defaultLeaseMs', 'calls', 'rates', 'permits', 'requireWrite'] as const;
 const OF_TOPICS = ['insertsDeliveries', 'groupNotes', 'createsExternalChannels'] as const;
 const OF_BOTH = ['durable', 'multiProcess', 'createsChannels', 'retriableStart', 'runtime'] as const;
 const OF_EITHER = ['transactions', 'negotiates'] as const;
