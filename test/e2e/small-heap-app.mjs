@@ -1,11 +1,15 @@
-// For `small-heap.spec.ts`: sends jobs without awaiting them, and prints how many ended in which way.
+// For `small-heap.spec.ts`: sends messages without awaiting them, and prints how many ended in which way.
 import { setImmediate as nextTick } from 'node:timers/promises';
-import { Bus, json, queue } from 'trunkline/bus';
+import { Bus, json, queue, topic } from 'trunkline/bus';
 import { redis } from 'trunkline/redis';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 
-const { url, count, stalledPid } = JSON.parse(process.argv[2]);
+const { url, count, stalledPid, kind } = JSON.parse(process.argv[2]);
 const Track = queue('clicks.track', json());
+const Exports = queue('exports', json(), { tracked: true });
+const [Orders, Unused] = ['orders', 'unused'].map((name) => topic(name, json()));
+const lines = Array.from({ length: 100 }, (_, n) => ({ sku: `article-number-${n}`, quantity: 2, price: 19.9, tax: 1 }));
+const order = JSON.stringify({ lines });
 const bus = new Bus({
   service: 'api',
   engine: redis({ url, durability: 'none' }),
@@ -13,11 +17,17 @@ const bus = new Bus({
   random: nodeRandom,
 });
 await bus.start();
-await bus.enqueue(Track, {});
+await Promise.all([bus.enqueue(Track, {}), bus.enqueue(Exports, {}), bus.publish(Orders, {})]);
 
+const sendOne = {
+  job: (id) => bus.enqueue(Track, { id, path: '/products/anvil' }),
+  'tracked job': (id) => bus.enqueue(Exports, { id }, { id: `export-${id}` }),
+  'large event': () => bus.publish(Orders, JSON.parse(order)),
+  'first large event': () => bus.publish(Unused, JSON.parse(order)),
+}[kind];
 const outcomes = { stored: 0, OVERLOADED: 0 };
 const send = (id) =>
-  bus.enqueue(Track, { id, path: '/products/anvil' }).then(
+  sendOne(id).then(
     () => void (outcomes.stored += 1),
     ({ code }) => void (outcomes[code] = (outcomes[code] ?? 0) + 1),
   );

@@ -14,7 +14,7 @@ import {
   type ProducerHeader,
   partitionOfKey,
 } from '@trunkline/client';
-import { defaultPendingSends } from '@trunkline/kernel';
+import { defaultPendingSendBytes, defaultPendingSends } from '@trunkline/kernel';
 import { configuredHeapBytes } from '@trunkline/platform';
 import { bestEffortProducer } from './best-effort-producer.js';
 import { asTrunklineError } from './errors.js';
@@ -28,11 +28,12 @@ import { isCutOff, reachablePartition } from './unreachable-leaders.js';
 /** How long to wait for an unknown topic to appear. Brokers learn about a new topic at different times. */
 const UNKNOWN_TOPIC_MS = 3_000;
 /**
- * Beyond this share of the buffer, or of the bus's default `maxPendingSends`, messages for a partition that is cut off are
- * rejected, so that the other partitions keep some capacity.
+ * Beyond this share of the buffer, or of the bus's default limits for pending sends, messages for a partition that is cut
+ * off are rejected, so that the other partitions keep some capacity.
  */
 const CUT_OFF_BUFFER_SHARE = 0.75;
 const CUT_OFF_MESSAGES_MAX = CUT_OFF_BUFFER_SHARE * defaultPendingSends(configuredHeapBytes());
+const BUS_BYTES_MAX = defaultPendingSendBytes(configuredHeapBytes());
 const NO_HEADERS: readonly ProducerHeader[] = [];
 
 interface TopicState {
@@ -175,7 +176,7 @@ export class Publisher {
   }
 
   #mustShed(channel: string, partition: number | undefined, key: Uint8Array | undefined): boolean {
-    const bytesMax = this.settings.maxBufferBytes * CUT_OFF_BUFFER_SHARE;
+    const bytesMax = Math.min(this.settings.maxBufferBytes, BUS_BYTES_MAX) * CUT_OFF_BUFFER_SHARE;
     if (this.#pending < CUT_OFF_MESSAGES_MAX && this.#pendingBytes < bytesMax) return false;
     const count = this.#partitionCount(channel);
     return count > 0 && isCutOff(this.cluster, channel, partition ?? partitionOfKey(key!, count));

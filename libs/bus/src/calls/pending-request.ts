@@ -18,6 +18,8 @@ export class PendingRequest extends Expiring {
   route: RequestRoute | undefined;
   /** Whether it was published in the call's channel, so that any responder may have it. */
   wasPublished = false;
+  /** The size of its value. */
+  sizeBytes = 0;
   #onAbort: (() => void) | undefined;
 
   constructor(

@@ -180,7 +180,7 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
   }
 
   async #publish(delivery: Delivery, reply: OutgoingMessage): Promise<void> {
-    const sent = this.deps.batcher.send(reply);
+    const sent = this.deps.batcher.send(reply, 'frame');
     if (this.#unacknowledged.admits(reply)) this.#unacknowledged.add(sent);
     try {
       await sent;

@@ -7,16 +7,24 @@ interface Contents {
   readonly create: (parts: unknown[]) => unknown;
 }
 
+/** An object and its saved contents take about 500 bytes of the heap. Sizes count a quarter, to be closer to those of JSON. */
+const OBJECT_BYTES = 128;
+const PART_BYTES = 4;
+
 /**
  * Remembers the present state of a value, and returns a function that gives the value in that state. Only the objects
  * that have changed since are copies. All others are the originals, because a copy of an instance lacks its private
- * fields. A change of such a field is noticed only if `toJSON` shows it.
+ * fields. A change of such a field is noticed only if `toJSON` shows it. `sizeBytes` estimates the value's size.
  */
-export function snapshot<T>(value: T): () => T {
+export function snapshot<T>(value: T): (() => T) & { readonly sizeBytes: number } {
   const saved = new Map<unknown, Contents | undefined>([[value, contentsOf(value)]]);
-  for (const contents of saved.values()) {
-    for (const part of contents?.parts ?? [])
+  let sizeBytes = 0;
+  for (const [object, contents] of saved) {
+    sizeBytes += OBJECT_BYTES + (isBytes(object) || typeof object === 'string' ? object.length : 0);
+    for (const part of contents?.parts ?? []) {
+      sizeBytes += PART_BYTES + (typeof part === 'string' ? part.length : 0);
       if (typeof part === 'object' && !saved.has(part)) saved.set(part, contentsOf(part));
+    }
   }
   const restore = (object: unknown, restored: Map<unknown, unknown>): unknown => {
     const contents = typeof object === 'object' ? saved.get(object) : undefined;
@@ -28,7 +36,7 @@ export function snapshot<T>(value: T): () => T {
     }
     return restored.get(object);
   };
-  return () => restore(value, new Map()) as T;
+  return Object.assign(() => restore(value, new Map()) as T, { sizeBytes });
 }
 
 function hasParts(object: unknown, parts: readonly unknown[]): boolean {

@@ -38,6 +38,7 @@ import { PeerKinds } from '../topics/peer-kinds.js';
 import { type MoveComponents, createMoveComponents } from '../queues/moves/move-components.js';
 import { engineFor } from '../core/engine-roles.js';
 import { StartPolicy } from '../core/lifetime/start.js';
+import { WaitingSends } from '../pipeline/send/waiting-sends.js';
 import { SetUpWaits } from '../core/lifetime/set-up-waits.js';
 
 /** The long-lived components of one bus, together with its context. */
@@ -51,6 +52,7 @@ export interface Components extends BusContext, MoveComponents {
   /** The waits of sends for the connection, a codec, the claim store or a queue's store. */
   readonly sendSteps: PendingOperations;
   readonly batcher: SendBatcher;
+  readonly waitingSends: WaitingSends;
   readonly fullChannels: FullChannels;
   readonly codecs: CodecPreparer;
   readonly encoder: PayloadEncoder;
@@ -121,7 +123,7 @@ export function createComponents(options: BusOptions): Components {
   const telemetry = telemetrySettings(options);
   const sender = new Sender({ setUps, channels, sendPipeline, builder, claimOrder, batcher, delays, flowIds });
   const failures: FailureRegistry = new FailureRegistry(() => ({ ...context, channels, stores }));
-  const sending = { ...context, failures, channels, batcher, encoder, sender };
+  const sending = { ...context, failures, channels, batcher, fullChannels, encoder, sender };
   const logStore = new LogStore({ ...sending, delays });
   const moves: MoveComponents = createMoveComponents({ ...context, channels, logStore, delays, stores: () => stores });
   const { movingStores, leftovers } = moves;
@@ -141,7 +143,7 @@ export function createComponents(options: BusOptions): Components {
   return {
     ...sending,
     ...moves,
-    fullChannels,
+    waitingSends: new WaitingSends(limits, batcher),
     codecs,
     claimOrder,
     validator,

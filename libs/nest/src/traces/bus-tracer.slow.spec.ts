@@ -1,4 +1,6 @@
 import 'reflect-metadata';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { Injectable } from '@nestjs/common';
 import { Test, type TestingModule } from '@nestjs/testing';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
@@ -106,6 +108,24 @@ afterEach(async () => {
 });
 
 describe('without an SDK', () => {
+  it('a pending send does not keep its object alive', async () => {
+    const Orders = topic('orders', json<object>());
+    const inner = memory();
+    let [stalled, resume] = [Promise.resolve(), (): void => {}];
+    await start(true, wrapEngine(inner, { publish: (...given) => stalled.then(() => inner.publish(...given)) }));
+    await bus.publish(Orders, {});
+    stalled = new Promise((resolve) => (resume = resolve));
+    const objects = Array.from({ length: 20 }, () => new WeakRef({}));
+    const sends = objects.map((each) => bus.publish(Orders, each.deref()!));
+    await new Promise(setImmediate);
+    setFlagsFromString('--expose-gc');
+    (runInNewContext('gc') as () => void)();
+    const alive = objects.filter((each) => each.deref() !== undefined).length;
+    resume();
+    await Promise.all(sends);
+    expect(alive).toBeLessThan(3); // The runtime may still refer to the most recent one.
+  });
+
   it('no span is created', async () => {
     await start();
     await bus.publish(Placed, 'ada');

@@ -207,7 +207,7 @@ export class StreamResponse<Req, Item, ReqIn, ItemIn> {
   #publish(frame: OutgoingMessage): void {
     this.#sequence += 1;
     this.#hasSentFrame = true;
-    const sent = this.deps.batcher.send(frame);
+    const sent = this.deps.batcher.send(frame, 'frame');
     if (this.#firstSent === undefined) {
       this.#firstSent = sent;
       this.onFirstFrame(frame, sent);

@@ -115,7 +115,7 @@ export class UploadResponse<Req, Part, Rep, ReqIn, PartIn, RepIn> {
 
   async #sendReply(reply: OutgoingMessage): Promise<void> {
     try {
-      await this.deps.batcher.send(reply);
+      await this.deps.batcher.send(reply, 'frame');
     } catch (reason) {
       const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE').message;
       this.deps.logger.error(`${this.consumer.name}: failed to send a reply`, { to: reply.channel, error });

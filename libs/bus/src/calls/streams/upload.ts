@@ -184,7 +184,7 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
     this.#sequence += 1;
     headers.set(HEADER.frame, kind);
     const { channel, partition } = this.#responder;
-    this.deps.batcher.post({ channel, partition, value, headers }, this.#onSent);
+    this.deps.batcher.post({ channel, partition, value, headers }, this.#onSent, 'frame');
   }
 
   readonly #onSent = (error?: TrunklineError): void => {

@@ -18,6 +18,19 @@ describe('limits', () => {
     );
   });
 
+  it.each([
+    [128, {}, 8_192, 16],
+    [4_096, {}, 100_000, 256],
+    [128, { maxMessageBytes: 32 << 20 }, 8_192, 32],
+    [128, { maxMessageBytes: 32 << 20, maxPendingSendBytes: 1 << 20 }, 8_192, 1],
+  ])('for pending sends follow a heap of %i MiB, with %j', (heapMib, options, sends, sendMib) => {
+    const capabilities = { maxMessageBytes: 1 << 30, runtime: { heapBytes: heapMib * 2 ** 20 } as never };
+    expect(resolveLimits(options, { ...engine, capabilities })).toMatchObject({
+      maxPendingSends: sends,
+      maxPendingSendBytes: sendMib * 2 ** 20,
+    });
+  });
+
   it('report the name, value and range of an invalid limit', () => {
     expect(() => resolveLimits({ maxPendingRequests: 0 }, engine)).toThrow(
       'limits.maxPendingRequests must be an integer from 1 to 1000000, got 0',

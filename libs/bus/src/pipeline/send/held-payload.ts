@@ -5,11 +5,35 @@ import { snapshot } from '../../core/snapshot.js';
 const MUTABLE_OPTIONS = new Set(['key', 'headers', 'retry', 'at', 'expiresAt']);
 
 /** A payload on its way to the send pipeline, which takes its value from the time of the call. */
-class HeldPayload {
+export class HeldPayload {
   isTaken = false;
-  restore: (() => unknown) | undefined;
+  onDropped: (() => void) | undefined;
+  #restore: (() => unknown) | undefined;
 
-  constructor(readonly value: unknown) {}
+  /** With `isSingleUse`, the payload is dropped once it is taken, so that a pending send keeps only its bytes. */
+  constructor(
+    private value: unknown,
+    private readonly isSingleUse = false,
+  ) {}
+
+  /** Takes a snapshot for a send that must wait, and returns its estimated size. */
+  save(): number {
+    const restore = snapshot(this.value);
+    this.#restore = restore;
+    return restore.sizeBytes;
+  }
+
+  take(): unknown {
+    const value = this.#restore === undefined ? this.value : this.#restore();
+    this.isTaken = true;
+    if (this.isSingleUse) this.drop();
+    return value;
+  }
+
+  drop(): void {
+    this.onDropped?.();
+    this.value = this.#restore = this.onDropped = undefined;
+  }
 }
 
 /**
@@ -25,19 +49,17 @@ export function holdPayload<T, Options extends object, Result>(
     return send(payload, copyOptions(options));
   const held = new HeldPayload(payload);
   const result = send(held as T, copyOptions(options));
-  if (!held.isTaken) held.restore = snapshot(payload);
+  if (!held.isTaken) held.save();
   return result;
 }
 
 /** The value that a payload had when it was passed to {@link holdPayload}. Encode it before the next `await`. */
 export function takePayload(payload: unknown): unknown {
-  if (!(payload instanceof HeldPayload)) return payload;
-  payload.isTaken = true;
-  return payload.restore === undefined ? payload.value : payload.restore();
+  return payload instanceof HeldPayload ? payload.take() : payload;
 }
 
 /** Anything but a plain object stays as it is, so that the checks of options see its type. */
-function copyOptions<Options extends object>(options: Options): Options {
+export function copyOptions<Options extends object>(options: Options): Options {
   if ((options as Options | undefined)?.constructor !== Object) return options;
   const copy = { ...options };
   for (const name in copy) if (MUTABLE_OPTIONS.has(name)) Reflect.set(copy, name, copyOption(copy[name]));

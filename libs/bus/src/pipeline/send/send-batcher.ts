@@ -9,6 +9,12 @@ import { serverFullError } from '../../core/errors/server-full.js';
 /** A process that is not ready receives no traffic, so it may never send again. Its rejections must therefore expire. */
 const REJECTION_EXPIRY_MS = 30_000;
 
+/**
+ * The limit for the replies and stream frames of a bus whose `maxPendingSendBytes` is lower. Concurrency and credit pace
+ * them, and with default settings a healthy stream or responder can have this much in flight.
+ */
+const FRAME_BYTES_MIN = 67_108_864;
+
 /** Called once for each message, without an error if the engine has stored it. */
 export type SendCallback = (error?: TrunklineError) => void;
 
@@ -17,9 +23,11 @@ type SendListener = (channel: string, error: TrunklineError | undefined) => void
 type BatcherLimits = Pick<BusLimits, 'maxMessageBytes' | 'maxPendingSends' | 'maxPendingSendBytes'>;
 
 /** The sends that one server has not yet acknowledged. */
-interface Pending {
+export interface Pending {
   count: number;
   bytes: number;
+  /** Set for the rest of a tick in which a send did not fit, so that a smaller send does not overtake that one. */
+  isFull?: boolean;
 }
 
 interface QueuedSend {
@@ -38,6 +46,7 @@ export class SendBatcher {
   readonly #inFlight = new Set<readonly QueuedSend[]>();
   /** The limits apply to each server of a combined engine, so that an outage of one leaves capacity for the other. */
   readonly #pending: Record<EngineRole, Pending> = { topics: { count: 0, bytes: 0 }, rest: { count: 0, bytes: 0 } };
+  readonly #frames: Pending = { count: 0, bytes: 0 };
   readonly #empty = new IdleWaiter(() => this.pending === 0);
 
   readonly #engine: Pick<BusEngine, 'publish'>;
@@ -58,23 +67,28 @@ export class SendBatcher {
 
   /** The number of messages that the engine has not yet acknowledged. */
   get pending(): number {
-    return this.#pending.topics.count + this.#pending.rest.count;
+    return this.#pending.topics.count + this.#pending.rest.count + this.#frames.count;
+  }
+
+  /** The pending sends of the server that has this role. */
+  pendingOn(role: EngineRole | undefined): Pending {
+    return role === 'rest' && this.#combination !== undefined ? this.#pending.rest : this.#pending.topics;
   }
 
   /**
    * Resolves once the engine has stored the message. Rejects immediately if it is too large or too many sends are
-   * pending.
+   * pending. A reply, or a frame of a stream or upload, passes the kind `frame`.
    */
-  send(message: OutgoingMessage): Promise<void> {
+  send(message: OutgoingMessage, kind?: 'frame'): Promise<void> {
     return new Promise<void>((resolve, reject) => {
-      this.post(message, (error) => (error === undefined ? resolve() : reject(error)));
+      this.post(message, (error) => (error === undefined ? resolve() : reject(error)), kind);
     });
   }
 
   /** Like `send`, without a promise. If the message is rejected immediately, `callback` is called synchronously. */
-  post(message: OutgoingMessage, callback: SendCallback): void {
+  post(message: OutgoingMessage, callback: SendCallback, kind?: 'frame'): void {
     const bytes = message.value?.byteLength ?? 0;
-    const pending = this.#combination?.roleOf(message.channel) === 'rest' ? this.#pending.rest : this.#pending.topics;
+    const pending = kind === 'frame' ? this.#frames : this.pendingOn(this.#combination?.roleOf(message.channel));
     const rejection = this.#rejection(message, bytes, pending);
     if (rejection !== undefined) {
       dropStackFrames(rejection);
@@ -106,15 +120,21 @@ export class SendBatcher {
 
   #rejection(message: OutgoingMessage, bytes: number, pending: Pending): TrunklineError | undefined {
     const { maxMessageBytes, maxPendingSends, maxPendingSendBytes } = this.#limits;
-    if (bytes > maxMessageBytes && message.isCopy !== true) return tooLarge(message.channel, bytes, maxMessageBytes);
+    const isCopy = message.isCopy === true;
+    if (bytes > maxMessageBytes && !isCopy) return tooLarge(message.channel, bytes, maxMessageBytes);
+    const bytesMax = pending === this.#frames ? Math.max(maxPendingSendBytes, FRAME_BYTES_MIN) : maxPendingSendBytes;
     // A copy may be larger than the whole buffer, so it only needs the buffer not to be full.
-    const neededBytes = message.isCopy === true ? 1 : bytes;
+    const fits = isCopy ? pending.bytes < bytesMax : pending.bytes + bytes <= bytesMax && pending.isFull !== true;
+    if (!fits && bytes <= bytesMax && pending.isFull !== true) {
+      pending.isFull = true;
+      soon(() => void (pending.isFull = false));
+    }
     const full =
       pending.count >= maxPendingSends
         ? `${maxPendingSends} sends are already pending (limits.maxPendingSends)`
-        : pending.bytes + neededBytes > maxPendingSendBytes
-          ? `${maxPendingSendBytes} bytes of sends are already pending (limits.maxPendingSendBytes)`
-          : undefined;
+        : fits
+          ? undefined
+          : `${bytesMax} bytes of sends are already pending (limits.maxPendingSendBytes)`;
     if (full === undefined) return undefined;
     return new TrunklineError('OVERLOADED', `${message.channel}: ${full}; await earlier sends first`);
   }

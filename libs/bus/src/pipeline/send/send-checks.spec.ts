@@ -148,6 +148,8 @@ it('does not keep a payload alive through the error that rejected it', async () 
   const Blobs = topic('blobs', { contentType: 'application/octet-stream', encode, decode: () => 0 });
   const bus = harness.bus('shop', { limits: { maxPendingSendBytes: 10 } });
   await bus.start();
+  await bus.publish(Blobs, 0); // Sends that wait for the set-up would be rejected before they are encoded.
+  payloads.length = 0;
   const results = await Promise.allSettled(Array.from({ length: 20 }, () => bus.publish(Blobs, 100)));
   await harness.pass(1);
   collectGarbage();

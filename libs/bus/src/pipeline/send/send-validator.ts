@@ -36,7 +36,8 @@ export class SendValidator {
     this.#order.checkCapacity(name);
     const isTombstone = contract.kind === 'topic' && contract.tombstones && exchange.payload === null;
     const checked = isTombstone ? null : this.#checkSent(contract, exchange.payload);
-    return this.#order.after(contract, exchange.options.key, checked, (payload) => next({ ...exchange, payload }));
+    const rest = { ...exchange, payload: undefined }; // A waiting send must not keep the caller's object.
+    return this.#order.after(contract, rest.options.key, checked, (payload) => next({ ...rest, payload }));
   }
 
   #checkSent(contract: Contract, payload: unknown): EncodedPayload | Promise<EncodedPayload> {

@@ -9,14 +9,18 @@ import { jobName } from '../../queues/tracked/job-errors.js';
 import type { EnqueuedJob } from '../../queues/tracked/job-types.js';
 import type { AnyQueue } from '../../queues/queue-backend.js';
 import type { ChannelNames } from '../../core/channel-names.js';
+import { holdPayload } from '../../pipeline/send/held-payload.js';
 import type { OneWayContract } from '../../pipeline/send/message-builder.js';
+import type { WaitingSends } from '../../pipeline/send/waiting-sends.js';
 import { OutboxOrder, orderScope } from './outbox-order.js';
 import { OutboxWriter, type OutboxWriterDependencies } from './outbox-writer.js';
 import { notInTransaction } from './unsupported.js';
 
 type Sending = Promise<EnqueuedJob | void>;
 
-interface RouterDependencies extends OutboxWriterDependencies, Pick<BusContext, 'engine' | 'limits' | 'logger'> {}
+interface RouterDependencies extends OutboxWriterDependencies, Pick<BusContext, 'engine' | 'limits' | 'logger'> {
+  readonly waitingSends: WaitingSends;
+}
 
 /** With the `outbox` option, decides whether a call joins the application's transaction or goes to the engine. */
 export class OutboxRouter implements JobOutbox {
@@ -43,19 +47,20 @@ export class OutboxRouter implements JobOutbox {
     given: OneWayContract,
     payload: unknown,
     options: TrackedEnqueueOptions,
-    sendDirectly: (options: TrackedEnqueueOptions) => Sending,
+    sendDirectly: (payload: unknown, options: TrackedEnqueueOptions) => Sending,
   ): Sending {
     try {
       checkContract(given);
       const contract = names.of(given);
-      if (isExempt(contract.name, options)) {
-        this.attached.supersede(orderScope(contract, options));
-        return sendDirectly(options);
-      }
-      const transaction = this.attached.current();
-      if (transaction === undefined)
-        return this.#order.send(orderScope(contract, options), () => sendDirectly(options));
-      return this.#write(transaction, contract, payload, options);
+      const isDirect = isExempt(contract.name, options);
+      const transaction = isDirect ? undefined : this.attached.current();
+      if (transaction !== undefined)
+        return holdPayload(payload, options, (held, own) => this.#write(transaction, contract, held, own));
+      return this.deps.waitingSends.hold(contract, payload, options, (held, own) => {
+        if (!isDirect) return this.#order.send(orderScope(contract, own), () => sendDirectly(held, own));
+        this.attached.supersede(orderScope(contract, own));
+        return sendDirectly(held, own);
+      });
     } catch (reason) {
       return Promise.reject(reason);
     }
