@@ -1,5 +1,6 @@
 export {
   createTestBus,
+  testMessage,
   type HandlerCall,
   type HandlerSpy,
   type SentMessage,

@@ -88,8 +88,8 @@ export class ActivityTracker {
     this.events += 1;
   }
 
-  deliveryEnded(consumer: ConsumerTracker, delivery: Delivery, retryAtMs?: number): void {
-    consumer.deliveryEnded(delivery, retryAtMs);
+  deliveryEnded(consumer: ConsumerTracker, delivery: Delivery, retryAtMs?: number, awaitsLimit?: boolean): void {
+    consumer.deliveryEnded(delivery, retryAtMs, awaitsLimit);
     this.events += 1;
   }
 
@@ -123,6 +123,12 @@ export class ActivityTracker {
       return isPending ? [`${name}: jobs are waiting for a handler or a retry`] : [];
     });
     return (await Promise.all(lines)).flat();
+  }
+
+  /** The names of the consumers for which an available message waits for a limit. */
+  async limitedConsumers(): Promise<readonly string[]> {
+    const names = this.consumers().map(async (each) => ((await each.isLimited(this.clock.nowMs())) ? [each.name] : []));
+    return (await Promise.all(names)).flat();
   }
 
   /**

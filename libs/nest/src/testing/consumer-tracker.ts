@@ -1,5 +1,5 @@
 import type { Delivery } from '@trunkline/bus';
-import type { StoredWork } from './stored-work.js';
+import { type StoredWork, hasLimitedJobs } from './stored-work.js';
 
 /** The channel in which delayed messages wait. They do not count as pending work until they are due. */
 const DELAY_CHANNEL = 'trunkline.delays';
@@ -8,6 +8,7 @@ interface PendingDelivery {
   readonly delivery: Delivery;
   /** When the message is redelivered, on the monotonic clock. Undefined while a handler is running it. */
   readonly retryAtMs: number | undefined;
+  readonly awaitsLimit?: boolean;
 }
 
 /** Tracks the unfinished messages of one consumer group, or of one subscriber that has no group. */
@@ -37,10 +38,10 @@ export class ConsumerTracker {
   }
 
   /** Records the end of a delivery. `retryAtMs` is set if it was not acknowledged and will be redelivered. */
-  deliveryEnded(delivery: Delivery, retryAtMs?: number): void {
+  deliveryEnded(delivery: Delivery, retryAtMs?: number, awaitsLimit = false): void {
     if (isRouted(delivery)) return void this.#pending.delete(delivery);
     const position = positionOf(delivery);
-    if (retryAtMs !== undefined) return void this.#pending.set(position, { delivery, retryAtMs });
+    if (retryAtMs !== undefined) return void this.#pending.set(position, { delivery, retryAtMs, awaitsLimit });
     this.#pending.delete(position);
     if (delivery.insertion !== undefined) return;
     const { channel, partition, offset } = delivery;
@@ -54,6 +55,13 @@ export class ConsumerTracker {
     return [...this.#pending.values()].flatMap((pending) =>
       pending.retryAtMs === undefined ? [pending.delivery] : [],
     );
+  }
+
+  /** Whether an available message waits for a limit, in this process or in the job store. */
+  async isLimited(nowMs: number): Promise<boolean> {
+    if (this.consumers === 0) return false;
+    if ([...this.#pending.values()].some(({ awaitsLimit }) => awaitsLimit)) return true;
+    return (await Promise.all([...this.stored].map((work) => hasLimitedJobs(work, nowMs)))).includes(true);
   }
 
   /**

@@ -4,6 +4,7 @@ import { INTERNAL_ID_PREFIX, type StartingWorker } from '@trunkline/bus/engine';
 export type StoredWork = Pick<StartingWorker, 'queue' | 'kinds'>;
 
 const UNFINISHED = ['retrying', 'waiting', 'running'] as const;
+const LISTED_MAX = 1_000;
 
 /**
  * Whether the store has jobs for the worker that are due and unfinished. Counting its sends would not tell, because the
@@ -23,4 +24,23 @@ export async function hasUnfinishedJobs({ queue, kinds }: StoredWork): Promise<b
   // A job that has changed its state meanwhile may be in none of the lists.
   const after = (await queue.stats()).counts;
   return UNFINISHED.some((state) => after[state] !== counts[state]);
+}
+
+/** Whether a job could start but for a limit: it is due, its key is free, and its tenant is neither paused nor slowed. */
+export async function hasLimitedJobs({ queue, kinds }: StoredWork, nowMs: number): Promise<boolean> {
+  const list = (state: (typeof UNFINISHED)[number]): ReturnType<typeof queue.list> =>
+    queue.list({ order: 'oldest', state, limit: LISTED_MAX });
+  const keyOf = async (offset: number): Promise<string | undefined> => (await queue.record(offset))?.key?.join();
+  const waiting = (await list('waiting')).jobs;
+  if (waiting.length === 0) return false;
+  const started = [...(await list('retrying')).jobs, ...(await list('running')).jobs];
+  const heldKeys = new Set(await Promise.all(started.map(({ offset }) => keyOf(offset))));
+  for (const { offset, kind, tenant } of waiting) {
+    const [key, info] = [await keyOf(offset), tenant === undefined ? undefined : await queue.tenants.get(tenant)];
+    const { isPaused = false, heldUntilMs = 0 } = info?.settings ?? {};
+    if (kinds.includes(kind) && (key === undefined || !heldKeys.has(key)) && !isPaused && heldUntilMs <= nowMs)
+      return true;
+    heldKeys.add(key);
+  }
+  return false;
 }

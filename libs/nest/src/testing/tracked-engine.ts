@@ -193,7 +193,9 @@ export class TrackedEngine implements BusEngine {
       if (delivery.transaction === undefined) await chaos.deliver(delivery, deliver);
       else await this.#deliverInTransaction(delivery, delivery.transaction, deliver);
     } catch (reason) {
-      activity.deliveryEnded(consumer, delivery, clock.monotonicMs() + this.#retryDelayMs(reason));
+      // With `parksKey`, a message waits for a handler or a server instead of a permit.
+      const awaitsLimit = reason instanceof RedeliverAfter && reason.until !== undefined && !reason.parksKey;
+      activity.deliveryEnded(consumer, delivery, clock.monotonicMs() + this.#retryDelayMs(reason), awaitsLimit);
       throw reason;
     }
     activity.deliveryEnded(consumer, delivery);

@@ -1,8 +1,9 @@
 import 'reflect-metadata';
-import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { afterAll, beforeAll, expect, it, jest } from '@jest/globals';
+import { Logger } from '@nestjs/common';
 import { Test, type TestingModule } from '@nestjs/testing';
 import { memory } from '@trunkline/engine-memory';
-import { Bus, TrunklineModule, json, topic } from '@trunkline/nest';
+import { Bus, TrunklineModule, json, queue, topic } from '@trunkline/nest';
 import { type TestBus, createTestBus } from '@trunkline/nest/testing';
 import { PostgresOutbox, pgTransactions } from '@trunkline/postgres';
 import { type PostgresServer, describeUnless, startPostgres, whyLeftOut } from '@trunkline/testing';
@@ -10,7 +11,7 @@ import pg from 'pg';
 
 const Countdown = topic('countdown', json<number>());
 
-describeUnless(whyLeftOut('postgresql'), 'idle() of a test bus with an outbox', () => {
+describeUnless(whyLeftOut('postgresql'), 'a test bus with an outbox', () => {
   let server: PostgresServer;
   let pool: pg.Pool;
   let app: TestingModule;
@@ -34,7 +35,7 @@ describeUnless(whyLeftOut('postgresql'), 'idle() of a test bus with an outbox', 
   });
   const write = (value: number) => pgTransactions<pg.PoolClient>(pool)((sql) => outbox.publish(sql, Countdown, value));
 
-  it('waits for the rows, and for those that their handlers write', async () => {
+  it('idle waits for the rows, and for those that their handlers write', async () => {
     const seen: number[] = [];
     const handler = app.get(Bus).subscribe(Countdown, async (value) => {
       seen.push(value);
@@ -46,7 +47,31 @@ describeUnless(whyLeftOut('postgresql'), 'idle() of a test bus with an outbox', 
     expect(seen).toEqual([2, 1, 0]);
   });
 
-  it('times out while the test holds the only connection', async () => {
+  it('advance waits for the rows, also for those that are committed while the clock moves', async () => {
+    const Reminders = queue('reminders', json<number>());
+    const remind = (left: number) =>
+      pgTransactions<pg.PoolClient>(pool)((sql) => outbox.publish(sql, Reminders, left, { delayMs: 60_000 }));
+    const minutes: number[] = [];
+    const startMs = test.time.nowMs();
+    const worker = app.get(Bus).work(Reminders, async (left) => {
+      minutes.push(Math.round((test.time.nowMs() - startMs) / 60_000));
+      if (left > 0) await remind(left - 1);
+    });
+    await worker.ready();
+    await remind(2);
+    await test.time.advance(200_000);
+    expect(minutes).toEqual([1, 2, 3]);
+  });
+
+  it('advance warns and continues while the test holds the only connection', async () => {
+    const warn = jest.spyOn(Logger.prototype, 'error').mockImplementation(() => {});
+    const connection = await pool.connect();
+    await test.time.advance(60_000).finally(() => connection.release());
+    expect(warn.mock.calls).toEqual([[expect.stringContaining('the database of an outbox does not respond')]]);
+    warn.mockRestore();
+  });
+
+  it('idle times out while the test holds the only connection', async () => {
     const connection = await pool.connect();
     const waiting = test.idle({ timeoutMs: 200 }).finally(() => connection.release());
     await expect(waiting).rejects.toThrow('the database of an outbox does not respond');
