@@ -38,6 +38,17 @@ describe('the time slice', () => {
     expect({ yields, resumed }).toEqual({ yields: [true, true, true], resumed: ['a', 'b', 'c'] });
   });
 
+  it('does not charge a backlog for the work that follows its resumption', async () => {
+    let nowMs = 0;
+    jest.spyOn(performance, 'now').mockImplementation(() => nowMs);
+    yieldsToEventLoop(() => {});
+    nowMs += 25;
+    yieldsToEventLoop(() => {});
+    await nextTick();
+    nowMs += 25;
+    expect(yieldsToEventLoop(() => {})).toBe(false);
+  });
+
   it('ends under fake timers, also if they replace those of node:timers', async () => {
     jest.useFakeTimers({ doNotFake: ['performance'] });
     const timers = createRequire(import.meta.url)('node:timers') as { setImmediate(): unknown };

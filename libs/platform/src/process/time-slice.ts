@@ -3,7 +3,7 @@ import { scheduler } from 'node:timers/promises';
 /** Two slices can follow each other: one that a socket's data has begun, and the one that continues its backlog. */
 const SLICE_MS = 20;
 
-/** When the current slice began. A slice ends when the event loop next runs its immediates. */
+/** When the current slice began. A slice ends at the latest when the event loop next runs its immediates. */
 let startedMs: number | undefined;
 /** The backlogs that were told to wait, in the order in which they continue. */
 const waiting = new Set<() => void>();
@@ -16,7 +16,7 @@ const waiting = new Set<() => void>();
  */
 export function yieldsToEventLoop(resume: () => void, nowMs: number = performance.now()): boolean {
   if (!isUsedUp(nowMs)) return false;
-  if (!waiting.has(resume)) onImmediate(resumeNext);
+  if (!waiting.has(resume)) scheduleResumption();
   waiting.add(resume);
   return true;
 }
@@ -30,12 +30,20 @@ function startSlice(): number {
   return (startedMs = performance.now());
 }
 
+function scheduleResumption(): void {
+  onImmediate(resumeNext);
+  // If every backlog has continued and none waits again, the slice ends. Otherwise the routes that run next would use it up.
+  onImmediate(() => {
+    if (waiting.size === 0) startedMs = undefined;
+  });
+}
+
 /**
  * Runs once for each waiting backlog. Other work, such as a route, may have used up the slice that made them wait. So
  * all of them continue in the same tick, until they have used up a slice themselves.
  */
 function resumeNext(): void {
-  if (isUsedUp(performance.now())) return onImmediate(resumeNext);
+  if (isUsedUp(performance.now())) return scheduleResumption();
   const [resume] = waiting;
   waiting.delete(resume!);
   resume!();
