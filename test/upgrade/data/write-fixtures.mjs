@@ -1,11 +1,21 @@
 // Writes the fixtures of one format version with the code of the commit that released it:
 // `node test/upgrade/data/write-fixtures.mjs v2 eb576675`. Needs redis-server and PostgreSQL.
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { REPOSITORY, SourceTree } from '../release.mjs';
 import { runProgram } from './program.mjs';
+import { unpackFixture } from './unpack.mjs';
 
 const HOUR_MS = 3_600_000;
 const [version, commit] = process.argv.slice(2);
@@ -19,11 +29,15 @@ const testSupport = async (file) => import(await release.bundle(join(REPOSITORY,
 try {
   const writer = await release.bundle(join(import.meta.dirname, version === 'v1' ? '' : 'additions', 'writer.mjs'));
   const writers = { 'single-node': writeBroker, cluster: writeBroker, redis: writeRedis, postgres: writePostgres };
-  const stores = Object.keys(version === 'v1' ? writers : await storesOf(version));
+  const { stores: written, basedOn } = version === 'v1' ? { stores: writers } : await definitionOf(version);
+  const stores = Object.keys(written);
   for (const store of stores) {
     const directory = join(scratch, store);
-    mkdirSync(directory);
-    const runWriter = (input) => runProgram(writer, { version, store, ...input }, directory);
+    const base = basedOn?.[store] && unpackFixture(basedOn[store], store, scratch);
+    if (base === undefined) mkdirSync(directory);
+    else renameSync(base.directory, directory);
+    const runWriter = (input) =>
+      runProgram(writer, { version, store, baseWrittenAtMs: base?.writtenAtMs, ...input }, directory);
     const times = await writers[store](directory, runWriter);
     writeFileSync(join(directory, 'fixture.json'), JSON.stringify({ commit, ...times }));
     rejectLocalPaths(directory);
@@ -40,10 +54,10 @@ try {
   rmSync(scratch, { recursive: true, force: true });
 }
 
-async function storesOf(name) {
+async function definitionOf(name) {
   const { VERSIONS } = await import(await release.bundle(join(import.meta.dirname, 'additions/versions.mjs')));
   if (!Object.hasOwn(VERSIONS, name)) throw new Error(`additions/versions.mjs has no scenarios for ${name}`);
-  return VERSIONS[name].stores;
+  return VERSIONS[name];
 }
 
 function rejectLocalPaths(directory) {

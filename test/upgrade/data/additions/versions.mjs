@@ -8,6 +8,7 @@ import * as channelIndex from './scenarios/channel-index.mjs';
 import * as checkpoints from './scenarios/checkpoints.mjs';
 import * as compaction from './scenarios/compaction.mjs';
 import * as consumerGroups from './scenarios/consumer-groups.mjs';
+import * as convertedLeases from './scenarios/converted-leases.mjs';
 import * as cordon from './scenarios/cordon.mjs';
 import * as decommission from './scenarios/decommission.mjs';
 import * as dedupeKeys from './scenarios/dedupe-keys.mjs';
@@ -45,10 +46,12 @@ import * as outboxOption from './scenarios/outbox-option.mjs';
 import * as outboxPayload from './scenarios/outbox-payload.mjs';
 import * as outboxServer from './scenarios/outbox-server.mjs';
 import * as outboxStore from './scenarios/outbox-store.mjs';
+import * as outboxVersion from './scenarios/outbox-version.mjs';
 import * as paddedIndex from './scenarios/padded-index.mjs';
 import * as partitionedQueue from './scenarios/partitioned-queue.mjs';
 import * as pattern from './scenarios/pattern.mjs';
 import * as patternNote from './scenarios/pattern-note.mjs';
+import * as payloadVersions from './scenarios/payload-versions.mjs';
 import * as positionKeys from './scenarios/position-keys.mjs';
 import * as recordedCalls from './scenarios/recorded-calls.mjs';
 import * as redrivenEvents from './scenarios/redriven-events.mjs';
@@ -150,4 +153,13 @@ export const VERSIONS = {
     },
   },
   v24: { stores: { redis: { replayWindows }, postgres: { statedRetention } } },
+  v25: {
+    // No current code writes a lease journal, so the writer starts with a copy of this fixture.
+    basedOn: { 'single-node': 'v23-leases' },
+    stores: {
+      'single-node': { payloadVersions, convertedLeases },
+      redis: { payloadVersions },
+      postgres: { outboxVersion },
+    },
+  },
 };
