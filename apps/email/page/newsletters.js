@@ -5,7 +5,7 @@ const MIN_REFRESH_MS = 1_000;
 /** The rows are updated in place, because replacing one would swallow a click on its button. */
 let rowsById = new Map();
 let nextRefreshAtMs = 0;
-const RESUME_ADVICE = 'upload the whole list again with the same id; nobody gets the newsletter twice';
+const RESUME_ADVICE = 'upload the whole list again with the same id; each reader gets only one e-mail';
 
 /** A browser cannot read a chosen file once it has changed, and would report that as a network error. */
 async function requireUnchanged(input) {

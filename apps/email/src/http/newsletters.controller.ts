@@ -150,7 +150,7 @@ export class NewslettersController {
 function reuseWarning(id: string, { isCancelled = false, isIncomplete = false }: NewsletterStatus): string {
   if (isCancelled) return `newsletter ${id} was cancelled; give a new newsletter another id`;
   return isIncomplete
-    ? `newsletter ${id} is incomplete; send the whole list again with the same id, and nobody gets it twice`
+    ? `newsletter ${id} is incomplete; send the whole list again with the same id, and each reader gets only one e-mail`
     : `newsletter ${id} exists, and its readers will be skipped; keep the id to continue it, and change it only for a new newsletter`;
 }
 
