@@ -1,7 +1,7 @@
 import { truncated } from './job-history.js';
 import { JOB_LIMITS } from './limits.js';
 import type { JobTable } from './table/job-table.js';
-import { type Details, RUNNING } from './table/rows.js';
+import { type Details, RUNNING, UNTIL_RESUMED } from './table/rows.js';
 import type { FailureDetails, JobSettlement } from './types.js';
 
 // What a job remembers of its attempts.
@@ -34,10 +34,14 @@ export function resetUnstarted(table: JobTable, slot: number, details: Details):
 export function recordRetry(
   table: JobTable,
   slot: number,
-  { attempt, failures, error }: RetrySettlement,
+  { attempt, failures, error, delayMs }: RetrySettlement,
   nowMs: number,
 ): void {
   const details = table.rows.detailsOf(slot);
+  // `SlowTenant` uses no attempt, and slows the tenant for the same delay after the job has started.
+  const heldUntilMs = table.tenants.at(table.rows.tenant[slot]!).settings?.heldUntilMs ?? 0;
+  const isSlowdown = failures?.count === details.failureCount && details.startedAtMs + delayMs <= heldUntilMs;
+  details.availableAtMs = isSlowdown ? UNTIL_RESUMED : 0;
   details.retries = attempt - 1;
   details.failureCount = failures?.count ?? 0;
   details.firstFailedMs = failures?.firstMs ?? 0;

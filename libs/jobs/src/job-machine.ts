@@ -27,6 +27,7 @@ import { JobTable, type JobTableOptions } from './table/job-table.js';
 import type { NewOutput } from './table/output-range.js';
 import { CANCELLED, DELAYED, FAILED, type Lease, NONE, RETRYING, isFinished } from './table/rows.js';
 import { type Steps, runSteps } from './table/steps.js';
+import { endSlowdownBackoffs } from './slowdowns.js';
 import { checkSetName, checkTenantChange, checkTenantDefaults } from './tenant-settings.js';
 import type { TenantChange, TenantDefaults } from './tenant-types.js';
 import { type JobListener, type MachineSettlement, Transitions } from './transitions.js';
@@ -298,6 +299,7 @@ export class JobMachine extends MachineView {
     const { tenants, counters } = this.table;
     const isChanged = tenants.change(name, change, now.wallMs);
     if (tenants.settings.entries.size > 0) counters.touched = 1;
+    if (change.holdMs === null) endSlowdownBackoffs(this.#transitions, name, now.wallMs);
     return isChanged;
   }
 

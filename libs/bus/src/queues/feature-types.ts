@@ -79,7 +79,7 @@ export interface TenantHandle {
   setLimits(changes: TenantLimitChanges): Promise<void>;
   /** Its jobs wait until `resume`. Running ones finish. */
   pause(): Promise<void>;
-  /** Ends a pause, and the wait after `slow`. */
+  /** Ends a pause, the wait after `slow` or `SlowTenant`, and the backoffs that `SlowTenant` gave its jobs. */
   resume(): Promise<void>;
   /** Its jobs wait for this long, up to 366 days. It never shortens an earlier wait. */
   slow(forMs: number): Promise<void>;

@@ -26,7 +26,9 @@ export class RedisTenants implements StoredTenants {
 
   async change(name: string, change: TenantChange): Promise<boolean> {
     checkTenantChange(name, change);
-    return (await this.partition.requestDurably('change_tenant', [name, ...changeArguments(change)])).integer() === 1;
+    const result = await this.partition.requestDurably('change_tenant', [name, ...changeArguments(change)]);
+    if (change.holdMs === null) await this.partition.removeInSteps('end_slowdown', [name]);
+    return result.integer() === 1;
   }
 
   async setDefaults({ concurrency, rate }: TenantDefaults): Promise<void> {

@@ -75,7 +75,7 @@ export class ReadyJobs {
     return best;
   }
 
-  /** The next job of each kind and priority: that of the unnamed tenant, and that of the first named one. */
+  /** The next job of each kind and priority: that of the unnamed tenant, and those of the named ones. */
   firsts(): number[] {
     const slots = [...this.#kinds.values()].flatMap(({ heaps }) => heaps.map(({ first }) => first));
     return slots.filter((slot) => slot !== NONE).concat(this.tenants.ready.firsts());

@@ -10,6 +10,8 @@ interface EligibleKind {
 }
 
 const PRIORITY_BITS = 32;
+/** Bounds the cost of a queue's stats. Tenants take turns, so beyond this number they are a sample. */
+const FIRSTS_MAX = 100;
 
 /** The ready jobs of named tenants. Only eligible tenants are in a heap, so the others cost nothing to skip. */
 export class ReadyTenants {
@@ -29,9 +31,10 @@ export class ReadyTenants {
     return this.#kinds.get(kind)?.heaps[priority]?.first?.slots.first ?? NONE;
   }
 
-  /** `first` for each kind and priority. */
+  /** The next job of each eligible tenant, for each kind and priority. */
   firsts(): number[] {
-    return [...this.#kinds.values()].flatMap(({ heaps }) => heaps.flatMap(({ first }) => first?.slots.first ?? []));
+    const heaps = [...this.#kinds.values()].flatMap((kind) => kind.heaps);
+    return heaps.flatMap((heap) => heap.top(FIRSTS_MAX).map(({ slots }) => slots.first));
   }
 
   add(slot: number, tenant: Tenant): void {

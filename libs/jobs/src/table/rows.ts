@@ -19,6 +19,8 @@ export const FREE = 9;
 
 /** No slot, position or handle. */
 export const NONE = -1;
+/** As `Details.availableAtMs`, it marks a backoff that ends early if the job's tenant is resumed. */
+export const UNTIL_RESUMED = 1;
 
 const CAPACITY_MIN = 16;
 /** The width of all columns. */
@@ -54,7 +56,7 @@ export class Details {
   crashes = 0;
   startedAtMs = 0;
   finishedAtMs = 0;
-  /** When it last became available after a retry. */
+  /** When it last became available after a retry. `UNTIL_RESUMED` during a backoff that `SlowTenant` gave it. */
   availableAtMs = 0;
   isRestarted = false;
   lease: Lease | undefined;

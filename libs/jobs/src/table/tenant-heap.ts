@@ -31,6 +31,11 @@ export class TenantHeap {
     return this.size === 0 ? undefined : this.#itemAt(1);
   }
 
+  /** Up to `count` items from the top of the heap. */
+  top(count: number): TenantJobs[] {
+    return Array.from({ length: Math.min(count, this.size) }, (_, at) => this.#itemAt(at + 1));
+  }
+
   /** Adds the item, or moves it after its tenant's load or pass has changed. */
   put(item: TenantJobs): void {
     if (item.handle === NONE) this.#append(item);

@@ -184,19 +184,15 @@ export class Reject extends Error {
  * A `cause` with the code `STORE_UNAVAILABLE` marks an outage. That bound then does not apply, and health is `down`.
  */
 export class RetryLater extends Error {
-  constructor(
-    readonly delayMs: number,
-    reason = `retry in ${delayMs} ms`,
-    options?: ErrorOptions,
-  ) {
+  /** A negative delay, as from a `Retry-After` date that has passed, becomes 0. */
+  readonly delayMs: number;
+
+  constructor(delayMs: number, reason = `retry in ${delayMs} ms`, options?: ErrorOptions) {
     super(reason, options);
     this.name = 'RetryLater';
-    if (!Number.isFinite(delayMs) || delayMs < 0) {
-      throw new TrunklineError(
-        'MISUSE',
-        `RetryLater delay must be a non-negative number of milliseconds, got ${delayMs}`,
-      );
-    }
+    if (!Number.isFinite(delayMs))
+      throw new TrunklineError('MISUSE', `RetryLater delay must be a finite number of milliseconds, got ${delayMs}`);
+    this.delayMs = Math.max(0, delayMs);
   }
 }
 

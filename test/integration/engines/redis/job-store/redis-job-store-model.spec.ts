@@ -154,6 +154,7 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
       completion(),
       { kind: 'fail', error: error() },
       { kind: 'retry', delayMs: 1_000 * below(4), attempt: 1 + below(5) },
+      { kind: 'retry', delayMs: below(1_000), attempt: 2, failures: { count: 0, firstMs: timeMs } },
       { kind: 'retry', delayMs: below(2_000), attempt: 2, failures: { count: 1, firstMs: timeMs }, error: error() },
       { kind: 'release', hasStarted: chance(0.5) },
       { kind: 'release', hasStarted: chance(0.5), delayMs: chance(0.5) ? 20 : 2_000 },
@@ -322,9 +323,7 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
       machine.advance(now());
       const { counts, oldestWaitingMs, internalWaiting } = await queue.stats();
       const expected = machine.stats(now());
-      // The stores may look at different named tenants.
-      const isExact = machine.listTenants({ limit: 1 }).items.length === 0;
-      return isExact ? [{ counts, oldestWaitingMs, internalWaiting }, expected] : [counts, expected.counts];
+      return [{ counts, oldestWaitingMs, internalWaiting }, expected];
     },
   };
   const weights = {

@@ -120,7 +120,7 @@ export class FailureLog {
   }
 
   #fields(message: DeliveredMessage): LogFields {
-    const { id, channel, partition, offset, delivery } = message;
+    const { id, channel, partition, offset, delivery, tenant } = message;
     const { group, queue } = this;
     const kind = kindInHeaders(delivery.headers);
     const jobId = message.jobId ?? message.header(HEADER.jobId);
@@ -128,6 +128,7 @@ export class FailureLog {
       messageId: printable(id),
       ...(queue !== undefined && { queue }),
       ...(kind !== '' && { kind: printable(kind) }),
+      ...(tenant !== undefined && { tenant: printable(tenant) }),
       ...(jobId !== undefined && { jobId: printable(jobId) }),
       ...(group !== undefined && { group }),
       place: `${channel}/${partition}/${offset}`,

@@ -4,7 +4,7 @@
 --   defaults_removed (they end then), rate_epoch (scripts from before format version 11 raise it to end all waits),
 --   review_after (tenants after this member still have the earlier defaults), and for the unnamed tenant unnamed_pass,
 --   unnamed_purged_token and unnamed_leases (absent until there has been a named one).
--- `extra`: is_ready, is_waiter.
+-- `extra`: is_ready, is_waiter, slowed_start (the started_at of an attempt that ended with `SlowTenant`).
 -- `records`: T name                          a tenant
 -- `index`:   T name                          a tenant that has jobs, leases or settings
 --            u length name lane turn seq     its job that can start
@@ -43,6 +43,7 @@ local TENANT_FORMAT = '>I4I4I4I4I4dddddBBc0'
 local LEASES, PASS, PURGED_TOKEN, NEXT_AT, TIMER, IS_KNOWN, RANK = 5, 6, 7, 8, 9, 10, 11
 local NAME, LANES, SETTINGS, WAS_CONFIGURED, NEW_LANES, WAITERS = 12, 13, 14, 15, 16, 17
 local MAX_STORED_WAITERS = 127
+local MAX_FIRSTS = 100
 local NO_SETTINGS = {}
 
 -- The tenants that this step has read, by name and in order. All of them are written, and in that order Redis changes
@@ -240,14 +241,23 @@ function tenants.add_lanes(lanes)
   end
 end
 
--- Since when the next job of any lane has been available.
+-- Since when the next job of any eligible tenant has been available. It follows `ReadyTenants.firsts`.
 function tenants.oldest_ready()
-  local oldest, heads, lanes = now, require('lib.reading').lane_heads('q')
-  for at, lane in ipairs(lanes) do
-    local first = storage.first_members(tenants.ready_prefix(string.sub(heads[at], #lane + 18), lane), 1)[1]
-    oldest = math.min(oldest, records.get_stored(storage.last_number(first)).since)
+  local oldest = now
+  for _, lane in ipairs((select(2, require('lib.reading').lane_heads('q')))) do
+    for _, member in ipairs(storage.first_members('q' .. lane, MAX_FIRSTS)) do
+      local first = storage.first_members(tenants.ready_prefix(string.sub(member, #lane + 18), lane), 1)[1]
+      oldest = math.min(oldest, records.get_stored(storage.last_number(first)).since)
+    end
   end
   return oldest
+end
+
+-- Marks a backoff that `SlowTenant` gave a job, before the job's failures change. It follows `recordRetry`.
+function tenants.mark_slowdown(job, delay_ms, failure_count)
+  local held_until = (tenants.open(job.extra.tenant)[SETTINGS] or NO_SETTINGS).held_until or 0
+  local uses_attempt = failure_count ~= (job.extra.failures and job.extra.failures[1] or 0)
+  job.extra.slowed_start = not uses_attempt and job.started_at + delay_ms <= held_until and job.started_at or nil
 end
 
 function tenants.next_time()

@@ -46,6 +46,7 @@ local function retry(job, delay_ms, attempt, failure_count, first_failure_at, co
     if #attempts > constants.MAX_FAILED_ATTEMPTS then table.remove(attempts, 1) end
     records.set_extra(job, 'failed_attempts', attempts)
   end
+  if records.extra_of(job).tenant then features.tenants.mark_slowdown(job, delay_ms, failure_count) end
   records.set_extra(job, 'error', failure)
   records.set_extra(job, 'attempt', attempt)
   records.set_extra(job, 'failures', failure_count ~= '' and { failure_count, first_failure_at } or nil)
