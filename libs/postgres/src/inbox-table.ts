@@ -32,12 +32,39 @@ export class InboxTable {
 )`;
   }
 
-  /** Records the message and resolves with whether it was new. Waits for another transaction that is recording it. */
-  async claim(sql: Sql, handler: string, message: Message): Promise<boolean> {
+  /**
+   * Records the messages, and resolves with whether each was new. Waits for other transactions that are recording them.
+   * The usual messages share two statements. An id that repeats with a source or timestamp needs its own.
+   */
+  async claim(sql: Sql, handler: string, messages: readonly Message[]): Promise<boolean[]> {
+    const all = messages.map((message) => ({ message, ...entriesOf(message) }));
+    const newIds = await this.#insertAll(sql, handler, all);
+    const claims = all.map(({ message, id, bySource, byTimestamp }) => {
+      const isNewId = newIds.delete(id); // Only the first message with an id is new.
+      return {
+        message,
+        isNewId,
+        qualified: isNewId && !(bySource && byTimestamp) ? (bySource ?? byTimestamp) : undefined,
+      };
+    });
+    const further = claims.flatMap(({ message, qualified }) =>
+      (qualified ? [qualified.marker, qualified.id] : []).map((id) => ({ id, message })),
+    );
+    const newQualified = await this.#insertAll(sql, handler, further);
+    const areNew: boolean[] = [];
+    for (const { message, isNewId, qualified } of claims)
+      areNew.push(
+        qualified ? newQualified.has(qualified.id) : await this.#claimQualified(sql, handler, message, isNewId),
+      );
+    return areNew;
+  }
+
+  /** Continues the claim of one message, whose id has been inserted. */
+  async #claimQualified(sql: Sql, handler: string, message: Message, isNewId: boolean): Promise<boolean> {
     const { id, bySource, byTimestamp } = entriesOf(message);
     const qualified = [bySource, byTimestamp].filter((each) => each !== undefined);
-    const insert = (each: string): Promise<boolean> => this.#insert(sql, handler, each, message);
-    const isNewId = await insert(id);
+    const insert = async (each: string): Promise<boolean> =>
+      (await this.#insertAll(sql, handler, [{ id: each, message }])).size > 0;
     let isNew = isNewId;
     for (const each of qualified) {
       if (isNew) await insert(each.marker);
@@ -66,18 +93,26 @@ export class InboxTable {
 
   /**
    * An event can be replayed for as long as its topic keeps it. Every process cleans the whole table by its own
-   * `retentionMs`, without knowing the topics, so the entry is dated ahead by the topic's retention.
+   * `retentionMs`, without knowing the topics, so an entry is dated ahead by the topic's retention. The order of the ids
+   * keeps overlapping batches from deadlocking. Resolves with the ids that were new.
    */
-  async #insert(sql: Sql, handler: string, id: string, message: Message): Promise<boolean> {
-    const text = `INSERT INTO ${this.name} (handler, id, handled_at) VALUES ($1, $2, now() + $3 * interval '1 millisecond')
-  ON CONFLICT DO NOTHING RETURNING id`;
-    return (await rowsOf(sql, text, [handler, id, topicRetentionMs(message)])).length > 0;
+  async #insertAll(
+    sql: Sql,
+    handler: string,
+    entries: readonly { id: string; message: Message }[],
+  ): Promise<Set<unknown>> {
+    if (entries.length === 0) return new Set();
+    const text = `INSERT INTO ${this.name} (handler, id, handled_at)
+  SELECT $1::text, id, now() + ms * interval '1 millisecond' FROM json_to_recordset($2::text::json) AS entry(id text, ms float8)
+  ORDER BY id ON CONFLICT DO NOTHING RETURNING id`;
+    const rows = JSON.stringify(entries.map(({ id, message }) => ({ id, ms: topicRetentionMs(message) })));
+    return new Set((await rowsOf(sql, text, [handler, rows])).map((row) => row['id']));
   }
 
   /** The inbox's role may lack the UPDATE privilege. */
   async #renew(sql: Sql, handler: string, id: string, message: Message): Promise<void> {
     await sql.query(`DELETE FROM ${this.name} WHERE handler = $1 AND id = $2`, [handler, id]);
-    await this.#insert(sql, handler, id, message);
+    await this.#insertAll(sql, handler, [{ id, message }]);
   }
 
   /** An expired id counts as tracked, because the cleanup may have deleted its marker first. */
@@ -118,9 +153,9 @@ function withTimestamp(id: string, message: Message): QualifiedId | undefined {
   return { id: `${id}@${timestampMs}`, marker: `${id}@` };
 }
 
-/** An id is untrusted, and PostgreSQL rejects keys that are too long or contain a NUL character. */
+/** An id is untrusted, and PostgreSQL rejects keys that are too long or contain a NUL character or a lone surrogate. */
 function bounded(id: string): string {
-  return id.length <= TEXT_LENGTH_MAX && !id.includes('\0') ? id : sha256(id);
+  return id.length <= TEXT_LENGTH_MAX && !id.includes('\0') ? id.replaceAll(/\p{Cs}/gu, '\ufffd') : sha256(id);
 }
 
 function sha256(text: string): string {

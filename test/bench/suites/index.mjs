@@ -13,6 +13,7 @@ import { eventKindsSuite } from './event-kinds.mjs';
 import { eventsInFlightSuite } from './events-in-flight.mjs';
 import { everydaySuite } from './everyday.mjs';
 import { idleFleetSuite } from './idle-fleet.mjs';
+import { inboxSuite } from './inbox.mjs';
 import { appGrowthSuite, idleAppSuite, jobAppSuite } from './job-app.mjs';
 import { backlogSuite, delayedGrowthSuite } from './job-backlog.mjs';
 import { emptyJobsSuite, killedWorkerSuite, trackedJobsSuite } from './job-queues.mjs';
@@ -128,6 +129,7 @@ export const suites = {
   'sample-query-large': largeQueriesSuite,
   'sample-email': emailSampleSuite,
   telemetry: telemetrySuite,
+  inbox: inboxSuite,
   outbox: outboxSuite,
   'orm-adapters': ormAdaptersSuite,
   combined: combinedSuite,

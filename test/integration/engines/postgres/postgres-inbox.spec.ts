@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
-import { Bus, type Message, json, topic } from '@trunkline/bus';
+import { BatchFailed, Bus, type Message, json, topic } from '@trunkline/bus';
 import { memory } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { silentLogger, utf8 } from '@trunkline/kernel';
@@ -55,6 +55,61 @@ describeUnless(whyLeftOut('postgresql'), 'the inbox table', () => {
       .rowCount;
   const releasedClaim = async (id: string, database: pg.Pool | pg.PoolClient = pool) =>
     (await database.query(RELEASED.claim, [id])).rowCount === 1;
+
+  describe('with a batch', () => {
+    async function createBatchInbox() {
+      const inbox = new PostgresInbox({ transaction: pgTransactions<pg.PoolClient>(pool) });
+      await pool.query(inbox.definition);
+      /** Resolves with the indexes of the new messages, or undefined if the callback did not run. */
+      const once = async (messages: readonly Message[]) => {
+        let found: readonly number[] | undefined;
+        const hasRun = await inbox.once('stock', messages, async (_, fresh, indexes) => {
+          expect(indexes.map((index) => messages[index])).toEqual(fresh);
+          found = indexes;
+        });
+        expect(hasRun).toBe(found !== undefined);
+        return found;
+      };
+      return { inbox, once };
+    }
+    const batchOf = (...names: string[]) => names.map((id) => messageOf(id));
+
+    it('passes each new message once, and shares its entries with single calls and 0.1.0', async () => {
+      const { inbox, once } = await createBatchInbox();
+      await inbox.once('stock', messageOf('single'), async () => {});
+      await releasedClaim('released');
+      const unusual = ['"\\{é}\n', 'nul\0', 'x'.repeat(9_000), '\ud800'];
+      expect(await once(batchOf('z', 'single', 'a', 'z', 'released', ...unusual))).toEqual([0, 2, 5, 6, 7, 8]);
+      expect(await once(batchOf('a', ...unusual))).toBeUndefined();
+      expect(await once([])).toBeUndefined();
+      expect(await inbox.once('stock', messageOf('z'), async () => {})).toBe(false);
+      expect(await releasedClaim('a')).toBe(false);
+    });
+
+    it('tells the sources of foreign CloudEvents apart', async () => {
+      const { once } = await createBatchInbox();
+      const from = (...sources: string[]) => sources.map((source) => messageOf('1', source));
+      expect(await once([...from('/billing', '/crm', '/billing'), messageOf('2', '/crm')])).toEqual([0, 1, 3]);
+      expect(await once([...from('/crm', '/shop', '/billing'), messageOf('2', '/crm')])).toEqual([1]);
+    });
+
+    it('gives each message to one of the batches that overlap in any order', async () => {
+      const { once } = await createBatchInbox();
+      const batch = batchOf(...Array.from({ length: 5_000 }, (_, index) => `id-${index}`));
+      const found = await Promise.all([batch, batch.toReversed(), batch, batch.toReversed()].map(once));
+      expect(found.flatMap((indexes) => indexes ?? [])).toHaveLength(5_000);
+    });
+
+    it('fails as a whole, even if the callback blames one message or swallows an error', async () => {
+      const { inbox, once } = await createBatchInbox();
+      const batch = batchOf('a', 'b');
+      const partial = inbox.once('stock', batch, () => Promise.reject(new BatchFailed(new Map([[0, new Error()]]))));
+      await expect(partial).rejects.toMatchObject({ code: 'HANDLER_FAILED', cause: expect.any(BatchFailed) });
+      const swallowed = inbox.once('stock', batch, async (sql) => void (await sql.query('SELECT 1/0').catch(() => {})));
+      await expect(swallowed).rejects.toThrow('rolled back');
+      expect(await once(batch)).toEqual([0, 1]);
+    });
+  });
 
   it('treats an empty id or source as absent, and has the bus count its duplicates', async () => {
     const inbox = new PostgresInbox({ transaction: pgTransactions<pg.PoolClient>(pool) });
