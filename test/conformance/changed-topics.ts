@@ -132,6 +132,25 @@ export function describeChangedTopics(bootstrap: () => string): void {
     });
   });
 
+  it('after a group is moved to offsets without records, its backlog has the time of the next event', async () => {
+    await create(Prices.name, 1);
+    const producers = range(0, 10).map((each) => operator.producer({ transactionalId: `${Prices.name}-${each}` }));
+    for (const producer of producers) {
+      await producer.initTransactions();
+      producer.beginTransaction();
+      await producer.send({ topic: Prices.name, value: '1' });
+    }
+    for (const producer of producers) await producer.commitTransaction();
+    const bus = createBus();
+    await bus.start();
+    const history = () => Array.fromAsync(bus.history(Prices), ({ message }) => message.timestampMs);
+    await until('the ten markers are written', async () => (await history()).length === 10);
+    await bus.publish(Prices, 2);
+    const group = bus.group(Prices);
+    (await admin.groups.alterOffsets(group.name, [{ topic: Prices.name, partition: 0, offset: 10 }])).check();
+    expect((await group.backlog()).oldestAtMs).toBe((await history())[10]);
+  });
+
   describe('after a topic is re-created', () => {
     it.each([1, 2, 4])('with %i partitions, subscribers and tables read all of the new one', async (partitions) => {
       const bus = createBus();

@@ -74,18 +74,26 @@ export async function oldestUnfinished(
   groupId: string,
 ): Promise<number | undefined> {
   const behind = (await partitionLags(client.cluster, admin, channel, groupId)).filter(({ lag }) => lag > 0);
-  const byName = (offsetOf: (of: PartitionLag) => number): Map<string, number> =>
-    new Map(behind.map((each) => [`${channel}/${each.partition}`, offsetOf(each)]));
-  const records = readRecords(client, behind, {
-    startOffsets: byName(({ position }) => position),
-    ends: byName(({ position, end }) => Math.min(end, position + LOOKAHEAD)),
-    idleTimeoutMs: TIMEOUT_MS,
-    signal: new AbortController().signal,
-    partitionMaxBytes: HEAD_FETCH_BYTES,
-  });
+  const read = (parts: readonly PartitionLag[], count: number): ReturnType<typeof readRecords> =>
+    readRecords(client, parts, {
+      startOffsets: new Map(parts.map(({ partition, position }) => [`${channel}/${partition}`, position])),
+      ends: new Map(parts.map((each) => [`${channel}/${each.partition}`, Math.min(each.end, each.position + count)])),
+      idleTimeoutMs: TIMEOUT_MS,
+      signal: new AbortController().signal,
+      partitionMaxBytes: HEAD_FETCH_BYTES,
+    });
   const firsts = new Map<number, number>();
-  for await (const { partition, timestampMs } of records)
+  for await (const { partition, timestampMs } of read(behind, LOOKAHEAD))
     if (!firsts.has(partition)) firsts.set(partition, timestampMs);
+  // Compaction, or many transactions that end together, can leave a longer gap.
+  for (const each of behind.filter(
+    ({ partition, position, end }) => !firsts.has(partition) && position + LOOKAHEAD < end,
+  )) {
+    for await (const { timestampMs } of read([each], Infinity)) {
+      firsts.set(each.partition, timestampMs);
+      break;
+    }
+  }
   return firsts.size === 0 ? undefined : Math.min(...firsts.values());
 }
 

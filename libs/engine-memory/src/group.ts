@@ -10,6 +10,8 @@ export interface Member {
   /** Resolves with true once the partition's runs have ended and are committed, or with false after `keep`. */
   give(partition: MemoryPartition): Promise<boolean>;
   keep(partition: MemoryPartition): void;
+  /** The current state after the committed offset of a partition that the member reads. */
+  progressIn(partition: MemoryPartition): Progress | undefined;
 }
 
 interface PartitionSource {
@@ -39,7 +41,7 @@ export class MemoryGroup {
     return this.#members.filter(({ options }) => options.isRouted !== true).length;
   }
 
-  /** The number of messages of a channel that it has not committed. */
+  /** The number of messages of a channel that it has not finished. */
   lag(channel: string): number {
     return this.store.partitionsOf(channel).reduce((sum, partition) => sum + this.lagIn(partition), 0);
   }
@@ -52,7 +54,11 @@ export class MemoryGroup {
   }
 
   lagIn(partition: MemoryPartition): number {
-    return partition.endOffset - this.committed(partition);
+    const position = this.committed(partition);
+    const progress = this.#owners.get(partition)?.progressIn(partition) ?? this.progress.get(partition);
+    const ranges = progress?.finished ?? [];
+    const listed = ranges.reduce((sum, { from, until }) => sum + Math.max(0, until - Math.max(position, from)), 0);
+    return Math.max(0, partition.endOffset - position - Math.max(listed, progress?.summary?.finishedCount ?? 0));
   }
 
   /** The offset at which the group resumes a partition. */

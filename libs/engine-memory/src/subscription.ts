@@ -5,6 +5,7 @@ import {
   HistoryWatch,
   PartitionDispatcher,
   type StoredMessages,
+  type Progress,
   type Subscription,
   type SubscriptionCapacity,
   type SubscriptionOptions,
@@ -159,6 +160,10 @@ export class MemorySubscription implements Subscription, Member {
   keep(partition: MemoryPartition): void {
     const state = this.#states.get(partition);
     if (state !== undefined) this.#dispatcher.keep(state.assigned);
+  }
+
+  progressIn(partition: MemoryPartition): Progress | undefined {
+    return this.#states.get(partition)?.assigned.progress;
   }
 
   /** Offers messages until the partition is exhausted or the dispatcher is full. */

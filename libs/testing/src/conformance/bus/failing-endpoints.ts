@@ -17,11 +17,10 @@ export function describeFailingEndpoints(kit: Kit): void {
       bus.work(jobs, (job) => {
         if (seen.push(job) < 3) throw new Postponement(-1_000);
       });
-      await bus.enqueue(jobs, 1, kit.tested.hasJobStore === true ? { tenant: 'a' } : {});
+      await bus.enqueue(jobs, 1, { tenant: 'a' });
       expect(await atLeast(3, seen)).toEqual([1, 1, 1]);
     });
 
-    if (kit.tested.hasJobStore !== true) return;
     describeResume(kit);
     describeOldestWait(kit);
   });
@@ -49,7 +48,8 @@ function describeResume(kit: Kit): void {
       throw errors[job];
     });
     await bus.start();
-    for (const job of Object.keys(errors)) await bus.enqueue(jobs, job, { tenant: job === 'other' ? 'b' : 'a', key: job });
+    for (const job of Object.keys(errors))
+      await bus.enqueue(jobs, job, { tenant: job === 'other' ? 'b' : 'a', key: job });
     await bus.enqueue(jobs, 'next', { tenant: 'a', key: 'slowed' });
     await atLeast(5, running);
     gate.open();

@@ -1,6 +1,7 @@
 import { describe } from '@jest/globals';
 import type { Kit } from '../kit.js';
 import { describeChangedContracts } from './changed-contracts.js';
+import { describeFailingEndpoints } from './failing-endpoints.js';
 import { describeJobAdmission } from './job-admission.js';
 import { describeJobKinds } from './job-kinds.js';
 import { describeJobOptions } from './job-options.js';
@@ -10,6 +11,7 @@ import { describeJobReads } from './job-reads.js';
 import { describeJobSets } from './job-sets.js';
 import { describeKeyStalls } from './key-stalls.js';
 import { describeLongJobs } from './long-jobs.js';
+import { describeJobHistory } from './replays.js';
 import { describeStoredRepairs } from './stored-repairs.js';
 import { describeStoredSchedules } from './stored-schedules.js';
 import { describeTenants } from './tenants.js';
@@ -29,6 +31,8 @@ export function describeJobFeatures(kit: Kit): void {
     describeLongJobs(kit);
     describeKeyStalls(kit);
     describeTenants(kit);
+    describeFailingEndpoints(kit);
+    describeJobHistory(kit);
     describeStoredSchedules(kit);
     describeChangedContracts(kit);
     describeStoredVersions(kit);

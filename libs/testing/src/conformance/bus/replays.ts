@@ -1,6 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
-import { json, queue, text, topic } from '@trunkline/bus';
-import type { Kit } from '../kit.js';
+import { RetryLater, json, queue, text, topic } from '@trunkline/bus';
+import { until } from '../../until.js';
+import { Gate, type Kit, WAIT_MS, atLeast } from '../kit.js';
 import { MISUSE } from './job-names.js';
 import { started } from './tracked-jobs.js';
 
@@ -9,6 +10,7 @@ const MALFORMED = { ...text(), contentType: 'application/json' };
 export function describeReplays(kit: Kit): void {
   describe('replays', () => {
     describeFilters(kit);
+    describeGroupBacklog(kit);
   });
 }
 
@@ -24,8 +26,8 @@ function describeFilters(kit: Kit): void {
     await bus.publish(events, 4, { key: Uint8Array.of(0xff) });
     const found = await all(bus.history(events, { key: 'acme' }));
     expect(found.map(({ payload }) => payload)).toEqual([1, 2, 3]);
-    const [since, until] = [{ offset: found[1]!.message.offset }, { offset: found[2]!.message.offset }];
-    expect(await payloads(bus.history(events, { key: 'acme', since, until }))).toEqual([2]);
+    const range = { since: { offset: found[1]!.message.offset }, until: { offset: found[2]!.message.offset } };
+    expect(await payloads(bus.history(events, { key: 'acme', ...range }))).toEqual([2]);
     expect(await payloads(bus.history(events, { key: Uint8Array.of(0xff) }))).toEqual([4]);
     expect(await payloads(bus.history(events, { key: 'nobody' }))).toEqual([]);
     await expect(payloads(bus.history(events, { key: 'globex' }))).rejects.toMatchObject({ code: 'DECODE_FAILED' });
@@ -55,10 +57,52 @@ function describeFilters(kit: Kit): void {
     for (const list of [[], [placed, foreign], [placed, orders as never]])
       await expect(payloads(bus.history(list))).rejects.toMatchObject(MISUSE);
   });
+}
 
-  if (kit.tested.hasJobStore !== true) return;
+function describeGroupBacklog(kit: Kit): void {
+  it("can be awaited, because any process reads a group's unfinished events and the time of the oldest", async () => {
+    const usage = topic(kit.name('usage'), json<string>(), { partitions: 2 });
+    const [metering, invoices] = [kit.bus('metering'), await started(kit, 'invoices')];
+    const group = invoices.group(usage, 'metering');
+    expect(await group.backlog()).toEqual({ events: 0, oldestAtMs: undefined });
+    const times = new Map<string, number | undefined>();
+    for (const key of ['finished', 'postponed', 'running', 'finished later']) {
+      await invoices.publish(usage, key, { key });
+      const [past] = await all(invoices.history(usage, { key }));
+      times.set(key, past!.message.timestampMs);
+      await until('the clock has advanced', () => Date.now() > past!.message.timestampMs);
+    }
+    expect(await group.backlog()).toEqual({ events: 4, oldestAtMs: times.get('finished') });
 
-  it("read one key's jobs of a list of kinds", async () => {
+    const [gate, seen] = [new Gate(), [] as string[]];
+    let isPostponing = true;
+    metering.subscribe(usage, async (event) => {
+      seen.push(event);
+      if (event === 'running') await gate.passed;
+      if (event === 'postponed' && isPostponing) throw new RetryLater(seen.length < 5 ? -1 : 50);
+    });
+    await metering.start();
+    await atLeast(4, seen);
+    const reaches = (events: number, oldest: string): Promise<unknown> =>
+      until(
+        `the oldest event is "${oldest}"`,
+        async () => {
+          expect(await group.backlog()).toEqual({ events, oldestAtMs: times.get(oldest) });
+          return true;
+        },
+        WAIT_MS,
+      );
+    await reaches(2, 'postponed');
+    isPostponing = false;
+    await reaches(1, 'running');
+    gate.open();
+    await reaches(0, 'none');
+    await expect(invoices.group(queue(kit.name('jobs'), json())).backlog()).rejects.toMatchObject(MISUSE);
+  });
+}
+
+export function describeJobHistory(kit: Kit): void {
+  it("replays one key's jobs of a list of kinds", async () => {
     const media = queue(kit.name('media'), json(), { partitions: 2 });
     const [resize, scan] = [media.jobKind('resize', json<number>()), media.jobKind('scan', json<number>())];
     const label = media.jobKind('label', text());
