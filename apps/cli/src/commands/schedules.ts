@@ -1,14 +1,22 @@
-import { type Command, Option } from 'commander';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import { CliError } from '../core/errors.js';
 import { suggestionFor } from './mistyped.js';
 import { duration, lazyAction, withPageOptions, withPayloadOptions } from './run.js';
 
 const load = () => import('../jobs/schedules.js');
 
+/** A time needs its zone, because the operator's may differ from the schedule's. `Date.parse` accepts February 30. */
+function time(text: string): number {
+  const [, day] = /^(\d{4}-\d\d-\d\d)(T.+(Z|[+-]\d\d:\d\d))?$/.exec(text) ?? [];
+  const atMs = Date.parse(text);
+  if (day !== undefined && atMs >= 0 && new Date(day).toISOString().startsWith(day)) return atMs;
+  throw new InvalidArgumentError('Expected a time with its zone, such as 2026-01-31T12:00:00Z, or a date in UTC.');
+}
+
 export function addSchedules(program: Command): void {
   const schedules = program
     .command('schedules')
-    .description('list schedules, and show, edit, run or delete stored ones');
+    .description('list and run schedules, and show, edit or delete stored ones');
   const list = lazyAction(async () => (await load()).list);
   withPageOptions(schedules.command('list [queue]', { isDefault: true }), 'id')
     .description("list the services' schedules with their last and next run, or the stored schedules of a queue")
@@ -34,8 +42,9 @@ export function addSchedules(program: Command): void {
     )
     .action(lazyAction(async () => (await load()).edit));
   schedules
-    .command('run-now <queue> <id>')
-    .description('enqueue an additional run of a stored schedule; its next time stays')
+    .command('run-now <name> [id]')
+    .description('run a schedule once more: SERVICE.NAME, or the queue and id of a stored one; its next time stays')
+    .option('--at <time>', "the atMs that the handler of a service's schedule sees (default: now)", time)
     .action(lazyAction(async () => (await load()).runNow));
   schedules
     .command('delete <queue> <id>')

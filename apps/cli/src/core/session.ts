@@ -149,7 +149,7 @@ export class Session {
     if (isRedis(target)) {
       const problem = `this command needs a Kafka-protocol cluster, but ${chosenBy} names Redis`;
       throw new CliError(
-        `${problem}; Redis supports console, queues, jobs, tenants, sets, schedules, dead, groups pause, groups resume, groups reset, groups delete, request, produce, consume and tail`,
+        `${problem}; Redis supports console, queues, jobs, tenants, sets, schedules, dead, groups describe, groups pause, groups resume, groups reset, groups delete, request, produce, consume and tail`,
       );
     }
     const { tls, sasl } = await credentialsOf(target);

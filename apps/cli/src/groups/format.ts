@@ -39,7 +39,7 @@ export interface DescribedGroup {
   readonly type: string;
   readonly state: string;
   readonly members: readonly DescribedMember[];
-  /** Only for a group of the job store, which counts its members and does not describe them. */
+  /** Only for a group of the job store or of Redis, whose members are counted and not described. */
   readonly workers?: number;
   readonly partitions: readonly PartitionLag[];
 }
@@ -49,14 +49,14 @@ export function formatGroup(described: DescribedGroup, isColored = false): strin
   const ownerOf = new Map(
     members.flatMap((member) => member.partitions.map((topicPartition) => [topicPartition, member] as const)),
   );
-  const unassigned = members.length === 0 ? 'none' : '?';
+  const unassigned = members.length + workers === 0 ? 'none' : '?';
   const table = formatTable(
     {
       head: ['topic', 'partition', 'committed', 'end', 'lag', 'consumer'],
       rows: partitions.map(({ topic, partition, committed, end, lag }) => {
         const owner = ownerOf.get(`${topic}/${partition}`);
         const owned = owner === undefined ? unassigned : `${owner.clientId} at ${owner.host}`;
-        const reader = workers > 0 || (type === 'share' && members.length > 0) ? 'shared' : owned;
+        const reader = members.length + workers > 0 && (type === 'share' || type === 'job-store') ? 'shared' : owned;
         return [topic, partition, committed, end, lag, reader];
       }),
       empty: type === 'share' ? 'no start offsets' : 'no committed offsets',

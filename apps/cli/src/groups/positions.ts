@@ -1,3 +1,4 @@
+import type { InspectedChannel, InspectedGroup } from '@trunkline/bus/engine';
 import { offsetsAt } from '@trunkline/client';
 import { shellCommand } from '@trunkline/kernel';
 import { CliError } from '../core/errors.js';
@@ -51,15 +52,25 @@ async function onKafka(session: Session, groupId: string): Promise<GroupPosition
   };
 }
 
+/** A group on Redis, with the channel that it reads. Throws CliError if there is none. */
+export async function inspectGroup(
+  session: Session,
+  group: string,
+): Promise<InspectedChannel & { inspected: InspectedGroup }> {
+  for (const channel of await (
+    await session.engine()
+  ).capabilities.admin!.inspect!()) {
+    const inspected = channel.groups.find((each) => each.group === group);
+    if (inspected !== undefined) return { ...channel, inspected };
+  }
+  throw new CliError(`there is no group ${group}; a subscriber's group is named TOPIC.SERVICE`);
+}
+
 async function onRedis(session: Session, group: string): Promise<GroupPositions> {
-  const { inspect, offsetRanges, moveGroup } = (await session.engine()).capabilities.admin!;
-  const found = (await inspect!()).find(({ groups }) => groups.some((each) => each.group === group));
-  if (found === undefined)
-    throw new CliError(`there is no group ${group}; a subscriber's group is named TOPIC.SERVICE`);
-  if (found.isWork)
-    throw new CliError(`group ${group} works on a queue; use "trunkline queues" or "trunkline dead redrive"`);
-  const { channel } = found;
-  const { members, partitions } = found.groups.find((each) => each.group === group)!;
+  const { offsetRanges, moveGroup } = (await session.engine()).capabilities.admin!;
+  const { channel, isWork, inspected } = await inspectGroup(session, group);
+  if (isWork) throw new CliError(`group ${group} works on a queue; use "trunkline queues" or "trunkline dead redrive"`);
+  const { members, partitions } = inspected;
   return {
     topics: [channel],
     hasMembers: members > 0,

@@ -62,6 +62,6 @@ export async function requireOwnOffsets(session: Session, group: string): Promis
   throw new CliError(`group ${group} belongs to the job store and has no offsets; ${advice}`);
 }
 
-function stateOf(workers: number): string {
+export function stateOf(workers: number): string {
   return workers > 0 ? 'Stable' : 'Empty';
 }

@@ -6,6 +6,7 @@ import { payloadText, shownVersion } from '../core/payload.js';
 import type { Session } from '../core/session.js';
 import { type TableView, formatFields, quoted } from '../core/table.js';
 import { formatTime } from '../core/time.js';
+import { runSchedule } from '../queues/run-schedule.js';
 import { schedules as listForServices } from '../queues/schedules.js';
 import { requireStored } from '../queues/stored.js';
 import { type PayloadOptions, hasNewPayload, newPayload } from './new-payload.js';
@@ -69,7 +70,14 @@ export async function edit(session: Session, queue: string, id: string, options:
   await show(session, queue, id);
 }
 
-export async function runNow(session: Session, queue: string, id: string): Promise<void> {
+export async function runNow(
+  session: Session,
+  queue: string,
+  id: string | undefined,
+  { at }: { readonly at?: number },
+): Promise<void> {
+  if (id === undefined) return await runSchedule(session, queue, at);
+  if (at !== undefined) throw new UsageError("--at needs a service's schedule; a stored schedule's job has no atMs");
   const records = await recordsOf(session, queue);
   const run = await records.runNow(id, { tracked: (await isTracked(session, queue)) === true });
   if (run === undefined) throw unknownSchedule(queue, id);

@@ -12,6 +12,7 @@ export type StoredQueues = ReadonlyMap<string, EngineQueue>;
 
 export interface DeclaredSchedule extends ScheduleSummary {
   /** The queue of its service. */
+  readonly channel: string;
   readonly stored: EngineQueue;
 }
 
@@ -64,7 +65,7 @@ export async function declaredSchedules(
   const schedules = [...queues].map(async ([channel, stored]) => {
     const fullName = (name: string): string => `${serviceOfSchedules(channel)}.${name}${SCHEDULE_SUFFIX}`;
     const summaries = await summarizeSchedules(stored, (name) => announced?.get(fullName(name)) ?? 0);
-    return summaries.map((summary) => [fullName(summary.name), { ...summary, stored }] as const);
+    return summaries.map((summary) => [fullName(summary.name), { ...summary, channel, stored }] as const);
   });
   return new Map((await Promise.all(schedules)).flat());
 }

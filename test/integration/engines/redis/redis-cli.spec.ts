@@ -13,6 +13,7 @@ import {
   freePort,
   startRedis,
   startRedisCluster,
+  until,
   whyLeftOut,
 } from '@trunkline/testing';
 import { CommandLine } from '../../../e2e/command.js';
@@ -117,6 +118,23 @@ describeUnless(whyLeftOut('redis-server'), 'the trunkline command on Redis', () 
     });
     expect(followed).toMatchObject({ code: 130, stdout: expect.stringMatching(/three\n.*four\n$/) });
     expect((await command.run(['consume', 'orders.placed', '-p', '2'])).stderr).toContain('it has 0 to 1');
+  });
+
+  it('describes a group of subscribers, and one of workers', async () => {
+    const subscriber = service.subscribe(Placed, () => {}, { from: 'earliest' });
+    const group = service.group(Placed);
+    await until('it has caught up', async () => (await group.backlog()).events === 0);
+    subscriber.pause();
+    for (const value of ['five', 'six']) await service.publish(Placed, value, { key: 'k' });
+    const [described] = await command.values('groups', 'describe', group.name);
+    expect(described).toMatchObject({ group: 'orders.placed.press', state: 'Stable', workers: 1 });
+    const { partitions } = described as { partitions: Record<'committed' | 'end' | 'lag', number>[] };
+    expect(partitions.map(({ committed, end, lag }) => `${end - committed} ${lag}`).toSorted()).toEqual(['0 0', '2 2']);
+    expect((await command.run(['groups', 'describe', GROUP])).stdout).toContain(
+      `${GROUP}: job-store, Stable, members: 1`,
+    );
+    const unknown = await command.run(['groups', 'describe', 'orders.placed.nobody']);
+    expect(unknown).toMatchObject({ code: 1, stderr: expect.stringContaining('there is no group') });
   });
 
   it('reports commands that need a Kafka cluster and unreachable servers, without printing passwords', async () => {

@@ -74,7 +74,30 @@ function useApp(engine: 'broker' | 'redis', jobStore: boolean): void {
   }, WAIT_MS);
 }
 
+function onDeclaredSchedules(): void {
+  it('runs a declared schedule now, or for another time, and keeps its next run', async () => {
+    const times: number[] = [];
+    await app.schedule('close.month', cron('0 3 1 1 *'), ({ atMs }) => void times.push(atMs)).ready();
+    const nextMs = async () => ((await run('schedules list')) as { nextMs?: number }[])[0]?.nextMs;
+    const [before, startedMs] = [await until('it is listed', nextMs, WAIT_MS), Date.now()];
+    await run('schedules run-now shop.close.month');
+    await run('schedules run-now shop.close.month.schedule --at 2026-01-31T12:00:00Z');
+    await run('schedules run-now shop.close.month --at 2099-01-01');
+    await until('three runs', () => times.length === 3, WAIT_MS);
+    const [past, now, future] = times.toSorted((a, b) => a - b);
+    expect({ past, future }).toEqual({ past: Date.UTC(2026, 0, 31, 12), future: Date.UTC(2099, 0, 1) });
+    expect(now).toBeGreaterThanOrEqual(startedMs);
+    expect(await nextMs()).toBe(before);
+    expect(await failure('schedules run-now shop.close')).toContain('there is no schedule shop.close');
+    for (const time of ['42', 'latest', '2026-02-30', '2026-01-31T12:00'])
+      expect(await failure('schedules run-now shop.close.month --at', time)).toContain('Expected a time');
+    expect(await failure('schedules run-now bills yearly --at 2026-01-31')).toContain('--at');
+  });
+}
+
 function onEveryStore(): void {
+  onDeclaredSchedules();
+
   it('shows why a job failed and when it runs again, and lists several states', async () => {
     await app.enqueue(Bills, 'fine', { id: 'later', delayMs: HOUR_MS });
     await app.enqueue(Bills, 'throw', { id: 'waits' });
