@@ -40,7 +40,6 @@ export const DECLARED = [Rare, Long, Retried, Delayed, Burst, PausedJobs];
 export const PROBLEMS = [
   'queue-without-workers ok-rare',
   'old-waiting-job ok-burst',
-  'old-waiting-job ok-retried',
   'old-waiting-job ok-held',
   'subscriber-behind ok-replay.ok-steady',
   'subscriber-behind ok-paused.ok-steady',

@@ -105,7 +105,7 @@ const QUEUE_COLUMNS: readonly Column<QueueSummary>[] = [
   },
   {
     id: 'oldest',
-    header: 'Oldest',
+    header: 'Oldest wait',
     numeric: true,
     value: ({ oldestWaitingMs }) => oldestWaitingMs,
     cell: ({ oldestWaitingMs }) => <Amount value={oldestWaitingMs} format={formatDuration} />,

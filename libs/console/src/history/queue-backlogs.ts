@@ -5,13 +5,13 @@ import type { ConsoleContext } from '../core/context.js';
 import type { Inventory } from '../inventory/inventory.js';
 import { backlogOf, earliest, isAuxiliary } from '../inventory/queue-statistics.js';
 import { type ClusterState, isOffline, sum } from '../inventory/source.js';
-import { SCHEDULE_SUFFIX, findOldestWaiting, scheduleEntries } from '../inventory/stored-queues.js';
+import { SCHEDULE_SUFFIX, scheduleEntries } from '../inventory/stored-queues.js';
 import { Timestamps } from '../inventory/timestamps.js';
 import type { QueueStats } from '../queues/api-types.js';
 import type { ServiceDirectory } from '../services/directory.js';
 
 /** What the history needs to know about a queue or a schedule. */
-export type Backlog = Pick<QueueStats, 'name' | 'workers' | 'unfinished' | 'isStored' | 'oldestWaiting' | 'oldestAtMs'>;
+export type Backlog = Pick<QueueStats, 'name' | 'workers' | 'unfinished' | 'oldestWaitingMs' | 'oldestAtMs'>;
 
 /** Measures the backlogs of all queues, without the dead letters, delays, pauses and limits that the screens show. */
 export class QueueBacklogs {
@@ -95,10 +95,8 @@ export class QueueBacklogs {
 }
 
 async function storedBacklog(name: string, stored: EngineQueue): Promise<Backlog> {
-  const { counts, workers } = await stored.stats();
-  const unfinished = counts.waiting + counts.running + counts.retrying;
-  const oldestWaiting = counts.waiting === 0 ? undefined : await findOldestWaiting(stored);
-  return { name, workers, unfinished, isStored: true, oldestWaiting };
+  const { counts, workers, oldestWaitingMs } = await stored.stats();
+  return { name, workers, unfinished: counts.waiting + counts.running + counts.retrying, oldestWaitingMs };
 }
 
 async function fulfilled(lists: readonly Promise<readonly Backlog[]>[]): Promise<readonly Backlog[]> {

@@ -2,7 +2,6 @@ import { asError, sleep } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
 import type { Inventory } from '../inventory/inventory.js';
 import { sum } from '../inventory/source.js';
-import { SCHEDULE_SUFFIX } from '../inventory/stored-queues.js';
 import type { ServiceDirectory } from '../services/directory.js';
 import { OutcomeSum } from '../services/outcomes.js';
 import { type Backlog, QueueBacklogs } from './queue-backlogs.js';
@@ -43,9 +42,9 @@ function recordWaits(directory: ServiceDirectory, backlogs: readonly Backlog[], 
 
 /** Only for a queue of the job store is it known which jobs wait. Otherwise the oldest unfinished one counts. */
 export function longestWaitMs(stats: Backlog, running: number, atMs: number): number | undefined {
-  const { unfinished, isStored, oldestWaiting, oldestAtMs } = stats;
+  const { unfinished, oldestWaitingMs, oldestAtMs } = stats;
   if (unfinished === undefined) return undefined;
-  if (isStored === true && !stats.name.endsWith(SCHEDULE_SUFFIX)) return atMs - (oldestWaiting?.sinceMs ?? atMs);
+  if (oldestWaitingMs !== undefined) return oldestWaitingMs;
   if (unfinished <= running) return 0;
   return oldestAtMs === undefined ? undefined : atMs - oldestAtMs;
 }

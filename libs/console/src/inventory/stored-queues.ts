@@ -87,7 +87,7 @@ export async function scheduleEntries(
   return schedules.map((summary) => [fullName(summary.name), { channel, stored, summary }]);
 }
 
-export async function findOldestWaiting(stored: EngineQueue): Promise<OldestWaiting | undefined> {
+async function findOldestWaiting(stored: EngineQueue): Promise<OldestWaiting | undefined> {
   const [job] = (await stored.list({ order: 'oldest', state: 'waiting', limit: 1 })).jobs;
   if (job === undefined) return undefined;
   const tenant = job.tenant === undefined ? undefined : await stored.tenants.get(job.tenant);

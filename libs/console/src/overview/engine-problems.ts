@@ -7,7 +7,7 @@ import type { Problem, QueueSummary } from './api-types.js';
 import { pauseOf } from './pauses.js';
 import { counted, duration, href, someOf } from './wording.js';
 
-/** A queue is behind if jobs are waiting and its oldest one is older than this. */
+/** A queue is behind if its oldest wait is longer than this. */
 const OLD_JOB_MS = 60_000;
 /** Unresolved dead letters are new until the latest is this old. */
 const NEW_DEAD_LETTER_MS = 86_400_000;
@@ -18,10 +18,8 @@ export function queueProblems(sample: Sample, queue: QueueSummary): readonly Pro
   const common = { subject: name, action, ...(isPaused ? { isPaused } : pauseOf(sample, name, workersGroup(name))) };
   const backlog = `${counted(waiting, 'job')} ${waiting === 1 ? 'is' : 'are'} waiting`;
   if (workers === 0) {
-    const detail =
-      waiting === 0
-        ? 'It is empty, but new jobs will wait.'
-        : `${backlog}, the oldest for ${duration(oldestWaitingMs)}.`;
+    const age = oldestWaitingMs === 0 ? '' : `, the oldest for ${duration(oldestWaitingMs)}`;
+    const detail = waiting === 0 ? 'It is empty, but new jobs will wait.' : `${backlog}${age}.`;
     const severity = waiting === 0 ? 'warning' : 'critical';
     return [
       {
@@ -37,9 +35,7 @@ export function queueProblems(sample: Sample, queue: QueueSummary): readonly Pro
   if (waiting === 0 || oldestWaitingMs < OLD_JOB_MS) return [];
   const title = `The oldest job in ${name} is ${duration(oldestWaitingMs)} old`;
   const detail = waitReason === undefined ? `${backlog}.` : `${waitReason} In all, ${backlog}.`;
-  const tenant = sample.queues?.queues.find((each) => each.name === name)?.oldestWaiting?.tenant;
-  const pause = tenant?.settings.isPaused === true && { isPaused: true as const };
-  return [{ id: `old ${name}`, kind: 'old-waiting-job', severity: 'warning', title, detail, ...common, ...pause }];
+  return [{ id: `old ${name}`, kind: 'old-waiting-job', severity: 'warning', title, detail, ...common }];
 }
 
 export function scheduleProblems({ queues }: Sample): readonly Problem[] {

@@ -62,10 +62,10 @@ it('streams the problems that processes announce, critical ones first', async ()
 });
 
 it(
-  'reports an old job only if jobs are waiting behind the running ones',
+  'reports an old job of a log-based queue only if jobs are waiting behind the running ones',
   async () => {
     const store = new MemoryStore();
-    const Reports = queue('reports', json<number>());
+    const Reports = queue('reports', json<number>(), { sharing: 'partitions' });
     const worker = resources.service('worker', memory({ store }));
     let finish = () => {};
     const finished = new Promise<void>((resolve) => (finish = resolve));

@@ -1,6 +1,7 @@
 import { callList } from '../calls/call-views.js';
 import { sum } from '../inventory/source.js';
 import type { QueueStats } from '../queues/api-types.js';
+import { longestWaitMs } from '../history/wait-sampler.js';
 import { backlogReasons } from '../queues/wait-reasons.js';
 import { type CatalogEntry, consumerCount, isNeverRead } from '../sampling/catalog.js';
 import { reportedSteps, writeRate } from '../sampling/rates.js';
@@ -91,14 +92,14 @@ function queueSummary(
   const workers = consumerCount(queue);
   const running = workers === 0 ? 0 : sum(queue.handlers.map(({ handler }) => handler.inFlight));
   const waiting = statistics?.unfinished === undefined ? undefined : Math.max(0, statistics.unfinished - running);
-  const oldestAtMs = waiting === 0 ? undefined : statistics?.oldestAtMs;
+  const waitMs = statistics && waiting !== 0 ? longestWaitMs(statistics, running, sample.takenAtMs) : undefined;
   return {
     name: queue.name,
     addedPerSecond: perSecond,
     attempts: totalRate(queue.handlers),
     trend,
     waiting,
-    oldestWaitingMs: oldestAtMs === undefined ? undefined : Math.max(0, sample.takenAtMs - oldestAtMs),
+    oldestWaitingMs: waitMs && Math.max(0, waitMs),
     waitReason: statistics && waiting !== 0 ? whyWaiting(sample, queue, statistics) : undefined,
     workers,
     isPaused: statistics?.isPaused ?? false,
@@ -108,10 +109,10 @@ function queueSummary(
 function whyWaiting({ takenAtMs }: Sample, queue: Readonly<CatalogEntry>, statistics: QueueStats): string | undefined {
   if (statistics.unfinished === undefined) return undefined;
   const handlers = queue.handlers.map(({ handler }) => handler);
-  const reasons = backlogReasons(statistics, handlers, takenAtMs);
-  const text = reasons.map((reason) => reason.text).join(' ');
-  const taken = 'It is in a backoff, or a worker has taken it.';
-  if (text === '') return statistics.isPaused ? 'The queue is paused.' : taken;
-  const { oldestWaiting, oldestAtMs = Infinity } = statistics;
-  return (oldestWaiting?.sinceMs ?? 0) > oldestAtMs ? `${taken} A later job has not started: ${text}` : text;
+  const { oldestWaiting, oldestWaitingMs = 0, isPaused } = statistics;
+  // A job that could start is not held by its tenant, even if an older job is.
+  const job = oldestWaiting && oldestWaitingMs > 0 ? { ...oldestWaiting, tenant: undefined } : oldestWaiting;
+  const reasons = backlogReasons({ ...statistics, oldestWaiting: job }, handlers, takenAtMs);
+  if (reasons.length > 0) return reasons.map(({ text }) => text).join(' ');
+  return isPaused ? 'The queue is paused.' : 'It is in a backoff, or a worker has taken it.';
 }

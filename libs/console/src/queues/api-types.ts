@@ -58,6 +58,8 @@ export interface QueueStats {
   readonly oldestAtMs?: number | undefined;
   /** Only in the job store. */
   readonly oldestWaiting?: OldestWaiting | undefined;
+  /** As in `bus.backlog`: it leaves out the jobs that no worker could start. Only for a queue of the job store. */
+  readonly oldestWaitingMs?: number | undefined;
   /** Absent if there are too many to count. */
   readonly delayed?: number | undefined;
   readonly nextDueAtMs?: number | undefined;

@@ -29,8 +29,8 @@ const UNKNOWN: WaitReason = {
 /** Why a delayed, waiting or retrying job has not started. It names only causes that the facts show. */
 export function waitReasons(queue: QueueFacts, job: JobFacts): WaitReason[] {
   const reasons = [...pauses(queue, job), ...missingWorkers(queue, job), ...timers(queue, job)];
-  if (reasons.length === 0)
-    reasons.push(...keyOrder(queue, job), ...tenantLimits(queue, job), ...workerLimits(queue, job));
+  if (reasons.length === 0) reasons.push(...keyOrder(queue, job));
+  if (reasons.length === 0) reasons.push(...tenantLimits(queue, job), ...workerLimits(queue, job));
   return reasons.length === 0 ? [UNKNOWN] : reasons;
 }
 
@@ -38,7 +38,12 @@ export function waitReasons(queue: QueueFacts, job: JobFacts): WaitReason[] {
 export function backlogReasons(stats: QueueStats, handlers: readonly AnnouncedHandler[], nowMs: number): WaitReason[] {
   const { isStored, oldestWaiting, unfinished = 0 } = stats;
   const hasWaiting = isStored === true ? oldestWaiting !== undefined : unfinished > runningIn(handlers);
-  return hasWaiting ? waitReasons({ stats, handlers, nowMs }, { state: 'waiting', ...oldestWaiting }) : [];
+  const reasons = hasWaiting ? waitReasons({ stats, handlers, nowMs }, { state: 'waiting', ...oldestWaiting }) : [];
+  const tenant = oldestWaiting?.tenant;
+  if (!tenant?.counts.retrying) return reasons;
+  // The job's key is not known here, and nothing shows that the tenant's rate has been reached.
+  const text = `The tenant ${tenant.name} has ${counted(tenant.counts.retrying, 'job')} in a backoff. Later jobs with the same key wait.`;
+  return reasons.map((reason) => (reason.code === 'tenant-rate' ? { code: 'key', text } : reason));
 }
 
 function* pauses({ stats }: QueueFacts, { tenant }: JobFacts): Reasons {

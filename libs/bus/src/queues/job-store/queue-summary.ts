@@ -17,6 +17,8 @@ export interface QueueSummary {
   readonly unfinished: number;
   /** When the first of them to be enqueued became available. */
   readonly oldestAtMs: number | undefined;
+  /** As in `bus.backlog`. */
+  readonly oldestWaitingMs: number;
   readonly running: number;
   readonly delayed: number;
   /** Undefined also if more jobs are delayed than one page lists. */
@@ -28,7 +30,7 @@ export interface QueueSummary {
   readonly jobs: number;
 }
 
-export interface ScheduleSummary extends Omit<QueueSummary, 'isTracked' | 'jobs' | 'running'> {
+export interface ScheduleSummary extends Omit<QueueSummary, 'isTracked' | 'jobs' | 'running' | 'oldestWaitingMs'> {
   /** The name within its service, and the kind of its jobs. */
   readonly name: string;
   /** When its latest run started, as long as the store keeps that job. */
@@ -36,7 +38,7 @@ export interface ScheduleSummary extends Omit<QueueSummary, 'isTracked' | 'jobs'
 }
 
 export async function summarizeQueue(stored: EngineQueue): Promise<QueueSummary> {
-  const { counts, workers } = await stored.stats();
+  const { counts, workers, oldestWaitingMs } = await stored.stats();
   const oldestOf = async (state: JobState, limit: number) =>
     counts[state] === 0 ? [] : (await stored.list({ order: 'oldest', state, limit })).jobs;
   const [available, delayed, newest] = await Promise.all([
@@ -47,6 +49,7 @@ export async function summarizeQueue(stored: EngineQueue): Promise<QueueSummary>
   return {
     unfinished: counts.waiting + counts.running + counts.retrying,
     oldestAtMs: earliest(available.flat().map(availableAtMs)),
+    oldestWaitingMs,
     running: counts.running,
     delayed: counts.delayed,
     nextDueAtMs: earliest(delayed.map(({ dueAtMs }) => dueAtMs)),
