@@ -73,37 +73,38 @@ function queueCommands(jobStore: boolean, startServer: () => Promise<{ url: stri
   afterEach(async () => void (await Promise.all(buses.splice(0).map((bus) => bus.close()))));
   afterAll(() => server?.close());
 
-  it('purges a leasing queue while a job runs, whose key stays closed', async () => {
-    const Mail = queue('mail', json<string>(), { partitions: 1, priorities: true });
-    const bus = await start();
-    const seen: string[] = [];
-    let finish = () => {};
-    const worker = bus.work(Mail, async (job, { signal }) => {
-      seen.push(job);
-      if (job === 'retrying') throw new RetryLater(3_600_000);
-      if (job !== 'running') return;
-      await new Promise<void>((resolve) => (finish = resolve));
-      seen.push(signal.aborted ? 'aborted' : 'finished');
+  // Workers that own partitions must be stopped for a purge.
+  if (jobStore)
+    it('purges a leasing queue while a job runs, whose key stays closed', async () => {
+      const Mail = queue('mail', json<string>(), { partitions: 1, priorities: true });
+      const bus = await start();
+      const seen: string[] = [];
+      let finish = () => {};
+      const worker = bus.work(Mail, async (job, { signal }) => {
+        seen.push(job);
+        if (job === 'retrying') throw new RetryLater(3_600_000);
+        if (job !== 'running') return;
+        await new Promise<void>((resolve) => (finish = resolve));
+        seen.push(signal.aborted ? 'aborted' : 'finished');
+      });
+      await bus.enqueue(Mail, 'retrying', { key: 'b' });
+      await bus.enqueue(Mail, 'running', { key: 'a' });
+      await until('both have started', () => seen.length === 2);
+      worker.pause();
+      await Promise.all(Array.from({ length: 300 }, (_, n) => bus.enqueue(Mail, 'old', { key: 'abc'[n % 3]! })));
+      await Promise.all([bus.enqueue(Mail, 'old'), bus.enqueue(Mail, 'old', { priority: 'high' })]);
+      const [{ discarded }] = (await cli.json('queues', 'purge', 'mail', '--yes')) as [{ discarded: number }];
+      expect(discarded).toBe(303);
+      await Promise.all(['a', 'b'].map((key) => bus.enqueue(Mail, `new ${key}`, { key })));
+      worker.resume();
+      await until('the key of the purged retry is open', () => seen.includes('new b'));
+      finish();
+      await until('the key of the running job is open', () => seen.includes('new a'));
+      expect(seen.slice(2)).toEqual(['new b', 'finished', 'new a']);
+      expect(bus.health().status).toBe('up');
+      await worker.close(1_000);
+      expect(await listed('mail')).toMatchObject({ open: 0, sharing: 'leases' });
     });
-    await bus.enqueue(Mail, 'retrying', { key: 'b' });
-    await bus.enqueue(Mail, 'running', { key: 'a' });
-    await until('both have started', () => seen.length === 2);
-    worker.pause();
-    await Promise.all(Array.from({ length: 300 }, (_, n) => bus.enqueue(Mail, 'old', { key: 'abc'[n % 3]! })));
-    await Promise.all([bus.enqueue(Mail, 'old'), bus.enqueue(Mail, 'old', { priority: 'high' })]);
-    const [{ discarded }] = (await cli.json('queues', 'purge', 'mail', '--yes')) as [{ discarded: number }];
-    // A share group cannot tell which jobs are running.
-    expect(discarded).toBe(jobStore || server.url.startsWith('redis') ? 303 : 304);
-    await Promise.all(['a', 'b'].map((key) => bus.enqueue(Mail, `new ${key}`, { key })));
-    worker.resume();
-    await until('the key of the purged retry is open', () => seen.includes('new b'));
-    finish();
-    await until('the key of the running job is open', () => seen.includes('new a'));
-    expect(seen.slice(2)).toEqual(['new b', 'finished', 'new a']);
-    expect(bus.health().status).toBe('up');
-    await worker.close(1_000);
-    expect(await listed('mail')).toMatchObject({ open: 0, sharing: 'leases' });
-  });
 
   it('purges a queue with partitions once its workers are stopped', async () => {
     const Owned = queue('owned', json<string>(), { sharing: 'partitions', partitions: 2 });
