@@ -56,7 +56,7 @@ export class Details {
   crashes = 0;
   startedAtMs = 0;
   finishedAtMs = 0;
-  /** When it last became available after a retry. `UNTIL_RESUMED` during a backoff that `SlowTenant` gave it. */
+  /** When the job last became available after a retry. `UNTIL_RESUMED` during a backoff from `SlowTenant`. */
   availableAtMs = 0;
   isRestarted = false;
   lease: Lease | undefined;

@@ -133,7 +133,7 @@ describeUnless(whyLeftOut('redis-server'), 'the trunkline command on Redis', () 
     expect((await command.run(['groups', 'describe', GROUP])).stdout).toContain(
       `${GROUP}: job-store, Stable, members: 1`,
     );
-    const unknown = await command.run(['groups', 'describe', 'orders.placed.nobody']);
+    const unknown = await command.run(['groups', 'describe', 'orders.placed.other']);
     expect(unknown).toMatchObject({ code: 1, stderr: expect.stringContaining('there is no group') });
   });
 

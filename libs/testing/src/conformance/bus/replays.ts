@@ -29,7 +29,7 @@ function describeFilters(kit: Kit): void {
     const range = { since: { offset: found[1]!.message.offset }, until: { offset: found[2]!.message.offset } };
     expect(await payloads(bus.history(events, { key: 'acme', ...range }))).toEqual([2]);
     expect(await payloads(bus.history(events, { key: Uint8Array.of(0xff) }))).toEqual([4]);
-    expect(await payloads(bus.history(events, { key: 'nobody' }))).toEqual([]);
+    expect(await payloads(bus.history(events, { key: 'unknown' }))).toEqual([]);
     await expect(payloads(bus.history(events, { key: 'globex' }))).rejects.toMatchObject({ code: 'DECODE_FAILED' });
   });
 
