@@ -16,7 +16,7 @@ export interface PartitionStats extends QueueStats {
   readonly nowMs: number;
 }
 
-/** It leaves out the position, because finding that reads up to a block of jobs. */
+/** The stats of a partition without its position, which would take reading up to a block of jobs. */
 export async function partitionStats(partition: JobPartition): Promise<Omit<PartitionStats, 'position'>> {
   return readStats(await partition.request('stats', [0]));
 }

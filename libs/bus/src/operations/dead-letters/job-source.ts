@@ -6,7 +6,7 @@ import type { IndexedLetter } from './letter-index.js';
 /** The job that had an id at the time of a lookup. */
 export interface KnownJob {
   readonly state: JobState;
-  /** When its latest attempt started, if the store knows it. */
+  /** When the latest attempt of the job started. Only a job store reports that. */
   readonly startedAtMs?: number;
   readonly finishedAtMs: number;
   /** Whether the dead letter names this job's current message. */
