@@ -36,6 +36,14 @@ const JOB_LINES = [
   ['BullMQ', 'No', 'BullMQ'],
 ];
 
+const OPERATION_LINES = [
+  ['Jobs under a `globalConcurrency` of 5', 'No', 'a globalConcurrency of 5'],
+  ['Pages of 50 jobs with payloads', 'No', 'a page of 50 jobs with payloads'],
+  ['Jobs that report progress', 'No', 'jobs that report progress'],
+  ['Failed jobs, retried together', 'No', 'retrying all failed jobs'],
+  ['Failed jobs, retried one by one', 'No', 'retrying one job at a time'],
+];
+
 const EVENT_LINES = [
   ['Broker', 'Yes', BROKER],
   ["Nest's RabbitMQ transport", 'Yes', "Nest's RabbitMQ transport"],
@@ -85,6 +93,13 @@ const TABLES = {
       [200, 1000].map((rate) => formatMs(figure('everyday', `local ${pattern} ${rate}/s: ${time} p50`, system))),
   },
   Jobs: inFlightTable('Jobs a second', 'jobs-in-flight', 'tracked jobs', JOB_LINES),
+  'Operations on jobs': {
+    title: 'Per second',
+    columns: ['Broker', 'Redis', 'BullMQ'],
+    lines: OPERATION_LINES,
+    cells: (figure, name) =>
+      ['broker', 'redis', 'BullMQ'].map((system) => rounded(figure('job-operations', name, system), 3)),
+  },
   Events: inFlightTable('Events a second', 'events-in-flight', 'events', EVENT_LINES),
   Calls: {
     title: 'Calls',

@@ -17,6 +17,7 @@ import { inboxSuite } from './inbox.mjs';
 import { appGrowthSuite, idleAppSuite, jobAppSuite } from './job-app.mjs';
 import { backlogSuite, delayedGrowthSuite } from './job-backlog.mjs';
 import { emptyJobsSuite, killedWorkerSuite, trackedJobsSuite } from './job-queues.mjs';
+import { jobOperationsSuite } from './job-operations.mjs';
 import { jobSetSuite } from './job-set.mjs';
 import { jobWatchersSuite } from './job-watchers.mjs';
 import { jobsInFlightSuite } from './jobs-in-flight.mjs';
@@ -78,6 +79,7 @@ export const JOBS = [
 export const DOCUMENTED = {
   everyday: 5,
   'jobs-in-flight': 3,
+  'job-operations': 3,
   'events-in-flight': 3,
   calls: 5,
   'call-throughput': 3,
@@ -100,6 +102,7 @@ export const suites = {
   'skipped-kind': skippedKindSuite,
   'small-container': smallContainerSuite,
   'jobs-in-flight': jobsInFlightSuite,
+  'job-operations': jobOperationsSuite,
   'events-in-flight': eventsInFlightSuite,
   'redis-instructions': redisInstructionsSuite,
   'start-up': startUpSuite,

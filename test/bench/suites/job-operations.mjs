@@ -1,0 +1,61 @@
+// Everyday operations on tracked jobs besides sending and working them, against BullMQ. No server flushes.
+import { Role, median, scaled } from '../lib/measure.mjs';
+import { isAvailable } from '../lib/report.mjs';
+import { startBroker, startRedis, whyNoRedis } from '../lib/servers.mjs';
+
+/** The sizes of a run's rounds, as shares of an operation's `jobs`. The last one is measured. */
+const ROUNDS = [0.2, 0.1, 1];
+/** Enough jobs for a full page, and for the retries that are timed. */
+const JOBS_MIN = 50;
+
+const OPERATIONS = {
+  limit: { name: 'a globalConcurrency of 5', unit: 'jobs/s', jobs: 3_000, goal: { atLeast: 0.3, aim: 1 } },
+  page: { name: 'a page of 50 jobs with payloads', unit: 'pages/s', jobs: 30_000, goal: { atLeast: 0.3, aim: 1 } },
+  progress: { name: 'jobs that report progress', unit: 'jobs/s', jobs: 10_000, goal: { atLeast: 0.9, aim: 2 } },
+  'retry-all': { name: 'retrying all failed jobs', unit: 'jobs/s', jobs: 3_000, goal: { atLeast: 0.4, aim: 1 } },
+  'retry-one': { name: 'retrying one job at a time', unit: 'jobs/s', jobs: 10_000, goal: { atLeast: 0.2, aim: 1 } },
+};
+
+const SYSTEMS = {
+  BullMQ: { startServer: startRedis, role: 'job-operations/bullmq.mjs' },
+  broker: { startServer: () => startBroker('os'), role: 'job-operations/trunkline.mjs' },
+  redis: { startServer: startRedis, role: 'job-operations/trunkline.mjs' },
+};
+
+/**
+ * One run, with a new server and a new process. Resolves with the operations per second.
+ *
+ * @type {(system: string, operation: string, options: object) => Promise<number>}
+ */
+async function measure(system, operation, options) {
+  const server = await SYSTEMS[system].startServer();
+  const role = new Role(SYSTEMS[system].role, { system, port: server.port });
+  try {
+    let result = await role.next();
+    for (const share of ROUNDS)
+      result = await role.request({ operation, jobs: scaled(share * OPERATIONS[operation].jobs, options, JOBS_MIN) });
+    return result.perSecond;
+  } finally {
+    await role.stop();
+    await server.stop();
+  }
+}
+
+/** @type {(report: object, runs: number, options: object) => Promise<void>} */
+export async function jobOperationsSuite(report, runs, options) {
+  const known = Object.keys(OPERATIONS);
+  const operations = options.load?.split(',') ?? known;
+  if (!operations.every((each) => known.includes(each)))
+    throw new Error(`--load must be among ${known.join(', ')}, got ${options.load}`);
+  if (!isAvailable('job-operations', whyNoRedis())) return;
+  const engines = options.engine === undefined ? ['broker', 'redis'] : [options.engine];
+  for (const operation of operations) {
+    const rates = new Map(['BullMQ', ...engines].map((system) => [system, []]));
+    for (let run = 0; run < runs; run++) {
+      for (const [system, own] of rates) own.push(await measure(system, operation, options));
+    }
+    const { name, unit, goal } = OPERATIONS[operation];
+    const against = { yardstickName: 'BullMQ', yardstick: median(rates.get('BullMQ')), goal };
+    for (const mode of engines) report.add({ name, unit, mode, ours: median(rates.get(mode)), ...against });
+  }
+}
