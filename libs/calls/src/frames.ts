@@ -4,21 +4,24 @@ interface OfRequest {
   readonly id: string;
 }
 
-/** A caller sends a request. It is answered by one `reply` or one `refused`, unless it is cancelled or expires. */
+/** A caller sends a request. The router responds with one `reply` or `refused`, unless it is cancelled or expires. */
 export interface RequestFrame extends OfRequest {
   readonly kind: 'request';
   readonly key: Uint8Array | null;
-  /** An integer. */
+  /** The time until the caller's timeout, as an integer. */
   readonly remainingMs: number;
-  /** The id of the running request to the same call whose handler sends this one, or `''`. */
+  /** If a handler of the same call sends this request, the id of the request that it is handling. Otherwise `''`. */
   readonly parent: string;
-  /** It has waited before, so it is queued ahead of the requests that have not. */
+  /** Whether the caller is sending the request again. Having waited once, it is queued ahead of new requests. */
   readonly isResent: boolean;
   /** The message. A router does not read it. */
   readonly body: Uint8Array;
 }
 
-/** A caller that has reconnected looks for a request that it sent before. Without a claim, it is refused as `lost`. */
+/**
+ * A caller that has reconnected asks for a request that it sent before. If the router does not know the request and no
+ * responder claims it, the caller gets `lost`.
+ */
 export interface FindFrame extends OfRequest {
   readonly kind: 'find';
   readonly remainingMs: number;
@@ -35,19 +38,24 @@ export interface CheckFrame {
   readonly call: string;
 }
 
-/** A paused responder counts as present and keeps its keys. A leaving one only finishes what it holds. */
+/** A paused responder counts as present and keeps its keys. A leaving one only finishes the requests that it holds. */
 export type ResponderState = 'active' | 'paused' | 'leaving';
 
-/** A responder attaches, or changes its slots or state. Each one is answered by `attached` or `denied`. */
+/** A responder attaches, or changes its slots or state. The response is always `attached` or `denied`. */
 export interface AttachFrame {
   readonly kind: 'attach';
   readonly call: string;
   /** From 0 to `CALL_LIMITS.slotsMax`. */
   readonly slots: number;
   readonly state: ResponderState;
-  /** The requests that it holds. Only the first `attach` on a connection is read for them. */
+  /**
+   * The ids of the requests that the responder is running. The router reads them only in a connection's first `attach`.
+   */
   readonly running: readonly string[];
-  /** It was attached before it lost its connection or its router, so the other responders are probably on their way. */
+  /**
+   * Whether the responder was attached before it lost its connection or its router. If so, the other responders are
+   * probably reconnecting too.
+   */
   readonly isResumed: boolean;
 }
 
@@ -60,16 +68,16 @@ export interface DetachFrame {
 /** A responder finishes a request, and the router passes that on to the caller. */
 export interface ReplyFrame extends OfRequest {
   readonly kind: 'reply';
-  /** null if it has no reply: it was cancelled, or has opened a stream. */
+  /** null if the request has no reply, because it was cancelled or has opened a stream. */
   readonly body: Uint8Array | null;
 }
 
-/** A responder answers a `probe`: it runs the request, or its `reply` follows. */
+/** A responder's response to a `probe`, if it is running the request or is about to send its `reply`. */
 export interface ClaimFrame extends OfRequest {
   readonly kind: 'claim';
 }
 
-/** A responder gives a request back. The caller gets `lost` if it has started, and otherwise `returned`. */
+/** A responder gives a request back. The caller gets `lost` if the request has started, and otherwise `returned`. */
 export interface DeclineFrame extends OfRequest {
   readonly kind: 'decline';
   readonly hasStarted: boolean;
@@ -81,22 +89,22 @@ export type ResponderFrame = AttachFrame | DetachFrame | ReplyFrame | ClaimFrame
 export type PeerFrame = CallerFrame | ResponderFrame;
 
 /**
- * Only after `lost` may the request have run.
+ * Why a router has dropped a request. The request may have run only if the reason is `lost`.
  *
  * - `absent`: no responder is attached.
- * - `overloaded`: it could not finish in time, or the queue is full.
+ * - `overloaded`: the request could not finish in time, or the queue is full.
  * - `returned`: its responder or its router is stopping; send it again.
  * - `lost`: its responder has disconnected, or no responder claimed it.
  */
 export type Refusal = 'absent' | 'overloaded' | 'returned' | 'lost';
 
-/** The router has forgotten a request. */
+/** Notifies a caller that the router has dropped its request, and why. */
 export interface RefusedFrame extends OfRequest {
   readonly kind: 'refused';
   readonly reason: Refusal;
 }
 
-/** The answer to `check`. */
+/** The response to `check`. */
 export interface PresenceFrame {
   readonly kind: 'presence';
   readonly call: string;
@@ -114,14 +122,19 @@ export interface DeniedFrame extends OfRequest {
   readonly message: string;
 }
 
-/** The router has applied an `attach`. Requests that it sent under the earlier state precede this frame. */
+/**
+ * The router has applied an `attach`. All requests that it delivered under the responder's earlier slots and state
+ * precede this frame.
+ */
 export interface AttachedFrame {
   readonly kind: 'attached';
   readonly call: string;
 }
 
 interface ForResponder extends OfRequest {
-  /** The `owner` of the caller. A responder matches it, so that only the same login can find or cancel a request. */
+  /**
+   * The caller's login. The responder compares it with the request's, so that no other login can find or cancel that.
+   */
   readonly owner: string;
 }
 
@@ -129,12 +142,15 @@ interface ForResponder extends OfRequest {
 export interface DeliverFrame extends ForResponder {
   readonly kind: 'deliver';
   readonly remainingMs: number;
-  /** It runs in the slot of its parent. */
+  /** Whether the request runs in the slot of its parent, the request whose handler sent it. */
   readonly isBorrowing: boolean;
   readonly body: Uint8Array;
 }
 
-/** The router looks for the responder that runs a request or has just answered it. The others ignore it. */
+/**
+ * The router asks which responder is running a request, or has just replied to it. That one sends `claim`, and the
+ * others ignore the probe.
+ */
 export interface ProbeFrame extends ForResponder {
   readonly kind: 'probe';
 }

@@ -2,22 +2,28 @@
 export const CALL_LIMITS = {
   /** The longest correlation id, and the longest id of a process. */
   idLengthMax: 128,
-  /** The most slots of one responder. It may run as many borrowing requests again. */
+  /** The most slots of one responder. In addition, a responder may run as many requests in their parents' slots. */
   slotsMax: 10_000,
-  /** The most requests of one call that wait for a slot or for a claim. */
+  /** The most requests of one call that are queued, or that wait for a responder to claim them after a reconnect. */
   waitingMax: 20_000,
   /** The most bytes that wait for a slot in all routers of one host. */
   queuedBytesMax: 128 * 1024 * 1024,
-  /** A longer remaining time is cut to this. */
+  /** The longest time that a request can have left until its timeout. A larger value is reduced to this. */
   remainingMsMax: 2 ** 31 - 1,
   /** How long a disconnected responder keeps its requests and keys. A live process reconnects well within it. */
   reattachMs: 1_000,
-  /** How long a request that a caller looks for waits for a claim. It covers responders that find a new router later. */
+  /**
+   * How long the router waits for a responder to claim a request after its caller has sent `find`. This allows for
+   * responders that reach a new router later than the caller.
+   */
   findMs: 5_000,
-  /** A wait is predicted from at least this many recent runs: half of the samples, so they decide the median. */
+  /**
+   * The router predicts a request's wait only after this many recent runs. That is half of the samples in `RunTimes`,
+   * so the recent runs decide the median.
+   */
   recentRunsMin: 16,
-  /** Runs stop being recent when a backlog starts this long after the last of them. */
+  /** If a backlog starts this long after the last run has ended, the earlier runs no longer count as recent. */
   recentRunsMs: 1_000,
-  /** How often a host calls `tick` while a router needs that. */
+  /** How often a host calls `CallRouter.tick` while `needsTicks` is true. */
   tickMs: 25,
 } as const;

@@ -11,8 +11,8 @@ export class QueueBudget {
   }
 
   /**
-   * Returns false, and takes nothing, if the bytes do not fit. A queue that already has `heldBytes` must leave as many
-   * free, so that one call cannot use up the budget of the others.
+   * Reserves `bytes` for a queue that already holds `heldBytes`. Returns false, and reserves nothing, unless at least
+   * `heldBytes` stay free afterwards. One call therefore cannot use up the budget of the others.
    */
   acquire(bytes: number, heldBytes: number): boolean {
     if (this.#usedBytes + bytes + heldBytes > this.maxBytes) return false;

@@ -4,15 +4,23 @@ import type { QueueBudget } from './queue-budget.js';
 import type { AttachedResponder } from './responders.js';
 import type { RoutedRequest } from './routed-request.js';
 
-/** Accounts for the router's own objects, so that empty requests are bounded too. */
+/** Added to each request's size for the router's own objects, so that the number of empty requests is limited too. */
 const OVERHEAD_BYTES = 512;
-/** Resent requests count up from 0, and the others from here. */
+/**
+ * The `order` of resent requests counts up from 0, and that of all others from here, so resent requests start first.
+ */
 const FIRST_ORDER = 2 ** 52;
 
-/** The responders that may start a request: any, the owner of its key, or none while its key has no owner or its caller is backed up. */
+/**
+ * Which responder may start a queued request: any, or only the owner of its key. None may start an `unassigned`
+ * request, whose key has no owner or whose caller is backed up.
+ */
 export type Destination = 'any' | AttachedResponder | 'unassigned';
 
-/** The requests of one call that wait for a slot, oldest first. A removed request leaves its line lazily. */
+/**
+ * The requests of one call that wait for a slot, oldest first, in one line for each destination. A removed request
+ * stays in its line until that line is next read.
+ */
 export class RequestQueue {
   #lines = new Map<Destination, Line>();
   #size = 0;
@@ -25,7 +33,7 @@ export class RequestQueue {
     return this.#size;
   }
 
-  /** Includes the requests that were removed since the last `snapshot`. */
+  /** The length of a destination's line. It may include requests that were removed since the last `snapshot`. */
   lengthFor(destination: Destination): number {
     return this.#lines.get(destination)?.length ?? 0;
   }
@@ -65,7 +73,7 @@ export class RequestQueue {
     return [...this.#lines].map(([destination, line]) => [destination, line.snapshot()]);
   }
 
-  /** Assigns every request again, after the owners of keys have changed. */
+  /** Recomputes the destination of every queued request, as is needed after the owners of keys have changed. */
   reassign(destinationOf: (request: RoutedRequest) => Destination): void {
     const requests = this.snapshot().flatMap(([, line]) => line);
     this.#lines = new Map();

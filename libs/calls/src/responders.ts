@@ -2,11 +2,19 @@ import { InFlightMap, stringHash } from '@trunkline/kernel';
 import type { CallPeer } from './call-peer.js';
 import type { ResponderState } from './frames.js';
 
-/** A request in a responder's slot. It stays until the responder ends it, even if its caller has long given up. */
+/**
+ * A request that occupies a responder's slot until the responder ends it, even if its caller has given up long before.
+ */
 export interface HeldRequest {
-  /** Undefined if it started under an earlier router or connection. */
+  /**
+   * When the request was delivered. Undefined if an earlier router delivered it, or it arrived on an earlier
+   * connection.
+   */
   readonly startedMs: number | undefined;
-  /** Set if it runs in the slot of this parent. */
+  /**
+   * Identifies the parent, if the request runs in its parent's slot. The parent is the request whose handler sent this
+   * one.
+   */
   readonly lender: string | undefined;
 }
 
@@ -14,12 +22,15 @@ export interface HeldRequest {
 export class AttachedResponder {
   slots = 0;
   state: ResponderState = 'active';
-  /** Its host has not heard from it for a while. */
+  /** Whether the host has received nothing from the responder for a while. See `CallRouter.setSilent`. */
   isSilent = false;
-  /** Set while it is disconnected: when it is removed. */
+  /** Set while the responder is disconnected, to the time at which the router removes it unless it has reattached. */
   goneAtMs: number | undefined;
   readonly held = new InFlightMap<string, HeldRequest>();
-  /** How many of `held` run in a parent's slot. */
+  /**
+   * How many requests in `held` were sent by a handler of the same call, and run in that handler's slot. They do not
+   * count against `slots`.
+   */
   borrowing = 0;
   readonly hash: number;
 
@@ -80,7 +91,10 @@ export class Responders {
     this.#all = this.#all.filter((each) => each !== responder);
   }
 
-  /** The one with a free slot and the fewest running requests, so a frozen one stops being chosen. Equals rotate. */
+  /**
+   * Of the responders with a free slot, returns the one with the fewest running requests, so that a frozen process
+   * stops being chosen. Ties are broken round-robin.
+   */
   leastBusy(): AttachedResponder | undefined {
     const all = this.#all;
     let best: AttachedResponder | undefined;
@@ -96,7 +110,10 @@ export class Responders {
     return best;
   }
 
-  /** Rendezvous hashing: every router picks the same one, and a change of one responder moves only its own keys. */
+  /**
+   * Chooses the responder for a key by rendezvous hashing. Every router chooses the same one, and adding or removing a
+   * responder moves only that responder's keys.
+   */
   ownerOf(key: Uint8Array): AttachedResponder | undefined {
     const hash = keyHash(key);
     let best: AttachedResponder | undefined;
@@ -111,7 +128,7 @@ export class Responders {
   }
 }
 
-/** The unsigned 32-bit hash by which a key finds its owner. */
+/** The unsigned 32-bit hash of a key, from which the key's owner is chosen. */
 export function keyHash(key: Uint8Array): number {
   let hash = 0;
   for (const byte of key) hash = mix(hash + byte + 1);

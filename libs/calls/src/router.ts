@@ -9,7 +9,7 @@ import { RoutedRequest } from './routed-request.js';
 import { RunTimes } from './run-times.js';
 
 export interface CallRouterOptions {
-  /** Since when the host would have known of a responder, such as the time at which it became the call's leader. */
+  /** The time from which the host would have known of any responder, such as when it became the call's leader. */
   readonly absentSinceMs: number;
   readonly budget: QueueBudget;
 }
@@ -24,13 +24,21 @@ export class CallRouter {
   readonly #responders = new Responders();
   readonly #queue: RequestQueue;
   readonly #runTimes = new RunTimes();
-  /** The parents whose slot is lent, each with its further children that wait. */
+  /**
+   * The parent requests in whose slot a child is running, each with its other children that wait for that slot. A child
+   * is a request that the parent's handler has sent to the same call.
+   */
   readonly #lent = new Map<string, Deque<RoutedRequest>>();
-  /** The callers that do not read their replies. Further ones would cost them their connections, so their requests wait. */
+  /**
+   * The callers that are not reading their replies. More replies would make the host close their connections, so their
+   * requests stay queued.
+   */
   readonly #backedUp = new WeakSet<CallPeer>();
   /** Undefined while a responder is present. */
   #absentSinceMs: number | undefined;
-  /** Keys have no owners until then, because the responders of an earlier router are still attaching. */
+  /**
+   * Until this time, requests with a key stay queued, because the responders of an earlier router are still attaching.
+   */
   #keysHeldUntilMs: number | undefined;
 
   constructor(
@@ -47,7 +55,7 @@ export class CallRouter {
     return this.#responders.all.some(({ goneAtMs }) => goneAtMs !== undefined);
   }
 
-  /** Whether it has several responders, of which none takes requests yet. */
+  /** Whether the call has several responders and all of them are leaving, so that none takes requests yet. */
   get isHandingOver(): boolean {
     return this.#absentSinceMs !== undefined && this.#responders.all.length > 1;
   }
@@ -73,21 +81,27 @@ export class CallRouter {
     this.#release(responder, frame.id, nowMs);
   }
 
-  /** A connection has closed. The requests that it sent stay, because their caller may come back to find them. */
+  /**
+   * Call this when a connection has closed. The requests that it sent are kept, because their caller may reconnect and
+   * send `find`.
+   */
   disconnect(peer: CallPeer, nowMs: number): void {
     const responder = this.#responders.of(peer);
     if (responder === undefined) return;
     responder.goneAtMs = nowMs + CALL_LIMITS.reattachMs;
     for (const id of responder.held.keys()) {
       const request = this.#heldBy(responder, id);
-      // Most of the remaining time is left for another responder.
+      // The wait for a claim is short, so that most of the request's time is left for another responder.
       if (request !== undefined)
         this.#orphan(request, Math.min(CALL_LIMITS.reattachMs, (request.deadlineMs - nowMs) / 4), nowMs);
       this.#release(responder, id, nowMs);
     }
   }
 
-  /** A silent responder keeps what it holds, but gets no further requests, and its keys move. */
+  /**
+   * A responder is silent while the host receives nothing from it. It keeps its running requests, but gets no new ones,
+   * and its keys move to other responders.
+   */
   setSilent(peer: CallPeer, isSilent: boolean, nowMs: number): void {
     const responder = this.#responders.of(peer);
     if (responder === undefined || responder.isSilent === isSilent) return;
@@ -95,7 +109,7 @@ export class CallRouter {
     this.#respondersChanged(nowMs);
   }
 
-  /** A peer is no longer backed up. */
+  /** Call this when a peer's `isBackedUp` has become false. */
   drained(peer: CallPeer, nowMs: number): void {
     if (this.#backedUp.delete(peer)) return this.#reassign(nowMs);
     const responder = this.#responders.of(peer);
@@ -118,7 +132,7 @@ export class CallRouter {
     }
   }
 
-  /** Returns the queued requests to their callers. Call it before the router is dropped. */
+  /** Returns the queued requests to their callers. Call this before the router is dropped. */
   close(): void {
     this.#refuseQueued('returned');
   }
@@ -172,7 +186,7 @@ export class CallRouter {
     this.#queue.remove(request);
     request.state = 'running';
     request.holder = responder;
-    // A responder that has come back may still run it, and then recognizes the id.
+    // A responder that has reconnected may still be running this request. It then recognizes the id.
     if (!responder.held.has(id)) {
       responder.held.set(id, { startedMs: nowMs, lender });
       if (lender !== undefined) responder.borrowing += 1;
@@ -266,7 +280,8 @@ export class CallRouter {
     const isNew = responder === undefined;
     if (responder === undefined) {
       responder = this.#responders.withId(peer.id);
-      if (responder !== undefined) this.disconnect(responder.peer, nowMs); // Its host may not have seen that close.
+      // The host may not have noticed yet that the responder's earlier connection has closed.
+      if (responder !== undefined) this.disconnect(responder.peer, nowMs);
       if (frame.isResumed && this.#responders.all.length === 0) this.#keysHeldUntilMs = nowMs + CALL_LIMITS.reattachMs;
       responder ??= this.#responders.add(peer);
       responder.peer = peer;
@@ -308,7 +323,10 @@ export class CallRouter {
     for (const responder of this.#responders.all) this.#fill(responder, nowMs);
   }
 
-  /** The count starts when the last responder has stopped, because its successor may start only then. */
+  /**
+   * For how long the call has had no responder, or -1 if it has one. The time counts from when the last leaving
+   * responder has stopped, because its successor may start only then.
+   */
   #absentMs(nowMs: number): number {
     if (this.#absentSinceMs === undefined) return -1;
     return this.#responders.all.length > 0 ? 0 : Math.max(0, Math.floor(nowMs - this.#absentSinceMs));
@@ -328,7 +346,10 @@ export class CallRouter {
     return (this.#keysHeldUntilMs === undefined ? this.#responders.ownerOf(key) : undefined) ?? 'unassigned';
   }
 
-  /** 0 if the requests wait for something other than a slot, such as the end of a pause. That is not an overload. */
+  /**
+   * The slots that serve a destination. Returns 0 if its requests wait for something other than a slot, such as the end
+   * of a pause, which is not an overload.
+   */
   #slotsOf(destination: Destination): number {
     if (destination === 'any') return this.#responders.servingSlots;
     return destination !== 'unassigned' && destination.isServing ? destination.slots : 0;
@@ -338,7 +359,7 @@ export class CallRouter {
     return deadlineMs - nowMs < this.#runTimes.neededMs(timeoutMs);
   }
 
-  /** Only the responder that holds a request can end it. */
+  /** Returns the request if this responder holds it. No other responder may end a request. */
   #heldBy(responder: AttachedResponder, id: string): RoutedRequest | undefined {
     const request = this.#requests.get(id);
     return request?.holder === responder ? request : undefined;

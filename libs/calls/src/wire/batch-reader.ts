@@ -2,7 +2,7 @@ import { fromUtf8 } from '@trunkline/kernel';
 import { BATCH_LIMITS, BATCH_MARKER_BYTES } from './format.js';
 
 const UTF8_BYTES_MAX = 3;
-/** Longer strings are decoded by the platform. */
+/** Strings longer than this are decoded by the runtime's UTF-8 decoder. */
 const SHORT_TEXT_BYTES_MAX = 256;
 const NAMES_MAX = 1_024;
 
@@ -18,7 +18,10 @@ export class MalformedBatchError extends Error {
   }
 }
 
-/** Reads the fields of one batch. Every method throws {@link MalformedBatchError} instead of passing a bound. */
+/**
+ * Reads the fields of one batch. Every method throws {@link MalformedBatchError} instead of exceeding a limit or the
+ * batch's end.
+ */
 export class BatchReader {
   #at = BATCH_MARKER_BYTES;
 
@@ -53,7 +56,7 @@ export class BatchReader {
     return this.#decode(this.#skip(this.#textBytes(lengthMax)), lengthMax);
   }
 
-  /** Like `text`, for a string that recurs. */
+  /** Like `text`, but cached, for a string that recurs, such as a call's name. */
   name(lengthMax: number = BATCH_LIMITS.integerMax): string {
     const { batch } = this;
     const length = this.#textBytes(lengthMax);
@@ -86,7 +89,7 @@ export class BatchReader {
     return this.integer(Math.min(UTF8_BYTES_MAX * lengthMax, BATCH_LIMITS.integerMax));
   }
 
-  /** Returns the position of the skipped bytes. */
+  /** Skips `length` bytes, and returns the position at which they start. */
   #skip(length: number): number {
     const from = this.#at;
     if (length > this.batch.length - from) throw new MalformedBatchError('it ends inside a frame');

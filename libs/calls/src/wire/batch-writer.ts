@@ -12,7 +12,7 @@ const COPIED_BYTES_MAX = 8 * 1024;
 /** Collects the fields of frames in size-prefixed batches. It never overwrites the bytes that it has handed out. */
 export class BatchWriter {
   #buffer = EMPTY_BYTES;
-  /** The part of the buffer that is in no chunk yet. */
+  /** The start of the buffer's bytes that have not been added to the output as a chunk yet. */
   #from = 0;
   #at = 0;
   #chunks: Uint8Array[] = [];

@@ -1,6 +1,6 @@
 import type { PeerFrame, RouterFrame } from '../frames.js';
 
-/** A process starts or stops using a broker as the router of a call. `open` is answered by `opened` or `closed`. */
+/** A process starts or stops using a broker as the router of a call. The response to `open` is `opened` or `closed`. */
 export interface RouteFrame {
   readonly kind: 'open' | 'close';
   readonly call: string;
@@ -65,19 +65,19 @@ export const KINDS = {
   throttle: 22,
 } as const satisfies Record<(FrameToBroker | FrameToClient)['kind'], number>;
 
-/** These are sent as their index. */
+/** A frame encodes a value of the following lists as its index. */
 export const RESPONDER_STATES = ['active', 'paused', 'leaving'] as const;
 export const REFUSALS = ['absent', 'overloaded', 'returned', 'lost'] as const;
 export const DENIALS = ['ENGINE_REFUSED', 'ENGINE_UNAVAILABLE', 'MESSAGE_TOO_LARGE'] as const;
 
 export const BATCH_LIMITS = {
-  /** Bounds the work of one batch, between which a broker serves its other connections. */
+  /** Limits the work for one batch. A broker serves its other connections only between batches. */
   framesMax: 1_024,
-  /** A larger frame has a batch of its own. */
+  /** The size limit of a batch. A larger frame is sent in a batch of its own. */
   bytesMax: 64 * 1024,
   /** The most that a `request` or `reply` needs besides its key and body, including the header of its batch. */
   overheadBytesMax: 1_100,
-  /** The most ids in an `attach`: a responder's slots, and as many borrowing requests. */
+  /** The most ids in an `attach`: one for each slot, and as many for requests that run in their parents' slots. */
   runningMax: 20_000,
   /** The longest name of a topic. */
   callLengthMax: 249,

@@ -19,7 +19,9 @@ const NAMES: readonly string[] = [
   'tl-frame',
 ];
 const CODES = new Map(NAMES.map((name, index) => [name, index + 1]));
-/** Frequent names without an index. Comparing their bytes is faster than converting them for each message. */
+/**
+ * Frequent header names that are not in `NAMES`. Comparing their bytes is faster than converting them for each message.
+ */
 const SPELLED = ['tl-record', 'tl-silence-ms'].map((name) => ({ name, bytes: utf8(name).slice() }));
 const SLAB_BYTES = 32 * 1024;
 
@@ -37,7 +39,10 @@ export interface DecodedMessage {
   readonly headers: Map<string, Uint8Array>;
 }
 
-/** Small bodies share slabs, so use one encoder for bodies with similar lifetimes. */
+/**
+ * Encodes the bodies of requests and replies. Small bodies share larger buffers, so use one encoder for bodies with
+ * similar lifetimes.
+ */
 export class MessageEncoder {
   #slab = new ArrayBuffer(0);
   #used = 0;
@@ -72,7 +77,7 @@ export class MessageEncoder {
     return body;
   }
 
-  /** The bytes are zero. */
+  /** Returns `size` bytes, filled with zeros. */
   #allocate(size: number): Uint8Array {
     if (size > SLAB_BYTES / 4) return new Uint8Array(size);
     if (this.#used + size > this.#slab.byteLength) [this.#slab, this.#used] = [new ArrayBuffer(SLAB_BYTES), 0];
@@ -87,7 +92,10 @@ export function withAttempt(body: Uint8Array, attempt: number): Uint8Array {
   return new Uint8Array(body).fill(attempt, 0, 1);
 }
 
-/** The result holds views of the body, and `only` selects its headers. Returns undefined if the body is malformed. */
+/**
+ * Decodes a body, or returns undefined if it is malformed. The result holds views of the body. If `only` is given, only
+ * those headers are decoded.
+ */
 export function decodeMessage(body: Uint8Array, only?: ReadonlySet<string>): DecodedMessage | undefined {
   const { buffer, byteOffset, byteLength: end } = body;
   const keyBytes = readUint(body, 1, 4) - 1;

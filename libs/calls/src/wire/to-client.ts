@@ -5,7 +5,7 @@ import { BATCH_LIMITS, DENIALS, type FrameToClient, KINDS, REFUSALS } from './fo
 
 const { idLengthMax } = CALL_LIMITS;
 
-/** A number that may be -1 is sent as its successor. */
+/** Writes one frame. Integers are unsigned, so a field that may be -1 is sent as its value plus 1. */
 export function writeToClient(writer: BatchWriter, frame: FrameToClient): void {
   writer.startFrame(KINDS[frame.kind], 'body' in frame ? (frame.body?.length ?? 0) : 0);
   writer.text(frame.call);
