@@ -39,7 +39,7 @@ describe('protocol vectors', () => {
   itUnless(PUBLISHED.whyMissing, 'reads and writes every published vector', () => {
     const { count, differing } = checkFolder(PUBLISHED.path, libs);
     expect(differing).toEqual([]);
-    expect(count).toBeGreaterThan(7000);
+    expect(count).toBeGreaterThan(6900);
   });
 
   it('rejects malformed input quickly, whatever lengths it claims', () => {

@@ -113,7 +113,6 @@ export * from './records/group-offsets.js';
 export * from './records/consumer-group.js';
 export * from './records/share-group.js';
 export * from './records/share-state.js';
-export * from './records/streams-group.js';
 export * from './records/transaction-log.js';
 export type {
   AnyType,

@@ -14,3 +14,5 @@ export interface Libs {
 }
 
 export function checkFolder(folder: string, libs: Libs): FolderResult;
+
+export function isStreamsRecord(name: string): boolean;

@@ -26,6 +26,11 @@ import { isLegacyMessageSet, isRounded, recordLines } from './record-checks.mjs'
 
 const MESSAGE_FOLDERS = ['messages', 'metadata-records', 'coordinator-records'];
 
+/** Whether a table, or its file, is a stored record of streams groups. The broker has no such groups, so we lack those. */
+export function isStreamsRecord(name) {
+  return /^StreamsGroup\w+(Key|Value)\b/.test(name);
+}
+
 /** The check for each file outside the message folders. */
 function checks({ protocol, kernel, records, platform }) {
   return {
@@ -56,6 +61,7 @@ export function checkFolder(folder, libs) {
   for (const name of MESSAGE_FOLDERS) {
     if (!existsSync(join(folder, name))) continue;
     for (const file of readdirSync(join(folder, name)).sort()) {
+      if (isStreamsRecord(file)) continue;
       checkLines(
         result,
         join(name, file),
@@ -84,7 +90,7 @@ function checkLines(result, file, path, check) {
   let oldSets = 0;
   let roundedSets = 0;
   for (const [index, line] of readFileSync(path, 'utf8').split('\n').entries()) {
-    if (line.trim() === '') continue;
+    if (line.trim() === '' || isStreamsRecord(/"name":"(\w+)"/.exec(line)?.[1] ?? '')) continue;
     result.count += 1;
     try {
       const vector = parseLine(line);
