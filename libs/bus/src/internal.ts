@@ -10,7 +10,6 @@ export { idOf as messageIdOf } from './core/messages/message-ids.js';
 export { isInternalName } from './topics/topic-pattern.js';
 export { JobInspector, type InspectedJob } from './queues/log-store/jobs/job-inspector.js';
 export { JobOperator } from './queues/log-store/jobs/job-operator.js';
-export { schedulesChannel } from './queues/store-selector.js';
 export { manualTickRecord, tickRecord } from './queues/job-store/schedules/declared-ticks.js';
 export {
   type QueueSummary,
@@ -30,7 +29,7 @@ export { checkingPositions } from './pipeline/consume/batches/batch-positions.js
 export { flushBatches } from './pipeline/consume/batches/flush-batches.js';
 export { SharedSlots } from './pipeline/consume/limits/shared-slots.js';
 export { reportDuplicateCheck, topicRetentionMs } from './pipeline/consume/health/skipped-duplicates.js';
-export { type DelayedMessage, delayedMessage, isDelayLog } from './operations/admin/delayed-message.js';
+export { type DelayedMessage, delayedMessage } from './operations/admin/delayed-message.js';
 export { DeadLetterMarkers, toDeadLetter } from './operations/dead-letters/dead-letter-records.js';
 export { extendWhileResponding, probeServers, watchForOutage } from './runtime/lifecycle/outage-watch.js';
 export { type SendCallback, SendBatcher } from './pipeline/send/send-batcher.js';

@@ -1,5 +1,6 @@
 import type { PlannedTopic } from '@trunkline/bus/engine';
 import type { Admin, KafkaError } from '@trunkline/client';
+import { hasRole } from '@trunkline/kernel';
 import { NO_SIZE_LIMIT } from './topic-configs.js';
 
 const YEAR_MS = 365 * 86_400_000;
@@ -11,7 +12,7 @@ const OPTIONAL_CONFIGS: readonly ((name: string, value: string, topic?: string) 
   (name, value) => name === 'retention.bytes' && value === NO_SIZE_LIMIT,
   (name) => name === 'delete.retention.ms',
   // A service with a limit on retention must still get its dead letters, and their markers.
-  (name, value, topic = '') => name === 'retention.ms' && Number(value) > YEAR_MS && /\.(dead|redriven)$/.test(topic),
+  (name, value, topic = '') => name === 'retention.ms' && Number(value) > YEAR_MS && hasRole(topic, 'dead', 'redriven'),
 ];
 
 /** The outcome of creating one topic. */

@@ -1,6 +1,6 @@
 import type { ChannelSpec } from '@trunkline/bus/engine';
 import type { Admin, Cluster } from '@trunkline/client';
-import type { Logger } from '@trunkline/kernel';
+import { type Logger, hasRole } from '@trunkline/kernel';
 import { SIZE_CONFIGS, sizeLimitFix } from './size-limit.js';
 
 const DESCRIBE_TIMEOUT_MS = 5_000;
@@ -62,8 +62,8 @@ export async function checkSizeLimits(
 
 /** An external topic's limit is its owner's choice. Of the bus's own topics, these hold replies, results and events. */
 function carriesPayloads({ channel, isExternal, isInternal }: ChannelSpec): boolean {
-  if (isExternal === true || channel.endsWith('.tl-schedules')) return false;
-  return isInternal !== true || /\.(inbox|replies|tl-jobs|tl-retry)$/.test(channel);
+  if (isExternal === true || hasRole(channel, 'schedules')) return false;
+  return isInternal !== true || hasRole(channel, 'inbox', 'replies', 'jobs', 'retry');
 }
 
 function partitionsFix({ channel, partitions = 0, compact }: ChannelSpec, actual: number): string {

@@ -1,5 +1,5 @@
 import { type ChannelSpec, TrunklineError } from '@trunkline/bus/engine';
-import { type Logger, type Timer, alignedClock } from '@trunkline/kernel';
+import { type Logger, type Timer, alignedClock, hasRole } from '@trunkline/kernel';
 import { CHECK_CHANNELS } from './batched-scripts.js';
 import type { ChannelConfig } from './channel-config.js';
 import { BatchedScript } from './connection/batched-script.js';
@@ -259,8 +259,8 @@ function differences(
 /** Takes the values of {@link CONFIG_FIELDS}. */
 export function configOf(channel: string, reply: unknown): ChannelConfig {
   const [partitions, retentionMs, brief, work, store, move] = reply as readonly (string | null)[];
-  const isJobState = /\.tl-(jobs|snapshots)$/.test(channel);
-  const isDeadLetters = channel.endsWith('.dead');
+  const isJobState = hasRole(channel, 'jobs', 'snapshots');
+  const isDeadLetters = hasRole(channel, 'dead');
   return {
     partitions: Number(partitions),
     retentionMs: Number(retentionMs),
@@ -269,9 +269,9 @@ export function configOf(channel: string, reply: unknown): ChannelConfig {
     isStored: store === '1',
     isMoved: store === '1' && move !== null,
     isCompact: Number(retentionMs) === FOREVER_MS,
-    isTelemetry: /trunkline\.(announcements|journal)$|\.tl-kinds$/.test(channel),
+    isTelemetry: hasRole(channel, 'announcements', 'journal', 'kinds'),
     isJobState,
     isDeadLetters,
-    isEssential: isJobState || isDeadLetters || channel.endsWith('.redriven') || channel.endsWith('trunkline.pauses'),
+    isEssential: isJobState || isDeadLetters || hasRole(channel, 'redriven', 'pauses'),
   };
 }

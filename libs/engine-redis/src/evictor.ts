@@ -1,4 +1,5 @@
 import { JOB_STATES } from '@trunkline/jobs';
+import { hasRole } from '@trunkline/kernel';
 import { DROP_COPIES } from './calls/copies.js';
 import type { ChannelConfig } from './channel-config.js';
 import { configOf } from './channels.js';
@@ -75,7 +76,7 @@ export class Evictor {
     const { writes, settings, trimmer } = this.context;
     if (!config.isWork) return await trimmer.dropReplay(keys, config, ageMs);
     // A finished tick keeps its time from running again.
-    if (!config.isStored || keys.channel.endsWith('.tl-schedules')) return;
+    if (!config.isStored || hasRole(keys.channel, 'schedules')) return;
     const partition = new JobPartition(writes, settings, keys);
     let count = 0;
     for (const state of ['completed', 'cancelled'] as const) {

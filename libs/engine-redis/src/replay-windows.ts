@@ -1,3 +1,4 @@
+import { hasRole } from '@trunkline/kernel';
 import type { ChannelConfig } from './channel-config.js';
 import type { Connection } from './connection/connection.js';
 import type { Keys } from './keys.js';
@@ -71,7 +72,7 @@ export class ReplayWindows {
 
   /** Reads the retention of dead letters or their markers again, because a handler may have raised it since `config`. */
   async withCurrentRetention(channel: string, config: ChannelConfig): Promise<ChannelConfig> {
-    if (!/\.(dead|redriven)$/.test(channel)) return config;
+    if (!hasRole(channel, 'dead', 'redriven')) return config;
     const stored = await this.connection.command('hget', [this.keys.config(channel), 'retentionMs']);
     return { ...config, retentionMs: Number(stored ?? config.retentionMs) };
   }

@@ -1,5 +1,5 @@
 import { TrunklineError } from '@trunkline/bus/engine';
-import type { Logger, Timer } from '@trunkline/kernel';
+import { type Logger, type Timer, hasRole } from '@trunkline/kernel';
 import type { ChannelConfig } from './channel-config.js';
 import { Compactor } from './compactor.js';
 import type { Connection } from './connection/connection.js';
@@ -170,5 +170,5 @@ function fixedLimits({ retentionMs, isCompact, isDeadLetters, isTelemetry }: Cha
 }
 
 function isAnnouncements({ channel }: PartitionKeys): boolean {
-  return channel.endsWith('trunkline.announcements') || channel.endsWith('.tl-kinds');
+  return hasRole(channel, 'announcements', 'kinds');
 }

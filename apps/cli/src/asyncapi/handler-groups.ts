@@ -1,3 +1,4 @@
+import { hasRole } from '@trunkline/kernel';
 import { isRecord } from '../core/json.js';
 import type { Application } from '../plan/load.js';
 
@@ -21,7 +22,7 @@ export function groupsOf({ buses }: Application): HandlerGroup[] {
   const groups = handlers.flatMap<HandlerGroup>(({ name, channel, group, eventKinds, jobKinds = [''] }) => {
     const [verb = ''] = name.split(' ');
     if (group === undefined || verb === 'respond') return [];
-    const role = verb === 'work' && channel.endsWith('.schedule') ? 'schedule' : verb;
+    const role = verb === 'work' && hasRole(channel, 'schedule') ? 'schedule' : verb;
     if (eventKinds !== undefined) return { role, channel, group, eventKinds: eventKinds.toSorted() };
     return jobKinds.map((kind) => ({ role, channel, group, ...(kind !== '' && { kind }) }));
   });

@@ -1,6 +1,6 @@
 import type { Codec, Contract, MessageHeaders } from '@trunkline/bus';
 import { codecOfVersion, messageVersion } from '@trunkline/bus/internal';
-import { asError, utf8 } from '@trunkline/kernel';
+import { asError, baseOf, hasRole, utf8 } from '@trunkline/kernel';
 import { CliError } from '../core/errors.js';
 import { type HeaderList, headersByName, textOf } from '../core/payload.js';
 import { escapeControls, quoted } from '../core/table.js';
@@ -112,8 +112,8 @@ export async function findContract(topic: string, options: ContractsOption): Pro
 }
 
 function contractOf(topic: string, contracts: ReadonlyMap<string, Contract>): Contract | undefined {
-  const [, base = '', suffix] = /^(.+)\.(high|dead)$/.exec(topic) ?? [];
-  return contracts.get(topic) ?? contracts.get(suffix === 'dead' ? (topicOfGroup(base, contracts) ?? '') : base);
+  const base = hasRole(topic, 'dead') ? topicOfGroup(baseOf(topic, 'dead'), contracts) : baseOf(topic, 'high');
+  return contracts.get(topic) ?? contracts.get(base ?? '');
 }
 
 export function isTextType(contentType: string): boolean {

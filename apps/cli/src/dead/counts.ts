@@ -1,11 +1,10 @@
 import { type PartitionRange, deadLetterChannels, markedOffset, readHistory } from '@trunkline/bus/engine';
 import { KafkaError, readRecords } from '@trunkline/client';
+import { baseOf, hasRole, parseChannel } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { listOffsets } from '../core/lag.js';
 import type { Session } from '../core/session.js';
 import type { DeadLetterCount } from './format.js';
-
-const DEAD = '.dead';
 
 type Range = Pick<PartitionRange, 'start' | 'end'>;
 
@@ -16,14 +15,12 @@ export async function countDeadLetters(
   session: Session,
   groups?: readonly string[],
 ): Promise<readonly DeadLetterCount[]> {
-  const ranges = await rangesOf(session, (channel) => {
-    const [, group] = /^(.*)\.(?:dead|redriven)$/.exec(channel) ?? [];
-    return group !== undefined && (groups?.includes(group) ?? true);
-  });
+  const isWanted = (channel: string): boolean => groups?.includes(parseChannel(channel).base) ?? true;
+  const ranges = await rangesOf(session, (channel) => hasRole(channel, 'dead', 'redriven') && isWanted(channel));
   const counts: DeadLetterCount[] = [];
   for (const [channel, range] of ranges) {
-    if (!channel.endsWith(DEAD) || range.start === range.end) continue;
-    const group = channel.slice(0, -DEAD.length);
+    if (!hasRole(channel, 'dead') || range.start === range.end) continue;
+    const group = baseOf(channel, 'dead');
     const markers = deadLetterChannels(group).markers.channel;
     const stored = ranges.get(markers) ?? EMPTY;
     const redriven = stored.start < stored.end ? await countResolved(session, markers, stored, range) : 0;

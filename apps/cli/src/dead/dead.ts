@@ -1,5 +1,5 @@
 import { TrunklineError } from '@trunkline/bus';
-import { queueOfWorkers } from '@trunkline/kernel';
+import { channelFor, queueOfWorkers } from '@trunkline/kernel';
 import { type ContractsOption, messageConverter } from '../contracts/payloads.js';
 import type { Session } from '../core/session.js';
 import { escapeControls } from '../core/table.js';
@@ -31,7 +31,7 @@ export async function show(session: Session, name: string, options: ShowOptions)
   const { where = [], limit, all = false } = options;
   const group = await findGroup(session, name);
   if (group === undefined) return session.print.note(`${name} has no dead letters`);
-  const converter = await messageConverter(`${group}.dead`, options);
+  const converter = await messageConverter(channelFor(group, 'dead'), options);
   const deadLetterBox = (await session.bus()).deadLetters(group);
   let shown = 0;
   for await (const letter of deadLetterBox.list()) {

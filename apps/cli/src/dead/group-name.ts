@@ -1,16 +1,14 @@
 import { topicOfGroup } from '@trunkline/bus/engine';
-import { workersGroup } from '@trunkline/kernel';
+import { baseOf, channelFor, hasRole, workersGroup } from '@trunkline/kernel';
 import { CliError, UsageError } from '../core/errors.js';
-
-const DEAD = '.dead';
 
 /**
  * Finds the group whose dead letters `name` refers to. `name` is a group, a queue, or a topic with one such group.
  * Returns undefined for an existing topic or queue that has no dead letters.
  */
 export function deadLetterGroup(name: string, topics: readonly string[]): string | undefined {
-  const groups = topics.filter((topic) => topic.endsWith(DEAD)).map((topic) => topic.slice(0, -DEAD.length));
-  const exact = groups.find((group) => group === name || `${group}${DEAD}` === name);
+  const groups = topics.filter((topic) => hasRole(topic, 'dead')).map((topic) => baseOf(topic, 'dead'));
+  const exact = groups.find((group) => group === name || channelFor(group, 'dead') === name);
   if (exact !== undefined) return exact;
   if (groups.includes(workersGroup(name))) return workersGroup(name);
   const existing = new Set(topics);

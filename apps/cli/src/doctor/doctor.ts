@@ -8,7 +8,7 @@ import {
   quorumHealth,
 } from '@trunkline/client';
 import { ApiVersions } from '@trunkline/protocol';
-import { asError, queueOfWorkers, workersGroup } from '@trunkline/kernel';
+import { asError, hasRole, queueOfWorkers, workersGroup } from '@trunkline/kernel';
 import { sum } from '../core/lag.js';
 import { unfinishedByGroup } from '../groups/unfinished.js';
 import type { Session } from '../core/session.js';
@@ -149,7 +149,7 @@ async function partitionQueues(
   topics: readonly TopicDescription[],
 ): Promise<readonly PartitionQueue[]> {
   const owners = new Set(groups.filter(({ type }) => type !== 'share').map(({ groupId }) => groupId));
-  const queues = topics.filter(({ name }) => owners.has(workersGroup(name)) && !name.endsWith('.schedule'));
+  const queues = topics.filter(({ name }) => owners.has(workersGroup(name)) && !hasRole(name, 'schedule'));
   if (queues.length === 0) return [];
   const described = await admin.groups.describe(queues.map(({ name }) => workersGroup(name)));
   return queues.map(({ name, partitions }) => ({

@@ -1,17 +1,17 @@
 import { JobClient, JobPartitionClient } from '@trunkline/client';
-import { queueOfWorkers, workersGroup } from '@trunkline/kernel';
+import { hasRole, queueOfWorkers, workersGroup } from '@trunkline/kernel';
 import { CliError } from '../core/errors.js';
 import { type PartitionLag, listOffsets } from '../core/lag.js';
 import type { Session } from '../core/session.js';
 import { requireOffsets, topicPartitionsOf } from '../records/read.js';
-import { SCHEDULE_SUFFIX, type StoredQueues, findStored, unfinishedJobs } from '../queues/stored.js';
+import { type StoredQueues, findStored, unfinishedJobs } from '../queues/stored.js';
 import type { DescribedGroup, ListedGroup } from './format.js';
 
 /** The type of a group whose workers get their jobs from the job store. No coordinator knows such a group. */
 export const STORE_GROUP_TYPE = 'job-store';
 
 export async function storedGroups(queues: StoredQueues): Promise<readonly ListedGroup[]> {
-  const inUse = [...queues].filter(([name]) => !name.endsWith(SCHEDULE_SUFFIX));
+  const inUse = [...queues].filter(([name]) => !hasRole(name, 'schedule'));
   return await Promise.all(
     inUse.map(async ([name, stored]) => {
       const stats = await stored.stats();

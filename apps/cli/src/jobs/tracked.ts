@@ -1,4 +1,5 @@
 import type { EngineQueue } from '@trunkline/bus/engine';
+import { channelFor } from '@trunkline/kernel';
 import { CliError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 import { announcedQueue } from '../queues/announced.js';
@@ -12,7 +13,7 @@ import { requireTopic } from '../records/require-topic.js';
  */
 export async function isTracked(session: Session, name: string): Promise<boolean | undefined> {
   const stored = await findStored(session, name);
-  if (stored === undefined) return await channelExists(session, `${name}.tl-jobs`);
+  if (stored === undefined) return await channelExists(session, channelFor(name, 'jobs'));
   if (holdsSchedules(name)) return false;
   if ((await stored.list({ order: 'id', limit: 1 })).jobs.length > 0) return true;
   const announced = await announcedQueue(session, name);

@@ -1,8 +1,9 @@
+import { channelFor } from '@trunkline/kernel';
 import type { Session } from '../core/session.js';
 
 /** The channels of a queue. One with priorities has two. */
 export async function channelsOf(session: Session, name: string): Promise<readonly string[]> {
-  const high = `${name}.high`;
+  const high = channelFor(name, 'high');
   return (await channelExists(session, high)) ? [name, high] : [name];
 }
 

@@ -1,6 +1,6 @@
-import { delayedMessage, isDelayLog } from '@trunkline/bus/internal';
+import { delayedMessage } from '@trunkline/bus/internal';
 import type { FetchedRecord } from '@trunkline/client';
-import { forwardersGroup } from '@trunkline/kernel';
+import { forwardersGroup, isDelayLog } from '@trunkline/kernel';
 import { listOffsets, sum } from '../core/lag.js';
 import type { Session } from '../core/session.js';
 import { readRecords } from '../records/read.js';

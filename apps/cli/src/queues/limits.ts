@@ -1,9 +1,10 @@
 import type { GroupLimitChanges, GroupLimits, TenantRate } from '@trunkline/bus';
+import { hasRole } from '@trunkline/kernel';
 import { CliError, UsageError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 import type { TableView } from '../core/table.js';
 import { workersOf } from './paused.js';
-import { SCHEDULE_SUFFIX, requireStored } from './stored.js';
+import { requireStored } from './stored.js';
 
 export interface LimitOptions {
   readonly concurrency?: number | 'none';
@@ -18,7 +19,7 @@ export interface LimitOptions {
 /** Applies the given changes, if any, and prints the stored limits. */
 export async function limits(session: Session, name: string, options: LimitOptions): Promise<void> {
   const changes = changesOf(options);
-  if (name.endsWith(SCHEDULE_SUFFIX)) throw new CliError(`${name} is a schedule, which has no limits`);
+  if (hasRole(name, 'schedule')) throw new CliError(`${name} is a schedule, which has no limits`);
   if ((changes.tenantConcurrency ?? changes.tenantRate ?? undefined) !== undefined)
     await requireStored(session, name, 'a limit for tenants');
   const workers = await workersOf(session, name);

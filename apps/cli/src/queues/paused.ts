@@ -1,5 +1,5 @@
 import { type Bus, type HandlerGroup, bytes, queue } from '@trunkline/bus';
-import { sleep, shellCommand } from '@trunkline/kernel';
+import { baseOf, channelFor, hasRole, shellCommand, sleep } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { serviceOfSchedules } from '@trunkline/bus/internal';
 import { CliError, UsageError } from '../core/errors.js';
@@ -8,10 +8,8 @@ import { textOf } from '../core/payload.js';
 import type { Session } from '../core/session.js';
 import { readRecords } from '../records/read.js';
 import { requireTopic } from '../records/require-topic.js';
-import { SCHEDULE_SUFFIX, type DeclaredSchedule, declaredSchedules } from './stored.js';
+import { type DeclaredSchedule, declaredSchedules } from './stored.js';
 
-/** The topic in which the bus records paused groups, after its `sharedTopicPrefix`. */
-const PAUSES = 'trunkline.pauses';
 const POLL_MS = 250;
 
 export async function pause(session: Session, name: string): Promise<void> {
@@ -45,15 +43,13 @@ async function runFinished(session: Session, name: string, { stored, name: kind 
 }
 
 async function storedSchedule(session: Session, name: string): Promise<DeclaredSchedule | undefined> {
-  return name.endsWith(SCHEDULE_SUFFIX) ? (await declaredSchedules(session)).get(name) : undefined;
+  return hasRole(name, 'schedule') ? (await declaredSchedules(session)).get(name) : undefined;
 }
 
 export async function workersOf(session: Session, name: string): Promise<HandlerGroup> {
   const service = serviceOfSchedules(name);
   if (service !== undefined)
-    throw new CliError(
-      `${name} holds all schedules of ${service}; name one of them as ${service}.NAME${SCHEDULE_SUFFIX}`,
-    );
+    throw new CliError(`${name} holds all schedules of ${service}; name one of them as ${service}.NAME.schedule`);
   if ((await storedSchedule(session, name)) === undefined) await requireTopic(session, name);
   await checkPrefix(session);
   return (await session.bus()).group(queue(name, bytes()));
@@ -64,7 +60,7 @@ export async function checkPrefix(session: Session): Promise<void> {
   if ((await session.brokersOnly()) === undefined && (await session.redis()) !== undefined) return;
   const given = session.options.sharedTopicPrefix;
   const names = (await (await session.admin()).topics.list()).map(({ name }) => name);
-  const prefixes = names.filter((name) => name.endsWith(PAUSES)).map((name) => name.slice(0, -PAUSES.length));
+  const prefixes = names.filter((name) => hasRole(name, 'pauses')).map((name) => baseOf(name, 'pauses'));
   const advice = `the services of this cluster use the prefixes ${prefixes.map((each) => `"${each}"`).join(', ')}; pass the workers' one with --shared-topic-prefix`;
   if (prefixes.length > 0 && !prefixes.includes(given ?? '')) throw new UsageError(advice);
   if (prefixes.length > 1 && given === undefined) session.print.note(`warning: assuming no prefix, but ${advice}`);
@@ -82,7 +78,7 @@ export async function pausedWorkerGroups(bus: Bus, queues: readonly string[]): P
 /** Returns the groups of a Kafka-protocol cluster that are paused in every process. */
 export async function pausedGroups(session: Session): Promise<ReadonlySet<string>> {
   const [client, admin] = await Promise.all([session.client(), session.admin()]);
-  const name = (session.options.sharedTopicPrefix ?? '') + PAUSES;
+  const name = channelFor(session.options.sharedTopicPrefix ?? '', 'pauses');
   const topic = (await admin.topics.describe([name])).get(name);
   const paused = new Set<string>();
   if (topic?.ok !== true) return paused; // No group has ever been paused.

@@ -1,9 +1,10 @@
 import type { EngineQueue, StoredJob } from '@trunkline/bus/engine';
 import { serviceOfSchedules } from '@trunkline/bus/internal';
+import { baseOf } from '@trunkline/kernel';
 import { CliError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 import { formatTime } from '../core/time.js';
-import { SCHEDULE_SUFFIX, storedQueues } from './stored.js';
+import { storedQueues } from './stored.js';
 
 const PAGE_SIZE = 100;
 const CLAIM_MS = 1_000;
@@ -18,7 +19,7 @@ interface StoredSchedule {
 export async function findSchedule(session: Session, name: string): Promise<StoredSchedule | undefined> {
   const queues = await storedQueues(session, (channel) => name.startsWith(`${serviceOfSchedules(channel) ?? name}.`));
   for (const [channel, stored] of queues) {
-    const kind = name.slice(`${serviceOfSchedules(channel)}.`.length, -SCHEDULE_SUFFIX.length);
+    const kind = baseOf(name, 'schedule').slice(`${serviceOfSchedules(channel)}.`.length);
     if (kind !== '' && (await stored.list({ order: 'newest', kind, limit: 1 })).jobs.length > 0)
       return { stored, kind };
   }

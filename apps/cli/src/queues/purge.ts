@@ -1,7 +1,7 @@
 import { serviceOfSchedules } from '@trunkline/bus/internal';
 import { type Admin, KafkaError, type RecordsBefore, hasJobStore } from '@trunkline/client';
 import { JobTopics } from '@trunkline/engine-kafka';
-import { silentLogger, workersGroup } from '@trunkline/kernel';
+import { baseOf, hasRole, silentLogger, workersGroup } from '@trunkline/kernel';
 import { CliError } from '../core/errors.js';
 import { listOffsets, sum } from '../core/lag.js';
 import { unfinishedByGroup } from '../groups/unfinished.js';
@@ -12,13 +12,13 @@ import { requireTopic } from '../records/require-topic.js';
 import { announcedSchedules } from './announced.js';
 import { channelExists, channelsOf } from './channels.js';
 import { findSchedule, purgeSchedule } from './purge-schedule.js';
-import { SCHEDULE_SUFFIX, findStored } from './stored.js';
+import { findStored } from './stored.js';
 
 export async function purge(session: Session, name: string): Promise<void> {
   const service = serviceOfSchedules(name);
   if (service !== undefined)
-    throw new CliError(`${name} is a schedule queue; purge one schedule as ${service}.NAME${SCHEDULE_SUFFIX}`);
-  if (name.endsWith(SCHEDULE_SUFFIX)) {
+    throw new CliError(`${name} is a schedule queue; purge one schedule as ${service}.NAME.schedule`);
+  if (hasRole(name, 'schedule')) {
     if ((await announcedSchedules(session)).has(name)) {
       const advice = 'deploy its removal first; a process that has crashed counts for about a minute';
       throw new CliError(`${name} is a schedule that a live process runs; ${advice}`);
@@ -54,7 +54,7 @@ export async function purge(session: Session, name: string): Promise<void> {
 
 /** A high-priority channel is stored like a queue. */
 async function requireRedisQueue(session: Session, name: string): Promise<void> {
-  const base = name.replace(/\.high$/, '');
+  const base = baseOf(name, 'high');
   const found = await (await session.redis())!.overview([name, base]);
   if (!found.some(({ channel, isWork }) => channel === name && isWork)) throw new CliError(`${name} is not a queue`);
   if (found.some(({ channel, isWork }) => channel !== name && isWork))

@@ -1,5 +1,5 @@
 import type { TopicPartition } from '@trunkline/client';
-import { queueOfWorkers, workersGroup } from '@trunkline/kernel';
+import { channelFor, queueOfWorkers, workersGroup } from '@trunkline/kernel';
 import { listOffsets, sum } from '../core/lag.js';
 import { unfinishedByGroup } from '../groups/unfinished.js';
 import type { Session } from '../core/session.js';
@@ -60,7 +60,7 @@ async function queuesOfCluster(session: Session, stored: StoredQueues): Promise<
     .flatMap(({ groupId }) => queueOfWorkers(groupId) ?? [])
     .filter((name) => partitionsOf.has(name) && !holdsSchedules(name) && !stored.has(name));
   const topicPartitionsOf = (name: string): TopicPartition[] =>
-    [name, `${name}.high`].flatMap((topic) =>
+    [name, channelFor(name, 'high')].flatMap((topic) =>
       Array.from({ length: partitionsOf.get(topic) ?? 0 }, (_, partition) => ({ topic, partition })),
     );
   const topicPartitions = names.flatMap(topicPartitionsOf);

@@ -1,13 +1,14 @@
 import { manualTick, manualTickRecord } from '@trunkline/bus/internal';
+import { channelFor, hasRole } from '@trunkline/kernel';
 import { nodeRandom } from '@trunkline/platform';
 import { CliError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 import { formatTime } from '../core/time.js';
-import { SCHEDULE_SUFFIX, declaredSchedules, findStored } from './stored.js';
+import { declaredSchedules, findStored } from './stored.js';
 
 /** Runs a service's schedule once more. `given` is `<service>.<name>`, with or without the suffix of its channel. */
 export async function runSchedule(session: Session, given: string, atMs = Date.now()): Promise<void> {
-  const channel = given.endsWith(SCHEDULE_SUFFIX) ? given : given + SCHEDULE_SUFFIX;
+  const channel = hasRole(given, 'schedule') ? given : channelFor(given, 'schedule');
   const [engine, { service }, schedules] = await Promise.all([
     session.engine(),
     session.bus(),

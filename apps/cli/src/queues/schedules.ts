@@ -1,4 +1,4 @@
-import { workersGroup } from '@trunkline/kernel';
+import { baseOf, hasRole, workersGroup } from '@trunkline/kernel';
 import { listOffsets } from '../core/lag.js';
 import type { Session } from '../core/session.js';
 import { readRecords } from '../records/read.js';
@@ -6,23 +6,23 @@ import { schedulesOf } from '../redis/lists.js';
 import { announcedSchedules } from './announced.js';
 import { delayedByTopic } from './delayed.js';
 import { type ListedSchedule, schedulesTable } from './format.js';
-import { SCHEDULE_SUFFIX, type StoredQueues, storedQueues, declaredSchedules } from './stored.js';
+import { type StoredQueues, storedQueues, declaredSchedules } from './stored.js';
 
 export async function schedules(session: Session): Promise<void> {
   const [redis, inStore, moved] = await Promise.all([
     session.redis(),
     announcedSchedules(session).then((announced) => declaredSchedules(session, announced)),
     // The channel of a schedule that was moved is an empty queue of the job store.
-    storedQueues(session, (channel) => channel.endsWith(SCHEDULE_SUFFIX)),
+    storedQueues(session, (channel) => hasRole(channel, 'schedule')),
   ]);
   const isOnLog = (channel: string): boolean =>
-    channel.endsWith(SCHEDULE_SUFFIX) && !moved.has(channel) && !inStore.has(channel);
+    hasRole(channel, 'schedule') && !moved.has(channel) && !inStore.has(channel);
   const onLog =
     redis === undefined
       ? await schedulesOfCluster(session, isOnLog, moved)
       : schedulesOf(await redis.overview(isOnLog));
   const stored = [...inStore].map(([channel, { lastAtMs, nextDueAtMs, workers }]): ListedSchedule => {
-    return { schedule: channel.slice(0, -SCHEDULE_SUFFIX.length), lastMs: lastAtMs, nextMs: nextDueAtMs, workers };
+    return { schedule: baseOf(channel, 'schedule'), lastMs: lastAtMs, nextMs: nextDueAtMs, workers };
   });
   const listed = [...onLog, ...stored].sort((a, b) => (a.schedule < b.schedule ? -1 : 1));
   session.print.result(listed, () => schedulesTable(listed));
@@ -53,7 +53,7 @@ async function schedulesOfCluster(
   const listed = names.map((name) => {
     const group = groups.get(workersGroup(name));
     return {
-      schedule: name.slice(0, -SCHEDULE_SUFFIX.length),
+      schedule: baseOf(name, 'schedule'),
       lastMs: lastMs.get(name),
       nextMs: delayed?.get(name)?.nextMs,
       workers: group?.ok === true ? group.value.members.length : 0,

@@ -1,11 +1,10 @@
 import { type QueueStats, type EngineQueue } from '@trunkline/bus/engine';
 import { type ScheduleSummary, serviceOfSchedules, summarizeSchedules } from '@trunkline/bus/internal';
 import { hasJobStore, jobStoreTopics } from '@trunkline/client';
+import { baseOf, channelFor, hasRole, parseChannel } from '@trunkline/kernel';
 import { CliError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 import { requireTopic } from '../records/require-topic.js';
-
-export const SCHEDULE_SUFFIX = '.schedule';
 
 /** Queues of the job store by channel. */
 export type StoredQueues = ReadonlyMap<string, EngineQueue>;
@@ -63,7 +62,7 @@ export async function declaredSchedules(
 ): Promise<ReadonlyMap<string, DeclaredSchedule>> {
   const queues = await storedQueues(session, (channel) => serviceOfSchedules(channel) !== undefined);
   const schedules = [...queues].map(async ([channel, stored]) => {
-    const fullName = (name: string): string => `${serviceOfSchedules(channel)}.${name}${SCHEDULE_SUFFIX}`;
+    const fullName = (name: string): string => channelFor(`${serviceOfSchedules(channel)}.${name}`, 'schedule');
     const summaries = await summarizeSchedules(stored, (name) => announced?.get(fullName(name)) ?? 0);
     return summaries.map((summary) => [fullName(summary.name), { ...summary, channel, stored }] as const);
   });
@@ -72,15 +71,13 @@ export async function declaredSchedules(
 
 /** Whether a channel holds the ticks of one schedule, or of all schedules of a service. */
 export function holdsSchedules(channel: string): boolean {
-  return channel.endsWith(SCHEDULE_SUFFIX) || serviceOfSchedules(channel) !== undefined;
+  return hasRole(channel, 'schedule', 'schedules');
 }
 
 /** Whether the channel served one of `queues` before that was moved into the job store. */
 export function isLeftover(channel: string, queues: { has(name: string): boolean }): boolean {
-  const base = channel.replace(/\.(tl-delays|tl-jobs|tl-snapshots)$/, '');
-  return (
-    (base !== channel && queues.has(base)) || (base.endsWith('.high') && queues.has(base.slice(0, -'.high'.length)))
-  );
+  const base = hasRole(channel, 'delays', 'jobs', 'snapshots') ? parseChannel(channel).base : channel;
+  return (base !== channel && queues.has(base)) || (hasRole(base, 'high') && queues.has(baseOf(base, 'high')));
 }
 
 /** The jobs that are waiting, running or retrying. */

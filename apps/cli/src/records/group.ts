@@ -1,4 +1,4 @@
-import { queueOfWorkers, shellCommand } from '@trunkline/kernel';
+import { channelFor, queueOfWorkers, shellCommand } from '@trunkline/kernel';
 import { CliError, UsageError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 import type { Position } from '../core/time.js';
@@ -16,7 +16,7 @@ export async function consumeInGroup(session: Session, { from, ...rest }: GroupR
   await requireTopic(session, topic);
   const redis = await session.redis();
   const queue = queueOfWorkers(group);
-  const isWorkers = queue !== undefined && [queue, `${queue}.high`].includes(topic);
+  const isWorkers = queue !== undefined && [queue, channelFor(queue, 'high')].includes(topic);
   const [channel] = (await redis?.overview([topic])) ?? [];
   if (channel?.isWork === true && !isWorkers) {
     throw new UsageError(
@@ -26,7 +26,7 @@ export async function consumeInGroup(session: Session, { from, ...rest }: GroupR
   const stored = isWorkers ? await findStored(session, topic) : undefined;
   if (stored !== undefined && holdsSchedules(topic))
     throw new CliError(`${topic} holds the runs of schedules, and taking them would end those; remove --group`);
-  if (isWorkers && isLeftover(topic, await storedQueues(session, (name) => `${name}.high` === topic)))
+  if (isWorkers && isLeftover(topic, await storedQueues(session, (name) => channelFor(name, 'high') === topic)))
     throw new CliError(`${topic} is no longer used; the job store keeps all priorities in ${queue}`);
   if (isWorkers) await session.confirm(`take jobs from ${topic} so that no worker runs them`);
   const read = { from, ...rest };

@@ -1,4 +1,5 @@
 import { needsOnePartition, type JobFields } from '@trunkline/bus/engine';
+import { baseOf } from '@trunkline/kernel';
 import type { ContractsOption } from '../contracts/payloads.js';
 import { CliError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
@@ -29,7 +30,7 @@ export interface JobRoute {
 
 /** Undefined unless the topic is a queue of the job store, or the high-priority channel that it would have without it. */
 export async function jobRoute(session: Session, topic: string, options: JobOptions): Promise<JobRoute | undefined> {
-  const base = topic.replace(/\.high$/, '');
+  const base = baseOf(topic, 'high');
   const stored = await storedQueues(session, (name) => name === topic || name === base);
   const queue = [topic, base].find((name) => stored.has(name));
   const option = storeOption(options);

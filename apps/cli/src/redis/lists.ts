@@ -1,11 +1,8 @@
 import type { ChannelOverview } from '@trunkline/engine-redis';
-import { workersGroup } from '@trunkline/kernel';
+import { baseOf, channelFor, hasRole, workersGroup } from '@trunkline/kernel';
 import { sum } from '../core/lag.js';
 import type { DeadLetterCount } from '../dead/format.js';
 import type { ListedQueue, ListedSchedule } from '../queues/format.js';
-
-const HIGH = '.high';
-const SCHEDULE = '.schedule';
 
 /**
  * Lists the queues. Each includes its high-priority jobs, which have a separate channel. `paused` holds group names.
@@ -15,14 +12,14 @@ export function queuesOf(
   paused: ReadonlySet<string> = new Set(),
   dead: readonly DeadLetterCount[] = [],
 ): readonly ListedQueue[] {
-  const queues = channels.filter(({ isWork, channel }) => isWork && !channel.endsWith(SCHEDULE));
+  const queues = channels.filter(({ isWork, channel }) => isWork && !hasRole(channel, 'schedule'));
   const names = new Set(queues.map(({ channel }) => channel));
-  const isHighPriority = (name: string): boolean => name.endsWith(HIGH) && names.has(name.slice(0, -HIGH.length));
+  const isHighPriority = (name: string): boolean => hasRole(name, 'high') && names.has(baseOf(name, 'high'));
   return [...names]
     .filter((name) => !isHighPriority(name))
     .map((queue) => {
       const group = workersGroup(queue);
-      const own = queues.filter(({ channel }) => channel === queue || channel === `${queue}${HIGH}`);
+      const own = queues.filter(({ channel }) => channel === queue || channel === channelFor(queue, 'high'));
       const letters = dead.find((each) => each.group === group);
       const sharing = own.flatMap(({ groups }) => groups).find((each) => each.group === group)?.sharing;
       return {
@@ -40,10 +37,10 @@ export function queuesOf(
 
 export function schedulesOf(channels: readonly ChannelOverview[]): readonly ListedSchedule[] {
   return channels
-    .filter(({ channel }) => channel.endsWith(SCHEDULE))
+    .filter(({ channel }) => hasRole(channel, 'schedule'))
     .map((each) => {
       const { channel, lastMs, nextMs } = each;
-      return { schedule: channel.slice(0, -SCHEDULE.length), lastMs, nextMs, workers: workersOf([each], channel) };
+      return { schedule: baseOf(channel, 'schedule'), lastMs, nextMs, workers: workersOf([each], channel) };
     });
 }
 

@@ -6,7 +6,7 @@ import {
   carriedHeaders,
   carriedSettings,
 } from '@trunkline/jobs';
-import { ApiError, EMPTY_BYTES, fromUtf8, printable, forwardersGroup } from '@trunkline/kernel';
+import { ApiError, EMPTY_BYTES, channelFor, forwardersGroup, fromUtf8, hasRole, printable } from '@trunkline/kernel';
 import { isJobQueue } from '@trunkline/metadata';
 import type { HeaderScreen, RecordHeader } from '@trunkline/records';
 import type { Access } from './access.js';
@@ -57,7 +57,7 @@ function carriedDenial(access: Access, topic: string, headers: Headers): ApiErro
   const id = headers.has(CARRIED_HEADER.settings) ? textOf(headers, JOB_HEADER.id) : undefined;
   if (id?.startsWith(INTERNAL_ID_PREFIX) !== true) return undefined;
   // A handler must be able to dead-letter any record. A redrive never sends it as a seal.
-  if (topic.endsWith('.dead') && !isQueue(access, topic)) return undefined;
+  if (hasRole(topic, 'dead') && !isQueue(access, topic)) return undefined;
   const carried = carriedHeaders(headers);
   if (carried.has(CARRIED_HEADER.settings))
     return new ApiError('POLICY_VIOLATION', 'a seal or a stored schedule cannot carry another one');
@@ -69,7 +69,7 @@ function carriedDenial(access: Access, topic: string, headers: Headers): ApiErro
 
 /** The forwarders of the shared delay log move the jobs of all services between its partitions. */
 function delayDenial(access: Access, topic: string, headers: Headers): ApiError | undefined {
-  const channel = topic.endsWith('trunkline.delays') ? textOf(headers, DELAY_FOR) : undefined;
+  const channel = hasRole(topic, 'sharedDelays') ? textOf(headers, DELAY_FOR) : undefined;
   if (channel === undefined || access.allows('Read', 'Group', forwardersGroup(topic))) return undefined;
   return jobDenial(access, channel, headers, 'the delayed job');
 }
@@ -77,7 +77,7 @@ function delayDenial(access: Access, topic: string, headers: Headers): ApiError 
 /** A job for `<queue>.high` goes to the queue itself if that is in the job store, which it may be by then. */
 function jobDenial(access: Access, channel: string, headers: Headers, subject: string): ApiError | undefined {
   const queue = textOf(headers, EVENT_TYPE);
-  if (queue === undefined || channel !== `${queue}.high`) return denial(access, 'Write', channel, subject);
+  if (queue === undefined || channel !== channelFor(queue, 'high')) return denial(access, 'Write', channel, subject);
   const ofQueue = denial(access, 'Write', queue, subject);
   return ofQueue ?? (isQueue(access, queue) ? undefined : denial(access, 'Write', channel, subject));
 }
@@ -94,8 +94,8 @@ function denial(access: Access, operation: 'Read' | 'Write', topic: string, subj
 
 /** Only the readers of calls, inboxes and pauses reply. Elsewhere, the header must not keep a worker from copying a job. */
 function getsReplies({ authorizer }: Access, topic: string): boolean {
-  if (topic.endsWith('.inbox') || topic.endsWith('trunkline.pauses')) return true;
-  return authorizer.metadata.image.topics.byName(`${topic}.control`) !== undefined;
+  if (hasRole(topic, 'inbox', 'pauses')) return true;
+  return authorizer.metadata.image.topics.byName(channelFor(topic, 'control')) !== undefined;
 }
 
 function isQueue({ authorizer }: Access, topic: string): boolean {

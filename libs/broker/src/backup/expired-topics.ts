@@ -1,4 +1,4 @@
-import { nodeId, offset } from '@trunkline/kernel';
+import { channelFor, hasRole, nodeId, offset } from '@trunkline/kernel';
 import {
   CONFIG_RESOURCE_TYPES,
   type ConfigRecord,
@@ -11,7 +11,7 @@ import type { VerifiedBackup } from './verify-backup.js';
 
 /** The default of `log.retention.check.interval.ms`. */
 const FIRST_CHECK_MS = 300_000;
-const TRANSIENT_NAME = /(\.(inbox|replies|control|tl-kinds)|trunkline\.(announcements|journal))$/;
+const TRANSIENT_ROLES = ['inbox', 'replies', 'control', 'kinds', 'announcements', 'journal'] as const;
 
 /**
  * The topics with records that the restored broker's first retention check may delete. Its settings file is not known,
@@ -36,7 +36,7 @@ export function expiredTopicsOf({ manifest, records, oldestMs }: VerifiedBackup,
 function isTransient({ configs }: MetadataImage, topic: string): boolean {
   const isUnsynced = (name: string): boolean =>
     configs.of(CONFIG_RESOURCE_TYPES.topic, name).get('trunkline.flush') === 'os';
-  return isUnsynced(topic) && (TRANSIENT_NAME.test(topic) || isUnsynced(`${topic}.control`));
+  return isUnsynced(topic) && (hasRole(topic, ...TRANSIENT_ROLES) || isUnsynced(channelFor(topic, 'control')));
 }
 
 export function unlimitedRetention(topic: string): ConfigRecord {

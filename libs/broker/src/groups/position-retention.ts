@@ -1,6 +1,5 @@
+import { channelFor, parseChannel, queueOfWorkers } from '@trunkline/kernel';
 import { type MetadataImage, type StaticBrokerConfig, finishingGroupOf, topicConfigOf } from '@trunkline/metadata';
-
-const FAILURE_TOPIC = /^(?<queue>.+)\.workers\.(?:dead|expired)$/;
 
 /**
  * How much longer than `offsets.retention.minutes` a group keeps its offsets of a topic. For a group of the bus, that is
@@ -23,7 +22,8 @@ export function extraOffsetRetentionMs(
 
 /** No release marks its commits, so a subscriber is recognized by its dead-letter topic, and a failure hook by its name. */
 function isSubscriber({ topics }: MetadataImage, groupId: string, topic: string): boolean {
-  const queue = FAILURE_TOPIC.exec(topic)?.groups?.['queue'];
-  if (queue !== undefined && groupId.startsWith(`${queue}.failures.`)) return true;
-  return groupId.startsWith(`${topic}.`) && topics.byName(`${groupId}.dead`) !== undefined;
+  const { role, base } = parseChannel(topic);
+  const queue = role === 'expired' ? base : role === 'dead' ? queueOfWorkers(base) : undefined;
+  if (queue && groupId.startsWith(`${queue}.failures.`)) return true;
+  return groupId.startsWith(`${topic}.`) && topics.byName(channelFor(groupId, 'dead')) !== undefined;
 }

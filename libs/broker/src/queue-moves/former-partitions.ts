@@ -1,3 +1,4 @@
+import { channelFor } from '@trunkline/kernel';
 import type { DedupeSource } from '../limits/dedupe-index.js';
 import type { Partition } from '../replica/partition.js';
 import type { MoveComponents } from './dependencies.js';
@@ -21,5 +22,5 @@ export async function formerPartitions(
     await replicas.whenOpen([{ name, topicId: found.id, indexes }]);
     return indexes.flatMap((each) => replicas.partition(name, each) ?? []).map((partition) => ({ partition, prefix }));
   };
-  return [...(await sourcesOf(topic, '', 1)), ...(await sourcesOf(`${topic}.high`, HIGH_ID_PREFIX, 0))];
+  return [...(await sourcesOf(topic, '', 1)), ...(await sourcesOf(channelFor(topic, 'high'), HIGH_ID_PREFIX, 0))];
 }

@@ -1,5 +1,4 @@
-import { Deque } from '@trunkline/kernel';
-import { controlChannel } from '../core/channels.js';
+import { Deque, channelFor } from '@trunkline/kernel';
 import type { BusContext } from '../core/context.js';
 import type { Delivery } from '../core/engine.js';
 
@@ -38,7 +37,7 @@ export class CancelledRequests {
     if (this.#ids.size === 0) return false;
     if (this.#ids.has(id)) return true;
     if (this.#forgottenMs.size === 0) return false;
-    if (timestampMs > (this.#forgottenMs.get(controlChannel(channel)) ?? -Infinity)) return false;
+    if (timestampMs > (this.#forgottenMs.get(channelFor(channel, 'control')) ?? -Infinity)) return false;
     if (!this.#hasWarned) {
       this.deps.logger.warn(`${channel}: dropping requests that precede the last ${CANCELLATIONS_MAX} cancellations`);
     }

@@ -1,5 +1,4 @@
-import { type Timer, respondersGroup } from '@trunkline/kernel';
-import { controlChannel } from '../core/channels.js';
+import { type Timer, channelFor, respondersGroup } from '@trunkline/kernel';
 import type { BusContext } from '../core/context.js';
 import { TrunklineError } from '../core/errors/error.js';
 import type { SendBatcher } from '../pipeline/send/send-batcher.js';
@@ -114,7 +113,7 @@ export class ResponderMonitor<Pending extends AwaitingResponse> {
   async #failRequests(call: string, untilMs: number): Promise<void> {
     const cancelled = new Set<Pending>();
     const cancel = async (pending: Pending): Promise<void> => {
-      await this.deps.batcher.send(cancelFrame({ channel: controlChannel(call) }, pending.id));
+      await this.deps.batcher.send(cancelFrame({ channel: channelFor(call, 'control') }, pending.id));
       cancelled.add(pending);
     };
     // A request whose cancellation fails keeps waiting, and the next poll tries again.

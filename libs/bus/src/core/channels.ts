@@ -1,3 +1,4 @@
+import { channelFor } from '@trunkline/kernel';
 import { type Contract, isCall } from './contracts/contract.js';
 import { checkCodecs } from './contracts/contract-codecs.js';
 import type { BusEngine, ChannelSpec, EngineCombination } from './engine.js';
@@ -132,28 +133,16 @@ export function channelsOf(contract: Contract): readonly ChannelSpec[] {
     ...(isMixed(contract) && (isCall(contract) || hasCallers(contract)) && { isRequestPattern: true }),
     flush: isCallChannel ? 'os' : 'default',
   };
-  if (kind === 'queue' && contract.priorities) return [primary, { ...primary, channel: highChannel(name) }];
+  if (kind === 'queue' && contract.priorities) return [primary, { ...primary, channel: channelFor(name, 'high') }];
   if (!isCall(contract)) return [primary];
   const control = {
-    channel: controlChannel(name),
+    channel: channelFor(name, 'control'),
     partitions: 1,
     retentionMs: REQUEST_RETENTION_MS,
     flush: 'os' as const,
     isInternal: true,
   };
   return [primary, control];
-}
-
-/** The channel of a queue's high-priority jobs. */
-export function highChannel(queue: string): string {
-  return `${queue}.high`;
-}
-
-/**
- * The channel on which a call's responders receive cancellations. A call that completes normally never writes to it.
- */
-export function controlChannel(call: string): string {
-  return `${call}.control`;
 }
 
 const KIND_NAMES = {

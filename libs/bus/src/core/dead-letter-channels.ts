@@ -1,4 +1,4 @@
-import { fromUtf8 } from '@trunkline/kernel';
+import { channelFor, fromUtf8 } from '@trunkline/kernel';
 import type { ChannelSpec, Delivery } from './engine.js';
 import { DEAD_LETTER_RETENTION_MS } from './options/retention.js';
 
@@ -8,7 +8,7 @@ const MARKER_GRACE_MS = 30 * 86_400_000;
 /** A dead letter may be the only copy of a failed job, so it must not be deleted before its retention has passed. */
 export function deadLetterSpec(group: string): ChannelSpec {
   return {
-    channel: `${group}.dead`,
+    channel: channelFor(group, 'dead'),
     partitions: 1,
     ignoresSizeLimit: true,
     defaultRetentionMs: DEAD_LETTER_RETENTION_MS,
@@ -22,7 +22,7 @@ export function deadLetterSpec(group: string): ChannelSpec {
 export function deadLetterChannels(group: string): { readonly letters: ChannelSpec; readonly markers: ChannelSpec } {
   const letters = deadLetterSpec(group);
   const outlives = { channel: letters.channel, byMs: MARKER_GRACE_MS };
-  return { letters, markers: { ...letters, channel: `${group}.redriven`, outlives } };
+  return { letters, markers: { ...letters, channel: channelFor(group, 'redriven'), outlives } };
 }
 
 /** The offset of the dead letter that a record of `<group>.redriven` resolves. Undefined if it is not a marker. */

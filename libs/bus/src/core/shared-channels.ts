@@ -1,3 +1,4 @@
+import { channelFor } from '@trunkline/kernel';
 import type { ChannelSpec } from './engine.js';
 import { TrunklineError } from './errors/error.js';
 
@@ -20,6 +21,7 @@ export const BEST_EFFORT_CLOSE_MS = 200;
 
 const MIB = 1_048_576;
 const HOUR_MS = 3_600_000;
+const TABLE = { partitions: 1, compact: true, isInternal: true } as const;
 const TELEMETRY = { partitions: 1, flush: 'os', isInternal: true } as const;
 
 /** Throws `MISUSE` if the prefix cannot start a topic's name. */
@@ -30,18 +32,17 @@ export function sharedChannels(given: unknown = '', environment = ''): SharedCha
   }
   const prefix = environment + given;
   return {
-    pauses: { channel: `${prefix}trunkline.pauses`, partitions: 1, compact: true, isInternal: true },
-    delays: `${prefix}trunkline.delays`,
-    // The patterns of every release exclude a name with this kind of suffix.
-    checkpoints: { channel: `${prefix}trunkline.tl-checkpoints`, partitions: 1, compact: true, isInternal: true },
+    pauses: { channel: channelFor(prefix, 'pauses'), ...TABLE },
+    delays: channelFor(prefix, 'sharedDelays'),
+    checkpoints: { channel: channelFor(`${prefix}trunkline`, 'checkpoints'), ...TABLE },
     announcements: {
-      channel: `${prefix}trunkline.announcements`,
+      channel: channelFor(prefix, 'announcements'),
       ...TELEMETRY,
       retentionMs: HOUR_MS,
       retentionBytes: 16 * MIB,
     },
     journal: {
-      channel: `${prefix}trunkline.journal`,
+      channel: channelFor(prefix, 'journal'),
       ...TELEMETRY,
       retentionMs: 24 * HOUR_MS,
       retentionBytes: 64 * MIB,

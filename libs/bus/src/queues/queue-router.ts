@@ -1,4 +1,5 @@
-import { type Channels, highChannel } from '../core/channels.js';
+import { channelFor, hasRole } from '@trunkline/kernel';
+import { type Channels } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
 import type { EngineCombination, OutgoingMessage } from '../core/engine.js';
 import { HEADER } from '../core/messages/headers.js';
@@ -98,7 +99,7 @@ function settingsOf(name: string, message: OutgoingMessage): QueueSettings | und
 
 /** A topic's name may end in `.high` too, so the event type decides. */
 export function contractNameOf({ channel, headers }: OutgoingMessage): string {
-  if (!channel.endsWith(highChannel('')) || headers.has(HEADER.eventKind)) return channel;
+  if (!hasRole(channel, 'high') || headers.has(HEADER.eventKind)) return channel;
   const type = headerText(headers, HEADER.ceType);
-  return type !== undefined && highChannel(type) === channel ? type : channel;
+  return type !== undefined && channelFor(type, 'high') === channel ? type : channel;
 }

@@ -1,3 +1,4 @@
+import { channelFor } from '@trunkline/kernel';
 import { channelsOf } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
 import type { ChannelSpec } from '../core/engine.js';
@@ -24,11 +25,6 @@ export interface FoundSchedule {
   /** The queue of its service's schedules. */
   readonly channel: string;
   readonly store: JobStoreBackend;
-}
-
-/** The queue that holds the ticks of all schedules of a service on the server-side store. */
-export function schedulesChannel(service: string): string {
-  return `${service}.tl-schedules`;
 }
 
 /**
@@ -98,7 +94,7 @@ export class StoreSelector {
     if (parts.pop() !== 'schedule') return undefined;
     // Both names may contain dots.
     for (let at = 1; at < parts.length; at++) {
-      const [channel, name] = [schedulesChannel(parts.slice(0, at).join('.')), parts.slice(at).join('.')];
+      const [channel, name] = [channelFor(parts.slice(0, at).join('.'), 'schedules'), parts.slice(at).join('.')];
       if ((await this.deps.engine.capabilities.hasChannel?.(channel)) !== true) continue;
       const store = await this.find(channel);
       if ((await store?.hasKind(name)) === true) return { name, channel, store: store! };
@@ -165,7 +161,7 @@ export class StoreSelector {
   async storeOfSchedule(name: string, ticks: AnyQueue): Promise<QueueBackend> {
     const { logStore, groupService } = this.deps;
     if (this.#jobs === undefined) return logStore;
-    const channel = schedulesChannel(groupService);
+    const channel = channelFor(groupService, 'schedules');
     const onLog = (): QueueBackend => this.#movingStore(ticks, () => this.open(channel));
     let store = await this.find(channel).catch(async (reason: unknown) => {
       // Rights that were granted for the log-based store do not cover the service's queue.

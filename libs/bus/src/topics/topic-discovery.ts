@@ -1,5 +1,5 @@
-import { type Timer, asError } from '@trunkline/kernel';
-import { type Channels, controlChannel, highChannel } from '../core/channels.js';
+import { type Timer, asError, channelFor, hasRole } from '@trunkline/kernel';
+import { type Channels } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
 import { isMixed } from '../core/contracts/mixed-channels.js';
 import type { ListedChannel, SubscriptionStatus } from '../core/engine.js';
@@ -89,7 +89,7 @@ export class TopicDiscovery {
 
   /** The channel of another service's call may carry events too. Only its control channel shows that it is one. */
   #topics(listed: readonly ListedChannel[], includesCalls: boolean): string[] {
-    const considered = includesCalls ? listed.filter(({ channel }) => !channel.endsWith(controlChannel(''))) : listed;
+    const considered = includesCalls ? listed.filter(({ channel }) => !hasRole(channel, 'control')) : listed;
     return applicationTopics(considered).filter((name) => this.#isTopic(name, includesCalls));
   }
 
@@ -99,6 +99,6 @@ export class TopicDiscovery {
     const own = channels.contractOf(name);
     if (own !== undefined) return own.kind === 'topic' || (includesCalls && isMixed(own));
     const base = channels.contractOf(name.slice(0, name.lastIndexOf('.')));
-    return !(base?.kind === 'queue' && highChannel(base.name) === name);
+    return !(base?.kind === 'queue' && channelFor(base.name, 'high') === name);
   }
 }

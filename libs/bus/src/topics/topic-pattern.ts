@@ -1,4 +1,4 @@
-import { workersGroup } from '@trunkline/kernel';
+import { SHARED_ROLES, baseOf, channelFor, hasReservedSuffix, hasRole, workersGroup } from '@trunkline/kernel';
 import type { ChannelNames } from '../core/channel-names.js';
 import { type Codec, bindCodec } from '../core/contracts/codec.js';
 import type { Topic } from '../core/contracts/contract.js';
@@ -106,21 +106,20 @@ export function matchedTopic({ codec, tombstones }: TopicPattern<unknown>, name:
   return Object.freeze({ kind: 'topic', name, codec: bound, tombstones, compact: false });
 }
 
-/** Brokers and their tools, such as a schema registry, start their internal topics with an underscore. */
-const INTERNAL =
-  /^_|trunkline\.(?:pauses|delays|announcements|journal)$|\.(?:dead|redriven|inbox|control|replies|schedule|workers\.expired|tl-[a-z]+)$/;
+const INTERNAL_ROLES = ['dead', 'redriven', 'expired', 'inbox', 'control', 'replies', 'schedule'] as const;
 
 /** Whether a name is like those of internal channels, which no pattern matches. */
 export function isInternalName(channel: string): boolean {
-  return INTERNAL.test(channel);
+  // Brokers and their tools, such as a schema registry, start their internal topics with an underscore.
+  return channel.startsWith('_') || hasRole(channel, ...SHARED_ROLES, ...INTERNAL_ROLES) || hasReservedSuffix(channel);
 }
 
 /** The channels that may be an application's topics, sorted by name. */
 export function applicationTopics(listed: readonly ListedChannel[]): string[] {
   const names = new Set(listed.map(({ channel }) => channel));
   // A Kafka topic does not record its kind, but calls and queues have companion channels.
-  const isCall = (name: string): boolean => names.has(`${name}.control`);
-  const isQueue = (name: string): boolean => names.has(`${workersGroup(name.replace(/\.high$/, ''))}.dead`);
+  const isCall = (name: string): boolean => names.has(channelFor(name, 'control'));
+  const isQueue = (name: string): boolean => names.has(channelFor(workersGroup(baseOf(name, 'high')), 'dead'));
   return listed
     .filter(
       ({ channel, isWork }) => isWork !== true && !isInternalName(channel) && !isCall(channel) && !isQueue(channel),

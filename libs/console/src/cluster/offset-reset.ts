@@ -2,7 +2,7 @@ import { type HandlerGroup, TrunklineError } from '@trunkline/bus';
 import { sharedChannels } from '@trunkline/bus/engine';
 import { replayWarnings, subscriberGroup, writeReplayMark } from '@trunkline/bus/internal';
 import { type Admin, KafkaError, type OffsetTarget, offsetsAt } from '@trunkline/client';
-import { queueOfWorkers } from '@trunkline/kernel';
+import { channelFor, queueOfWorkers } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
 import { missingRight } from '../core/denial.js';
 import { HttpError } from '../core/route.js';
@@ -177,7 +177,7 @@ async function currentGroup({ context, inventory }: ResetDependencies, name: str
   if (first !== undefined && (await combination?.locate(first.topic)) === 'rest')
     throw new HttpError(409, `The group ${name} serves a queue or a call. Only the groups of topics can be reset.`);
   // Reading a pause would create its topic.
-  const hasPauses = state.topics.has(`${sharedTopicPrefix}trunkline.pauses`);
+  const hasPauses = state.topics.has(channelFor(sharedTopicPrefix, 'pauses'));
   const subscribers = hasPauses
     ? subscriberGroup(
         bus,
@@ -199,7 +199,7 @@ function blockerOf(
     return `The group ${group.name} has active members. Pause it before you reset its offsets.`;
   if (group.memberCount > 0) return activeGroupText(group.name);
   const queue = queueOfWorkers(group.name);
-  if (queue === undefined || !topics.has(`${queue}.tl-jobs`) || moves.every(({ from, to }) => to <= from))
+  if (queue === undefined || !topics.has(channelFor(queue, 'jobs')) || moves.every(({ from, to }) => to <= from))
     return undefined;
   return `${queue} is a tracked queue, so skipped jobs would stay waiting indefinitely. Cancel them instead.`;
 }

@@ -1,8 +1,7 @@
 import { type DeadLetter, HEADER, headerText } from '@trunkline/bus';
 import { DeadLetterMarkers, toDeadLetter } from '@trunkline/bus/internal';
-import { type Clock, queueOfWorkers } from '@trunkline/kernel';
+import { type Clock, channelFor, queueOfWorkers } from '@trunkline/kernel';
 import { HttpError } from '../core/route.js';
-import { LETTERS_SUFFIX, MARKERS_SUFFIX } from '../inventory/dead-letter-counter.js';
 import type { Inventory } from '../inventory/inventory.js';
 import type { LogRange } from '../inventory/source.js';
 import { messageBytes } from '../payloads/bytes-view.js';
@@ -41,8 +40,8 @@ export class DeadLetterReader {
   /** The current offsets of a group's dead letters and markers. Responds with 404 if it has no dead-letter channel. */
   async logsOf(group: string): Promise<{ readonly letters: LogRange; readonly markers: readonly LogRange[] }> {
     const [[letters], markers] = await Promise.all([
-      this.inventory.currentRanges(group + LETTERS_SUFFIX),
-      this.inventory.currentRanges(group + MARKERS_SUFFIX),
+      this.inventory.currentRanges(channelFor(group, 'dead')),
+      this.inventory.currentRanges(channelFor(group, 'redriven')),
     ]);
     if (letters === undefined) throw new HttpError(404, `The group ${group} has no dead letters.`);
     return {

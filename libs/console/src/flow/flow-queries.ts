@@ -1,5 +1,5 @@
 import { HEADER } from '@trunkline/bus';
-import { fromUtf8 } from '@trunkline/kernel';
+import { baseOf, channelFor, fromUtf8, hasRole } from '@trunkline/kernel';
 import { anyHeaderIs } from '../messages/matcher.js';
 import { asBuffer } from '../payloads/bytes-view.js';
 import type { StoredMessage } from '../payloads/decoder.js';
@@ -53,7 +53,7 @@ export function attemptsQuery(rootId: string): ScanQuery<readonly LinkedStep[]> 
 
 /** The channel that marks a dead letter as redriven or discarded. */
 export function markerChannelOf({ message }: FlowRecord): string {
-  return message.channel.replace(/\.dead$/, '.redriven');
+  return hasRole(message.channel, 'dead') ? channelFor(baseOf(message.channel, 'dead'), 'redriven') : message.channel;
 }
 
 /** Finds the markers of these dead letters, which were redriven or discarded. A marker holds an offset and a time. */

@@ -1,5 +1,6 @@
 import { HEADER } from '@trunkline/bus';
 import { type TimeRange, sharedChannels } from '@trunkline/bus/engine';
+import { hasRole } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
 import { HttpError } from '../core/route.js';
 import { anyHeaderIs } from '../messages/matcher.js';
@@ -110,7 +111,7 @@ export class FlowReader {
     if (found?.message.kind !== 'reply' || found.rootId !== undefined) return;
     // Only its request says which flow this reply belongs to.
     this.#records.clear();
-    const others = channels.filter((name) => !name.endsWith('.inbox'));
+    const others = channels.filter((name) => !hasRole(name, 'inbox'));
     yield* this.#scan({ ...pass, channels: others, times: { untilMs: found.createdAtMs + CLOCK_SKEW_MS } });
     this.#records.set(positionOf(found.message), found);
   }

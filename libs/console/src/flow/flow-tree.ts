@@ -1,4 +1,4 @@
-import { groupBy } from '@trunkline/kernel';
+import { baseOf, groupBy } from '@trunkline/kernel';
 import type { FlowNode, FlowStep } from './api-types.js';
 import { type FlowRecord, positionOf } from './flow-record.js';
 import type { LinkedStep } from './journal-steps.js';
@@ -56,7 +56,7 @@ function nodeOf(id: string, records: readonly FlowRecord[], linked: readonly Lin
     records.find(({ step }) => step.type !== 'reply') ??
     records[0]!;
   const { destination: channel, destinationKind: kind, source, jobId, message, inbox, causeId } = first;
-  const sender = source ?? inbox?.replace(/\.inbox$/, '');
+  const sender = source ?? (inbox && baseOf(inbox, 'inbox'));
   // A redrive that wrote a copy of the message would otherwise appear again for its marker.
   const isShown = ({ type, group }: FlowStep): boolean =>
     type === 'redrive' && records.some(({ step }) => step.type === type && step.group === group);
@@ -69,7 +69,7 @@ function nodeOf(id: string, records: readonly FlowRecord[], linked: readonly Lin
     message,
     ...(causeId !== undefined && { causeId }),
     ...(sender !== undefined && { source: sender }),
-    ...(jobId !== undefined && { job: { queue: channel.replace(/\.high$/, ''), id: jobId } }),
+    ...(jobId !== undefined && { job: { queue: baseOf(channel, 'high'), id: jobId } }),
     steps: steps.toSorted((left, right) => left.atMs - right.atMs || rankOf(left) - rankOf(right)),
   };
 }

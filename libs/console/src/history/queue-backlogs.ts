@@ -1,11 +1,11 @@
 import { type EngineQueue, engineFor } from '@trunkline/bus/engine';
 import { serviceOfSchedules } from '@trunkline/bus/internal';
-import { workersGroup } from '@trunkline/kernel';
+import { channelFor, hasRole, workersGroup } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
 import type { Inventory } from '../inventory/inventory.js';
 import { backlogOf, earliest, isAuxiliary } from '../inventory/queue-statistics.js';
 import { type ClusterState, isOffline, sum } from '../inventory/source.js';
-import { SCHEDULE_SUFFIX, scheduleEntries } from '../inventory/stored-queues.js';
+import { scheduleEntries } from '../inventory/stored-queues.js';
 import { Timestamps } from '../inventory/timestamps.js';
 import type { QueueStats } from '../queues/api-types.js';
 import type { ServiceDirectory } from '../services/directory.js';
@@ -42,9 +42,9 @@ export class QueueBacklogs {
   /** The queue or the running schedules that a channel of the job store holds. */
   #namesIn(channel: string): readonly string[] {
     const service = serviceOfSchedules(channel);
-    if (service === undefined) return channel.endsWith(SCHEDULE_SUFFIX) ? [] : [channel];
+    if (service === undefined) return hasRole(channel, 'schedule') ? [] : [channel];
     const names = new Set(this.directory.handlers().map(({ handler }) => handler.channel));
-    return [...names].filter((name) => name.startsWith(`${service}.`) && name.endsWith(SCHEDULE_SUFFIX));
+    return [...names].filter((name) => name.startsWith(`${service}.`) && hasRole(name, 'schedule'));
   }
 
   /** Undefined unless the job store owns the channel. */
@@ -52,7 +52,7 @@ export class QueueBacklogs {
     const stored = await this.context.engine.capabilities.jobs?.find(channel);
     const service = serviceOfSchedules(channel);
     if (stored === undefined) return service === undefined ? undefined : [];
-    if (service === undefined) return channel.endsWith(SCHEDULE_SUFFIX) ? [] : [await storedBacklog(channel, stored)];
+    if (service === undefined) return hasRole(channel, 'schedule') ? [] : [await storedBacklog(channel, stored)];
     const entries = await scheduleEntries(stored, channel, service, (name) => this.directory.handlers(name).length);
     return entries.map(([name, { summary }]) => ({ ...summary, name }));
   }
@@ -61,7 +61,7 @@ export class QueueBacklogs {
     const { lag, oldestUnfinished, members } = engineFor(this.context.engine, 'rest').capabilities;
     if (lag === undefined || oldestUnfinished === undefined) return [];
     const group = workersGroup(name);
-    const channels = [name, `${name}.high`].filter((channel) => existing.has(channel));
+    const channels = [name, channelFor(name, 'high')].filter((channel) => existing.has(channel));
     const unfinished = sum(await Promise.all(channels.map((channel) => lag(channel, group))));
     const times = unfinished === 0 ? [] : await Promise.all(channels.map((each) => oldestUnfinished(each, group)));
     const workers = await members?.count(name, group);

@@ -1,4 +1,5 @@
 import type { Delivery, EngineCombination, EngineRole } from '@trunkline/bus/engine';
+import { channelFor } from '@trunkline/kernel';
 import type { TopicView } from '../cluster/api-types.js';
 import type { ClusterState, EndOffsets, LogRange, Source } from './source.js';
 
@@ -20,7 +21,7 @@ export class CombinedSource implements Source {
     const roles = new Map<string, EngineRole>([...first.topics.keys()].map((name) => [name, 'topics']));
     // Only these names are ambiguous. A shared cluster may have thousands of others.
     const ambiguous = [...second.topics.keys()]
-      .flatMap((name) => [name, `${name}.high`])
+      .flatMap((name) => [name, channelFor(name, 'high')])
       .filter((name) => roles.has(name));
     for (const name of second.topics.keys()) roles.set(name, 'rest');
     await Promise.all(ambiguous.map(async (name) => roles.set(name, await this.combination.locate(name))));

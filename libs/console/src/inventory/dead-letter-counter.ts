@@ -1,10 +1,8 @@
 import { markedOffset } from '@trunkline/bus/engine';
 import { DeadLetterMarkers } from '@trunkline/bus/internal';
+import { baseOf, channelFor, hasRole } from '@trunkline/kernel';
 import type { DeadLetterCount } from '../dead-letters/api-types.js';
 import { type ClusterState, type LogRange, type Source, sizeOf, storedRanges } from './source.js';
-
-export const LETTERS_SUFFIX = '.dead';
-export const MARKERS_SUFFIX = '.redriven';
 
 /** What one call may read. The groups that do not fit are estimated, and counted by later calls. */
 const RECORDS_PER_CALL = 10_000;
@@ -33,10 +31,10 @@ export class DeadLetterCounter {
 
   async count({ topics }: ClusterState, signal: AbortSignal): Promise<DeadLetterCount[]> {
     const all = [...topics.values()].flatMap((topic): GroupLogs[] => {
-      const letters = topic.name.endsWith(LETTERS_SUFFIX) ? storedRanges(topic).slice(0, 1) : [];
+      const letters = hasRole(topic.name, 'dead') ? storedRanges(topic).slice(0, 1) : [];
       if (sizeOf(letters) === 0) return [];
-      const group = topic.name.slice(0, -LETTERS_SUFFIX.length);
-      const markers = storedRanges(topics.get(group + MARKERS_SUFFIX));
+      const group = baseOf(topic.name, 'dead');
+      const markers = storedRanges(topics.get(channelFor(group, 'redriven')));
       return [{ group, letters, markers, version: JSON.stringify([letters, markers]) }];
     });
     let budget = RECORDS_PER_CALL;
@@ -69,8 +67,8 @@ export class DeadLetterCounter {
     const found = groups.map((logs) => {
       return { logs, markers: new DeadLetterMarkers(), letters: [] as { offset: number; timestampMs: number }[] };
     });
-    const byLetters = new Map(found.map((each) => [each.logs.group + LETTERS_SUFFIX, each]));
-    const byMarkers = new Map(found.map((each) => [each.logs.group + MARKERS_SUFFIX, each]));
+    const byLetters = new Map(found.map((each) => [channelFor(each.logs.group, 'dead'), each]));
+    const byMarkers = new Map(found.map((each) => [channelFor(each.logs.group, 'redriven'), each]));
     const ranges = groups.flatMap(({ letters, markers }) => [...letters, ...markers]);
     let bytes = 0;
     for await (const record of this.source.read(ranges, signal)) {
@@ -96,7 +94,7 @@ export class DeadLetterCounter {
     for await (const { channel, timestampMs } of this.source.read(tails, signal)) newest.set(channel, timestampMs);
     const counts = new Map<string, DeadLetterCount>();
     for (const logs of groups) {
-      const newestAtMs = newest.get(logs.group + LETTERS_SUFFIX);
+      const newestAtMs = newest.get(channelFor(logs.group, 'dead'));
       counts.set(logs.version, { ...estimate(logs, await this.#resolved(logs, signal)), newestAtMs });
     }
     return counts;

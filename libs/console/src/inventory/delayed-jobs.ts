@@ -1,5 +1,5 @@
-import { type DelayedMessage, delayedMessage, isDelayLog } from '@trunkline/bus/internal';
-import { forwardersGroup } from '@trunkline/kernel';
+import { type DelayedMessage, delayedMessage } from '@trunkline/bus/internal';
+import { channelFor, forwardersGroup, isDelayLog } from '@trunkline/kernel';
 import { messageBytes } from '../payloads/bytes-view.js';
 import { type ClusterState, type DelayedJobs, type LogRange, type Source, sizeOf, unfinishedRanges } from './source.js';
 
@@ -48,7 +48,9 @@ export class DelayedJobCounter {
     }
     const skipped = new Set(logs.slice(counted.length).map(({ name }) => name));
     return (channel) =>
-      skipped.has(this.sharedLog) || skipped.has(`${channel}.tl-delays`) ? undefined : (totals.get(channel) ?? NONE);
+      skipped.has(this.sharedLog) || skipped.has(channelFor(channel, 'delays'))
+        ? undefined
+        : (totals.get(channel) ?? NONE);
   }
 
   /** Reads the new records. Resolves with undefined if they exceed the budget; the next call continues. */

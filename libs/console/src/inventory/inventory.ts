@@ -1,5 +1,6 @@
 import { type BusEngine, sharedChannels } from '@trunkline/bus/engine';
 import type { Admin } from '@trunkline/client';
+import { hasRole } from '@trunkline/kernel';
 import type { ClusterSummary } from '../cluster/api-types.js';
 import type { ConsoleContext } from '../core/context.js';
 import { HttpError } from '../core/route.js';
@@ -20,7 +21,7 @@ import { type SubscriberState, SubscriberStatistics } from './subscriber-statist
 
 const CHANNEL_NAME = /^[a-zA-Z0-9._-]{1,249}$/;
 /** The topics whose offsets the statistics need, whether or not a group reads them. */
-const MEASURED = /\.(dead|redriven|high|schedule|tl-delays|tl-jobs)$|trunkline\.(delays|pauses)$/;
+const MEASURED = ['dead', 'redriven', 'high', 'schedule', 'delays', 'jobs', 'sharedDelays', 'pauses'] as const;
 
 type DeclaredQueue = readonly [name: string, isTracked: boolean];
 
@@ -172,7 +173,7 @@ export class Inventory {
   }
 
   async #loadCluster(): Promise<ClusterState> {
-    const state = await this.source.state((topic) => MEASURED.test(topic));
+    const state = await this.source.state((topic) => hasRole(topic, ...MEASURED));
     const queues = [...(await this.queueNames(state))].flatMap((name) => state.topics.get(name) ?? []);
     const measured = await this.source.withOffsets(queues);
     return { ...state, topics: new Map([...state.topics, ...measured.map((topic) => [topic.name, topic] as const)]) };

@@ -1,6 +1,6 @@
 import { sharedChannels } from '@trunkline/bus/engine';
-import { isDelayLog, serviceOfSchedules } from '@trunkline/bus/internal';
-import { asError, workersGroup } from '@trunkline/kernel';
+import { serviceOfSchedules } from '@trunkline/bus/internal';
+import { asError, baseOf, channelFor, hasRole, isDelayLog, workersGroup } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
 import type { DeadLetterCount } from '../dead-letters/api-types.js';
 import type { QueueList, QueueStats, ScheduleStats } from '../queues/api-types.js';
@@ -16,7 +16,7 @@ import {
   sum,
   unfinishedRanges,
 } from './source.js';
-import { SCHEDULE_SUFFIX, type StoredEntry, type StoredQueues } from './stored-queues.js';
+import { type StoredEntry, type StoredQueues } from './stored-queues.js';
 import { Timestamps } from './timestamps.js';
 
 /** What a queue's store knows about it. `added` is the sum of its end offsets. */
@@ -70,7 +70,7 @@ export class QueueStatistics {
       const { added, ...measured } =
         entry === undefined ? measureLog(name) : measureStored(state, entry, declared.get(name));
       const { unfinished } = measured;
-      const hasRates = unfinished !== undefined && (added !== undefined || !name.endsWith(SCHEDULE_SUFFIX));
+      const hasRates = unfinished !== undefined && (added !== undefined || !hasRole(name, 'schedule'));
       const { running, finishedPerSecond } =
         measured.workers === 0 ? { running: 0, finishedPerSecond: 0 } : this.activityOf(name);
       const isStopped = paused.has(group) || measured.workers === 0;
@@ -87,10 +87,10 @@ export class QueueStatistics {
       };
     };
     return {
-      queues: names.filter((name) => !name.endsWith(SCHEDULE_SUFFIX)).map(statsOf),
+      queues: names.filter((name) => !hasRole(name, 'schedule')).map(statsOf),
       schedules: names
-        .filter((name) => name.endsWith(SCHEDULE_SUFFIX))
-        .map((name) => Object.assign(statsOf(name), { title: name.slice(0, -SCHEDULE_SUFFIX.length) })),
+        .filter((name) => hasRole(name, 'schedule'))
+        .map((name) => Object.assign(statsOf(name), { title: baseOf(name, 'schedule') })),
     };
   }
 
@@ -101,7 +101,7 @@ export class QueueStatistics {
       logger.debug('the console cannot read the ages or due times of jobs', { error: asError(reason).message });
       return () => undefined;
     };
-    const scheduleNames = names.filter((name) => name.endsWith(SCHEDULE_SUFFIX));
+    const scheduleNames = names.filter((name) => hasRole(name, 'schedule'));
     const backlogs = new Map(names.map((name) => [name, backlogOf(state, name)]));
     const [delayedOf, oldestOf, lastTickOf] = await Promise.all([
       this.#delayed.count(state, signal).catch(unknown),
@@ -118,9 +118,9 @@ export class QueueStatistics {
       const backlog = backlogs.get(name) ?? [];
       const unfinished = sum(backlog.map(({ lag }) => lag));
       const delayed = channelsOf(state, name).map(delayedOf);
-      const last = name.endsWith(SCHEDULE_SUFFIX) ? lastOffsetOf(state, name) : undefined;
+      const last = hasRole(name, 'schedule') ? lastOffsetOf(state, name) : undefined;
       const known: Measurement = {
-        isTracked: state.topics.has(`${name}.tl-jobs`),
+        isTracked: state.topics.has(channelFor(name, 'jobs')),
         delayed: delayed.includes(undefined) ? undefined : sum(delayed.map((each) => each?.count ?? 0)),
         nextDueAtMs: earliest(delayed.map((each) => each?.nextMs)),
         sharing: workers && (workers.type === 'share' || workers.type === 'leases' ? 'leases' : 'partitions'),
@@ -167,20 +167,20 @@ export function queueNames({ topics, groups }: ClusterState, declared: { has(nam
       (declared.has(name) ||
         serviceOfSchedules(name) !== undefined ||
         groups.has(workersGroup(name)) ||
-        topics.has(`${workersGroup(name)}.dead`) ||
-        topics.has(`${name}.tl-jobs`) ||
-        topics.has(`${name}.tl-delays`)));
+        topics.has(channelFor(workersGroup(name), 'dead')) ||
+        topics.has(channelFor(name, 'jobs')) ||
+        topics.has(channelFor(name, 'delays'))));
   return new Set([...topics.keys()].filter((name) => isQueue(name) && !isAuxiliary(name, isQueue)));
 }
 
 /** Whether a channel holds the delayed or high-priority jobs of other queues. */
 export function isAuxiliary(name: string, isQueue: (name: string) => boolean): boolean {
-  return isDelayLog(name) || (name.endsWith('.high') && isQueue(name.slice(0, -'.high'.length)));
+  return isDelayLog(name) || (hasRole(name, 'high') && isQueue(baseOf(name, 'high')));
 }
 
 /** The channels of a queue. One with priorities has two. */
 export function channelsOf({ topics }: ClusterState, queue: string): string[] {
-  return [queue, `${queue}.high`].filter((channel) => topics.has(channel));
+  return [queue, channelFor(queue, 'high')].filter((channel) => topics.has(channel));
 }
 
 /** The offsets of a queue from its oldest unfinished job on. */

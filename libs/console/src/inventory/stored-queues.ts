@@ -6,12 +6,10 @@ import {
   summarizeQueue,
   summarizeSchedules,
 } from '@trunkline/bus/internal';
-import { asError } from '@trunkline/kernel';
+import { asError, channelFor, hasRole } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
 import type { OldestWaiting } from '../queues/api-types.js';
 import { type ClusterState, isOffline, sum } from './source.js';
-
-export const SCHEDULE_SUFFIX = '.schedule';
 
 /** The number of live processes that announce a schedule. */
 type AnnouncedWorkers = (schedule: string) => number;
@@ -45,9 +43,7 @@ export async function loadStoredQueues(
     const topic = topics.get(channel);
     // A request for a partition without a leader would be retried until the timeout.
     if (topic?.partitions.some(isOffline) === true)
-      return topic.isWork === true && !channel.endsWith(SCHEDULE_SUFFIX)
-        ? [[channel, 'a partition has no leader']]
-        : [];
+      return topic.isWork === true && !hasRole(channel, 'schedule') ? [[channel, 'a partition has no leader']] : [];
     try {
       const stored = await store.find(channel);
       if (stored === undefined) return [];
@@ -66,7 +62,7 @@ async function entriesOf(
   channel: string,
   announced: AnnouncedWorkers,
 ): Promise<(readonly [string, StoredEntry])[]> {
-  if (channel.endsWith(SCHEDULE_SUFFIX)) return [];
+  if (hasRole(channel, 'schedule')) return [];
   const service = serviceOfSchedules(channel);
   if (service === undefined) {
     const summary = await summarizeQueue(stored);
@@ -82,7 +78,7 @@ export async function scheduleEntries(
   service: string,
   announced: AnnouncedWorkers,
 ): Promise<(readonly [string, StoredEntry])[]> {
-  const fullName = (name: string): string => `${service}.${name}${SCHEDULE_SUFFIX}`;
+  const fullName = (name: string): string => channelFor(`${service}.${name}`, 'schedule');
   const schedules = await summarizeSchedules(stored, (name) => announced(fullName(name)));
   return schedules.map((summary) => [fullName(summary.name), { channel, stored, summary }]);
 }

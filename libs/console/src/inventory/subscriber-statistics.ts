@@ -1,5 +1,5 @@
 import { sharedChannels } from '@trunkline/bus/engine';
-import { groupBy } from '@trunkline/kernel';
+import { baseOf, groupBy, respondersGroup } from '@trunkline/kernel';
 import type { GroupView } from '../cluster/api-types.js';
 import type { ConsoleContext } from '../core/context.js';
 import { GroupControls } from './group-controls.js';
@@ -41,8 +41,8 @@ export class SubscriberStatistics {
     // A shared cluster also has the groups of other clients, whose topics the console may not be allowed to read.
     const isSubscriber = ({ channel, group }: GroupRange): boolean =>
       state.topics.get(channel)?.isInternal === false &&
-      !queues.has(channel.replace(/\.high$/, '')) &&
-      (announced.has(group) || (group.startsWith(`${channel}.`) && group !== `${channel}.responders`));
+      !queues.has(baseOf(channel, 'high')) &&
+      (announced.has(group) || (group.startsWith(`${channel}.`) && group !== respondersGroup(channel)));
     const ranges = [...state.groups.values()].flatMap((group) => unfinished(state, group)).filter(isSubscriber);
     const partitions = [...groupBy(ranges, ({ channel, partition }) => `${channel}/${partition}`).values()];
     const times = new Map<GroupRange, number | undefined>();

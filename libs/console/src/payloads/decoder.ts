@@ -1,6 +1,7 @@
 import { HEADER } from '@trunkline/bus';
 import type { AnnouncedCodec, AnnouncedContract, Delivery } from '@trunkline/bus/engine';
 import { messageVersion } from '@trunkline/bus/internal';
+import { baseOf, hasRole, isDelayLog } from '@trunkline/kernel';
 import type { MessageKind, MessageSummary, MessageView, PayloadView } from './api-types.js';
 import { bytesView, utf8Prefix } from './bytes-view.js';
 import { messageId, shortHeader } from './message-identity.js';
@@ -41,7 +42,7 @@ export class PayloadDecoder {
       (isDeadLetter({ channel, headers }) ? shortHeader(headers, HEADER.originChannel) : undefined) ??
       shortHeader(headers, HEADER.delayFor) ??
       channel;
-    return this.source.contract(name) ?? (name.endsWith('.high') ? this.source.contract(name.slice(0, -5)) : undefined);
+    return this.source.contract(name) ?? this.source.contract(baseOf(name, 'high'));
   }
 
   /** The codec of a message. The protobuf type in its content type takes precedence over its contract. */
@@ -125,7 +126,7 @@ export class PayloadDecoder {
     const { channel, headers } = message;
     if (isDeadLetter(message)) return 'dead-letter';
     if (isDelayLog(channel)) return 'delayed';
-    if (headers.has(HEADER.correlationId)) return channel.endsWith('.inbox') ? 'reply' : 'request';
+    if (headers.has(HEADER.correlationId)) return hasRole(channel, 'inbox') ? 'reply' : 'request';
     const kind = this.contractOf(message)?.kind;
     if (kind === 'queue' || headers.has(HEADER.jobId)) return 'job';
     return kind === 'topic' ? 'event' : 'message';
@@ -133,11 +134,7 @@ export class PayloadDecoder {
 }
 
 function isDeadLetter({ channel, headers }: ChannelMessage): boolean {
-  return channel.endsWith('.dead') && headers.has(HEADER.originChannel);
-}
-
-export function isDelayLog(channel: string): boolean {
-  return channel.endsWith('.tl-delays') || channel.endsWith('trunkline.delays');
+  return hasRole(channel, 'dead') && headers.has(HEADER.originChannel);
 }
 
 /** The frames of a call, other than replies and items, say what they have to say in their headers. */

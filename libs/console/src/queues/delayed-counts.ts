@@ -1,3 +1,4 @@
+import { channelFor } from '@trunkline/kernel';
 import { type ClusterState, sizeOf, storedRanges } from '../inventory/source.js';
 import type { QueueStats } from './api-types.js';
 import type { JobInspectors } from './job-inspectors.js';
@@ -33,7 +34,7 @@ export function allWithTrackedDelays(
   queues: readonly QueueStats[],
 ): Promise<QueueStats[]> {
   const isSmall = ({ name }: QueueStats): boolean =>
-    sizeOf(storedRanges(state.topics.get(`${name}.tl-jobs`))) <= LISTED_RECORDS_MAX;
+    sizeOf(storedRanges(state.topics.get(channelFor(name, 'jobs')))) <= LISTED_RECORDS_MAX;
   const chosen = new Set(
     queues.filter((stats) => mayBeTooHigh(state, stats) && isSmall(stats)).slice(0, LISTED_QUEUES_MAX),
   );
@@ -44,5 +45,5 @@ export function allWithTrackedDelays(
 
 /** Only a tracked queue of the log-based store uses a state log. One that was moved has left its log behind. */
 function mayBeTooHigh({ topics }: ClusterState, { name, delayed, isStored }: QueueStats): boolean {
-  return isStored !== true && topics.has(`${name}.tl-jobs`) && delayed !== 0;
+  return isStored !== true && topics.has(channelFor(name, 'jobs')) && delayed !== 0;
 }

@@ -1,8 +1,7 @@
 import { failedJobsOf } from '@trunkline/bus/internal';
-import { workersGroup } from '@trunkline/kernel';
+import { channelFor, workersGroup } from '@trunkline/kernel';
 import { HttpError } from '../core/route.js';
 import type { DeadLetterActions } from '../dead-letters/actions.js';
-import { LETTERS_SUFFIX } from '../inventory/dead-letter-counter.js';
 import type { Inventory } from '../inventory/inventory.js';
 import type { PayloadDecoder } from '../payloads/decoder.js';
 import type { EditResult, PayloadDraft, RetryResult } from './api-types.js';
@@ -108,7 +107,7 @@ export class JobActions {
   async #withLetters<T>(name: string, action: (failed: ReturnType<typeof failedJobsOf>) => Promise<T>): Promise<T> {
     const { deadLetters, inventory } = this.deps;
     const group = workersGroup(name);
-    if ((await inventory.currentRanges(group + LETTERS_SUFFIX)).length > 0) await deadLetters.requireMarkable(group);
+    if ((await inventory.currentRanges(channelFor(group, 'dead'))).length > 0) await deadLetters.requireMarkable(group);
     return await deadLetters.exclusively(group, (box) => action(failedJobsOf(box)));
   }
 

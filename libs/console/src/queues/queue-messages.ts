@@ -1,6 +1,7 @@
 import { HEADER, headerText } from '@trunkline/bus';
 import type { Delivery } from '@trunkline/bus/engine';
 import type { JobInspector } from '@trunkline/bus/internal';
+import { channelFor } from '@trunkline/kernel';
 import type { Inventory } from '../inventory/inventory.js';
 import { backlogOf, channelsOf } from '../inventory/queue-statistics.js';
 import { type LogRange, sizeOf } from '../inventory/source.js';
@@ -35,7 +36,8 @@ export class QueueMessages {
   /** The message at a position, if it belongs to the queue and is still stored. */
   async at(queue: string, position: string, signal: AbortSignal): Promise<Delivery | undefined> {
     const [channel = '', partition, offset] = position.split('/');
-    const stored = channel === queue || channel === `${queue}.high` ? await this.inventory.currentRanges(channel) : [];
+    const stored =
+      channel === queue || channel === channelFor(queue, 'high') ? await this.inventory.currentRanges(channel) : [];
     const range = stored.find(
       (each) => each.partition === Number(partition) && each.start <= Number(offset) && Number(offset) < each.end,
     );

@@ -1,5 +1,5 @@
 import type { AnnouncedContract, AnnouncedHandler } from '@trunkline/bus/engine';
-import { respondersGroup, workersGroup } from '@trunkline/kernel';
+import { baseOf, channelFor, respondersGroup, workersGroup } from '@trunkline/kernel';
 import type { GroupView, TopicView } from '../cluster/api-types.js';
 import type { ClusterState } from '../inventory/source.js';
 import type { QueueList, QueueStats } from '../queues/api-types.js';
@@ -73,7 +73,7 @@ export function buildCatalog(directory: ServiceDirectory, cluster?: ClusterState
 function addChannels({ topics, groups }: ClusterState, entryOf: (name: string) => CatalogEntry): void {
   for (const topic of topics.values()) {
     const { name, isInternal } = topic;
-    const isCall = groups.has(respondersGroup(name)) || topics.has(`${name}.control`);
+    const isCall = groups.has(respondersGroup(name)) || topics.has(channelFor(name, 'control'));
     const isQueue = topic.isWork ?? groups.has(workersGroup(name));
     Object.assign(entryOf(name), { topic, isInternal, kind: isQueue ? 'queue' : isCall ? 'call' : 'topic' });
   }
@@ -105,7 +105,7 @@ function kindOfHandler(kind: AnnouncedHandler['kind']): ChannelKind {
 function addReader(group: GroupView, entries: ReadonlyMap<string, CatalogEntry>): void {
   const members = group.error === undefined ? group.memberCount : undefined;
   const add = (channel: string, lag: number): void => {
-    const queue = entries.get(channel.replace(/\.high$/, ''));
+    const queue = entries.get(baseOf(channel, 'high'));
     const readers = (queue?.kind === 'queue' ? queue : entries.get(channel))?.readers;
     readers?.set(group.name, { group: group.name, members, lag: lag + (readers.get(group.name)?.lag ?? 0) });
   };

@@ -1,3 +1,4 @@
+import { channelFor } from '@trunkline/kernel';
 import { isOnBrokers } from '../inventory/source.js';
 import { totalRate } from '../services/directory.js';
 import { HISTORY_MS, STEP_MS, stepStart } from '../services/rate-history.js';
@@ -29,7 +30,7 @@ export function reportedSteps({ directory, takenAtMs }: Sample): readonly number
  */
 export function writeRate(sample: Sample, entry: Readonly<CatalogEntry>, steps: readonly number[]): WriteRate {
   const { offsetRates, directory, catalog } = sample;
-  const high = `${entry.name}.high`;
+  const high = channelFor(entry.name, 'high');
   const channels = entry.kind === 'queue' && catalog.has(high) ? [entry.name, high] : [entry.name];
   const stats = sample.queues?.queues.find(({ name }) => name === entry.name);
   // On a broker, the job store's own records take offsets too.

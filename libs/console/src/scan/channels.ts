@@ -1,12 +1,12 @@
 import type { BusEngine, PartitionRange, TimeRange } from '@trunkline/bus/engine';
-import { asError } from '@trunkline/kernel';
+import { asError, baseOf, hasRole } from '@trunkline/kernel';
 import { HttpError } from '../core/route.js';
 import type { UnreadChannel } from './api-types.js';
 import type { ChannelRange } from './window-reader.js';
 
-/** Channels that hold the state of the bus or the broker, not an application's messages. */
-const STATE_CHANNEL =
-  /^_|trunkline\.(?:pauses|announcements|journal)$|\.(?:redriven|tl-checkpoints|tl-imports|tl-jobs|tl-kinds|tl-output|tl-retry|tl-snapshots)$/;
+/** The channels that hold the bus's state, not an application's messages. The broker's start with an underscore. */
+const STATE_ROLES = ['pauses', 'announcements', 'journal', 'checkpoints', 'kinds', 'redriven', 'retry'] as const;
+const JOB_STATE_ROLES = ['jobs', 'snapshots', 'output', 'imports'] as const;
 
 const PARALLEL_LOOKUPS = 32;
 
@@ -21,7 +21,9 @@ export async function listChannels(engine: BusEngine): Promise<ChannelList> {
   if (engine.capabilities.listChannels === undefined) throw unsupported(engine);
   const names = new Set((await engine.capabilities.listChannels()).map(({ channel }) => channel).toSorted());
   const isInternal = (name: string): boolean =>
-    STATE_CHANNEL.test(name) || (name.endsWith('.control') && names.has(name.slice(0, -'.control'.length)));
+    name.startsWith('_') ||
+    hasRole(name, ...STATE_ROLES, ...JOB_STATE_ROLES) ||
+    (hasRole(name, 'control') && names.has(baseOf(name, 'control')));
   return { messages: [...names].filter((name) => !isInternal(name)), internal: [...names].filter(isInternal) };
 }
 

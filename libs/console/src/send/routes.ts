@@ -1,4 +1,5 @@
 import type { AnnouncedCodec, AnnouncedContract } from '@trunkline/bus/engine';
+import { hasRole } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
 import { HttpError, type Route, type RouteRequest } from '../core/route.js';
 import { isRecord } from '../core/values.js';
@@ -73,7 +74,7 @@ function kindCodec(contract: AnnouncedContract, kind: string): AnnouncedCodec {
 
 /** The queue of a schedule carries ticks that only the bus may write. */
 function isSchedule(name: string): boolean {
-  return name.endsWith('.schedule');
+  return hasRole(name, 'schedule');
 }
 
 function parseSendRequest(body: unknown): SendRequest {

@@ -6,7 +6,7 @@ import {
   waitAtMost,
 } from '@trunkline/bus/engine';
 import { type Admin, type Cluster, KafkaError, type TypedGroup, groupPositions } from '@trunkline/client';
-import { type Timer, forwardersGroup, queueOfWorkers, workersGroup } from '@trunkline/kernel';
+import { type Timer, channelFor, forwardersGroup, queueOfWorkers, workersGroup } from '@trunkline/kernel';
 import { asTrunklineError } from '../errors.js';
 import { offsetRanges } from '../offset-ranges.js';
 import { JobTopics } from './job-topics.js';
@@ -92,7 +92,7 @@ export class JobRetention {
   /** The delay logs are checked too, because their forwarders join in the background, and cannot fail a start. */
   async #checkQueue(channels: readonly string[]): Promise<void> {
     const queue = channels[0]!;
-    const topics = channels.flatMap((channel) => [channel, `${channel}.tl-delays`]);
+    const topics = channels.flatMap((channel) => [channel, channelFor(channel, 'delays')]);
     const checked = this.#keepJobs(workersGroup(queue), topics);
     if (!(await waitAtMost(this.cluster.ports.clock, WAIT_MS, checked))) return;
     await checked.catch((reason: unknown) => {

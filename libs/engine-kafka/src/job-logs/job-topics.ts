@@ -1,8 +1,7 @@
 import { TrunklineError, topicOfGroup } from '@trunkline/bus/engine';
 import type { Admin } from '@trunkline/client';
-import { type Logger, queueOfWorkers } from '@trunkline/kernel';
+import { type Logger, baseOf, channelFor, hasRole, queueOfWorkers } from '@trunkline/kernel';
 
-const DEAD_SUFFIX = '.dead';
 const UNLIMITED = { 'retention.ms': '-1', 'retention.bytes': '-1' } as const;
 
 /** Recognizes the topics that hold only jobs, and turns off their retention. */
@@ -31,7 +30,7 @@ export class JobTopics {
       .then((listed) => new Set(listed.map(({ name }) => name)))
       .finally(() => (this.#listing = undefined));
     const names = await this.#listing;
-    const groups = [...names].flatMap((name) => (name.endsWith(DEAD_SUFFIX) ? name.slice(0, -DEAD_SUFFIX.length) : []));
+    const groups = [...names].flatMap((name) => (hasRole(name, 'dead') ? baseOf(name, 'dead') : []));
     const subscribers = groups.filter((group) => queueOfWorkers(group) === undefined);
     for (const topic of topics) {
       const subscriber = subscribers.find((group) => topicOfGroup(group, names) === topic);
@@ -50,7 +49,7 @@ export class JobTopics {
 
   /** Rejects if ACLs hide the dead-letter topics of a queue's subscribers from {@link withoutSubscribers}. */
   async requireVisibleSubscribers(queue: string): Promise<void> {
-    const probe = `${queue}.tl-probe${DEAD_SUFFIX}`;
+    const probe = channelFor(channelFor(queue, 'probe'), 'dead');
     const error = (await this.admin.topics.describe([probe])).get(probe)?.error;
     if (error?.is('TOPIC_AUTHORIZATION_FAILED') !== true) return;
     throw new TrunklineError('ENGINE_REFUSED', `${error.code}: Describe on the prefix "${queue}." is denied`);
@@ -79,7 +78,7 @@ export class JobTopics {
     this.#withSubscribers.add(topic);
     this.logger.warn(
       `queue ${topic} shares its topic with the subscriber ${group}, so its jobs can expire or run again; give the ` +
-        `queue a new name, or delete the topic ${group}${DEAD_SUFFIX} once that subscriber is retired`,
+        `queue a new name, or delete the topic ${channelFor(group, 'dead')} once that subscriber is retired`,
     );
   }
 }

@@ -1,6 +1,6 @@
 import { TrunklineError } from '@trunkline/bus/engine';
 import type { Admin, Cluster, JobPartitionClient } from '@trunkline/client';
-import { forwardersGroup, workersGroup } from '@trunkline/kernel';
+import { channelFor, forwardersGroup, workersGroup } from '@trunkline/kernel';
 import { unfinishedRanges } from '../group-stats.js';
 import { groupTypeOf } from '../leases/group-type.js';
 
@@ -10,7 +10,7 @@ const TIMEOUT_MS = 30_000;
 /** The store's own records also move a partition's end. */
 const ATTEMPTS_MAX = 5;
 /** Their contents are from before a queue's move to the job store, and the log-based store would take them as current. */
-const OUTDATED_SUFFIXES = ['.high', '.tl-jobs', '.tl-snapshots'];
+const OUTDATED_ROLES = ['high', 'jobs', 'snapshots'] as const;
 
 /**
  * See `JobStore.disownDrained`. The group gets its offsets while the store still has the queue, so no worker can start
@@ -53,15 +53,13 @@ async function commitOffsets(cluster: Cluster, admin: Admin, topic: string, ends
 }
 
 async function hasDelayedJobs(cluster: Cluster, admin: Admin, queue: string): Promise<boolean> {
-  const [log] = await existing(admin, [`${queue}.tl-delays`]);
+  const [log] = await existing(admin, [channelFor(queue, 'delays')]);
   return log !== undefined && (await unfinishedRanges(cluster, admin, log, forwardersGroup(log))).length > 0;
 }
 
 async function requireNoOutdatedTopics(admin: Admin, queue: string): Promise<void> {
-  const outdated = await existing(
-    admin,
-    OUTDATED_SUFFIXES.map((suffix) => queue + suffix),
-  );
+  const names = OUTDATED_ROLES.map((role) => channelFor(queue, role));
+  const outdated = await existing(admin, names);
   if (outdated.length === 0) return;
   const remedy = `delete ${outdated.join(', ')} once they have no lag`;
   throw new TrunklineError('ENGINE_REFUSED', `${queue} has topics from before its move to the job store; ${remedy}`);

@@ -1,5 +1,5 @@
 import { type BusEngine, TrunklineError } from '@trunkline/bus/engine';
-import { sleep } from '@trunkline/kernel';
+import { channelFor, sleep } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 
 /** How long the other imports wait for one that has crashed. */
@@ -70,7 +70,8 @@ export class ImportLock {
       );
     const sentMs = nodeClock.monotonicMs();
     const holder = { holderId: this.#holderId, sequence: this.#sequence++, inUse, wanted };
-    const granted = await permits.update({ group: `${this.queue}.tl-imports`, limit: 1, leaseMs: LEASE_MS, ...holder });
+    const group = channelFor(this.queue, 'imports');
+    const granted = await permits.update({ group, limit: 1, leaseMs: LEASE_MS, ...holder });
     if (inUse + granted > 0) this.#usableUntilMs = sentMs + USABLE_MS;
     return granted;
   }

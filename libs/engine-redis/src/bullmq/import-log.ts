@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { type BusEngine, TrunklineError, readHistory } from '@trunkline/bus/engine';
-import { fromUtf8, utf8 } from '@trunkline/kernel';
+import { channelFor, fromUtf8, utf8 } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import type { PriorityMap } from './priorities.js';
 import type { LeftCounts, SourceJob } from './source.js';
@@ -40,7 +40,7 @@ export class ImportLog {
     queue: string,
     private readonly source: string,
   ) {
-    this.#channel = `${queue}.tl-imports`;
+    this.#channel = channelFor(queue, 'imports');
   }
 
   /** It creates nothing. */

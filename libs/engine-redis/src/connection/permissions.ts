@@ -1,5 +1,5 @@
 import { TrunklineError } from '@trunkline/bus/engine';
-import type { Logger } from '@trunkline/kernel';
+import { type Logger, channelFor } from '@trunkline/kernel';
 import type { Connection } from './connection.js';
 import { isPermissionError } from '../errors.js';
 import { Keys } from '../keys.js';
@@ -77,7 +77,7 @@ return denied`);
 /** Warns about permissions that the user lacks. It does not fail: a user may be limited to reading, or to some channels. */
 export async function checkPermissions(connection: Connection, settings: RedisSettings, logger: Logger): Promise<void> {
   const { prefix, where } = settings;
-  const { log } = new Keys(prefix).partition('trunkline.pauses', 0);
+  const { log } = new Keys(prefix).partition(channelFor('', 'pauses'), 0);
   let denied: string;
   try {
     denied = ((await connection.run(DENIED_COMMANDS, [log], COMMANDS)) as readonly string[]).join(', ');

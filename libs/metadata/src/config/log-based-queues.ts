@@ -1,18 +1,16 @@
-import { forwardersGroup, workersGroup } from '@trunkline/kernel';
+import { baseOf, channelFor, forwardersGroup, hasRole, isDelayLog, workersGroup } from '@trunkline/kernel';
 import type { MetadataImage } from '../image/image.js';
 
 /** The dead letters, which every worker creates, and the state log, which every user of a tracked queue creates. */
-const MARKER_SUFFIXES = [`${workersGroup('')}.dead`, '.tl-jobs'];
-const HIGH_SUFFIX = '.high';
-const DELAY_LOG = /(?:\.tl-delays|trunkline\.delays)$/;
+const MARKER_SUFFIXES = [channelFor(workersGroup(''), 'dead'), channelFor('', 'jobs')];
 
 /**
  * The group that finishes the jobs of a plain topic, if the topic belongs to a queue of the log-based store. No release
  * has marked those topics, so a queue is recognized by its companion topics, and a delay log by its name.
  */
 export function finishingGroupOf({ topics }: Pick<MetadataImage, 'topics'>, topic: string): string | undefined {
-  if (DELAY_LOG.test(topic)) return forwardersGroup(topic);
-  const queues = topic.endsWith(HIGH_SUFFIX) ? [topic, topic.slice(0, -HIGH_SUFFIX.length)] : [topic];
+  if (isDelayLog(topic)) return forwardersGroup(topic);
+  const queues = hasRole(topic, 'high') ? [topic, baseOf(topic, 'high')] : [topic];
   const queue = queues.find((name) => MARKER_SUFFIXES.some((suffix) => topics.byName(name + suffix) !== undefined));
   return queue && workersGroup(queue);
 }
@@ -22,5 +20,5 @@ export function topicsMarkedBy(topic: string): readonly string[] {
   const suffix = MARKER_SUFFIXES.find((one) => topic.endsWith(one));
   if (suffix === undefined) return [];
   const queue = topic.slice(0, -suffix.length);
-  return [queue, queue + HIGH_SUFFIX];
+  return [queue, channelFor(queue, 'high')];
 }

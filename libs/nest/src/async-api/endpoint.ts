@@ -1,6 +1,7 @@
 import { Logger, type OnModuleInit } from '@nestjs/common';
 import type { HttpAdapterHost } from '@nestjs/core';
 import { type AsyncApiDocument, type Bus, asyncApi } from '@trunkline/bus';
+import { hasRole } from '@trunkline/kernel';
 import { misuse } from '../errors.js';
 import type { AsyncApiPage, TrunklineModuleOptions } from '../module/module-options.js';
 import { pageOf } from './page.js';
@@ -54,7 +55,7 @@ export class AsyncApiEndpoint implements OnModuleInit {
   #document({ title = this.bus.service, version = '1.0.0', description }: AsyncApiPage): AsyncApiDocument {
     const { channelNames, groupService = this.options.service } = this.options;
     const service = (channelNames?.prefix ?? '') + groupService;
-    const isTick = (name: string): boolean => name.startsWith(`${service}.`) && name.endsWith('.schedule');
+    const isTick = (name: string): boolean => name.startsWith(`${service}.`) && hasRole(name, 'schedule');
     const contracts = this.bus.contracts.filter(({ name }) => !isTick(name));
     const handled = this.bus.health().lanes.map(({ channel }) => channel);
     return asyncApi({ title, version, contracts, handled, ...(description !== undefined && { description }) });

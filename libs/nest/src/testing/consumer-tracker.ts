@@ -1,8 +1,6 @@
 import type { Delivery } from '@trunkline/bus';
+import { hasRole } from '@trunkline/kernel';
 import { type StoredWork, hasLimitedJobs } from './stored-work.js';
-
-/** The channel in which delayed messages wait. They do not count as pending work until they are due. */
-const DELAY_CHANNEL = 'trunkline.delays';
 
 interface PendingDelivery {
   readonly delivery: Delivery;
@@ -75,7 +73,8 @@ export class ConsumerTracker {
       const more = others.length === 0 ? '' : `, and ${others.length} more`;
       lines.push(`${this.name}: a handler is running ${positionOf(first)}, attempt ${first.attempt}${more}`);
     }
-    if (this.consumers === 0 || this.channels.some((channel) => channel.endsWith(DELAY_CHANNEL))) return lines;
+    // Delayed messages do not count as pending work until they are due.
+    if (this.consumers === 0 || this.channels.some((channel) => hasRole(channel, 'sharedDelays'))) return lines;
     if (this.stored.size > 0) return lines;
     const retryTimes = [...this.#pending.values()].flatMap(({ retryAtMs }) => retryAtMs ?? []);
     const waitMs = Math.max(0, Math.ceil(Math.min(...retryTimes) - nowMs));

@@ -1,12 +1,11 @@
 import { Reject } from '@trunkline/bus';
 import type { BusEngine } from '@trunkline/bus/engine';
 import { types } from 'node:util';
-import { workersGroup } from '@trunkline/kernel';
+import { SHARED_ROLES, baseOf, channelFor, hasReservedSuffix, hasRole, workersGroup } from '@trunkline/kernel';
 import { misuse } from '../errors.js';
 
 /** The reply topics of Nest's Kafka client and of `TrunklineClient`. */
 const STANDARD = /\.(reply|replies)$/;
-const INTERNAL = /\.(dead|redriven|workers\.expired|tl-[a-z]+)$|trunkline\.(pauses|delays|announcements|journal)$/;
 /** The names come from headers, so the number that are remembered is limited. */
 const ACCEPTED_MAX = 1_000;
 
@@ -36,7 +35,8 @@ export class ReplyTopics {
   /** Spring's callers choose any name, so only the channels that are known to serve another purpose are excluded. */
   async #isAllowedByDefault(topic: string): Promise<boolean> {
     if (this.#accepted.has(topic)) return true;
-    if (INTERNAL.test(topic) || (await this.#isQueue(topic.replace(/\.high$/, '')))) return false;
+    const isInternal = hasRole(topic, ...SHARED_ROLES, 'dead', 'redriven', 'expired') || hasReservedSuffix(topic);
+    if (isInternal || (await this.#isQueue(baseOf(topic, 'high')))) return false;
     if (this.#accepted.size < ACCEPTED_MAX) {
       this.#accepted.add(topic);
       if (!STANDARD.test(topic))
@@ -52,7 +52,7 @@ export class ReplyTopics {
     // A queue that this process may not see is one that it cannot write to either.
     const exists = (channel: string): Promise<boolean> | undefined => hasChannel?.(channel).catch(falseIfDenied);
     if ((await exists(name)) !== true) return false;
-    return (await jobs?.find(name)) !== undefined || (await exists(`${workersGroup(name)}.dead`)) === true;
+    return (await jobs?.find(name)) !== undefined || (await exists(channelFor(workersGroup(name), 'dead'))) === true;
   }
 }
 

@@ -1,3 +1,4 @@
+import { hasRole, respondersGroup } from '@trunkline/kernel';
 import type { EngineAdmin, EngineCombination, ResourceUse } from '../../core/engine.js';
 import { deadLetterSpec } from '../../core/dead-letter-channels.js';
 
@@ -32,15 +33,15 @@ export function combinedAdmin(combination: EngineCombination): EngineAdmin {
 function usesTopics({ roleOf }: EngineCombination, use: ResourceUse): boolean {
   const isOnTopics = (channel: string): boolean => roleOf(channel) !== 'rest';
   const isTopicGroup = (group: string): boolean =>
-    !group.endsWith('.responders') && isOnTopics(deadLetterSpec(group).channel);
+    !group.endsWith(respondersGroup('')) && isOnTopics(deadLetterSpec(group).channel);
   switch (use.kind) {
     case 'read':
     case 'write':
       // The members of every group report to a draining peer there.
-      if (isInbox(use.spec.channel)) return use.by.startsWith('manage ');
+      if (hasRole(use.spec.channel, 'inbox')) return use.by.startsWith('manage ');
       return use.spec.isRequests !== true && isOnTopics(use.spec.channel);
     case 'reply':
-      return isInbox(use.channel);
+      return hasRole(use.channel, 'inbox');
     case 'delete':
       return isOnTopics(use.channel);
     case 'join':
@@ -51,8 +52,4 @@ function usesTopics({ roleOf }: EngineCombination, use: ResourceUse): boolean {
     case 'permits':
       return false;
   }
-}
-
-function isInbox(channel: string): boolean {
-  return channel.endsWith('.inbox');
 }

@@ -1,5 +1,4 @@
-import { workersGroup } from '@trunkline/kernel';
-import { controlChannel } from '../../core/channels.js';
+import { baseOf, channelFor, workersGroup } from '@trunkline/kernel';
 import { deadLetterSpec } from '../../core/dead-letter-channels.js';
 import type { BusEngine, ChannelPattern, EngineCombination, EngineRole } from '../../core/engine.js';
 import { TrunklineError } from '../../core/errors/error.js';
@@ -42,8 +41,8 @@ async function patternOn(engine: BusEngine, channel: string): Promise<ChannelPat
   if (!(await exists(engine, channel))) return undefined;
   const { jobs, listChannels } = engine.capabilities;
   if ((await jobs?.find(channel).catch(ignoreRefusal)) !== undefined) return 'queue';
-  if (await exists(engine, controlChannel(channel))) return 'call';
-  if (await exists(engine, deadLetterSpec(workersGroup(channel.replace(/\.high$/, ''))).channel)) return 'queue';
+  if (await exists(engine, channelFor(channel, 'control'))) return 'call';
+  if (await exists(engine, deadLetterSpec(workersGroup(baseOf(channel, 'high'))).channel)) return 'queue';
   const listed = jobs === undefined ? undefined : await listChannels?.().catch(ignoreRefusal);
   return listed?.find((each) => each.channel === channel)?.isWork === true ? 'queue' : 'topic';
 }

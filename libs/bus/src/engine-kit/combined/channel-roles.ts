@@ -1,14 +1,8 @@
-import { queueOfWorkers } from '@trunkline/kernel';
+import { baseOf, hasReservedSuffix, hasRole, parseChannel, queueOfWorkers, workersGroup } from '@trunkline/kernel';
 import type { ChannelPattern, EngineRole } from '../../core/engine.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import { type Engines, lookUpContract, lookUpGroup } from './channel-lookup.js';
 
-const OF_TOPICS = /trunkline\.(?:pauses|announcements|journal|tl-checkpoints)$|\.tl-(?:kinds|retry)$/;
-const OF_QUEUES = /trunkline\.delays$|\.tl-[a-z]+$/;
-/** No contract has such a name, but a pattern of `trunkline/transport` may. */
-const OF_CALLS = /\.(?:inbox|control)$/;
-/** Captures the group. */
-const OF_GROUP = /^(.+)\.(?:dead|redriven|(?<=\.workers\.)expired)$/;
 /** Names may come from headers and from a console's requests, so the number that are remembered is limited. */
 const FOUND_MAX = 10_000;
 
@@ -25,7 +19,7 @@ export class ChannelRoles {
     const known = this.#declared.get(channel);
     if (known === pattern || known === 'queue') return;
     // A topic's contract can also be used to read a channel of the bus, such as a queue's dead letters.
-    if (pattern === 'topic' && (OF_QUEUES.test(channel) || OF_GROUP.test(channel))) return;
+    if (pattern === 'topic' && (isOfQueues(channel) || ownersOf(channel).group !== undefined)) return;
     if (pattern === 'queue' && known !== undefined && known !== 'call') {
       const detail = 'is a topic in one place and a queue in another, and combined() keeps those on different servers';
       throw new TrunklineError('MISUSE', `${channel}: ${detail}; share one contract definition, or rename one of them`);
@@ -61,9 +55,11 @@ export class ChannelRoles {
   }
 
   #byName(channel: string): EngineRole | undefined {
-    if (OF_TOPICS.test(channel)) return 'topics';
-    if (OF_QUEUES.test(channel) || OF_CALLS.test(channel)) return 'rest';
-    if (this.#declared.get(channel.replace(/\.high$/, '')) === 'queue') return 'rest';
+    // No contract has such a name, but a pattern of `trunkline/transport` may.
+    if (hasRole(channel, 'inbox', 'control')) return 'rest';
+    if (hasRole(channel, 'pauses', 'announcements', 'journal', 'kinds', 'retry')) return 'topics';
+    if (hasRole(channel, 'checkpoints') && baseOf(channel, 'checkpoints').endsWith('trunkline')) return 'topics';
+    if (isOfQueues(channel) || this.#declared.get(baseOf(channel, 'high')) === 'queue') return 'rest';
     const { group, queue } = ownersOf(channel);
     if (group === undefined) return undefined;
     return this.#groups.get(group) ?? (queue === undefined ? 'topics' : this.roleOf(queue));
@@ -88,8 +84,14 @@ export class ChannelRoles {
   }
 }
 
+function isOfQueues(channel: string): boolean {
+  return hasRole(channel, 'sharedDelays') || hasReservedSuffix(channel);
+}
+
 /** The group that a channel belongs to, and the queue that the group is named after. */
 function ownersOf(channel: string): Record<'group' | 'queue', string | undefined> {
-  const group = OF_GROUP.exec(channel)?.[1];
+  const { role, base } = parseChannel(channel);
+  if (role === 'expired') return { group: workersGroup(base), queue: base };
+  const group = (role === 'dead' || role === 'redriven') && base !== '' ? base : undefined;
   return { group, queue: group === undefined ? undefined : queueOfWorkers(group) };
 }

@@ -1,6 +1,8 @@
-import { workersGroup } from '@trunkline/kernel';
+import { type ChannelRole, channelFor, hasRole, parseChannel, queueOfWorkers, workersGroup } from '@trunkline/kernel';
 import { topicOfGroup } from '../../core/topic-of-group.js';
 import { serviceOfSchedules } from '../../queues/job-store/queue-summary.js';
+
+const UNLISTED_ROLES: ReadonlySet<ChannelRole> = new Set(['expired', 'replies', 'probe']);
 
 /**
  * The topics that the bus creates for its own use. A suffix alone is not enough: `air.control` may be a user's topic, so
@@ -10,19 +12,14 @@ export function busTopics(topics: readonly string[], groups: readonly string[]):
   const existing = new Set(topics);
   const services = topics.flatMap((name) => serviceOfSchedules(name) ?? []);
   const isBusTopic = (name: string): boolean => {
-    if (
-      /^trunkline\.(delays|pauses)\.|trunkline\.(delays|pauses|announcements|journal)$/.test(name) ||
-      /\.(inbox|tl-checkpoints|tl-delays|tl-imports|tl-jobs|tl-kinds|tl-output|tl-retry|tl-schedules|tl-snapshots)$/.test(
-        name,
-      )
-    )
-      return true;
-    if (name.endsWith('.schedule'))
-      return groups.includes(workersGroup(name)) || existing.has(`${workersGroup(name)}.dead`);
-    const [, base = '', suffix] = /^(.+)\.(control|high|dead|redriven)$/.exec(name) ?? [];
-    if (suffix === 'control' || suffix === 'high') return existing.has(base);
+    const { role, base } = parseChannel(name);
+    if (/^trunkline\.(delays|pauses)\./.test(name)) return true;
+    if (role === 'schedule')
+      return groups.includes(workersGroup(name)) || existing.has(channelFor(workersGroup(name), 'dead'));
+    if (role === 'control' || role === 'high') return existing.has(base);
+    if (role !== 'dead' && role !== 'redriven') return role !== undefined && !UNLISTED_ROLES.has(role);
     // A schedule of the job store has no topic of its own.
-    if (base.endsWith(workersGroup('.schedule')) && services.some((service) => base.startsWith(`${service}.`)))
+    if (hasRole(queueOfWorkers(base) ?? '', 'schedule') && services.some((service) => base.startsWith(`${service}.`)))
       return true;
     return topicOfGroup(base, existing) !== undefined;
   };

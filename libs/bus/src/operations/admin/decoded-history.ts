@@ -1,4 +1,5 @@
-import { type Channels, channelsOf, controlChannel } from '../../core/channels.js';
+import { channelFor, hasRole } from '@trunkline/kernel';
+import { type Channels, channelsOf } from '../../core/channels.js';
 import type { Codec } from '../../core/contracts/codec.js';
 import { type BusContext, booleanOption } from '../../core/context.js';
 import type { Queue, Topic } from '../../core/contracts/contract.js';
@@ -12,7 +13,7 @@ import { kindNameOf, payloadCodec, withoutKind } from '../../core/contracts/job-
 import { isInternalRecord } from '../../core/jobs/job-names.js';
 import { type Message, DeliveredMessage } from '../../core/messages/message.js';
 import { readHistory } from '../../engine-kit/read-history.js';
-import { type StoreSelector, schedulesChannel } from '../../queues/store-selector.js';
+import { type StoreSelector } from '../../queues/store-selector.js';
 import { definedKinds, messageKind } from '../../core/contracts/kinds.js';
 import { keyHistory } from './key-history.js';
 
@@ -70,7 +71,7 @@ export async function* decodedHistory(
 ): AsyncGenerator<PastMessage<unknown>, void, undefined> {
   const skips = booleanOption(`history ${contract.name}: skipUndecodable`, options.skipUndecodable);
   // In a service's queue of schedules, the kind names the schedule, and all ticks have one type.
-  const hasKinds = contract.kind === 'topic' || !contract.name.endsWith(schedulesChannel(''));
+  const hasKinds = contract.kind === 'topic' || !hasRole(contract.name, 'schedules');
   for await (const delivery of storedMessages(deps, contract, options)) {
     if (contract.kind === 'queue' && isInternalRecord(delivery.headers)) continue;
     // Earlier releases wrote a redriven event to its topic again.
@@ -129,7 +130,7 @@ async function engineOfRecords(
   const engines = engine.capabilities.combination?.engines;
   if (engines === undefined || (await engines.topics.capabilities.hasChannel!(name))) return undefined;
   const { hasChannel, jobs } = engines.rest.capabilities;
-  return (await hasChannel!(controlChannel(name))) || (await jobs?.find(name)) ? engines.rest : undefined;
+  return (await hasChannel!(channelFor(name, 'control'))) || (await jobs?.find(name)) ? engines.rest : undefined;
 }
 
 /** A publisher may add kinds of event, so the topic's codec reads those that this process has not defined. */

@@ -11,11 +11,6 @@ export interface DelayedMessage {
   readonly readyAtMs: number;
 }
 
-/** Whether a channel is the shared delay log or that of a queue. */
-export function isDelayLog(channel: string): boolean {
-  return /trunkline\.delays$|\.tl-delays$/.test(channel);
-}
-
 /** Undefined for a record that has no destination or due time, which the forwarders skip. */
 export function delayedMessage(headers: MessageHeaders): DelayedMessage | undefined {
   const channel = headerText(headers, HEADER.delayFor);

@@ -1,3 +1,4 @@
+import { baseOf } from '@trunkline/kernel';
 import type { HandlerConsumer } from '../../pipeline/consume/handler-consumer.js';
 import type { AnnouncedHandler, AnnouncedOutcomes } from '../../core/monitoring/announcement.js';
 import type { HandlerHealth } from '../../core/monitoring/health.js';
@@ -45,7 +46,7 @@ function announcedHandler(
   const { order, transactional, isTable } = spec;
   const [verb] = spec.name.split(' '); // The name of a spec starts with its kind.
   const schedule = recurrence && {
-    name: spec.channel.slice(`${service}.`.length, -'.schedule'.length),
+    name: baseOf(spec.channel, 'schedule').slice(`${service}.`.length),
     when: recurrence.text,
     ...(nextAtMs !== undefined && { nextAtMs }),
   };

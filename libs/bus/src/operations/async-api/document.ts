@@ -1,4 +1,5 @@
 import { JOB_HEADER } from '@trunkline/jobs';
+import { channelFor } from '@trunkline/kernel';
 import type { Codec, JsonSchema } from '../../core/contracts/codec.js';
 import { type Contract, type DeclaredError, isCall } from '../../core/contracts/contract.js';
 import { HEADER } from '../../core/messages/headers.js';
@@ -124,7 +125,7 @@ function placedIn(channel: string, messages: AsyncApiChannel['messages']): Async
 
 /** The channel name for a call's replies. A contract's name cannot end in `.inbox`, so it cannot collide. */
 function replyTo(call: string): string {
-  return `${call}.inbox`;
+  return channelFor(call, 'inbox');
 }
 
 function codecsOf(contract: Contract): readonly [Codec<unknown, never>, Codec<unknown, never>?] {

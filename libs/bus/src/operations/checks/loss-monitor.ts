@@ -1,3 +1,4 @@
+import { baseOf } from '@trunkline/kernel';
 import type { ConsumerSpec } from '../../pipeline/consume/consumer-spec.js';
 import type { HandlerConsumer } from '../../pipeline/consume/handler-consumer.js';
 import type { BusContext } from '../../core/context.js';
@@ -17,7 +18,7 @@ const CLOSE_MS = 1_000;
 
 /** The group whose dead letters a consumer writes. */
 export function deadLetterGroupOf({ deadLetters }: ConsumerSpec): string | undefined {
-  return deadLetters?.channel.replace(/\.dead$/, '');
+  return deadLetters && baseOf(deadLetters.channel, 'dead');
 }
 
 /** The group of a subscriber or failure hook. A queue's positions are dropped on purpose when it changes its store. */

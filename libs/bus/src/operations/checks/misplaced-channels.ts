@@ -1,5 +1,5 @@
-import { respondersGroup, workersGroup } from '@trunkline/kernel';
-import { type Channels, controlChannel, highChannel } from '../../core/channels.js';
+import { channelFor, respondersGroup, workersGroup } from '@trunkline/kernel';
+import { type Channels } from '../../core/channels.js';
 import type { BusContext } from '../../core/context.js';
 import type { Contract } from '../../core/contracts/contract.js';
 import type { BusEngine, EngineCombination } from '../../core/engine.js';
@@ -7,7 +7,7 @@ import { describeRole } from '../../core/engine-roles.js';
 import type { HandlerConsumer } from '../../pipeline/consume/handler-consumer.js';
 import { MisplacedTopics } from './misplaced-topics.js';
 import { PeriodicChecks } from './periodic-checks.js';
-import { delayLogOf, forwarderSubscription } from '../../queues/log-store/delays/delay-log.js';
+import { forwarderSubscription } from '../../queues/log-store/delays/delay-log.js';
 
 const FIRST_CHECK_MS = 1_000;
 const INTERVAL_MS = 30_000;
@@ -53,7 +53,7 @@ export class MisplacedChannels {
     for (const contract of contracts) {
       const { name, kind } = contract;
       // A call's own channel may be there as a topic, for `trunkline/transport`.
-      if (!existing.has(kind === 'queue' ? name : controlChannel(name))) {
+      if (!existing.has(kind === 'queue' ? name : channelFor(name, 'control'))) {
         this.#found.delete(name);
         continue;
       }
@@ -79,10 +79,11 @@ interface Usage {
 async function usageOf(engine: BusEngine, { name, kind }: Contract, existing: ReadonlySet<string>): Promise<Usage> {
   const { lag, members } = engine.capabilities;
   const group = kind === 'queue' ? workersGroup(name) : respondersGroup(name);
-  const channels = kind === 'queue' ? [name, highChannel(name)] : [name];
+  const channels = kind === 'queue' ? [name, channelFor(name, 'high')] : [name];
+  const delayLogs = channels.map((channel) => channelFor(channel, 'delays'));
   const sources = [
     ...channels.map((channel) => [channel, group] as const),
-    ...channels.map(delayLogOf).map((log) => [log, forwarderSubscription(log).mode.group] as const),
+    ...delayLogs.map((log) => [log, forwarderSubscription(log).mode.group] as const),
   ];
   const counted = async (count: Promise<number> | undefined): Promise<number> => (await count?.catch(() => NaN)) ?? NaN;
   let backlog = 0;
@@ -96,7 +97,7 @@ function describe(engines: EngineCombination['engines'], { name, kind }: Contrac
   const isInUse = usage.backlog !== 0 || usage.handlers !== 0;
   const advice = isInUse
     ? `give every service that uses it the same combined(), and keep a ${handler} there until that backlog is 0`
-    : `delete ${kind === 'queue' ? name : controlChannel(name)} there once every service that uses it has combined()`;
+    : `delete ${kind === 'queue' ? name : channelFor(name, 'control')} there once every service that uses it has combined()`;
   const counts = `${amount(usage.backlog)} unfinished ${message}(s) and ${amount(usage.handlers)} ${handler}(s)`;
   return {
     isInUse,

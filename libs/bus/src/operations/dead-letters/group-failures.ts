@@ -1,9 +1,8 @@
 import { FINISHED_STATES } from '@trunkline/jobs';
-import { queueOfWorkers } from '@trunkline/kernel';
+import { channelFor, queueOfWorkers } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import { isTracked } from '../../core/contracts/contract.js';
 import { TrunklineError } from '../../core/errors/error.js';
-import { stateChannel } from '../../queues/log-store/jobs/state-writer.js';
 import type { StoreSelector } from '../../queues/store-selector.js';
 import { type JobSource, type KnownJob, isPermanent, lettersOf } from './job-source.js';
 import type { IndexedLetter } from './letter-index.js';
@@ -59,7 +58,8 @@ export class GroupFailures {
     if (store !== undefined) return new StoredJobSource(store, queue, contract);
     if (this.#logged !== undefined) return this.#logged;
     const isDeclaredTracked = contract !== undefined && isTracked(contract);
-    const hasStateLog = await deps.engine.capabilities.hasChannel?.(stateChannel(queue)).catch((reason: unknown) => {
+    const stateLog = channelFor(queue, 'jobs');
+    const hasStateLog = await deps.engine.capabilities.hasChannel?.(stateLog).catch((reason: unknown) => {
       // No user has rights on the state log of an untracked queue.
       if (isDeclaredTracked || !isPermanent(reason)) throw reason;
       return false;

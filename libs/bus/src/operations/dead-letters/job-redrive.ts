@@ -1,3 +1,4 @@
+import { hasRole } from '@trunkline/kernel';
 import type { OutgoingMessage } from '../../core/engine.js';
 import { HEADER } from '../../core/messages/headers.js';
 import type { SendBatcher } from '../../pipeline/send/send-batcher.js';
@@ -72,7 +73,7 @@ export class JobRedrive {
       if (store !== undefined) return (tick) => store.sendTick(destination.schedule, tick);
     }
     const moved =
-      queue.endsWith('.schedule') && (await this.#jobs()) ? await deps.stores.findSchedule(queue) : undefined;
+      hasRole(queue, 'schedule') && (await this.#jobs()) ? await deps.stores.findSchedule(queue) : undefined;
     return moved && ((tick) => moved.store.sendTick(moved.name, tick));
   }
 }

@@ -1,15 +1,12 @@
 import { INTERNAL_ID_PREFIX } from '@trunkline/jobs';
-import { utf8 } from '@trunkline/kernel';
-import { highChannel } from '../../core/channels.js';
+import { baseOf, channelFor, hasRole, utf8 } from '@trunkline/kernel';
 import type { OutgoingMessage } from '../../core/engine.js';
 import { HEADER } from '../../core/messages/headers.js';
-import { schedulesChannel } from '../../queues/store-selector.js';
 import { jobIdOf } from './dead-letter-records.js';
 import type { DeadLetter } from './dead-letter.js';
 import type { GroupFailures } from './group-failures.js';
 
 const FAILURE_HEADER = /^tl-(error|origin)-/;
-const TICKS_SUFFIX = '.schedule';
 
 export type Destination = { readonly kind: 'event' | 'job' } | { readonly kind: 'tick'; readonly schedule: string };
 
@@ -25,10 +22,10 @@ export function destinationOf(
   const isTopic = headers.has(HEADER.originTopic) || deps.channels.contractOf(channel)?.kind === 'topic';
   if (queue !== undefined && !isTopic) {
     if (jobIdOf(headers).startsWith(INTERNAL_ID_PREFIX)) return undefined;
-    if (channel === queue || channel === highChannel(queue)) return { kind: 'job' };
-    const service = channel.slice(0, -schedulesChannel('').length);
-    if (channel === schedulesChannel(service) && queue.startsWith(`${service}.`) && queue.endsWith(TICKS_SUFFIX))
-      return { kind: 'tick', schedule: queue.slice(service.length + 1, -TICKS_SUFFIX.length) };
+    if (channel === queue || channel === channelFor(queue, 'high')) return { kind: 'job' };
+    const service = baseOf(channel, 'schedules');
+    if (service !== channel && queue.startsWith(`${service}.`) && hasRole(queue, 'schedule'))
+      return { kind: 'tick', schedule: baseOf(queue, 'schedule').slice(service.length + 1) };
   }
   return group.startsWith(`${channel}.`) ? { kind: 'event' } : undefined;
 }

@@ -1,5 +1,5 @@
 import type { JobScope } from '@trunkline/jobs';
-import { highChannel } from '../../core/channels.js';
+import { channelFor } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import type { OutgoingMessage } from '../../core/engine.js';
 import { HEADER } from '../../core/messages/headers.js';
@@ -73,7 +73,7 @@ export class LoggedJobSource implements JobSource {
 
   async #messageIdAt(position: string): Promise<string | undefined> {
     const [, channel, partition, at] = /^(.+)\/(\d+)\/(\d+)$/.exec(position) ?? [];
-    if (channel !== this.queue && channel !== highChannel(this.queue)) return undefined;
+    if (channel !== this.queue && channel !== channelFor(this.queue, 'high')) return undefined;
     const offset = Number(at);
     const range = { partition: Number(partition), since: { offset }, until: { offset: offset + 1 } };
     for await (const record of readHistory(this.deps, channel, range)) {

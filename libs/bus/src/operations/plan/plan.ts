@@ -1,4 +1,4 @@
-import { inboxChannel } from '../../calls/inbox.js';
+import { channelFor } from '@trunkline/kernel';
 import { channelName, isCall } from '../../core/contracts/contract.js';
 import type { ResourceUse } from '../../core/engine.js';
 import { TrunklineError } from '../../core/errors/error.js';
@@ -36,7 +36,7 @@ export function planResources(sources: UseSources, options: PlanOptions): Resour
     (isOwnPeer ? [service, ...peers] : peers).map((to): ResourceUse => ({
       by,
       kind: 'reply',
-      channel: inboxChannel(to),
+      channel: channelFor(to, 'inbox'),
     })),
   );
   const warnings = writers

@@ -1,4 +1,4 @@
-import { respondersGroup, workersGroup } from '@trunkline/kernel';
+import { channelFor, respondersGroup, workersGroup } from '@trunkline/kernel';
 import { expirySpec } from '../../pipeline/consume/delivery/expiry-notices.js';
 import type { ConsumerSpec } from '../../pipeline/consume/consumer-spec.js';
 import type { HandlerConsumer } from '../../pipeline/consume/handler-consumer.js';
@@ -14,7 +14,7 @@ import { delayLogSpec, forwarderSubscription } from '../../queues/log-store/dela
 import type { Delays } from '../../queues/log-store/delays/delays.js';
 import { checkpointedGroupOf, deadLetterGroupOf } from '../checks/loss-monitor.js';
 import type { AnyQueue } from '../../queues/queue-backend.js';
-import { type StoreSelector, schedulesChannel } from '../../queues/store-selector.js';
+import { type StoreSelector } from '../../queues/store-selector.js';
 import { kindsChannel } from '../../pipeline/telemetry/kind-reporter.js';
 import { redriveSpec } from '../../pipeline/redrives/records.js';
 import type { TelemetrySettings } from '../../pipeline/telemetry/telemetry-options.js';
@@ -168,7 +168,7 @@ export function channelsAtStart(sources: UseSources): ChannelSpec[] {
 /** A queue of the engine's job store has one channel, and the schedules of a service share one. */
 function channelsUsed({ isStored, schedules, groupService }: UseSources, contract: Contract): readonly ChannelSpec[] {
   if (!isStored(contract.name)) return channelsOf(contract);
-  if (schedules.has(contract.name)) return [{ channel: schedulesChannel(groupService), isWork: true }];
+  if (schedules.has(contract.name)) return [{ channel: channelFor(groupService, 'schedules'), isWork: true }];
   return channelsOf(contract).slice(0, 1);
 }
 
@@ -229,7 +229,7 @@ function workerUses(sources: UseSources, consumer: ConsumerSpec, queue: Contract
  */
 function usesForOthers(sources: UseSources, queue: Contract): ResourceUse[] {
   if (sources.schedules.has(queue.name)) return [];
-  const { channel } = expirySpec(workersGroup(queue.name));
+  const { channel } = expirySpec(queue.name);
   const notices: ResourceUse = { by: `failure hooks of ${queue.name}`, kind: 'reply', channel };
   if (!sources.isStored(queue.name)) return [notices];
   return [notices, ...contractUses(sources, `stored schedules of ${queue.name}`, 'write', queue)];

@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, fromUtf8, utf8 } from '@trunkline/kernel';
+import { EMPTY_BYTES, baseOf, channelFor, fromUtf8, hasRole, utf8 } from '@trunkline/kernel';
 import type { ChannelSpec, Delivery, Failures, OutgoingMessage } from '../../core/engine.js';
 import { HEADER, headerNumber } from '../../core/messages/headers.js';
 import { fnv1a } from '../../engine-kit/fnv1a.js';
@@ -26,8 +26,6 @@ interface Letter extends Pick<Delivery, 'offset' | 'headers'> {
   readonly origin: Pick<Delivery, 'partition' | 'offset'>;
 }
 
-/** The topic patterns of every release skip channels that end in `.tl-<word>`. */
-const REDRIVE_SUFFIX = '.tl-retry';
 const ORIGIN_KEY = 'tl-origin-key';
 const ORIGIN_TOMBSTONE = 'tl-origin-tombstone';
 const RUN_ATTEMPT = 'tl-run-attempt';
@@ -50,13 +48,13 @@ const NOTICE_SUFFIX = '/redrive';
  * is not compacted, because its other processes still need an event that the first one has finished.
  */
 export function redriveSpec(group: string): ChannelSpec {
-  const spec = { channel: group + REDRIVE_SUFFIX, partitions: 1, ignoresSizeLimit: true, isInternal: true };
+  const spec = { channel: channelFor(group, 'retry'), partitions: 1, ignoresSizeLimit: true, isInternal: true };
   return group.endsWith('.broadcast') ? { ...spec, retentionMs: BROADCAST_RETENTION_MS } : { ...spec, compact: true };
 }
 
 /** The group that a channel holds the redriven events of, if any. */
 export function groupOfRedriveChannel(channel: string): string | undefined {
-  return channel.endsWith(REDRIVE_SUFFIX) ? channel.slice(0, -REDRIVE_SUFFIX.length) : undefined;
+  return hasRole(channel, 'retry') ? baseOf(channel, 'retry') : undefined;
 }
 
 /** The record in a channel of pauses that says that a group has a redrive channel. */

@@ -1,6 +1,5 @@
 import { JOB_HEADER } from '@trunkline/jobs';
-import { type Clock, utf8 } from '@trunkline/kernel';
-import { highChannel } from '../../core/channels.js';
+import { type Clock, channelFor, utf8 } from '@trunkline/kernel';
 import { type Queue, isTracked } from '../../core/contracts/contract.js';
 import type { BusEngine, Dedupe, OutgoingMessage } from '../../core/engine.js';
 import { TrunklineError, USE_COMBINED } from '../../core/errors/error.js';
@@ -69,8 +68,8 @@ function checkTrackedOptions(queue: string, { id, ifExists }: JobOptions): void 
 }
 
 /** The channel for a job's priority. */
-export function channelFor({ name }: Queue<unknown, never>, { priority }: EnqueueOptions): string {
-  return priority === 'high' || priority === 1 ? highChannel(name) : name;
+export function jobChannel({ name }: Queue<unknown, never>, { priority }: EnqueueOptions): string {
+  return priority === 'high' || priority === 1 ? channelFor(name, 'high') : name;
 }
 
 /** A priority between the highest and the lowest. Only such a level needs a header, and with it the job store. */

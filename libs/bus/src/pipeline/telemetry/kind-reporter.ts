@@ -1,4 +1,4 @@
-import { type Timer, utf8 } from '@trunkline/kernel';
+import { type Timer, channelFor, utf8 } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import type { ChannelSpec } from '../../core/engine.js';
 import { sharedChannels } from '../../core/shared-channels.js';
@@ -18,7 +18,7 @@ export interface ReportedMember {
 
 /** The channel in which the instances of one service report their kinds of event. */
 export function kindsChannel(groupService: string): ChannelSpec {
-  return { ...sharedChannels().announcements, channel: `${groupService}.tl-kinds` };
+  return { ...sharedChannels().announcements, channel: channelFor(groupService, 'kinds') };
 }
 
 /**

@@ -1,6 +1,5 @@
 import { JOB_HEADER, JOB_LIMITS } from '@trunkline/jobs';
-import { utf8 } from '@trunkline/kernel';
-import { highChannel } from '../../core/channels.js';
+import { channelFor, utf8 } from '@trunkline/kernel';
 import { isTracked, needsOnePartition } from '../../core/contracts/contract.js';
 import { asOrdinaryJob } from '../../core/jobs/job-names.js';
 import type { OutgoingMessage } from '../../core/engine.js';
@@ -30,7 +29,7 @@ export function jobRecord(
   { queue, ifExists = 'skip', nowMs }: RecordOptions,
 ): OutgoingMessage {
   const message = asOrdinaryJob(given);
-  const isHigh = message.channel !== channel && message.channel === highChannel(channel);
+  const isHigh = message.channel !== channel && message.channel === channelFor(channel, 'high');
   const isDelayed = dueAtMs !== undefined && dueAtMs > nowMs;
   const record = { ...message, channel };
   if (isHigh || belongsInFirstPartition(message, queue)) record.partition = 0;

@@ -1,7 +1,7 @@
 import { JOB_LIMITS, type JobState } from '@trunkline/jobs';
+import { baseOf, hasRole } from '@trunkline/kernel';
 import type { StoredJob, EngineQueue } from '../../core/port/job-store.js';
 import { OTHERS_FROM } from '../../engine-kit/job-positions.js';
-import { schedulesChannel } from '../store-selector.js';
 
 const AVAILABLE_STATES = ['waiting', 'running', 'retrying'] as const;
 /**
@@ -61,8 +61,7 @@ export async function summarizeQueue(stored: EngineQueue): Promise<QueueSummary>
 
 /** The service whose schedules a channel holds, if its name says that it holds any. */
 export function serviceOfSchedules(channel: string): string | undefined {
-  const suffix = schedulesChannel('');
-  return channel.endsWith(suffix) ? channel.slice(0, -suffix.length) : undefined;
+  return hasRole(channel, 'schedules') ? baseOf(channel, 'schedules') : undefined;
 }
 
 /**

@@ -1,5 +1,5 @@
 import { JOB_LIMITS } from '@trunkline/jobs';
-import { fromUtf8, utf8 } from '@trunkline/kernel';
+import { channelFor, fromUtf8, utf8 } from '@trunkline/kernel';
 import type { Channels } from '../../core/channels.js';
 import type { BusContext } from '../../core/context.js';
 import type { Delivery } from '../../core/engine.js';
@@ -33,7 +33,7 @@ export class EarlyOutput implements AttemptOutputs {
     private readonly deps: EarlyOutputDependencies,
     private readonly queue: AnyTrackedQueue,
   ) {
-    this.#channel = `${queue.name}.tl-output`;
+    this.#channel = channelFor(queue.name, 'output');
   }
 
   /** False until a job has written something, and for a process whose rights do not cover the channel. */

@@ -1,6 +1,5 @@
 import { JOB_HEADER, type JobHistory, jobHistoryHeader } from '@trunkline/jobs';
-import { EMPTY_BYTES, sleep, utf8 } from '@trunkline/kernel';
-import { highChannel } from '../../core/channels.js';
+import { EMPTY_BYTES, channelFor, sleep, utf8 } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import { isTracked } from '../../core/contracts/contract.js';
 import type { OutgoingMessage } from '../../core/engine.js';
@@ -140,7 +139,7 @@ async function messageOf(
   if (!isFinished(entry) && entry.dueAtMs === 0) return undefined;
   if (state !== 'completed') {
     const stored = await reader.attachment(attachmentKey(MESSAGE_ATTACHMENT, enqueueId, id));
-    if (stored !== undefined) return restoreMessage(stored, [channel, highChannel(channel)]);
+    if (stored !== undefined) return restoreMessage(stored, [channel, channelFor(channel, 'high')]);
     return state === 'failed' ? empty : undefined;
   }
   if (result === null) return empty;

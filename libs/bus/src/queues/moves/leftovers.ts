@@ -1,5 +1,4 @@
-import { sleep, workersGroup } from '@trunkline/kernel';
-import { highChannel } from '../../core/channels.js';
+import { channelFor, sleep, workersGroup } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import { isTracked } from '../../core/contracts/contract.js';
 import type { Delivery, GroupSubscription, OutgoingMessage, SubscriptionStatus } from '../../core/engine.js';
@@ -7,7 +6,7 @@ import { TrunklineError } from '../../core/errors/error.js';
 import { HEADER } from '../../core/messages/headers.js';
 import { headerText } from '../../core/messages/message.js';
 import type { StoreCopy } from '../log-store/delays/delay-forwarder.js';
-import { delayLogOf, forwarderSubscription } from '../log-store/delays/delay-log.js';
+import { forwarderSubscription } from '../log-store/delays/delay-log.js';
 import type { Delays } from '../log-store/delays/delays.js';
 import type { LogStore } from '../log-store/log-store.js';
 import { contractNameOf } from '../queue-router.js';
@@ -126,7 +125,7 @@ export class Leftovers {
 
   /** Whether any of these channels is one in which the log-based store keeps delayed or high-priority jobs. */
   #hasLogs(existing: ReadonlySet<string>): boolean {
-    const logs = [...this.#queues.keys()].flatMap((queue) => [delayLogOf(queue), highChannel(queue)]);
+    const logs = [...this.#queues.keys()].flatMap((queue) => [channelFor(queue, 'delays'), channelFor(queue, 'high')]);
     return [this.deps.shared.delays, ...logs].some((log) => existing.has(log));
   }
 
@@ -143,12 +142,12 @@ export class Leftovers {
 
   async #drain(worked: WorkedQueue, existing: ReadonlySet<string> | undefined): Promise<void> {
     const { queue } = worked;
-    const high = highChannel(queue.name);
+    const high = channelFor(queue.name, 'high');
     const channels = queue.priorities ? [queue.name, high] : [queue.name];
     const mode = { kind: 'group', group: workersGroup(queue.name), leases: true } as const;
     const steps = channels.map(async (channel) => {
       if (existing === undefined) return await this.#drainNativeDelays(worked, channel);
-      const log = delayLogOf(channel);
+      const log = channelFor(channel, 'delays');
       if (!existing.has(log)) return;
       await this.#copyDueJobs(worked, channel, log);
       await this.#drainLog(worked, channel, forwarderSubscription(log));

@@ -1,8 +1,8 @@
+import { channelFor } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import { readHistory } from '../../engine-kit/read-history.js';
 import { timeOfTick } from '../schedules/tick-time.js';
 import type { ScheduleDefinition, ScheduleRunner } from '../queue-backend.js';
-import { delayLogOf } from '../log-store/delays/delay-log.js';
 import { hasOverdue } from './due-jobs.js';
 import { MovingSource, type QueueMove, type WorkerMoveDependencies } from './moving-source.js';
 
@@ -32,7 +32,8 @@ export function movingSchedule(deps: Dependencies, move: QueueMove, schedule: Sc
     // The service's queue may be missing while topics are not created, or this process may lack the rights for it.
     check: () => move.open(),
     // A time that passed while no process ran gets its late run only from the tick in the delay log.
-    hasOverdue: async () => (mayHaveMissedTick &&= await hasOverdue(deps, delayLogOf(schedule.ticks.name), createdMs)),
+    hasOverdue: async () =>
+      (mayHaveMissedTick &&= await hasOverdue(deps, channelFor(schedule.ticks.name, 'delays'), createdMs)),
     after: async (store) => {
       const latestMs = (await latestTick(deps, schedule.ticks.name)) ?? createdMs;
       before.stop?.();

@@ -1,9 +1,7 @@
-import { sleep, workersGroup } from '@trunkline/kernel';
-import { highChannel } from '../../core/channels.js';
+import { channelFor, sleep, workersGroup } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import { isTracked } from '../../core/contracts/contract.js';
 import { TrunklineError } from '../../core/errors/error.js';
-import { stateChannel } from '../log-store/jobs/state-writer.js';
 import type { AnyQueue } from '../queue-backend.js';
 import { type AttemptDependencies, HOLD_MS, SENDERS_SETTLE_MS } from './move-attempts.js';
 
@@ -40,7 +38,7 @@ async function isUnread({ engine }: Dependencies, queue: AnyQueue): Promise<bool
   const { hasChannel, hasPosition, lag, members } = engine.capabilities;
   const [channel, group] = [queue.name, workersGroup(queue.name)];
   if ((await hasPosition?.(channel, group)) !== false) return false;
-  if (isTracked(queue) && (await hasChannel?.(stateChannel(channel))) !== false) return false;
-  if (queue.priorities && (await hasChannel?.(highChannel(channel))) !== false) return false;
+  if (isTracked(queue) && (await hasChannel?.(channelFor(channel, 'jobs'))) !== false) return false;
+  if (queue.priorities && (await hasChannel?.(channelFor(channel, 'high'))) !== false) return false;
   return (await members?.count(channel, group)) === 0 && ((await lag?.(channel, group)) ?? 0) <= MAX_UNREAD_JOBS;
 }

@@ -1,7 +1,7 @@
 import { JOB_LIMITS } from '@trunkline/jobs';
-import { workersGroup } from '@trunkline/kernel';
+import { channelFor, workersGroup } from '@trunkline/kernel';
 import { deadLetterSpec } from '../../core/dead-letter-channels.js';
-import { channelsOf, highChannel } from '../../core/channels.js';
+import { channelsOf } from '../../core/channels.js';
 import type { BusContext } from '../../core/context.js';
 import { isTracked } from '../../core/contracts/contract.js';
 import type { HistoryMode } from '../../core/engine.js';
@@ -62,7 +62,7 @@ async function* recordsInUse(deps: PayloadScanDependencies, queue: AnyQueue, sig
   const keepsAll = isTracked(queue) && queue.keepPayloads === true;
   const store = await stores.find(queue.name, queue);
   // The other logs may have jobs too: a sender's contract can have priorities, and a move leaves jobs behind.
-  const high = highChannel(queue.name);
+  const high = channelFor(queue.name, 'high');
   const worked = store === undefined ? channelsOf(queue).map(({ channel }) => channel) : [];
   const required = new Set([...worked, ...worked.map((channel) => delays.logOf(channel))]);
   const read = (log: string, by: string): Records =>

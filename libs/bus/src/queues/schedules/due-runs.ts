@@ -1,11 +1,11 @@
 import { JOB_LIMITS, type JobState } from '@trunkline/jobs';
-import { workersGroup } from '@trunkline/kernel';
+import { channelFor, workersGroup } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import type { EngineQueue } from '../../core/port/job-store.js';
 import { readHistory } from '../../engine-kit/read-history.js';
 import { DELAY_MS_MAX } from '../../pipeline/send/job-options.js';
 import { timeOfTick } from './tick-time.js';
-import { type StoreSelector, schedulesChannel } from '../store-selector.js';
+import { type StoreSelector } from '../store-selector.js';
 import type { Recurrence } from './recurrence.js';
 import { ticksOf } from './schedule.js';
 
@@ -35,7 +35,7 @@ export class DueRuns {
   /** The runs that are due or in progress. A schedule without a next tick counts as 1, because only a worker adds it. */
   async count(): Promise<number | undefined> {
     const { engine, clock, stores, groupService } = this.deps;
-    const store = await stores.find(schedulesChannel(groupService));
+    const store = await stores.find(channelFor(groupService, 'schedules'));
     const stored = store && (await this.#countStored(store.open.stored));
     if (stored !== undefined) return stored;
     if ((await engine.capabilities.hasChannel?.(this.channel)) !== false) return await this.#countOnLog();

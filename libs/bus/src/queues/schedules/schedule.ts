@@ -1,4 +1,4 @@
-import { invariant } from '@trunkline/kernel';
+import { channelFor, invariant } from '@trunkline/kernel';
 import type { HandlerConsumer } from '../../pipeline/consume/handler-consumer.js';
 import { json } from '../../core/contracts/codec.js';
 import { type Queue, channelName, queue } from '../../core/contracts/contract.js';
@@ -16,7 +16,7 @@ const RETRY = { attempts: 5 };
 
 /** The contract of a schedule's ticks. Its name also gives the schedule's group and dead letters theirs. */
 export function ticksOf(service: string, name: string): Queue<ScheduledRun> {
-  const channel = `${service}.${channelName(`schedule "${name}"`, name)}.schedule`;
+  const channel = channelFor(`${service}.${channelName(`schedule "${name}"`, name)}`, 'schedule');
   // On the log-based store, one process must receive all ticks, to recognize duplicates and overlapping runs.
   return queue(channel, json<ScheduledRun>(), { partitions: 1, sharing: 'partitions', retry: RETRY });
 }

@@ -56,7 +56,7 @@ export class FailureHook {
     const name = hookName(queue);
     checkOrderAndFrom(name, 'none', from);
     const workers = workersGroup(queue.name);
-    const [letters, notices] = [deadLetterSpec(workers), expirySpec(workers)];
+    const [letters, notices] = [deadLetterSpec(workers), expirySpec(queue.name)];
     const { channel } = letters;
     const group = groupName(queue, `failures.${groupServiceOf(deps, options)}${kindSuffix(queue)}`);
     this.#check = deps.failures.checkFor(queue.name, isTracked(queue));

@@ -1,3 +1,4 @@
+import { channelFor } from '@trunkline/kernel';
 import type { BusEngine } from '../../core/engine.js';
 import { ENGINE_ROLES, engineFor } from '../../core/engine-roles.js';
 import { TrunklineError } from '../../core/errors/error.js';
@@ -22,7 +23,7 @@ const OVERDUE_MS = 5_000;
 export async function probeServers(engine: BusEngine, service: string): Promise<TrunklineError | undefined> {
   try {
     const servers = new Set(ENGINE_ROLES.map((role) => engineFor(engine, role)));
-    for (const { capabilities } of servers) await capabilities.hasChannel?.(`${service}.tl-probe`);
+    for (const { capabilities } of servers) await capabilities.hasChannel?.(channelFor(service, 'probe'));
     return undefined;
   } catch (reason) {
     const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');

@@ -1,4 +1,5 @@
-import { HIGH_DEDUPE_PREFIX, highChannel } from '@trunkline/bus/engine';
+import { HIGH_DEDUPE_PREFIX } from '@trunkline/bus/engine';
+import { channelFor } from '@trunkline/kernel';
 import type { RedisContext } from '../../context.js';
 import { ADD_DEDUPE_IDS } from './scripts.js';
 
@@ -13,7 +14,7 @@ export async function gatherDedupeIds(context: RedisContext, channel: string): P
     const sources = Array.from({ length }, (_, index) => keys.partition(name, index).ids);
     await Promise.all(sources.filter((key) => key !== target).map((key) => copySet(context, key, target, prefix)));
   };
-  await Promise.all([copyChannel(channel, ''), copyChannel(highChannel(channel), HIGH_DEDUPE_PREFIX)]);
+  await Promise.all([copyChannel(channel, ''), copyChannel(channelFor(channel, 'high'), HIGH_DEDUPE_PREFIX)]);
 }
 
 /** It starts with the latest expiry, so that the removal of expired ids does not shift the rest. */

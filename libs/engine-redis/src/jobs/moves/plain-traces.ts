@@ -1,4 +1,5 @@
 import type { ChannelSpec } from '@trunkline/bus/engine';
+import { channelFor } from '@trunkline/kernel';
 import type { RedisContext } from '../../context.js';
 import { jobKeys } from '../../keys.js';
 import { PARTITION_USE } from './scripts.js';
@@ -16,8 +17,8 @@ export async function hasPlainTraces(
     });
   const uses = await Promise.all([
     ...usesOf(channel, length),
-    ...usesOf(`${channel}.high`, length),
-    ...usesOf(`${channel}.tl-jobs`, 1),
+    ...usesOf(channelFor(channel, 'high'), length),
+    ...usesOf(channelFor(channel, 'jobs'), 1),
   ]);
   return uses[0] !== 'stored' && uses.includes('plain');
 }

@@ -1,11 +1,5 @@
-import {
-  type DelayedMessages,
-  type MoveStage,
-  type QueueMoves,
-  TrunklineError,
-  highChannel,
-} from '@trunkline/bus/engine';
-import { workersGroup } from '@trunkline/kernel';
+import { type DelayedMessages, type MoveStage, type QueueMoves, TrunklineError } from '@trunkline/bus/engine';
+import { channelFor, workersGroup } from '@trunkline/kernel';
 import type { RedisContext } from '../../context.js';
 import { countLag, hasPosition } from '../../group-stats.js';
 import { integerOf } from '../arguments.js';
@@ -90,7 +84,7 @@ export class RedisQueueMoves implements QueueMoves {
     for (const queue of queues) {
       const config = channels.known(queue);
       if (config === undefined || config.isMoved) return true;
-      names.push(keys.config(highChannel(queue)));
+      names.push(keys.config(channelFor(queue, 'high')));
       for (let index = 0; index < config.partitions; index++) names.push(keys.partition(queue, index).due);
     }
     // In a cluster, each of these keys has its own hash slot.
@@ -123,7 +117,7 @@ export class RedisQueueMoves implements QueueMoves {
   async prepareToLeave(channel: string): Promise<boolean> {
     const { context } = this;
     if ((await this.#stages.stageOf(channel)) === 'importing') return false;
-    const high = highChannel(channel);
+    const high = channelFor(channel, 'high');
     const delayed = await Promise.all([channel, high].map((name) => this.delayed(name, 1)));
     if (delayed.some(({ messages }) => messages.length > 0)) return false;
     const hasHigh = (await context.channels.lookup(high)) !== undefined;

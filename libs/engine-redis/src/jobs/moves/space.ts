@@ -1,4 +1,4 @@
-import { highChannel } from '@trunkline/bus/engine';
+import { channelFor } from '@trunkline/kernel';
 import type { RedisContext } from '../../context.js';
 import { isOutOfMemory } from '../../errors.js';
 import { CHECK_MEMORY } from '../../scripts.js';
@@ -27,8 +27,8 @@ export async function missingSpace(context: RedisContext, channel: string): Prom
 
 async function bytesToCopy({ reads, keys, channels }: RedisContext, channel: string): Promise<number> {
   const bytesOf = async (...names: string[]): Promise<number> => Number(await reads.run(KEY_BYTES, names, []));
-  let bytes = IMPORT_FACTOR * (await bytesOf(keys.partition(`${channel}.tl-jobs`, 0).log));
-  for (const name of [channel, highChannel(channel)]) {
+  let bytes = IMPORT_FACTOR * (await bytesOf(keys.partition(channelFor(channel, 'jobs'), 0).log));
+  for (const name of [channel, channelFor(channel, 'high')]) {
     const length = (await channels.lookup(name))?.partitions ?? 0;
     const partitions = Array.from({ length }, (_, index) => keys.partition(name, index));
     for (const each of await Promise.all(partitions.map(({ due, ids }) => bytesOf(due, ids)))) bytes += each;

@@ -1,8 +1,8 @@
 import type { ReadPacket, WritePacket } from '@nestjs/microservices';
 import { type Bus, type Call, HEADER, type PublishOptions, type SendInterceptor, type Topic } from '@trunkline/bus';
-import { controlChannel, waitAtMost } from '@trunkline/bus/engine';
+import { waitAtMost } from '@trunkline/bus/engine';
 import { StreamedReply, isInternalName } from '@trunkline/bus/internal';
-import { type Clock, utf8 } from '@trunkline/kernel';
+import { type Clock, channelFor, utf8 } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { createBus } from '../../module/create-bus.js';
 import type { TrunklineClientOptions } from '../client-options.js';
@@ -138,7 +138,7 @@ export class BusClient {
     if (hasChannel === undefined) return false;
     let isPlain: boolean | undefined;
     const lookup = async (): Promise<void> => {
-      isPlain = (await hasChannel(name)) && !(await hasChannel(controlChannel(name)));
+      isPlain = (await hasChannel(name)) && !(await hasChannel(channelFor(name, 'control')));
     };
     await waitAtMost(
       this.#clock,

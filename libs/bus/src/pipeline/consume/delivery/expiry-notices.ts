@@ -1,3 +1,4 @@
+import { channelFor, queueOfWorkers } from '@trunkline/kernel';
 import type { BusContext } from '../../../core/context.js';
 import type { ChannelSpec, Delivery } from '../../../core/engine.js';
 import { TrunklineError } from '../../../core/errors/error.js';
@@ -6,8 +7,8 @@ import { type DeadLetterDependencies, DeadLetterWriter } from './dead-letter-wri
 /** How long a missing channel is not looked up again, so that a backlog of expired jobs costs few requests. */
 const RECHECK_MS = 1_000;
 
-export function expirySpec(group: string): ChannelSpec {
-  return { channel: `${group}.expired`, partitions: 1 };
+export function expirySpec(queue: string): ChannelSpec {
+  return { channel: channelFor(queue, 'expired'), partitions: 1 };
 }
 
 /**
@@ -23,7 +24,7 @@ export class ExpiryNotices {
     private readonly deps: DeadLetterDependencies & Pick<BusContext, 'engine' | 'clock'>,
     group: string,
   ) {
-    this.#writer = new DeadLetterWriter(deps, group, expirySpec(group));
+    this.#writer = new DeadLetterWriter(deps, group, expirySpec(queueOfWorkers(group)!));
   }
 
   async write(delivery: Delivery): Promise<void> {

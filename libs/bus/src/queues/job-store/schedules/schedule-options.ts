@@ -1,6 +1,5 @@
 import { jobOptionsOf } from '@trunkline/jobs';
-import { bytesEqual, fromUtf8, utf8 } from '@trunkline/kernel';
-import { highChannel } from '../../../core/channels.js';
+import { bytesEqual, channelFor, fromUtf8, utf8 } from '@trunkline/kernel';
 import { booleanOption } from '../../../core/context.js';
 import { isTracked } from '../../../core/contracts/contract.js';
 import type { OutgoingMessage } from '../../../core/engine.js';
@@ -68,7 +67,7 @@ export function checkedSchedule(
 
 /** The options with which a schedule's job was built. */
 export function storedOptions(queue: string, { channel, key, headers }: OutgoingMessage): StoredOptions {
-  const { kind, tenant, priority = channel === highChannel(queue) ? 1 : undefined } = jobOptionsOf(headers);
+  const { kind, tenant, priority = channel === channelFor(queue, 'high') ? 1 : undefined } = jobOptionsOf(headers);
   const retry = jobRetryOf(headers);
   const own = [...headers]
     .filter(([name]) => isUserHeader(name))

@@ -1,3 +1,4 @@
+import { type ChannelRole, SHARED_ROLES, channelFor, parseChannel, queueOfWorkers } from '@trunkline/kernel';
 import type { BusContext } from '../../../core/context.js';
 import { RedeliverAfter } from '../../../core/errors/engine-errors.js';
 import type { Delivery, OutgoingMessage } from '../../../core/engine.js';
@@ -7,12 +8,14 @@ import { asOrdinaryJob } from '../../../core/jobs/job-names.js';
 import { headerText } from '../../../core/messages/message.js';
 import type { SendBatcher } from '../../../pipeline/send/send-batcher.js';
 import { copyDedupe } from './copy-dedupe.js';
-import { delayLogOf, inNextTier, waitingIn } from './delay-log.js';
+import { inNextTier, waitingIn } from './delay-log.js';
 import { TIERS } from './delay-tiers.js';
 
 /** The bounds of the backoff of a message that is passed on to other processes. */
 const PASS_FIRST_MS = 100;
 const PASS_MAX_MS = 30_000;
+const QUEUE_ROLES = ['delays', 'jobs', 'snapshots', 'output', 'schedules', 'expired'] as const;
+const INTERNAL_ROLES = new Set<ChannelRole | undefined>([...SHARED_ROLES, ...QUEUE_ROLES, 'inbox', 'control', 'retry']);
 const HELD_MS = 200;
 /** Channel names come from headers, so the number that are remembered is limited. */
 const WARNED_MAX = 1_000;
@@ -124,12 +127,10 @@ export class DelayForwarder {
 
   /** Headers are untrusted: they must not direct a forwarder to an inbox, an internal topic or another log's queue. */
   #mayForwardTo(channel: string): boolean {
-    if (this.log !== this.deps.shared.delays) return delayLogOf(channel) === this.log;
-    return (
-      /^(?!__|trunkline\.)[a-zA-Z0-9._-]{1,249}$/.test(channel) &&
-      !/\.(inbox|control|tl-(delays|jobs|snapshots|output|retry|schedules)|workers\.(dead|redriven|expired))$|trunkline\.(pauses|delays|announcements|journal)$/.test(
-        channel,
-      )
-    );
+    if (this.log !== this.deps.shared.delays) return channelFor(channel, 'delays') === this.log;
+    const { role, base } = parseChannel(channel);
+    const isInternal =
+      role === 'dead' || role === 'redriven' ? queueOfWorkers(base) !== undefined : INTERNAL_ROLES.has(role);
+    return !isInternal && /^(?!__|trunkline\.)[a-zA-Z0-9._-]{1,249}$/.test(channel);
   }
 }

@@ -6,11 +6,6 @@ import { TIERS, nextTier } from './delay-tiers.js';
 /** Longer than the last tier, and longer than any expected outage of all services. */
 const RETENTION_MS = 14 * 86_400_000;
 
-/** The delay log of one queue. Its name starts with the queue's, so that a prefixed ACL covers both. */
-export function delayLogOf(channel: string): string {
-  return `${channel}.tl-delays`;
-}
-
 /** The subscription of the consumer group that forwards the messages of a delay log. */
 export function forwarderSubscription(log: string): GroupSubscription {
   return { channels: [log], mode: { kind: 'group', group: forwardersGroup(log) }, order: 'none' };

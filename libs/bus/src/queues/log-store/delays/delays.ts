@@ -1,8 +1,8 @@
-import { utf8 } from '@trunkline/kernel';
+import { channelFor, utf8 } from '@trunkline/kernel';
 import type { OutgoingMessage, SubscriptionStatus } from '../../../core/engine.js';
 import { TrunklineError } from '../../../core/errors/error.js';
 import { HEADER } from '../../../core/messages/headers.js';
-import { delayLogOf, delayLogSpec, inNextTier } from './delay-log.js';
+import { delayLogSpec, inNextTier } from './delay-log.js';
 import { type DelayDependencies, DelaySubscription } from './delay-subscription.js';
 import { slackOf } from './delay-tiers.js';
 import { StandInForwarder } from './stand-in-forwarder.js';
@@ -57,7 +57,8 @@ export class Delays {
 
   /** Stops forwarding the logs of these channels, until `forward` is called again. */
   async stop(channels: readonly string[]): Promise<void> {
-    const forwarders = channels.map(delayLogOf).flatMap((log) =>
+    const logs = channels.map((channel) => channelFor(channel, 'delays'));
+    const forwarders = logs.flatMap((log) =>
       [this.#subscriptions, this.#standIns].flatMap((byLog) => {
         const forwarder = byLog.get(log);
         byLog.delete(log);
@@ -70,7 +71,7 @@ export class Delays {
   /** The log in which the delayed messages of a channel wait, unless the engine delays them itself. */
   logOf(channel: string): string {
     const { engine, shared } = this.deps;
-    return engine.capabilities.partitionCount === undefined ? shared.delays : delayLogOf(channel);
+    return engine.capabilities.partitionCount === undefined ? shared.delays : channelFor(channel, 'delays');
   }
 
   status(): Pick<SubscriptionStatus, 'state' | 'reason'> {

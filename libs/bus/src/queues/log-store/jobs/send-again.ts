@@ -1,5 +1,4 @@
-import { type Clock, utf8 } from '@trunkline/kernel';
-import { highChannel } from '../../../core/channels.js';
+import { type Clock, channelFor, utf8 } from '@trunkline/kernel';
 import type { Delivery, OutgoingMessage } from '../../../core/engine.js';
 import { TrunklineError } from '../../../core/errors/error.js';
 import { HEADER } from '../../../core/messages/headers.js';
@@ -45,7 +44,7 @@ export async function sendAgain(
     const detail = `${queue}: job "${id}" has no stored payload; redrive its dead letter instead`;
     throw new TrunklineError('PAYLOAD_LOST', detail);
   }
-  const message = restoreMessage(stored, [queue, highChannel(queue)]);
+  const message = restoreMessage(stored, [queue, channelFor(queue, 'high')]);
   message.headers.set(HEADER.jobId, utf8(id));
   if (state === 'failed') message.headers.delete(HEADER.expiresAt);
   const send = async (copy: OutgoingMessage): Promise<boolean> => {

@@ -1,10 +1,10 @@
-import { fromUtf8, utf8 } from '@trunkline/kernel';
+import { channelFor, fromUtf8, utf8 } from '@trunkline/kernel';
 import { readHistory } from '../../../engine-kit/read-history.js';
 import { type JobEntry, isFinished } from './job-table.js';
 import { KEY_PREFIX } from './operations.js';
 import { Replica } from './replica.js';
 import type { Reservation } from './reservations.js';
-import { NO_HEADERS, type StateDependencies, type StateWriter, snapshotChannel, stateChannel } from './state-writer.js';
+import { NO_HEADERS, type StateDependencies, type StateWriter } from './state-writer.js';
 import { engineFor } from '../../../core/engine-roles.js';
 
 export const CHUNK_CHARACTERS_MAX = 65_536;
@@ -35,7 +35,8 @@ export class SnapshotReader {
   /** The complete snapshots, newest first. */
   async markers(signal: AbortSignal): Promise<SnapshotMarker[]> {
     const markers = new Map<string, SnapshotMarker>();
-    for await (const { key, value } of readHistory(this.deps, snapshotChannel(this.queue), { catchUp: true }, signal)) {
+    const channel = channelFor(this.queue, 'snapshots');
+    for await (const { key, value } of readHistory(this.deps, channel, { catchUp: true }, signal)) {
       if (key === null) continue;
       if (value === null) markers.delete(fromUtf8(key));
       else markers.set(fromUtf8(key), JSON.parse(fromUtf8(value)) as SnapshotMarker);
@@ -51,7 +52,7 @@ export class SnapshotReader {
     let entry: JobEntry | undefined;
     let next = 0;
     const since = { offset: position + 1 };
-    for await (const { key, value } of readHistory(this.deps, stateChannel(this.queue), { since }, signal)) {
+    for await (const { key, value } of readHistory(this.deps, channelFor(this.queue, 'jobs'), { since }, signal)) {
       if (key === null || value === null || fromUtf8(key) !== chunkKey(token, next)) continue;
       for (const row of JSON.parse(fromUtf8(value)) as Row[]) {
         if (row[0] === 'reservation') table.reservations.set(...splitReservationKey(row[1]), row[2]);
@@ -80,7 +81,7 @@ export class Snapshots extends SnapshotReader {
   ) {
     super(deps, writer.queue);
     this.#engine = deps.engine;
-    this.#markerChannel = snapshotChannel(writer.queue);
+    this.#markerChannel = channelFor(writer.queue, 'snapshots');
   }
 
   /** Stores the replica as it is now, then deletes the records that the snapshot makes obsolete. */

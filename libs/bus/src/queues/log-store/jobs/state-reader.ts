@@ -1,4 +1,4 @@
-import { type Timer, fromUtf8 } from '@trunkline/kernel';
+import { type Timer, channelFor, fromUtf8 } from '@trunkline/kernel';
 import type { Delivery, Subscription } from '../../../core/engine.js';
 import { TrunklineError } from '../../../core/errors/error.js';
 import { errorMessage } from '../../../core/errors/thrown-value.js';
@@ -9,7 +9,7 @@ import { type JobEntry, type JobTable, isFinished } from './job-table.js';
 import { KEY_PREFIX, type Operation } from './operations.js';
 import { Replica } from './replica.js';
 import { Snapshots } from './snapshots.js';
-import { type PendingBatch, type StateDependencies, type StateWriter, snapshotChannel } from './state-writer.js';
+import { type PendingBatch, type StateDependencies, type StateWriter } from './state-writer.js';
 import { subscribeTo } from '../../../core/waiting.js';
 
 /** How long a stored record may take to come back. Health is down after the shorter time. */
@@ -273,7 +273,7 @@ export class StateReader {
       signal.throwIfAborted();
       if (newest?.position === marker?.position && !this.#needsLoad) {
         if (replica === undefined) {
-          const advice = `if ${this.writer.channel} was deleted or has lost records, stop the queue's processes, delete ${snapshotChannel(this.writer.queue)}, and start them again`;
+          const advice = `if ${this.writer.channel} was deleted or has lost records, stop the queue's processes, delete ${channelFor(this.writer.queue, 'snapshots')}, and start them again`;
           throw new TrunklineError('ENGINE_UNAVAILABLE', `its newest snapshot is incomplete; ${advice}`);
         }
         this.#replica = replica;

@@ -1,4 +1,4 @@
-import { soon, utf8 } from '@trunkline/kernel';
+import { channelFor, soon, utf8 } from '@trunkline/kernel';
 import type { Channels } from '../../../core/channels.js';
 import type { BusContext } from '../../../core/context.js';
 import type { ChannelSpec, MessageHeaders } from '../../../core/engine.js';
@@ -30,18 +30,8 @@ interface QueuedBatch extends PendingBatch {
   progress?: Map<string, number>;
 }
 
-/** The compacted channel with a queue's job operations, attachments and snapshots. */
-export function stateChannel(queue: string): string {
-  return `${queue}.tl-jobs`;
-}
-
-/** The compacted channel that lists the complete snapshots. */
-export function snapshotChannel(queue: string): string {
-  return `${queue}.tl-snapshots`;
-}
-
 export function stateChannels(queue: string): ChannelSpec[] {
-  return [stateChannel(queue), snapshotChannel(queue)].map((channel) => {
+  return [channelFor(queue, 'jobs'), channelFor(queue, 'snapshots')].map((channel) => {
     return { channel, partitions: 1, compact: true, isInternal: true };
   });
 }
@@ -61,7 +51,7 @@ export class StateWriter {
     private readonly deps: StateDependencies,
     readonly queue: string,
   ) {
-    this.channel = stateChannel(queue);
+    this.channel = channelFor(queue, 'jobs');
     this.#specs = stateChannels(queue);
     this.#prefix = deps.random.uuid().replaceAll('-', '').slice(-14);
   }
