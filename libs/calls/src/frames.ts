@@ -19,7 +19,7 @@ export interface RequestFrame extends OfRequest {
 }
 
 /**
- * A caller that has reconnected asks for a request that it sent before. If the router does not know the request and no
+ * A caller that has reconnected looks up a request that it sent before. If the router does not know the request and no
  * responder claims it, the caller gets `lost`.
  */
 export interface FindFrame extends OfRequest {
@@ -148,8 +148,8 @@ export interface DeliverFrame extends ForResponder {
 }
 
 /**
- * The router asks which responder is running a request, or has just replied to it. That one sends `claim`, and the
- * others ignore the probe.
+ * The router searches for the responder that is running a request, or has just replied to it. That one sends `claim`,
+ * and the others ignore the probe.
  */
 export interface ProbeFrame extends ForResponder {
   readonly kind: 'probe';

@@ -19,7 +19,7 @@ export type Destination = 'any' | AttachedResponder | 'unassigned';
 
 /**
  * The requests of one call that wait for a slot, oldest first, in one line for each destination. A removed request
- * stays in its line until that line is next read.
+ * stays in its line until it reaches the front, or until the next `snapshot`.
  */
 export class RequestQueue {
   #lines = new Map<Destination, Line>();

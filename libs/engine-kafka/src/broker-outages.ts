@@ -18,7 +18,10 @@ interface Outage {
 export class BrokerOutages {
   /** By node ID. An outage ends when the client connects to the broker, or the broker leaves the cluster. */
   readonly #outages = new Map<number, Outage>();
-  /** The name in the log is kept until the next connection, because a broker may come back at another address. */
+  /**
+   * By node ID, the name under which an outage was logged. It is kept until the next connection, because the broker may
+   * come back at another address.
+   */
   readonly #loggedNames = new Map<number, string>();
   #isClosed = false;
 
@@ -90,8 +93,8 @@ export class BrokerOutages {
   }
 
   /**
-   * The client connects only on demand, so an idle one would not see the broker return. Each failed attempt also
-   * refreshes the metadata, which shows when other brokers have taken over.
+   * Tries to connect to an unreachable broker. The client connects only on demand, so an idle one would not see the
+   * broker return. Each failed attempt also refreshes the metadata, which shows when other brokers have taken over.
    */
   async #probe(nodeId: number, outage: Outage): Promise<void> {
     const cluster = this.cluster();

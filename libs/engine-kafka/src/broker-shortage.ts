@@ -5,7 +5,10 @@ import type { Cluster, KafkaError } from '@trunkline/client';
 const OFFSETS_TOPIC = '__consumer_offsets';
 /** Brokers that start together register one by one, and a broker that is shutting down stays listed for a moment. */
 const STABLE_MS = 3_000;
-/** Only the error message reveals the factor if it is the broker's default. Kafka and Trunkline both name it. */
+/**
+ * Finds the replication factor in an error message, which is the only source if the broker's default applies. The
+ * messages of both Kafka and Trunkline name it.
+ */
 const REPLICATION_FACTOR = /replication factor(?: of|:)? (\d+)/i;
 
 /**
@@ -20,8 +23,8 @@ export class BrokerShortage {
   constructor(private readonly cluster: Cluster) {}
 
   /**
-   * Describes the shortage if creating the topic may succeed later. Throws ENGINE_REFUSED once there are too few
-   * brokers, none with replicas has been offline, and none has joined, for 3 s.
+   * Explains why a topic lacks brokers for its replicas, if creating it may succeed later. Throws ENGINE_REFUSED once,
+   * for 3 s, there have been too few brokers, no broker with replicas has been offline, and no broker has joined.
    */
   async explain(topic: string, error: KafkaError): Promise<string> {
     await this.cluster.refresh([OFFSETS_TOPIC], true);

@@ -15,8 +15,8 @@ export function metadataFields(metadata: string): Readonly<Partial<Record<string
 }
 
 /**
- * Returns an empty string for an empty record. Entries beyond `MAX_RECORDED_OFFSETS` are omitted, so that it takes less
- * than 2,500 characters.
+ * Encodes a crash record as commit metadata, or as `''` if it is empty. Entries beyond `MAX_RECORDED_OFFSETS` are
+ * omitted, so that the text has fewer than 2,500 characters.
  */
 export function encodeCrashRecord({ holder, begun, crashes }: CrashRecord = NO_CRASH_RECORD): string {
   const fields: string[] = [];

@@ -11,7 +11,7 @@ const OPTIONAL_CONFIGS: readonly ((name: string, value: string, topic?: string) 
   (name) => SEGMENT_CONFIGS.has(name),
   (name, value) => name === 'retention.bytes' && value === NO_SIZE_LIMIT,
   (name) => name === 'delete.retention.ms',
-  // A service with a limit on retention must still get its dead letters, and their markers.
+  // On a managed service that limits retention, the topics of dead letters and their markers must still be created.
   (name, value, topic = '') => name === 'retention.ms' && Number(value) > YEAR_MS && hasRole(topic, 'dead', 'redriven'),
 ];
 

@@ -3,8 +3,9 @@ import { type AclBinding, type AclOperation, type Admin, KafkaError } from '@tru
 const OPTIONS = { timeoutMs: 5_000 };
 
 /**
- * See `EngineAdmin.deniedSubscribers`. A subscriber writes its group's dead letters. A prefixed ACL may give that right to
- * a mere publisher, so it counts only together with the right to join the group.
+ * See `EngineAdmin.deniedSubscribers`. A principal is recognized as a subscriber by its right to write the group's dead
+ * letters. A prefixed ACL may give that right to a publisher too, so such an ACL counts only together with the right to
+ * join the group.
  */
 export async function deniedSubscribers(
   admin: Admin,
@@ -37,7 +38,7 @@ async function aclsOf(
   }
 }
 
-/** Whether the principal may do it from some host. */
+/** Whether the ACLs allow a principal this operation from at least one host. */
 function isAllowed(acls: readonly AclBinding[], principal: string, operation: AclOperation): boolean {
   const own = acls.filter(
     (acl) => [principal, 'User:*'].includes(acl.principal) && [operation, 'all'].includes(acl.operation),

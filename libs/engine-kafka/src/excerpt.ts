@@ -1,6 +1,6 @@
 import type { FetchedBatch, FetchedPartition } from '@trunkline/client';
 
-/** The heap of the objects that represent a batch. */
+/** The heap memory of the objects that represent a batch, in addition to its bytes. */
 const BATCH_OVERHEAD_BYTES = 512;
 /** A smaller batch has too few records to be worth copying as a whole. */
 const MIN_COPIED_BYTES = 4_096;
@@ -23,8 +23,8 @@ export function excerptOf(fetched: FetchedPartition, from: number, maxBytes: num
 }
 
 /**
- * Copies a batch that fits into a read out of a receive buffer that does not. The dispatcher of a process with a small
- * budget would otherwise have to copy each waiting message, which costs much more.
+ * Copies a batch out of its receive buffer, if the batch fits into `readBytes` and the buffer does not. In a process
+ * with a small memory budget, the dispatcher would otherwise have to copy each waiting message, which costs much more.
  */
 export function withoutLargeBuffer(batch: FetchedBatch, from: number, readBytes: number): FetchedBatch {
   const { byteLength, buffer } = batch.recordBytes();

@@ -7,7 +7,7 @@ export class FinalCommits {
 
   constructor(private readonly cluster: Cluster) {}
 
-  /** A commit for a deleted topic cannot succeed, and is not needed. */
+  /** Makes `close` wait for a commit, unless its topic is deleted. Such a commit cannot succeed, and is not needed. */
   add(topic: string, commit: Promise<void>): void {
     if (!this.cluster.image.topics.has(topic)) return;
     const ended = new Promise<void>((resolve, reject) => {
@@ -20,7 +20,9 @@ export class FinalCommits {
     ended.finally(() => this.#pending.delete(ended)).catch(() => {});
   }
 
-  /** Closes the member. `leaveMs` starts when `awaitAcks` has waited for the commits. */
+  /**
+   * Closes a group member. First `awaitAcks` waits for the final commits, and then the member has `leaveMs` to leave.
+   */
   async close(member: GroupMember, leaveMs: number, awaitAcks: SubscriptionOptions['awaitAcks']): Promise<void> {
     const { clock } = this.cluster.ports;
     const closed = member.close(Infinity);

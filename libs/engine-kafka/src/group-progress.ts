@@ -2,7 +2,7 @@ import type { Progress } from '@trunkline/bus/engine';
 import { type Admin, type GroupPosition, type TypedGroup, groupPositions, lagAt } from '@trunkline/client';
 import { NO_PROGRESS, decodeProgress, ownMetadata } from './progress-codec.js';
 
-/** Where a group resumes a partition, and what a bus has finished after that. */
+/** The offset at which a group resumes a partition, and the later messages that the bus has already finished. */
 export interface PartitionProgress extends GroupPosition {
   readonly progress?: Progress;
 }
@@ -37,7 +37,10 @@ export async function groupProgress(
   return found;
 }
 
-/** Adds the partitions in which a group of the bus, which is named after its topic and reads all of it, has no commit yet. */
+/**
+ * Adds the partitions in which a group has no commit yet. This applies to the bus's groups, each of which is named
+ * after its topic and reads all its partitions.
+ */
 export function withUnreadPartitions(
   groupId: string,
   known: readonly PartitionProgress[],
@@ -55,7 +58,7 @@ export function withUnreadPartitions(
 export function countUnfinished(position: PartitionProgress, start: number, end: number): number {
   const { finished, summary } = position.progress ?? NO_PROGRESS;
   const listed = finished.reduce((sum, { from, until }) => sum + Math.max(0, until - Math.max(start, from)), 0);
-  // A summary does not say which offsets it counts, so all deleted ones are taken to be among them.
+  // A summary counts finished offsets without listing them, so every deleted offset is assumed to be one of them.
   const summarized = (summary?.finishedCount ?? 0) - Math.max(0, start - position.committed);
   return Math.max(0, lagAt(position, start, end) - Math.max(listed, summarized));
 }

@@ -5,13 +5,13 @@ import { type SharedStallDetector, shareStallDetector } from './shared-stall-det
 
 export interface GroupSessionOptions {
   readonly group: string;
-  /** See `partitionLeaseMs`. Without it, the member drops its partitions when its session is overdue. */
+  /** See `partitionLeaseMs`. If undefined, the member drops its partitions when its session is overdue. */
   readonly leaseMs: number | undefined;
   /** See `GroupOptions`. */
   readonly preferredSessionMs?: number | undefined;
   /** Aborts the signals of a partition's running handlers. */
   readonly abort: (channel: string, partition: number) => void;
-  /** The result of `mayStart` may have changed. */
+  /** Called when the result of `mayStart` may have changed. */
   readonly recheck: () => void;
 }
 
@@ -21,7 +21,10 @@ export class GroupSession {
   readonly #stalls: StallDetector;
   readonly #guard: OwnershipGuard;
   readonly #startedMs: number;
-  /** Partitions of a lost membership. Their results count if they return before another member has read them. */
+  /**
+   * The partitions that had unfinished work when the membership was lost. Their handlers' results still count if the
+   * partition is assigned here again before another member has read it.
+   */
   readonly #retained = new Map<string, TopicPartition>();
 
   constructor(
@@ -42,8 +45,10 @@ export class GroupSession {
   }
 
   /**
-   * The latest time at which the crashed owner of a newly assigned partition was alive. The coordinator has waited a
-   * session for it, unless the coordinator restarted with this process. Half of that allows for heartbeats and clock skew.
+   * The latest time at which the previous owner of a newly assigned partition can have been alive, if it crashed. The
+   * coordinator reassigns a partition only after its owner has been silent for a session timeout. Only half of that
+   * time is subtracted, to allow for heartbeats and clock skew. The result is never before this session's start,
+   * because a coordinator that restarted with this process has not waited.
    */
   get previousOwnerAliveUntilMs(): number {
     return Math.max(this.#startedMs, this.cluster.ports.clock.nowMs() - this.member.graceMs / 2);
@@ -70,7 +75,7 @@ export class GroupSession {
     }
   }
 
-  /** The membership was lost while these partitions had running or uncommitted messages. */
+  /** Call this when the membership is lost, with the partitions that had running or uncommitted messages. */
   interrupted(partitions: readonly TopicPartition[]): void {
     if (partitions.length === 0) return;
     const stallMs = this.#stalls.recentStallMs();
@@ -78,11 +83,15 @@ export class GroupSession {
     this.#warn(
       `${partitions.map(nameOfPartition).join(', ')} revoked: ${cause}; uncommitted messages may be redelivered`,
     );
-    // The message will probably block again, and would otherwise pass between the members indefinitely.
+    // A message that has blocked the event loop will probably do so again. Without a longer lease, it would pass
+    // between the members indefinitely.
     if (stallMs !== undefined) this.member.extendLease(2 * stallMs + this.#stalls.timeoutMs);
   }
 
-  /** One more takeover would dead-letter a message. Its earlier owners may only have been slow, so it gets more time. */
+  /**
+   * Extends the lease for a message that would be dead-lettered if its partition were taken over once more. The
+   * message's earlier owners may only have been slow, so this run gets more time.
+   */
   prepareLastRun(): void {
     const { leaseMs } = this.options;
     if (leaseMs !== undefined) this.member.extendLease(this.member.isLeaseSupported ? LAST_RUN_LEASE_MS : leaseMs);

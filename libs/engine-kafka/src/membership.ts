@@ -117,8 +117,8 @@ export class Membership implements TransactionalMember {
       onAssigned: (partitions) => this.#assigned(partitions),
       onRevoked: (partitions, releasePartitions) => this.#revoked(partitions, releasePartitions),
       onLost: (partitions) => this.#lost(partitions),
-      // Others may have joined during the offset lookup. The next round then makes it ready, even if it assigns
-      // nothing.
+      // If other members joined during the offset lookup, the next rebalance makes this member ready, even if it
+      // assigns no partition.
       onRound: () => {
         this.#revocations.cancelReturned((partition) => this.#member.isTarget(partition));
         this.#dropUngranted();
@@ -137,7 +137,7 @@ export class Membership implements TransactionalMember {
     return this.#failure?.message ?? this.#member.lastError ?? this.#assignError ?? this.#commitError;
   }
 
-  /** Whether a completed rebalance has left it without partitions. */
+  /** Whether a completed rebalance has left this member without partitions. */
   get isIdle(): boolean {
     return this.#member.state === 'stable' && this.#granted.size === 0;
   }
@@ -178,7 +178,10 @@ export class Membership implements TransactionalMember {
     });
   }
 
-  /** The reader went back to an earlier offset. The committed offset must follow, or the next owner would skip messages. */
+  /**
+   * Call this when the reader has returned to an earlier offset. The committed offset must follow, or the next owner
+   * would skip messages.
+   */
   rewound(partition: TopicPartition, isOtherTopic: boolean): void {
     const name = nameOfPartition(partition);
     const assigned = this.reader.assignedOf(partition);
@@ -187,12 +190,15 @@ export class Membership implements TransactionalMember {
     if (isOtherTopic) this.#topicIds.set(name, this.cluster.image.topics.get(partition.topic)?.topicId ?? ZERO_UUID);
     const inherited = { position: assigned.position, progress: NO_PROGRESS, record: NO_CRASH_RECORD, aliveUntilMs: 0 };
     this.options.crashTracker?.assign(name, inherited);
-    // No commit has this text, so the next one includes the partition.
+    // No real progress is encoded as this text, so the partition counts as changed and the next commit includes it.
     this.#committed.set(name, { ...this.#stateOf(assigned), text: 'rewound' });
     this.moved();
   }
 
-  /** Passes each partition to the other members when its runs have ended. It remains a member meanwhile. */
+  /**
+   * Passes each partition to the other members once its running handlers have ended. This member stays in the group
+   * meanwhile.
+   */
   unsubscribe(): void {
     this.#revokeDeadlineMs = Infinity; // A shutdown has its own deadline.
     this.#member.unsubscribe();
@@ -261,7 +267,8 @@ export class Membership implements TransactionalMember {
       const crashRecord = this.options.crashTracker?.assign(name, inherited);
       this.options.transactions?.of(partition)?.start(offset, record.holder !== undefined);
       this.options.started(partition, offset, committed[index] !== undefined);
-      // Committing the start pins "latest": a later owner must not skip messages by resolving it again.
+      // The offset that "latest" has resolved to is committed, because a later owner would skip messages by resolving
+      // it again.
       const isLatest = committed[index] === undefined && this.options.from === 'latest';
       if (crashRecord !== undefined || isLatest)
         first.push(this.#offsetOf(partition, state, crashRecord ?? NO_CRASH_RECORD));
@@ -325,7 +332,7 @@ export class Membership implements TransactionalMember {
     return this.#stateAt(position, this.reader.leaderEpochOf({ topic, partition }), progress);
   }
 
-  /** With transactions, only messages before the position are finished. */
+  /** Builds a partition's state. With transactions, only messages before the position count as finished. */
   #stateAt(offset: number, leaderEpoch: number, known: Progress = NO_PROGRESS): PartitionState {
     const progress = this.options.transactions === undefined ? known : { finished: [], retries: known.retries };
     return { offset, leaderEpoch, progress, text: withProgress('', offset, progress) };
@@ -358,7 +365,8 @@ export class Membership implements TransactionalMember {
     const { leaseMs, crashTracker, transactions } = this.options;
     const interrupted = this.#isClosing ? [] : partitions.filter((partition) => this.#hasWork(partition));
     this.session.interrupted(interrupted);
-    // Only a crash record shows who has had a partition. A fenced member's transactions cannot commit.
+    // Retaining a partition needs crash records, which alone show whether another member has owned it meanwhile. It is
+    // not possible with transactions, because a fenced member cannot commit them.
     const canRetain = leaseMs !== undefined && crashTracker !== undefined && transactions === undefined;
     for (const partition of partitions) {
       const wasGranted = this.#granted.delete(nameOfPartition(partition));
@@ -397,7 +405,8 @@ export class Membership implements TransactionalMember {
   }
 
   /**
-   * Also clears the commit error, which may have been this partition's. If it was not, the next commit sets it again.
+   * Forgets a partition's committed state, and clears the commit error, which may have been this partition's. If it was
+   * another's, the next commit sets it again.
    */
   #forget(partition: TopicPartition): void {
     this.#committed.delete(nameOfPartition(partition));
@@ -415,7 +424,7 @@ export class Membership implements TransactionalMember {
       await this.#member.commit(offsets);
     } catch (reason) {
       if (!(reason instanceof KafkaError) || !reason.is('OFFSET_METADATA_TOO_LARGE')) throw reason;
-      // The broker has a lower metadata limit than Kafka's default. The offsets matter more.
+      // The broker has a lower metadata limit than Kafka's default, so the offsets are committed without metadata.
       await this.#member.commit(offsets.map((offset) => ({ ...offset, metadata: '' })));
     }
   }

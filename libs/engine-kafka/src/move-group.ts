@@ -8,7 +8,7 @@ const OPTIONS = { timeoutMs: 10_000 };
 /** See `EngineAdmin.moveGroup`. The coordinator accepts the commit only while the group is empty. */
 export async function moveGroup(cluster: Cluster, admin: Admin, move: GroupMove): Promise<boolean> {
   const { group: groupId, targets, skipsUnfinished } = move;
-  // The offsets must be read after the last commit of a member.
+  // The group must be empty before its offsets are read, or a member's last commit could be missed.
   if ((await countMembers(cluster, admin, groupId)) > 0) return false;
   const partitions = targets.map(({ channel: topic, partition }) => ({ topic, partition }));
   const committed = (await admin.groups.listOffsets([{ groupId, partitions }], OPTIONS)).value(groupId);
@@ -20,7 +20,8 @@ export async function moveGroup(cluster: Cluster, admin: Admin, move: GroupMove)
     }
     const stored = { position: found.offset, progress: decodeProgress(found.offset, ownMetadata(found)) };
     const { position, progress } = movedPosition(stored, target, skipsUnfinished);
-    // If the log has lost records since the commit, the messages that replaced them are unfinished.
+    // Keeping the leader epoch lets a reader detect that the log has lost records since the commit. The messages that
+    // replaced them are unfinished.
     const leaderEpoch = skipsUnfinished ? -1 : (found.leaderEpoch ?? -1);
     return [
       { topic, partition, offset: position, leaderEpoch, metadata: withProgress('', position, progress, leaderEpoch) },

@@ -4,7 +4,7 @@ import type { Progress } from '@trunkline/bus/engine';
 export interface PartitionState {
   readonly offset: number;
   readonly progress: Progress;
-  /** Lets the next owner detect that the log has lost records that these refer to. */
+  /** Lets the next owner detect that the log has lost records that `offset` and `progress` refer to. */
   readonly leaderEpoch: number;
   /** The encoded progress, used to detect changes. */
   readonly text: string;

@@ -60,7 +60,10 @@ export function planKafka(
   };
 }
 
-/** The engine raises a new queue's retention if the broker's default is too short. A plan cannot know that default. */
+/**
+ * States a queue's retention explicitly. The engine raises it only if the broker's default is too short, but a plan
+ * cannot know that default.
+ */
 function withJobRetention({ isWork }: ChannelSpec, topic: PlannedTopic, keepsJobs: boolean): PlannedTopic {
   if (isWork !== true) return topic;
   const retentionMs = topic.configs['retention.ms'] ?? String(MIN_JOB_RETENTION_MS);

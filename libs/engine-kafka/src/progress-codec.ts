@@ -7,7 +7,10 @@ import { decodeNumbers, encodeNumbers } from './vlq.js';
 const FINISHED_SHARE = 0.75;
 /** The maximum length of the text around the encoded numbers. */
 const FRAMING_LENGTH = `${PREFIX} at=${Number.MAX_SAFE_INTEGER} done= again=.`.length;
-/** Beside a summary, ranges matter only after a change of the handler's order, when they are few. */
+/**
+ * The space for finished ranges in a commit that also has a summary. The ranges then matter only after a change of the
+ * handler's `order`, when they are few.
+ */
 const MAX_RANGES_LENGTH_WITH_SUMMARY = 512;
 export const NO_PROGRESS: Progress = { finished: [], retries: [] };
 
@@ -59,7 +62,8 @@ export function decodeProgress(position: number, metadata: string): Progress {
   if (finished === undefined || retries === undefined) return NO_PROGRESS;
   const summary = decodeSummary(position, open);
   if (journal === undefined) return { finished, retries, ...(summary !== undefined && { summary }) };
-  // The ranges may end early, so a summary that names no message supplies the count for the group's lag.
+  // A commit that refers to a journal may omit ranges. A summary without messages then supplies the finished count for
+  // the group's lag.
   const [importedUntil = 0, finishedCount = 0] = journal.split(':').map(Number);
   return { finished, retries, importedUntil, summary: summary ?? { until: position, unfinished: [], finishedCount } };
 }
@@ -103,7 +107,7 @@ function decodeFinished(position: number, numbers: readonly number[] | undefined
  */
 const RETRY_NUMBERS = 5;
 
-/** The text starts with the earliest time. All other times are relative to it. */
+/** Encodes as many retries as fit. The text starts with the earliest time, and all other times are relative to that. */
 function encodeRetries(position: number, retries: Progress['retries'], maxLength: number): string {
   const times = retries.flatMap(({ dueMs, failures }) => [dueMs, failures?.firstMs ?? dueMs]);
   const startMs = Math.floor(times.reduce((earliest, time) => Math.min(earliest, time), Infinity));

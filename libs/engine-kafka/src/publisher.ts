@@ -28,8 +28,8 @@ import { isCutOff, reachablePartition } from './unreachable-leaders.js';
 /** How long to wait for an unknown topic to appear. Brokers learn about a new topic at different times. */
 const UNKNOWN_TOPIC_MS = 3_000;
 /**
- * Beyond this share of the buffer, or of the bus's default limits for pending sends, messages for a partition that is cut
- * off are rejected, so that the other partitions keep some capacity.
+ * Once pending messages use this share of the buffer, or of the bus's default `maxPendingSends`, further messages for a
+ * partition with an unreachable leader are rejected. That leaves capacity for the other partitions.
  */
 const CUT_OFF_BUFFER_SHARE = 0.75;
 const CUT_OFF_MESSAGES_MAX = CUT_OFF_BUFFER_SHARE * defaultPendingSends(configuredHeapBytes());
@@ -37,9 +37,9 @@ const BUS_BYTES_MAX = defaultPendingSendBytes(configuredHeapBytes());
 const NO_HEADERS: readonly ProducerHeader[] = [];
 
 interface TopicState {
-  /** Its messages are not flushed to disk before they are acknowledged. */
+  /** Whether the topic has `flush: 'os'`: its messages are acknowledged before they are flushed to disk. */
   isOs: boolean;
-  /** It is a queue of the job store. */
+  /** Whether the topic is a queue of the job store. */
   isQueue: boolean;
   keyless: KeylessRotation | undefined;
   /** Messages that are not acknowledged yet. */
@@ -97,7 +97,10 @@ export class Publisher {
     this.#stateOf(topic).isOs = true;
   }
 
-  /** The jobs of this topic name a partition, but are not replies. */
+  /**
+   * Records that a topic is a queue of the job store. Its jobs name a partition, as replies do, but must use the
+   * durable producer.
+   */
   markQueue(topic: string): void {
     this.#stateOf(topic).isQueue = true;
   }
@@ -182,7 +185,10 @@ export class Publisher {
     return count > 0 && isCutOff(this.cluster, channel, partition ?? partitionOfKey(key!, count));
   }
 
-  /** Settles a stored message once the job store has reported what became of it. An offset of -1 is unknown. */
+  /**
+   * Settles the send of a stored job once the job store has reported whether it added the job. The offset is -1 if it
+   * is unknown.
+   */
   #admit(
     { channel, onAdmission }: OutgoingMessage,
     { partition, offset }: { readonly partition: number; readonly offset: number },
@@ -223,7 +229,7 @@ export class Publisher {
     const count = this.#partitionCount(channel);
     if (count === 0) return undefined;
     const { clock, random } = this.cluster.ports;
-    // Otherwise the first messages of all senders would go to the same instance.
+    // The rotation starts at a random partition, or the first messages of all senders would go to the same instance.
     state.keyless ??= new KeylessRotation(clock, random.below(count));
     return reachablePartition(this.cluster, channel, state.keyless.next(count), count);
   }

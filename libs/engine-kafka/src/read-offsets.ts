@@ -29,7 +29,10 @@ const FETCH_OPTIONS = {
 } as const;
 const CONNECTION = 'rereads';
 
-/** Returns undefined for a subscription that parks no messages. */
+/**
+ * Lets the dispatcher read parked events again by their offsets. Returns undefined for a subscription that parks no
+ * messages.
+ */
 export function partitionLog(
   cluster: Cluster,
   { isEvents, missed, mode }: SubscriptionOptions,

@@ -33,7 +33,10 @@ const MAX_READ_BYTES = 1_048_576;
 
 /** A history read of at most this many offsets is a lookup. */
 const LOOKUP_OFFSETS_MAX = 256;
-/** The last fetches of a lookup pass its end, so they are small. A broker returns at least one batch. */
+/**
+ * A lookup's last fetch returns records past the end of its range, so its fetches are kept small. A broker returns at
+ * least one batch anyway.
+ */
 const LOOKUP_BYTES_PER_OFFSET = 512;
 const LOOKUP_CONNECTION = 'lookups';
 
@@ -56,7 +59,10 @@ interface ReadState extends TopicPartition {
   assigned: AssignedPartition;
   /** The next offset to offer. */
   nextOffset: number;
-  /** The next records, still encoded, for which the dispatcher had no space. Fetching is paused, and continues after them. */
+  /**
+   * Fetched records, still encoded, for which the dispatcher had no space. While they are set, fetching is paused. It
+   * continues at the offset after them.
+   */
   unread?: FetchedPartition | undefined;
   /** How often the log has lost records that were read. See `Delivery.epoch`. */
   losses?: number;
@@ -66,7 +72,7 @@ interface ReadState extends TopicPartition {
   stableOffset?: StableOffsetWatch;
   /** For a history read with `catchUp`: the earliest offset at which it may end. */
   catchUpFrom?: number;
-  /** Set once it is no longer fetched. */
+  /** Set once the partition is no longer fetched. */
   isStopped?: boolean;
 }
 
@@ -136,7 +142,10 @@ export class PartitionReader {
     return this.#states.has(nameOfPartition(partition));
   }
 
-  /** `known` is the progress of the previous owner. `leaderEpoch` covers it and the offset. */
+  /**
+   * Starts reading a partition at `offset`. `known` is the previous owner's progress. `leaderEpoch` is an epoch in
+   * which the log had every record that `offset` and `known` refer to.
+   */
   add(partition: TopicPartition, offset: number, leaderEpoch = -1, known?: Progress): void {
     const { topic, partition: index } = partition;
     const assigned = this.dispatcher.assign(topic, index, offset, known);
@@ -206,7 +215,7 @@ export class PartitionReader {
     if (this.#fetcher.position(channel, partition) !== undefined) this.#fetcher.pause(channel, partition);
   }
 
-  /** Call when that buffer has space again. */
+  /** Call when the dispatcher's buffer for a partition has space again. */
   ready({ channel, partition }: AssignedPartition): void {
     const state = this.#states.get(this.#nameOf(channel, partition));
     if (state !== undefined) this.#resume(state);
@@ -224,7 +233,8 @@ export class PartitionReader {
     const { topic, partition, unread } = state;
     if (this.#fetcher.position(topic, partition) === undefined) return;
     if (unread === undefined) return this.#fetcher.resume(topic, partition);
-    // The dispatcher must not be called from its own event.
+    // This may run inside the dispatcher's `ready` callback, which must not call back into the dispatcher. The unread
+    // records are therefore offered after the callback has returned.
     soon(() => {
       if (state.isStopped === true) return;
       if (state.unread === unread) {
@@ -270,7 +280,8 @@ export class PartitionReader {
     const { topic, partition, sizeBytes } = fetched;
     const state = this.#states.get(this.#nameOf(topic, partition));
     if (state === undefined) return;
-    // The dispatcher limits buffered messages by count and size, and pauses the partition itself.
+    // The fetched bytes count as drained immediately, because the dispatcher limits buffered messages by count and
+    // size, and pauses the partition itself.
     this.#fetcher.drained(topic, partition, sizeBytes);
     this.#offer(state, fetched);
   }
@@ -286,7 +297,8 @@ export class PartitionReader {
     try {
       for (const batch of batches) {
         const records = withoutLargeBuffer(batch, state.nextOffset, this.readBytes).reader();
-        // Every partition may start a message now, and each would retain a batch that is larger than a read.
+        // Messages of a batch that exceeds `readBytes` are copied. Otherwise a running message in every partition could
+        // each keep such a batch in memory.
         const copies = batch.recordBytes().byteLength > this.readBytes;
         for (let record = records.next(); record !== undefined; record = records.next()) {
           if (record.offset >= end) break;
@@ -310,7 +322,10 @@ export class PartitionReader {
     }
   }
 
-  /** Keeps about one read of the records from `offset` on. The others, and those in flight, are fetched again later. */
+  /**
+   * Pauses a partition whose buffer is full, and keeps about one fetch's worth of its records from `offset` on. The
+   * later records, including those in flight, are fetched again.
+   */
   #keepUnread(state: ReadState, fetched: FetchedPartition, offset: number): void {
     const unread = excerptOf(fetched, offset, Math.min(this.readBytes, MAX_READ_BYTES));
     this.#seek(state, unread.nextOffset, this.leaderEpochOf(state));
@@ -340,7 +355,10 @@ export class PartitionReader {
     if (isRewound) this.rewound({ topic: state.topic, partition: state.partition }, isRecreated, resetTo);
   }
 
-  /** Forgets what was known from `end` on, because other messages take those offsets. */
+  /**
+   * Handles a log that was truncated at `end`. The progress from there on is dropped, because new messages take those
+   * offsets.
+   */
   #truncate(state: ReadState, end: number): void {
     const { position, progress } = movedPosition(state.assigned, end, false);
     this.cluster.ports.logger.warn(
@@ -369,7 +387,10 @@ export class PartitionReader {
     );
   }
 
-  /** Continues at the start of the log. The messages that were fetched before they were deleted still run. */
+  /**
+   * Continues at the start of the log, after unread messages were deleted. Those that had already been fetched still
+   * run.
+   */
   #skipDeleted(state: ReadState, logStart: number): void {
     const { topic, partition, assigned, nextOffset: from } = state;
     this.missed?.({ channel: topic, partition, from, until: logStart, finished: assigned.progress.finished });

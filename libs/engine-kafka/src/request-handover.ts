@@ -14,7 +14,10 @@ export class RequestHandover {
     private readonly publisher: Pick<Publisher, 'publish'>,
   ) {}
 
-  /** Appends a request again that cannot finish here, because the group has already committed past it. */
+  /**
+   * Appends a copy of a request that this responder cannot finish. The group has already committed past the original,
+   * so no other responder would receive it.
+   */
   readonly requeue = ({ channel, partition, offset, key, value, headers }: Delivery): void => {
     const marked = new Map(headers).set(HEADER.requeued, EMPTY_BYTES);
     const copy = { channel, partition, ...(key !== null && { key }), value, headers: marked, isCopy: true };

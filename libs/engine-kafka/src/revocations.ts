@@ -21,13 +21,19 @@ interface PendingMove {
   readonly releasePartitions: ReleasePartitions;
 }
 
-/** The partitions that a group has revoked from a member. The member owns and serves each until its runs have ended. */
+/**
+ * The partitions that a group has revoked from a member. The member keeps owning and serving each one until its running
+ * handlers have ended.
+ */
 export class Revocations {
   readonly #pending = new Map<string, PendingMove>();
 
   constructor(private readonly deps: RevocationDependencies) {}
 
-  /** Partitions that drain quickly are released together, and none waits for another partition's long run. */
+  /**
+   * Hands over revoked partitions. Those that drain quickly are released together, and none waits for a long-running
+   * handler of another partition.
+   */
   async run(
     partitions: readonly TopicPartition[],
     releasePartitions: ReleasePartitions,
@@ -45,7 +51,10 @@ export class Revocations {
     await all;
   }
 
-  /** Call after a rebalance. Releasing a partition that `isReturned` assigns it to this member again. */
+  /**
+   * Call this after a rebalance. It cancels the handover of each partition that `isReturned` to this member. Releasing
+   * such a partition to the group assigns it to this member again.
+   */
   cancelReturned(isReturned: (partition: TopicPartition) => boolean): void {
     for (const [name, { partition, releasePartitions }] of this.#pending) {
       if (!isReturned(partition) || !this.#keep(partition)) continue;
@@ -75,7 +84,8 @@ export class Revocations {
     while (assigned !== undefined) {
       await dispatcher.handOver(assigned, deadlineMs);
       if (this.#pending.get(name) !== move) return false;
-      // A reader that has rewound has assigned the partition to the dispatcher again.
+      // If the reader has rewound meanwhile, the dispatcher has a new assignment of the partition, which must drain
+      // too.
       const current = reader.assignedOf(move.partition);
       assigned = current === assigned ? undefined : current;
     }

@@ -2,7 +2,7 @@ import { StallDetector } from '@trunkline/bus/engine';
 import type { Cluster } from '@trunkline/client';
 import { alignedClock } from '@trunkline/kernel';
 
-/** One user's hold on a detector. */
+/** One user's reference to a detector that is shared. */
 export interface SharedStallDetector {
   readonly detector: StallDetector;
   /** The last release stops the detector's timer. */

@@ -3,14 +3,14 @@ import { KafkaError } from '@trunkline/client';
 import { KAFKA_DEFAULTS } from './options.js';
 import { OVERHEAD_BYTES } from './topic-configs.js';
 
-/** A record must fit into both. */
+/** The two topic configs that limit the size of a record. */
 export const SIZE_CONFIGS = ['max.message.bytes', 'segment.bytes'] as const;
 
 export function isRaised(maxMessageBytes: number): boolean {
   return maxMessageBytes > KAFKA_DEFAULTS.maxMessageBytes;
 }
 
-/** The advice that gives an existing topic the size limit of a new one. */
+/** The advice on how to give an existing topic the size limit that a new one would get. */
 export function sizeLimitFix(
   topic: string,
   maxMessageBytes: number,
@@ -20,10 +20,13 @@ export function sizeLimitFix(
   return `maxMessageBytes applies only to new topics, so run: trunkline topics alter ${topic} ${changes}`;
 }
 
-/** Replaces the advice of a partition's rejection of a large record. Any other reason is returned as it is. */
+/**
+ * If a broker has rejected a record as too large, replaces the error's advice with {@link sizeLimitFix}. Any other
+ * error is returned as it is.
+ */
 export function withSizeLimitFix(reason: unknown, maxMessageBytes: number): unknown {
   if (!(reason instanceof KafkaError) || !reason.is('MESSAGE_TOO_LARGE', 'RECORD_LIST_TOO_LARGE')) return reason;
-  // The client's own limits reject a record before it has a partition.
+  // An error that names no partition comes from the client's own limits, which no topic config changes.
   const [about, topic] = /^topic (.+)\/\d+$/.exec(reason.about ?? '') ?? [];
   if (about === undefined || topic === undefined) return reason;
   const advice = sizeLimitFix(topic, maxMessageBytes, reason.is('MESSAGE_TOO_LARGE') ? undefined : ['segment.bytes']);

@@ -3,7 +3,7 @@ import type { Watermarks } from '@trunkline/client';
 /** By default a broker aborts every transaction within 15 minutes (`transaction.max.timeout.ms`). */
 const MAX_OPEN_MS = 960_000;
 
-/** Detects a partition that cannot be read on, because a transaction stays open at its last stable offset. */
+/** Detects a partition whose readers are blocked, because a transaction stays open at its last stable offset. */
 export class StableOffsetWatch {
   #offset = -1;
   #sinceMs = 0;

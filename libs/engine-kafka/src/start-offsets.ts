@@ -16,9 +16,12 @@ export interface StartPolicy {
   readonly group: string;
   /** Where a group without a committed offset starts. */
   readonly from: 'earliest' | 'latest';
-  /** The bus warns if the group starts with old messages, so the engine does not. */
+  /** Whether the bus itself warns if the group starts with old messages, so that the engine need not. */
   readonly isReplayReported?: boolean;
-  /** The finished messages have been deleted, so old ones are no reason for a warning. */
+  /**
+   * Whether the topic's finished messages are deleted. Its old messages are then unfinished, and no reason for a
+   * warning.
+   */
   readonly isUnfinished?: boolean;
   /** Whether a partition was created after the group first ran. It is read from its start, whatever `from` is. */
   readonly isNew: (partition: TopicPartition) => boolean;
@@ -36,7 +39,7 @@ export async function startOffsets(
     const some = partitions.filter((_, index) => edges[index] === edge);
     const [found] = await Promise.all([
       offsetsFor(cluster, some, edge, { timeoutMs: LOOKUP_TIMEOUT_MS }),
-      // It is awaited, because after the group's first commit no other member would warn.
+      // The warning is awaited, because after the group's first commit no other member would log it.
       edge === 'earliest' && !isReplayReported && !isUnfinished
         ? warnAboutExpiredOffsets(cluster, group, some, LOOKUP_TIMEOUT_MS)
         : undefined,

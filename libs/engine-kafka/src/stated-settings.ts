@@ -60,7 +60,10 @@ export async function checkSizeLimits(
   }
 }
 
-/** An external topic's limit is its owner's choice. Of the bus's own topics, these hold replies, results and events. */
+/**
+ * Whether a topic's size limit is checked. An external topic's limit is its owner's choice. Of the bus's own topics,
+ * only those that hold replies, results or events are checked.
+ */
 function carriesPayloads({ channel, isExternal, isInternal }: ChannelSpec): boolean {
   if (isExternal === true || hasRole(channel, 'schedules')) return false;
   return isInternal !== true || hasRole(channel, 'inbox', 'replies', 'jobs', 'retry');

@@ -1,15 +1,20 @@
 import type { ProgressSummary, UnfinishedMessage } from '@trunkline/bus/engine';
 import { decodeNumbers, encodeNumbers } from './vlq.js';
 
-/** A message is one number: its distance from the previous one times `KINDS`, plus its kind. A hash follows it. */
+/**
+ * Each unfinished message is encoded as one number: its distance from the previous one times `KINDS`, plus its kind.
+ * For `KEY_WITH_HASH`, the key's hash follows.
+ */
 const [SINGLE, KEY, KEY_WITH_HASH, KINDS] = [0, 1, 2, 3];
 /** The maximum length of the two leading numbers, and of a hash. */
 const HEADER_LENGTH = 22;
 const HASH_LENGTH = 7;
-/** The length that a commit has for the messages, beside a crash record with all its started offsets. */
+/**
+ * The characters that a commit has for the unfinished messages, even if its crash record lists all its started offsets.
+ */
 const RESERVED_LENGTH = 3_200;
 
-/** How many messages always fit, however they are spread over `span` offsets. */
+/** How many unfinished messages always fit into a commit's summary, however they are spread over `span` offsets. */
 export function summaryCapacity(span: number): number {
   let capacity = 1;
   for (let digits = 1; digits <= HEADER_LENGTH / 2; digits++) {

@@ -1,11 +1,17 @@
 import { TrunklineError } from '@trunkline/bus/engine';
 
-/** These differ from topic to topic, or must agree with another option. */
+/**
+ * The configs that `topicConfigs` must not set, because they differ from topic to topic or must agree with another
+ * option.
+ */
 const MANAGED_CONFIGS: Readonly<Record<string, string>> = {
   'cleanup.policy': 'it would also apply to queues and dead letters; set compact on the contract of a topic instead',
   'max.message.bytes': 'set maxMessageBytes instead',
 };
-/** The engine reads these itself. The brokers validate all others. */
+/**
+ * The configs that the engine reads itself and therefore validates, each with its minimum. The brokers validate all
+ * others.
+ */
 const INTEGER_CONFIGS: Readonly<Record<string, number>> = { 'min.insync.replicas': 1, 'retention.ms': -1 };
 
 /** Validates the option `topicConfigs`, and converts its values to strings. `replicationFactor` is -1 if unknown. */

@@ -14,7 +14,10 @@ export const KAFKA_DEFAULT_RETENTION_MS = 604_800_000;
 const KAFKA_DEFAULT_SEGMENT_MS = 604_800_000;
 /** Shorter segments would mean many small files. */
 const MIN_SEGMENT_MS = 600_000;
-/** A size limit also deletes whole segments. Managed services reject much smaller ones. */
+/**
+ * The segment size of a topic with `retention.bytes`, which deletes only whole segments. Managed services reject much
+ * smaller segments.
+ */
 const SIZE_LIMITED_SEGMENT_BYTES = 67_108_864;
 /** The active segment is never compacted, so these two bound what a table loads besides its latest values. */
 const COMPACTED_SEGMENT_BYTES = 16_777_216;
@@ -84,7 +87,7 @@ export function needsNoSizeLimit({ isWork, ignoresSizeLimit }: ChannelSpec): boo
   return isWork === true || ignoresSizeLimit === true;
 }
 
-/** A segment must hold the topic's largest batch. */
+/** The configs that make a topic's compaction run promptly. Its segments stay large enough for its largest batch. */
 export function promptCompactionConfigs(maxMessageBytes: number): Record<string, string> {
   return {
     'segment.bytes': String(Math.max(COMPACTED_SEGMENT_BYTES, maxMessageBytes)),

@@ -8,7 +8,10 @@ export function isCutOff(cluster: Cluster, topic: string, partition: number): bo
   return [...brokers.keys()].some((nodeId) => cluster.isUnreachable?.(nodeId) !== true);
 }
 
-/** The partitions that are not cut off, or all of them if every one is. For a round that would wait for its slowest. */
+/**
+ * The partitions whose leaders are reachable, or all partitions if none is. A lookup of several partitions waits for
+ * the slowest, so these are looked up first.
+ */
 export function reachableFirst(cluster: Cluster, partitions: readonly TopicPartition[]): readonly TopicPartition[] {
   const reachable = partitions.filter(({ topic, partition }) => !isCutOff(cluster, topic, partition));
   return reachable.length > 0 ? reachable : partitions;

@@ -5,7 +5,9 @@ import { withIsolatedContext } from '@trunkline/platform';
 import { asTrunklineError } from '../errors.js';
 import { frameWithSizeLimitFix } from '../size-limit.js';
 
-/** A socket keeps the async context in which it was opened. */
+/**
+ * Runs a listener outside the async context in which the socket was opened, which the socket's callbacks would inherit.
+ */
 const isolated = withIsolatedContext((run: () => void) => run());
 
 /** The links of an engine to the brokers that route calls. */
@@ -15,7 +17,10 @@ export class CallLinks {
   constructor(
     private readonly cluster: KafkaCluster,
     private readonly maxMessageBytes: number,
-    /** Called when the cluster is back after the connection to a call's router was lost. It may have returned empty. */
+    /**
+     * Called when the cluster is reachable again after the connection to a call's router was lost. The cluster may have
+     * restarted without its topics.
+     */
     private readonly onReconnect: (call: string) => void,
   ) {}
 
@@ -28,7 +33,8 @@ export class CallLinks {
     const client = new CallClient(this.cluster, id, {
       up: (call) => isolated(() => reached(call, 'up')),
       down: (call, error) => {
-        // A broker that stops gracefully gives up its calls first, and may be back before the next attempt.
+        // NOT_LEADER_OR_FOLLOWER counts as a disconnect, because a broker that stops gracefully first gives up its
+        // calls, and may have restarted before the next connection attempt.
         if (error.is('DISCONNECTED', 'UNREACHABLE', 'TIMED_OUT', 'NOT_LEADER_OR_FOLLOWER')) disconnected.add(call);
         isolated(() => listener.down(call, asTrunklineError(error)));
       },

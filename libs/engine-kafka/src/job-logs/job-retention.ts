@@ -12,7 +12,10 @@ import { offsetRanges } from '../offset-ranges.js';
 import { JobTopics } from './job-topics.js';
 import { JOB_LOG_REMEDIES } from './remedies.js';
 
-/** After a crash, the jobs that finished within this time run again if the group's offsets expire too. */
+/**
+ * How often finished jobs are deleted. After a crash, the jobs that finished since the last deletion run again if the
+ * group's offsets expire too.
+ */
 const INTERVAL_MS = 60_000;
 /** How long a start or a shutdown waits for the brokers. The next deletion makes up for what was left out. */
 const WAIT_MS = 5_000;
@@ -75,7 +78,7 @@ export class JobRetention {
     return subscription;
   }
 
-  /** Deletes once more. Call it after the subscriptions have closed. */
+  /** Deletes the finished jobs a last time. Call this after the subscriptions have closed. */
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#timer?.cancel();
@@ -89,7 +92,10 @@ export class JobRetention {
     return ranges.flat().some(({ start }) => start > 0);
   }
 
-  /** The delay logs are checked too, because their forwarders join in the background, and cannot fail a start. */
+  /**
+   * Rejects if the brokers would not keep a queue's jobs. Its delay logs are checked here too, because their forwarders
+   * join in the background and cannot fail a start.
+   */
   async #checkQueue(channels: readonly string[]): Promise<void> {
     const queue = channels[0]!;
     const topics = channels.flatMap((channel) => [channel, channelFor(channel, 'delays')]);
@@ -118,7 +124,10 @@ export class JobRetention {
     await Promise.all([...this.#logs.values()].map((log) => this.#deleteFinished(log)));
   }
 
-  /** Only positions that the coordinator has stored count, so no member can need a deleted record. Never rejects. */
+  /**
+   * Deletes the records below a group's committed positions. Only positions that the coordinator has stored count, so
+   * no member can need a deleted record. Never rejects.
+   */
   async #deleteFinished(log: JobLog): Promise<void> {
     try {
       const { value = [], error } = (await groupPositions(this.admin, [log.group])).get(log.group.groupId)!;
@@ -140,7 +149,10 @@ export class JobRetention {
   }
 }
 
-/** Whether only an operator can fix an error. A deleted topic or group, or a position past the end, passes by itself. */
+/**
+ * Whether only an operator can fix an error. Errors about a deleted topic or group, or a position past the end, are
+ * temporary.
+ */
 function isRefusal(reason: unknown): boolean {
   if (!(reason instanceof KafkaError)) return reason instanceof TrunklineError;
   return !reason.retriable && !reason.is('CLOSED', 'GROUP_ID_NOT_FOUND', 'OFFSET_OUT_OF_RANGE', 'UNKNOWN_SERVER_ERROR');

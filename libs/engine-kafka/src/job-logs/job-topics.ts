@@ -22,7 +22,8 @@ export class JobTopics {
 
   /**
    * Returns those of `topics` that exist and that no subscriber reads. A subscriber is recognized by its dead-letter
-   * topic, because it has one also if it is a broadcast subscriber, or has been stopped for longer than its offsets last.
+   * topic. Unlike committed offsets, that exists for a broadcast subscriber too, and does not expire while a subscriber
+   * is stopped.
    */
   async withoutSubscribers(topics: readonly string[]): Promise<string[]> {
     this.#listing ??= this.admin.topics
@@ -65,7 +66,8 @@ export class JobTopics {
       const problem = `topic ${name} is compacted, so a job is lost when a later one has the same key`;
       throw new TrunklineError('ENGINE_REFUSED', `${problem}; set cleanup.policy=delete, or rename the queue`);
     }
-    // This deletes nothing. It comes first, because a topic from which nothing can be deleted needs its retention.
+    // Deleting before offset 0 only tests that deletions are allowed. If they are not, the topic must keep its
+    // retention, so this test comes first.
     (await topics.deleteRecords([{ topic: name, partition: 0, before: 0 }])).check();
     const limits = Object.entries(UNLIMITED).filter(([config]) => Number(current.get(config)?.value ?? -1) >= 0);
     if (limits.length === 0) return;

@@ -7,7 +7,10 @@ interface Lookup {
   readonly admissions: Promise<readonly JobAdmission[]>;
 }
 
-/** Finds out what became of records whose acknowledgement did not say. The records of one tick share a call. */
+/**
+ * Looks up whether the job store has added the jobs of stored records, when their acknowledgements did not report that.
+ * The lookups of one event-loop tick share a request.
+ */
 export class AdmissionReader {
   /** The lookups that have not started, by `partition topic`. */
   readonly #open = new Map<string, Lookup>();
@@ -15,7 +18,7 @@ export class AdmissionReader {
 
   constructor(private readonly client: JobClient) {}
 
-  /** Never rejects, because the record is stored. */
+  /** Looks up the admission of one record. Never rejects, because the record is stored and its send must not fail. */
   read(topic: string, partition: number, offset: number): Promise<JobAdmission> {
     const name = `${partition} ${topic}`;
     let lookup = this.#open.get(name);

@@ -7,14 +7,16 @@ import { groupTypeOf } from '../leases/group-type.js';
 type Obstacle = 'workers' | 'jobs';
 
 const TIMEOUT_MS = 30_000;
-/** The store's own records also move a partition's end. */
+/** The commit is repeated if a partition's end has moved meanwhile, which the job store's own records can cause too. */
 const ATTEMPTS_MAX = 5;
-/** Their contents are from before a queue's move to the job store, and the log-based store would take them as current. */
+/**
+ * These topics hold data from before a queue's move to the job store, which the log-based store would take as current.
+ */
 const OUTDATED_ROLES = ['high', 'jobs', 'snapshots'] as const;
 
 /**
- * See `JobStore.disownDrained`. The group gets its offsets while the store still has the queue, so no worker can start
- * without them, and an interruption changes nothing for the store.
+ * See `JobStore.disownDrained`. The workers' group gets its offsets while the job store still has the queue. No worker
+ * can therefore start without offsets, and an interruption leaves the job store unchanged.
  */
 export async function disownDrained(
   cluster: Cluster,

@@ -71,7 +71,7 @@ export class KafkaJobStore implements JobStore {
     try {
       const partitions = await this.#partitionsOf(channel);
       const ends = await Promise.all(partitions.map((partition) => partition.backlogEnd()));
-      // This skips nothing, but keeps a later start from skipping the jobs that are sent from now on.
+      // Skipping up to offset 0 drops no job, but keeps a later start from skipping the jobs that are sent from now on.
       if (ends.includes(undefined)) return await partitions[0]!.skipBacklog(0);
       const counts = await Promise.all(partitions.map((partition, at) => partition.skipBacklog(ends[at]!)));
       return counts.reduce((sum, count) => sum + count, 0);
@@ -99,7 +99,10 @@ export class KafkaJobStore implements JobStore {
     this.#client.close();
   }
 
-  /** Creates the queues of one tick with one request. If that fails, each gets its own outcome. */
+  /**
+   * Creates the queues that are opened in one event-loop tick with one request. If that is rejected, each queue is
+   * tried alone, so that it gets its own outcome.
+   */
   async #ensure(spec: ChannelSpec): Promise<void> {
     if (this.#opening === undefined) {
       const specs: ChannelSpec[] = [];
@@ -119,7 +122,9 @@ export class KafkaJobStore implements JobStore {
     }
   }
 
-  /** Adding partitions here would reorder keys, because a sender's next job may already be on its way to partition 0. */
+  /**
+   * Only warns, because adding partitions here would reorder keys: a sender's next job may be in flight to partition 0.
+   */
   #warnOnePartition(channel: string): void {
     this.cluster.ports.logger.warn(
       `queue ${channel} has one partition, because a sender created it for the job store, so only one worker can own it; ` +

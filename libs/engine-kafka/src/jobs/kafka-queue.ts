@@ -34,10 +34,10 @@ import type { Random } from '@trunkline/kernel';
 import { KafkaWorker } from './kafka-worker.js';
 import { isPlainTopic, rethrow } from './store-errors.js';
 
-/** No broker's cursor contains it. */
+/** Joins the cursors of several partitions. A broker's cursor never contains a space. */
 const CURSOR_SEPARATOR = ' ';
 
-/** A queue of the broker's job store. Partition 0 is asked first, because the bus sends only to that one. */
+/** A queue of the broker's job store. Requests go to partition 0 first, because the bus sends jobs only to that one. */
 export class KafkaQueue implements EngineQueue {
   readonly tenants: StoredTenants;
   readonly sets: StoredSets;
@@ -97,7 +97,7 @@ export class KafkaQueue implements EngineQueue {
   }
 
   onDisowned(listener: () => void): void {
-    // After any other failure, the caller still learns of it from its next operation.
+    // Other errors are ignored. If the queue leaves the job store later, the caller's next operation reports that.
     this.#first.watchQueue().catch((reason: unknown) => (isPlainTopic(reason) ? listener() : undefined));
   }
 
@@ -129,7 +129,7 @@ export class KafkaQueue implements EngineQueue {
 
   async list(query: JobQuery): Promise<StoredPage> {
     const pages = await this.#onAll((partition) => pageOf(partition, query, this.#knownPartitions()));
-    // Partition 0 has skipped jobs as if it were the only one, and its result has revealed others.
+    // Partition 0 has applied `skip` as if it were the only partition, but its response has revealed others.
     if (pages.length > 1 && pages[0]?.skipped !== undefined) return await this.list({ ...query, skip: 0 });
     return mergeJobPages(query, pages);
   }
@@ -191,7 +191,9 @@ export class KafkaQueue implements EngineQueue {
     return Array.from({ length }, (_, at) => new JobPartitionClient(this.client, this.topic, at + 1));
   }
 
-  /** A result names partitions that were added since the latest metadata. */
+  /**
+   * The partition count. A response of the job store may report partitions that were added since the latest metadata.
+   */
   #knownPartitions(): number {
     return Math.max(
       this.#first.partitionCount,
@@ -208,13 +210,19 @@ function abortable<T>(wait: Promise<T>, signal: AbortSignal): Promise<T> {
   });
 }
 
-/** The part of a page that one partition may contribute. Partition 0 is always asked, because it counts the others. */
+/**
+ * Lists one partition's part of a page. Partition 0 always gets a request, because its response has the partition
+ * count.
+ */
 async function pageOf(client: JobPartitionClient, query: JobQuery, count: number): Promise<StoredPage | undefined> {
   const own = partitionQuery(query, client.partition, count);
   return own === undefined ? await client.probe().then(() => undefined) : await client.list(own);
 }
 
-/** The updates of all partitions of a queue. The cursor lists theirs, so it is that of partition 0 if there is no other. */
+/**
+ * Reads the updates of all partitions of a queue. The queue's cursor joins the cursors of its partitions, so with one
+ * partition the two are equal.
+ */
 async function updatesOfAll(
   partitions: readonly JobPartitionClient[],
   after: string | undefined,
@@ -222,7 +230,7 @@ async function updatesOfAll(
   signal: AbortSignal,
 ): Promise<JobUpdates> {
   if (partitions.length === 1) return await partitions[0]!.updates(after, true, signal);
-  // A partition that is newer than the cursor gets an invalid one, and so reports a gap.
+  // A partition that was added after the cursor was issued gets an invalid cursor, and so reports a gap.
   let cursors = partitions.map((_, at) => after && (after.split(CURSOR_SEPARATOR)[at] ?? ''));
   for (;;) {
     const pages = await Promise.all(partitions.map((partition, at) => partition.updates(cursors[at], false, signal)));
@@ -236,7 +244,10 @@ async function updatesOfAll(
   }
 }
 
-/** Takes the pages that fit. The others keep their cursors. `first` must vary, so that none starves. */
+/**
+ * Merges as many of the partitions' pages as fit into one. A partition whose page is left out keeps its previous
+ * cursor. Merging starts at the index `first`, which must vary so that no partition starves.
+ */
 function merge(pages: readonly JobUpdates[], previous: readonly (string | undefined)[], first: number): JobUpdates {
   const cursors = [...previous];
   const updates: JobUpdate[] = [];

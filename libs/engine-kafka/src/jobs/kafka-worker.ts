@@ -15,7 +15,10 @@ import { rethrow } from './store-errors.js';
 /** Passed to `abort`, which would otherwise create an exception with a stack trace. */
 const INTERRUPTED = 'the claim was interrupted';
 
-/** A worker of the broker's job store. Its claims wait in partition 0, and take turns with the others that have jobs. */
+/**
+ * A worker of the broker's job store. Its claims long-poll partition 0, and alternate with claims from any other
+ * partitions that have jobs.
+ */
 export class KafkaWorker implements JobWorker {
   readonly leaseMs: number;
   readonly graceMs: number;
@@ -23,7 +26,7 @@ export class KafkaWorker implements JobWorker {
   readonly #others: OtherPartitions;
   /** Ends the claim that waits in partition 0. */
   #waiting: AbortController | undefined;
-  /** By partition, when the first settlement was sent of those that have failed in a row. */
+  /** For each partition whose settlements keep failing, when the first failed one was sent. */
   readonly #unsettledSinceMs = new Map<number, number>();
   #isFirstNext = true;
   #closed: Promise<void> | undefined;
@@ -146,7 +149,10 @@ export class KafkaWorker implements JobWorker {
     return isCutOff(this.client.cluster, this.topic, partition);
   }
 
-  /** An empty claim counts as a recovery, which the bus would confirm with a request to every partition. */
+  /**
+   * Throws if the leader of one of several partitions is unreachable. The bus would take an empty claim for a recovery,
+   * and confirm that with a request to every partition.
+   */
   #throwIfCutOff(): void {
     const partitions = this.client.cluster.image.topics.get(this.topic)?.partitions ?? [];
     const cutOff = this.#others.isEmpty ? undefined : partitions.find(({ partition }) => this.#isCutOff(partition));
@@ -156,8 +162,9 @@ export class KafkaWorker implements JobWorker {
   }
 
   /**
-   * The bus sends one batch of settlements at a time, so a partition that stays cut off must not hold it. After the grace
-   * period, its settlements are retried in the background. They are bounded, because it grants no further leases.
+   * Settles the jobs of one partition. The bus sends one batch of settlements at a time, so a partition whose leader
+   * stays unreachable must not block the batch. After the grace period, that partition's settlements are retried in the
+   * background. Their number is bounded, because the partition grants no further leases.
    */
   async #settleUnlessCutOff(client: JobPartitionClient, settlements: readonly JobSettlement[]): Promise<void> {
     const { cluster } = this.client;

@@ -2,13 +2,14 @@ import type { JobDemand } from '@trunkline/bus/engine';
 import type { ClaimOutcome, Cluster, JobMembership } from '@trunkline/client';
 
 /**
- * A worker's partitions after the first. Only one claim may lease at a time, or the worker would get more than its
- * demand, so each of these has a claim for no jobs that reports when there are some.
+ * A worker's partitions other than partition 0. Only one claim at a time may lease jobs, or the worker would get more
+ * than it requested. Each of these partitions is therefore watched with a claim for zero jobs, which returns when jobs
+ * are available.
  */
 export class OtherPartitions {
-  /** Partition 1 comes first. */
+  /** The worker's memberships. Index 0 is partition 1. */
   readonly #all: JobMembership[] = [];
-  /** Those that may have jobs, in the order of their turns. The others are watched or idle. */
+  /** The partitions that may have jobs, in round-robin order. The others are watched or idle. */
   readonly #ready = new Set<JobMembership>();
   readonly #watched = new Map<JobMembership, { readonly kindsKey: string; readonly abort: AbortController }>();
   readonly #unsubscribe: () => void;
@@ -33,7 +34,7 @@ export class OtherPartitions {
     return this.#ready.size > 0;
   }
 
-  /** Whether the worker must not wait in partition 0. */
+  /** Whether there are jobs or a failure here, so that the worker must not long-poll partition 0. */
   get needAttention(): boolean {
     return this.haveJobs || this.#failure !== undefined;
   }

@@ -19,7 +19,10 @@ import { progressOf } from './journal-progress.js';
 
 interface PartitionState extends TopicPartition, ShareProgress {}
 
-/** The state of a share group's partitions. One that has a commit is left out, because the commit is more recent. */
+/**
+ * The state of a share group's partitions. A partition that has a committed offset is left out, because that is more
+ * recent.
+ */
 interface GroupState {
   readonly partitions: readonly PartitionState[];
   readonly hasCommits: boolean;
@@ -35,12 +38,15 @@ interface JoiningWorker extends Pick<SubscriptionOptions, 'channels' | 'signal'>
 type Commit = ShareStartOffset & { readonly metadata: string; readonly needsJournal: boolean };
 
 const RETRY_MS = 1_000;
-/** Progress of this length fits into every later commit too, beside the longest crash record. */
+/**
+ * Encoded progress of up to this length needs no journal, because it fits into every later commit beside the longest
+ * crash record.
+ */
 const SELF_CONTAINED_LENGTH = 1_000;
 
 /**
- * Converts a share group for a joining worker. One that `canShare` leaves the group as it is, unless share consumers would
- * lose its progress. Resolves with whether the group is no longer a share group.
+ * Converts a share group for a joining worker. A worker that `canShare` leaves the group as it is, unless share
+ * consumers would lose the group's progress. Resolves with whether the group is no longer a share group.
  */
 export async function convertForWorker(
   cluster: Cluster,
@@ -58,7 +64,8 @@ export async function convertForWorker(
       const { partitions, hasCommits } = await readGroup(cluster, admin, groupId, channels);
       const hasJournal = partitions.some((partition) => partition.hasJournal);
       if (!hasJournal && !hasCommits && (canShare || group.members.length > 0)) return false;
-      // No broker renews the leases of a journal, so its members have aborted their jobs after `graceMs`.
+      // No broker renews the leases in a lease journal, so after `graceMs` the members that held them have aborted
+      // their jobs.
       await convert(admin, groupId, partitions, hasJournal && waitedMs > graceMs);
       return true;
     } catch (reason) {
@@ -71,7 +78,10 @@ export async function convertForWorker(
   }
 }
 
-/** See `EngineAdmin.migrateToPartitions`. A transactional worker would repeat finished jobs after unfinished ones. */
+/**
+ * See `EngineAdmin.migrateToPartitions`. Rejects if finished jobs follow unfinished ones, because a transactional
+ * worker would repeat them.
+ */
 export async function migrateToPartitions(
   cluster: Cluster,
   admin: Admin,

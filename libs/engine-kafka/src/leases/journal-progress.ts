@@ -9,7 +9,7 @@ import {
 import { NO_PROGRESS, decodeProgress, ownMetadata } from '../progress-codec.js';
 import { decodeJobState } from './job-state.js';
 
-/** Translates the state of a share partition for a partition's owner. */
+/** Converts a share group's state of a partition to the progress that a member who owns the partition needs. */
 export function progressOf({ finished: boundaries, details }: ShareProgress): Progress & Pick<CrashRecord, 'crashes'> {
   const finished: OffsetRange[] = [];
   for (let at = 0; at < boundaries.length; at += 2)
@@ -25,7 +25,10 @@ export function progressOf({ finished: boundaries, details }: ShareProgress): Pr
   return { finished, retries, crashes };
 }
 
-/** Decodes the commit of each partition, and completes one that refers to the group's lease journal from that. */
+/**
+ * Decodes the progress in each partition's commit. If a commit refers to the group's lease journal, the journal's
+ * progress is merged in.
+ */
 export function committedProgress(
   cluster: Cluster,
   groupId: string,
@@ -42,7 +45,10 @@ export function committedProgress(
   return Promise.all(partitions.map((partition, index) => read(partition, commits[index])));
 }
 
-/** A job is finished if either says so. The committed attempt of a retry is the later one. */
+/**
+ * Merges the progress of a commit and of the journal. A job is finished if either records that. If both have a retry of
+ * a job, the commit's is the later one.
+ */
 function mergeProgress(position: number, committed: Progress, journal: Progress, importedUntil: number): Progress {
   const finished: { from: number; until: number }[] = [];
   const ranges = [...journal.finished, ...committed.finished].filter(({ until }) => until > position);
@@ -54,6 +60,7 @@ function mergeProgress(position: number, committed: Progress, journal: Progress,
   const byOffset = new Map([...journal.retries, ...committed.retries].map((retry) => [retry.offset, retry]));
   const retries = [...byOffset.values()].filter(({ offset }) => offset >= position);
   retries.sort((one, other) => one.offset - other.offset);
-  // The merged ranges are complete. Beside the commit's count-only summary, the next commit would store fewer of them.
+  // The merged ranges are complete, so the commit's summary, which has only a count, is dropped. With it, the next
+  // commit would store fewer ranges.
   return { finished, retries, importedUntil };
 }

@@ -48,7 +48,7 @@ export async function openGroup(
   deliver: Deliver,
 ): Promise<Subscription> {
   const { cluster, admin, settings, shared } = deps;
-  // This overlaps the lookup of the topics. The member shares the result, and reports a failure.
+  // Looks up the coordinator early, in parallel with the topics. The member reuses the result, and reports any failure.
   cluster.coordinator('group', group).catch(() => {});
   for (let attempt = 1; ; attempt++) {
     try {

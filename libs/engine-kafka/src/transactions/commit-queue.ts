@@ -24,7 +24,10 @@ export interface PendingCommit {
   readonly retry?: PendingRetry;
 }
 
-/** Called when the broker rejects a send of `culprit`. It and the `later` commits have left the queue uncommitted. */
+/**
+ * Called when the broker rejects a send of `culprit`. That commit and the `later` ones have been removed from the
+ * queue, uncommitted.
+ */
 export type SendRejected = (culprit: PendingCommit, later: readonly PendingCommit[]) => void;
 
 /**
@@ -78,7 +81,10 @@ export class CommitQueue {
     while (this.#inFlight !== undefined) await this.#inFlight;
   }
 
-  /** The log now ends at `offset`. Committing a later offset would skip the messages that replace the lost ones. */
+  /**
+   * Call this when the log was truncated at `offset`. Committing a later offset would skip the messages that replace
+   * the lost ones.
+   */
   truncate(offset: number): void {
     for (const commit of this.#pending) commit.offset = Math.min(commit.offset, offset);
   }

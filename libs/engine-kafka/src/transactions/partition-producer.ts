@@ -20,8 +20,8 @@ const NEW_TOPIC_MS = 2_000;
 /** The time to abort an open transaction. Otherwise the next producer with the same transactional ID aborts it. */
 const CLOSE_TIMEOUT_MS = 1_000;
 /**
- * The connections to each broker. A broker holds a transaction's first write until the previous transaction is complete,
- * and the requests after it on that connection wait too.
+ * How many connections to each broker the transactional producers share. One is not enough, because a broker delays a
+ * transaction's first write until the previous transaction is complete, and later requests on that connection wait too.
  */
 const CONNECTIONS = 4;
 const BACKOFF = { initialMs: 20, maxMs: 1_000 };
@@ -82,7 +82,10 @@ export class PartitionProducer {
     await Promise.race([sent, ...[...unknown].map((topic) => this.#requireTopic(topic).then(() => sent))]);
   }
 
-  /** A bus on another cluster with the same id may send in this transaction. The producer would wait for its topic. */
+  /**
+   * Rejects if a topic does not exist on this cluster. A bus on another cluster with the same id may send in this
+   * transaction, and the producer would then keep waiting for that bus's topic.
+   */
   async #requireTopic(topic: string): Promise<void> {
     const { cluster } = this.context;
     const mayExist = (): Promise<boolean> => cluster.topic(topic).then(Boolean, () => true);
@@ -123,7 +126,7 @@ export class PartitionProducer {
    * partition is revoked.
    */
   async recover(reason: unknown, offset: number | undefined): Promise<boolean> {
-    // The broker has a lower metadata limit than Kafka's default. The offsets matter more.
+    // The broker has a lower metadata limit than Kafka's default, so further offsets are committed without metadata.
     if (reason instanceof KafkaError && reason.is('OFFSET_METADATA_TOO_LARGE')) this.#withMetadata = false;
     await this.discard();
     await this.#backOff(reason);

@@ -33,7 +33,7 @@ export class PartitionTransactions {
   #running: HandlerTransaction | undefined;
   /** The offset that the group has once everything queued is committed. */
   #offset = -1;
-  /** The number of coming messages that are committed one at a time. */
+  /** How many of the next messages are committed one at a time instead of in batches. */
   #aloneCount = 1;
   #isRereading = false;
   #stopped: Promise<number | undefined> | undefined;
@@ -109,7 +109,7 @@ export class PartitionTransactions {
     this.#add({ offset: position, sends: [], bytes: 0 });
   }
 
-  /** The log was truncated or replaced, and is read again from `offset`. */
+  /** Call this when the log was truncated or replaced, and is read again from `offset`. */
   truncate(offset: number): void {
     this.#dismissRunning();
     this.#handled.clear();
@@ -160,8 +160,9 @@ export class PartitionTransactions {
   }
 
   /**
-   * It commits the unchanged offset, so that the coordinator fences a former member. That offset cannot show whether a
-   * failed commit took effect, so the delivery is rejected, and its inserter checks that.
+   * Commits the transaction of an inserted delivery, which has no offset in this partition. The group's offset is
+   * committed unchanged, so that the coordinator fences a former member. After a failure, that offset cannot show
+   * whether the commit took effect. The delivery is then rejected, and the code that inserted it checks the outcome.
    */
   async #commitInserted(transaction: HandlerTransaction): Promise<void> {
     const producer = await transaction.sendAlone([]);
@@ -206,7 +207,10 @@ export class PartitionTransactions {
     return producer;
   }
 
-  /** Its sends were not kept, so the message is redelivered if the transaction did not commit. */
+  /**
+   * Commits a delivery that has its own transaction. Its sends were not buffered and cannot be repeated, so the message
+   * is redelivered if the transaction did not commit.
+   */
   async #commitOwn(producer: Producer, offset: number): Promise<void> {
     try {
       await this.#producer.commit(producer, offset);
@@ -217,8 +221,9 @@ export class PartitionTransactions {
   }
 
   /**
-   * A topic has stopped accepting what it accepted before. The message runs again in a transaction of its own, where its
-   * handler receives the error and its retry policy applies.
+   * Handles a buffered send that the broker has rejected, although its topic accepted such a message before. The
+   * handled message runs again in a transaction of its own, where its handler receives the error and its retry policy
+   * applies.
    */
   #runAgain({ delivery, sends }: PendingCommit, later: readonly PendingCommit[]): void {
     for (const { channel } of sends) this.accepted.forget(channel);
@@ -232,7 +237,10 @@ export class PartitionTransactions {
     void this.context.reread(this.partition, retry).then((isReread) => (this.#isRereading = !isReread));
   }
 
-  /** A handler whose partition was reset keeps running, and may hold an open transaction. */
+  /**
+   * Disregards the running delivery. A handler keeps running after its partition was reset, so any transaction that it
+   * has opened is aborted.
+   */
   #dismissRunning(): void {
     if (this.#running?.own !== undefined) void this.#producer.discard();
     this.#running = undefined;

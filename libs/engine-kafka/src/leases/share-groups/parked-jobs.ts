@@ -27,12 +27,12 @@ interface Parked {
 }
 
 const CHECK_MS = 250;
-/** Longer delays are waited in parts, because timers have a limit. */
+/** A longer delay uses several timers in a row, because a timer's duration is limited. */
 const TIMER_MS_MAX = 3_600_000;
 
 /** Keeps the locks of jobs that are not with the dispatcher: those that are delayed, and those that are being copied. */
 export class ParkedJobs {
-  /** Why a copy cannot be stored. It is retried for as long as the lock lasts. */
+  /** Why a job's copy cannot be stored. The write is retried for as long as the job's lock lasts. */
   copyError: string | undefined;
   readonly #jobs = new Map<ShareJob, Parked>();
   #timer: Timer | undefined;

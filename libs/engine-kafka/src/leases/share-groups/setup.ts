@@ -70,7 +70,10 @@ async function missingWriteAccess(admin: Admin, channels: readonly string[]): Pr
   return denied && `retries need the Write permission on topic ${denied.name}`;
 }
 
-/** A small cluster with Kafka's defaults can never create the topic, and its share groups would wait indefinitely. */
+/**
+ * Returns the reason if the state topic of share groups cannot be created. A small cluster with Kafka's defaults has
+ * too few brokers for it, and its share groups would wait indefinitely.
+ */
 async function missingStateTopic(cluster: Cluster, admin: Admin): Promise<string | undefined> {
   const { brokers } = cluster.image;
   const replicas = await stateReplicas(admin, [...brokers.keys()].slice(0, BROKERS_ASKED));
@@ -80,7 +83,10 @@ async function missingStateTopic(cluster: Cluster, admin: Admin): Promise<string
   return `${STATE_REPLICAS} (${replicas}) exceeds the number of brokers`;
 }
 
-/** Takes the first response, because the metadata still lists a broker for some seconds after it has died. */
+/**
+ * Reads the state topic's replication factor from the first broker that responds, because the metadata still lists a
+ * broker for some seconds after it has died.
+ */
 async function stateReplicas(admin: Admin, nodeIds: readonly number[]): Promise<number> {
   const others = new AbortController();
   const read = async (nodeId: number): Promise<number> => {
@@ -111,7 +117,10 @@ async function configure(admin: Admin, name: string): Promise<ShareGroupLimits |
   }
 }
 
-/** `earliest` needs no offsets, so a slow worker can never rewind what another one has finished. */
+/**
+ * Sets the start offsets of a new group. For `earliest` none are set, so a slow worker can never rewind what another
+ * one has finished.
+ */
 async function setStart(cluster: Cluster, admin: Admin, { group, options, partitions }: ShareGroupSpec): Promise<void> {
   if (options.from === 'earliest') return;
   const ends = await offsetsFor(cluster, partitions, 'latest', { timeoutMs: READY_TIMEOUT_MS });

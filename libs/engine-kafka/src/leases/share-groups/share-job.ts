@@ -12,7 +12,10 @@ export interface ShareJob extends Lease {
   readonly isCopy: boolean;
 }
 
-/** From this delivery on, a job is copied before anything else, which restarts its count far below Kafka's limit. */
+/**
+ * From this delivery count on, a job is replaced by a copy before it runs. That restarts its count far below the limit
+ * at which Kafka discards a record.
+ */
 const COPY_FROM_DELIVERY = 4;
 const NO_BYTES = new Uint8Array(0);
 
@@ -29,7 +32,7 @@ export function shareJobOf(record: ShareRecord): ShareJob {
   return { record, state, isCopy, delivery: withJobState(delivery, state, crashes) };
 }
 
-/** Whether a release would not be mistaken for a crash. Other jobs are given back as a copy. */
+/** Whether a job can be released without its next delivery counting as a crash. Other jobs are given back as a copy. */
 export function canRelease({ record, isCopy }: ShareJob): boolean {
   return !isCopy && record.deliveryCount === 1;
 }

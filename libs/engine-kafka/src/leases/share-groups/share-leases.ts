@@ -27,11 +27,14 @@ export interface ShareLeasesOptions {
   readonly sink: LeaseSink<ShareJob>;
 }
 
-/** Acknowledgements wait behind a fetch, and the leaders are asked in turn. */
+/**
+ * Fetches wait only briefly, because acknowledgements queue after a fetch, and the leaders are polled one after the
+ * other.
+ */
 const FETCH_WAIT_MS_MAX = 200;
 const READY_POLL_MS = 20;
 const RECORDS_MAX = 500;
-/** The dispatcher's leases at the highest concurrency, and the delayed jobs. */
+/** The most records that a member holds: the dispatcher's leases at the highest concurrency, plus the delayed jobs. */
 const HELD_MAX = 20_000;
 
 /**
@@ -46,7 +49,7 @@ export class ShareLeases implements LeaseMember<ShareJob> {
   readonly #parked: ParkedJobs;
   /** By partition, the highest offset at which this member has seen a job that is not a copy. */
   readonly #newest = new Map<string, number>();
-  /** The same, including copies. */
+  /** By partition, the highest offset at which this member has seen any job, including copies. */
   readonly #furthest = new Map<string, number>();
   /** The jobs that the dispatcher holds, with the monotonic time at which it got them. */
   readonly #dispatched = new Map<ShareJob, number>();
@@ -89,8 +92,9 @@ export class ShareLeases implements LeaseMember<ShareJob> {
   }
 
   /**
-   * Kafka delivers only a window of records from the oldest unfinished one on, so a long job can block its partition. So
-   * can delayed retries that fill the window. Copying those again would only fill it with the copies.
+   * How long a job has blocked its partition. Kafka delivers only a window of records from the oldest unfinished one
+   * on, so a long job can block later ones. Delayed retries that fill the window do so too, and copying them again
+   * would only fill it with the copies.
    */
   get stalledMs(): number {
     const nowMs = this.deps.cluster.ports.clock.monotonicMs();
@@ -100,7 +104,7 @@ export class ShareLeases implements LeaseMember<ShareJob> {
     return nowMs - oldestMs;
   }
 
-  /** The start offsets are set before it joins, so it only waits to become a member. */
+  /** Waits only until the member has joined, because the group's start offsets were set before. */
   async ready(): Promise<void> {
     while (!this.#consumer.hasJoined && !this.#isClosed) {
       const error = this.#consumer.lastError;
@@ -141,7 +145,8 @@ export class ShareLeases implements LeaseMember<ShareJob> {
     const copies: Promise<void>[] = [];
     for (const settlement of settlements) {
       const { lease: job, kind } = settlement;
-      // A repeated call has nothing left to do, and Kafka counts an expired lock itself.
+      // A job that an earlier call has settled is skipped. An expiry needs no request, because Kafka counts expired
+      // locks itself.
       if (!this.#dispatched.delete(job) || kind === 'expire') continue;
       if (settlement.kind === 'release' && settlement.delayMs !== undefined) {
         copies.push(this.#parked.replace(job, { ...job.state, dueMs: nowMs + settlement.delayMs }));
@@ -162,7 +167,10 @@ export class ShareLeases implements LeaseMember<ShareJob> {
     return lost;
   }
 
-  /** Closing the session would release the parked jobs, which their next member would count as a crash. */
+  /**
+   * Replaces the parked jobs by copies first. Closing the share session would release them, which the next member to
+   * get them would count as a crash.
+   */
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#parked.replaceAll(() => true);
