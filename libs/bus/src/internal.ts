@@ -41,6 +41,7 @@ export { listJobsFrom } from './queues/job-store/job-list.js';
 export { writeReplayMark } from './pipeline/consume/replay-marks.js';
 export { replayWarnings } from './operations/admin/replay-warnings.js';
 export { SILENCE_MS_MAX, silenceLimitMs } from './operations/announcements/announcement-pacer.js';
+export { parseAnnouncement, readCount } from './operations/announcements/parse-announcement.js';
 export { subscriberGroup } from './operations/admin/subscriber-group.js';
 export { KEYWORD, isSchema, mapSubschemas, tolerating, undescribed } from './core/contracts/json-schema.js';
 export { checkJson, setExclusionTest, toUncheckedJson } from './core/contracts/json-encoding.js';

@@ -1,15 +1,11 @@
-import { readHistory, sharedChannels } from '@trunkline/bus/engine';
-import { SILENCE_MS_MAX, silenceLimitMs } from '@trunkline/bus/internal';
-import { fromUtf8 } from '@trunkline/kernel';
+import { type Announcement, readHistory, sharedChannels } from '@trunkline/bus/engine';
+import { SILENCE_MS_MAX, parseAnnouncement, silenceLimitMs } from '@trunkline/bus/internal';
 import { nodeClock } from '@trunkline/platform';
 import { type ContractsOption, findContract } from '../contracts/payloads.js';
-import { isRecord } from '../core/json.js';
 import type { Session } from '../core/session.js';
 
 /** Each process repeats its contracts in every few announcements, so the newest ones suffice. */
 const ANNOUNCEMENTS_READ = 1_000;
-
-type UncheckedAnnouncement = Readonly<Record<string, unknown>>;
 
 /** The options of a queue's contract that the job store does not know. */
 export interface QueueSettings {
@@ -34,22 +30,23 @@ export async function queueSettings(
 /** What a process has last announced about a queue. Undefined if none has, or the announcements cannot be read. */
 export async function announcedQueue(session: Session, name: string): Promise<QueueSettings | undefined> {
   let settings: QueueSettings | undefined;
-  for await (const announcement of announcements(session, {}, ANNOUNCEMENTS_READ))
-    settings = settingsIn(announcement, name) ?? settings;
+  for await (const { contracts } of announcements(session, {}, ANNOUNCEMENTS_READ)) {
+    const contract = contracts?.find((each) => each.name === name && each.kind === 'queue');
+    if (contract !== undefined) settings = settingsOf(contract.settings);
+  }
   return settings;
 }
 
 /** The number of live processes that announce each schedule, by `<service>.<name>.schedule`. */
 export async function announcedSchedules(session: Session): Promise<ReadonlyMap<string, number>> {
   const nowMs = Date.now();
-  const latest = new Map<unknown, UncheckedAnnouncement>();
-  for await (const each of announcements(session, { sinceMs: nowMs - SILENCE_MS_MAX }))
-    latest.set(each['instance'], each);
+  const latest = new Map<string, Announcement>();
+  for await (const each of announcements(session, { sinceMs: nowMs - SILENCE_MS_MAX })) latest.set(each.instance, each);
   const counts = new Map<string, number>();
   for (const { status, sentAtMs, intervalMs, handlers } of latest.values()) {
-    const isLive = status !== 'closed' && nowMs - Number(sentAtMs) <= silenceLimitMs(Number(intervalMs));
-    for (const { channel, schedule } of isLive && Array.isArray(handlers) ? handlers.filter(isRecord) : [])
-      if (schedule !== undefined && typeof channel === 'string') counts.set(channel, (counts.get(channel) ?? 0) + 1);
+    if (status === 'closed' || nowMs - sentAtMs > silenceLimitMs(intervalMs)) continue;
+    for (const { channel, schedule } of handlers)
+      if (schedule !== undefined) counts.set(channel, (counts.get(channel) ?? 0) + 1);
   }
   return counts;
 }
@@ -59,7 +56,7 @@ async function* announcements(
   session: Session,
   times: { readonly sinceMs?: number },
   limit = Infinity,
-): AsyncGenerator<UncheckedAnnouncement> {
+): AsyncGenerator<Announcement> {
   const engine = await session.engine();
   const { listChannels, admin } = engine.capabilities;
   const suffix = sharedChannels().announcements.channel;
@@ -69,7 +66,7 @@ async function* announcements(
       for (const { partition, start, end } of (await admin?.offsetRanges?.(channel, times)) ?? []) {
         const range = { partition, since: { offset: Math.max(start, end - limit) }, until: { offset: end } };
         for await (const { value } of readHistory({ engine, clock: nodeClock }, channel, range, session.signal))
-          yield parse(value);
+          yield* parseIfValid(value);
       }
     }
   } catch {
@@ -77,21 +74,12 @@ async function* announcements(
   }
 }
 
-function parse(value: Uint8Array | null): UncheckedAnnouncement {
+function parseIfValid(value: Uint8Array | null): readonly Announcement[] {
   try {
-    const parsed: unknown = value === null ? undefined : JSON.parse(fromUtf8(value));
-    return isRecord(parsed) ? parsed : {};
+    return value === null ? [] : [parseAnnouncement(value)];
   } catch {
-    return {}; // Any process can write to the channel.
+    return []; // Any process can write to the channel.
   }
-}
-
-function settingsIn({ contracts }: UncheckedAnnouncement, name: string): QueueSettings | undefined {
-  if (!Array.isArray(contracts)) return undefined;
-  const settings = contracts.filter(isRecord).find((each) => each['name'] === name && each['kind'] === 'queue')?.[
-    'settings'
-  ];
-  return isRecord(settings) ? settingsOf(settings) : undefined;
 }
 
 function settingsOf(settings: Readonly<Record<string, unknown>>): QueueSettings {

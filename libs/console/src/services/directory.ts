@@ -1,11 +1,11 @@
 import type { AnnouncedContract, AnnouncedHandler, AnnouncedSend, Announcement } from '@trunkline/bus/engine';
+import { parseAnnouncement, readCount } from '@trunkline/bus/internal';
 import { asError, groupBy, sleep } from '@trunkline/kernel';
 import { DayHistory } from '../history/day-history.js';
 import { AnnouncementReader, type ReaderContext } from './announcement-reader.js';
 import type { DirectoryStatus, HandlerState, Rate } from './api-types.js';
 import { handlerState, uptimeMs } from './handler-state.js';
 import type { OutcomeCounts } from './outcomes.js';
-import { parseAnnouncement, readCount } from './parse-announcement.js';
 import { ProcessRecord, handlerSeries, sendSeries } from './process-record.js';
 import { HISTORY_MS, RateHistory } from './rate-history.js';
 import { mergedContract } from './merged-contract.js';

@@ -1,9 +1,9 @@
 import { expect, it } from '@jest/globals';
 import type { AnnouncedOutcomes } from '@trunkline/bus/engine';
+import { parseAnnouncement } from '@trunkline/bus/internal';
 import { utf8 } from '@trunkline/kernel';
 import { announcement } from '../../test/announcements.js';
 import { OutcomeSum } from './outcomes.js';
-import { parseAnnouncement } from './parse-announcement.js';
 
 const LONGER_BOUNDS_MS = [30_000, 60_000, 3_600_000];
 

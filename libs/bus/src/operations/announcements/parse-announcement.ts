@@ -1,3 +1,4 @@
+import { fromUtf8 } from '@trunkline/kernel';
 import type {
   AnnouncedCodec,
   AnnouncedContract,
@@ -6,8 +7,7 @@ import type {
   AnnouncedSend,
   AnnouncedSettings,
   Announcement,
-} from '@trunkline/bus/engine';
-import { fromUtf8 } from '@trunkline/kernel';
+} from '../../core/monitoring/announcement.js';
 
 const BYTES_MAX = 1_048_576;
 const ITEMS_MAX = 2_000;
