@@ -42,6 +42,7 @@ export { writeReplayMark } from './pipeline/consume/replay-marks.js';
 export { replayWarnings } from './operations/admin/replay-warnings.js';
 export { SILENCE_MS_MAX, silenceLimitMs } from './operations/announcements/announcement-pacer.js';
 export { parseAnnouncement, readCount } from './operations/announcements/parse-announcement.js';
+export { ControlledGroups } from './operations/admin/controlled-groups.js';
 export { subscriberGroup } from './operations/admin/subscriber-group.js';
 export { KEYWORD, isSchema, mapSubschemas, tolerating, undescribed } from './core/contracts/json-schema.js';
 export { checkJson, setExclusionTest, toUncheckedJson } from './core/contracts/json-encoding.js';

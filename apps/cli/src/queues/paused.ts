@@ -1,10 +1,9 @@
 import { type Bus, type HandlerGroup, bytes, queue } from '@trunkline/bus';
 import { baseOf, channelFor, hasRole, shellCommand, sleep } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
-import { serviceOfSchedules } from '@trunkline/bus/internal';
+import { ControlledGroups, serviceOfSchedules } from '@trunkline/bus/internal';
 import { CliError, UsageError } from '../core/errors.js';
 import { listOffsets } from '../core/lag.js';
-import { textOf } from '../core/payload.js';
 import type { Session } from '../core/session.js';
 import { readRecords } from '../records/read.js';
 import { requireTopic } from '../records/require-topic.js';
@@ -80,19 +79,14 @@ export async function pausedGroups(session: Session): Promise<ReadonlySet<string
   const [client, admin] = await Promise.all([session.client(), session.admin()]);
   const name = channelFor(session.options.sharedTopicPrefix ?? '', 'pauses');
   const topic = (await admin.topics.describe([name])).get(name);
-  const paused = new Set<string>();
-  if (topic?.ok !== true) return paused; // No group has ever been paused.
+  if (topic?.ok !== true) return new Set(); // No group has ever been paused.
   const topicPartitions = topic.value.partitions.map(({ partition }) => ({ topic: name, partition }));
   const [startOffsets, ends] = await Promise.all([
     listOffsets(admin, topicPartitions, 'earliest'),
     listOffsets(admin, topicPartitions),
   ]);
   const range = { startOffsets, ends, idleTimeoutMs: session.timeoutMs, signal: session.signal };
-  for await (const { key, value } of readRecords(client, topicPartitions, range)) {
-    const group = key === null ? undefined : textOf(key);
-    if (group === undefined) continue;
-    if (value === null) paused.delete(group);
-    else paused.add(group);
-  }
-  return paused;
+  const groups = new ControlledGroups();
+  for await (const record of readRecords(client, topicPartitions, range)) groups.add(record);
+  return groups.paused;
 }
