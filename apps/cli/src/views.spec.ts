@@ -9,7 +9,6 @@ import { parseCondition, satisfies } from './dead/where.js';
 import { type BrokerProbe, brokerFindings, clockFinding, formatFindings, replicaFindings } from './doctor/findings.js';
 import { formatGroup } from './groups/format.js';
 import { createProgram } from './program.js';
-import { countDelayed } from './queues/delayed.js';
 import { splitKey } from './records/input.js';
 import { formatRecord } from './records/format.js';
 import { listedTopics } from './topics/format.js';
@@ -131,17 +130,6 @@ describe('listings', () => {
     ];
     const text = formatGroup({ group: 'g', type: 'classic', state: 'Stable', members: [member], partitions });
     expect(text.split('\n').slice(-2)).toEqual([expect.stringMatching(/c at h$/), expect.stringMatching(/\?$/)]);
-  });
-
-  it('count pending delayed jobs and find the earliest due time', () => {
-    const job = (readyMs: number, dueMs: number) => ({
-      headers: Object.entries({ 'tl-delay-for': 'jobs', 'tl-delay-ready': readyMs, 'tl-not-before': dueMs }).map(
-        ([key, value]) => ({ key, value: utf8(String(value)) }),
-      ),
-    });
-    const jobs = [job(50, 900), job(200, 800), job(300, 700), { headers: [] }];
-    expect(countDelayed(jobs, 100).get('jobs')).toEqual({ count: 2, nextMs: 700 });
-    expect(countDelayed(jobs, 0).get('jobs')?.count).toBe(3);
   });
 
   it('format a message on one line or indented', () => {

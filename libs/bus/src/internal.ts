@@ -43,6 +43,12 @@ export { replayWarnings } from './operations/admin/replay-warnings.js';
 export { SILENCE_MS_MAX, silenceLimitMs } from './operations/announcements/announcement-pacer.js';
 export { parseAnnouncement, readCount } from './operations/announcements/parse-announcement.js';
 export { ControlledGroups } from './operations/admin/controlled-groups.js';
+export {
+  COUNTED_DELAYS_MAX,
+  type DelayedJobs,
+  type PendingDelays,
+  countDelayed,
+} from './operations/admin/delayed-counts.js';
 export { subscriberGroup } from './operations/admin/subscriber-group.js';
 export { KEYWORD, isSchema, mapSubschemas, tolerating, undescribed } from './core/contracts/json-schema.js';
 export { checkJson, setExclusionTest, toUncheckedJson } from './core/contracts/json-encoding.js';

@@ -1,10 +1,14 @@
-import { type DelayedMessage, delayedMessage } from '@trunkline/bus/internal';
+import {
+  COUNTED_DELAYS_MAX,
+  type DelayedJobs,
+  type DelayedMessage,
+  countDelayed,
+  delayedMessage,
+} from '@trunkline/bus/internal';
 import { channelFor, forwardersGroup, isDelayLog } from '@trunkline/kernel';
 import { messageBytes } from '../payloads/bytes-view.js';
-import { type ClusterState, type DelayedJobs, type LogRange, type Source, sizeOf, unfinishedRanges } from './source.js';
+import { type ClusterState, type LogRange, type Source, sizeOf, unfinishedRanges } from './source.js';
 
-/** The pending records of all delay logs that are kept in memory. A log that does not fit is not counted. */
-const RECORDS_MAX = 20_000;
 const BYTES_PER_CALL = 33_554_432;
 
 /** The pending records of one partition of a delay log, read up to the exclusive offset `end`. */
@@ -30,22 +34,23 @@ export class DelayedJobCounter {
       .filter(({ name }) => isDelayLog(name))
       .map((topic) => {
         const group = state.groups.get(forwardersGroup(topic.name));
-        return { name: topic.name, isForwarded: (group?.memberCount ?? 0) > 0, ranges: unfinishedRanges(topic, group) };
+        return {
+          name: topic.name,
+          hasForwarders: (group?.memberCount ?? 0) > 0,
+          ranges: unfinishedRanges(topic, group),
+        };
       })
       .sort((a, b) => sizeOf(a.ranges) - sizeOf(b.ranges));
-    let budget = RECORDS_MAX;
+    let budget = COUNTED_DELAYS_MAX; // For all logs together, because their records stay in memory.
     const counted = logs.filter(({ ranges }) => (budget -= sizeOf(ranges)) >= 0);
     const pending = counted.flatMap(({ ranges }) => ranges);
     const tiers = await this.#advance(pending, signal);
     if (tiers === undefined) return () => undefined;
-    const totals = new Map<string, DelayedJobs>();
-    for (const { ranges, isForwarded } of counted) {
-      for (const { channel, dueAtMs, readyAtMs } of ranges.flatMap((range) => tiers.get(idOf(range))?.messages ?? [])) {
-        if (isForwarded && readyAtMs < state.takenAtMs) continue; // It was forwarded, but that is not committed yet.
-        const { count, nextMs = Infinity } = totals.get(channel) ?? NONE;
-        totals.set(channel, { count: count + 1, nextMs: Math.min(nextMs, dueAtMs) });
-      }
-    }
+    const read = counted.map(({ ranges, hasForwarders }) => ({
+      hasForwarders,
+      messages: ranges.flatMap((range) => tiers.get(idOf(range))?.messages ?? []),
+    }));
+    const totals = countDelayed(read, state.takenAtMs);
     const skipped = new Set(logs.slice(counted.length).map(({ name }) => name));
     return (channel) =>
       skipped.has(this.sharedLog) || skipped.has(channelFor(channel, 'delays'))

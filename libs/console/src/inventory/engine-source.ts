@@ -1,17 +1,9 @@
 import { type BusEngine, type Delivery, type InspectedChannel, readHistory } from '@trunkline/bus/engine';
-import { busTopics } from '@trunkline/bus/internal';
+import { type DelayedJobs, busTopics } from '@trunkline/bus/internal';
 import type { Clock } from '@trunkline/kernel';
 import type { GroupView, TopicView } from '../cluster/api-types.js';
 import { HttpError } from '../core/route.js';
-import {
-  type ClusterState,
-  type DelayedJobs,
-  type EndOffsets,
-  type LogRange,
-  type Source,
-  sum,
-  sumEnds,
-} from './source.js';
+import { type ClusterState, type EndOffsets, type LogRange, type Source, sum, sumEnds } from './source.js';
 
 /** The source for engines without brokers, such as Redis and the memory engine. */
 export class EngineSource implements Source {

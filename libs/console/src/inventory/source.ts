@@ -1,11 +1,6 @@
 import type { Delivery } from '@trunkline/bus/engine';
+import type { DelayedJobs } from '@trunkline/bus/internal';
 import type { BrokerView, GroupView, PartitionView, TopicView } from '../cluster/api-types.js';
-
-export interface DelayedJobs {
-  readonly count: number;
-  /** The earliest due time, in milliseconds since the epoch. */
-  readonly nextMs: number | undefined;
-}
 
 /** The brokers, topics and groups of an engine at one time. */
 export interface ClusterState {
