@@ -39,7 +39,12 @@ export { FlowIds } from './pipeline/telemetry/flow-ids.js';
 export { retryWithValue } from './queues/job-store/corrected-job.js';
 export { listJobsFrom } from './queues/job-store/job-list.js';
 export { writeReplayMark } from './pipeline/consume/replay-marks.js';
-export { replayWarnings } from './operations/admin/replay-warnings.js';
+export {
+  resetKeepsUnfinished,
+  resetOffsets,
+  resetWarnings,
+  skippedJobsProblem,
+} from './operations/admin/group-reset.js';
 export { SILENCE_MS_MAX, silenceLimitMs } from './operations/announcements/announcement-pacer.js';
 export { parseAnnouncement, readCount } from './operations/announcements/parse-announcement.js';
 export { ControlledGroups } from './operations/admin/controlled-groups.js';

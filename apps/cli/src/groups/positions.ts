@@ -1,4 +1,5 @@
 import type { InspectedChannel, InspectedGroup } from '@trunkline/bus/engine';
+import { resetOffsets } from '@trunkline/bus/internal';
 import { offsetsAt } from '@trunkline/client';
 import { shellCommand } from '@trunkline/kernel';
 import { CliError } from '../core/errors.js';
@@ -67,7 +68,8 @@ export async function inspectGroup(
 }
 
 async function onRedis(session: Session, group: string): Promise<GroupPositions> {
-  const { offsetRanges, moveGroup } = (await session.engine()).capabilities.admin!;
+  const engine = await session.engine();
+  const { moveGroup } = engine.capabilities.admin!;
   const { channel, isWork, inspected } = await inspectGroup(session, group);
   if (isWork) throw new CliError(`group ${group} works on a queue; use "trunkline queues" or "trunkline dead redrive"`);
   const { members, partitions } = inspected;
@@ -76,11 +78,9 @@ async function onRedis(session: Session, group: string): Promise<GroupPositions>
     hasMembers: members > 0,
     async changesTo(to, topics = []) {
       if (topics.some((topic) => topic !== channel)) throw new CliError(`group ${group} reads only ${channel}`);
-      const times = typeof to === 'object' && 'timestampMs' in to ? { sinceMs: to.timestampMs } : {};
-      const offset = to === 'latest' ? Infinity : typeof to === 'object' && 'offset' in to ? to.offset : 0;
-      return (await offsetRanges!(channel, times)).map(({ partition, start, end }) => {
+      return (await resetOffsets(engine, channel, to)).map(({ partition, offset }) => {
         const from = partitions.find((each) => each.partition === partition)?.position;
-        return { topic: channel, partition, from, to: Math.min(end, Math.max(start, offset)) };
+        return { topic: channel, partition, from, to: offset };
       });
     },
     async write(changes) {

@@ -1,11 +1,18 @@
 import type { HandlerGroup } from '@trunkline/bus';
 import { sharedChannels } from '@trunkline/bus/engine';
-import { replayWarnings, subscriberGroup, writeReplayMark } from '@trunkline/bus/internal';
+import {
+  resetKeepsUnfinished,
+  resetWarnings,
+  skippedJobsProblem,
+  subscriberGroup,
+  writeReplayMark,
+} from '@trunkline/bus/internal';
 import { silentLogger, shellCommand } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { CliError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 import type { Position } from '../core/time.js';
+import { channelExists } from '../queues/channels.js';
 import { checkPrefix, pausedGroups } from '../queues/paused.js';
 import { type OffsetChange, offsetChangesTable } from './format.js';
 import { type GroupPositions, activeGroup, positionsOf } from './positions.js';
@@ -36,7 +43,16 @@ export async function reset(
   const positions = await positionsOf(session, name);
   const changes = await positions.changesTo(to, topic);
   const paused = await pausedSubscribers(session, name, { ...positions, topics: topic ?? positions.topics });
-  const skipUnfinished = paused === undefined || typeof to === 'string' || 'offset' in to;
+  const skipUnfinished = !resetKeepsUnfinished(to, paused !== undefined);
+  // Only deleted jobs lie before the earliest offset.
+  const problem =
+    to === 'earliest'
+      ? undefined
+      : await skippedJobsProblem(name, changes, (channel) => channelExists(session, channel));
+  if (problem !== undefined) {
+    if (!dryRun) throw new CliError(`${problem}; cancel them with "trunkline jobs cancel" or "trunkline queues purge"`);
+    session.print.note(`warning: this reset would be rejected: ${problem}`);
+  }
   for (const warning of await warningsOf(session, name, changes, to)) session.print.note(`warning: ${warning}`);
   if (!dryRun) {
     if (paused === undefined && positions.hasMembers) throw activeGroup(name);
@@ -73,14 +89,7 @@ async function warningsOf(
     return [`group ${group} has no offsets in these partitions yet; check its name`];
   // Other consumers' groups need no bus.
   if (!changes.every(({ topic }) => group.startsWith(`${topic}.`))) return [];
-  const requested = typeof to === 'object' && 'offset' in to ? to.offset : undefined;
-  const targets = changes.map((each) => ({
-    channel: each.topic,
-    partition: each.partition,
-    offset: requested ?? each.to,
-  }));
-  const isFromTime = typeof to === 'object' && 'timestampMs' in to;
-  return await replayWarnings({ engine: await session.engine(), clock: nodeClock }, { group, targets, isFromTime });
+  return await resetWarnings({ engine: await session.engine(), clock: nodeClock }, group, to, changes);
 }
 
 async function pausedSubscribers(

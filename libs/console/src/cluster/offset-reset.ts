@@ -1,8 +1,15 @@
 import { type HandlerGroup, TrunklineError } from '@trunkline/bus';
 import { sharedChannels } from '@trunkline/bus/engine';
-import { replayWarnings, subscriberGroup, writeReplayMark } from '@trunkline/bus/internal';
+import {
+  resetKeepsUnfinished,
+  resetOffsets,
+  resetWarnings,
+  skippedJobsProblem,
+  subscriberGroup,
+  writeReplayMark,
+} from '@trunkline/bus/internal';
 import { type Admin, KafkaError, type OffsetTarget, offsetsAt } from '@trunkline/client';
-import { channelFor, queueOfWorkers } from '@trunkline/kernel';
+import { channelFor } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
 import { missingRight } from '../core/denial.js';
 import { HttpError } from '../core/route.js';
@@ -44,31 +51,23 @@ export async function previewReset(
   const targets = await (admin === undefined
     ? engineOffsets(deps.context, partitions[0]!.topic, target)
     : offsetsAt(admin, partitions, target));
-  const isFromTime = typeof target === 'object' && 'timestampMs' in target;
-  const keepsUnfinished = isPaused && isFromTime;
-  let replayed = 0;
-  const moves = partitions.flatMap(({ topic, partition, position: from, end, lag }) => {
+  const keepsUnfinished = resetKeepsUnfinished(target, isPaused);
+  const changes = partitions.map(({ topic, partition, position: from, end, lag }) => {
     const to = targets.get(`${topic}/${partition}`);
     if (to === undefined) throw new HttpError(503, `The offsets of ${topic}/${partition} are unavailable.`);
     // A group may have finished messages after its position, and a reset forgets that.
     const finished = Math.max(0, Math.min(end - from - lag, end - to));
-    replayed += Math.max(0, from - to) + finished;
-    return to === from && finished === 0 ? [] : [{ topic, partition, from, to }];
+    return { topic, partition, from, to, finished };
   });
-  const requested = typeof target === 'object' && 'offset' in target ? target.offset : undefined;
-  const starts = partitions.map(({ topic, partition }) => ({
-    channel: topic,
-    partition,
-    offset: requested ?? targets.get(`${topic}/${partition}`)!,
-  }));
-  const warnings = await replayWarnings(deps.context, { group: name, targets: starts, isFromTime });
+  const moves = changes.flatMap(({ finished, ...move }) => (move.to === move.from && finished === 0 ? [] : [move]));
+  const warnings = await resetWarnings(deps.context, name, target, changes);
   return {
     moves,
-    replayed,
+    replayed: sum(changes.map(({ from, to, finished }) => Math.max(0, from - to) + finished)),
     skipped: keepsUnfinished ? 0 : sum(moves.map(({ from, to }) => Math.max(0, to - from))),
     keepsUnfinished,
     isPaused: subscribers && isPaused,
-    blocker: blockerOf(current, moves),
+    blocker: await blockerOf(current, moves),
     ...(warnings.length > 0 && { warnings }),
   };
 }
@@ -84,7 +83,7 @@ export async function applyReset(
   const { state, group, subscribers, isPaused } = current;
   if (keepsUnfinished && !isPaused)
     throw new HttpError(409, `The group ${name} is no longer paused. Nothing was changed.`);
-  const blocker = blockerOf(current, moves);
+  const blocker = await blockerOf(current, moves);
   if (blocker !== undefined) throw new HttpError(409, blocker);
   const positions = new Map(group.partitions.map((each) => [`${each.topic}/${each.partition}`, each.position]));
   for (const { topic, partition, from, to } of moves) {
@@ -130,12 +129,8 @@ async function engineOffsets(
   topic: string,
   to: OffsetTarget,
 ): Promise<Map<string, number>> {
-  const times = typeof to === 'object' && 'timestampMs' in to ? { sinceMs: to.timestampMs } : {};
-  const offset = to === 'latest' ? Infinity : typeof to === 'object' && 'offset' in to ? to.offset : 0;
-  const ranges = (await engine.capabilities.admin?.offsetRanges?.(topic, times)) ?? [];
-  return new Map(
-    ranges.map(({ partition, start, end }) => [`${topic}/${partition}`, Math.min(end, Math.max(start, offset))]),
-  );
+  const targets = await resetOffsets(engine, topic, to);
+  return new Map(targets.map(({ partition, offset }) => [`${topic}/${partition}`, offset]));
 }
 
 async function alterOffsets(admin: Admin, { name, type }: GroupView, moves: readonly OffsetMove[]): Promise<void> {
@@ -190,18 +185,16 @@ async function currentGroup({ context, inventory }: ResetDependencies, name: str
   return { state, group, subscribers, isPaused: (await subscribers?.isPaused()) ?? false };
 }
 
-function blockerOf(
+async function blockerOf(
   { state: { topics }, group, subscribers, isPaused }: CurrentGroup,
   moves: readonly OffsetMove[],
-): string | undefined {
+): Promise<string | undefined> {
   if (isPaused) return undefined;
   if (group.memberCount > 0 && subscribers !== undefined)
     return `The group ${group.name} has active members. Pause it before you reset its offsets.`;
   if (group.memberCount > 0) return activeGroupText(group.name);
-  const queue = queueOfWorkers(group.name);
-  if (queue === undefined || !topics.has(channelFor(queue, 'jobs')) || moves.every(({ from, to }) => to <= from))
-    return undefined;
-  return `${queue} is a tracked queue, so skipped jobs would stay waiting indefinitely. Cancel them instead.`;
+  const problem = await skippedJobsProblem(group.name, moves, (channel) => topics.has(channel));
+  return problem === undefined ? undefined : `${problem}. Cancel them instead.`;
 }
 
 function activeGroupText(name: string): string {
