@@ -12,11 +12,13 @@ export { JobInspector, type InspectedJob } from './queues/log-store/jobs/job-ins
 export { JobOperator } from './queues/log-store/jobs/job-operator.js';
 export { manualTickRecord, tickRecord } from './queues/job-store/schedules/declared-ticks.js';
 export {
+  type DeclaredSchedule,
   type QueueSummary,
   type ScheduleSummary,
+  schedulesIn,
   serviceOfSchedules,
   summarizeQueue,
-  summarizeSchedules,
+  unfinishedJobs,
 } from './queues/job-store/queue-summary.js';
 export { subscribeToJobs } from './queues/job-store/worker/job-subscription.js';
 export { decodeResult } from './queues/job-store/stored-result.js';

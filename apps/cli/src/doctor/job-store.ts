@@ -1,7 +1,7 @@
+import { unfinishedJobs } from '@trunkline/bus/internal';
 import { type TopicDescription, hasJobStore, jobStoreTopics } from '@trunkline/client';
 import { asError, workersGroup } from '@trunkline/kernel';
 import type { Session } from '../core/session.js';
-import { unfinishedJobs } from '../queues/stored.js';
 import type { Finding, IdleGroup } from './findings.js';
 
 export interface JobStoreCheck {

@@ -1,10 +1,11 @@
+import { unfinishedJobs } from '@trunkline/bus/internal';
 import { JobClient, JobPartitionClient } from '@trunkline/client';
 import { hasRole, queueOfWorkers, workersGroup } from '@trunkline/kernel';
 import { CliError } from '../core/errors.js';
 import { type PartitionLag, listOffsets } from '../core/lag.js';
 import type { Session } from '../core/session.js';
 import { requireOffsets, topicPartitionsOf } from '../records/read.js';
-import { type StoredQueues, findStored, unfinishedJobs } from '../queues/stored.js';
+import { type StoredQueues, findStored } from '../queues/stored.js';
 import type { DescribedGroup, ListedGroup } from './format.js';
 
 /** The type of a group whose workers get their jobs from the job store. No coordinator knows such a group. */

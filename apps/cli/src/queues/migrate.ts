@@ -1,10 +1,11 @@
 import type { EngineQueue } from '@trunkline/bus/engine';
+import { unfinishedJobs } from '@trunkline/bus/internal';
 import { workersGroup } from '@trunkline/kernel';
 import { CliError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 import { requireTopic } from '../records/require-topic.js';
 import { channelsOf } from './channels.js';
-import { findStored, holdsSchedules, unfinishedJobs } from './stored.js';
+import { findStored, holdsSchedules } from './stored.js';
 
 const OBSTACLES = {
   workers: 'it has workers; stop them',

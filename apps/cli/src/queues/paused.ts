@@ -1,13 +1,13 @@
 import { type Bus, type HandlerGroup, bytes, queue } from '@trunkline/bus';
 import { baseOf, channelFor, hasRole, shellCommand, sleep } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
-import { ControlledGroups, serviceOfSchedules } from '@trunkline/bus/internal';
+import { ControlledGroups, type DeclaredSchedule, serviceOfSchedules } from '@trunkline/bus/internal';
 import { CliError, UsageError } from '../core/errors.js';
 import { listOffsets } from '../core/lag.js';
 import type { Session } from '../core/session.js';
 import { readRecords } from '../records/read.js';
 import { requireTopic } from '../records/require-topic.js';
-import { type DeclaredSchedule, declaredSchedules } from './stored.js';
+import { declaredSchedules } from './stored.js';
 
 const POLL_MS = 250;
 
@@ -32,7 +32,8 @@ export async function drain(session: Session, name: string): Promise<void> {
 }
 
 /** The store counts only the workers of all schedules together, so it cannot say how many must report to a drain. */
-async function runFinished(session: Session, name: string, { stored, name: kind }: DeclaredSchedule): Promise<void> {
+async function runFinished(session: Session, name: string, { stored, summary }: DeclaredSchedule): Promise<void> {
+  const kind = summary.name;
   const untilMs = nodeClock.monotonicMs() + session.timeoutMs;
   do {
     await sleep(nodeClock, POLL_MS); // The first delay lets the pause reach the workers.

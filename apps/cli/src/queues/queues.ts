@@ -1,3 +1,4 @@
+import { unfinishedJobs } from '@trunkline/bus/internal';
 import type { TopicPartition } from '@trunkline/client';
 import { channelFor, queueOfWorkers, workersGroup } from '@trunkline/kernel';
 import { listOffsets, sum } from '../core/lag.js';
@@ -9,7 +10,7 @@ import { queuesOf } from '../redis/lists.js';
 import { delayedByTopic } from './delayed.js';
 import { pausedWorkerGroups, pausedGroups } from './paused.js';
 import { type ListedQueue, queuesTable } from './format.js';
-import { type StoredQueues, holdsSchedules, isLeftover, storedQueues, unfinishedJobs } from './stored.js';
+import { type StoredQueues, holdsSchedules, isLeftover, storedQueues } from './stored.js';
 
 /** The queues of the log-based store, and what both stores keep outside of themselves. */
 interface LogQueues {

@@ -24,6 +24,6 @@ export async function runSchedule(session: Session, given: string, atMs = Date.n
       `there is no schedule ${given}; "trunkline schedules" lists them, and a stored one needs its id`,
     );
   const tick = manualTick(channel, { id: nodeRandom.uuid(), source: service, atMs });
-  await engine.publish([stored === undefined ? tick : manualTickRecord(stored.channel, stored.name, tick)]);
+  await engine.publish([stored === undefined ? tick : manualTickRecord(stored.channel, stored.summary.name, tick)]);
   session.print.result({ schedule: given, atMs }, () => `enqueued a run of ${given} for ${formatTime(atMs)}`);
 }

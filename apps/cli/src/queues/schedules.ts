@@ -21,7 +21,8 @@ export async function schedules(session: Session): Promise<void> {
     redis === undefined
       ? await schedulesOfCluster(session, isOnLog, moved)
       : schedulesOf(await redis.overview(isOnLog));
-  const stored = [...inStore].map(([channel, { lastAtMs, nextDueAtMs, workers }]): ListedSchedule => {
+  const stored = [...inStore].map(([channel, { summary }]): ListedSchedule => {
+    const { lastAtMs, nextDueAtMs, workers } = summary;
     return { schedule: baseOf(channel, 'schedule'), lastMs: lastAtMs, nextMs: nextDueAtMs, workers };
   });
   const listed = [...onLog, ...stored].sort((a, b) => (a.schedule < b.schedule ? -1 : 1));

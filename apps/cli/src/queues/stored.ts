@@ -1,19 +1,13 @@
-import { type QueueStats, type EngineQueue } from '@trunkline/bus/engine';
-import { type ScheduleSummary, serviceOfSchedules, summarizeSchedules } from '@trunkline/bus/internal';
+import type { EngineQueue } from '@trunkline/bus/engine';
+import { type DeclaredSchedule, schedulesIn, serviceOfSchedules } from '@trunkline/bus/internal';
 import { hasJobStore, jobStoreTopics } from '@trunkline/client';
-import { baseOf, channelFor, hasRole, parseChannel } from '@trunkline/kernel';
+import { baseOf, hasRole, parseChannel } from '@trunkline/kernel';
 import { CliError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 import { requireTopic } from '../records/require-topic.js';
 
 /** Queues of the job store by channel. */
 export type StoredQueues = ReadonlyMap<string, EngineQueue>;
-
-export interface DeclaredSchedule extends ScheduleSummary {
-  /** The queue of its service. */
-  readonly channel: string;
-  readonly stored: EngineQueue;
-}
 
 /** Undefined unless the job store owns this channel. */
 export async function findStored(session: Session, channel: string): Promise<EngineQueue | undefined> {
@@ -61,11 +55,9 @@ export async function declaredSchedules(
   announced?: ReadonlyMap<string, number>,
 ): Promise<ReadonlyMap<string, DeclaredSchedule>> {
   const queues = await storedQueues(session, (channel) => serviceOfSchedules(channel) !== undefined);
-  const schedules = [...queues].map(async ([channel, stored]) => {
-    const fullName = (name: string): string => channelFor(`${serviceOfSchedules(channel)}.${name}`, 'schedule');
-    const summaries = await summarizeSchedules(stored, (name) => announced?.get(fullName(name)) ?? 0);
-    return summaries.map((summary) => [fullName(summary.name), { ...summary, channel, stored }] as const);
-  });
+  const schedules = [...queues].map(([channel, stored]) =>
+    schedulesIn(stored, channel, (name) => announced?.get(name) ?? 0),
+  );
   return new Map((await Promise.all(schedules)).flat());
 }
 
@@ -78,9 +70,4 @@ export function holdsSchedules(channel: string): boolean {
 export function isLeftover(channel: string, queues: { has(name: string): boolean }): boolean {
   const base = hasRole(channel, 'delays', 'jobs', 'snapshots') ? parseChannel(channel).base : channel;
   return (base !== channel && queues.has(base)) || (hasRole(base, 'high') && queues.has(baseOf(base, 'high')));
-}
-
-/** The jobs that are waiting, running or retrying. */
-export function unfinishedJobs({ counts }: Pick<QueueStats, 'counts'>): number {
-  return counts.waiting + counts.running + counts.retrying;
 }

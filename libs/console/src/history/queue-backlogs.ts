@@ -1,11 +1,10 @@
 import { type EngineQueue, engineFor } from '@trunkline/bus/engine';
-import { serviceOfSchedules } from '@trunkline/bus/internal';
+import { schedulesIn, serviceOfSchedules, unfinishedJobs } from '@trunkline/bus/internal';
 import { channelFor, hasRole, workersGroup } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
 import type { Inventory } from '../inventory/inventory.js';
 import { backlogOf, earliest, isAuxiliary } from '../inventory/queue-statistics.js';
 import { type ClusterState, isOffline, sum } from '../inventory/source.js';
-import { scheduleEntries } from '../inventory/stored-queues.js';
 import { Timestamps } from '../inventory/timestamps.js';
 import type { QueueStats } from '../queues/api-types.js';
 import type { ServiceDirectory } from '../services/directory.js';
@@ -53,7 +52,7 @@ export class QueueBacklogs {
     const service = serviceOfSchedules(channel);
     if (stored === undefined) return service === undefined ? undefined : [];
     if (service === undefined) return hasRole(channel, 'schedule') ? [] : [await storedBacklog(channel, stored)];
-    const entries = await scheduleEntries(stored, channel, service, (name) => this.directory.handlers(name).length);
+    const entries = await schedulesIn(stored, channel, (name) => this.directory.handlers(name).length);
     return entries.map(([name, { summary }]) => ({ ...summary, name }));
   }
 
@@ -96,7 +95,7 @@ export class QueueBacklogs {
 
 async function storedBacklog(name: string, stored: EngineQueue): Promise<Backlog> {
   const { counts, workers, oldestWaitingMs } = await stored.stats();
-  return { name, workers, unfinished: counts.waiting + counts.running + counts.retrying, oldestWaitingMs };
+  return { name, workers, unfinished: unfinishedJobs({ counts }), oldestWaitingMs };
 }
 
 async function fulfilled(lists: readonly Promise<readonly Backlog[]>[]): Promise<readonly Backlog[]> {

@@ -2,11 +2,11 @@ import { JOB_LIMITS, type JobStore, type EngineQueue } from '@trunkline/bus/engi
 import {
   type QueueSummary,
   type ScheduleSummary,
+  schedulesIn,
   serviceOfSchedules,
   summarizeQueue,
-  summarizeSchedules,
 } from '@trunkline/bus/internal';
-import { asError, channelFor, hasRole } from '@trunkline/kernel';
+import { asError, hasRole } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
 import type { OldestWaiting } from '../queues/api-types.js';
 import { type ClusterState, isOffline, sum } from './source.js';
@@ -63,24 +63,10 @@ async function entriesOf(
   announced: AnnouncedWorkers,
 ): Promise<(readonly [string, StoredEntry])[]> {
   if (hasRole(channel, 'schedule')) return [];
-  const service = serviceOfSchedules(channel);
-  if (service === undefined) {
-    const summary = await summarizeQueue(stored);
-    const oldestWaiting = summary.unfinished === 0 ? undefined : await findOldestWaiting(stored);
-    return [[channel, { channel, stored, summary, oldestWaiting }]];
-  }
-  return await scheduleEntries(stored, channel, service, announced);
-}
-
-export async function scheduleEntries(
-  stored: EngineQueue,
-  channel: string,
-  service: string,
-  announced: AnnouncedWorkers,
-): Promise<(readonly [string, StoredEntry])[]> {
-  const fullName = (name: string): string => channelFor(`${service}.${name}`, 'schedule');
-  const schedules = await summarizeSchedules(stored, (name) => announced(fullName(name)));
-  return schedules.map((summary) => [fullName(summary.name), { channel, stored, summary }]);
+  if (serviceOfSchedules(channel) !== undefined) return await schedulesIn(stored, channel, announced);
+  const summary = await summarizeQueue(stored);
+  const oldestWaiting = summary.unfinished === 0 ? undefined : await findOldestWaiting(stored);
+  return [[channel, { channel, stored, summary, oldestWaiting }]];
 }
 
 async function findOldestWaiting(stored: EngineQueue): Promise<OldestWaiting | undefined> {

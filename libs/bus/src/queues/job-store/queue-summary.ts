@@ -1,6 +1,6 @@
 import { JOB_LIMITS, type JobState } from '@trunkline/jobs';
-import { baseOf, hasRole } from '@trunkline/kernel';
-import type { StoredJob, EngineQueue } from '../../core/port/job-store.js';
+import { baseOf, channelFor, hasRole } from '@trunkline/kernel';
+import type { StoredJob, EngineQueue, QueueStats } from '../../core/port/job-store.js';
 import { OTHERS_FROM } from '../../engine-kit/job-positions.js';
 
 const AVAILABLE_STATES = ['waiting', 'running', 'retrying'] as const;
@@ -47,7 +47,7 @@ export async function summarizeQueue(stored: EngineQueue): Promise<QueueSummary>
     stored.list({ order: 'newest', limit: 1, after: OTHERS_FROM }),
   ]);
   return {
-    unfinished: counts.waiting + counts.running + counts.retrying,
+    unfinished: unfinishedJobs({ counts }),
     oldestAtMs: earliest(available.flat().map(availableAtMs)),
     oldestWaitingMs,
     running: counts.running,
@@ -59,19 +59,43 @@ export async function summarizeQueue(stored: EngineQueue): Promise<QueueSummary>
   };
 }
 
+/** The jobs that are waiting, running or retrying. */
+export function unfinishedJobs({ counts }: Pick<QueueStats, 'counts'>): number {
+  return counts.waiting + counts.running + counts.retrying;
+}
+
 /** The service whose schedules a channel holds, if its name says that it holds any. */
 export function serviceOfSchedules(channel: string): string | undefined {
   return hasRole(channel, 'schedules') ? baseOf(channel, 'schedules') : undefined;
 }
 
+/** A schedule of a service in the job store. */
+export interface DeclaredSchedule {
+  /** The queue of its service. */
+  readonly channel: string;
+  readonly stored: EngineQueue;
+  readonly summary: ScheduleSummary;
+}
+
 /**
- * The schedules in a service's queue, found by their unfinished ticks. The store counts the workers of all schedules
- * together, so a schedule's own are counted by `announced`, the number of live processes that announce it. Workers that
- * no announcement accounts for are divided equally among the schedules.
+ * The schedules in a service's queue, found by their unfinished ticks. Each is keyed by the channel that it has on the
+ * log-based store. The store counts the workers of all schedules together, so a schedule's own are counted by
+ * `announcedFor`, the number of live processes that announce that key. Workers that no announcement accounts for are
+ * divided equally among the schedules.
  */
-export async function summarizeSchedules(
+export async function schedulesIn(
   stored: EngineQueue,
-  announced: (name: string) => number = () => 0,
+  channel: string,
+  announcedFor: (schedule: string) => number = () => 0,
+): Promise<(readonly [string, DeclaredSchedule])[]> {
+  const fullName = (name: string): string => channelFor(`${serviceOfSchedules(channel)}.${name}`, 'schedule');
+  const summaries = await summarizeSchedules(stored, (name) => announcedFor(fullName(name)));
+  return summaries.map((summary) => [fullName(summary.name), { channel, stored, summary }]);
+}
+
+async function summarizeSchedules(
+  stored: EngineQueue,
+  announced: (name: string) => number,
 ): Promise<ScheduleSummary[]> {
   const { workers } = await stored.stats();
   // In the order in which a tick passes the states. Its successor is added while it runs, so `delayed` is read again.

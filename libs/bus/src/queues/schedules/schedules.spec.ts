@@ -5,7 +5,7 @@ import { json } from '../../core/contracts/codec.js';
 import { queue } from '../../core/contracts/contract.js';
 import type { Interceptor, SendInterceptor } from '../../core/interceptor.js';
 import { fixed } from '../../core/options/retry.js';
-import { summarizeSchedules } from '../job-store/queue-summary.js';
+import { schedulesIn } from '../job-store/queue-summary.js';
 import { type Recurrence, every } from './recurrence.js';
 
 const MINUTE_MS = 60_000;
@@ -345,7 +345,8 @@ it('lists the start of a hung run as the last one, however many times it has ski
   await bus.start();
   const firstMs = every(MINUTE_MS).next(harness.clock.nowMs())!;
   await harness.pass(30 * MINUTE_MS);
-  const [summary] = await summarizeSchedules((await engine.capabilities.jobs!.find('reports.tl-schedules'))!);
+  const stored = await engine.capabilities.jobs!.find('reports.tl-schedules');
+  const summary = (await schedulesIn(stored!, 'reports.tl-schedules'))[0]?.[1].summary;
   hung.resolve();
   await harness.close();
   expect(summary!.lastAtMs).toBeGreaterThanOrEqual(firstMs);
