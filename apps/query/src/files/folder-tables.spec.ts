@@ -43,6 +43,10 @@ const OTHERS = {
   statement: '26 Feb 2026,Rent,500.25\n27 Feb 2026,Grocer,7.50\n',
   american: '"Feb 26, 2026",Rent,500.25\n"Feb 27, 2026",Grocer,7.50\n',
   timed: '2026-02-26 10:15,Rent,500.25\n2026-02-27 08:00,Grocer,7.50\n',
+  payees: 'Rent,26.02.2026,"-1.500,25"\nGrocer,27.02.2026,"-7,50"\n',
+  accounts: 'NL12,26 Feb 2026,500.25\nNL12,27 Feb 2026,7.50\n',
+  daily: 'Region,01.02.26,02.02.26\nNorth,1,2\n',
+  quantiles: 'Region,0.25,0.75\nNorth,1,2\n',
   yearly: 'Report,Sales by region,\n,,\nRegion,2023,2024\nNorth,10,20\nSouth,30,40\n',
   bank: 'Source,Statistics,\n\nUpdated,2026-04-15,\n\nRegion,Code,2023,2024,\nNorth,N,10,20,\nSouth,S,30,40,\n',
   twin: 'a\nx\n',
@@ -140,6 +144,8 @@ it.each([
   ['statement', /row 1 could be the header or data/],
   ['american', /row 1 could be the header or data/],
   ['timed', /row 1 could be the header or data/],
+  ['payees', /row 1 could be the header or data/],
+  ['accounts', /row 1 could be the header or data/],
   ['broken', /cannot be read as Parquet/],
   ['budget', /budget.xlsx cannot be read: .*save each sheet as CSV/],
   ['old', /Old.XLS cannot be read: .*save each sheet as CSV/],
@@ -179,4 +185,8 @@ it.each([
   const { warnings, rows } = await database.query(sql, new AbortController().signal);
   await rows.return();
   expect(warnings).toEqual(expected);
+});
+
+it.each(['daily', 'quantiles'])('takes the dates or the numbers in the first row of %s as names', async (name) => {
+  expect(await all(`SELECT Region FROM ${name}`)).toEqual(await all("SELECT 'North' AS Region"));
 });
