@@ -9,6 +9,8 @@ export class BrokerProbes {
   /** A broker holds a request about a lost quorum, and the later ones on its connection. So each has its own admin. */
   readonly #pings: Admin;
   readonly #quorum: Admin;
+  /** Set if the cluster hides its quorum. A broker would log every further request as a denied access. */
+  #isQuorumHidden = false;
 
   constructor(private readonly client: KafkaClient) {
     this.#pings = client.admin({ timeoutMs: PING_TIMEOUT_MS });
@@ -23,10 +25,13 @@ export class BrokerProbes {
 
   /** False if no broker responds, which is reported as an outage. */
   async isQuorumLost(): Promise<boolean> {
+    if (this.#isQuorumHidden) return false;
     const pings = [...this.client.cluster.image.brokers.keys()].map((nodeId) => this.#ping(nodeId));
     const viaNodeId = await Promise.any(pings).catch(() => undefined);
     if (viaNodeId === undefined) return false;
-    return (await quorumHealth(this.#quorum, QUORUM_TIMEOUT_MS, { viaNodeId })).state === 'lost';
+    const { state } = await quorumHealth(this.#quorum, QUORUM_TIMEOUT_MS, { viaNodeId });
+    this.#isQuorumHidden = state === 'unknown';
+    return state === 'lost';
   }
 
   async close(): Promise<void> {
