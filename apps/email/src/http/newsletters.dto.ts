@@ -1,15 +1,5 @@
-import { TextDecoder } from 'node:util';
 import { ApiProperty, ApiPropertyOptional, OmitType, PickType } from '@nestjs/swagger';
-import {
-  ArrayMaxSize,
-  ArrayMinSize,
-  IsOptional,
-  IsString,
-  Matches,
-  MaxLength,
-  MinLength,
-  ValidateBy,
-} from 'class-validator';
+import { ArrayMaxSize, ArrayMinSize, IsOptional, IsString, Matches, MaxLength, MinLength } from 'class-validator';
 import { IsAddress } from '../address.js';
 import type { RowError } from '../lists/reader-list.js';
 import type { NewsletterPreview } from '../mail/newsletter-previews.js';
@@ -72,10 +62,7 @@ export class UploadNewsletter extends PickType(SendNewsletter, ['id', 'subject',
 
   @ApiPropertyOptional({ example: 'utf-8', description: 'The encoding of a list without a byte order mark' })
   @IsOptional()
-  @ValidateBy(
-    { name: 'isEncoding', validator: { validate: isEncoding } },
-    { message: 'encoding must be a name such as utf-8, windows-1252 or shift_jis' },
-  )
+  @MaxLength(100)
   encoding?: string;
 }
 
@@ -159,12 +146,4 @@ export class ListedNewsletter extends NewsletterStatusDto implements RecentNewsl
 
   @ApiProperty({ description: 'When it last got new readers, as a Unix timestamp in milliseconds' })
   startedAtMs!: number;
-}
-
-function isEncoding(label: string): boolean {
-  try {
-    return new TextDecoder(label).encoding !== '';
-  } catch {
-    return false;
-  }
 }

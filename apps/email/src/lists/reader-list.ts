@@ -91,7 +91,8 @@ export class ReaderList implements AsyncIterable<Reader> {
     try {
       for await (const lines of readLineBatches(this.path, options)) yield* lines;
     } catch (error) {
-      throw error instanceof TextFileError && error.line !== undefined ? new InvalidList(error.message) : error;
+      const isInvalid = error instanceof TextFileError && error.code !== 'NOT_FOUND' && error.code !== 'UNREADABLE';
+      throw isInvalid ? new InvalidList(error.message) : error;
     }
   }
 

@@ -180,6 +180,18 @@ describe('on the job store', () => {
     expect((await newsletter(['ada@a.example'])).statusCode).toBe(409);
   });
 
+  it('an id is rejected while its cancellation outlives its counts', async () => {
+    await start(true);
+    await app.get(Bus).jobSet(SendEmail, 'n-1/cancelled').cancel();
+    expect((await newsletter(['ada@a.example'])).statusCode).toBe(409);
+  });
+
+  it('a list with an unknown encoding is a bad request', async () => {
+    await start(true);
+    const response = await upload('/newsletters/csv', 'email,name\na@a.example,Ada', { encoding: 'ansi' });
+    expect(response.json()).toMatchObject({ statusCode: 400, message: expect.stringContaining('encoding "ansi"') });
+  });
+
   it('a cancellation counts the e-mails in flight as sent, and starts no others', async () => {
     await start(true, { EMAIL_CONCURRENCY: '3' });
     const reply = Promise.withResolvers<void>();

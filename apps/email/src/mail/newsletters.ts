@@ -62,7 +62,8 @@ export class Newsletters {
     const { id, subject } = newsletter;
     const hasSet = reportTo !== '' || (await this.bus.supports(SendEmail, 'jobStore'));
     const earlier = hasSet ? await this.status(id) : undefined;
-    if (earlier?.isCancelled === true) {
+    // The stop signal of a newsletter that had already finished expires later than its counts.
+    if (earlier?.isCancelled === true || (hasSet && (await this.isCancelled(id)))) {
       throw new NewsletterClosed(`newsletter ${id} was cancelled; use another id`);
     }
     const announce = (): Promise<unknown> => this.bus.publish(NewsletterStarted, { id, subject }, { key: id });
