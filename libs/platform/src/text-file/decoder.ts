@@ -43,12 +43,13 @@ export class FileDecoder {
     const name = this.#encoding.toUpperCase();
     const decoded = this.#decoders.lenient.decode(bytes, { stream });
     const text = (this.#followsCr ? decoded.replace(/^\n/, '') : decoded).replaceAll(/\r\n?/g, '\n');
+    // Workbooks and UTF-16 without a mark have invalid bytes too, but no legacy encoding would read them.
+    if (text.includes('\0')) throw this.#error(text, '\0', `not a text file in ${name}, since it has a NUL character`);
     try {
       this.#decoders.strict.decode(bytes, { stream });
     } catch {
       throw this.#error(text, '\ufffd', `not valid ${name}`);
     }
-    if (text.includes('\0')) throw this.#error(text, '\0', `not a text file in ${name}, since it has a NUL character`);
     if (decoded !== '') this.#followsCr = decoded.endsWith('\r');
     this.#line += countLineEndings(text);
     return text;
@@ -56,7 +57,8 @@ export class FileDecoder {
 
   #error(text: string, character: string, problem: string): TextFileError {
     const { encodingOption: option } = this.options;
-    const naming = option === undefined ? '' : `, or name its encoding with ${option}, such as windows-1252`;
+    const example = character === '\0' ? 'utf-16le' : 'windows-1252';
+    const naming = option === undefined ? '' : `, or name its encoding with ${option}, such as ${example}`;
     const line = this.#line + countLineEndings(text.split(character, 1)[0]!);
     return new TextFileError('INVALID_ENCODING', this.file, `${problem}; save the file as UTF-8${naming}`, { line });
   }

@@ -1,12 +1,6 @@
 /** Why a text file could not be read. */
 export type TextFileErrorCode =
-  | 'NOT_FOUND'
-  | 'IS_DIRECTORY'
-  | 'UNREADABLE'
-  | 'UNKNOWN_ENCODING'
-  | 'INVALID_ENCODING'
-  | 'LINE_TOO_LONG'
-  | 'INVALID_JSON';
+  'NOT_FOUND' | 'UNREADABLE' | 'UNKNOWN_ENCODING' | 'INVALID_ENCODING' | 'LINE_TOO_LONG' | 'INVALID_JSON';
 
 interface TextFileErrorDetails {
   readonly line?: number | undefined;

@@ -91,7 +91,15 @@ describe('legacy encodings', () => {
 
 describe('input that cannot be read', () => {
   it.each([
-    ['gzip', gzipSync('a'), 'f, line 1: not valid UTF-8'],
+    ['an archive', gzipSync('a')],
+    ['accented UTF-16 without a mark', Buffer.from('Zoë', 'utf16le')],
+  ])('is not mistaken for a legacy encoding: %s', (_name, bytes) => {
+    expect(() => decodeText(bytes, 'f', { encodingOption: '--encoding' })).toThrow(
+      /line 1: not a text file in UTF-8.*--encoding, such as utf-16le$/,
+    );
+  });
+
+  it.each([
     ['a NUL', Buffer.from('first\nsecond\0line\n'), 'f, line 2: not a text file in UTF-8, since it has a NUL'],
     ['UTF-16 without a mark', Buffer.from('a=1\r\n', 'utf16le'), 'f, line 1: not a text file in UTF-8'],
     ['UTF-32', Buffer.from('fffe000061000000', 'hex'), 'f, line 1: not a text file in UTF-16LE'],

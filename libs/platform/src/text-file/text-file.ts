@@ -108,16 +108,8 @@ function withoutMark(line: string): string {
 
 function readError(cause: unknown, file: string): TextFileError {
   if (cause instanceof TextFileError) return cause;
-  switch (systemCode(cause)) {
-    case 'ENOENT':
-    case 'ENOTDIR':
-      return new TextFileError('NOT_FOUND', file, 'no such file', { cause });
-    case 'EISDIR':
-      return new TextFileError('IS_DIRECTORY', file, 'is a directory, not a file', { cause });
-    case 'EACCES':
-    case 'EPERM':
-      return new TextFileError('UNREADABLE', file, 'permission denied', { cause });
-    default:
-      return new TextFileError('UNREADABLE', file, `cannot be read: ${asError(cause).message}`, { cause });
-  }
+  const code = systemCode(cause);
+  if (code === 'ENOENT' || code === 'ENOTDIR') return new TextFileError('NOT_FOUND', file, 'no such file', { cause });
+  const reason = code === 'EISDIR' ? 'is a directory, not a file' : `cannot be read: ${asError(cause).message}`;
+  return new TextFileError('UNREADABLE', file, reason, { cause });
 }
