@@ -1,4 +1,4 @@
-import { escapeUTF8 as escapeHtml } from 'entities';
+import escapeHtml from 'escape-html';
 import { LinkifyIt } from 'linkify-it';
 import type { Mail, MailAttachment } from './mail.js';
 

@@ -27,11 +27,6 @@ export function offset(value: number): Offset {
   return value as Offset;
 }
 
-/** Creates an offset from an int64. Throws a RangeError beyond 2^53 - 1. */
-export function offsetFromBigint(value: bigint): Offset {
-  return offset(Number(value));
-}
-
 /** Creates an epoch. Throws a RangeError outside int32. */
 export function epoch(value: number): Epoch {
   if (!isInt32(value)) throw new RangeError(`epoch ${value} is not an int32`);
