@@ -23,7 +23,7 @@ export interface OutboxOptions {
   readonly table?: string;
   /** How often the relay polls an empty table. Default: 200. */
   readonly pollMs?: number;
-  /** The most messages that the relay sends in one transaction. A batch also ends at 16 MiB of values. Default: 500. */
+  /** The most messages that the relay sends in one transaction. A batch also ends at 4 MiB of values. Default: 500. */
   readonly batchSize?: number;
   /** Receives outages and rejected messages. Default: no logging. */
   readonly logger?: Logger;

@@ -44,8 +44,11 @@ const HAS_POSITION = `position = ANY(string_to_array($1, ',')::bigint[])`;
 /** Matches the row `$7` only in the transaction `$8`. A connection may already be running another one. */
 const IS_OWN_ROW = `position = $7::text::bigint AND ${TRANSACTION_ID} = $8`;
 
-/** The total size of the values and headers in one batch. The row that crosses the limit is still included. */
-const BATCH_BYTES_MAX = 16_777_216;
+/**
+ * The total size of the values and headers in one batch. The row that crosses the limit is still included. A batch must
+ * fit into the default `maxPendingSendBytes` of a small container.
+ */
+const BATCH_BYTES_MAX = 4_194_304;
 /** A poll reports only this many of the newest rejected rows. */
 const POLLED_REJECTED_MAX = 1_000;
 /** The part of the headers that has the server's label. PostgreSQL reads it without loading a payload's copy. */

@@ -83,6 +83,20 @@ describeUnless(whyLeftOut('postgresql') ?? whyLeftOut('redis-server'), 'an outbo
     expect(expiries).toEqual([at.getTime() + 3_600_000]);
   });
 
+  it('relays a backlog within the maxPendingSendBytes of a container of 128 MiB', async () => {
+    const Scans = topic('scans', json<string>());
+    const { bus } = await setUp(new MemoryEngine(), { limits: { maxPendingSendBytes: 8 * 2 ** 20 } });
+    const problems: string[] = [];
+    const note = (line: string) => void problems.push(line);
+    const logger = { ...silentLogger, warn: note, error: note };
+    const outbox = new PostgresOutbox({ bus, transaction: pgTransactions(pool), logger });
+    open.push(outbox);
+    for (let count = 0; count < 12; count++) await outbox.publish(pool, Scans, 'x'.repeat(900_000));
+    outbox.start();
+    await drained();
+    expect(problems).toEqual([]);
+  });
+
   it("stores the ids of the handler that wrote a message, and not those of the relay's starter", async () => {
     const { bus, outbox, write } = await setUp(new MemoryEngine());
     const causes: string[] = [];
