@@ -87,7 +87,7 @@ export class SendBatcher {
 
   /** Like `send`, without a promise. If the message is rejected immediately, `callback` is called synchronously. */
   post(message: OutgoingMessage, callback: SendCallback, kind?: 'frame'): void {
-    const bytes = message.value?.byteLength ?? 0;
+    const bytes = countedBytes(message);
     const pending = kind === 'frame' ? this.#frames : this.pendingOn(this.#combination?.roleOf(message.channel));
     const rejection = this.#rejection(message, bytes, pending);
     if (rejection !== undefined) {
@@ -120,11 +120,9 @@ export class SendBatcher {
 
   #rejection(message: OutgoingMessage, bytes: number, pending: Pending): TrunklineError | undefined {
     const { maxMessageBytes, maxPendingSends, maxPendingSendBytes } = this.#limits;
-    const isCopy = message.isCopy === true;
-    if (bytes > maxMessageBytes && !isCopy) return tooLarge(message.channel, bytes, maxMessageBytes);
+    if (bytes > maxMessageBytes) return tooLarge(message.channel, bytes, maxMessageBytes);
     const bytesMax = pending === this.#frames ? Math.max(maxPendingSendBytes, FRAME_BYTES_MIN) : maxPendingSendBytes;
-    // A copy may be larger than the whole buffer, so it only needs the buffer not to be full.
-    const fits = isCopy ? pending.bytes < bytesMax : pending.bytes + bytes <= bytesMax && pending.isFull !== true;
+    const fits = message.isCopy === true || (pending.bytes + bytes <= bytesMax && pending.isFull !== true);
     if (!fits && bytes <= bytesMax && pending.isFull !== true) {
       pending.isFull = true;
       soon(() => void (pending.isFull = false));
@@ -167,7 +165,7 @@ export class SendBatcher {
       const send = sends[index]!;
       if (send.isSettled) continue;
       send.isSettled = true;
-      send.pending.bytes -= send.message.value?.byteLength ?? 0;
+      send.pending.bytes -= countedBytes(send.message);
       send.pending.count -= 1;
       const error = errorOf?.(index);
       this.#onSettled?.(send.message.channel, error);
@@ -199,4 +197,12 @@ export class FullChannels {
       this.#rejections.set(channel, { detail: error.detail, atMs: this.clock.monotonicMs() });
     }
   }
+}
+
+/**
+ * The size of a message for the limits. A copy has none, because its sender already holds the bytes and limits their
+ * number. Rejecting it would free no memory, and a batch of copies that exceeds the limit would fail at every attempt.
+ */
+function countedBytes({ value, isCopy }: OutgoingMessage): number {
+  return isCopy === true ? 0 : (value?.byteLength ?? 0);
 }

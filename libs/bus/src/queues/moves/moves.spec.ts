@@ -21,9 +21,9 @@ beforeEach(() => {
 // A bus with a run in flight closes only when its timers fire.
 afterEach(() => Promise.all([...buses.map((bus) => bus.close()), clock.pass(0)]));
 
-async function start(register: (bus: Bus) => void = () => {}, { jobStore = true, service = 'shop' } = {}) {
+async function start(register: (bus: Bus) => void = () => {}, { jobStore = true, service = 'shop', limits = {} } = {}) {
   const engine = new MemoryEngine({ store, clock, jobStore });
-  const bus = new Bus({ service, engine, clock, random: nodeRandom, announcements: false });
+  const bus = new Bus({ service, engine, clock, random: nodeRandom, announcements: false, limits });
   buses.push(bus);
   register(bus);
   await bus.start();
@@ -159,6 +159,19 @@ describe('a tracked queue', () => {
     await clock.pass(7_000);
     expect([await listing, stageOf('reports')]).toEqual([before, 'stored']);
   });
+});
+
+it('moves more bytes of delayed jobs than maxPendingSendBytes', async () => {
+  await leave(async (bus) => {
+    for (let count = 0; count < 10; count++) await bus.enqueue(Reports, 'x'.repeat(1_000), { delayMs: HOUR_MS });
+  });
+  let runs = 0;
+  const limits = { maxPendingSendBytes: 3_000 };
+  const worker = await start((bus) => bus.work(Reports, () => String(++runs)), { limits });
+  await clock.pass(UNTIL_MOVED_MS);
+  expect([stageOf('reports'), worker.health().status]).toEqual(['stored', 'up']);
+  await clock.pass(HOUR_MS);
+  expect(runs).toBe(10);
 });
 
 it('sends the rows of an outbox relay to the store after the move', async () => {

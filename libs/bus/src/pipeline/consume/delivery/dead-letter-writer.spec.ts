@@ -98,7 +98,7 @@ describe('a large message', () => {
     const engine = new MemoryEngine({ store: harness.store, clock: harness.clock, maxMessageBytes: 1_000 });
     const bus = await failLargeJob({ engine, limits: { maxPendingSendBytes: 2_000 } });
     expect(await bus.deadLetters('jobs.workers').redrive()).toMatchObject({ redriven: 1 });
-    await harness.pass(1_000); // The send buffer is full until the redrive is acknowledged, so the first write is retried.
+    await harness.pass(10);
     expect((await lettersOf(bus)).map(({ value }) => value?.byteLength)).toEqual([100_000, 100_000]);
   });
 

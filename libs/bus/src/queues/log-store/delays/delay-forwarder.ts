@@ -60,7 +60,7 @@ export class DelayForwarder {
       return logger.warn(`${this.log}: skipped a message without a valid queue or due time`, { partition, offset });
     }
     const name = `${this.log}/${partition}`;
-    const job = asOrdinaryJob({ channel, value, headers, ...(key !== null && { key }) });
+    const job = asOrdinaryJob({ channel, value, headers, isCopy: true, ...(key !== null && { key }) });
     try {
       await this.#forward(job, dueAtMs, delivery.timestampMs);
     } catch (reason) {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
-import { utf8 } from '@trunkline/kernel';
+import { silentLogger, utf8 } from '@trunkline/kernel';
 import { BusWorld } from '@trunkline/testing';
 import { text } from '../../../core/contracts/codec.js';
 import { queue } from '../../../core/contracts/contract.js';
@@ -46,6 +46,20 @@ describe('a delayed job', () => {
     expect(seen).toEqual(['now', 'soon']);
     await harness.pass(61 * MINUTE_MS);
     expect(seen.slice(2).toSorted()).toEqual(later.toSorted());
+    await harness.close();
+  });
+
+  it('is forwarded without an error, although more bytes than maxPendingSendBytes are due', async () => {
+    const harness = new BusWorld({ jobStore: false });
+    const errors: string[] = [];
+    const logger = { ...silentLogger, error: (line: string) => void errors.push(line), child: () => logger };
+    const bus = harness.bus('shop', { logger, limits: { maxPendingSendBytes: 3_000 } });
+    let runs = 0;
+    bus.work(Remind, () => void runs++);
+    await bus.start();
+    for (let count = 0; count < 10; count++) await bus.enqueue(Remind, 'x'.repeat(1_000), { delayMs: 1_000 });
+    await harness.pass(1_200);
+    expect({ runs, errors }).toEqual({ runs: 10, errors: [] });
     await harness.close();
   });
 
