@@ -182,11 +182,11 @@ export class LeaderFetches {
     return MAX_SIDE_CONNECTIONS;
   }
 
-  /** Without a `step`, it starts a subscription. */
   #step(wanted: ReadonlyMap<PartitionState, PartitionFetchRequest>): SessionStep {
     return this.dependencies.isSessionless === true ? sessionless(wanted) : this.session.step(wanted);
   }
 
+  /** Without a `step`, it starts a subscription. */
   #send(
     connectionIndex: number,
     wanted: ReadonlyMap<PartitionState, PartitionFetchRequest>,
