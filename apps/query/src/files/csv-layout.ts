@@ -10,6 +10,8 @@ const LONG_DATE =
   /^(\d\d?\.?[ /-]?\p{L}{3,9}\.?[ /-]?(\d\d){1,2}\b|\p{L}{3,9}\.? \d\d?,? \d{4}|[\d./-]{6,10}[ T]\d\d?:\d\d)/u;
 const SHORT_DATE = /^\d{1,4}([./-])\d\d?\1\d{2,4}$/;
 const AMOUNT = /^[+-]?\d+([.,]\d{3})*[.,]\d\d$/;
+/** Quantiles and months look like amounts, but may name a column. */
+const NUMERIC_NAME = /^(0[.,]\d\d|(19|20)\d\d\.(0[1-9]|1[0-2]))$/;
 /** A year or a month, which may name any column but the first. */
 const PERIOD = /^(19|20)\d\d([-/]\d\d)?$/;
 
@@ -82,9 +84,10 @@ function assertClearHeader(rows: readonly string[][], index: number): void {
   const mayBeOneColumn = followsOneCell && (header.length === 2 || header.some((cell) => cell.startsWith(' ')));
   const [first = ''] = header;
   if (mayBeOneColumn || NUMBER_OR_DATE.test(first) || LONG_DATE.test(first)) throw unclearHeader(index);
-  // Dates or numbers may name the later columns, but a row with a date and an amount is a transaction.
-  const has = (pattern: RegExp): boolean => header.some((cell) => pattern.test(cell.trim()));
-  if (has(AMOUNT) && (has(SHORT_DATE) || has(LONG_DATE))) throw unclearHeader(index);
+  // Dates or numbers may name the later columns, but a row with an amount is a transaction.
+  const cells = header.map((cell) => cell.trim());
+  const hasDate = cells.some((cell) => SHORT_DATE.test(cell) || LONG_DATE.test(cell));
+  if (cells.some((cell) => AMOUNT.test(cell) && (hasDate || !NUMERIC_NAME.test(cell)))) throw unclearHeader(index);
   // The first column is often unnamed, above the labels of the rows.
   if (below.length === header.length && namesMore(below.slice(1), header.slice(1))) throw unclearHeader(next);
 }

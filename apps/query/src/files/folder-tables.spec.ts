@@ -42,6 +42,8 @@ const OTHERS = {
   stray: Buffer.concat([Buffer.from(SALES), Buffer.from('Zoë,1,2\n', 'latin1')]),
   statement: '26 Feb 2026,Rent,500.25\n27 Feb 2026,Grocer,7.50\n',
   american: '"Feb 26, 2026",Rent,500.25\n"Feb 27, 2026",Grocer,7.50\n',
+  undated: 'Rent,500.25\nGrocer,7.50\n',
+  quantiles: 'region,0.25,2024.01\nNorth,1,2\n',
   timed: '2026-02-26 10:15,Rent,500.25\n2026-02-27 08:00,Grocer,7.50\n',
   payees: 'Rent,26.02.2026,"-1.500,25"\nGrocer,27.02.2026,"-7,50"\n',
   accounts: 'NL12,26 Feb 2026,500.25\nNL12,27 Feb 2026,7.50\n',
@@ -109,6 +111,10 @@ it('reads one column of decimal commas, and a file that declares its separator',
   expect(await all('SELECT a, b FROM declared')).toEqual([['x', 'y']]);
 });
 
+it('takes quantiles and months for names', async () => {
+  expect(await all('SELECT region FROM quantiles')).toEqual([['North']]);
+});
+
 it('names the unnamed columns above a row of data', async () => {
   expect(await all('SELECT column1, column3 FROM indexed')).toEqual([['0', 'x']]);
 });
@@ -143,6 +149,7 @@ it.each([
   ['headless', /row 1 could be the header or data/],
   ['statement', /row 1 could be the header or data/],
   ['american', /row 1 could be the header or data/],
+  ['undated', /row 1 could be the header or data/],
   ['timed', /row 1 could be the header or data/],
   ['payees', /row 1 could be the header or data/],
   ['accounts', /row 1 could be the header or data/],
