@@ -15,7 +15,8 @@ export class WebhooksService {
     const response = await fetch(url, { method: 'POST', body, signal });
     await response.body?.cancel();
     if (response.status === 410) throw new Reject('the endpoint was removed');
-    if (response.status === 429) throw new RetryLater(30_000);
+    const waitSeconds = Number(response.headers.get('retry-after')) || 30;
+    if (response.status === 429) throw new RetryLater(Math.min(waitSeconds, 3_600) * 1_000);
     if (!response.ok) throw new Error(`the endpoint responded with ${response.status}`);
   }
 }

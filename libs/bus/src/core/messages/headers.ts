@@ -69,12 +69,12 @@ export const HEADER = {
   firstPartition: 'tl-first-partition',
   /** Which request a frame belongs to. */
   correlationId: 'tl-correlation-id',
-  /** The reply address: `channel:partition` of an inbox. */
+  /** The reply address: `channel:partition` of a reply topic. */
   replyTo: 'tl-reply-to',
   /** A request that has not started by this time is dropped. */
   deadline: 'tl-deadline',
   /**
-   * The type of an inbox or control message: `error`, `item`, `end`, `alive`, `credit` or `cancel`. Absent for a reply.
+   * The type of a call's frame: `error`, `item`, `end`, `alive`, `credit` or `cancel`. Absent for a reply.
    */
   frame: 'tl-frame',
   /** Marks the copy of a routed request or reply, which a reader must not act on. For a request, it holds the reply address. */

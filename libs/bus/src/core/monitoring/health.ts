@@ -68,13 +68,13 @@ export interface HandlerHealth {
 
 /** The health of a bus. */
 export interface BusHealth {
-  /** `up` only if the bus has started, its server is reachable, and every handler and the inbox are consuming or deliberately paused. */
+  /** `up` only if the bus has started, its server is reachable, and every handler and the reader of replies are consuming or deliberately paused. */
   readonly status: 'up' | 'down';
   /** `new`, `starting`, `running`, `draining`, `closed` or `failed`. */
   readonly state: 'new' | 'starting' | 'running' | 'draining' | 'closed' | 'failed';
   /** The health of each handler. */
   readonly lanes: readonly HandlerHealth[];
-  /** The reply inbox of this process. Absent until it is first needed. */
+  /** This process's reader of its reply topic. Absent until it is first needed. */
   readonly inbox?: { readonly state: HandlerHealth['state']; readonly reason?: string; readonly partition: number };
   /**
    * Why a background start has not finished, a server is unreachable, or an internal channel or an outbox relay is

@@ -29,7 +29,7 @@ export interface ContractUsage {
 
 export interface PlanOptions {
   /**
-   * The services to whose reply inboxes this service writes: those that call its responders, respond to its streams and
+   * The services to whose reply topics this service writes: those that call its responders, respond to its streams and
    * uploads, or drain its groups. Default: none.
    */
   readonly peers?: readonly string[];
