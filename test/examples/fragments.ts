@@ -1,11 +1,8 @@
 // Fragments of larger applications that the docs show. They are kept here so that they are compiled.
-import type { INestApplication } from '@nestjs/common';
-import { ClientsModule } from '@nestjs/microservices';
 import { claimCheck, folder } from 'trunkline/claims';
 import { kafka } from 'trunkline/kafka';
 import { Bus, type BusEngine, TrunklineModule } from 'trunkline';
 import { json, topic } from 'trunkline';
-import { TrunklineClient, TrunklineServer } from 'trunkline/transport';
 import { PostgresOutbox } from 'trunkline/postgres';
 import { DataSource } from 'typeorm';
 
@@ -44,10 +41,3 @@ const outbox = {
   useFactory: (bus: Bus, db: DataSource) => new PostgresOutbox({ bus, transaction: (run) => db.transaction(run) }),
 };
 export const providers = [outbox];
-
-export async function withControllers(app: INestApplication, engine: BusEngine, brokers: readonly string[]) {
-  app.connectMicroservice({ strategy: new TrunklineServer({ service: 'billing', engine: kafka({ brokers }) }) });
-  await app.startAllMicroservices();
-  await app.init(); // or app.listen(port); TrunklineModule starts only here
-  ClientsModule.register([{ name: 'BILLING', customClass: TrunklineClient, options: { service: 'shop', engine } }]);
-}

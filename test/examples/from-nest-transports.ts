@@ -16,12 +16,6 @@ export function fromRabbitMq(app: INestApplication, brokers: string[]) {
   ClientsModule.register([{ name: 'PRICES', customClass: TrunklineClient, options: { ...options, service: 'shop' } }]);
 }
 
-export function withOwnPatterns(app: INestApplication, engine: ReturnType<typeof kafka>) {
-  const users = { engine, replaces: Transport.TCP, channelNames: { prefix: 'users.' } } as const;
-  app.connectMicroservice({ strategy: new TrunklineServer({ ...users, service: 'users' }) });
-  ClientsModule.register([{ name: 'USERS', customClass: TrunklineClient, options: { ...users, service: 'shop' } }]);
-}
-
 export function fromRedis(app: INestApplication, host: string, port: number) {
   const options = { engine: redis({ url: `redis://${host}:${port}` }), replaces: Transport.REDIS } as const;
   app.connectMicroservice({ strategy: new TrunklineServer({ ...options, service: 'prices', broadcast: true }) });
