@@ -80,7 +80,9 @@ function tools(startServer: typeof startBroker, isBroker: boolean) {
       expect(ids((await get<JobList>('media/jobs', { [name]: ODD })).jobs)).toEqual(ids(expected));
     }
     expect(await cli.output('jobs', 'list', 'media')).toContain(`${PRINTED}         2  ${PRINTED}  ${PRINTED}`);
-    expect(await cli.output('jobs', 'show', 'media', id)).toContain(`priority       2\ntenant         ${PRINTED}\n`);
+    expect(await cli.output('jobs', 'show', 'media', id)).toContain(
+      `priority         2\ntenant           ${PRINTED}\n`,
+    );
     expect(await failure('produce', 'media', '1', '--priority', '5')).toContain('the priorities 1 to 4');
     expect(await failure('produce', 'mail', '1', '--priority', '1')).toContain('mail has no priorities');
     expect(await failure('produce', 'mail', '1', '--set', 'a')).toContain('not a tracked queue');
