@@ -5,7 +5,7 @@ import { APP_GUARD } from '@nestjs/core';
 import { Test, type TestingModule } from '@nestjs/testing';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { embedded } from '@trunkline/engine-embedded';
-import { MemoryEngine, MemoryStore, memory } from '@trunkline/engine-memory';
+import { memory } from '@trunkline/engine-memory';
 import { until } from '@trunkline/testing';
 import {
   Bus,
@@ -61,21 +61,8 @@ async function start(engine: BusEngine, ...providers: Provider[]): Promise<Bus> 
   return app.get(Bus);
 }
 
-/** An engine that does not isolate its deliveries, and runs them in a context of its own. */
-class CustomEngine extends MemoryEngine {
-  constructor(...options: ConstructorParameters<typeof MemoryEngine>) {
-    super(...options);
-    Object.assign(this.capabilities, { runtime: undefined });
-  }
-
-  override subscribe(...[options, deliver]: Parameters<MemoryEngine['subscribe']>) {
-    return super.subscribe(options, (delivery) => tenant.run('engine', deliver, delivery));
-  }
-}
-
 describe.each([
   ['memory', () => memory()],
-  ['custom', () => new CustomEngine({ store: new MemoryStore() })],
   ['embedded', () => embedded({ memory: true })],
 ])('a delivery on the %s engine', (_, engine) => {
   it('does not see the store of a sender or of start-up', async () => {

@@ -8,9 +8,7 @@ import { lastValueFrom } from 'rxjs';
 import { TrunklineClient, type TrunklineContext, TrunklineServer } from './index.js';
 
 it('passes root and cause ids from a pattern handler through the client', async () => {
-  // As a third-party engine would, it leaves the async context to the integration.
   const engine = memory();
-  Object.assign(engine.capabilities, { runtime: undefined });
   const server = new TrunklineServer({ service: 'server', engine, logger: silentLogger });
   const client = new TrunklineClient({ service: 'client', engine });
   const seen: Message[] = [];

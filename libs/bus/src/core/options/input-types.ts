@@ -28,6 +28,6 @@ export function checkContract(contract: unknown, subject = 'the contract'): void
 export function checkEngine(engine: unknown): void {
   if (typeof engine === 'function')
     throw new TrunklineError('MISUSE', `engine is a function; call it: ${engine.name}({ … })`);
-  if (typeName(engine) === 'Promise' || typeof engine !== 'object' || engine === null)
+  if (typeof engine !== 'object' || engine === null || !('capabilities' in engine))
     throw wrongType('engine', 'the result of kafka(), redis(), embedded() or memory()', engine);
 }
