@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { Bus, Reject, every, fixed, json, queue } from '@trunkline/bus';
+import { busInternals } from '@trunkline/bus/internal';
 import { startConsoleServer } from '@trunkline/console';
 import { kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
@@ -75,7 +76,7 @@ afterAll(async () => {
 });
 
 it('shows the incident in a read-only console, which offers and accepts no repair', async () => {
-  const server = await startConsoleServer({ ...bus.connection, bus, port: 0, readOnly: true });
+  const server = await startConsoleServer({ ...busInternals(bus).connection, bus, port: 0, readOnly: true });
   try {
     const page = await openConsole(`${PAGE}?state=failed`, server.loginUrl);
     await row(page, 'Jobs', '"cents":-250').waitFor();

@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { Bus, type BusOptions, allKinds, call, every, queue, text, topic, topicPattern } from '@trunkline/bus';
+import { busInternals } from '@trunkline/bus/internal';
 import { kafka } from '@trunkline/engine-kafka';
 import { BusWorld } from '@trunkline/testing';
 
@@ -44,7 +45,7 @@ it('maps kinds that are defined late, final jobs and prepared messages', async (
   await plain.prepared.send([await dev.prepared.create(Placed, 'relayed')]);
   await world.pass(5_000);
   expect(seen.toSorted()).toEqual(['dev.events relayed', 'dev.mail final', 'dev.media member']);
-  const channels = await dev.connection.engine.capabilities.listChannels!();
+  const channels = await busInternals(dev).connection.engine.capabilities.listChannels!();
   expect(channels.filter(({ channel }) => !/^(dev|trunkline)\./.test(channel))).toEqual([]);
 });
 
@@ -60,7 +61,7 @@ it('finds groups and handlers by either name', async () => {
     expect({ group, letters: await Array.fromAsync(dev.deadLetters(group).list()) }).toMatchObject({ letters: [{}] });
   expect(() => dev.deadLetters('unknown.shop')).toThrow('declare that topic');
   expect(dev.handler('work mail')?.name).toBe('work dev.mail');
-  expect(dev.withoutChannelNames().group(Mail).name).toBe('mail.workers');
+  expect(busInternals(dev).withoutChannelNames().group(Mail).name).toBe('mail.workers');
 });
 
 it('plans only mapped topics and rights', () => {

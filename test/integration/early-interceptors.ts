@@ -2,6 +2,7 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { type NestInterceptor, UseInterceptors, applyDecorators } from '@nestjs/common';
 import { EventPattern, MessagePattern, Transport } from '@nestjs/microservices';
+import { busInternals } from '@trunkline/bus/internal';
 import { type Bus, type Message, Reject, Respond, Subscribe, Work } from '@trunkline/nest';
 import { call, fixed, json, queue, topic } from '@trunkline/nest';
 import { until } from '@trunkline/testing';
@@ -179,7 +180,7 @@ function requestCases(system: System): void {
     });
 
     it('and does not repeat it when the shutdown stops waiting', async () => {
-      await (await start()).handlerControl.finishShutdown(50);
+      await busInternals(await start()).handlerControl.finishShutdown(50);
       method.release();
       await send(await system.native([[intercepted(decorator), method.run]]), 'b');
       expect(method.started).toEqual(['a', 'b']);

@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { Bus, Reject, RetryLater, json, queue, topic } from '@trunkline/bus';
+import { busInternals } from '@trunkline/bus/internal';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { KafkaEngine } from '@trunkline/engine-kafka';
 import { fromUtf8 } from '@trunkline/kernel';
@@ -124,7 +125,7 @@ it('a transactional worker takes over a queue that a sender has created in the j
   buses.push(sender, worker);
   await sender.start();
   await sender.enqueue(Refunds, 'a', { id: 'a' });
-  expect(await sender.connection.engine.capabilities.jobs!.find(Refunds.name)).toBeDefined();
+  expect(await busInternals(sender).connection.engine.capabilities.jobs!.find(Refunds.name)).toBeDefined();
 
   network.hold(EndTxn);
   worker.work(Refunds, (order) => `refund ${order}`, { transactional: true });

@@ -2,6 +2,7 @@
 export { groupOfRedriveChannel, redriveRecordKey } from './pipeline/redrives/records.js';
 export { busTopics } from './operations/admin/bus-topics.js';
 export { DEFAULT_MAX_REDRIVES, failedJobsOf } from './operations/dead-letters/dead-letter-box.js';
+export { busInternals, isStubBus } from './runtime/bus-internals.js';
 export { SHED_TEXT } from './calls/load-shedder.js';
 export { DRAINING_TEXT } from './operations/announcements/announcer.js';
 export { MISSED_NOTICE } from './pipeline/consume/health/handler-losses.js';

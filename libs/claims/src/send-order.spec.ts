@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { type Bus, type BusOptions, TrunklineError, call, queue, text, topic } from '@trunkline/bus';
+import { busInternals } from '@trunkline/bus/internal';
 import { fromUtf8, sleep, utf8 } from '@trunkline/kernel';
 import { BusWorld } from '@trunkline/testing';
 
@@ -103,7 +104,7 @@ it.each(['slow 50', 'small'])(
   async (payload) => {
     const bus = busOf();
     await bus.start();
-    const { engine } = bus.connection;
+    const { engine } = busInternals(bus).connection;
     const ensure = engine.ensure.bind(engine);
     engine.ensure = (specs) => sleep(harness.clock, 10).then(() => ensure(specs));
     const [outcome] = await outcomes([bus.publish(Events, payload, KEY), bus.close()]);

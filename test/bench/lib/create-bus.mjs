@@ -23,3 +23,8 @@ export function createEngine({ system = 'broker', port, jobStore, topics, rest }
 export function createBus({ service = 'bench', ...address }) {
   return new library.Bus({ service, engine: createEngine(address), clock: nodeClock, random: nodeRandom });
 }
+
+/** The members of a bus that are not for applications. Earlier releases have them on the bus itself. */
+export function internalsOf(bus) {
+  return bus[Symbol.for('trunkline.bus.internals')] ?? bus;
+}

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { call, cron, json, queue, topic } from '@trunkline/bus';
 import { Queue, Worker } from 'bullmq';
-import { createBus } from '../lib/create-bus.mjs';
+import { createBus, internalsOf } from '../lib/create-bus.mjs';
 import { args, sendToParent } from '../lib/measure.mjs';
 
 const { system, port } = args();
@@ -18,9 +18,9 @@ async function startTrunkline() {
   for (const name of names('call', 5)) bus.respond(call(name, { request: json(), reply: json() }), handle);
   for (const name of names('schedule', 3)) bus.schedule(name, cron(DAILY), handle);
   // As in a Nest app, the handlers start after the bus.
-  bus.handlerControl.hold();
+  internalsOf(bus).handlerControl.hold();
   await bus.start();
-  await bus.handlerControl.activate();
+  await internalsOf(bus).handlerControl.activate();
   // A start does not wait for a slow rebalance, which would lower the count on a busy machine.
   while (subscribers.some((subscriber) => subscriber.health().assigned.length === 0)) await sleep(10);
   return [bus];

@@ -11,7 +11,7 @@ import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { Queue, Worker } from 'bullmq';
 import { Redis } from 'ioredis';
 import { Registry } from 'prom-client';
-import { createBus, createEngine } from '../lib/create-bus.mjs';
+import { createBus, createEngine, internalsOf } from '../lib/create-bus.mjs';
 import { scaled } from '../lib/measure.mjs';
 import { hasRedis, startRedis } from '../lib/servers.mjs';
 
@@ -55,7 +55,7 @@ async function startPeerApp({ port, own }) {
 }
 
 async function serveConsole({ own }, bus, registries = []) {
-  own(await startConsoleServer({ bus, engine: bus.connection.engine, port: 0, registries }));
+  own(await startConsoleServer({ bus, engine: internalsOf(bus).connection.engine, port: 0, registries }));
 }
 
 async function startWithMountedConsole(site) {

@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { busInternals } from '@trunkline/bus/internal';
 import * as healthy from './healthy.js';
 import { DECLARED, INCIDENTS, type Incident, SECRET, stageIncidents } from './incidents.js';
 import { DASHBOARD_FILE } from './prometheus.js';
@@ -23,7 +24,7 @@ const inOutage = (view: View) => [view === 'services' ? 'ServiceDown search' : '
 /** Resolves with the alerts so far, once the required ones have fired or the time is over. The tests judge them. */
 async function firedAlerts(stage: Stage, required: (view: View) => readonly string[], limitMs: number) {
   const untilMs = performance.now() + limitMs;
-  const engine = stage.shop.connection.engine.name;
+  const engine = busInternals(stage.shop).connection.engine.name;
   for (const fired = {} as Alerts; ; await sleep(5_000)) {
     for (const view of VIEWS)
       fired[view] = (await stage.prometheus[view].fired()).map((alert) => alert.replace(` ${engine}`, ' <engine>'));

@@ -2,6 +2,7 @@ import { expect, it } from '@jest/globals';
 import { NotFoundException } from '@nestjs/common';
 import { EventPattern, MessagePattern, RmqRecordBuilder, RpcException } from '@nestjs/microservices';
 import { readHistory } from '@trunkline/bus/engine';
+import { busInternals } from '@trunkline/bus/internal';
 import { Respond, call, json } from '@trunkline/nest';
 import type { TrunklineContext } from '@trunkline/nest/transport';
 import { nodeClock } from '@trunkline/platform';
@@ -128,7 +129,7 @@ export function requestCases(system: System): void {
   it('reaches an @EventPattern with a warning, and leaves its topic a topic', async () => {
     const { server } = await system.serve([[EventPattern('seen'), (id) => id]]);
     expect(await lastValueFrom(system.client().send('seen', 7))).toBe(7);
-    expect(await server.bus.connection.engine.capabilities.hasChannel!('seen.control')).toBe(false);
+    expect(await busInternals(server.bus).connection.engine.capabilities.hasChannel!('seen.control')).toBe(false);
     expect(system.logs).toEqual([expect.stringContaining('its requests are stored in full')]);
   });
 

@@ -8,6 +8,7 @@ import type { OutgoingMessage } from '../core/engine.js';
 import { HEADER } from '../core/messages/headers.js';
 import { headerText } from '../core/messages/message.js';
 import type { RequestOptions } from '../core/options/send-options.js';
+import { busInternals } from '../runtime/bus-internals.js';
 
 const Ping = call('ping', { request: text(), reply: text() });
 const Versions = call('versions', { request: text(), reply: text(), broadcast: true });
@@ -160,7 +161,7 @@ it.each([{ start: 200, interceptor: 200 }, { start: 400 }, { interceptor: 400 }]
 );
 
 it("the timeout covers the wait for the process's own responders to start", async () => {
-  bus.handlerControl.hold();
+  busInternals(bus).handlerControl.hold();
   bus.respond(Ping, () => 'pong');
   bus.respond(Versions, () => '1');
   bus.respondStream(Rows, () => ['row']);

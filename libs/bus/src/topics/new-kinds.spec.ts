@@ -5,6 +5,7 @@ import type { Bus } from '../bus.js';
 import { text } from '../core/contracts/codec.js';
 import { topic } from '../core/contracts/contract.js';
 import type { BusOptions } from '../core/options/bus-options.js';
+import { busInternals } from '../runtime/bus-internals.js';
 
 const Users = topic('users', text(), { partitions: 1, kindHeader: 'type' });
 const Created = Users.eventKind('created', text());
@@ -114,7 +115,7 @@ it('waits for as long as an instance announces the handler, and skips the kind o
   await publish(publisher, Deleted, 'ada');
   const invalid = ['{', 'null', '{"handlers":[null]}', '{"handlers":[{"group":"users.shop","eventKinds":1}]}'];
   const record = { channel: 'trunkline.announcements', headers: new Map() };
-  await publisher.connection.engine.publish(invalid.map((value) => ({ ...record, value: utf8(value) })));
+  await busInternals(publisher).connection.engine.publish(invalid.map((value) => ({ ...record, value: utf8(value) })));
   await harness.pass(3 * WAIT_MS);
   expect(outcomes(old)).toEqual(HOLDING);
   await stop(next);

@@ -2,6 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { OnModuleDestroy, OnModuleInit } from '@nestjs/common';
 import type { ApplicationConfig, HttpAdapterHost, ModuleRef } from '@nestjs/core';
 import type { Bus } from '@trunkline/bus';
+import { busInternals, isStubBus } from '@trunkline/bus/internal';
 import { busToken, nestLogger, registriesFor } from '@trunkline/nest';
 import { randomToken } from '../http/access.js';
 import { ConsoleHandler } from '../http/handler.js';
@@ -28,12 +29,13 @@ export class MountedConsole implements OnModuleInit, OnModuleDestroy {
     const isServed = Boolean(this.http.httpAdapter);
     if (!isServed && metrics === false) return;
     const bus = this.modules.get<Bus>(busToken(this.options.bus), { strict: false });
-    if (typeof bus?.connection?.sharedTopicPrefix !== 'string') return; // A test has replaced the bus with a mock.
+    if (isStubBus(bus)) return;
+    const { connection, withoutChannelNames } = busInternals(bus);
     this.#handler = new ConsoleHandler({
-      ...bus.connection,
-      bus: bus.withoutChannelNames(),
+      ...connection,
+      bus: withoutChannelNames(),
       logger: this.#logger,
-      target: `${bus.service} on ${bus.connection.engine.name}`,
+      target: `${bus.service} on ${connection.engine.name}`,
       token: isServed ? this.#token(bus.service) : randomToken(),
       registries: registriesFor(metrics),
       readOnly,

@@ -8,7 +8,7 @@ import { TrunklineConsoleModule } from './console.module.js';
 
 it.each([
   ['a stub', {}],
-  ['a deep mock', { connection: { engine() {}, sharedTopicPrefix() {} } }],
+  ['a deep mock', { [Symbol.for('trunkline.bus.internals')]: { connection: { engine() {}, sharedTopicPrefix() {} } } }],
 ])('lets an application start whose bus is %s, and responds with 503', async (_, stub) => {
   const imports = [
     TrunklineModule.forRoot({ service: 'shop', engine: memory() }),

@@ -1,4 +1,4 @@
-import type { Bus, TrackedQueue } from '@trunkline/bus';
+import { type Bus, type TrackedQueue, busInternals } from '@trunkline/bus';
 import { type EngineQueue, TrunklineError, checkOptionNames, kindsOf } from '@trunkline/bus/engine';
 import type { BullMqConnection } from './connection.js';
 import { type CopyOptions, copyBullMqQueue } from './copy-queue.js';
@@ -67,7 +67,7 @@ export async function importBullMq(
   const { from, fromQueue = queue.name, fromPrefix = 'bull', signal = new AbortController().signal } = options;
   const warn = (text: string): void => bus.logger.warn(`importBullMq ${queue.name}: ${text}`);
   const source = { from: typeof from === 'string' ? { url: from } : from, fromQueue, fromPrefix };
-  const copy = { ...source, engine: bus.connection.engine, plan, timeoutMs: TIMEOUT_MS, signal, warn };
+  const copy = { ...source, engine: busInternals(bus).connection.engine, plan, timeoutMs: TIMEOUT_MS, signal, warn };
   if (options.watch === true) return await startWatch(bus, queue, copy);
   const report = await copyBullMqQueue({ ...copy, stored: await openQueue(bus, queue) });
   if (report === undefined) return undefined;
@@ -81,7 +81,7 @@ export async function importBullMq(
 
 async function openQueue(bus: Bus, queue: TargetQueue): Promise<EngineQueue> {
   await bus.jobs(queue).counts(); // This waits for the connection, and creates the queue with its contract's settings.
-  const stored = await bus.connection.engine.capabilities.jobs?.find(bus.channelOf(queue));
+  const stored = await busInternals(bus).connection.engine.capabilities.jobs?.find(bus.channelOf(queue));
   if (stored !== undefined) return stored;
   throw new TrunklineError('UNSUPPORTED', `importBullMq needs the job store, but ${queue.name} is log-based`);
 }
@@ -113,7 +113,7 @@ function startWatch(
     () => watch.run(),
     () => stopped.abort(),
   );
-  const remove = bus.backgroundTasks.add({
+  const remove = busInternals(bus).backgroundTasks.add({
     notices: () => [watch.problem, rejections].flatMap((text) => (text === undefined ? [] : `${label}: ${text}`)),
     stop: () => {
       stopped.abort();

@@ -1,4 +1,5 @@
 import type { Bus, RegisteredHandler } from '@trunkline/bus';
+import { busInternals } from '@trunkline/bus/internal';
 import type { Logger } from '@trunkline/kernel';
 import { handlerName, hasSeveralTopics } from '../decorators/handler-target.js';
 import type { DiscoveredHandler } from './explorer.js';
@@ -35,12 +36,12 @@ export function warnOfHandlersInCode(bus: Bus): void {
   const check = (): void => {
     const names = bus.health().lanes.flatMap(({ name, group }) => (group === undefined ? [] : name));
     if (names.length === 0) return;
-    bus.handlerControl.onGroupHandler = undefined;
+    busInternals(bus).handlerControl.onGroupHandler = undefined;
     bus.logger.warn(
       `handlers: false turns off only decorated methods, so this process runs ${names.join(', ')}. ` +
         'Register such a handler only where it should run, or use a decorator with settings in the handlers option',
     );
   };
-  bus.handlerControl.onGroupHandler = check;
+  busInternals(bus).handlerControl.onGroupHandler = check;
   check();
 }

@@ -1,8 +1,8 @@
 import type { DynamicModule, Provider } from '@nestjs/common';
 import { Bus } from '@trunkline/bus';
 import { OUTBOX_TOKENS } from '@trunkline/bus/engine';
+import { busInternals, isStubBus } from '@trunkline/bus/internal';
 import { conditionalProviders } from './conditional-providers.js';
-import { isStub } from './stub-bus.js';
 import type { busToken } from './tokens.js';
 
 /**
@@ -20,8 +20,8 @@ export function outboxProviders(bus: ReturnType<typeof busToken>): {
     provide: token,
     inject: [bus],
     useFactory: (created: unknown): object | undefined =>
-      created instanceof Bus && !isStub(created)
-        ? created.outboxProviders.find((each) => each instanceof token)
+      created instanceof Bus && !isStubBus(created)
+        ? busInternals(created).outboxProviders.find((each) => each instanceof token)
         : undefined,
   }));
   return conditionalProviders(bus, providers);

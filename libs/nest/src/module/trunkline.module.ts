@@ -3,6 +3,7 @@ import { ApplicationConfig, DiscoveryModule, HttpAdapterHost, ModulesContainer }
 import { ExternalContextCreator } from '@nestjs/core/helpers/external-context-creator.js';
 import type { Bus, Contract, ContractUsage } from '@trunkline/bus';
 import { checkOptionNames } from '@trunkline/bus/engine';
+import { busInternals, isStubBus } from '@trunkline/bus/internal';
 import { AsyncApiEndpoint } from '../async-api/endpoint.js';
 import { HandlerBinder } from '../discovery/binder.js';
 import { DEFAULT_BUS } from '../decorators/handler-metadata.js';
@@ -22,7 +23,6 @@ import {
 } from './module-options.js';
 import { outboxProviders } from './outbox-providers.js';
 import { offerPreview } from '../plan/preview.js';
-import { isStub } from './stub-bus.js';
 import { FEATURE_TOKEN, busToken } from './tokens.js';
 import { MODULE_OPTION_NAMES, checkAsyncOptions } from './known-options.js';
 import { NO_HOOKS, TEST_HOOKS, type TestHooks } from './test-hooks.js';
@@ -68,7 +68,7 @@ export class TrunklineModule extends ConfigurableModuleClass {
       provide: Symbol(FEATURE_TOKEN),
       inject: [busToken(bus)],
       useFactory: (instance: Bus) => {
-        if (!isStub(instance)) instance.declare(contracts);
+        if (!isStubBus(instance)) instance.declare(contracts);
         return contracts;
       },
     };
@@ -97,7 +97,7 @@ function withBus(
     useFactory: (options: TrunklineModuleOptions, hooks: TestHooks) => {
       checkOptionNames('TrunklineModule', options, MODULE_OPTION_NAMES);
       const created = createBus(hooks.mapOptions(options));
-      created.handlerControl.startAdvice =
+      busInternals(created).handlerControl.startAdvice =
         'await app.init() first, or use it in onModuleInit instead of a constructor or factory';
       hooks.onBusCreated(created);
       return created;

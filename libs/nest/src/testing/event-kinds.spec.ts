@@ -2,6 +2,7 @@ import 'reflect-metadata';
 import { afterEach, expect, it } from '@jest/globals';
 import { Injectable, type Provider, UsePipes, ValidationPipe } from '@nestjs/common';
 import { Test, type TestingModule } from '@nestjs/testing';
+import { busInternals } from '@trunkline/bus/internal';
 import { memory } from '@trunkline/engine-memory';
 import { silentLogger } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
@@ -95,7 +96,7 @@ it("transforms the payload of a list's kind once when its topic is renamed", asy
 it('names the groups of disabled handlers, so that earlier workers hold a new kind', async () => {
   const { bus } = await start({ handlers: false });
   const worker = new Bus({
-    ...bus.connection,
+    ...busInternals(bus).connection,
     service: bus.service,
     announcements: false,
     clock: nodeClock,

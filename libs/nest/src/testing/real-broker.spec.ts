@@ -2,6 +2,7 @@ import 'reflect-metadata';
 import { Injectable, Module } from '@nestjs/common';
 import { Test, type TestingModule } from '@nestjs/testing';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { busInternals } from '@trunkline/bus/internal';
 import { KafkaClient, embedded } from '@trunkline/engine-embedded';
 import { memory } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
@@ -87,7 +88,7 @@ it('has all capabilities of its engine', () => {
   const calls = expect.objectContaining({ connect: expect.any(Function), intercept: expect.any(Function) });
   const jobs = expect.objectContaining({ open: expect.any(Function), intercept: expect.any(Function) });
   const permits = { update: expect.any(Function) };
-  expect(apps[0]!.get(Bus).connection.engine.capabilities).toEqual({
+  expect(busInternals(apps[0]!.get(Bus)).connection.engine.capabilities).toEqual({
     ...bus.engine.capabilities,
     createsExternalChannels: true,
     jobs,
@@ -100,7 +101,7 @@ it('keeps delayed jobs where the same engine keeps them outside a test', async (
   const Reminders = queue('reminders', json<string>());
   const topicsAfterDelay = async (sender: Bus): Promise<string[]> => {
     await sender.enqueue(Reminders, 'tomorrow', { delayMs: 86_400_000 });
-    const channels = await sender.connection.engine.capabilities.listChannels!();
+    const channels = await busInternals(sender).connection.engine.capabilities.listChannels!();
     return channels
       .map(({ channel }) => channel)
       .filter((name) => /^reminders|^trunkline\.delays/.test(name))

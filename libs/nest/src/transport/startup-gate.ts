@@ -1,4 +1,5 @@
 import type { Bus, RegisteredHandler } from '@trunkline/bus';
+import { busInternals } from '@trunkline/bus/internal';
 import { type Timer, asError } from '@trunkline/kernel';
 import { clearTimeout, setTimeout } from 'node:timers';
 
@@ -52,7 +53,7 @@ export class StartupGate {
   async start(handlers: ReadonlyMap<string | RegExp, readonly RegisteredHandler[]>): Promise<void> {
     if (this.#phase === 'open') return await this.#bus.start();
     for (const [topic, each] of handlers) this.#handlers.set(topic, each);
-    this.#bus.handlerControl.hold();
+    busInternals(this.#bus).handlerControl.hold();
     await this.#bus.start();
     this.#waitForInit();
   }
@@ -60,7 +61,7 @@ export class StartupGate {
   /** Resolves when the held handlers are consuming, and rejects if one cannot start. */
   async open(): Promise<void> {
     this.cancel();
-    await this.#bus.handlerControl.activate();
+    await busInternals(this.#bus).handlerControl.activate();
   }
 
   /** Stops waiting, without starting the handlers. */

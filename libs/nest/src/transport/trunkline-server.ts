@@ -13,6 +13,7 @@ import { KafkaRequestSerializer } from '@nestjs/microservices/serializers/kafka-
 import { type Bus, type BusHealth, HEADER, type Message, type RegisteredHandler } from '@trunkline/bus';
 import { ChannelNames, untilSlotIsFree } from '@trunkline/bus/engine';
 import type { SharedSlots } from '@trunkline/bus/internal';
+import { busInternals } from '@trunkline/bus/internal';
 import { nodeClock } from '@trunkline/platform';
 import { types } from 'node:util';
 import { type Observable, forkJoin, throwError } from 'rxjs';
@@ -147,14 +148,16 @@ export class TrunklineServer
   async close(): Promise<void> {
     announceShutdown();
     this.startupGate.cancel();
-    await this.bus.handlerControl.finishShutdown(drainMsOf(this.#options)).finally(() => forgetOnSigterm(this));
+    await busInternals(this.bus)
+      .handlerControl.finishShutdown(drainMsOf(this.#options))
+      .finally(() => forgetOnSigterm(this));
     this.#connection.closed();
   }
 
   /** Stops fetching and lets running handlers finish. `TrunklineModule` calls it before the first destroy hook. */
   stopConsuming(): Promise<void> {
     this.startupGate.cancel();
-    return this.bus.handlerControl.stop(drainMsOf(this.#options));
+    return busInternals(this.bus).handlerControl.stop(drainMsOf(this.#options));
   }
 
   health(): BusHealth {

@@ -1,5 +1,6 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { Bus, type BusEngine, type Message, type SubscribeOptions, text, topic } from '@trunkline/bus';
+import { busInternals } from '@trunkline/bus/internal';
 import { kafka } from '@trunkline/engine-kafka';
 import { MemoryEngine, MemoryStore } from '@trunkline/engine-memory';
 import { redis } from '@trunkline/engine-redis';
@@ -155,7 +156,8 @@ function testMoves(start: () => Promise<Server>, subscribeOptions: readonly Subs
       service = new Service(server);
       const first = await service.addInstance(options, { revokeDeadlineMs: 100 });
       await service.startLongEvents([0, 1]);
-      const stopped = how === 'stop' ? first.bus.handlerControl.stop(120_000) : first.handler.close(120_000);
+      const stopped =
+        how === 'stop' ? busInternals(first.bus).handlerControl.stop(120_000) : first.handler.close(120_000);
       await first.owns(2);
       const second = await service.addInstance(options);
       await second.owns(2);

@@ -2,6 +2,7 @@
 import { expect, it } from '@jest/globals';
 import { type BusOptions, type Topic, json, topic } from '@trunkline/bus';
 import { readHistory } from '@trunkline/bus/engine';
+import { busInternals } from '@trunkline/bus/internal';
 import { nodeClock } from '@trunkline/platform';
 import { until } from '@trunkline/testing';
 import { type Deployment, type Version, WAIT_MS } from '../../deploys/deployment.js';
@@ -88,7 +89,7 @@ describeDeploys((current) => {
     const old = system.buses();
     const first = await system.start(after);
     const isAnnounced = async (): Promise<boolean> => {
-      const { engine } = first.connection;
+      const { engine } = busInternals(first).connection;
       for await (const { value } of readHistory({ engine, clock: nodeClock }, 'trunkline.announcements'))
         if (Buffer.from(value!).includes('"eventKinds":["created","deleted"]')) return true;
       return false;

@@ -1,6 +1,7 @@
 // Which store a new queue gets, and the way from the job store to workers that own partitions.
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { type Bus, type Queue, type WorkOptions, every, json, queue } from '@trunkline/bus';
+import { busInternals } from '@trunkline/bus/internal';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
@@ -27,7 +28,7 @@ function describeChoice(startServer: typeof startBroker, isBroker: boolean): voi
   const cli = new TestCli(() => server.url);
   const OWNER: WorkOptions = isBroker ? { transactional: true } : { order: 'partition' };
   const migrate = (name: string) => cli.run(['queues', 'migrate', name, '--to', 'partitions', '--yes']);
-  const stageOf = (name: string) => buses[0]!.connection.engine.capabilities.jobs!.moves!.stageOf(name);
+  const stageOf = (name: string) => busInternals(buses[0]!).connection.engine.capabilities.jobs!.moves!.stageOf(name);
   const numbers = (length: number) => Array.from({ length }, (_, at) => at);
   const hasRun = (jobs: readonly number[]) =>
     until('the jobs have run', () => jobs.every((job) => ran.includes(job)), WAIT_MS);
@@ -94,7 +95,7 @@ function describeChoice(startServer: typeof startBroker, isBroker: boolean): voi
     const jobs = queue(`relayed-${stage}`, json<number>(), { partitions: 3, ...options });
     const [sender, relay] = [await start(), await start()];
     expect(await relay.prepared.send([await sender.prepared.create(jobs, 1)])).toEqual([undefined]);
-    const ranges = await relay.connection.engine.capabilities.admin!.offsetRanges!(jobs.name);
+    const ranges = await busInternals(relay).connection.engine.capabilities.admin!.offsetRanges!(jobs.name);
     expect({ stage: await stageOf(jobs.name), partitions: ranges.length }).toEqual({ stage, partitions: 3 });
     const headers = await new Promise((resolve) => sender.work(jobs, (_, job) => resolve([...job.headers.keys()])));
     expect(headers).not.toContain('tl-queue');
@@ -236,7 +237,7 @@ function describeChoice(startServer: typeof startBroker, isBroker: boolean): voi
         const owner = await work(jobs, OWNER);
         // Both have cached the settings of a moved queue.
         for (const bus of [sender, later])
-          expect(await bus.connection.engine.capabilities.jobs!.find(jobs.name)).toBeUndefined();
+          expect(await busInternals(bus).connection.engine.capabilities.jobs!.find(jobs.name)).toBeUndefined();
         expect(await owner.job(jobs, 'imported').status()).toBeUndefined();
         await runAll(4, owner);
         await Promise.all([sender.enqueue(jobs, 6), later.enqueue(jobs, 7)]);

@@ -5,6 +5,7 @@ import { type Socket, connect, createServer } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, expect } from '@jest/globals';
 import { Bus, bytes, topic } from '@trunkline/bus';
+import { busInternals } from '@trunkline/bus/internal';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
@@ -53,7 +54,7 @@ async function outcome(name: keyof typeof ENGINES, isAwaited: boolean) {
   const bus = new Bus({ service: 'meter', engine, logger, clock: nodeClock, random: nodeRandom });
   await bus.start();
   await bus.publish(Usage, randomBytes(1));
-  await bus.handlerControl.stop();
+  await busInternals(bus).handlerControl.stop();
   await delay(24_000);
   const sends = Promise.allSettled(Array.from({ length: 900 }, () => bus.publish(Usage, randomBytes(10_000))));
   if (isAwaited) await sends;

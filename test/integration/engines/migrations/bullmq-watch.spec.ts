@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type Bus, json, queue } from '@trunkline/bus';
+import { busInternals } from '@trunkline/bus/internal';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { importBullMq, redis } from '@trunkline/engine-redis';
@@ -128,7 +129,7 @@ function deploys(target: string) {
     await add(numbers(700));
     const [first, second] = [await instance(), await instance()];
     const afterBatch = (bus: Bus, action: () => unknown) => {
-      const { engine } = bus.connection;
+      const { engine } = busInternals(bus).connection;
       const publish = engine.publish.bind(engine);
       engine.publish = async (messages) => {
         await publish(messages);

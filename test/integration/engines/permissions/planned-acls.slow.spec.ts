@@ -10,6 +10,7 @@ import {
   queue,
   topic as defineTopic,
 } from '@trunkline/bus';
+import { busInternals } from '@trunkline/bus/internal';
 import { redis } from '@trunkline/engine-redis';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { describeUnless, startApacheKafka, startRedis, until } from '@trunkline/testing';
@@ -141,7 +142,7 @@ class Trial {
   #probe(waitMs: number): Probe {
     const { admin, operator } = this.cluster;
     const wait: Probe['until'] = (what, condition) => until(what, () => this.#isClosed || condition(), waitMs);
-    const rest = this.buses.client.connection.engine.capabilities.combination?.engines.rest;
+    const rest = busInternals(this.buses.client).connection.engine.capabilities.combination?.engines.rest;
     return {
       routesCalls: (rest ?? operator).capabilities.calls !== undefined,
       until: wait,

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type BusEngine, combined, json, queue } from '@trunkline/bus';
+import { busInternals } from '@trunkline/bus/internal';
 import { embedded } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { memory } from '@trunkline/engine-memory';
@@ -29,7 +30,9 @@ function describeEngine(db: Database, create: () => BusEngine, hasJobStore = tru
   async function startWithOtherRelay() {
     const [engine, channelNames] = [create(), { prefix: `test${prefixes++}.` }];
     const bus = await db.startBus({ engine: sharedEngine(engine), channelNames });
-    await bus.outboxProviders.find((each) => each instanceof PostgresOutbox)!.close();
+    await busInternals(bus)
+      .outboxProviders.find((each) => each instanceof PostgresOutbox)!
+      .close();
     await db.startBus({ engine: sharedEngine(engine), channelNames, outbox: db.option({ pollMs: 50 }) });
     return bus;
   }

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, jest } from '@jest/globals';
 import { combined } from '@trunkline/bus';
+import { busInternals } from '@trunkline/bus/internal';
 import { embedded } from '@trunkline/engine-embedded';
 import { memory } from '@trunkline/engine-memory';
 import { PostgresOutbox } from '@trunkline/postgres';
@@ -112,7 +113,9 @@ describeUnless(whyLeftOut('postgresql'), 'after a send in a database transaction
     const enqueue = () => bus.enqueue(Echo, 'repaired', { id: 'a' });
     if (repair === 'a retry') {
       await db.pool.query('UPDATE trunkline_outbox SET value = $1', [Buffer.from('"repaired"')]);
-      await bus.outboxProviders.find((each) => each instanceof PostgresOutbox)!.retryRefused();
+      await busInternals(bus)
+        .outboxProviders.find((each) => each instanceof PostgresOutbox)!
+        .retryRefused();
     } else await (repair === 'a transaction' ? db.commit(enqueue) : enqueue());
     expect([await job.result(), await job.result()]).toEqual(['repaired', 'repaired']);
   });

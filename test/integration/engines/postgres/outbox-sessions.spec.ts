@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
 import { Bus, type Message } from '@trunkline/bus';
+import { busInternals } from '@trunkline/bus/internal';
 import { memory } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { PostgresInbox, PostgresOutbox, type Sql, type Transaction, pgTransactions } from '@trunkline/postgres';
@@ -18,8 +19,8 @@ const messageOf = (id: number) => ({ id: `m-${id}`, attempt: 1, header: () => un
 
 describeUnless(whyLeftOut('postgresql'), "the settings of an application's sessions", () => {
   const db = new Database();
-  const inboxOf = (bus: Bus) => bus.outboxProviders.find((each) => each instanceof PostgresInbox)!;
-  const outboxOf = (bus: Bus) => bus.outboxProviders.find((each) => each instanceof PostgresOutbox)!;
+  const inboxOf = (bus: Bus) => busInternals(bus).outboxProviders.find((each) => each instanceof PostgresInbox)!;
+  const outboxOf = (bus: Bus) => busInternals(bus).outboxProviders.find((each) => each instanceof PostgresOutbox)!;
 
   describe('with SERIALIZABLE as the default', () => {
     /** Resolves with a function that returns the levels at which rows have been deleted from the table. */

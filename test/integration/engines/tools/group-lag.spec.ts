@@ -1,6 +1,7 @@
 // The CLI, the console and the metric agree on the lag of a subscriber's group.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type Bus, RetryLater, json, topic } from '@trunkline/bus';
+import { busInternals } from '@trunkline/bus/internal';
 import { KafkaClient, groupLags } from '@trunkline/client';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
@@ -39,7 +40,7 @@ function lagCases(startServer: typeof startBroker, isBroker: boolean) {
 
   async function expectLag(channel: string, lag: number) {
     const group = `${channel}.billing`;
-    const lagOf = bus.connection.engine.capabilities.lag!;
+    const lagOf = busInternals(bus).connection.engine.capabilities.lag!;
     await until(`the metric's source reports ${lag}`, async () => (await lagOf(channel, group)) === lag, WAIT_MS);
     const api = await startTestConsole({ engine: connect() });
     const { items } = await api.get<Listing<GroupSummary>>(`/cluster/groups?q=${group}`).finally(() => api.close());
@@ -95,7 +96,9 @@ function lagCases(startServer: typeof startBroker, isBroker: boolean) {
     await expectLag('orders', 4);
     (await admin().topics.createPartitions([{ topic: 'orders', total: 2 }])).check();
     await bus.native(KafkaClient).cluster.refresh(['orders']);
-    await bus.connection.engine.publish([{ channel: 'orders', partition: 1, value: null, headers: new Map() }]);
+    await busInternals(bus).connection.engine.publish([
+      { channel: 'orders', partition: 1, value: null, headers: new Map() },
+    ]);
     await expectLag('orders', 5);
   });
 }

@@ -13,6 +13,7 @@ import {
   topicPattern,
 } from '../../api.js';
 import { type EngineRole, wrapEngine } from '../../engine.js';
+import { busInternals } from '../../runtime/bus-internals.js';
 
 const Orders = topic('orders', text());
 const Export = queue('orders.export', text());
@@ -90,7 +91,7 @@ it('is not misled by the topics that an installation has left on rest', async ()
   bus.subscribe(topicPattern(/^orders/, text()), () => {});
   await bus.start();
   expect(bus.contracts).toEqual([]);
-  expect(await bus.connection.engine.capabilities.combination!.locate('orders')).toBe('topics');
+  expect(await busInternals(bus).connection.engine.capabilities.combination!.locate('orders')).toBe('topics');
 });
 
 it("does not take a topic for a call because another team's topic is named like its control channel", async () => {

@@ -6,6 +6,7 @@ import { text } from '../../core/contracts/codec.js';
 import { queue, topic } from '../../core/contracts/contract.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import { HEADER } from '../../core/messages/headers.js';
+import { busInternals } from '../../runtime/bus-internals.js';
 
 const Job = queue('job', text(), { priorities: true });
 
@@ -66,6 +67,6 @@ it('skipUndecodable does not hide that this bus lacks the claim store', async ()
   await bus.publish(Events, 'first');
   const ticket = { [HEADER.ceDataRef]: 'key', [HEADER.claimBytes]: '1', [HEADER.claimSha256]: '0'.repeat(64) };
   const headers = new Map(Object.entries(ticket).map(([name, value]) => [name, utf8(value)]));
-  await bus.connection.engine.publish([{ channel: 'events', value: utf8(''), headers }]);
+  await busInternals(bus).connection.engine.publish([{ channel: 'events', value: utf8(''), headers }]);
   await expect(Array.fromAsync(bus.history(Events, { skipUndecodable: true }))).rejects.toThrow('claim store');
 });

@@ -6,6 +6,7 @@ import { json } from '../../core/contracts/codec.js';
 import { call, queue, topic } from '../../core/contracts/contract.js';
 import { type ErrorCode, TrunklineError } from '../../core/errors/error.js';
 import type { LimitOptions } from '../../core/options/limits.js';
+import { busInternals } from '../bus-internals.js';
 
 const Jobs = queue('jobs', json<number>());
 const Events = topic('events', json<number>());
@@ -215,6 +216,6 @@ it('rejects the ready() of a worker if the shutdown begins before the server is 
   const worker = bus.work(Jobs, () => {});
   await bus.start();
   const ready = worker.ready().catch((reason: unknown) => reason);
-  await Promise.all([bus.handlerControl.stop(), harness.pass(1_000)]);
+  await Promise.all([busInternals(bus).handlerControl.stop(), harness.pass(1_000)]);
   expect(await ready).toMatchObject({ code: 'CLOSED' });
 });

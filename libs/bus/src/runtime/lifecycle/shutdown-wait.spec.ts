@@ -7,6 +7,7 @@ import { call, queue, topic } from '../../core/contracts/contract.js';
 import { CallFailed } from '../../core/errors/error.js';
 import type { SendInterceptor } from '../../core/interceptor.js';
 import type { Message } from '../../core/messages/message.js';
+import { busInternals } from '../bus-internals.js';
 
 const [Print, Signed] = [queue('print', text(), { retry: { attempts: 1 } }), topic('signed', text())];
 const Quote = call('quote', { request: text(), reply: text(), timeoutMs: 60_000, redeliver: true });
@@ -44,11 +45,11 @@ async function deploy(pattern: keyof typeof PATTERNS, run: Run, drainMs?: number
   await world.pass(100);
   const startMs = world.clock.nowMs();
   const shutDown = async () => {
-    await old.handlerControl.stop(drainMs);
+    await busInternals(old).handlerControl.stop(drainMs);
     seen.hooksAtSecond = Math.round((world.clock.nowMs() - startMs) / 1_000);
-    old.handlerControl.warnOfRunningHandlers?.();
+    busInternals(old).handlerControl.warnOfRunningHandlers();
     await sleep(world.clock, 3_000);
-    await old.handlerControl.finishShutdown(drainMs);
+    await busInternals(old).handlerControl.finishShutdown(drainMs);
   };
   const repeat = async () => (seen.repeats++, 'next');
   // A subscriber that joined earlier would also test the move of a partition.

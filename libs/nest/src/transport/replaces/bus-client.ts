@@ -1,7 +1,7 @@
 import type { ReadPacket, WritePacket } from '@nestjs/microservices';
 import { type Bus, type Call, HEADER, type PublishOptions, type SendInterceptor, type Topic } from '@trunkline/bus';
 import { waitAtMost } from '@trunkline/bus/engine';
-import { StreamedReply, isInternalName } from '@trunkline/bus/internal';
+import { StreamedReply, busInternals, isInternalName } from '@trunkline/bus/internal';
 import { type Clock, channelFor, utf8 } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { createBus } from '../../module/create-bus.js';
@@ -134,7 +134,7 @@ export class BusClient {
 
   /** Resolves with undefined if the engine does not respond. */
   async #isPlainTopic(name: string): Promise<boolean | undefined> {
-    const { hasChannel } = this.bus.connection.engine.capabilities;
+    const { hasChannel } = busInternals(this.bus).connection.engine.capabilities;
     if (hasChannel === undefined) return false;
     let isPlain: boolean | undefined;
     const lookup = async (): Promise<void> => {

@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { type JobEvent, type JobMessage, type QueueEvent, fixed, json, queue } from '@trunkline/bus';
+import { busInternals } from '@trunkline/bus/internal';
 import { until } from '../../until.js';
 import { Gate, type Kit, WAIT_MS, atLeast, rejection } from '../kit.js';
 import { logBasedBus } from './job-kinds.js';
@@ -46,7 +47,7 @@ function describeOutput(kit: Kit): void {
     };
     first.work(reports, run, { concurrency: 1 });
     await atLeast(1, runs);
-    await first.handlerControl.stop(0);
+    await busInternals(first).handlerControl.stop(0);
     second.work(reports, (value) => void runs.push(`second ${value}`));
     await atLeast(2, runs);
     gate.open();
@@ -178,7 +179,7 @@ function describeWatches(kit: Kit): void {
     await expect(job.watch({ after: `${firsts[0]!.cursor}7` }).next()).rejects.toMatchObject(MISUSE);
     await expect(bus.job(reports, 'unknown').watch().next()).rejects.toMatchObject({ code: 'JOB_NOT_FOUND' });
     expect((await job.status())?.state).toBe('waiting');
-    await bus.handlerControl.stop(0);
+    await busInternals(bus).handlerControl.stop(0);
     expect(await Promise.all(nexts)).toMatchObject([{ code: 'ABORTED' }, { done: true }, { code: 'CLOSED' }]);
   });
 

@@ -1,6 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { type Bus, type Message, Reject, every, json, queue } from '@trunkline/bus';
 import { JOB_HEADER, jobHistoryHeader, wrapEngine } from '@trunkline/bus/engine';
+import { busInternals } from '@trunkline/bus/internal';
 import { until } from '../../until.js';
 import { Gate, type Kit, WAIT_MS, atLeast, bytesOf, message } from '../kit.js';
 import { started, trackedQueue } from './tracked-jobs.js';
@@ -22,7 +23,7 @@ export function describeStoredQueues(kit: Kit): void {
 
 /** The channels whose names start with `prefix`, without it. */
 async function channelsUnder(bus: Bus, prefix: string): Promise<string[]> {
-  const listed = await bus.connection.engine.capabilities.listChannels!();
+  const listed = await busInternals(bus).connection.engine.capabilities.listChannels!();
   return listed.flatMap(({ channel }) => (channel.startsWith(prefix) ? [channel.slice(prefix.length)] : [])).toSorted();
 }
 
@@ -146,7 +147,7 @@ function describeSending(kit: Kit): void {
     await bus.start();
     const history = jobHistoryHeader({ enqueuedAtMs: 1, starts: 2, progress: `"${'x'.repeat(1_000)}"` });
     const headers = new Map<string, Uint8Array>().set(JOB_HEADER.id, bytesOf('a')).set(JOB_HEADER.history, history);
-    await bus.connection.engine.publish([message(jobs.name, '"job"', { headers, partition: 0 })]);
+    await busInternals(bus).connection.engine.publish([message(jobs.name, '"job"', { headers, partition: 0 })]);
     await bus.job(jobs, 'a').result();
     expect(await bus.job(jobs, 'a').status()).toMatchObject({ state: 'completed', attempt: 3 });
   });

@@ -1,6 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { type ClaimCheck, cron, every, fixed, json, queue } from '@trunkline/bus';
 import type { BusEngine } from '@trunkline/bus/engine';
+import { busInternals } from '@trunkline/bus/internal';
 import { until } from '../../until.js';
 import { type Kit, WAIT_MS, atLeast } from '../kit.js';
 import { logBasedBus } from './job-kinds.js';
@@ -49,7 +50,7 @@ function describeRuns(kit: Kit): void {
   it('collapses the missed times of many schedules into one run each, and survives a purge', async () => {
     const jobs = queue(kit.name('jobs'), json<number>(), { tracked: true, concurrency: 2 });
     const behind = await started(kit, 'admin');
-    backdate(behind.connection.engine, 3 * 366 * 86_400_000);
+    backdate(busInternals(behind).connection.engine, 3 * 366 * 86_400_000);
     const [bus, seen, ids] = [await started(kit, 'shop'), [] as number[], [...Array(300).keys()]];
     await Promise.all(ids.map((id) => behind.schedules(jobs).set(`${id}`, { recurrence: YEARLY, payload: id })));
     await bus.schedules(jobs).set('0', { recurrence: YEARLY, payload: 0, key: 'changed' });
@@ -83,7 +84,7 @@ function describeChanges(kit: Kit): void {
     await first.start();
     const offset = async () =>
       (
-        await (await first.connection.engine.capabilities.jobs!.find(jobs.name))!.list({
+        await (await busInternals(first).connection.engine.capabilities.jobs!.find(jobs.name))!.list({
           order: 'id',
           prefix: '\u{10FFFF}',
           limit: 5,

@@ -1,6 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { type Bus, type Queue, json, queue } from '@trunkline/bus';
 import { JOB_HEADER } from '@trunkline/bus/engine';
+import { busInternals } from '@trunkline/bus/internal';
 import { Gate, type Kit, WAIT_MS, atLeast, bytesOf, message, subscribe } from '../kit.js';
 
 const PARTITIONS = 3;
@@ -33,7 +34,7 @@ export function describeUnreadTopics(kit: Kit): void {
         bus.work(chart, (job) => gate.passed.then(() => void seen.push(job)));
       }
       await Promise.all(buses.map((bus) => bus.start()));
-      const stage = await buses[0]!.connection.engine.capabilities.jobs!.moves!.stageOf(jobs.name);
+      const stage = await busInternals(buses[0]!).connection.engine.capabilities.jobs!.moves!.stageOf(jobs.name);
       gate.open();
       expect(stage).toBe('stored');
       await atLeast(30, seen);

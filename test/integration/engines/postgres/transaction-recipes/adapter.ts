@@ -1,4 +1,5 @@
 import { expect, it } from '@jest/globals';
+import { busInternals } from '@trunkline/bus/internal';
 import { until } from '@trunkline/testing';
 import type { Message } from 'trunkline/bus';
 import { PostgresInbox, type Sql } from 'trunkline/postgres';
@@ -109,7 +110,7 @@ function testCommits<Tx>(shop: Shop<Tx>, database: Database): void {
   });
 
   it('passes its transaction to the callback of inbox.once, also after the bus has closed', async () => {
-    const inbox = shop.bus.outboxProviders.find((each) => each instanceof PostgresInbox)!;
+    const inbox = busInternals(shop.bus).outboxProviders.find((each) => each instanceof PostgresInbox)!;
     const message = (id: string) => ({ id, attempt: 1, header: () => undefined }) as unknown as Message;
     const take = (sql: Sql) => place(shop.library.ofInbox(sql), 'taken');
     await expect(inbox.once('stock', message('a'), failing(take))).rejects.toBe(FAILURE);

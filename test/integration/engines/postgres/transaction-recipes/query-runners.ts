@@ -1,4 +1,5 @@
 import { expect, it } from '@jest/globals';
+import { busInternals } from '@trunkline/bus/internal';
 import { PostgresOutbox } from 'trunkline/postgres';
 import type { DataSource, EntityManager, QueryRunner, Repository } from 'typeorm';
 import { Order } from '../../../../examples/databases.js';
@@ -94,7 +95,7 @@ export function testQueryRunners(shop: Shop<EntityManager>, db: () => DataSource
   });
 
   it('accepts exempt and explicit sends, and those in a savepoint with a callback', async () => {
-    const outbox = shop.bus.outboxProviders.find((each) => each instanceof PostgresOutbox)!;
+    const outbox = busInternals(shop.bus).outboxProviders.find((each) => each instanceof PostgresOutbox)!;
     await inRunner(async (manager) => {
       await shop.bus.publish(Noted, 'exempt', { ...KEY, outbox: false });
       await outbox.publish(manager, Noted, 'explicit', KEY);
