@@ -8,7 +8,6 @@ export const KAFKA_FEATURES = {
   nativeDelay: false,
   dedupes: false,
   transactions: true,
-  countsMembers: true,
   globalRates: false,
   globalConcurrency: false,
 } as const;

@@ -11,7 +11,6 @@ const features = {
   nativeDelay: false,
   dedupes: true,
   transactions: false,
-  countsMembers: true,
   globalRates: true,
   globalConcurrency: true,
 };

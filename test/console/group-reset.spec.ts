@@ -17,11 +17,7 @@ it('pauses a running subscriber, moves it to an earlier time, and resumes it', a
   try {
     await bus.start();
     for (const event of [1, 2]) await bus.publish(Postings, event);
-    await until(
-      'both are committed',
-      async () => (await engine.capabilities.lag!(Postings.name, group)) === 0,
-      WAIT_MS,
-    );
+    await until('both are committed', async () => (await engine.capabilities.lag(Postings.name, group)) === 0, WAIT_MS);
     const page = await openConsole('/cluster');
     const button = (name: string) => page.getByRole('button', { name, exact: true });
     await page.getByLabel('Filter groups').fill(group);

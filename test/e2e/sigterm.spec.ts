@@ -53,7 +53,7 @@ async function stored() {
   await bus.start();
   const receipts = await Array.fromAsync(bus.history(topic('receipts', json())), ({ payload }) => payload);
   const { completed } = await bus.jobs(queue('jobs', json(), { tracked: true })).counts();
-  const lag = await engine.capabilities.lag!('events', 'events.shop');
+  const lag = await engine.capabilities.lag('events', 'events.shop');
   return { receipts: receipts.length, completed, lag };
 }
 

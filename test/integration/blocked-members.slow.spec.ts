@@ -66,7 +66,7 @@ async function handle(
     },
   );
   await engine.publish([{ channel: 'orders', value: new Uint8Array(1), headers: new Map() }]);
-  await until('the event is committed', async () => (await engine.capabilities.lag!('orders', 'billing')) === 0);
+  await until('the event is committed', async () => (await engine.capabilities.lag('orders', 'billing')) === 0);
   return seen;
 }
 

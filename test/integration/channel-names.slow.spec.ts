@@ -45,7 +45,7 @@ it('maps kinds that are defined late, final jobs and prepared messages', async (
   await plain.prepared.send([await dev.prepared.create(Placed, 'relayed')]);
   await world.pass(5_000);
   expect(seen.toSorted()).toEqual(['dev.events relayed', 'dev.mail final', 'dev.media member']);
-  const channels = await busInternals(dev).connection.engine.capabilities.listChannels!();
+  const channels = await busInternals(dev).connection.engine.capabilities.listChannels();
   expect(channels.filter(({ channel }) => !/^(dev|trunkline)\./.test(channel))).toEqual([]);
 });
 

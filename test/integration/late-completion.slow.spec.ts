@@ -71,7 +71,7 @@ it('a job that outlives its session does not affect the next assignment of its p
   await publishJobs();
   await until('two more jobs have started', () => finish.length === 4);
   for (const done of finish) done();
-  await until('all jobs are committed', async () => (await first.capabilities.lag!('jobs', 'workers')) === 0);
+  await until('all jobs are committed', async () => (await first.capabilities.lag('jobs', 'workers')) === 0);
   expect(member.status()).toMatchObject({ state: 'running', inFlight: 0 });
 });
 
@@ -86,6 +86,6 @@ it('closing a subscription with a running job still commits finished jobs and le
   await until('both jobs have started', () => finish.length === 2);
   finish[0]!();
   await member.close(0);
-  expect(await engine.capabilities.members!.count('jobs', 'workers')).toBe(0);
-  expect(await engine.capabilities.lag!('jobs', 'workers')).toBe(1);
+  expect(await engine.capabilities.members.count('jobs', 'workers')).toBe(0);
+  expect(await engine.capabilities.lag('jobs', 'workers')).toBe(1);
 });

@@ -19,7 +19,7 @@ it('an application with 25 tracked queues and 20 schedules has at most 60 partit
   await bus.start();
   await Promise.all(queues.map((each) => bus.enqueue(each, 'later', { delayMs: DAY_MS })));
   const { listChannels, partitionCount } = busInternals(bus).connection.engine.capabilities;
-  const names = (await listChannels!()).map(({ channel }) => channel).filter((name) => !name.startsWith('__'));
+  const names = (await listChannels()).map(({ channel }) => channel).filter((name) => !name.startsWith('__'));
   const counts = await Promise.all(names.map((name) => partitionCount!(name)));
   expect(counts.reduce((sum, count) => sum + count)).toBeLessThanOrEqual(60);
   expect(bus.health().status).toBe('up');

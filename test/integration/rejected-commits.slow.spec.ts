@@ -87,7 +87,7 @@ it('a rejected commit is no longer reported once another member has taken over t
   await second.subscribe(OPTIONS, () => Promise.resolve());
   await until(
     'the other member has committed everything',
-    async () => (await second.capabilities.lag!('mail', 'readers')) === 0,
+    async () => (await second.capabilities.lag('mail', 'readers')) === 0,
   );
   network.release(GroupHeartbeat);
   await until(

@@ -18,7 +18,7 @@ it('a log-based schedule commits a finished run without waiting for commitMs, so
   const handler = bus.schedule('report', once, () => {});
   await bus.start();
   await until('it has run', () => handler.health().handled === 1);
-  const lag = () => busInternals(bus).connection.engine.capabilities.lag!(CHANNEL, `${CHANNEL}.workers`);
+  const lag = () => busInternals(bus).connection.engine.capabilities.lag(CHANNEL, `${CHANNEL}.workers`);
   await until('its tick is committed', async () => (await lag()) === 0, 5_000);
   expect(handler.health().handled).toBe(1);
 });

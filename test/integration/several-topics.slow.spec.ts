@@ -70,8 +70,6 @@ describe('a pattern', () => {
     expect(() => bus.subscribe(Shop, ignore, { concurrency: 0 })).toThrow('concurrency must be an integer');
     bus.subscribe(Shop, ignore);
     expect(() => bus.subscribe(Shop, ignore)).toThrow('registered twice');
-    Object.assign(engine.capabilities, { listChannels: undefined });
-    expect(() => bus.subscribe(Shop, ignore, { group: 'g' })).toThrow('the memory engine cannot list its topics');
   });
 
   it('matches no internal channel', async () => {

@@ -14,9 +14,9 @@ describe('log-based queues in a share group of the broker', () => {
   const engines: KafkaEngine[] = [];
   const texts = () => seen.map(({ value }) => fromUtf8(value!));
   const admin = () => operator.native().admin();
-  const lag = () => operator.capabilities.lag!(queue, queue);
+  const lag = () => operator.capabilities.lag(queue, queue);
   const drained = () => until('no job is left', async () => (await lag()) === 0);
-  const migrate = () => operator.capabilities.admin!.migrateToPartitions!([queue], queue);
+  const migrate = () => operator.capabilities.admin.migrateToPartitions!([queue], queue);
 
   /** Each job's key is its first character. */
   const send = (...jobs: string[]) =>
@@ -111,7 +111,7 @@ describe('log-based queues in a share group of the broker', () => {
   it('skip jobs that retention has deleted, and report a deleted topic', async () => {
     await createQueue(['a1', 'a2', 'a3']);
     const worker = await work('leases', () => {}, { paused: true });
-    expect(await operator.capabilities.members!.count(queue, queue)).toBe(1);
+    expect(await operator.capabilities.members.count(queue, queue)).toBe(1);
     (await admin().topics.deleteRecords([{ topic: queue, partition: 0, before: 2 }])).check();
     expect(await lag()).toBe(1);
     worker.resume();

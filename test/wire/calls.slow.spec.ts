@@ -128,7 +128,7 @@ describe('routing', () => {
     const protocols = [{ name: 'cooperative-sticky', metadata: new Uint8Array(0) }];
     const joining = { groupId: group, sessionTimeoutMs: 30_000, rebalanceTimeoutMs: 30_000, protocolType: 'consumer' };
     test.connect().sendOnly(JoinGroup, 3, { ...joining, memberId: '', protocols });
-    await until('a second member is joining', async () => (await plain.capabilities.members!.count(CALL, group)) === 2);
+    await until('a second member is joining', async () => (await plain.capabilities.members.count(CALL, group)) === 2);
     counts.push(await count());
     expect(counts).toEqual([0, 0, 1]);
   });

@@ -77,7 +77,7 @@ it('agrees with the workers on the jobs after a snapshot has replaced the state 
   for (const id of ['large 1', 'large 2']) await bus.enqueue(Jobs, new Uint8Array(900_000), { id, delayMs: 3_600_000 });
   await until(
     'a snapshot is stored',
-    async () => (await context.engine.capabilities.admin!.offsetRanges!('jobs.tl-snapshots', {}))[0]!.end > 0,
+    async () => (await context.engine.capabilities.admin.offsetRanges('jobs.tl-snapshots', {}))[0]!.end > 0,
   );
   await bus.enqueue(Jobs, new Uint8Array(1), { id: 'after', delayMs: 3_600_000 });
   // The attempt limit comes from the contract, which an inspector does not have.

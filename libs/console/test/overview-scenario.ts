@@ -63,9 +63,9 @@ export const titles = ({ problems }: Overview) => problems.map(({ title }) => ti
 /** Takes a system from empty over healthy to broken, and checks the three screens. Each engine must share one store. */
 export async function runOverviewScenario(createEngine: () => BusEngine, resources: Resources): Promise<void> {
   const server = await resources.console(createEngine());
-  const before = await server.engine.capabilities.listChannels!();
+  const before = await server.engine.capabilities.listChannels();
   expect(await server.get<Overview>('/overview')).toMatchObject({ status: 'unknown', problems: [], queues: [] });
-  expect(await server.engine.capabilities.listChannels!()).toEqual(before);
+  expect(await server.engine.capabilities.listChannels()).toEqual(before);
 
   const billing = resources.service('billing', createEngine());
   billing.subscribe(Orders, () => {});

@@ -194,8 +194,8 @@ function readOnlyTests(fixture: OperationsFixture) {
     const { app, api, engine } = fixture;
     await app.enqueue(queue('quiet', json<string>(), { tracked: true, partitions: 1 }), 'job', { id: 'one' });
     const stored = async () => ({
-      channels: (await engine.capabilities.listChannels!()).map(({ channel }) => channel).sort(),
-      jobLog: await engine.capabilities.admin!.offsetRanges!('quiet.tl-jobs', {}),
+      channels: (await engine.capabilities.listChannels()).map(({ channel }) => channel).sort(),
+      jobLog: await engine.capabilities.admin.offsetRanges('quiet.tl-jobs', {}),
     });
     await fixture.stats('quiet');
     const before = await stored();

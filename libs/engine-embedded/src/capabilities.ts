@@ -20,14 +20,14 @@ export const KNOWN_BEFORE_START: Partial<EngineCapabilities> = {
 /** All capabilities of the inner Kafka engine, except those that do not hold for a broker in this process. */
 export function embeddedCapabilities(inner: EngineCapabilities, options: EmbeddedOptions): EngineCapabilities {
   const { durable: _durable, retriableStart: _retriableStart, asBuffer: _asBuffer, ...forwarded } = inner;
-  const { plan: _plan, ...admin } = inner.admin ?? {};
+  const { plan: _plan, ...admin } = inner.admin;
   const emptyGroupMs = EMPTY_GROUP_MS['nodes' in options ? 'several' : 'alone'];
   const isDurable = (options.memory ?? false) === false;
   return {
     ...forwarded,
     ...(isDurable && { durable: true }),
     embedded: isDurable ? { dataDir: resolve(options.dataDir ?? DATA_DIR) } : {},
-    ...(inner.members && { members: { ...inner.members, emptyGroupMs } }),
+    members: { ...inner.members, emptyGroupMs },
     admin,
   };
 }

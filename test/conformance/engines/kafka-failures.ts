@@ -191,7 +191,7 @@ export function describeFailures(name: string, open: () => Promise<KillableServe
       // An uncommitted message would be redelivered if the session expired during the hang.
       await until(
         'the offset is committed',
-        async () => (await engine.capabilities.lag!(channel, `${channel}-g`)) === 0,
+        async () => (await engine.capabilities.lag(channel, `${channel}-g`)) === 0,
         WAIT_MS,
       );
       process.kill(server.pid, 'SIGSTOP');

@@ -8,7 +8,6 @@ export const REDIS_FEATURES = {
   nativeDelay: true,
   dedupes: true,
   transactions: false,
-  countsMembers: true,
   globalRates: true,
   globalConcurrency: true,
 } as const;

@@ -91,7 +91,7 @@ export class Trial {
     await engine.start();
     try {
       for (const { channel, group } of groups) {
-        const isEmpty = async () => (await engine.capabilities.members!.count(channel, group)) === 0;
+        const isEmpty = async () => (await engine.capabilities.members.count(channel, group)) === 0;
         await until(`${group} has no member`, isEmpty, RELEASE_MS);
       }
     } finally {

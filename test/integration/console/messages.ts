@@ -105,7 +105,7 @@ export function describeConsoleMessages(
       }
       const pastTheEnd = shop.api.get('/messages/record?channel=clicks&partition=0&offset=9999');
       await expect(pastTheEnd).rejects.toMatchObject({ status: 404 });
-      expect(await shop.engine.capabilities.listChannels!()).not.toContainEqual(
+      expect(await shop.engine.capabilities.listChannels()).not.toContainEqual(
         expect.objectContaining({ channel: 'missing' }),
       );
     });

@@ -10,8 +10,8 @@ import type { System } from './system.js';
 export function partitionCases(system: System): void {
   const partitionsOf = async (pattern: string): Promise<number> => {
     const { listChannels, admin } = wrapEngine(system.engine, {}).capabilities;
-    const own = (await listChannels!()).filter(({ channel }) => channel.split('.')[0] === pattern);
-    return (await Promise.all(own.map(({ channel }) => admin!.offsetRanges!(channel)))).flat().length;
+    const own = (await listChannels()).filter(({ channel }) => channel.split('.')[0] === pattern);
+    return (await Promise.all(own.map(({ channel }) => admin.offsetRanges(channel)))).flat().length;
   };
 
   it('creates three partitions for a request pattern, whose requests still reach every instance', async () => {

@@ -129,7 +129,7 @@ export function requestCases(system: System): void {
   it('reaches an @EventPattern with a warning, and leaves its topic a topic', async () => {
     const { server } = await system.serve([[EventPattern('seen'), (id) => id]]);
     expect(await lastValueFrom(system.client().send('seen', 7))).toBe(7);
-    expect(await busInternals(server.bus).connection.engine.capabilities.hasChannel!('seen.control')).toBe(false);
+    expect(await busInternals(server.bus).connection.engine.capabilities.hasChannel('seen.control')).toBe(false);
     expect(system.logs).toEqual([expect.stringContaining('its requests are stored in full')]);
   });
 

@@ -70,7 +70,7 @@ async function rangesOf(session: Session, isWanted: (channel: string) => boolean
   const redis = await session.redis();
   if (redis !== undefined) {
     const found = (await redis.overview(isWanted)).map(async ({ channel }) => {
-      const [range = EMPTY] = await redis.capabilities.admin!.offsetRanges!(channel);
+      const [range = EMPTY] = await redis.capabilities.admin.offsetRanges(channel);
       return [channel, range] as const;
     });
     return new Map(await Promise.all(found));

@@ -60,7 +60,7 @@ export async function inspectGroup(
 ): Promise<InspectedChannel & { inspected: InspectedGroup }> {
   for (const channel of await (
     await session.engine()
-  ).capabilities.admin!.inspect!()) {
+  ).capabilities.admin.inspect!()) {
     const inspected = channel.groups.find((each) => each.group === group);
     if (inspected !== undefined) return { ...channel, inspected };
   }
@@ -69,7 +69,7 @@ export async function inspectGroup(
 
 async function onRedis(session: Session, group: string): Promise<GroupPositions> {
   const engine = await session.engine();
-  const { moveGroup } = engine.capabilities.admin!;
+  const { moveGroup } = engine.capabilities.admin;
   const { channel, isWork, inspected } = await inspectGroup(session, group);
   if (isWork) throw new CliError(`group ${group} works on a queue; use "trunkline queues" or "trunkline dead redrive"`);
   const { members, partitions } = inspected;
@@ -85,7 +85,7 @@ async function onRedis(session: Session, group: string): Promise<GroupPositions>
     },
     async write(changes) {
       const targets = changes.map(({ partition, to }) => ({ channel, partition, offset: to }));
-      if (!(await moveGroup!({ group, targets, skipsUnfinished: true }))) throw activeGroup(group);
+      if (!(await moveGroup({ group, targets, skipsUnfinished: true }))) throw activeGroup(group);
     },
   };
 }

@@ -61,9 +61,9 @@ async function* announcements(
   const { listChannels, admin } = engine.capabilities;
   const suffix = sharedChannels().announcements.channel;
   try {
-    for (const { channel } of (await listChannels?.()) ?? []) {
+    for (const { channel } of await listChannels()) {
       if (!channel.endsWith(suffix)) continue;
-      for (const { partition, start, end } of (await admin?.offsetRanges?.(channel, times)) ?? []) {
+      for (const { partition, start, end } of await admin.offsetRanges(channel, times)) {
         const range = { partition, since: { offset: Math.max(start, end - limit) }, until: { offset: end } };
         for await (const { value } of readHistory({ engine, clock: nodeClock }, channel, range, session.signal))
           yield* parseIfValid(value);

@@ -19,7 +19,7 @@ export async function migrate(session: Session, name: string): Promise<void> {
   const stored = await findStored(session, name);
   // An interrupted migration can leave a queue that only looks plain.
   await leaveJobStore(session, name, stored);
-  const ofLog = await admin?.migrateToPartitions?.(await channelsOf(session, name), workersGroup(name));
+  const ofLog = await admin.migrateToPartitions?.(await channelsOf(session, name), workersGroup(name));
   const outcome = stored === undefined ? (ofLog ?? 'unchanged') : 'migrated';
   const text =
     outcome === 'migrated'

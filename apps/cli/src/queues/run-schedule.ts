@@ -18,7 +18,7 @@ export async function runSchedule(session: Session, given: string, atMs = Date.n
   // The channel of a schedule that was moved is an empty queue of the job store.
   if (
     stored === undefined &&
-    (!(await engine.capabilities.hasChannel!(channel)) || (await findStored(session, channel)))
+    (!(await engine.capabilities.hasChannel(channel)) || (await findStored(session, channel)))
   )
     throw new CliError(
       `there is no schedule ${given}; "trunkline schedules" lists them, and a stored one needs its id`,

@@ -40,7 +40,7 @@ export async function storedQueues(
 async function candidates(session: Session, isWanted: (channel: string) => boolean): Promise<readonly string[]> {
   const redis = await session.redis();
   if (redis !== undefined) {
-    const channels = await redis.capabilities.listChannels!();
+    const channels = await redis.capabilities.listChannels();
     return channels.filter(({ channel, isWork }) => isWork === true && isWanted(channel)).map(({ channel }) => channel);
   }
   if (!(await hasJobStore((await session.client()).cluster))) return [];

@@ -51,14 +51,14 @@ export async function consumeEngineGroup(
   );
   session.shutdown.addCleanup(() => subscription.close(CLOSE_TIMEOUT_MS));
   // The backlog at the start is the limit, or a busy topic would be read indefinitely.
-  if (!follow) limit = Math.min(limit, await engine.capabilities.lag!(topic, group));
+  if (!follow) limit = Math.min(limit, await engine.capabilities.lag(topic, group));
   const isDone = (): boolean => printed >= limit || stop.aborted;
   if (!isDone()) subscription.resume();
   while (!isDone()) {
     await sleep(nodeClock, POLL_MS);
     if (follow || isPrinting || isDone()) continue;
     // Other members may have consumed part of the backlog.
-    if ((await engine.capabilities.lag!(topic, group)) === 0) break;
+    if ((await engine.capabilities.lag(topic, group)) === 0) break;
     if (Date.now() - activeMs > session.timeoutMs) {
       const { reason = 'the remaining messages are assigned to other members' } = subscription.status();
       throw new CliError(`timed out reading ${topic} in group ${group}: ${reason}`);

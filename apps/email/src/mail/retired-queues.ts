@@ -26,7 +26,7 @@ export class RetiredQueues implements OnModuleInit {
   ) {}
 
   async onModuleInit(): Promise<void> {
-    if ((await this.bus.prepared.capabilities.hasChannel?.(RequestEmail.name)) !== true) return;
+    if (!(await this.bus.prepared.capabilities.hasChannel(RequestEmail.name))) return;
     this.bus.work(RequestEmail, (email) => this.emails.add(email).catch(retryLater));
     this.bus.work(ExpandNewsletter, async (batch) => {
       await this.newsletters.queueBatch(batch).catch(retryLater);

@@ -24,9 +24,8 @@ export interface MonitorDependencies extends Pick<BusContext, 'engine' | 'clock'
 }
 
 /**
- * Fails requests to a call that has no responders after `responderAbsenceMs`, instead of letting them time out. It
- * needs an engine that counts group members. Unless the limit is 0, it adds no work for a request that completes within
- * 500 ms.
+ * Fails requests to a call that has no responders after `responderAbsenceMs`, instead of letting them time out. Unless
+ * the limit is 0, it adds no work for a request that completes within 500 ms.
  *
  * `NO_RESPONDER` promises that a request has not run and never will. So the group must have been empty at every check
  * since the request was sent, and still be empty after its cancellation is stored. Otherwise it is `RESPONDER_LOST`.
@@ -52,9 +51,7 @@ export class ResponderMonitor<Pending extends AwaitingResponse> {
 
   /** Call it when a request to `call` starts waiting. */
   watch(call: string): void {
-    const { engine, limits } = this.deps;
-    if (!engine.capabilities.members) return;
-    if (limits.responderAbsenceMs === 0) void this.#checkNow(call);
+    if (this.deps.limits.responderAbsenceMs === 0) void this.#checkNow(call);
     this.#timer ??= this.deps.clock.after(POLL_MS, () => void this.#poll());
   }
 
@@ -93,8 +90,8 @@ export class ResponderMonitor<Pending extends AwaitingResponse> {
 
   async #isEmpty(call: string): Promise<boolean> {
     // A failed lookup does not prove that the group is empty.
-    const members = await this.deps.engine.capabilities
-      .members!.count(call, respondersGroup(call))
+    const members = await this.deps.engine.capabilities.members
+      .count(call, respondersGroup(call))
       .catch(() => undefined);
     if (members === 0) return true;
     for (const pending of this.#pendingOf(call)) this.#mayHaveRun.add(pending);

@@ -66,7 +66,8 @@ beforeEach(() => {
   delaysMs = {};
   deadlines = new Set();
   const engine = new SilentEngine({ clock });
-  Object.assign(engine.capabilities, { members: undefined }); // A silent server cannot report that there is no responder.
+  // A silent server cannot report that there is no responder.
+  Object.assign(engine.capabilities, { members: { count: () => Promise.reject(new Error('no response')) } });
   bus = new Bus({
     service: 'shop',
     engine,

@@ -4,13 +4,9 @@ import { TrunklineError } from './errors/error.js';
 export class MissingExternalTopic extends TrunklineError {}
 
 /** Rejects with `ENGINE_REFUSED` unless the owners of these channels have created them. */
-export async function requireExternal({ name, capabilities }: BusEngine, specs: readonly ChannelSpec[]): Promise<void> {
+export async function requireExternal({ capabilities }: BusEngine, specs: readonly ChannelSpec[]): Promise<void> {
   if (capabilities.createsExternalChannels) return;
   for (const { channel } of specs) {
-    if (capabilities.hasChannel === undefined) {
-      const detail = `external: true needs the capability hasChannel, which the ${name} engine lacks`;
-      throw new TrunklineError('UNSUPPORTED', `${channel}: ${detail}`);
-    }
     if (await capabilities.hasChannel(channel)) continue;
     const advice = 'its contract has external: true, so its owner must create it first';
     throw new MissingExternalTopic(

@@ -21,8 +21,8 @@ export async function warnOfStoredQueue({ channels, engine, logger }: GroupLooku
   if (queueOfWorkers(name) !== undefined || channels.contractOf(name) !== undefined) return;
   const group = workersGroup(name);
   // The caller may lack the permission for this lookup.
-  const ranges = await engine.capabilities.admin?.offsetRanges?.(deadLetterSpec(group).channel).catch(() => []);
-  if (ranges !== undefined && ranges.length > 0) logger.warn(advice(name, 'queue', group));
+  const ranges = await engine.capabilities.admin.offsetRanges(deadLetterSpec(group).channel).catch(() => []);
+  if (ranges.length > 0) logger.warn(advice(name, 'queue', group));
 }
 
 function advice(name: string, kind: string, group: string): string {

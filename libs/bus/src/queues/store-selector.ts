@@ -95,7 +95,7 @@ export class StoreSelector {
     // Both names may contain dots.
     for (let at = 1; at < parts.length; at++) {
       const [channel, name] = [channelFor(parts.slice(0, at).join('.'), 'schedules'), parts.slice(at).join('.')];
-      if ((await this.deps.engine.capabilities.hasChannel?.(channel)) !== true) continue;
+      if (!(await this.deps.engine.capabilities.hasChannel(channel))) continue;
       const store = await this.find(channel);
       if ((await store?.hasKind(name)) === true) return { name, channel, store: store! };
     }
@@ -166,10 +166,11 @@ export class StoreSelector {
     let store = await this.find(channel).catch(async (reason: unknown) => {
       // Rights that were granted for the log-based store do not cover the service's queue.
       const isDenied = reason instanceof TrunklineError && reason.code === 'ENGINE_REFUSED';
-      if (isDenied && (await this.#exists(ticks.name))) return undefined;
+      if (isDenied && (await this.deps.engine.capabilities.hasChannel(ticks.name))) return undefined;
       throw reason;
     });
-    if ((await store?.hasKind(name)) !== true && (await this.#exists(ticks.name))) return onLog();
+    if ((await store?.hasKind(name)) !== true && (await this.deps.engine.capabilities.hasChannel(ticks.name)))
+      return onLog();
     store ??= await this.open(channel);
     if (store !== undefined) this.#stateOf(ticks.name).isStoredSchedule = true;
     return store ?? onLog();
@@ -223,7 +224,7 @@ export class StoreSelector {
   async #forgetIfPlain(name: string, state: QueueState): Promise<void> {
     const store = state.currentBackend;
     if (store === undefined || this.#jobs?.disownDrained === undefined) return;
-    if ((await this.#jobs.find(name)) !== undefined || !(await this.#exists(name))) return;
+    if ((await this.#jobs.find(name)) !== undefined || !(await this.deps.engine.capabilities.hasChannel(name))) return;
     await store.idle(); // Later calls must not overtake its pending ones.
     if (state.currentBackend !== store) return;
     state.choice = UNDECIDED;
@@ -292,9 +293,5 @@ export class StoreSelector {
     const store = this.deps.serverStore(name, stored);
     stored.onDisowned?.(() => this.forget(name, store));
     return store;
-  }
-
-  async #exists(channel: string): Promise<boolean> {
-    return (await this.deps.engine.capabilities.hasChannel?.(channel)) ?? true;
   }
 }

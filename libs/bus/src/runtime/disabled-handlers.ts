@@ -12,7 +12,7 @@ import { subscriberGroup } from '../topics/subscriber.js';
 import { type TopicPattern, applicationTopics, matchedTopic, matches } from '../topics/topic-pattern.js';
 
 type AnyTopic = Topic<unknown, never>;
-type Count = () => Promise<number | undefined> | undefined;
+type Count = () => Promise<number>;
 
 /** The subscribers and schedules that only the service's other processes run, so that those can scale from zero. */
 export class DisabledHandlers {
@@ -20,7 +20,7 @@ export class DisabledHandlers {
   readonly #patterns: (readonly [TopicPattern<unknown>, SubscribeOptions])[] = [];
   readonly #schedules: DueRuns[] = [];
   /** A group has at most one lookup in flight, which its kinds and concurrent scrapes share. */
-  readonly #pending = new Map<string, Promise<number | undefined>>();
+  readonly #pending = new Map<string, Promise<number>>();
 
   constructor(private readonly deps: DueRunsDependencies & Pick<BusContext, 'names'>) {}
 
@@ -40,14 +40,13 @@ export class DisabledHandlers {
     const { lag, listChannels } = engineFor(this.deps.engine, 'topics').capabilities;
     const found = new Map<string, DisabledHandlerLag>();
     const read = async (channel: string, group: string, count: Count): Promise<void> => {
-      const value = await this.#shared(group, count);
-      if (value !== undefined) found.set(group, { channel, group, lag: value });
+      found.set(group, { channel, group, lag: await this.#shared(group, count) });
     };
     const readTopic = async (topic: AnyTopic, options: SubscribeOptions): Promise<void> => {
       const group = subscriberGroup(this.deps, topic, options);
-      await read(topic.name, group, () => lag?.(topic.name, group));
+      await read(topic.name, group, () => lag(topic.name, group));
     };
-    const listing = this.#patterns.length > 0 ? listChannels?.() : undefined;
+    const listing = this.#patterns.length > 0 ? listChannels() : undefined;
     const lookups = [
       ...this.#topics.map((subscriber) => readTopic(...subscriber)),
       ...this.#schedules.map((runs) => read(runs.channel, workersGroup(runs.channel), () => runs.count())),
@@ -63,8 +62,8 @@ export class DisabledHandlers {
   }
 
   #shared(group: string, count: Count): ReturnType<Count> {
-    const pending = this.#pending.get(group) ?? count()?.finally(() => this.#pending.delete(group));
-    if (pending !== undefined) this.#pending.set(group, pending);
+    const pending = this.#pending.get(group) ?? count().finally(() => this.#pending.delete(group));
+    this.#pending.set(group, pending);
     return pending;
   }
 }

@@ -57,12 +57,12 @@ export class InitialTopicStore {
 
   /** Whether a group has a position in a topic. False if the engine cannot tell. */
   async hasPosition(topic: string, group: string): Promise<boolean> {
-    return (await unlessRefused(this.deps.engine.capabilities.hasPosition?.(topic, group))) ?? false;
+    return (await unlessRefused(this.deps.engine.capabilities.hasPosition(topic, group))) ?? false;
   }
 
   /** The age of the oldest event that a group has not handled. It is 0 if there is none or the engine cannot tell. */
   async backlogAgeMs(topic: string, group: string): Promise<number> {
-    const oldestMs = await unlessRefused(this.deps.engine.capabilities.oldestUnfinished?.(topic, group));
+    const oldestMs = await unlessRefused(this.deps.engine.capabilities.oldestUnfinished(topic, group));
     return oldestMs === undefined ? 0 : this.deps.clock.nowMs() - oldestMs;
   }
 

@@ -18,8 +18,8 @@ export function newGroupCheck(
   const untilMs = clock.nowMs() - RECENT_MINUTES * 60_000;
   return async () => {
     const { hasPosition, admin } = engineOf(engine, topic).capabilities;
-    if (untilMs <= 0 || (await hasPosition?.(topic, group)) !== false) return;
-    const ranges = (await admin?.offsetRanges?.(topic, { untilMs })) ?? [];
+    if (untilMs <= 0 || (await hasPosition(topic, group))) return;
+    const ranges = await admin.offsetRanges(topic, { untilMs });
     if (ranges.every(({ start, end }) => start >= end)) return;
     throw new TrunklineError(
       'MISUSE',

@@ -135,7 +135,7 @@ export class PeerKinds {
     const { members } = engine.capabilities;
     let count = Infinity;
     await this.#service.open();
-    if (members !== undefined && this.#service.isReading) {
+    if (this.#service.isReading) {
       const counting = members.count(checked.topic, group).then(
         (found) => void (count = found),
         () => {}, // Its members are then unknown.

@@ -67,7 +67,7 @@ export class TopicDiscovery {
     const waiting = this.subscribers;
     try {
       // The events of a topic that is found late may have expired, and a broadcast subscriber would skip them.
-      const listed = await engineFor(this.deps.engine, 'topics').capabilities.listChannels!({ isExact: true });
+      const listed = await engineFor(this.deps.engine, 'topics').capabilities.listChannels({ isExact: true });
       const topicsOf = ({ pattern }: PatternSubscriber): string[] => this.#topics(listed, isMixed(pattern));
       if (this.#state === 'running')
         await Promise.all(waiting.map((subscriber) => subscriber.prepare(topicsOf(subscriber))));

@@ -104,7 +104,7 @@ export async function applyReset(
   try {
     if (isPaused) await subscribers!.moveTo(targets, { skipUnfinished: !keepsUnfinished, timeoutMs: MOVE_TIMEOUT_MS });
     else if (inventory.admin !== undefined) await alterOffsets(inventory.admin, group, moves);
-    else if (!(await context.engine.capabilities.admin!.moveGroup!({ group: name, targets, skipsUnfinished: true })))
+    else if (!(await context.engine.capabilities.admin.moveGroup({ group: name, targets, skipsUnfinished: true })))
       throw new HttpError(409, activeGroupText(name));
   } catch (reason) {
     if (reason instanceof TrunklineError && reason.code === 'TIMED_OUT')
@@ -156,8 +156,6 @@ export function requireGroup({ groups, groupsError }: ClusterState, name: string
 
 async function currentGroup({ context, inventory }: ResetDependencies, name: string): Promise<CurrentGroup> {
   const { engine, bus, sharedTopicPrefix } = context;
-  if (inventory.admin === undefined && engine.capabilities.admin?.moveGroup === undefined)
-    throw new HttpError(501, `The ${engine.name} engine cannot reset offsets.`);
   inventory.invalidate();
   const state = await inventory.clusterWithWorkers();
   const group = requireGroup(state, name);

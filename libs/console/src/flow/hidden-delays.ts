@@ -5,7 +5,7 @@ import { hasRole } from '@trunkline/kernel';
 export async function hidesDelayedJobs({ capabilities }: BusEngine): Promise<boolean> {
   const { nativeDelay, jobs, listChannels } = capabilities;
   if (nativeDelay !== true) return false;
-  if (jobs === undefined || listChannels === undefined) return true;
+  if (jobs === undefined) return true;
   const queues = (await listChannels()).filter(({ channel, isWork }) => isWork === true && !hasRole(channel, 'high'));
   return (await Promise.all(queues.map(({ channel }) => jobs.find(channel)))).includes(undefined);
 }

@@ -26,7 +26,7 @@ export class QueueBacklogs {
 
   /** A queue that cannot be read is left out. */
   async measure(): Promise<readonly Backlog[]> {
-    const listed = await engineFor(this.context.engine, 'rest').capabilities.admin?.workChannels?.();
+    const listed = await engineFor(this.context.engine, 'rest').capabilities.admin.workChannels?.();
     if (listed === undefined) return await this.#fromCluster(await this.inventory.cluster());
     const channels = new Set(listed.map(({ channel }) => channel));
     const queues = listed.filter(({ channel }) => !isAuxiliary(channel, (name) => channels.has(name)));
@@ -58,13 +58,12 @@ export class QueueBacklogs {
 
   async #log(name: string, existing: ReadonlySet<string>): Promise<readonly Backlog[]> {
     const { lag, oldestUnfinished, members } = engineFor(this.context.engine, 'rest').capabilities;
-    if (lag === undefined || oldestUnfinished === undefined) return [];
     const group = workersGroup(name);
     const channels = [name, channelFor(name, 'high')].filter((channel) => existing.has(channel));
     const unfinished = sum(await Promise.all(channels.map((channel) => lag(channel, group))));
     const times = unfinished === 0 ? [] : await Promise.all(channels.map((each) => oldestUnfinished(each, group)));
-    const workers = await members?.count(name, group);
-    return [{ name, unfinished, oldestAtMs: earliest(times), ...(workers !== undefined && { workers }) }];
+    const workers = await members.count(name, group);
+    return [{ name, unfinished, oldestAtMs: earliest(times), workers }];
   }
 
   /** On brokers, only the groups show which topics are queues. */

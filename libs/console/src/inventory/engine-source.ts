@@ -11,7 +11,7 @@ export class EngineSource implements Source {
 
   async state(): Promise<ClusterState> {
     const { engine, clock } = this.context;
-    if (engine.capabilities.admin?.inspect === undefined) {
+    if (engine.capabilities.admin.inspect === undefined) {
       throw new HttpError(501, `the ${engine.name} engine cannot list its channels and groups`);
     }
     const channels = await engine.capabilities.admin.inspect();

@@ -159,11 +159,11 @@ export class Inventory {
   /** The stored offsets of one channel, from `sinceMs` on, without the cache. Empty if the channel does not exist. */
   async currentRanges(channel: string, sinceMs?: number): Promise<LogRange[]> {
     if (!CHANNEL_NAME.test(channel)) return [];
-    const ranges = await this.context.engine.capabilities.admin?.offsetRanges?.(
+    const ranges = await this.context.engine.capabilities.admin.offsetRanges(
       channel,
       sinceMs === undefined ? {} : { sinceMs },
     );
-    return (ranges ?? []).map((range) => ({ channel, ...range }));
+    return ranges.map((range) => ({ channel, ...range }));
   }
 
   /** Makes the next calls load again. Call it after a change, and before a decision that needs the current state. */

@@ -1,4 +1,4 @@
-import type { BusEngine, PartitionRange, TimeRange } from '@trunkline/bus/engine';
+import type { BusEngine, TimeRange } from '@trunkline/bus/engine';
 import { asError, baseOf, hasRole } from '@trunkline/kernel';
 import { HttpError } from '../core/route.js';
 import type { UnreadChannel } from './api-types.js';
@@ -18,7 +18,6 @@ export interface ChannelList {
 
 /** The existing channels, sorted by name. */
 export async function listChannels(engine: BusEngine): Promise<ChannelList> {
-  if (engine.capabilities.listChannels === undefined) throw unsupported(engine);
   const names = new Set((await engine.capabilities.listChannels()).map(({ channel }) => channel).toSorted());
   const isInternal = (name: string): boolean =>
     name.startsWith('_') ||
@@ -33,7 +32,7 @@ export async function requireChannel(
   channel: string,
   times: TimeRange = {},
 ): Promise<readonly ChannelRange[]> {
-  const ranges = await offsetRanges(engine, channel, times);
+  const ranges = await engine.capabilities.admin.offsetRanges(channel, times);
   if (ranges.length === 0) throw new HttpError(404, `The channel ${channel} does not exist.`);
   return ranges.map((range) => ({ channel, ...range }));
 }
@@ -51,7 +50,6 @@ export async function planScan(
   times: TimeRange,
   signal: AbortSignal,
 ): Promise<ScanPlan> {
-  if (engine.capabilities.admin?.offsetRanges === undefined) throw unsupported(engine);
   const ranges: ChannelRange[] = [];
   const unread: UnreadChannel[] = [];
   const queue = channels.values();
@@ -59,7 +57,7 @@ export async function planScan(
     for (const channel of queue) {
       try {
         signal.throwIfAborted();
-        const found = await offsetRanges(engine, channel, times);
+        const found = await engine.capabilities.admin.offsetRanges(channel, times);
         ranges.push(...found.filter(({ start, end }) => start < end).map((range) => ({ channel, ...range })));
       } catch (reason) {
         unread.push({ channel, reason: asError(reason).message });
@@ -68,13 +66,4 @@ export async function planScan(
   };
   await Promise.all(Array.from({ length: PARALLEL_LOOKUPS }, lookUp));
   return { ranges, unread };
-}
-
-function offsetRanges(engine: BusEngine, channel: string, times: TimeRange): Promise<readonly PartitionRange[]> {
-  if (engine.capabilities.admin?.offsetRanges === undefined) throw unsupported(engine);
-  return engine.capabilities.admin.offsetRanges(channel, times);
-}
-
-function unsupported({ name }: BusEngine): HttpError {
-  return new HttpError(501, `The ${name} engine cannot list its channels and offsets, so it cannot be searched.`);
 }

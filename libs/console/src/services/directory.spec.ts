@@ -54,7 +54,7 @@ async function receive(service: string, changes: Partial<Announcement> = {}) {
 it('does not create the topic, and follows it once it exists', async () => {
   await directory.ready();
   expect(directory.status()).toMatchObject({ state: 'absent', reason: expect.stringContaining('does not exist') });
-  expect(await engine.capabilities.listChannels!()).toEqual([]);
+  expect(await engine.capabilities.listChannels()).toEqual([]);
   await receive('shop');
   await receive('billing');
   expect(services()).toEqual(['shop', 'billing']);

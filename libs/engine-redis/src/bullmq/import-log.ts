@@ -51,8 +51,8 @@ export class ImportLog {
   /** It reads only the end of the log, and needs no `load`. */
   async findCheckpoint(version: string, signal: AbortSignal): Promise<Checkpoint | undefined> {
     const { hasChannel, admin } = this.engine.capabilities;
-    if (!(await hasChannel!(this.#channel))) return undefined;
-    const end = (await admin?.offsetRanges?.(this.#channel))?.[0]?.end ?? 0;
+    if (!(await hasChannel(this.#channel))) return undefined;
+    const end = (await admin.offsetRanges(this.#channel))[0]?.end ?? 0;
     let found: Checkpoint | undefined;
     await this.#read(Math.max(0, end - TAIL_RECORDS), signal, ({ source, checkpoint }) => {
       if (source === this.source && checkpoint?.version === version) found = checkpoint;
@@ -86,7 +86,7 @@ export class ImportLog {
 
   async #read(from: number, signal: AbortSignal, apply: (batch: Batch) => void): Promise<void> {
     const { engine } = this;
-    if (!(await engine.capabilities.hasChannel!(this.#channel))) return;
+    if (!(await engine.capabilities.hasChannel(this.#channel))) return;
     const records = readHistory({ engine, clock: nodeClock }, this.#channel, { since: { offset: from } }, signal);
     for await (const { value, offset } of records) {
       try {

@@ -218,12 +218,12 @@ describe('a start-up hook', () => {
     const engine = memory();
     await inHook(
       'onApplicationBootstrap',
-      async () => expect(await engine.capabilities.members!.count('jobs', 'jobs.workers')).toBe(0),
+      async () => expect(await engine.capabilities.members.count('jobs', 'jobs.workers')).toBe(0),
       {
         engine,
       },
     );
-    expect(await engine.capabilities.members!.count('jobs', 'jobs.workers')).toBe(1);
+    expect(await engine.capabilities.members.count('jobs', 'jobs.workers')).toBe(1);
   });
 
   it('is followed by a failed start-up and a closed engine if a handler cannot subscribe', async () => {

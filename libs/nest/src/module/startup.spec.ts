@@ -160,8 +160,8 @@ describe('handlers that are turned off', () => {
     await api.get(Bus).enqueue(SendEmail, email, { delayMs: 5_000 });
     await test.time.advance(120_000);
     expect(await api.get(TrunklineHealthIndicator).check()).toMatchObject({ trunkline: { status: 'up', lanes: [] } });
-    expect(await test.engine.capabilities.members!.count('email.send', 'email.send.workers')).toBe(0);
-    expect(await test.engine.capabilities.lag!('email.send', 'email.send.workers')).toBeGreaterThan(0);
+    expect(await test.engine.capabilities.members.count('email.send', 'email.send.workers')).toBe(0);
+    expect(await test.engine.capabilities.lag('email.send', 'email.send.workers')).toBeGreaterThan(0);
     expect(api.get(Bus).contracts).toEqual([SendEmail]); // No schedule has sent a tick.
 
     const worker = await start(test.override(builder()));

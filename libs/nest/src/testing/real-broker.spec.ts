@@ -101,7 +101,7 @@ it('keeps delayed jobs where the same engine keeps them outside a test', async (
   const Reminders = queue('reminders', json<string>());
   const topicsAfterDelay = async (sender: Bus): Promise<string[]> => {
     await sender.enqueue(Reminders, 'tomorrow', { delayMs: 86_400_000 });
-    const channels = await busInternals(sender).connection.engine.capabilities.listChannels!();
+    const channels = await busInternals(sender).connection.engine.capabilities.listChannels();
     return channels
       .map(({ channel }) => channel)
       .filter((name) => /^reminders|^trunkline\.delays/.test(name))

@@ -50,9 +50,9 @@ export class ReplyTopics {
   async #isQueue(name: string): Promise<boolean> {
     const { hasChannel, jobs } = this.engine.capabilities;
     // A queue that this process may not see is one that it cannot write to either.
-    const exists = (channel: string): Promise<boolean> | undefined => hasChannel?.(channel).catch(falseIfDenied);
-    if ((await exists(name)) !== true) return false;
-    return (await jobs?.find(name)) !== undefined || (await exists(channelFor(workersGroup(name), 'dead'))) === true;
+    const exists = (channel: string): Promise<boolean> => hasChannel(channel).catch(falseIfDenied);
+    if (!(await exists(name))) return false;
+    return (await jobs?.find(name)) !== undefined || (await exists(channelFor(workersGroup(name), 'dead')));
   }
 }
 

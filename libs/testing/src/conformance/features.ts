@@ -13,7 +13,6 @@ export function featuresOf(capabilities: EngineCapabilities) {
     nativeDelay: capabilities.nativeDelay === true,
     dedupes: capabilities.dedupes === true,
     transactions: capabilities.transactions === true,
-    countsMembers: capabilities.members !== undefined,
     globalRates: capabilities.rates !== undefined,
     globalConcurrency: capabilities.permits !== undefined,
   };

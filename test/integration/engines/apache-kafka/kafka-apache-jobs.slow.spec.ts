@@ -89,7 +89,7 @@ describeUnless(ownKafkaSkipReason, 'the retention of jobs on Apache Kafka', () =
     until(`${name} has the retention ${expected}`, async () => (await retentionOf(name)) === expected);
 
   async function storedIn(name: string) {
-    const ranges = await cluster.operator.capabilities.admin!.offsetRanges!(name);
+    const ranges = await cluster.operator.capabilities.admin.offsetRanges(name);
     return ranges.reduce((sum, { start, end }) => sum + end - start, 0);
   }
 
@@ -185,7 +185,7 @@ describeUnless(ownKafkaSkipReason, 'the retention of jobs on Apache Kafka', () =
     const hasLag = (count: number) =>
       until(
         `${count} jobs are unfinished`,
-        async () => (await cluster.operator.capabilities.lag!(Jobs.name, `${Jobs.name}.workers`)) === count,
+        async () => (await cluster.operator.capabilities.lag(Jobs.name, `${Jobs.name}.workers`)) === count,
         WAIT_MS,
       );
     try {
@@ -286,7 +286,7 @@ describeUnless(ownKafkaSkipReason, 'the retention of jobs on Apache Kafka', () =
     bus.schedule('report', every(3_600_000), ({ atMs }) => void runs.push(atMs));
     await bus.start();
     const { lag } = cluster.operator.capabilities;
-    await until('the ticks are finished', async () => (await lag!(channel, `${channel}.workers`)) === 0, WAIT_MS);
+    await until('the ticks are finished', async () => (await lag(channel, `${channel}.workers`)) === 0, WAIT_MS);
     await bus.drain(WAIT_MS);
     const oldRuns = runs.filter((atMs) => atMs < Date.now() - DAY_MS);
     expect({ oldRuns, stored: await storedIn(channel), warnings }).toEqual({ oldRuns: [], stored: 200, warnings: [] });

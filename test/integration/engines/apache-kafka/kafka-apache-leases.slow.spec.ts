@@ -63,7 +63,7 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'leases on Apac
   }
 
   const drained = (channel: string) =>
-    until('no job is left', async () => (await operator.capabilities.lag!(channel, channel)) === 0, WAIT_MS);
+    until('no job is left', async () => (await operator.capabilities.lag(channel, channel)) === 0, WAIT_MS);
 
   beforeAll(async () => {
     server = await startApacheKafka({ port: PORT, properties: PROPERTIES });
@@ -77,7 +77,7 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'leases on Apac
 
   it('shares one partition among workers, and keeps jobs that outlast the lock', async () => {
     await send('long', 'a', 'b', 'c');
-    expect(await operator.capabilities.lag!('long', 'long')).toBe(3);
+    expect(await operator.capabilities.lag('long', 'long')).toBe(3);
     const started: string[] = [];
     let endMs = Infinity;
     const handler = async (delivery: Delivery) => {
@@ -85,11 +85,11 @@ describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'leases on Apac
       if (number === 3) endMs = Date.now() + 2 * LOCK_MS;
       await until('the job ends', () => Date.now() > endMs, WAIT_MS);
       // The jobs end in turn, because simultaneous acknowledgements can leave Kafka's lag stale (apache/kafka#23112).
-      await until('it is next', async () => (await operator.capabilities.lag!('long', 'long')) <= number, WAIT_MS);
+      await until('it is next', async () => (await operator.capabilities.lag('long', 'long')) <= number, WAIT_MS);
     };
     const workers = await Promise.all([1, 2, 3, 4].map(() => work('long', handler)));
     expect(workers.map((worker) => worker.status().sharing)).toEqual(Array(4).fill('leases'));
-    expect(await operator.capabilities.members!.count('long', 'long')).toBe(4);
+    expect(await operator.capabilities.members.count('long', 'long')).toBe(4);
     await drained('long');
     expect(started.toSorted()).toEqual(['a', 'b', 'c']);
   });

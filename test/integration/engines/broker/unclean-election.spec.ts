@@ -263,7 +263,7 @@ it('reports and migrates the corrected progress of stopped queues', async () => 
   // The finished ranges in the commit of `blocked` are corrected only by its next owner.
   const backlogs = await Promise.all(queues.slice(0, 2).map((one) => sender.backlog(one)));
   expect(backlogs.map(({ jobs }) => jobs)).toEqual([6, 6]);
-  await engine.capabilities.admin!.migrateToPartitions!(['leased'], await groupOf('leased'));
+  await engine.capabilities.admin.migrateToPartitions!(['leased'], await groupOf('leased'));
   await expectHandled(NEW, 'leased');
 });
 

@@ -46,8 +46,8 @@ it('runs the delayed jobs of a key that fall due during a move once, in the orde
   await until('the take', async () => (await moves.hold('mails', 'a', 5_000)) && (await moves.take('mails', 'a')));
   await until('all jobs to be due', () => Date.now() > firstMs + JOBS * 20);
   await Promise.all([start(true, true), start(true, true)]);
-  await until('the copies', async () => (await lag!(LOG, `${LOG}.keepers`)) === 0, WAIT_MS);
-  await until('the jobs', async () => (await lag!('mails', 'mails.workers')) === 0, WAIT_MS);
+  await until('the copies', async () => (await lag(LOG, `${LOG}.keepers`)) === 0, WAIT_MS);
+  await until('the jobs', async () => (await lag('mails', 'mails.workers')) === 0, WAIT_MS);
   expect(handled).toEqual([-1, ...times.toSorted((a, b) => a - b)]);
   expect((await (await jobs!.find('mails'))!.stats()).counts.delayed).toBe(1);
 });

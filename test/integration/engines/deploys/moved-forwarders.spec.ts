@@ -48,7 +48,7 @@ it('runs a job once although its forwarder repeats it, as one does that is stopp
   const { bus, engine } = create((worker) => worker.work(Mails, (mail) => void handled.push(mail)), twice);
   await bus.start();
   await bus.enqueue(Mails, 'later', { delayMs: 50 });
-  const lag = engine.capabilities.lag!;
+  const lag = engine.capabilities.lag;
   await until('the job has run', () => handled.length > 0, WAIT_MS);
   await until('the log is empty', async () => (await lag('mails.tl-delays', 'mails.tl-delays.keepers')) === 0, WAIT_MS);
   await until('the queue is empty', async () => (await lag('mails', 'mails.workers')) === 0, WAIT_MS);
@@ -65,12 +65,12 @@ it('does not revive a cancelled job that a sender forwards after the move', asyn
   const { jobs, lag } = engine.capabilities;
   const moves = jobs!.moves!;
   await until('the take', async () => (await moves.hold('reports', 'a', 5_000)) && (await moves.take('reports', 'a')));
-  const isForwarded = async () => (await lag!('reports.tl-delays', 'reports.tl-delays.keepers')) === 0;
+  const isForwarded = async () => (await lag('reports.tl-delays', 'reports.tl-delays.keepers')) === 0;
   await until('the sender has forwarded both', isForwarded, WAIT_MS);
 
   const handled: string[] = [];
   const worker = create((each) => each.work(Reports, (name) => void handled.push(name)));
   await worker.bus.start();
-  await until('the queue is empty', async () => handled.length > 0 && (await lag!('reports', 'reports.workers')) === 0);
+  await until('the queue is empty', async () => handled.length > 0 && (await lag('reports', 'reports.workers')) === 0);
   expect(handled).toEqual(['kept']);
 });

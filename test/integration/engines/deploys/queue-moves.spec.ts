@@ -165,8 +165,8 @@ describe('on one broker', () => {
       await api.enqueue(Reports, 'second', { priority: 'high' });
       await until('the second job has run', () => seen.length === 2);
       // Only the log-based store has a topic for the high priority.
-      const { offsetRanges } = (await connect(broker.bootstrap)).capabilities.admin!;
-      expect((await offsetRanges!(`${Reports.name}.high`)).filter(({ end }) => end > 0)).toHaveLength(1);
+      const { offsetRanges } = (await connect(broker.bootstrap)).capabilities.admin;
+      expect((await offsetRanges(`${Reports.name}.high`)).filter(({ end }) => end > 0)).toHaveLength(1);
       expect(warnings).toEqual([expect.stringContaining(`queue ${Reports.name} has one partition`)]);
     } finally {
       await Promise.all([api.close(), worker.close()]);

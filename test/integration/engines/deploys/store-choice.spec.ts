@@ -95,7 +95,7 @@ function describeChoice(startServer: typeof startBroker, isBroker: boolean): voi
     const jobs = queue(`relayed-${stage}`, json<number>(), { partitions: 3, ...options });
     const [sender, relay] = [await start(), await start()];
     expect(await relay.prepared.send([await sender.prepared.create(jobs, 1)])).toEqual([undefined]);
-    const ranges = await busInternals(relay).connection.engine.capabilities.admin!.offsetRanges!(jobs.name);
+    const ranges = await busInternals(relay).connection.engine.capabilities.admin.offsetRanges(jobs.name);
     expect({ stage: await stageOf(jobs.name), partitions: ranges.length }).toEqual({ stage, partitions: 3 });
     const headers = await new Promise((resolve) => sender.work(jobs, (_, job) => resolve([...job.headers.keys()])));
     expect(headers).not.toContain('tl-queue');

@@ -38,7 +38,7 @@ it('deletes only the finished jobs of log-based queues, also on the replicas tha
   const all: Queue<string>[] = [...WORKED, Unworked];
   await engine.ensure(all.map(({ name }) => ({ channel: name, partitions: 1, isWork: true })));
   await sender.enqueue(Unworked, 'waiting');
-  await until('the sender has marked its queue', () => engine.capabilities.hasChannel!('unworked.workers.dead'));
+  await until('the sender has marked its queue', () => engine.capabilities.hasChannel('unworked.workers.dead'));
   const work = (job: string) => (job === 'finished' ? undefined : Promise.reject(new Error('not yet')));
   await Promise.all(WORKED.map((each) => bus.work(each, work).ready()));
   const changes = all.map(({ name }) => ({ type: 'topic', name, set: EXPIRING }) as const);

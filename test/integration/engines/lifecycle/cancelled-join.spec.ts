@@ -20,7 +20,7 @@ async function expectCancelled(engine: BusEngine): Promise<void> {
   late.abort();
   await publish(engine, 'orders', ['placed']);
   await until('it has arrived', () => seen.length > 0);
-  const members = await engine.capabilities.members!.count('orders', mode.group);
+  const members = await engine.capabilities.members.count('orders', mode.group);
   expect({ seen, members }).toEqual({ seen: ['joined'], members: 1 });
 }
 

@@ -61,7 +61,7 @@ it('a deploy proceeds beside a stopped member, which keeps its partition and its
   silent.child.kill('SIGUSR2');
   await until(
     'all events are committed',
-    async () => (await engine.capabilities.lag!('orders', 'billing')) === 0,
+    async () => (await engine.capabilities.lag('orders', 'billing')) === 0,
     20_000,
   );
   expect(next.handled).toEqual([`${freed}/1`]);

@@ -147,11 +147,11 @@ class Trial {
       routesCalls: (rest ?? operator).capabilities.calls !== undefined,
       until: wait,
       joined: (group) =>
-        wait(`${group} has a member`, async () => (await operator.capabilities.members!.count('', group)) > 0),
+        wait(`${group} has a member`, async () => (await operator.capabilities.members.count('', group)) > 0),
       written: (topic, count = 1) =>
         wait(`${topic} has ${count} records`, async () => {
           if (rest !== undefined && topic.endsWith('.workers.dead'))
-            return (await rest.capabilities.admin!.offsetRanges!(topic)).some(({ end }) => end >= count);
+            return (await rest.capabilities.admin.offsetRanges(topic)).some(({ end }) => end >= count);
           const end = { topic, partition: 0, at: 'latest' } as const;
           return ((await admin.offsets.list([end])).value(end).offset ?? 0) >= count;
         }),

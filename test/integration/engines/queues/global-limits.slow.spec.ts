@@ -50,7 +50,7 @@ describe('global limits on three brokers', () => {
       await cluster.waitUntilHealthy();
     }
     for (const node of cluster.nodes) await send('jobs', `without ${node}`);
-    expect(await engine.capabilities.lag!('jobs', 'nobody')).toBe(4);
+    expect(await engine.capabilities.lag('jobs', 'nobody')).toBe(4);
   }, 180_000);
 
   it('reject a dedupe window that outlasts the retention, and invalid limits', async () => {

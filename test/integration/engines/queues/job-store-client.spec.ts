@@ -220,12 +220,12 @@ it('reports the members and the lag of the group of a queue', async () => {
   await first.settle((await first.claim({ ...DEMAND, count: 2 }, NEVER)).jobs.slice(1).map(completed));
   const { members, lag } = (await start()).engine.capabilities;
   const group = `${channel}.workers`;
-  expect({ members: await members!.count(channel, group), lag: await lag!(channel, group) }).toEqual({
+  expect({ members: await members.count(channel, group), lag: await lag(channel, group) }).toEqual({
     members: 2,
     lag: 4,
   });
   await second.close();
-  expect(await members!.count(channel, group)).toBe(1);
+  expect(await members.count(channel, group)).toBe(1);
 });
 
 it('restarts the keyed jobs of an earlier embedded process without waiting for their leases', async () => {

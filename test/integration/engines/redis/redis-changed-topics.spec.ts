@@ -15,7 +15,7 @@ describeUnless(whyLeftOut('redis-server'), 'a channel on Redis that is deleted a
     const group = await collect(older, 'prices', { kind: 'group', group: 'shop' });
     const broadcast = await collect(older, 'prices', { kind: 'broadcast' });
     await publish(older, 'prices', numbered('old', 20));
-    await until('the old messages are committed', async () => (await older.capabilities.lag!('prices', 'shop')) === 0);
+    await until('the old messages are committed', async () => (await older.capabilities.lag('prices', 'shop')) === 0);
 
     // One script, so that the running process cannot restore the old settings in between.
     const settings = `'partitions', ${partitions}, 'retentionMs', 60000, 'brief', 0`;

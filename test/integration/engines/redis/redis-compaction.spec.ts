@@ -100,7 +100,7 @@ describeUnless(whyLeftOut('redis-server'), 'a compacted topic on Redis', () => {
     await write(writer, 'audited', updates(5, 1));
     await writer.close(); // It runs a last step.
     const { values } = await collect(engine, 'audited', group);
-    await until('the group has no lag', async () => (await engine.capabilities.lag!('audited', 'audit')) === 0);
+    await until('the group has no lag', async () => (await engine.capabilities.lag('audited', 'audit')) === 0);
     expect(values).toEqual(['0', '1', '2', '3', '4']);
     await compact('audited', 1);
   });

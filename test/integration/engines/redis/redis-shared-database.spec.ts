@@ -10,7 +10,7 @@ const ADD_SESSIONS = `for i = 1, 20000 do redis.call('SET', KEYS[1] .. i, 'x') e
 const fixture = new RedisFixture();
 
 const list = async (engine: RedisEngine) =>
-  (await engine.capabilities.listChannels!()).map(({ channel }) => channel).toSorted();
+  (await engine.capabilities.listChannels()).map(({ channel }) => channel).toSorted();
 
 async function startSharedRedis(topology: string) {
   const isCluster = topology === 'a cluster';
@@ -56,7 +56,7 @@ describeUnless(whyLeftOut('redis-server'), "a Redis that holds other programs' k
       const scans = await scansOf(async () => {
         expect(await list(tool)).toEqual(['earlier', 'orders']);
         expect(await tool.overview()).toMatchObject(expected);
-        expect(await tool.capabilities.admin!.inspect!()).toHaveLength(2);
+        expect(await tool.capabilities.admin.inspect!()).toHaveLength(2);
       });
       expect(scans).toBe(1);
     });

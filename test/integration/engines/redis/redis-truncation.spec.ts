@@ -51,7 +51,7 @@ describeUnless(whyLeftOut('redis-server'), 'a Redis that loses data', () => {
     const handle = async (value: string) => {
       await publish(sender, 'orders', [value]);
       const isCommitted = async () =>
-        mode.kind !== 'group' || (await sender.capabilities.lag!('orders', mode.group)) === 0;
+        mode.kind !== 'group' || (await sender.capabilities.lag('orders', mode.group)) === 0;
       await until(`${value} is handled`, async () => values.includes(value) && (await isCommitted()));
     };
     // A restart would take long enough for a poll to fail, which also starts a check.
@@ -89,7 +89,7 @@ describeUnless(whyLeftOut('redis-server'), 'a Redis that loses data', () => {
     const { values } = await collect(engine, 'orders', mode);
     const [kept, lost, later] = [numbered('kept', 10), numbered('lost', 20), numbered('later', count)];
     const isCommitted = async () =>
-      mode.kind !== 'group' || (await engine.capabilities.lag!('orders', mode.group)) === 0;
+      mode.kind !== 'group' || (await engine.capabilities.lag('orders', mode.group)) === 0;
     await publish(engine, 'orders', kept);
     await until('the first messages are handled', async () => values.length === 10 && (await isCommitted()));
     server.cli('save');

@@ -129,7 +129,7 @@ it(
         [{ area: 'Handlers', reason: expect.stringContaining('does not exist') }],
       ]);
     });
-    expect(await engine.capabilities.listChannels!()).toEqual([]);
+    expect(await engine.capabilities.listChannels()).toEqual([]);
     await announceAs('e');
     await eventually<Overview>(server, '/overview', (overview) =>
       expect(instancesOf(overview)).toEqual(['healthy', 5]),

@@ -83,7 +83,7 @@ const write = (...topics: string[]) => topics.map((name): Right => `write topic 
 /** What an action changes if it takes effect in part: the messages that handlers get, and the states of jobs. */
 async function effects() {
   const ranges = await Promise.all(
-    ['orders', 'reports'].map((name) => api.engine.capabilities.admin!.offsetRanges!(name, {})),
+    ['orders', 'reports'].map((name) => api.engine.capabilities.admin.offsetRanges(name, {})),
   );
   const jobs = await Promise.all(['early', 'unwanted', ...FAILED].map((id) => app.job(Reports, id).status()));
   return [ranges, jobs.map((job) => job?.state)];

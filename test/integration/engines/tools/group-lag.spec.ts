@@ -40,7 +40,7 @@ function lagCases(startServer: typeof startBroker, isBroker: boolean) {
 
   async function expectLag(channel: string, lag: number) {
     const group = `${channel}.billing`;
-    const lagOf = busInternals(bus).connection.engine.capabilities.lag!;
+    const lagOf = busInternals(bus).connection.engine.capabilities.lag;
     await until(`the metric's source reports ${lag}`, async () => (await lagOf(channel, group)) === lag, WAIT_MS);
     const api = await startTestConsole({ engine: connect() });
     const { items } = await api.get<Listing<GroupSummary>>(`/cluster/groups?q=${group}`).finally(() => api.close());

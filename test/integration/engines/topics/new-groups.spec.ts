@@ -185,7 +185,7 @@ for (const [name, startServer] of Object.entries(SERVERS)) {
       const inner = server.engine();
       const engine = wrapEngine(inner, {
         get capabilities() {
-          return { ...inner.capabilities, admin: { offsetRanges } };
+          return { ...inner.capabilities, admin: { ...inner.capabilities.admin, offsetRanges } };
         },
       });
       await start('store', (bus) => bus.subscribe(Orders, handle), { engine });

@@ -34,7 +34,7 @@ function backlogTests(backend: Backend): void {
     await start();
     const handler = subscribe();
     for (const event of [0, 1]) await bus.publish(Orders, event);
-    const lag = () => busInternals(bus).connection.engine.capabilities.lag!('orders', 'orders.billing');
+    const lag = () => busInternals(bus).connection.engine.capabilities.lag('orders', 'orders.billing');
     await until('both are committed', async () => handled.length === 2 && (await lag()) === 0, WAIT_MS);
     const reset = (to: string): string[] => ['groups', 'reset', 'orders.billing', '--to', to, '--yes'];
     expect(await cli.run(reset('1h'))).toMatchObject({ code: 1, stderr: expect.stringContaining('is not paused') });
@@ -101,7 +101,7 @@ function backlogTests(backend: Backend): void {
     await Promise.all(
       Array.from({ length: 9_000 }, (_, event) => bus.publish(Payments, event, { key: String(event % 2) })),
     );
-    const lag = () => busInternals(bus).connection.engine.capabilities.lag!('payments', 'payments.billing');
+    const lag = () => busInternals(bus).connection.engine.capabilities.lag('payments', 'payments.billing');
     await until('only the blocked key remains', async () => (await lag()) === 4_500, WAIT_MS);
     await backend.deleteBefore(bus, 'payments', 8_000);
     isLocked = false;

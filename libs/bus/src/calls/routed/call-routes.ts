@@ -94,7 +94,7 @@ export class CallRoutes {
   parentIn(call: string): ParentRequest | undefined {
     const responder = this.#calls.get(call)?.responder;
     if (responder === undefined) return undefined;
-    const handled = this.#deps.engine.capabilities.runtime?.handling.current() as Delivery | undefined;
+    const handled = this.#deps.engine.capabilities.runtime.handling.current() as Delivery | undefined;
     if (handled === undefined || !responder.isRunning(handled)) return undefined;
     const id = headerText(handled.headers, HEADER.correlationId) ?? '';
     return { id, isRunning: () => responder.isRunning(handled) };

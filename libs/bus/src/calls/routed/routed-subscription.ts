@@ -69,19 +69,18 @@ export class RoutedSubscription implements Subscription {
     deliver: Deliver,
     shared: SharedLimit | undefined,
   ) {
-    const { runtime, calls, insertsDeliveries } = deps.engine.capabilities;
+    const { runtime, calls } = deps.engine.capabilities;
     const observed = calls?.intercept?.(options, deliver) ?? deliver;
     this.ended = new Promise((resolve) => (this.#markEnded = resolve));
     this.#isPaused = options.paused === true;
     this.#deliver = deliver;
-    this.#deliverIsolated = runtime?.isolated?.(observed) ?? observed;
+    this.#deliverIsolated = runtime.isolated?.(observed) ?? observed;
     this.attachment = new Attachment(connection, deps.clock, () => this.#offer());
     this.#arrived = new ArrivedRequests(deps.clock.monotonicMs(), this.attachment, {
       start: (request) => this.#start(request),
       giveBack: (request) => this.#giveBack(request),
     });
-    const isExclusive = options.isRequests === false && insertsDeliveries === true;
-    this.#lock = isExclusive ? new PartitionLock(deps.clock, () => this.#report()) : undefined;
+    this.#lock = options.isRequests === false ? new PartitionLock(deps.clock, () => this.#report()) : undefined;
     this.#blocking = new BlockingLimit(deps.clock, {
       concurrency: options.concurrency,
       running: () => this.#slots.routed,

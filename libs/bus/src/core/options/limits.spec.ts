@@ -1,11 +1,15 @@
 import { describe, expect, it } from '@jest/globals';
 import { DEFAULT_BUS_LIMITS, resolveLimits } from './limits.js';
 
-const engine = { name: 'small', capabilities: { maxMessageBytes: 500_000 } };
+const engineOf = (maxMessageBytes: number, runtime = {}) => ({
+  name: 'small',
+  capabilities: { maxMessageBytes, members: {}, runtime } as never,
+});
+const engine = engineOf(500_000);
 
 describe('limits', () => {
   it('apply the given values over the defaults', () => {
-    expect(resolveLimits({ concurrency: 3 }, { ...engine, capabilities: { maxMessageBytes: 1 << 24 } })).toEqual({
+    expect(resolveLimits({ concurrency: 3 }, engineOf(1 << 24))).toEqual({
       ...DEFAULT_BUS_LIMITS,
       concurrency: 3,
     });
@@ -24,8 +28,7 @@ describe('limits', () => {
     [128, { maxMessageBytes: 32 << 20 }, 8_192, 32],
     [128, { maxMessageBytes: 32 << 20, maxPendingSendBytes: 1 << 20 }, 8_192, 1],
   ])('for pending sends follow a heap of %i MiB, with %j', (heapMib, options, sends, sendMib) => {
-    const capabilities = { maxMessageBytes: 1 << 30, runtime: { heapBytes: heapMib * 2 ** 20 } as never };
-    expect(resolveLimits(options, { ...engine, capabilities })).toMatchObject({
+    expect(resolveLimits(options, engineOf(1 << 30, { heapBytes: heapMib * 2 ** 20 }))).toMatchObject({
       maxPendingSends: sends,
       maxPendingSendBytes: sendMib * 2 ** 20,
     });

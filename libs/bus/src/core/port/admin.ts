@@ -30,7 +30,7 @@ export interface EngineAdmin {
    * The offsets that a `history` subscription from `sinceMs` until `untilMs` would read in each partition. Empty if the
    * channel does not exist; it is never created. The console needs it to read the newest messages first.
    */
-  readonly offsetRanges?: (channel: string, times?: TimeRange) => Promise<readonly PartitionRange[]>;
+  readonly offsetRanges: (channel: string, times?: TimeRange) => Promise<readonly PartitionRange[]>;
   /**
    * Reads up to `count` small messages of partition 0 from `offset` on, at a fraction of the cost of a `history`
    * subscription. It leaves out none, but may stop before the latest ones.
@@ -49,7 +49,7 @@ export interface EngineAdmin {
     names: Readonly<Record<'group' | 'deadLetters' | 'channel', string>>,
   ) => Promise<readonly string[]>;
   /** Changes the positions of a group. Resolves with false, and changes nothing, if the group has members. */
-  readonly moveGroup?: (move: GroupMove) => Promise<boolean>;
+  readonly moveGroup: (move: GroupMove) => Promise<boolean>;
   /**
    * Converts a share group into one whose members own partitions. Rejects while the group has members, or if a finished
    * message would be delivered again. It may be called again after a failure.

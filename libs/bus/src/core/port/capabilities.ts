@@ -5,8 +5,8 @@ import type { CallRouting } from './calls.js';
 import type { ListedChannel } from './channels.js';
 
 /**
- * Everything that differs between engines. A capability is present or absent. The conformance suite tests each one, and
- * a handler that needs an absent one fails at start-up.
+ * Everything that differs between engines. An optional capability is present or absent. The conformance suite tests each
+ * one, and a handler that needs an absent one fails at start-up.
  *
  * The functions here do not depend on `this`, so the object can be copied with a spread.
  */
@@ -49,11 +49,6 @@ export interface ServerCapabilities {
   readonly dedupes?: true;
   /** The engine supports `SubscriptionOptions.transactional`. */
   readonly transactions?: true;
-  /**
-   * The engine supports `SubscriptionOptions.assigned`, by which the bus delivers a redriven event to one group only.
-   * Otherwise the bus publishes such an event to its topic again, and the other groups skip it.
-   */
-  readonly insertsDeliveries?: true;
   /** The `leaseMs` that the engine applies to a handler that sets none. Default: 60,000. */
   readonly defaultLeaseMs?: number | undefined;
   /** Present if the server keeps the state of each job. Otherwise the bus builds queues from plain logs. */
@@ -76,21 +71,21 @@ export interface ServerCapabilities {
   /** Concurrency limits across all processes. */
   readonly permits?: GlobalPermits;
   /**
-   * Counts the members of groups. With this, a request to a call that has no responder fails early instead of waiting
-   * for its timeout.
+   * Counts the members of groups, so that a request to a call that has no responder fails early instead of waiting for
+   * its timeout.
    */
-  readonly members?: GroupMembers;
+  readonly members: GroupMembers;
   /**
    * The number of messages in a channel that a group has not committed. It queries the server, so call it only
    * periodically. Offsets without a message, such as transaction markers, may be counted.
    */
-  readonly lag?: (channel: string, group: string) => Promise<number>;
+  readonly lag: (channel: string, group: string) => Promise<number>;
   /**
    * The timestamp of the oldest message that `lag` counts, or undefined if there is none. If the engine knows the
    * group's position only approximately, the result may be the timestamp of an earlier message. This does not apply to
    * queues of the job store.
    */
-  readonly oldestUnfinished?: (channel: string, group: string) => Promise<number | undefined>;
+  readonly oldestUnfinished: (channel: string, group: string) => Promise<number | undefined>;
   /**
    * The number of partitions of a channel, which may be cached; 0 if the channel does not exist. If an engine has this
    * capability but not `nativeDelay`, the bus keeps delayed jobs in one channel per queue, instead of one that all
@@ -98,7 +93,7 @@ export interface ServerCapabilities {
    */
   readonly partitionCount?: (channel: string) => Promise<number>;
   /** Whether a group has stored a position in any partition of a channel. */
-  readonly hasPosition?: (channel: string, group: string) => Promise<boolean>;
+  readonly hasPosition: (channel: string, group: string) => Promise<boolean>;
   /**
    * Lets the bus store a short string with a group's position. The bus falls back on this where ACLs let a process read
    * a channel and commit positions, but not write to the channel.
@@ -113,11 +108,9 @@ export interface ServerCapabilities {
    * Lists the channels that this process may see, in any order. Subscriptions to a topic pattern need this. Without
    * `isExact`, an engine may use a cheaper source that lacks some new channels.
    */
-  readonly listChannels?: (options?: { readonly isExact?: boolean }) => Promise<readonly ListedChannel[]>;
-  /**
-   * Whether `listChannels` would name the channel, at the cost of one lookup. An engine with `jobs` must provide this.
-   */
-  readonly hasChannel?: (channel: string) => Promise<boolean>;
+  readonly listChannels: (options?: { readonly isExact?: boolean }) => Promise<readonly ListedChannel[]>;
+  /** Whether `listChannels` would name the channel, at the cost of one lookup. */
+  readonly hasChannel: (channel: string) => Promise<boolean>;
   /**
    * Rejects with `ENGINE_REFUSED` unless this process may write to the channel. The bus calls this before it seals a
    * job set, because the server later writes the set's final job to that channel. An engine needs it if its server has
@@ -156,10 +149,10 @@ export interface ServerCapabilities {
   readonly setUpTimeouts?: { readonly connectMs: number; readonly deliveryMs: number };
   /**
    * Gives the bus access to async context and to facts about the process. The bus uses that to pass root and cause ids
-   * from a handler to its sends, and to announce its host. An engine that provides this must call `deliver` in a new,
-   * clean async context for each delivery.
+   * from a handler to its sends, and to announce its host. The engine must call `deliver` in a new, clean async
+   * context for each delivery.
    */
-  readonly runtime?: Runtime;
+  readonly runtime: Runtime;
   /** @internal Views bytes as a `Buffer`, so that codecs and handlers get the same class however the bytes arrived. */
   readonly asBuffer?: (bytes: Uint8Array, channel: string) => Uint8Array;
   /** How long the engine retries a send, if the user has set that. A shutdown then waits at least as long. */
@@ -177,7 +170,7 @@ export interface ServerCapabilities {
    * is none. Must not do I/O. The engine must notice the end of the outage without a further send.
    */
   readonly whyUnreachable?: () => string | undefined;
-  readonly admin?: EngineAdmin;
+  readonly admin: EngineAdmin;
 }
 
 export interface GlobalRates {

@@ -5,7 +5,7 @@ import { deadLetterSpec } from '../../core/dead-letter-channels.js';
 /** The operations of tools, each on the engine that holds its subject. */
 export function combinedAdmin(combination: EngineCombination): EngineAdmin {
   const { engines, locate } = combination;
-  const [topics = {}, rest = {}] = [engines.topics.capabilities.admin, engines.rest.capabilities.admin];
+  const [topics, rest] = [engines.topics.capabilities.admin, engines.rest.capabilities.admin];
   const both = (name: keyof EngineAdmin): boolean => topics[name] !== undefined && rest[name] !== undefined;
   const of = async (channel: string): Promise<EngineAdmin> => ((await locate(channel)) === 'rest' ? rest : topics);
   const isOnTopics = (use: ResourceUse): boolean => usesTopics(combination, use);
@@ -14,19 +14,13 @@ export function combinedAdmin(combination: EngineCombination): EngineAdmin {
     ...(topics.deniedSubscribers && { deniedSubscribers: topics.deniedSubscribers }),
     ...(rest.migrateToPartitions && { migrateToPartitions: rest.migrateToPartitions }),
     ...(both('inspect') && { inspect: async () => (await Promise.all([topics.inspect!(), rest.inspect!()])).flat() }),
-    ...(both('offsetRanges') && {
-      offsetRanges: async (channel, times) => await (await of(channel)).offsetRanges!(channel, times),
-    }),
+    offsetRanges: async (channel, times) => await (await of(channel)).offsetRanges(channel, times),
     peek: async (channel, ...range) => (await (await of(channel)).peek?.(channel, ...range)) ?? [],
     ...(both('deleteBefore') && {
       deleteBefore: async (channel, ...position) => await (await of(channel)).deleteBefore!(channel, ...position),
     }),
-    ...(both('moveGroup') && {
-      moveGroup: async (move) =>
-        await (
-          await of(move.targets[0]?.channel ?? deadLetterSpec(move.group).channel)
-        ).moveGroup!(move),
-    }),
+    moveGroup: async (move) =>
+      await (await of(move.targets[0]?.channel ?? deadLetterSpec(move.group).channel)).moveGroup(move),
   };
 }
 

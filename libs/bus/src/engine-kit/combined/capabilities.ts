@@ -6,8 +6,8 @@ import { combinedAdmin } from './admin.js';
 import type { ChannelRoles } from './channel-roles.js';
 
 const OF_REST = ['nativeDelay', 'dedupes', 'defaultLeaseMs', 'calls', 'rates', 'permits', 'requireWrite'] as const;
-const OF_TOPICS = ['insertsDeliveries', 'groupNotes', 'createsExternalChannels'] as const;
-const OF_BOTH = ['durable', 'multiProcess', 'createsChannels', 'retriableStart', 'runtime'] as const;
+const OF_TOPICS = ['groupNotes', 'createsExternalChannels'] as const;
+const OF_BOTH = ['durable', 'multiProcess', 'createsChannels', 'retriableStart'] as const;
 const OF_EITHER = ['transactions', 'negotiates'] as const;
 
 /** What the engines can do together. The bus checks sizes and transactions against a channel's own engine as well. */
@@ -28,8 +28,8 @@ export function combinedCapabilities(combination: EngineCombination, roles: Chan
     ...pick(rest, [...OF_REST, ...OF_EITHER, ...common]),
     ...channelQueries(combination),
     ...(rest.jobs && { jobs: withoutTopics(rest.jobs, roles) }),
-    ...(topics.listChannels &&
-      rest.listChannels && { listChannels: (options) => listChannels([topics, rest], options?.isExact) }),
+    listChannels: (options) => listChannels([topics, rest], options?.isExact),
+    runtime: rest.runtime,
     combination,
     setUpTimeouts: { connectMs: longer('connectMs'), deliveryMs: longer('deliveryMs') },
     maxMessageBytes: Math.max(topics.maxMessageBytes, rest.maxMessageBytes),
@@ -46,30 +46,25 @@ export function combinedCapabilities(combination: EngineCombination, roles: Chan
   };
 }
 
-function channelQueries({ engines, locate }: EngineCombination): Partial<EngineCapabilities> {
+type ChannelQuery = 'hasChannel' | 'partitionCount' | 'lag' | 'hasPosition' | 'oldestUnfinished' | 'members';
+
+function channelQueries({ engines, locate }: EngineCombination): Pick<EngineCapabilities, ChannelQuery> {
   const [topics, rest] = [engines.topics.capabilities, engines.rest.capabilities];
-  const both = (name: keyof EngineCapabilities): boolean => topics[name] !== undefined && rest[name] !== undefined;
   const of = async (channel: string, group?: string): Promise<EngineCapabilities> =>
     group === respondersGroup(channel) || (await locate(channel)) === 'rest' ? rest : topics;
   const partitionCount = async (channel: string): Promise<number> => {
     const own = await of(channel);
-    return (await own.partitionCount?.(channel)) ?? (await own.admin!.offsetRanges!(channel)).length;
+    return (await own.partitionCount?.(channel)) ?? (await own.admin.offsetRanges(channel)).length;
   };
   // Without `nativeDelay`, the presence of `partitionCount` decides where the bus keeps delayed jobs.
-  const countsPartitions =
-    (topics.partitionCount ?? topics.admin?.offsetRanges) &&
-    (rest.partitionCount ?? (rest.nativeDelay && rest.admin?.offsetRanges));
+  const countsPartitions = rest.partitionCount ?? rest.nativeDelay;
   return {
-    hasChannel: async (channel) => await (await of(channel)).hasChannel!(channel),
+    hasChannel: async (channel) => await (await of(channel)).hasChannel(channel),
     ...(countsPartitions && { partitionCount }),
-    ...(both('lag') && { lag: async (...names) => await (await of(...names)).lag!(...names) }),
-    ...(both('hasPosition') && { hasPosition: async (...names) => await (await of(...names)).hasPosition!(...names) }),
-    ...(both('oldestUnfinished') && {
-      oldestUnfinished: async (...names) => await (await of(...names)).oldestUnfinished!(...names),
-    }),
-    ...(both('members') && {
-      members: { ...rest.members, count: async (...names) => await (await of(...names)).members!.count(...names) },
-    }),
+    lag: async (...names) => await (await of(...names)).lag(...names),
+    hasPosition: async (...names) => await (await of(...names)).hasPosition(...names),
+    oldestUnfinished: async (...names) => await (await of(...names)).oldestUnfinished(...names),
+    members: { ...rest.members, count: async (...names) => await (await of(...names)).members.count(...names) },
   };
 }
 
@@ -96,7 +91,7 @@ async function listChannels(
   engines: readonly EngineCapabilities[],
   isExact = false,
 ): Promise<readonly ListedChannel[]> {
-  const lists = await Promise.all(engines.map((each) => each.listChannels!({ isExact })));
+  const lists = await Promise.all(engines.map((each) => each.listChannels({ isExact })));
   return [...new Map(lists.flat().map((listed) => [listed.channel, listed])).values()];
 }
 

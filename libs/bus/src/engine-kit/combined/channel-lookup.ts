@@ -43,13 +43,13 @@ async function patternOn(engine: BusEngine, channel: string): Promise<ChannelPat
   if ((await jobs?.find(channel).catch(ignoreRefusal)) !== undefined) return 'queue';
   if (await exists(engine, channelFor(channel, 'control'))) return 'call';
   if (await exists(engine, deadLetterSpec(workersGroup(baseOf(channel, 'high'))).channel)) return 'queue';
-  const listed = jobs === undefined ? undefined : await listChannels?.().catch(ignoreRefusal);
+  const listed = jobs === undefined ? undefined : await listChannels().catch(ignoreRefusal);
   return listed?.find((each) => each.channel === channel)?.isWork === true ? 'queue' : 'topic';
 }
 
 /** A channel that this process may not see is not one of its own. */
 export async function exists({ capabilities }: BusEngine, channel: string): Promise<boolean> {
-  return (await capabilities.hasChannel!(channel).catch(ignoreRefusal)) === true;
+  return (await capabilities.hasChannel(channel).catch(ignoreRefusal)) === true;
 }
 
 function ignoreRefusal(reason: unknown): undefined {

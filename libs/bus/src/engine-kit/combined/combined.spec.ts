@@ -39,7 +39,7 @@ afterEach(async () => {
 function part(role: EngineRole, options: MemoryOptions = {}) {
   const inner = new MemoryEngine({ store: stores[role], clock: world.clock, ...options });
   const reach = <T>(run: () => Promise<T>) => (silent === role ? recovered.then(run) : run());
-  const hasChannel = (channel: string) => reach(() => inner.capabilities.hasChannel!(channel));
+  const hasChannel = (channel: string) => reach(() => inner.capabilities.hasChannel(channel));
   return wrapEngine(inner, {
     capabilities: { ...inner.capabilities, retriableStart: true, hasChannel },
     start: (given) => reach(() => inner.start(given)),
@@ -56,7 +56,7 @@ async function started<T extends { start(): Promise<void> }>(subject: T) {
 }
 
 async function channelsOn(role: EngineRole) {
-  const listed = await (await started(part(role))).capabilities.listChannels!();
+  const listed = await (await started(part(role))).capabilities.listChannels();
   return listed.map(({ channel }) => channel);
 }
 

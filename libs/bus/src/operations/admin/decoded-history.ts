@@ -128,9 +128,9 @@ async function engineOfRecords(
   name: string,
 ): Promise<HistoryDependencies['engine'] | undefined> {
   const engines = engine.capabilities.combination?.engines;
-  if (engines === undefined || (await engines.topics.capabilities.hasChannel!(name))) return undefined;
+  if (engines === undefined || (await engines.topics.capabilities.hasChannel(name))) return undefined;
   const { hasChannel, jobs } = engines.rest.capabilities;
-  return (await hasChannel!(channelFor(name, 'control'))) || (await jobs?.find(name)) ? engines.rest : undefined;
+  return (await hasChannel(channelFor(name, 'control'))) || (await jobs?.find(name)) ? engines.rest : undefined;
 }
 
 /** A publisher may add kinds of event, so the topic's codec reads those that this process has not defined. */

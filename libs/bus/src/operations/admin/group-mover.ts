@@ -3,7 +3,6 @@ import { MOVE_SUFFIX } from '../../pipeline/consume/group-pauses.js';
 import { writeReplayMark } from '../../pipeline/consume/replay-marks.js';
 import type { BusContext } from '../../core/context.js';
 import { type Contract, checkedTimeout } from '../../core/contracts/contract.js';
-import type { EngineAdmin } from '../../core/engine.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import { typeName } from '../../core/options/input-types.js';
 import type { GroupMove, PositionTarget } from '../../core/port/positions.js';
@@ -52,10 +51,7 @@ export class GroupMover {
     if (typeof onWarning !== 'function') throw this.#misuse('onWarning must be a function');
     const untilMs = clock.monotonicMs() + checkedTimeout(`move ${group}`, timeoutMs);
     await this.#requirePaused();
-    const { moveGroup, offsetRanges } = engine.capabilities.admin ?? {};
-    if (moveGroup === undefined || offsetRanges === undefined)
-      throw new TrunklineError('UNSUPPORTED', `${group}: the ${engine.name} engine cannot move a group`);
-    const resolved = await this.#resolve(target, offsetRanges);
+    const resolved = await this.#resolve(target);
     const unread = new Set<number>();
     const move: GroupMove = {
       group,
@@ -65,7 +61,7 @@ export class GroupMover {
     };
     const attempt = async (): Promise<boolean> => {
       await writeReplayMark(this.deps, contract.name, group); // Members commit their positions as they leave.
-      return await moveGroup(move);
+      return await engine.capabilities.admin.moveGroup(move);
     };
     try {
       // The request is repeated for members that were busy, or have just started.
@@ -85,17 +81,14 @@ export class GroupMover {
     for (const warning of await replayWarnings(this.deps, { group, targets, isFromTime })) onWarning(warning);
   }
 
-  async #resolve(
-    target: MoveTarget,
-    offsetRanges: NonNullable<EngineAdmin['offsetRanges']>,
-  ): Promise<PositionTarget[]> {
+  async #resolve(target: MoveTarget): Promise<PositionTarget[]> {
     const channel = this.group.contract.name;
     const sinceMs = typeName(target) === 'Date' ? (target as Date).getTime() : NaN;
     const offsets =
       Array.isArray(target) && target.length > 0 ? (target as (Partial<PositionTarget> | null)[]) : undefined;
     if (Number.isNaN(sinceMs) && target !== 'earliest' && offsets === undefined)
       throw this.#misuse("the target must be a valid Date, 'earliest' or a list of { partition, offset }");
-    const ranges = await offsetRanges(channel, sinceMs > 0 ? { sinceMs } : {});
+    const ranges = await this.deps.engine.capabilities.admin.offsetRanges(channel, sinceMs > 0 ? { sinceMs } : {});
     if (ranges.length === 0) throw this.#misuse(`the topic ${channel} does not exist`);
     if (offsets === undefined) return ranges.map(({ partition, start }) => ({ channel, partition, offset: start }));
     const remaining = new Map(ranges.map((range) => [range.partition, range]));

@@ -20,7 +20,7 @@ interface PartitionMove {
 export async function resetOffsets(engine: BusEngine, channel: string, target: ResetTarget): Promise<PositionTarget[]> {
   const offset = target === 'latest' ? Infinity : (offsetOf(target) ?? 0);
   const times = isTime(target) ? { sinceMs: target.timestampMs } : {};
-  const ranges = (await engine.capabilities.admin?.offsetRanges?.(channel, times)) ?? [];
+  const ranges = await engine.capabilities.admin.offsetRanges(channel, times);
   return ranges.map(({ partition, start, end }) => ({
     channel,
     partition,

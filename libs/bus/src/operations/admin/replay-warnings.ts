@@ -87,7 +87,7 @@ async function startsOf(deps: Dependencies, channel: string): Promise<Map<number
 }
 
 async function rangesOf({ engine }: Dependencies, channel: string): Promise<readonly PartitionRange[]> {
-  return (await engine.capabilities.admin?.offsetRanges?.(channel)) ?? [];
+  return await engine.capabilities.admin.offsetRanges(channel);
 }
 
 function listOf(items: readonly (string | number)[]): string {

@@ -53,7 +53,7 @@ export class CheckpointStore {
   async #scan(lookups: Lookups): Promise<void> {
     this.#next = undefined;
     const { channel } = this.deps.shared.checkpoints;
-    if ((await this.deps.engine.capabilities.admin?.offsetRanges?.(channel))?.length === 0) return;
+    if ((await this.deps.engine.capabilities.admin.offsetRanges(channel)).length === 0) return;
     for await (const { key, value } of readHistory(this.deps, channel, { catchUp: true })) {
       const versions = key === null ? undefined : lookups.get(fromUtf8(key));
       if (versions === undefined) continue;

@@ -117,7 +117,7 @@ export class DeadLetterWatch {
   }
 
   async #rangeOf(channel: string): Promise<PartitionRange | undefined> {
-    return (await this.deps.engine.capabilities.admin?.offsetRanges?.(channel))?.[0];
+    return (await this.deps.engine.capabilities.admin.offsetRanges(channel))[0];
   }
 }
 

@@ -49,7 +49,7 @@ export class MisplacedChannels {
   async #check({ engines }: EngineCombination): Promise<void> {
     const contracts = this.deps.channels.contracts.filter(({ kind }) => kind !== 'topic');
     if (contracts.length === 0) return;
-    const existing = new Set((await engines.topics.capabilities.listChannels?.())?.map(({ channel }) => channel));
+    const existing = new Set((await engines.topics.capabilities.listChannels()).map(({ channel }) => channel));
     for (const contract of contracts) {
       const { name, kind } = contract;
       // A call's own channel may be there as a topic, for `trunkline/transport`.
@@ -85,10 +85,10 @@ async function usageOf(engine: BusEngine, { name, kind }: Contract, existing: Re
     ...channels.map((channel) => [channel, group] as const),
     ...delayLogs.map((log) => [log, forwarderSubscription(log).mode.group] as const),
   ];
-  const counted = async (count: Promise<number> | undefined): Promise<number> => (await count?.catch(() => NaN)) ?? NaN;
+  const counted = (count: Promise<number>): Promise<number> => count.catch(() => NaN);
   let backlog = 0;
-  for (const [channel, reader] of sources) if (existing.has(channel)) backlog += await counted(lag?.(channel, reader));
-  return { backlog, handlers: await counted(members?.count(name, group)) };
+  for (const [channel, reader] of sources) if (existing.has(channel)) backlog += await counted(lag(channel, reader));
+  return { backlog, handlers: await counted(members.count(name, group)) };
 }
 
 function describe(engines: EngineCombination['engines'], { name, kind }: Contract, usage: Usage): Finding {

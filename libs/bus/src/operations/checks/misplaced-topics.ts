@@ -42,7 +42,7 @@ export class MisplacedTopics {
     const { hasChannel, admin } = engines.rest.capabilities;
     const before = this.#states.get(topic);
     if (before?.isDenied === true) return before;
-    if (admin?.offsetRanges === undefined || !(await hasChannel!(topic))) return { end: 0 };
+    if (!(await hasChannel(topic))) return { end: 0 };
     // The first check has no earlier offsets, so it looks for events that are newer than this bus.
     const ranges = await admin.offsetRanges(topic, before === undefined ? { sinceMs: this.#createdMs } : {});
     const sum = (bound: 'start' | 'end'): number => ranges.reduce((total, range) => total + range[bound], 0);

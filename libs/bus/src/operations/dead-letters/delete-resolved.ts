@@ -18,10 +18,10 @@ export async function deleteResolvedLetters(
   group: string,
   letters: PartitionRange,
 ): Promise<void> {
-  const { deleteBefore, offsetRanges } = deps.engine.capabilities.admin ?? {};
+  const { deleteBefore, offsetRanges } = deps.engine.capabilities.admin;
   const channels = deadLetterChannels(group);
   const untilMs = deps.clock.nowMs() - RESOLVED_RETENTION_MS;
-  const [old] = (await offsetRanges?.(channels.markers.channel, { untilMs })) ?? [];
+  const [old] = await offsetRanges(channels.markers.channel, { untilMs });
   if (deleteBefore === undefined || old === undefined || old.start === old.end) return;
   for (const { channel } of [channels.markers, channels.letters]) {
     // A subscription to a channel without the right to read it keeps retrying, which would hold up the other checks.

@@ -35,8 +35,6 @@ export class EventRedrive {
   /** Resolves with one result for each letter, which is fulfilled once its event is stored. Never rejects. */
   async send(letters: readonly RedrivenLetter[]): Promise<PromiseSettledResult<void>[]> {
     if (letters.length === 0) return [];
-    if (this.deps.engine.capabilities.insertsDeliveries !== true)
-      return await Promise.allSettled(letters.map((each) => this.#sendToTopic(each)));
     const announced = this.#announce();
     return await Promise.allSettled(
       letters.map(async ({ letter, message }) => {
@@ -57,7 +55,7 @@ export class EventRedrive {
     // The group's service may have another `sharedTopicPrefix` than the tool that redrives.
     const suffix = sharedChannels().pauses.channel;
     const { listChannels } = engineFor(engine, 'topics').capabilities;
-    for (const { channel } of (await listChannels?.().catch(ignoreRefusal)) ?? []) {
+    for (const { channel } of (await listChannels().catch(ignoreRefusal)) ?? []) {
       if (channel.endsWith(suffix) && channel !== shared.pauses.channel)
         await engine.publish([noticeRecord(channel, this.group)]).catch(ignoreRefusal);
     }
@@ -66,7 +64,7 @@ export class EventRedrive {
 
   async #checkSubscribers(): Promise<void> {
     const [{ group }, { channel }] = [this, this.#spec];
-    const { deniedSubscribers } = this.deps.engine.capabilities.admin ?? {};
+    const { deniedSubscribers } = this.deps.engine.capabilities.admin;
     const denied = (await deniedSubscribers?.({ group, deadLetters: deadLetterSpec(group).channel, channel })) ?? [];
     if (denied.length === 0) return;
     const advice = `allow ${denied.join(', ')} Read and Write on the topic ${channel}, or apply the service's plan again`;
@@ -84,13 +82,6 @@ export class EventRedrive {
       const detail = `${this.group}: cannot redrive: ${cause.message}; ${needs}`;
       throw new TrunklineError('ENGINE_REFUSED', detail, { cause });
     }
-  }
-
-  /** For engines that cannot insert deliveries. A group's name starts with that of its topic. */
-  async #sendToTopic({ letter, message }: RedrivenLetter): Promise<void> {
-    if (this.group.startsWith(`${message.channel}.`)) return await this.deps.batcher.send(message);
-    const detail = `dead letter ${letter.offset} names an origin that is not the group's topic; discard it`;
-    throw new TrunklineError('MISUSE', `${this.group}: ${detail}`);
   }
 }
 

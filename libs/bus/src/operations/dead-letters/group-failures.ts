@@ -59,12 +59,12 @@ export class GroupFailures {
     if (this.#logged !== undefined) return this.#logged;
     const isDeclaredTracked = contract !== undefined && isTracked(contract);
     const stateLog = channelFor(queue, 'jobs');
-    const hasStateLog = await deps.engine.capabilities.hasChannel?.(stateLog).catch((reason: unknown) => {
+    const hasStateLog = await deps.engine.capabilities.hasChannel(stateLog).catch((reason: unknown) => {
       // No user has rights on the state log of an untracked queue.
       if (isDeclaredTracked || !isPermanent(reason)) throw reason;
       return false;
     });
-    if (!(hasStateLog ?? isDeclaredTracked)) return undefined;
+    if (!hasStateLog) return undefined;
     const logged = (this.#logged ??= new LoggedJobSource(deps, queue));
     await logged.load().catch((reason: unknown) => {
       this.#logged = undefined;

@@ -66,7 +66,7 @@ async function stateOf(
 ): Promise<'unknown' | 'open' | 'locked' | 'redriven' | 'discarded'> {
   const { ledger, deps } = failures;
   try {
-    if ((await deps.engine.capabilities.hasChannel?.(ledger.specs.markers.channel)) !== true) return 'open';
+    if (!(await deps.engine.capabilities.hasChannel(ledger.specs.markers.channel))) return 'open';
     const resolutions = await ledger.resolutions.read();
     return (
       resolutions.outcomeOf(letter) ??

@@ -49,7 +49,7 @@ export class LogReplay<State extends ReplayedState> {
   async readUntil(includes: (state: State) => boolean): Promise<State> {
     const peek = async (): Promise<void> => {
       if (this.#last === undefined || includes(this.#state)) return;
-      const records = await this.deps.engine.capabilities.admin?.peek?.(this.channel, this.#last.offset, PEEK_RECORDS);
+      const records = await this.deps.engine.capabilities.admin.peek?.(this.channel, this.#last.offset, PEEK_RECORDS);
       await this.#add(records ?? []);
     };
     // After a failure, `read` outlasts a short outage or reports the cause.

@@ -45,7 +45,7 @@ export async function restoreJob(
 }
 
 async function restorableLetter({ ledger, deps }: GroupFailures, id: string): Promise<DeadLetter | undefined> {
-  if ((await deps.engine.capabilities.hasChannel?.(ledger.specs.markers.channel)) === false) return undefined;
+  if (!(await deps.engine.capabilities.hasChannel(ledger.specs.markers.channel))) return undefined;
   await ledger.createChannels();
   const [index, resolutions] = await Promise.all([ledger.letters.read(), ledger.resolutions.read()]);
   const latest = index.withJobId(id).at(-1);

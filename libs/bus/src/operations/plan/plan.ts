@@ -19,7 +19,7 @@ interface InboxWriter {
 export function planResources(sources: UseSources, options: PlanOptions): ResourcePlan {
   const { service, engine } = sources;
   const { peers = [], brokerType = 'kafka' } = options;
-  const plan = engine.capabilities.admin?.plan;
+  const plan = engine.capabilities.admin.plan;
   if (plan === undefined) {
     throw new TrunklineError(
       'UNSUPPORTED',
@@ -42,9 +42,9 @@ export function planResources(sources: UseSources, options: PlanOptions): Resour
   const warnings = writers
     .filter(({ isOwnPeer, peerRole }) => peers.length === 0 && !isOwnPeer && peerRole !== undefined)
     .map(({ by, peerRole }) => `${by} needs Write on the inbox of each service that ${peerRole}; name them as peers`);
-  if (rest?.capabilities.admin?.plan !== undefined)
+  if (rest?.capabilities.admin.plan !== undefined)
     warnings.push('the topics and ACLs of the rest engine are left out; plan the application with that engine alone');
-  const hasStore = engine.capabilities.admin?.plansJobStore?.({ brokerType }) === true;
+  const hasStore = engine.capabilities.admin.plansJobStore?.({ brokerType }) === true;
   const stored = hasStore ? storedQueues(sources) : new Set<string>();
   const fallbacks = [...stored].toSorted().map((topic) => ({
     topic,

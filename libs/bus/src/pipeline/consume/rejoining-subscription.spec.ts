@@ -11,7 +11,7 @@ async function absentMember() {
   const join = () => engine.subscribe({ ...options, concurrency: 1, paused: true }, async () => {});
   const member = new RejoiningSubscription(clock, await join(), true, join);
   member.leave();
-  return { clock, engine, member, count: () => engine.capabilities.members!.count('c', 'g') };
+  return { clock, engine, member, count: () => engine.capabilities.members.count('c', 'g') };
 }
 
 it('rejoins, still paused, once the requests to leave have stopped', async () => {

@@ -19,7 +19,7 @@ const LEAVE_MS = 10_000;
 const REBALANCE_MS = 5_000;
 const REJOIN_BACKOFF = { initialMs: 200, maxMs: 5_000 };
 
-/** Subscribes to the engine. A member of a group that can be moved gets a {@link RejoiningSubscription}. */
+/** Subscribes to the engine. A member of a group of subscribers, which can be moved, gets a {@link RejoiningSubscription}. */
 export async function subscribe(
   { engine, clock }: Pick<BusContext, 'engine' | 'clock'>,
   options: SubscriptionOptions,
@@ -27,7 +27,7 @@ export async function subscribe(
 ): Promise<Subscription> {
   const first = await subscribeTo(engine, options, deliver);
   const { isEvents = false, mode, paused = false } = options;
-  if (!isEvents || mode.kind !== 'group' || engine.capabilities.admin?.moveGroup === undefined) return first;
+  if (!isEvents || mode.kind !== 'group') return first;
   return new RejoiningSubscription(clock, first, paused, (signal) =>
     subscribeTo(engine, { ...options, paused: true, signal }, deliver),
   );

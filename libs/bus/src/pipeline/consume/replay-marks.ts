@@ -46,7 +46,7 @@ export async function writeReplayMark(
   const { oldestUnfinished, hasChannel } = engine.capabilities;
   const { channel } = shared.pauses;
   try {
-    if (oldestUnfinished === undefined || (await hasChannel?.(channel)) === false) return;
+    if (!(await hasChannel(channel))) return;
     const nowMs = clock.nowMs();
     const markMs = Math.min(nowMs, (await oldestUnfinished(topic, group)) ?? nowMs);
     await engine.publish([{ channel, key: utf8(group + REPLAY_SUFFIX), value: utf8(`${markMs}`), headers: new Map() }]);

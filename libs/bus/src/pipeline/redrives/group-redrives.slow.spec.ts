@@ -260,13 +260,3 @@ it('runs an event whose partition does not exist', async () => {
   await redrive();
   expect(seen).toEqual([{ channel: Placed.name, partition: 1 }]);
 });
-
-it('uses the topic on an engine that cannot insert deliveries', async () => {
-  await deadLetter([1]);
-  const engine = newEngine();
-  const { insertsDeliveries: _, ...capabilities } = engine.capabilities;
-  Object.defineProperty(engine, 'capabilities', { value: capabilities });
-  operator = await shop((order, { offset }) => record({ order, offset }), {}, { engine });
-  await redrive();
-  expect(seen).toEqual([{ order: 1, offset: 1 }]);
-});

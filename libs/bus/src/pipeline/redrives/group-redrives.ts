@@ -167,7 +167,7 @@ export class GroupRedrives {
 
   async #countPartitions(): Promise<number> {
     const { partitionCount, admin } = this.deps.engine.capabilities;
-    return (await partitionCount?.(this.topic)) ?? (await admin?.offsetRanges?.(this.topic))?.length ?? Infinity;
+    return (await partitionCount?.(this.topic)) ?? (await admin.offsetRanges(this.topic)).length;
   }
 
   /** A run that outlasted its partition kept the event from being inserted again. */

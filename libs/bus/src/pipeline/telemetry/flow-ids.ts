@@ -1,4 +1,4 @@
-import type { AsyncContext } from '@trunkline/kernel';
+import type { AsyncContext, Runtime } from '@trunkline/kernel';
 import type { Deliver, EngineCapabilities, OutgoingMessage } from '../../core/engine.js';
 import { hasHeaderSpace } from '../../core/messages/header-space.js';
 import { HEADER, idHeader } from '../../core/messages/headers.js';
@@ -12,7 +12,7 @@ const NAME_BYTES = HEADER.rootId.length + HEADER.causeId.length;
 /** Passes the ids and the propagated headers of the message that is being handled on to the messages that its handler sends. */
 export class FlowIds {
   readonly #handling: AsyncContext | undefined;
-  readonly #runtime: EngineCapabilities['runtime'];
+  readonly #runtime: Runtime;
 
   constructor(
     { runtime }: Pick<EngineCapabilities, 'runtime'>,
@@ -21,7 +21,7 @@ export class FlowIds {
     private readonly propagated: readonly string[] = [],
   ) {
     this.#runtime = runtime;
-    this.#handling = isEnabled || propagated.length > 0 ? runtime?.handling : undefined;
+    this.#handling = isEnabled || propagated.length > 0 ? runtime.handling : undefined;
   }
 
   /**
@@ -29,7 +29,7 @@ export class FlowIds {
    * responder is tracked even without flow ids, because a request to its own call borrows its slot.
    */
   tracking(deliver: Deliver, isResponder = false): Deliver {
-    const handling = isResponder ? this.#runtime?.handling : this.#handling;
+    const handling = isResponder ? this.#runtime.handling : this.#handling;
     if (handling === undefined) return deliver;
     return (delivery) => {
       handling.enter(delivery);

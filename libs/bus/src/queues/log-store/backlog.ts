@@ -1,7 +1,6 @@
 import { workersGroup } from '@trunkline/kernel';
 import { type Channels, channelsOf } from '../../core/channels.js';
 import type { BusContext } from '../../core/context.js';
-import { TrunklineError } from '../../core/errors/error.js';
 import type { Backlog } from '../../core/monitoring/metrics.js';
 import type { AnyQueue } from '../queue-backend.js';
 
@@ -11,15 +10,12 @@ export async function readBacklog(
   queue: AnyQueue,
 ): Promise<Backlog> {
   const { lag, oldestUnfinished } = engine.capabilities;
-  if (lag === undefined)
-    throw new TrunklineError('UNSUPPORTED', `${queue.name}: the ${engine.name} engine cannot count a queue's jobs`);
   await channels.ready(queue);
   const group = workersGroup(queue.name);
   const parts = await Promise.all(
     channelsOf(queue).map(async ({ channel }) => {
       const jobs = await lag(channel, group);
       if (jobs === 0) return { jobs, ageMs: 0 };
-      if (oldestUnfinished === undefined) return { jobs, ageMs: NaN };
       try {
         const atMs = await oldestUnfinished(channel, group);
         return { jobs, ageMs: atMs === undefined ? 0 : Math.max(0, clock.nowMs() - atMs) };

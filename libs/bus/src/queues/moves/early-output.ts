@@ -39,7 +39,7 @@ export class EarlyOutput implements AttemptOutputs {
   /** False until a job has written something, and for a process whose rights do not cover the channel. */
   async exists(): Promise<boolean> {
     try {
-      return (await this.deps.engine.capabilities.hasChannel?.(this.#channel)) === true;
+      return await this.deps.engine.capabilities.hasChannel(this.#channel);
     } catch (reason) {
       if (TrunklineError.from(reason).code === 'ENGINE_REFUSED') return false;
       throw reason;

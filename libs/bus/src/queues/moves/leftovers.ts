@@ -105,12 +105,12 @@ export class Leftovers {
     let existing: ReadonlySet<string> | undefined;
     try {
       if (!(await this.#mayExist())) return 'none';
-      if (!nativeDelay) existing = new Set((await listChannels?.())?.map(({ channel }) => channel));
+      if (!nativeDelay) existing = new Set((await listChannels()).map(({ channel }) => channel));
     } catch {
       return 'pending'; // The workers report an outage.
     }
     if (existing?.has(shared.delays) === true) {
-      const waiting = await lag?.(shared.delays, forwarderSubscription(shared.delays).mode.group).catch(() => 0);
+      const waiting = await lag(shared.delays, forwarderSubscription(shared.delays).mode.group).catch(() => 0);
       if (waiting !== 0) delays.forward([]);
     }
     for (const [name, worked] of this.#queues) {
@@ -153,8 +153,8 @@ export class Leftovers {
       await this.#drainLog(worked, channel, forwarderSubscription(log));
     });
     const drainHigh = async (): Promise<void> => {
-      const exists = existing?.has(high) ?? (await this.deps.engine.capabilities.hasChannel?.(high));
-      if (exists !== false) await this.#drainLog(worked, high, { channels: [high], mode, order: 'key' });
+      const exists = existing?.has(high) ?? (await this.deps.engine.capabilities.hasChannel(high));
+      if (exists) await this.#drainLog(worked, high, { channels: [high], mode, order: 'key' });
     };
     if (queue.priorities) steps.push(drainHigh());
     const failed = (await Promise.allSettled(steps)).find((result) => result.status === 'rejected');
@@ -206,7 +206,7 @@ export class Leftovers {
     const { engine, clock } = this.deps;
     const { signal } = this.#closing;
     const isEmpty = async (): Promise<boolean> =>
-      ((await engine.capabilities.lag?.(source.channels[0]!, source.mode.group)) ?? 0) === 0;
+      (await engine.capabilities.lag(source.channels[0]!, source.mode.group)) === 0;
     if (await isEmpty()) return;
     let failure: unknown;
     const options = { ...source, concurrency: BATCH_JOBS, from: 'earliest', skipsInheritedDelays: true } as const;

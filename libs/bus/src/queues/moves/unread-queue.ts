@@ -37,8 +37,8 @@ export async function takeIfUnread(deps: Dependencies, queue: AnyQueue): Promise
 async function isUnread({ engine }: Dependencies, queue: AnyQueue): Promise<boolean> {
   const { hasChannel, hasPosition, lag, members } = engine.capabilities;
   const [channel, group] = [queue.name, workersGroup(queue.name)];
-  if ((await hasPosition?.(channel, group)) !== false) return false;
-  if (isTracked(queue) && (await hasChannel?.(channelFor(channel, 'jobs'))) !== false) return false;
-  if (queue.priorities && (await hasChannel?.(channelFor(channel, 'high'))) !== false) return false;
-  return (await members?.count(channel, group)) === 0 && ((await lag?.(channel, group)) ?? 0) <= MAX_UNREAD_JOBS;
+  if (await hasPosition(channel, group)) return false;
+  if (isTracked(queue) && (await hasChannel(channelFor(channel, 'jobs')))) return false;
+  if (queue.priorities && (await hasChannel(channelFor(channel, 'high')))) return false;
+  return (await members.count(channel, group)) === 0 && (await lag(channel, group)) <= MAX_UNREAD_JOBS;
 }

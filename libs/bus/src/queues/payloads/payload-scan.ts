@@ -50,7 +50,7 @@ export async function* payloadKeysInUse(
 /** During a move to a combined engine, the jobs on both servers share the queue's payloads. */
 async function requireOneServer({ engine }: PayloadScanDependencies, { name }: AnyQueue): Promise<void> {
   const engines = engine.capabilities.combination?.engines;
-  if (engines === undefined || !(await engines.topics.capabilities.hasChannel!(name))) return;
+  if (engines === undefined || !(await engines.topics.capabilities.hasChannel(name))) return;
   const detail = `its payloads are kept while it also exists on ${describeRole(engines, 'topics')}`;
   throw new TrunklineError('UNSUPPORTED', `${name}: ${detail}, whose jobs may need them`);
 }
@@ -75,7 +75,7 @@ async function* recordsInUse(deps: PayloadScanDependencies, queue: AnyQueue, sig
   yield* store === undefined ? read(queue.name, group) : storedRecords(store.open.stored, keepsAll, signal);
   if (store === undefined && isTracked(queue)) yield* keptMessages(logStore.tracked.readerOf(queue), keepsAll, signal);
   const { channel: dead } = deadLetterSpec(group);
-  if (await exists(deps, dead)) yield* readHistory(deps, dead, {}, signal);
+  if (await deps.engine.capabilities.hasChannel(dead)) yield* readHistory(deps, dead, {}, signal);
 }
 
 /** Lists all states together, so that a job that changes its state cannot slip between two lists. */
@@ -111,8 +111,8 @@ async function* recordsOf<Job>(
 /** Reads a log from the oldest message that `group` has not finished, or from its start if the engine cannot tell. */
 async function* unfinishedIn(deps: PayloadScanDependencies, log: string, group: string, signal: AbortSignal): Records {
   const { lag, oldestUnfinished } = deps.engine.capabilities;
-  if ((await lag?.(log, group)) === 0) return;
-  const timeMs = await oldestUnfinished?.(log, group);
+  if ((await lag(log, group)) === 0) return;
+  const timeMs = await oldestUnfinished(log, group);
   const range: Omit<HistoryMode, 'kind'> = timeMs === undefined ? {} : { since: { timeMs } };
   yield* readHistory(deps, log, range, signal);
 }
@@ -120,18 +120,15 @@ async function* unfinishedIn(deps: PayloadScanDependencies, log: string, group: 
 /** Unlike `hasChannel`, `partitionCount` rejects for a topic that the worker may not see, in which jobs may be waiting. */
 async function* ofRequired(deps: PayloadScanDependencies, log: string, group: string, signal: AbortSignal): Records {
   const count = await deps.engine.capabilities.partitionCount?.(log);
-  if (count === undefined ? await exists(deps, log) : count > 0) yield* unfinishedIn(deps, log, group, signal);
+  if (count === undefined ? await deps.engine.capabilities.hasChannel(log) : count > 0)
+    yield* unfinishedIn(deps, log, group, signal);
 }
 
 /** For a log that need not exist, and on which `plan` gives the worker no rights. */
 async function* ofOptional(deps: PayloadScanDependencies, log: string, group: string, signal: AbortSignal): Records {
   try {
-    if (await exists(deps, log)) yield* unfinishedIn(deps, log, group, signal);
+    if (await deps.engine.capabilities.hasChannel(log)) yield* unfinishedIn(deps, log, group, signal);
   } catch (reason) {
     if (!(reason instanceof TrunklineError && reason.code === 'ENGINE_REFUSED')) throw reason;
   }
-}
-
-async function exists({ engine }: PayloadScanDependencies, channel: string): Promise<boolean> {
-  return (await engine.capabilities.hasChannel?.(channel)) ?? true;
 }

@@ -33,12 +33,12 @@ export class DueRuns {
   }
 
   /** The runs that are due or in progress. A schedule without a next tick counts as 1, because only a worker adds it. */
-  async count(): Promise<number | undefined> {
+  async count(): Promise<number> {
     const { engine, clock, stores, groupService } = this.deps;
     const store = await stores.find(channelFor(groupService, 'schedules'));
     const stored = store && (await this.#countStored(store.open.stored));
     if (stored !== undefined) return stored;
-    if ((await engine.capabilities.hasChannel?.(this.channel)) !== false) return await this.#countOnLog();
+    if (await engine.capabilities.hasChannel(this.channel)) return await this.#countOnLog();
     return Number(this.#nextAfter(clock.nowMs()) <= clock.nowMs() + DELAY_MS_MAX);
   }
 
@@ -52,16 +52,16 @@ export class DueRuns {
   }
 
   /** Workers move a delayed tick into its channel, so without them only the recurrence shows that one is due. */
-  async #countOnLog(): Promise<number | undefined> {
+  async #countOnLog(): Promise<number> {
     const { engine, clock } = this.deps;
     const isDue = (): boolean => this.#nextAfter(this.#lastTickMs ?? this.#createdMs) <= clock.nowMs();
     if (this.#lastTickMs === undefined || isDue()) await this.#readLastTick();
-    const lag = await engine.capabilities.lag?.(this.channel, workersGroup(this.channel));
+    const lag = await engine.capabilities.lag(this.channel, workersGroup(this.channel));
     return lag === 0 ? Number(isDue()) : lag;
   }
 
   async #readLastTick(): Promise<void> {
-    const [range] = (await this.deps.engine.capabilities.admin?.offsetRanges?.(this.channel)) ?? [];
+    const [range] = await this.deps.engine.capabilities.admin.offsetRanges(this.channel);
     if (range === undefined || range.start === range.end) return;
     const since = { offset: Math.max(range.start, range.end - LOOK_BACK_TICKS) };
     for await (const tick of readHistory(this.deps, this.channel, { since })) {

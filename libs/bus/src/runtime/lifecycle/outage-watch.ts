@@ -23,7 +23,7 @@ const OVERDUE_MS = 5_000;
 export async function probeServers(engine: BusEngine, service: string): Promise<TrunklineError | undefined> {
   try {
     const servers = new Set(ENGINE_ROLES.map((role) => engineFor(engine, role)));
-    for (const { capabilities } of servers) await capabilities.hasChannel?.(channelFor(service, 'probe'));
+    for (const { capabilities } of servers) await capabilities.hasChannel(channelFor(service, 'probe'));
     return undefined;
   } catch (reason) {
     const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');

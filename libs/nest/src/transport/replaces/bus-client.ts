@@ -135,7 +135,6 @@ export class BusClient {
   /** Resolves with undefined if the engine does not respond. */
   async #isPlainTopic(name: string): Promise<boolean | undefined> {
     const { hasChannel } = busInternals(this.bus).connection.engine.capabilities;
-    if (hasChannel === undefined) return false;
     let isPlain: boolean | undefined;
     const lookup = async (): Promise<void> => {
       isPlain = (await hasChannel(name)) && !(await hasChannel(channelFor(name, 'control')));

@@ -42,7 +42,7 @@ export function describeBusDeadLetters(kit: Kit): void {
       const { bus, group, jobs, fix } = await brokenQueue();
       const [box, engine] = [bus.deadLetters(group), await kit.engine()];
       const [first, second, third] = (await all(box.list())).map(({ offset }) => offset);
-      const startOf = async () => (await engine.capabilities.admin!.offsetRanges!(box.channel))[0]!.start;
+      const startOf = async () => (await engine.capabilities.admin.offsetRanges(box.channel))[0]!.start;
       const workAfter = async (days: number) => {
         const later = kit.bus('shop', { clock: { ...nodeClock, nowMs: () => Date.now() + days * 86_400_000 } });
         const worker = later.work(queue(jobs, json<number>(), { partitions: 2 }), () => {});

@@ -268,7 +268,7 @@ export function describeEventKinds(kit: Kit): void {
       for (const reason of await Promise.all(attempts.map(rejection)))
         expect(reason).toMatchObject({ code: 'ENGINE_REFUSED', message: expect.stringContaining('external: true') });
       const owner = await kit.engine();
-      expect(await owner.capabilities.hasChannel!(Orders.name)).toBe(false);
+      expect(await owner.capabilities.hasChannel(Orders.name)).toBe(false);
       await owner.ensure([{ channel: Orders.name }]);
       await until(
         'the relay to send',

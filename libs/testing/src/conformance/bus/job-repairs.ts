@@ -154,7 +154,7 @@ function describeRetrySeries(kit: Kit): void {
     for (const id of 'bc') await retry(admin, id);
     const { admin: tools, jobs } = engine.capabilities;
     // Only a job store knows when an attempt started. Without `peek`, each lock is read back by a subscription.
-    const expected = (await jobs?.find(payouts.name)) === undefined ? 6 : tools?.peek === undefined ? 2 : 0;
+    const expected = (await jobs?.find(payouts.name)) === undefined ? 6 : tools.peek === undefined ? 2 : 0;
     const replays = subscribe.mock.calls.filter(([{ channels }]) => /\.(dead|redriven)$/.test(channels[0]!));
     expect(replays.length).toBeLessThanOrEqual(expected);
     // The admin still knows the first dead letter of `d` as open, and has not read the second ones of `b` and `d`.

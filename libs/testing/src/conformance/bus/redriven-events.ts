@@ -51,7 +51,7 @@ export function describeRedrivenEvents(kit: Kit): void {
       const engine = await kit.engine();
       await bus.publish(Placed, 'bad', { key: 'ada', headers: { region: 'eu' } });
       await deadLettered(bus, group, 1);
-      expect(await engine.capabilities.hasChannel!(`${group}.tl-retry`)).toBe(false);
+      expect(await engine.capabilities.hasChannel(`${group}.tl-retry`)).toBe(false);
       await bus.deadLetters(group).redrive();
       await deadLettered(bus, group, 2);
       await bus.deadLetters(group).redrive();
@@ -59,7 +59,7 @@ export function describeRedrivenEvents(kit: Kit): void {
       const expected = { order: 'bad', ...first!.origin, key: 'ada', region: 'eu' };
       expect(await atLeast(2, seen)).toEqual([expected, expected]);
       expect(second).toMatchObject({ origin: first!.origin, key: first!.key, redrives: 1 });
-      const ranges = await engine.capabilities.admin!.offsetRanges!(Placed.name);
+      const ranges = await engine.capabilities.admin.offsetRanges(Placed.name);
       expect(ranges.reduce((sum, { end }) => sum + end, 0)).toBe(1);
     });
 

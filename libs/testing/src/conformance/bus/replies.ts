@@ -20,68 +20,66 @@ export function describeBusReplies(kit: Kit): void {
     });
 
   describe('replies', () => {
-    if (kit.tested.features.countsMembers) {
-      it('fail fast when there is no responder', async () => {
-        const bus = kit.bus('caller', IMPATIENT);
-        await bus.start();
-        expect(await rejection(bus.request(rpc(), 1))).toMatchObject({ code: 'NO_RESPONDER', retriable: true });
-        expect(bus.health().pendingRequests).toBe(0);
-      });
+    it('fail fast when there is no responder', async () => {
+      const bus = kit.bus('caller', IMPATIENT);
+      await bus.start();
+      expect(await rejection(bus.request(rpc(), 1))).toMatchObject({ code: 'NO_RESPONDER', retriable: true });
+      expect(bus.health().pendingRequests).toBe(0);
+    });
 
-      it('come from a responder that starts in time, but not for a request that was given up', async () => {
-        const [patient, abandoned] = [rpc(), rpc()];
-        const [caller, other] = [kit.bus('caller', PATIENT), kit.bus('other', IMPATIENT)];
-        await Promise.all([caller.start(), other.start()]);
-        expect(await rejection(other.request(abandoned, 1))).toMatchObject({ code: 'NO_RESPONDER' });
-        await other.close(); // Its cancellation is written by then.
-        const reply = caller.request(patient, 2);
-        const seen: number[] = [];
-        const responder = kit.bus('responder');
-        for (const each of [patient, abandoned]) responder.respond(each, (input) => (seen.push(input), input * 10));
-        await responder.start();
-        expect(await reply).toBe(20);
-        expect(await caller.request(abandoned, 3)).toBe(30);
-        expect(seen).toEqual([2, 3]);
-      });
+    it('come from a responder that starts in time, but not for a request that was given up', async () => {
+      const [patient, abandoned] = [rpc(), rpc()];
+      const [caller, other] = [kit.bus('caller', PATIENT), kit.bus('other', IMPATIENT)];
+      await Promise.all([caller.start(), other.start()]);
+      expect(await rejection(other.request(abandoned, 1))).toMatchObject({ code: 'NO_RESPONDER' });
+      await other.close(); // Its cancellation is written by then.
+      const reply = caller.request(patient, 2);
+      const seen: number[] = [];
+      const responder = kit.bus('responder');
+      for (const each of [patient, abandoned]) responder.respond(each, (input) => (seen.push(input), input * 10));
+      await responder.start();
+      expect(await reply).toBe(20);
+      expect(await caller.request(abandoned, 3)).toBe(30);
+      expect(seen).toEqual([2, 3]);
+    });
 
-      it('in a stream fail fast too, and the request is not handled later', async () => {
-        const count = call.stream(kit.name('count'), {
-          request: json<number>(),
-          item: json<number>(),
-          timeoutMs: 20_000,
-        });
-        const bus = kit.bus('caller', IMPATIENT);
-        await bus.start();
-        expect(await rejection(bus.requestStream(count, 1).next())).toMatchObject({ code: 'NO_RESPONDER' });
-        expect(bus.health().openStreams).toBe(0);
-        const seen: number[] = [];
-        const responder = kit.bus('responder');
-        responder.respondStream(count, async function* (from) {
-          seen.push(from);
-          yield from;
-          const untilMs = Date.now() + 1_800; // A responder that has started may be slow.
-          while (Date.now() < untilMs) await ticks(1);
-          yield from + 1;
-        });
-        await responder.start();
-        const items: number[] = [];
-        for await (const item of bus.requestStream(count, 2)) items.push(item);
-        expect(items).toEqual([2, 3]);
-        expect(seen).toEqual([2]);
+    it('in a stream fail fast too, and the request is not handled later', async () => {
+      const count = call.stream(kit.name('count'), {
+        request: json<number>(),
+        item: json<number>(),
+        timeoutMs: 20_000,
       });
+      const bus = kit.bus('caller', IMPATIENT);
+      await bus.start();
+      expect(await rejection(bus.requestStream(count, 1).next())).toMatchObject({ code: 'NO_RESPONDER' });
+      expect(bus.health().openStreams).toBe(0);
+      const seen: number[] = [];
+      const responder = kit.bus('responder');
+      responder.respondStream(count, async function* (from) {
+        seen.push(from);
+        yield from;
+        const untilMs = Date.now() + 1_800; // A responder that has started may be slow.
+        while (Date.now() < untilMs) await ticks(1);
+        yield from + 1;
+      });
+      await responder.start();
+      const items: number[] = [];
+      for await (const item of bus.requestStream(count, 2)) items.push(item);
+      expect(items).toEqual([2, 3]);
+      expect(seen).toEqual([2]);
+    });
 
-      it('may take longer than the detection of a missing responder', async () => {
-        const slow = rpc();
-        const bus = kit.bus('slow');
-        bus.respond(slow, async (input) => {
-          const untilMs = Date.now() + 1_800;
-          while (Date.now() < untilMs) await ticks(1);
-          return input;
-        });
-        await bus.start();
-        expect(await bus.request(slow, 7)).toBe(7);
+    it('may take longer than the detection of a missing responder', async () => {
+      const slow = rpc();
+      const bus = kit.bus('slow');
+      bus.respond(slow, async (input) => {
+        const untilMs = Date.now() + 1_800;
+        while (Date.now() < untilMs) await ticks(1);
+        return input;
       });
-    }
+      await bus.start();
+      expect(await bus.request(slow, 7)).toBe(7);
+    });
 
     it('may be errors of the contract, with typed details', async () => {
       const pay = rpc();

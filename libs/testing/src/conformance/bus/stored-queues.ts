@@ -23,7 +23,7 @@ export function describeStoredQueues(kit: Kit): void {
 
 /** The channels whose names start with `prefix`, without it. */
 async function channelsUnder(bus: Bus, prefix: string): Promise<string[]> {
-  const listed = await busInternals(bus).connection.engine.capabilities.listChannels!();
+  const listed = await busInternals(bus).connection.engine.capabilities.listChannels();
   return listed.flatMap(({ channel }) => (channel.startsWith(prefix) ? [channel.slice(prefix.length)] : [])).toSorted();
 }
 

@@ -65,15 +65,14 @@ export function describeGroups(kit: Kit): void {
       await engine.publish(numbers(0, 10).map((value) => message(channel, value)));
       await atLeast(10, seen);
       await subscription.close(5_000);
-      expect(await engine.capabilities.lag!(channel, group)).toBe(0);
+      expect(await engine.capabilities.lag(channel, group)).toBe(0);
       await engine.publish(numbers(10, 17).map((value) => message(channel, value)));
-      expect(await engine.capabilities.lag!(channel, group)).toBe(7);
+      expect(await engine.capabilities.lag(channel, group)).toBe(7);
     });
 
     it("have a position once they have subscribed with from: 'latest'", async () => {
       const engine = await kit.engine();
       const { hasPosition } = engine.capabilities;
-      if (hasPosition === undefined) return;
       const channel = await kit.channel(engine);
       const [group, other] = [kit.name('g'), kit.name('g')];
       await (await subscribe(engine, channel, group, async () => {}, { from: 'latest' })).close(5_000);

@@ -45,10 +45,10 @@ function describeOwnership(kit: Kit): void {
     expect(await jobs.find(channel)).toBeDefined();
     expect(await jobs.open({ channel: plain, isWork: true })).toBeUndefined();
     expect(await jobs.find(missing)).toBeUndefined();
-    expect((await engine.capabilities.listChannels!()).map((each) => each.channel)).not.toContain(missing);
-    expect(await engine.capabilities.hasChannel!(missing)).toBe(false);
+    expect((await engine.capabilities.listChannels()).map((each) => each.channel)).not.toContain(missing);
+    expect(await engine.capabilities.hasChannel(missing)).toBe(false);
     await engine.ensure([{ channel: missing }]);
-    expect(await engine.capabilities.hasChannel!(missing)).toBe(true);
+    expect(await engine.capabilities.hasChannel(missing)).toBe(true);
   });
 
   it('gives up a queue only while its records tell the whole state', async () => {
@@ -398,7 +398,7 @@ function describeQueries(kit: Kit): void {
     const worker = await queue.join();
     await worker.claimOne();
     expect(await queue.port.stats()).toMatchObject({ counts: { ...NO_JOBS, waiting: 1, running: 1 }, workers: 1 });
-    expect({ members: await members!.count(queue.channel, group), lag: await lag!(queue.channel, group) }).toEqual({
+    expect({ members: await members.count(queue.channel, group), lag: await lag(queue.channel, group) }).toEqual({
       members: 1,
       lag: 2,
     });

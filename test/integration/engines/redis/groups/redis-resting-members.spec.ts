@@ -111,7 +111,7 @@ describeUnless(whyLeftOut('redis-server'), 'the idle members of a stable group o
     const { server, startPeer } = await setUp(1);
     server.cli('acl', 'setuser', 'viewer', 'on', '>secret', '~*', '&*', '+@all', '-@write');
     const viewer = await fixture.engine({ url: server.url.replace('//', '//viewer:secret@'), graceMs: GRACE_MS });
-    const members = async () => (await viewer.capabilities.admin!.inspect!())[0]?.groups[0]?.members;
+    const members = async () => (await viewer.capabilities.admin.inspect!())[0]?.groups[0]?.members;
     const peer = await startPeer();
     const expiryMs = await resting(server, 1);
     expect(await members()).toBe(1);

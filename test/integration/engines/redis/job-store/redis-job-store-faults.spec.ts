@@ -268,7 +268,7 @@ describeUnless(whyLeftOut('redis-server'), 'the job store on Redis', () => {
 
     const tool = await fixture.engine({ url: server.url });
     const { members, lag, admin } = tool.capabilities;
-    expect({ members: await members!.count(CHANNEL, GROUP), lag: await lag!(CHANNEL, GROUP) }).toEqual({
+    expect({ members: await members.count(CHANNEL, GROUP), lag: await lag(CHANNEL, GROUP) }).toEqual({
       members: 1,
       lag: 4,
     });

@@ -53,7 +53,7 @@ describeUnless(whyLeftOut('redis-server'), 'the scripts of the Redis engine', ()
       await until('every message has run', () => workload.isComplete);
       await bus.backlog(Limited);
       await bus.jobs(Limited).purge();
-      await busInternals(bus).connection.engine.capabilities.admin!.inspect!();
+      await busInternals(bus).connection.engine.capabilities.admin.inspect!();
       await bus.drain(5_000);
     }
     const members = (key: string) => server.cli('smembers', key).split('\n').filter(Boolean).toSorted();

@@ -87,7 +87,7 @@ describeUnless(whyLeftOut('redis-server'), 'a Redis whose string keys are delete
     await engine.ensure([{ channel: 'orders' }]);
     const first = await collect(engine, 'orders', GROUP);
     await publish(engine, 'orders', ['a', 'b']);
-    await until('both are committed', async () => (await engine.capabilities.lag!('orders', GROUP.group)) === 0);
+    await until('both are committed', async () => (await engine.capabilities.lag('orders', GROUP.group)) === 0);
     server.cli('del', ORDERS_LOG);
     if (fate !== 'is absent') await collect(engine, 'orders', { kind: 'group', group: 'audit' });
     clearCache(server);

@@ -175,7 +175,7 @@ describeUnless(whyLeftOut('redis-server'), 'Redis engine failures', () => {
       const open = (): number => 24 - seen.length - printed('finished').length;
       await until(
         'the finished jobs are committed',
-        async () => (await survivor.capabilities.lag!(channel, 'g')) === open(),
+        async () => (await survivor.capabilities.lag(channel, 'g')) === open(),
         WAIT_MS,
       );
     } finally {

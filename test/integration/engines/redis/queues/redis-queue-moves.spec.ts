@@ -66,7 +66,7 @@ describeUnless(whyLeftOut('redis-server'), 'moving a queue on Redis', () => {
     const stuck = new Promise<void>((resolve) => (unblock = resolve));
     await engine.publish(['done 1', 'done 2', 'stuck'].map((id) => job(id, { partition: 1, key: utf8('k') })));
     const worker = await work(engine, CHANNEL, (value) => seen.push(value) === 3 && stuck);
-    await until('two jobs are settled', async () => (await engine.capabilities.lag!(CHANNEL, GROUP)) === 1);
+    await until('two jobs are settled', async () => (await engine.capabilities.lag(CHANNEL, GROUP)) === 1);
     server.cli('hset', `tl:{${CHANNEL}}:about`, 'store', '1', 'move', 'importing'); // All that a crashed take has written.
 
     const next = await fixture.engine({ url: server.url });

@@ -47,7 +47,7 @@ export class ExpiryNotices {
     const { engine, clock } = this.deps;
     this.#recheckAtMs = Infinity;
     try {
-      return (await engine.capabilities.hasChannel?.(this.#writer.channel)) ?? false;
+      return await engine.capabilities.hasChannel(this.#writer.channel);
     } catch (reason) {
       // A service without failure hooks may have no permission for the channel, so a denial counts as a missing
       // channel.

@@ -36,7 +36,7 @@ export class HandlerObserver {
    */
   inNewContext<T>(message: Message | undefined, run: () => T): T {
     const enter = (): T => this.#inContext(message, run);
-    return (this.deps.engine.capabilities.runtime?.isolated?.(enter) ?? enter)(undefined);
+    return (this.deps.engine.capabilities.runtime.isolated?.(enter) ?? enter)(undefined);
   }
 
   failed({ original: message }: DeliveredMessage, reason: unknown): void {

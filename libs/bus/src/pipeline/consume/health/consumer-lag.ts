@@ -13,8 +13,7 @@ export async function lagOfConsumer(
   if (mode.kind !== 'group') return undefined;
   const lagOf = engine.capabilities.lag;
   const ownLag = source?.current?.lag;
-  const lookups = ownLag ? [ownLag()] : lagOf && [channel, ...preferred].map((each) => lagOf(each, mode.group));
-  if (lookups === undefined) return undefined;
+  const lookups = ownLag ? [ownLag()] : [channel, ...preferred].map((each) => lagOf(each, mode.group));
   let lag: number | undefined;
   const summed = Promise.all(lookups).then((lags) => (lag = lags.reduce((sum, each) => sum + each, 0)));
   await waitAtMost(clock, LAG_TIMEOUT_MS, summed);

@@ -67,7 +67,7 @@ export function subscribeToJobs(
       retention: selection.retention,
       onRevoked: (partition, token) => subscription?.leases.revoke(partition, token),
     });
-    subscription = new JobSubscription({ ...deps, tenants }, worker, selection, given, runtime?.isolated?.(run) ?? run);
+    subscription = new JobSubscription({ ...deps, tenants }, worker, selection, given, runtime.isolated?.(run) ?? run);
     tenants?.update(given.tenants);
     return subscription;
   };

@@ -114,8 +114,7 @@ export class DelaySubscription {
     try {
       await prepare?.();
       // This reports a missing permission immediately, while a join would be retried for a minute.
-      if (engine.capabilities.partitionCount !== undefined && engine.capabilities.members)
-        await engine.capabilities.members.count(this.log, group);
+      if (engine.capabilities.partitionCount !== undefined) await engine.capabilities.members.count(this.log, group);
       this.#subscription = await subscribeTo(engine, options, (delivery) => this.#forwarder.deliver(delivery));
       this.#joinFailure = undefined;
       return undefined;

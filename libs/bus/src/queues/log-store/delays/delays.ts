@@ -90,9 +90,8 @@ export class Delays {
   /** The shared log needs no stand-in, because the workers of every release forward it. */
   #watchForwarders(log: string): void {
     const { engine, shared } = this.deps;
-    const { members } = engine.capabilities;
-    if (this.#standIns.has(log) || this.#isClosed || log === shared.delays || members === undefined) return;
-    this.#standIns.set(log, new StandInForwarder(this.deps, members, log));
+    if (this.#standIns.has(log) || this.#isClosed || log === shared.delays) return;
+    this.#standIns.set(log, new StandInForwarder(this.deps, engine.capabilities.members, log));
   }
 
   #logFor(channel: string): Promise<string> {

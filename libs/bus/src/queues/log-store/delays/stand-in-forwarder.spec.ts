@@ -15,7 +15,7 @@ afterEach(() => world.close());
 function createEngine() {
   const engine = new MemoryEngine({ store: world.store, clock: world.clock });
   const partitionCount = async (channel: string) =>
-    (await engine.capabilities.listChannels!()).filter((each) => each.channel === channel).length;
+    (await engine.capabilities.listChannels()).filter((each) => each.channel === channel).length;
   const members = { count: async (_: string, group: string) => world.store.group(group).size };
   Object.assign(engine, { capabilities: { ...engine.capabilities, partitionCount, members } });
   const groups: string[] = [];
@@ -32,7 +32,7 @@ async function startBus(handler?: (job: string) => void) {
   const bus = world.bus('shop', { engine });
   if (handler !== undefined) bus.work(Remind, handler);
   await bus.start();
-  return { bus, groups, forwarders: () => engine.capabilities.members!.count(LOG, `${LOG}.keepers`) };
+  return { bus, groups, forwarders: () => engine.capabilities.members.count(LOG, `${LOG}.keepers`) };
 }
 
 describe('a sender of delayed jobs', () => {
