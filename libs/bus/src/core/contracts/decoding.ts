@@ -7,7 +7,7 @@ import { HEADER, headerProblem } from '../messages/headers.js';
 import type { BusLimits } from '../options/limits.js';
 import { equalsAscii } from '../messages/message.js';
 import { errorMessage } from '../errors/thrown-value.js';
-import { codecOfVersion } from './message-version.js';
+import { codecOfVersion, requireKnownVersion } from './message-version.js';
 
 /** The settings that decoding depends on. */
 export interface DecoderSettings {
@@ -37,6 +37,8 @@ export function decodePayload<T>(
   const origin = header !== undefined && equalsAscii(header, codec.contentType) ? 'own' : 'foreign';
   const contentType = origin === 'own' ? undefined : rejectedContentType(codec, header);
   if (contentType !== undefined) {
+    // A codec that reads every version, such as `text()`, still cannot read a newer one in another format.
+    requireKnownVersion(newest, headers, channel);
     const detail = `content-type is ${contentType.slice(0, 100)}, but the contract expects ${codec.contentType}`;
     throw new TrunklineError('DECODE_FAILED', `${channel}: ${detail}`);
   }

@@ -32,6 +32,12 @@ export function codecOfVersion<T>(codec: Codec<T, never>, headers: MessageHeader
   return earlier as Codec<T, never>;
 }
 
+/** Throws {@link UnknownVersion} if a message is newer than `codec`. */
+export function requireKnownVersion(codec: Codec<unknown, never>, headers: MessageHeaders, channel: string): void {
+  const [version, newest] = [messageVersion(headers) ?? 1, codec.version ?? 1];
+  if (version > newest) throw new UnknownVersion(channel, version, newest);
+}
+
 /**
  * The codec with which a handler or table of `topic` reads an event. Each kind numbers its own versions, so where
  * versions are in use, an event of a defined kind is read with that kind's codec instead of the topic's.

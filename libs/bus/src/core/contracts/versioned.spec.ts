@@ -100,6 +100,23 @@ describe('a bus with versions', () => {
     expect(versions).toEqual([undefined, undefined]);
   });
 
+  it('lets a job wait whose new version is not text, although text() reads every version', async () => {
+    const New = queue(
+      'names',
+      versioned(text()).next(json(), (name) => ({ name })),
+    );
+    const [old, next, seen] = [harness.bus(), harness.bus(), [] as unknown[]];
+    old.work(queue('names', text()), () => {});
+    await Promise.all([old.start(), next.start()]);
+    await next.enqueue(New, { name: 'Ada' });
+    await harness.pass(1_000);
+    expect(old.health()).toMatchObject({ status: 'down', lanes: [{ handled: 0, deadLettered: 0 }] });
+    next.work(New, (job) => void seen.push(job));
+    await old.close();
+    await harness.pass(60_000);
+    expect(seen).toEqual([{ name: 'Ada' }]);
+  });
+
   it('warns once of waiting jobs, and leaves them their attempts after a wait of ten hours', async () => {
     const retry = { attempts: 2 };
     const [Old, New] = [queue('usage', schema(V1), { retry }), queue('usage', usage(), { retry })];
