@@ -71,6 +71,7 @@ const managedTopic: Feature = (prefix) => {
       expect(await letters.redrive()).toMatchObject({ redriven: 1 });
       expect(await letters.redrive()).toMatchObject({ redriven: 0 });
       await probe.until('the dead letter is redelivered', () => attempts === 2);
+      await probe.until('the backlog is empty', async () => (await subscribers.backlog()).events === 0);
       await subscribers.pause();
       await subscribers.moveTo('earliest');
       await subscribers.resume();

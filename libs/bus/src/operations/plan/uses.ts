@@ -77,7 +77,11 @@ function redriveUses({ consumers, declarations, shared }: UseSources): ResourceU
     return [...own, ...reads(by, [shared.pauses])];
   });
   const managed = [...declarations.manages].filter(([, { kind }]) => kind === 'topic');
-  return [...subscribers, ...managed.flatMap(([group]) => writes(`manage ${group}`, [redriveSpec(group)]))];
+  const managers = managed.flatMap(([group]) => [
+    ...writes(`manage ${group}`, [redriveSpec(group)]),
+    ...reads(`backlog of ${group}`, [redriveSpec(group)]),
+  ]);
+  return [...subscribers, ...managers];
 }
 
 /** What keeps failed jobs and their dead letters in agreement. An installation of an earlier release lacks this too. */

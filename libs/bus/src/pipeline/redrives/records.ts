@@ -103,6 +103,10 @@ export function originPartitionOf({ headers }: Delivery): number {
   return headerNumber(headers, HEADER.originPartition) ?? 0;
 }
 
+export function originTimestampOf({ headers, timestampMs }: Delivery): number {
+  return headerNumber(headers, HEADER.originTimestamp) ?? timestampMs;
+}
+
 export function originKeyHashOf({ headers }: Delivery): number | undefined {
   const key = headers.get(ORIGIN_KEY);
   return key && fnv1a(key);
@@ -116,7 +120,7 @@ export function eventOf(stored: Delivery, topic: string, partition: number): Del
     channel: topic,
     partition,
     offset: headerNumber(stored.headers, HEADER.originOffset) ?? 0,
-    timestampMs: headerNumber(stored.headers, HEADER.originTimestamp) ?? stored.timestampMs,
+    timestampMs: originTimestampOf(stored),
     key: stored.headers.get(ORIGIN_KEY) ?? null,
     value: stored.headers.has(ORIGIN_TOMBSTONE) ? null : stored.value,
     headers,

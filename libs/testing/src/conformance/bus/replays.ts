@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { RetryLater, json, queue, text, topic } from '@trunkline/bus';
+import { Reject, RetryLater, json, queue, text, topic } from '@trunkline/bus';
 import { until } from '../../until.js';
 import { Gate, type Kit, WAIT_MS, atLeast } from '../kit.js';
 import { MISUSE } from './job-names.js';
@@ -11,6 +11,7 @@ export function describeReplays(kit: Kit): void {
   describe('replays', () => {
     describeFilters(kit);
     describeGroupBacklog(kit);
+    describeRedrivenBacklog(kit);
   });
 }
 
@@ -98,6 +99,34 @@ function describeGroupBacklog(kit: Kit): void {
     gate.open();
     await reaches(0, 'none');
     await expect(invoices.group(queue(kit.name('jobs'), json())).backlog()).rejects.toMatchObject(MISUSE);
+  });
+}
+
+function describeRedrivenBacklog(kit: Kit): void {
+  it("count a redriven event in its group's backlog, with its original time, until it is finished", async () => {
+    const usage = topic(kit.name('usage'), json<number>(), { partitions: 1 });
+    const [metering, invoices, gate] = [kit.bus('metering'), await started(kit, 'invoices'), new Gate()];
+    const group = invoices.group(usage, 'metering');
+    const handler = metering.subscribe(usage, async (_, { attempt, headers }) => {
+      if (!headers.has('tl-redrives')) throw new Reject('a bug');
+      if (attempt === 1) throw new RetryLater(10);
+      await gate.passed;
+    });
+    await metering.start();
+    for (const units of [1, 2]) await invoices.publish(usage, units);
+    const isEmpty = async (): Promise<boolean> => (await group.backlog()).events === 0;
+    await until('two dead letters', async () => handler.health().deadLettered === 2 && (await isEmpty()), WAIT_MS);
+    const [first] = await all(invoices.history(usage));
+    await until('the clock has advanced', () => Date.now() > first!.message.timestampMs);
+
+    await invoices.deadLetters(group.name).redrive();
+    const expected = { events: 2, oldestAtMs: first!.message.timestampMs };
+    expect(await group.backlog()).toEqual(expected);
+    await until('both are retried', () => handler.health().retried === 2, WAIT_MS);
+    expect(await group.backlog()).toEqual(expected);
+    gate.open();
+    await until('the backlog is empty', isEmpty, WAIT_MS);
+    expect({ handled: handler.health().handled, ...(await group.backlog()) }).toEqual({ handled: 2, events: 0 });
   });
 }
 
