@@ -1,5 +1,12 @@
-import type { Progress } from '@trunkline/bus/engine';
-import { type Admin, type GroupPosition, type TypedGroup, groupPositions, lagAt } from '@trunkline/client';
+import { type Progress, movedPosition } from '@trunkline/bus/engine';
+import {
+  type Admin,
+  type GroupPosition,
+  type TopicPartition,
+  type TypedGroup,
+  groupPositions,
+  lagAt,
+} from '@trunkline/client';
 import { NO_PROGRESS, decodeProgress, ownMetadata } from './progress-codec.js';
 
 /** The offset at which a group resumes a partition, and the later messages that the bus has already finished. */
@@ -13,7 +20,21 @@ interface GroupProgress {
   readonly error?: Error | undefined;
 }
 
-/** Reads the progress of groups of any type, by group ID. The number of requests does not depend on the number of groups. */
+interface Commit {
+  readonly offset: number;
+  readonly metadata: string;
+  readonly leaderEpoch?: number | undefined;
+}
+
+/** The progress of a commit, and the leader epoch in which its log had the records that it refers to. */
+interface CommittedProgress extends PartitionProgress {
+  readonly progress: Progress;
+  readonly leaderEpoch: number;
+}
+
+const EPOCH_LOOKUP = { timeoutMs: 2_000, requestTimeoutMs: 2_000 };
+
+/** Reads the progress of groups of any type, by group ID. All groups share the requests for their offsets. */
 export async function groupProgress(
   admin: Admin,
   groups: readonly TypedGroup[],
@@ -26,15 +47,46 @@ export async function groupProgress(
   ]);
   const found = new Map<string, GroupProgress>();
   for (const [groupId, { value = [], error }] of shares) found.set(groupId, { partitions: value, error });
-  for (const [groupId, { value = [], error }] of commits) {
-    const partitions = [...value].flatMap(([{ topic, partition }, { value: commit }]) =>
-      commit === undefined
-        ? []
-        : { topic, partition, committed: commit.offset, progress: decodeProgress(commit.offset, ownMetadata(commit)) },
-    );
-    found.set(groupId, { partitions, error });
-  }
+  const classic = [...commits].map(([groupId, { value = [], error }]) => ({
+    groupId,
+    error,
+    positions: [...value].flatMap(([partition, { value: commit }]) =>
+      commit === undefined ? [] : positionOf(partition, commit),
+    ),
+  }));
+  const surviving = await survivingProgress(
+    admin,
+    classic.flatMap(({ positions }) => positions),
+  );
+  for (const { groupId, positions, error } of classic)
+    found.set(groupId, { partitions: positions.map(surviving), error });
   return found;
+}
+
+export function positionOf({ topic, partition }: TopicPartition, commit: Commit): CommittedProgress {
+  const { offset: committed, leaderEpoch = -1 } = commit;
+  return { topic, partition, committed, leaderEpoch, progress: decodeProgress(committed, ownMetadata(commit)) };
+}
+
+/**
+ * Returns a function that removes from one of the `positions` the progress on records that its log has lost since the
+ * commit. Unfinished records have taken those offsets, and the commit itself is corrected only by its next owner.
+ */
+export async function survivingProgress(
+  admin: Admin,
+  positions: readonly CommittedProgress[],
+): Promise<(position: CommittedProgress) => CommittedProgress> {
+  const atRisk = positions.filter(
+    ({ leaderEpoch, progress }) => leaderEpoch >= 0 && (progress.finished.length > 0 || progress.summary !== undefined),
+  );
+  const ends = await admin.offsets.epochEnds(atRisk, EPOCH_LOOKUP);
+  const endOf = new Map(atRisk.map((position, index) => [position, ends[index]]));
+  return (position) => {
+    const end = endOf.get(position);
+    if (end === undefined) return position;
+    const { progress } = movedPosition({ position: position.committed, progress: position.progress }, end, false);
+    return { ...position, progress };
+  };
 }
 
 /**

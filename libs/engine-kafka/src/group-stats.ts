@@ -8,9 +8,8 @@ import {
   readRecords,
 } from '@trunkline/client';
 import { asTrunklineError } from './errors.js';
-import { countUnfinished } from './group-progress.js';
+import { countUnfinished, positionOf, survivingProgress } from './group-progress.js';
 import { findShareGroup } from './leases/group-type.js';
-import { decodeProgress, ownMetadata } from './progress-codec.js';
 
 const TIMEOUT_MS = 5_000;
 const OPTIONS = { timeoutMs: TIMEOUT_MS };
@@ -115,7 +114,16 @@ async function partitionLags(
       OPTIONS,
     );
   const [starts, ends] = await Promise.all([listOffsets('earliest'), listOffsets('latest')]);
-  return partitions.map((partition) => {
+  const positions = partitions.map((partition) =>
+    positionOf(
+      partition,
+      committed.get(partition)?.value ?? { metadata: '', offset: starts.value(partition).offset ?? 0 },
+    ),
+  );
+  // Only a change of the leader epoch can lose records.
+  const earlier = positions.filter((each) => each.leaderEpoch !== ends.value(each).leaderEpoch);
+  const surviving = await survivingProgress(admin, earlier);
+  return partitions.map((partition, index) => {
     const start = starts.value(partition).offset ?? 0;
     const end = ends.value(partition).offset ?? 0;
     const share = leased?.value(partition);
@@ -126,9 +134,7 @@ async function partitionLags(
         end,
         lag: Math.min(share.lag, end - start),
       };
-    const commit = committed.get(partition)?.value;
-    const offset = commit?.offset ?? start;
-    const progress = decodeProgress(offset, ownMetadata(commit));
+    const { committed: offset, progress } = surviving(positions[index]!);
     const lag = countUnfinished({ ...partition, committed: offset, progress }, start, end);
     return { ...partition, position: Math.max(start, offset), end, lag, finished: progress.finished };
   });

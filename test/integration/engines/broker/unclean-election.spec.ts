@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { Bus, fixed, json, queue, topic } from '@trunkline/bus';
 import { KafkaClient, ShareConsumer } from '@trunkline/client';
 import { EmbeddedCluster } from '@trunkline/engine-embedded';
-import { kafka } from '@trunkline/engine-kafka';
+import { groupProgress, kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { until } from '@trunkline/testing';
 import { nodePorts } from '../../../conformance/client/brokers.js';
@@ -260,9 +260,13 @@ it('reports and migrates the corrected progress of stopped queues', async () => 
   });
   await enqueue(NEW);
 
-  // The finished ranges in the commit of `blocked` are corrected only by its next owner.
-  const backlogs = await Promise.all(queues.slice(0, 2).map((one) => sender.backlog(one)));
-  expect(backlogs.map(({ jobs }) => jobs)).toEqual([6, 6]);
+  const backlogs = await Promise.all(queues.map((one) => sender.backlog(one)));
+  // The CLI and the console count the lag from this progress.
+  const shown = await groupProgress(admin, [{ groupId: 'blocked.workers', type: 'classic' }]);
+  expect({
+    jobs: backlogs.map(({ jobs }) => jobs),
+    finished: shown.get('blocked.workers')?.partitions[0]?.progress?.finished,
+  }).toEqual({ jobs: [6, 6, 7], finished: [{ from: 1, until: 2 }] });
   await engine.capabilities.admin.migrateToPartitions!(['leased'], await groupOf('leased'));
   await expectHandled(NEW, 'leased');
 });

@@ -1,5 +1,5 @@
 import { groupBy } from '@trunkline/kernel';
-import { type Decoded, ListOffsets } from '@trunkline/protocol';
+import { type Decoded, ListOffsets, OffsetForLeaderEpoch } from '@trunkline/protocol';
 import type { IsolationLevel } from '../../consumer/fetcher-options.js';
 import { KafkaError } from '../../error.js';
 import type { TopicPartition } from '../../topic-partition.js';
@@ -108,6 +108,31 @@ export class AdminOffsets {
         }
       },
     });
+  }
+
+  /**
+   * Returns the offset at which each leader epoch ends in its log. That is undefined for the current epoch, and if the
+   * leader does not report it on the first attempt.
+   *
+   * @internal
+   */
+  async epochEnds(
+    epochs: readonly (TopicPartition & { readonly leaderEpoch: number })[],
+    options: CallOptions = {},
+  ): Promise<(number | undefined)[]> {
+    if (epochs.length === 0) return [];
+    const call = new AdminCall(this.#scope, options);
+    const { cluster } = this.#scope;
+    await cluster.refresh([...new Set(epochs.map(({ topic }) => topic))]);
+    const ends = epochs.map(async ({ topic, partition, leaderEpoch }) => {
+      const state = cluster.image.topics.get(topic)?.partitions[partition];
+      if (state === undefined || state.leader < 0 || state.leaderEpoch <= leaderEpoch) return undefined;
+      const topics = [{ topic, partitions: [{ partition, currentLeaderEpoch: state.leaderEpoch, leaderEpoch }] }];
+      const { body } = await call.request({ kind: 'node', nodeId: state.leader }, OffsetForLeaderEpoch, { topics });
+      const end = body.topics[0]?.partitions[0];
+      return end?.errorCode === 0 ? unlessNegative(Number(end.endOffset)) : undefined;
+    });
+    return await Promise.all(ends.map((end) => end.catch(() => undefined)));
   }
 }
 
