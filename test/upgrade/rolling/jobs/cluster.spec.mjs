@@ -23,6 +23,19 @@ describeUnless(whyUnavailable(), 'a rolling deploy of three brokers and their se
     );
   }
 
+  function waitForInSync(service) {
+    let found;
+    // The request itself can fail while a node restarts.
+    const isInSync = async () => (found = await service.run('minInSync').catch(String)) === 3;
+    return fixture.deployment.waitFor(() => `three in-sync replicas, not ${found}`, isInSync);
+  }
+
+  async function upgradeNode(service, id) {
+    await waitForInSync(service);
+    await fixture.upgradeNode(id);
+    await waitForInSync(service);
+  }
+
   it('keeps every guarantee, also for the queues that the release creates meanwhile', async () => {
     await fixture.startCluster();
     const sender = await fixture.startSender('old');
@@ -32,16 +45,8 @@ describeUnless(whyUnavailable(), 'a rolling deploy of three brokers and their se
       oldWorkers.push(await fixture.startWorker('old', queues, options));
       loads.push(new Traffic([sender], queues));
     };
-    const waitForInSync = () => {
-      let found;
-      // The request itself can fail while a node restarts.
-      const isInSync = async () => (found = await sender.run('minInSync').catch(String)) === 3;
-      return fixture.deployment.waitFor(() => `three in-sync replicas, not ${found}`, isInSync);
-    };
     const replaceNode = async (id) => {
-      await waitForInSync();
-      await fixture.upgradeNode(id);
-      await waitForInSync();
+      await upgradeNode(sender, id);
       await waitForJobs(EXISTING);
     };
     const queues = [...EXISTING, CREATED, ...FOREIGN];
@@ -66,6 +71,33 @@ describeUnless(whyUnavailable(), 'a rolling deploy of three brokers and their se
     await fixture.deployment.handled(ids);
     expect(await worker.run('stage', CREATED)).toBe('stored');
     for (const queue of ['tracked', CREATED]) await expectTrackedOutcomes(fixture, worker, queue);
+    await fixture.waitUntilUp([worker, sender]);
+    expectGuarantees(fixture, ids);
+  });
+
+  it('keeps every guarantee for leased queues whose workers stop before the brokers are replaced', async () => {
+    await fixture.startCluster();
+    const sender = await fixture.startSender('old');
+    for (const queue of EXISTING) await sender.run('createTopic', queue);
+    const leasing = await fixture.startWorker('old', EXISTING);
+    expect((await leasing.run('health')).lanes).toMatchObject(EXISTING.map(() => ({ sharing: 'leases' })));
+    const stuck = EXISTING.map((queue) => `${queue}-stuck`);
+    for (const [at, queue] of EXISTING.entries()) await sender.run('enqueue', queue, { id: stuck[at], failsOn: 'old' });
+    const traffic = new Traffic([sender], EXISTING);
+    let worker;
+    try {
+      for (const id of stuck) await fixture.waitForRecord('failure', { id, attempt: 5 });
+      await leasing.stop();
+      for (const id of [1, 2, 3]) await upgradeNode(sender, id);
+      worker = await fixture.startWorker('new', EXISTING);
+      await waitForJobs(EXISTING);
+    } finally {
+      await traffic.stop();
+    }
+
+    const ids = [...stuck, ...traffic.ids];
+    await fixture.deployment.handled(ids);
+    await expectTrackedOutcomes(fixture, worker, 'tracked');
     await fixture.waitUntilUp([worker, sender]);
     expectGuarantees(fixture, ids);
   });
