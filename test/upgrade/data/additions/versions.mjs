@@ -30,6 +30,7 @@ import * as jobRepairs from './scenarios/job-repairs.mjs';
 import * as kindReports from './scenarios/kind-reports.mjs';
 import * as leasedBacklog from './scenarios/leased-backlog.mjs';
 import * as leasedMoves from './scenarios/leased-moves.mjs';
+import * as leasedRecords from './scenarios/leased-records.mjs';
 import * as leasedRetries from './scenarios/leased-retries.mjs';
 import * as leases from './scenarios/leases.mjs';
 import * as limits from './scenarios/limits.mjs';
@@ -56,6 +57,7 @@ import * as positionKeys from './scenarios/position-keys.mjs';
 import * as recordedCalls from './scenarios/recorded-calls.mjs';
 import * as redrivenEvents from './scenarios/redriven-events.mjs';
 import * as repairs from './scenarios/repairs.mjs';
+import * as replacedJournal from './scenarios/replaced-journal.mjs';
 import * as replayWindows from './scenarios/replay-windows.mjs';
 import * as restorableDiscard from './scenarios/restorable-discard.mjs';
 import * as routerSnapshot from './scenarios/router-snapshot.mjs';
@@ -64,6 +66,7 @@ import * as security from './scenarios/security.mjs';
 import * as segmentMarkers from './scenarios/segment-markers.mjs';
 import * as shareGroups from './scenarios/share-groups.mjs';
 import * as slowLeases from './scenarios/slow-leases.mjs';
+import * as slowedJobs from './scenarios/slowed-jobs.mjs';
 import * as stateCopy from './scenarios/state-copy.mjs';
 import * as statedRetention from './scenarios/stated-retention.mjs';
 import * as storedJobs from './scenarios/stored-jobs.mjs';
@@ -152,6 +155,7 @@ export const VERSIONS = {
       redis: { leasedBacklog, leasedRetries, leasedMoves },
     },
   },
+  'v23-lease-consumer': { stores: { 'single-node': { leasedRecords } } },
   v24: { stores: { redis: { replayWindows }, postgres: { statedRetention } } },
   v25: {
     // No current code writes a lease journal, so the writer starts with a copy of this fixture.
@@ -161,5 +165,9 @@ export const VERSIONS = {
       redis: { payloadVersions },
       postgres: { outboxVersion },
     },
+  },
+  'v25-rest': {
+    basedOn: { 'single-node': 'v23-lease-consumer' },
+    stores: { 'single-node': { replacedJournal, slowedJobs } },
   },
 };
