@@ -47,6 +47,7 @@ export {
   resetOffsets,
   resetWarnings,
   skippedJobsProblem,
+  takenJobsProblem,
 } from './operations/admin/group-reset.js';
 export { SILENCE_MS_MAX, silenceLimitMs } from './operations/announcements/announcement-pacer.js';
 export { parseAnnouncement, readCount } from './operations/announcements/parse-announcement.js';

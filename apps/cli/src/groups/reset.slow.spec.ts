@@ -64,3 +64,19 @@ describe('groups reset of a queue on partitions', () => {
     expect(changes).toMatchObject([{ moves: [{ from: 1, to: 2 }] }]);
   }, 60_000);
 });
+
+describe("consume in the workers' group of a queue on partitions", () => {
+  const consume = (name: string) => cli.run(['consume', name, '--group', `${name}.workers`, '--value-only', '--yes']);
+
+  it('does not take the jobs of a tracked queue', async () => {
+    const { seen, workUntil } = await stoppedQueue('invoices', true);
+    expect(await consume('invoices')).toMatchObject({ ...refused, stdout: '' });
+    await workUntil('second');
+    expect(seen).toEqual(['first', 'second']);
+  }, 60_000);
+
+  it('takes the jobs of an untracked queue', async () => {
+    await stoppedQueue('texts', false);
+    expect(await consume('texts')).toMatchObject({ code: 0, stdout: '"second"\n' });
+  }, 60_000);
+});

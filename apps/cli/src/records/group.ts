@@ -1,7 +1,9 @@
+import { takenJobsProblem } from '@trunkline/bus/internal';
 import { channelFor, queueOfWorkers, shellCommand } from '@trunkline/kernel';
 import { CliError, UsageError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 import type { Position } from '../core/time.js';
+import { channelExists } from '../queues/channels.js';
 import { findStored, holdsSchedules, isLeftover, storedQueues } from '../queues/stored.js';
 import type { GroupRead } from './group-read.js';
 import { consumeKafkaGroup } from './kafka-group.js';
@@ -28,6 +30,11 @@ export async function consumeInGroup(session: Session, { from, ...rest }: GroupR
     throw new CliError(`${topic} holds the runs of schedules, and taking them would end those; remove --group`);
   if (isWorkers && isLeftover(topic, await storedQueues(session, (name) => channelFor(name, 'high') === topic)))
     throw new CliError(`${topic} is no longer used; the job store keeps all priorities in ${queue}`);
+  if (isWorkers && stored === undefined) {
+    const problem = await takenJobsProblem(queue, (name) => channelExists(session, name));
+    if (problem !== undefined)
+      throw new CliError(`${problem}; remove --group to read them, or cancel them with "trunkline queues purge"`);
+  }
   if (isWorkers) await session.confirm(`take jobs from ${topic} so that no worker runs them`);
   const read = { from, ...rest };
   const leases =

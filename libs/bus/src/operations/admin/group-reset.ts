@@ -8,6 +8,8 @@ import { replayWarnings } from './replay-warnings.js';
 /** A timestamp is in milliseconds since the epoch. */
 type ResetTarget = 'earliest' | 'latest' | { readonly offset: number } | { readonly timestampMs: number };
 
+type HasChannel = (channel: string) => boolean | Promise<boolean>;
+
 interface PartitionMove {
   readonly topic: string;
   readonly partition: number;
@@ -48,17 +50,22 @@ export async function resetWarnings(
   return await replayWarnings(deps, { group, targets, isFromTime: isTime(target) });
 }
 
-/**
- * Why these moves must be rejected, if they skip jobs of a tracked queue. On the log-based store, only a worker records
- * that a job has finished.
- */
+/** Why these moves must be rejected, if they skip jobs of a tracked queue. */
 export async function skippedJobsProblem(
   group: string,
   moves: readonly PartitionMove[],
-  hasChannel: (channel: string) => boolean | Promise<boolean>,
+  hasChannel: HasChannel,
 ): Promise<string | undefined> {
   const queue = queueOfWorkers(group);
   if (queue === undefined || moves.every(({ from = 0, to }) => to <= from)) return undefined;
+  return await takenJobsProblem(queue, hasChannel);
+}
+
+/**
+ * Why a tool must not commit past the jobs of a queue on the log-based store, if that queue is tracked. There, only a
+ * worker records that a job has finished.
+ */
+export async function takenJobsProblem(queue: string, hasChannel: HasChannel): Promise<string | undefined> {
   if (!(await hasChannel(channelFor(queue, 'jobs')))) return undefined;
   return `${queue} is a tracked queue, so skipped jobs would stay waiting indefinitely`;
 }
