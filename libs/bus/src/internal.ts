@@ -9,9 +9,9 @@ export { MISSED_NOTICE } from './pipeline/consume/health/handler-losses.js';
 export { type MayStream, StreamedReply } from './calls/streamed-reply.js';
 export { idOf as messageIdOf } from './core/messages/message-ids.js';
 export { isInternalName } from './topics/topic-pattern.js';
-export { JobInspector, type InspectedJob } from './queues/log-store/jobs/job-inspector.js';
+export { JobInspector } from './queues/log-store/jobs/job-inspector.js';
 export { JobOperator } from './queues/log-store/jobs/job-operator.js';
-export { manualTickRecord, tickRecord } from './queues/job-store/schedules/declared-ticks.js';
+export { manualTickRecord } from './queues/job-store/schedules/declared-ticks.js';
 export {
   type DeclaredSchedule,
   type QueueSummary,

@@ -55,12 +55,12 @@ export class InitialTopicStore {
     return stored === undefined ? undefined : parseNames(stored);
   }
 
-  /** Whether a group has a position in a topic. False if the engine cannot tell. */
+  /** Whether a group has a position in a topic. False if the engine denies the lookup. */
   async hasPosition(topic: string, group: string): Promise<boolean> {
     return (await unlessRefused(this.deps.engine.capabilities.hasPosition(topic, group))) ?? false;
   }
 
-  /** The age of the oldest event that a group has not handled. It is 0 if there is none or the engine cannot tell. */
+  /** The age of the oldest event that a group has not handled. It is 0 if there is none or the lookup is denied. */
   async backlogAgeMs(topic: string, group: string): Promise<number> {
     const oldestMs = await unlessRefused(this.deps.engine.capabilities.oldestUnfinished(topic, group));
     return oldestMs === undefined ? 0 : this.deps.clock.nowMs() - oldestMs;

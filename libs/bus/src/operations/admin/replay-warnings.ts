@@ -1,7 +1,6 @@
 import { asError } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import { deadLetterChannels } from '../../core/dead-letter-channels.js';
-import type { PartitionRange } from '../../core/port/channels.js';
 import type { PositionTarget } from '../../core/port/positions.js';
 import { readHistory } from '../../engine-kit/read-history.js';
 import { DeadLetterMarkers, toDeadLetter } from '../dead-letters/dead-letter-records.js';
@@ -59,10 +58,10 @@ async function openLetters(
   { group, targets }: Replay,
 ): Promise<string | undefined> {
   const channels = deadLetterChannels(group);
-  const [range] = await rangesOf(deps, channels.letters.channel);
+  const [range] = await deps.engine.capabilities.admin.offsetRanges(channels.letters.channel);
   if (range === undefined || range.start === range.end) return undefined;
   const markers = new DeadLetterMarkers();
-  if ((await rangesOf(deps, channels.markers.channel)).length > 0)
+  if ((await deps.engine.capabilities.admin.offsetRanges(channels.markers.channel)).length > 0)
     for await (const record of readHistory(deps, channels.markers.channel)) markers.add(record);
   // The dead letter of a deleted event is its only copy.
   const starts = await startsOf(deps, channel);
@@ -83,11 +82,9 @@ async function openLetters(
 }
 
 async function startsOf(deps: Dependencies, channel: string): Promise<Map<number, number>> {
-  return new Map((await rangesOf(deps, channel)).map(({ partition, start }) => [partition, start]));
-}
-
-async function rangesOf({ engine }: Dependencies, channel: string): Promise<readonly PartitionRange[]> {
-  return await engine.capabilities.admin.offsetRanges(channel);
+  return new Map(
+    (await deps.engine.capabilities.admin.offsetRanges(channel)).map(({ partition, start }) => [partition, start]),
+  );
 }
 
 function listOf(items: readonly (string | number)[]): string {

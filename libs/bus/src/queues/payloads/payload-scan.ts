@@ -108,7 +108,7 @@ async function* recordsOf<Job>(
   }
 }
 
-/** Reads a log from the oldest message that `group` has not finished, or from its start if the engine cannot tell. */
+/** Reads a log from the oldest message that `group` has not finished, or from its start if that message is not found. */
 async function* unfinishedIn(deps: PayloadScanDependencies, log: string, group: string, signal: AbortSignal): Records {
   const { lag, oldestUnfinished } = deps.engine.capabilities;
   if ((await lag(log, group)) === 0) return;
