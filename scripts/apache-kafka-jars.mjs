@@ -10,7 +10,7 @@ import {
   apacheKafkaFolder,
   apacheKafkaJars,
   apacheKafkaVersion,
-} from '../libs/testing/src/apache-kafka-jars.ts';
+} from '../libs/test-support/src/apache-kafka-jars.ts';
 
 const versions =
   process.argv.length > 2 ? process.argv.slice(2) : [apacheKafkaVersion(), APACHE_KAFKA_REFERENCE_VERSION];

@@ -6,7 +6,7 @@ import {
   APACHE_KAFKA_REFERENCE_VERSION,
   apacheKafkaJars,
   apacheKafkaVersion,
-} from '../libs/testing/src/apache-kafka-jars.ts';
+} from '../libs/test-support/src/apache-kafka-jars.ts';
 import { ENGINE_PROGRAMS } from './checks/parts.mjs';
 import { describeMissing, extendPath, isMissing } from './checks/programs.mjs';
 import './test-dependencies.mjs';
@@ -51,6 +51,6 @@ async function startShared() {
   if (!isNeeded || !canStart || process.env.TRUNKLINE_TEST_KAFKA !== undefined) return undefined;
   const { status } = spawnSync(process.execPath, ['scripts/build.mjs'], { stdio: 'inherit' });
   if (status !== 0) process.exit(status ?? 1);
-  const { startApacheKafka } = await import('../libs/testing/dist/apache-kafka.js');
+  const { startApacheKafka } = await import('../libs/test-support/dist/apache-kafka.js');
   return await startApacheKafka({ port: SHARED_PORT, heapMb: 768 });
 }

@@ -1,5 +1,5 @@
 // Type-checks the source of all libs and apps, without specs and without a build.
-// `npm run types -- libs/log` checks only that folder and what it imports.
+// `npm run types -- libs/broker-log` checks only that folder and what it imports.
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';

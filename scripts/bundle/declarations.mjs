@@ -10,8 +10,8 @@ const SPECIFIER = /(\bfrom |\bimport\(|^import )(['"])([^'"]+)\2/g;
 /**
  * Reads the declarations and rewrites `@trunkline/*` imports to relative paths.
  *
- * @param {readonly string[]} entries Paths such as `libs/entries/dist/index.d.ts`.
- * @returns {{ files: Map<string, string>, packages: Set<string> }} Text by path, as in `entries/index.d.ts`, and the
+ * @param {readonly string[]} entries Paths such as `libs/entry-points/dist/index.d.ts`.
+ * @returns {{ files: Map<string, string>, packages: Set<string> }} Text by path, as in `entry-points/index.d.ts`, and the
  *   third-party modules that are imported.
  */
 export function collectDeclarations(entries) {

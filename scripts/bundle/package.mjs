@@ -1,5 +1,5 @@
 // Builds dist/ of the `trunkline` package: every entry point as ESM and as CommonJS, the two programs and the
-// console's page. libs/entries/README.md explains which build is loaded when.
+// console's page. libs/entry-points/README.md explains which build is loaded when.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { cp } from 'node:fs/promises';
 import { isBuiltin } from 'node:module';
@@ -15,7 +15,7 @@ const entries = Object.values(manifest.exports).flatMap(({ 'trunkline-source': s
   source === undefined ? [] : basename(source, '.ts'),
 );
 const libraryInput = {
-  ...Object.fromEntries(entries.map((entry) => [entry, `./libs/entries/dist/${entry}.js`])),
+  ...Object.fromEntries(entries.map((entry) => [entry, `./libs/entry-points/dist/${entry}.js`])),
   'optional-peer': './libs/kernel/dist/optional-peer.js',
 };
 const cliInput = { cli: './apps/cli/dist/main.js' };
@@ -24,7 +24,7 @@ const brokerInput = { broker: './apps/broker/dist/main.js' };
 
 /** @returns {Promise<void>} */
 export async function bundlePackage() {
-  const declarations = collectDeclarations(entries.map((entry) => `libs/entries/dist/${entry}.d.ts`));
+  const declarations = collectDeclarations(entries.map((entry) => `libs/entry-points/dist/${entry}.d.ts`));
   const optionalPeers = Object.keys(manifest.peerDependenciesMeta);
   await replaceDirectory('dist', async (dist) => {
     const edit = (/** @type {string} */ code) => withBundlerFallbacks(code, Object.keys(manifest.optionalDependencies));

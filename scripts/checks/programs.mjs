@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { delimiter, join } from 'node:path';
-import { postgresFolder } from '../../libs/testing/src/postgres-folder.ts';
+import { postgresFolder } from '../../libs/test-support/src/postgres-folder.ts';
 
 /**
  * @typedef {object} Program

@@ -1,6 +1,10 @@
 import { describe, expect, it } from '@jest/globals';
 import { describeSettings } from '@trunkline/broker';
-import { BROKER_CONFIG_DEFINITIONS, GROUP_CONFIG_DEFINITIONS, TOPIC_CONFIG_DEFINITIONS } from '@trunkline/metadata';
+import {
+  BROKER_CONFIG_DEFINITIONS,
+  GROUP_CONFIG_DEFINITIONS,
+  TOPIC_CONFIG_DEFINITIONS,
+} from '@trunkline/broker-metadata';
 import { readSourceTree } from './source-tree.js';
 
 /** Files that define, validate or list settings without acting on them. */
@@ -12,7 +16,7 @@ const READ_WITHOUT_EFFECT = new Set([
 const code = [...readSourceTree()]
   .filter(
     ([path]) =>
-      /^libs\/(broker|metadata|coordinator)\/src\//.test(path) && !path.endsWith('.spec.ts') && !TABLES.test(path),
+      /^libs\/broker(-metadata|-coordinator)?\/src\//.test(path) && !path.endsWith('.spec.ts') && !TABLES.test(path),
   )
   .map(([, text]) => text)
   .join('\n');

@@ -62,7 +62,7 @@ function packageViolation(location: PackageLocation, imported: string, isAvailab
 
 function libViolation({ kind, name, isShipped }: PackageLocation, lib: string): string | undefined {
   if (lib === TEST_KIT && kind === 'apps' && !isShipped) return undefined;
-  if (kind === 'libs' && name === 'entries' && ENTRY_SUBPATHS.includes(lib)) return undefined;
+  if (kind === 'libs' && name === 'entry-points' && ENTRY_SUBPATHS.includes(lib)) return undefined;
   if (lib === 'bus/internal' && isShipped && !BUS_INTERNAL_USERS.includes(`${kind}/${name}`))
     return `may not import ${lib}`;
   if (lib === 'bus/engine' || lib === 'bus/internal') return libViolation({ kind, name, isShipped }, 'bus');

@@ -43,14 +43,14 @@ describe('the checks detect a violation', () => {
     [
       'a lower lib imports a higher one',
       'libs/bus/src/a.ts',
-      "import { Raft } from '@trunkline/raft';",
-      'may not import raft',
+      "import { Raft } from '@trunkline/broker-raft';",
+      'may not import broker-raft',
     ],
     [
       'a type-only import',
-      'libs/log/src/a.ts',
-      "import type { Api } from '@trunkline/protocol';",
-      'may not import protocol',
+      'libs/broker-log/src/a.ts',
+      "import type { Api } from '@trunkline/kafka-protocol';",
+      'may not import kafka-protocol',
     ],
     [
       "an engine imports the bus's internal entry",
@@ -58,8 +58,8 @@ describe('the checks detect a violation', () => {
       "import '@trunkline/bus/engine'; import '@trunkline/bus/internal';",
       'may not import bus/internal',
     ],
-    ['a re-export', 'libs/bus/src/a.ts', "export * from '@trunkline/protocol';", 'may not import protocol'],
-    ['a dynamic import', 'libs/bus/src/a.ts', "await import('@trunkline/log');", 'may not import log'],
+    ['a re-export', 'libs/bus/src/a.ts', "export * from '@trunkline/kafka-protocol';", 'may not import kafka-protocol'],
+    ['a dynamic import', 'libs/bus/src/a.ts', "await import('@trunkline/broker-log');", 'may not import broker-log'],
     [
       'a relative path into another lib',
       'libs/bus/src/a.ts',
@@ -91,16 +91,16 @@ describe('the checks detect a violation', () => {
       'is pure, but imports node:fs',
     ],
     [
-      'a lib imports testing',
+      'a lib imports test-support',
       'libs/nest/src/a.ts',
-      "import '@trunkline/testing';",
-      'may not import testing: it is for tests only',
+      "import '@trunkline/test-support';",
+      'may not import test-support: it is for tests only',
     ],
     [
-      'an app imports testing',
+      'an app imports test-support',
       'apps/email/src/a.ts',
-      "import '@trunkline/testing';",
-      'may not import testing: it is for tests only',
+      "import '@trunkline/test-support';",
+      'may not import test-support: it is for tests only',
     ],
     [
       'a lib imports an app',
@@ -122,7 +122,7 @@ describe('the checks detect a violation', () => {
     ],
     [
       'a lib imports an unlisted third-party package',
-      'libs/log/src/a.ts',
+      'libs/broker-log/src/a.ts',
       "import _ from 'lodash';",
       'may not import lodash',
     ],
@@ -139,14 +139,14 @@ describe('the checks detect a violation', () => {
       'imports fastify, which its package.json does not declare',
     ],
     [
-      'the testing lib imports an undeclared package',
-      'libs/testing/src/a.ts',
+      'the test-support lib imports an undeclared package',
+      'libs/test-support/src/a.ts',
       "import { it } from '@jest/globals';",
       'imports @jest/globals, which its package.json does not declare',
     ],
     [
       'a spec reaches into another lib',
-      'libs/log/src/a.spec.ts',
+      'libs/broker-log/src/a.spec.ts',
       "import '../../kernel/src/ids.js';",
       'reaches into kernel by a path; import it by its package name',
     ],
@@ -156,8 +156,9 @@ describe('the checks detect a violation', () => {
 
   it('but accept allowed imports', () => {
     const allowed = treeOf({
-      'libs/broker/src/a.ts': "import '@trunkline/raft'; import './b.js';",
-      'libs/broker/src/a.spec.ts': "import '@trunkline/testing'; import 'fast-check'; import '../test/fixture.js';",
+      'libs/broker/src/a.ts': "import '@trunkline/broker-raft'; import './b.js';",
+      'libs/broker/src/a.spec.ts':
+        "import '@trunkline/test-support'; import 'fast-check'; import '../test/fixture.js';",
       'libs/platform/src/a.ts': "import 'node:fs';",
       'apps/email/src/a.ts': "import '@trunkline/nest'; import 'node:fs'; import 'lodash/fp';",
       'apps/email/package.json': '{ "dependencies": { "lodash": "1" } }',
@@ -179,11 +180,11 @@ describe('the checks detect a violation', () => {
     ['console.log(1);', 'console'],
     ['await Promise.race([AbortSignal.timeout(1)]);', 'AbortSignal.timeout'],
   ])('a pure lib contains %j', (text, message) => {
-    expect([...purityViolations(treeOf({ 'libs/raft/src/a.ts': text }))]).toEqual([
-      `libs/raft/src/a.ts: is pure, but uses ${message}`,
+    expect([...purityViolations(treeOf({ 'libs/broker-raft/src/a.ts': text }))]).toEqual([
+      `libs/broker-raft/src/a.ts: is pure, but uses ${message}`,
     ]);
     expect([...purityViolations(treeOf({ 'libs/platform/src/a.ts': text }))]).toEqual([]);
-    expect([...purityViolations(treeOf({ 'libs/raft/src/a.spec.ts': text }))]).toEqual([]);
+    expect([...purityViolations(treeOf({ 'libs/broker-raft/src/a.spec.ts': text }))]).toEqual([]);
   });
 
   it('but ignore global names in comments, strings, keys and members', () => {
@@ -197,13 +198,13 @@ describe('the checks detect a violation', () => {
       interface Port { fetch(process: number): void; readonly console: string }
       export class Partition { fetch(): Date { return new Date(row.process); } }
       queueMicrotask(() => this.process.fetch());`;
-    expect([...purityViolations(treeOf({ 'libs/raft/src/a.ts': text }))]).toEqual([]);
+    expect([...purityViolations(treeOf({ 'libs/broker-raft/src/a.ts': text }))]).toEqual([]);
   });
 
   it.each<[message: string, files: Readonly<Record<string, string>>]>([
     [
-      'libs/bus/package.json: declares raft, which it may not import',
-      { 'libs/bus/package.json': '{ "dependencies": { "@trunkline/raft": "0" } }' },
+      'libs/bus/package.json: declares broker-raft, which it may not import',
+      { 'libs/bus/package.json': '{ "dependencies": { "@trunkline/broker-raft": "0" } }' },
     ],
     [
       'libs/bus/package.json: declares kernel, which no file imports',
@@ -244,8 +245,8 @@ describe('the checks detect a violation', () => {
       { 'apps/shop/package.json': '{ "dependencies": { "@trunkline/bus": "0" } }' },
     ],
     [
-      'libs/testing/package.json: declares log, which no file imports',
-      { 'libs/testing/package.json': '{ "dependencies": { "@trunkline/log": "0" } }' },
+      'libs/test-support/package.json: declares broker-log, which no file imports',
+      { 'libs/test-support/package.json': '{ "dependencies": { "@trunkline/broker-log": "0" } }' },
     ],
     ['libs/news/package.json: the layer table has no entry for news', { 'libs/news/package.json': '{}' }],
   ])('%s', (message, files) => {
@@ -253,9 +254,9 @@ describe('the checks detect a violation', () => {
   });
 
   it.each([
-    ['libs/log/src/a.ts', '// @ts-ignore\n', 'contains @ts-ignore'],
+    ['libs/broker-log/src/a.ts', '// @ts-ignore\n', 'contains @ts-ignore'],
     ['apps/email/src/a.ts', '// TODO later\n', 'contains TODO'],
-    ['libs/log/src/a.ts', '/* eslint-disable no-console */\n', 'contains eslint-disable'],
+    ['libs/broker-log/src/a.ts', '/* eslint-disable no-console */\n', 'contains eslint-disable'],
   ])('in %s: %j', (path, text, message) => {
     expect([...fileViolations(treeOf({ [path]: text }))]).toEqual([`${path}: ${message}`]);
   });

@@ -6,8 +6,8 @@ import { listSpecs, projectOf, specsMatching } from '../jest/spec-paths.mjs';
 import { windows } from '../windows/project.mjs';
 
 it.each([
-  ['libs/log/src/new.spec.ts', 'unit'],
-  ['libs/log/src/new.slow.spec.ts', 'slow'],
+  ['libs/broker-log/src/new.spec.ts', 'unit'],
+  ['libs/broker-log/src/new.slow.spec.ts', 'slow'],
   ['test/integration/engines/redis/new.slow.spec.ts', 'engines'],
   ['test/e2e/new/new.slow.spec.ts', 'e2e'],
   ['test/e2e/cluster/new.spec.ts', 'clusters'],

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
-import { describeUnless, whyNotPosix } from '@trunkline/testing';
+import { describeUnless, whyNotPosix } from '@trunkline/test-support';
 
 const OFFLINE = 'exit 1';
 const installs = (program: string) =>

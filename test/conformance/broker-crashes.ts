@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect } from '@jest/globals';
 import type { BusEngine } from '@trunkline/bus';
-import { describeEngine, type EngineFeatures } from '@trunkline/testing';
+import { describeEngine, type EngineFeatures } from '@trunkline/test-support';
 import { type RestartableCluster, Nemesis } from './cluster-fixture.js';
 import { RUN_WITHOUT_CRASHES } from './crash-exemptions.js';
 

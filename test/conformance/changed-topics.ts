@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { Bus, call, json, queue, topic } from '@trunkline/bus';
-import { type Admin, GroupMember, type TopicImage } from '@trunkline/client';
+import { type Admin, GroupMember, type TopicImage } from '@trunkline/kafka-client';
 import { KafkaClient, type KafkaOptions, kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { RecordingLogger, until } from '@trunkline/testing';
+import { RecordingLogger, until } from '@trunkline/test-support';
 
 const range = (from: number, count: number) => Array.from({ length: count }, (_, index) => from + index);
 const sorted = (numbers: Iterable<number>) => [...numbers].toSorted((a, b) => a - b);

@@ -1,6 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { EmbeddedCluster } from '@trunkline/engine-embedded';
-import { SimRandom } from '@trunkline/testing';
+import { SimRandom } from '@trunkline/test-support';
 
 /** The session timeout. It is short because the tests that kill a group member wait for it. */
 const SESSION_MS = 3_000;

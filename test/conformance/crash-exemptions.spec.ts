@@ -8,7 +8,7 @@ const TITLE = /(\bit|(\]|const)\))\(\s*['"`].*/g;
 
 // A renamed test silently loses its exemption, and then fails only now and then in the slow cluster run.
 it('every crash exemption matches a test title of the conformance suite', () => {
-  const titles = readdirSync('libs/testing/src/conformance', { recursive: true, withFileTypes: true })
+  const titles = readdirSync('libs/test-support/src/conformance', { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
     .flatMap((file) => readFileSync(join(file.parentPath, file.name), 'utf8').match(TITLE) ?? []);
   const fragments = [...RUN_WITHOUT_CRASHES, ...SHORTER_THAN_KAFKA_FAILOVER];

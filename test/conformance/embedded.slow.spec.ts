@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
-import { describeEngine } from '@trunkline/testing';
+import { describeEngine } from '@trunkline/test-support';
 import { TRUNKLINE_FEATURES } from './kafka-features.js';
 
 /** Some tests wait for the session of a crashed worker to expire. */

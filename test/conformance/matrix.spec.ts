@@ -4,7 +4,7 @@ import { embedded } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { memory } from '@trunkline/engine-memory';
 import { redis } from '@trunkline/engine-redis';
-import { featuresOf } from '@trunkline/testing';
+import { featuresOf } from '@trunkline/test-support';
 import { outdatedPages, readProofs, tableOf } from './matrix.js';
 
 const proofs = readProofs();

@@ -1,5 +1,5 @@
 import { MemoryEngine, MemoryStore } from '@trunkline/engine-memory';
-import { describeEngine, describeLogBasedQueues } from '@trunkline/testing';
+import { describeEngine, describeLogBasedQueues } from '@trunkline/test-support';
 import { startVirtualTime } from './virtual-time.js';
 
 const features = {

@@ -2,7 +2,7 @@ import { setTimeout } from 'node:timers/promises';
 import { afterEach, expect, it } from '@jest/globals';
 import { Reject, every, json, queue, topic } from '@trunkline/bus';
 import { memory } from '@trunkline/engine-memory';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import type { Locator, Page } from 'playwright-core';
 import { Resources, WAIT_MS } from '../../libs/console/test/overview-scenario.js';
 import { PHONE, button, openConsole, screenshot } from './harness.js';

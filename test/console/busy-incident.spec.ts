@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { Bus, Reject, call, fixed, json, queue } from '@trunkline/bus';
 import { kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import type { Page } from 'playwright-core';
 import { MARKUP, demo, openConsole, screenshot } from './harness.js';
 

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { type TestProcess, freePort, startProcess } from '@trunkline/testing';
+import { type TestProcess, freePort, startProcess } from '@trunkline/test-support';
 import { newPage, screenshot } from './harness.js';
 
 const port = await freePort();

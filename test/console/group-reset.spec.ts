@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { Bus, json, topic } from '@trunkline/bus';
 import { kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { demo, openConsole, screenshot } from './harness.js';
 
 const WAIT_MS = 40_000;

@@ -4,7 +4,7 @@ import { busInternals } from '@trunkline/bus/internal';
 import { startConsoleServer } from '@trunkline/console';
 import { kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import type { Page } from 'playwright-core';
 import { MARKUP, button, demo, fetchJson, openConsole, screenshot } from './harness.js';
 

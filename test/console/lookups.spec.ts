@@ -2,7 +2,7 @@ import { afterAll, expect, it } from '@jest/globals';
 import { Reject, call, json, queue, topic } from '@trunkline/bus';
 import { kafka } from '@trunkline/engine-kafka';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { Resources, WAIT_MS } from '../../libs/console/test/overview-scenario.js';
 import { button, demo, openConsole, screenshot } from './harness.js';
 

@@ -1,5 +1,5 @@
 import { afterAll, expect, it } from '@jest/globals';
-import { freePort, freePorts, startProcess, until } from '@trunkline/testing';
+import { freePort, freePorts, startProcess, until } from '@trunkline/test-support';
 import { Resources, WAIT_MS } from '../../libs/console/test/overview-scenario.js';
 import { startTrunklineNodes } from '../e2e/cluster/nodes.js';
 import { CommandLine } from '../e2e/command.js';

@@ -1,6 +1,6 @@
 import { setTimeout } from 'node:timers/promises';
 import { expect, it } from '@jest/globals';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import type { FlowEvent } from '../../libs/console/src/flow/api-types.js';
 import { MARKUP, demo, openConsole, placeOrder, screenshot } from './harness.js';
 

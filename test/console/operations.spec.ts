@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { Bus, Reject, every, json, queue, topic } from '@trunkline/bus';
 import { KafkaClient, kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import type { Locator, Page } from 'playwright-core';
 import { MARKUP, demo, fetchJson, openConsole, placeOrder, screenshot } from './harness.js';
 

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from '@jest/globals';
-import { type TestProcess, freePort, startBrokerProcess, startProcess } from '@trunkline/testing';
+import { type TestProcess, freePort, startBrokerProcess, startProcess } from '@trunkline/test-support';
 import { CommandLine } from '../e2e/command.js';
 import { openConsole, screenshot } from './harness.js';
 

@@ -1,6 +1,6 @@
 import { afterAll, expect, it } from '@jest/globals';
 import { memory } from '@trunkline/engine-memory';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import type { Page } from 'playwright-core';
 import { announce, announcedHandler, announcement, outcomes } from '../../libs/console/test/announcements.js';
 import { Resources } from '../../libs/console/test/overview-scenario.js';

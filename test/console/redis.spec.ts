@@ -1,7 +1,7 @@
 import { afterAll, expect, it } from '@jest/globals';
 import { Reject, json, queue, topic } from '@trunkline/bus';
 import { redis } from '@trunkline/engine-redis';
-import { startProcess, startRedis, until } from '@trunkline/testing';
+import { startProcess, startRedis, until } from '@trunkline/test-support';
 import { Resources, WAIT_MS } from '../../libs/console/test/overview-scenario.js';
 import { button, openConsole, screenshot } from './harness.js';
 

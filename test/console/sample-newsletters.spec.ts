@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import type { Page } from 'playwright-core';
-import { type TestProcess, freePort, startProcess, until } from '@trunkline/testing';
+import { type TestProcess, freePort, startProcess, until } from '@trunkline/test-support';
 import { fetchJson, newPage, screenshot } from './harness.js';
 
 // These tests restart the demo and count its inbox, so they have a demo of their own, without traffic.

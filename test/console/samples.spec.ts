@@ -1,7 +1,7 @@
 import { text } from 'node:stream/consumers';
 import { expect, it } from '@jest/globals';
 import type { Locator, Page } from 'playwright-core';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { accessibilityViolations } from './accessibility.js';
 import { MARKUP, PHONE, demo, fetchJson, newPage, screenshot } from './harness.js';
 

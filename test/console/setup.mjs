@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { chromium } from 'playwright-core';
 // The index of the testing lib can be loaded only inside a spec.
-import { freePort } from '../../libs/testing/dist/ports.js';
-import { startProcess } from '../../libs/testing/dist/process-fixture.js';
+import { freePort } from '../../libs/test-support/dist/ports.js';
+import { startProcess } from '../../libs/test-support/dist/process-fixture.js';
 
 const BROWSER_NAMES = ['chromium', 'chromium-browser', 'google-chrome'];
 /** No GPU, and none of the browser's own network traffic. */

@@ -2,7 +2,7 @@ import { setTimeout } from 'node:timers/promises';
 import { afterAll, expect, it } from '@jest/globals';
 import { json, queue } from '@trunkline/bus';
 import { kafka } from '@trunkline/engine-kafka';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { Resources, WAIT_MS } from '../../libs/console/test/overview-scenario.js';
 import { demo, openConsole, screenshot, stat } from './harness.js';
 

@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from '@jest/globals';
-import { type TestProcess, freePort, startProcess, until } from '@trunkline/testing';
+import { type TestProcess, freePort, startProcess, until } from '@trunkline/test-support';
 
 const PROGRAM = 'apps/broker/bin/trunkline-broker.js';
 const root = mkdtempSync(join(tmpdir(), 'trunkline-commands-'));

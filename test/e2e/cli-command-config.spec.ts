@@ -1,7 +1,7 @@
 import { createPrivateKey } from 'node:crypto';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
-import { TestAuthority, freePort, pkcs12Store } from '@trunkline/testing';
+import { TestAuthority, freePort, pkcs12Store } from '@trunkline/test-support';
 import { startCommand } from '../../apps/cli/src/in-process.js';
 import { PLAIN_MODULE, SCRAM_MODULE, scratchFiles } from '../wire/authentication-fixture.js';
 

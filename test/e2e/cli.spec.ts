@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { type TestProcess, freePort, startProcess } from '@trunkline/testing';
+import { type TestProcess, freePort, startProcess } from '@trunkline/test-support';
 import { CommandLine } from './command.js';
 
 // All tests share the broker of `trunkline dev`, and each builds on the state that the previous ones left.

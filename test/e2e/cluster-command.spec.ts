@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import type { KafkaClient } from '@trunkline/client';
+import type { KafkaClient } from '@trunkline/kafka-client';
 import { fromUtf8 } from '@trunkline/kernel';
-import { type TestProcess, startProcess, until } from '@trunkline/testing';
+import { type TestProcess, startProcess, until } from '@trunkline/test-support';
 import { newClient } from './cluster/recorder.js';
 
 const BIN = 'apps/broker/bin/trunkline-broker.js';

@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { expect } from '@jest/globals';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 
 const BIN = fileURLToPath(new URL('../../apps/cli/bin/trunkline.js', import.meta.url));
 const TIMEOUT_MS = 60_000;

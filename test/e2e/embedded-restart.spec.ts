@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
-import { type TestProcess, startProcess, until } from '@trunkline/testing';
+import { type TestProcess, startProcess, until } from '@trunkline/test-support';
 
 const WAIT_MS = 60_000;
 const running: TestProcess[] = [];

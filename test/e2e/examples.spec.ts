@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { type TestProcess, freePort, startPostgres, startProcess, until } from '@trunkline/testing';
+import { type TestProcess, freePort, startPostgres, startProcess, until } from '@trunkline/test-support';
 
 /** Resolves with the lines that an example prints itself. Rejects unless it exits with 0. */
 async function run(name: string, variables = {}) {

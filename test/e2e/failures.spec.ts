@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { type TestProcess, freePort, startBrokerProcess, startProcess, until } from '@trunkline/testing';
+import { type TestProcess, freePort, startBrokerProcess, startProcess, until } from '@trunkline/test-support';
 import { SlowMailServer } from './slow-mail-server.js';
 
 const items = [{ product: 'bell', quantity: 1, price: 1 }];

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
-import { type TestProcess, freePort, startProcess, until } from '@trunkline/testing';
+import { type TestProcess, freePort, startProcess, until } from '@trunkline/test-support';
 import { SlowMailServer } from './slow-mail-server.js';
 
 const TIMEOUT_MS = 180_000;

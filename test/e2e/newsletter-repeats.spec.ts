@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { Bus, json, queue } from '@trunkline/bus';
 import { kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { type TestProcess, freePort, startBrokerProcess, startProcess, until } from '@trunkline/testing';
+import { type TestProcess, freePort, startBrokerProcess, startProcess, until } from '@trunkline/test-support';
 import { RestartableMailServer } from './mail-server.js';
 
 const TIMEOUT_MS = 90_000;

@@ -3,7 +3,7 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { freePort, startProcess, until } from '@trunkline/testing';
+import { freePort, startProcess, until } from '@trunkline/test-support';
 import { childrenOf, isAlive } from './processes.js';
 
 function isListening(port: number): Promise<boolean> {

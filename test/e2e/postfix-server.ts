@@ -12,7 +12,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { LOCAL_CERTIFICATE, LOCAL_KEY, freePort, until, whyFileMissing } from '@trunkline/testing';
+import { LOCAL_CERTIFICATE, LOCAL_KEY, freePort, until, whyFileMissing } from '@trunkline/test-support';
 
 const MASTER = '/usr/lib/postfix/sbin/master';
 const NOBODY = 65_534;

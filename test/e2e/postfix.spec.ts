@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from '@jest/globals';
-import { type TestProcess, describeUnless, freePort, startProcess, until } from '@trunkline/testing';
+import { type TestProcess, describeUnless, freePort, startProcess, until } from '@trunkline/test-support';
 import { type Postfix, startPostfix, whyNoPostfix } from './postfix-server.js';
 
 const TIMEOUT_MS = 180_000;

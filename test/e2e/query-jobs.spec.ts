@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { type QueryService, QueryServices, ROWS } from './query-services.js';
 
 /** Allows for a busy machine. */

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
-import { type TestProcess, freePort, startBrokerProcess, startProcess, until } from '@trunkline/testing';
+import { type TestProcess, freePort, startBrokerProcess, startProcess, until } from '@trunkline/test-support';
 
 const SLOW = 'SELECT sum(hash(i) % 7) FROM range(1000000000000) AS numbers(i)';
 /** Occupies a thread like any slow query, but leaves the CPU to the other tests. */

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type TestProcess, freePort, startBrokerProcess, startProcess } from '@trunkline/testing';
+import { type TestProcess, freePort, startBrokerProcess, startProcess } from '@trunkline/test-support';
 
 /** The number of rows in the table `orders`. */
 export const ROWS = 500_000;

@@ -2,7 +2,7 @@ import { expect } from '@jest/globals';
 import { Bus, call, json, queue, topic } from '@trunkline/bus';
 import { type KafkaOptions, kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 
 const Events = topic('app.events', json<string>(), { partitions: 2 });
 const Jobs = queue('app.jobs', json<string>(), { tracked: true, result: json<string>() });

@@ -7,9 +7,9 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { compression, crc32c } from '@trunkline/platform';
-import { ApiVersions, CreateTopics, DescribeProducers, Fetch, OffsetFetch, Produce } from '@trunkline/protocol';
-import { BatchBuilder } from '@trunkline/records';
-import { freePort, RawClient, until } from '@trunkline/testing';
+import { ApiVersions, CreateTopics, DescribeProducers, Fetch, OffsetFetch, Produce } from '@trunkline/kafka-protocol';
+import { BatchBuilder } from '@trunkline/kafka-records';
+import { freePort, RawClient, until } from '@trunkline/test-support';
 
 const BIN = fileURLToPath(new URL('../../apps/broker/bin/trunkline-broker.js', import.meta.url));
 const DESCRIPTORS = 128;

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
-import { type TestProcess, freePort, startBrokerProcess, startProcess } from '@trunkline/testing';
+import { type TestProcess, freePort, startBrokerProcess, startProcess } from '@trunkline/test-support';
 import { seededRandom } from './cluster/random.js';
 
 /** For a longer run: `SECONDS=60 npm run test:e2e -- scaling`. */

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, it, expect, jest } from '@jest/globals';
 import { Transport } from '@nestjs/microservices';
-import { type TestProcess, freePort, startProcess, startRedis, until } from '@trunkline/testing';
+import { type TestProcess, freePort, startProcess, startRedis, until } from '@trunkline/test-support';
 import { startTrunkline } from '../conformance/engines/trunkline-process.js';
 
 jest.setTimeout(300_000); // The tests start 40 applications between them.

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { startProcess } from '@trunkline/testing';
+import { startProcess } from '@trunkline/test-support';
 
 it('SIGTERM lets running handlers of a hybrid application finish', async () => {
   const app = await startProcess('test/e2e/shutdown-app.mjs', []);

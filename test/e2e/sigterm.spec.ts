@@ -7,7 +7,7 @@ import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { Bus, json, queue, topic } from '@trunkline/bus';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { itUnless, until } from '@trunkline/testing';
+import { itUnless, until } from '@trunkline/test-support';
 
 const WAIT_MS = 60_000;
 const AS_PID_1 = ['unshare', '--pid', '--fork', '--kill-child'];

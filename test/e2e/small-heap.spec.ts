@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
-import { type RedisServer, describeUnless, startRedis, whyLeftOut } from '@trunkline/testing';
+import { type RedisServer, describeUnless, startRedis, whyLeftOut } from '@trunkline/test-support';
 
 const APP = fileURLToPath(new URL('small-heap-app.mjs', import.meta.url));
 

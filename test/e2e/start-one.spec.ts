@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from '@jest/globals';
-import { freePort, startProcess } from '@trunkline/testing';
+import { freePort, startProcess } from '@trunkline/test-support';
 
 describe('a service that cannot start', () => {
   const dir = mkdtempSync(join(tmpdir(), 'trunkline-one-'));

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { type TestProcess, freePort, startProcess, startRedis, until } from '@trunkline/testing';
+import { type TestProcess, freePort, startProcess, startRedis, until } from '@trunkline/test-support';
 
 const DEMO = 'apps/demo/dist/main.js';
 const CLI = 'apps/cli/bin/trunkline.js';

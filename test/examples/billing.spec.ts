@@ -4,7 +4,7 @@ import { NestFactory } from '@nestjs/core';
 import { describe, expect, it } from '@jest/globals';
 import { memory } from 'trunkline/memory';
 import { Bus, TrunklineModule } from 'trunkline';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { Billing, LinesOf, OrderPlaced, TotalOf } from './billing.js';
 
 @Module({

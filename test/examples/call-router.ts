@@ -1,4 +1,4 @@
-import { type CallPeer, CallRouter, type PeerFrame, QueueBudget } from '@trunkline/calls';
+import { type CallPeer, CallRouter, type PeerFrame, QueueBudget } from '@trunkline/call-router';
 
 export function route(peer: CallPeer, frame: PeerFrame, nowMs: number): void {
   const router = new CallRouter('prices.get', { absentSinceMs: nowMs, budget: new QueueBudget() });

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { silentLogger } from '@trunkline/kernel';
-import { InProcessNetwork, startTestBroker, until } from '@trunkline/testing';
+import { InProcessNetwork, startTestBroker, until } from '@trunkline/test-support';
 import { KafkaClient, crc32c, nodeClock, nodeRandom } from 'trunkline/client';
 import { consume, createTopic, endOffset, produce } from './client.js';
 

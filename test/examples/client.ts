@@ -1,4 +1,4 @@
-// The examples of docs/client.md and libs/client/README.md.
+// The examples of docs/client.md and libs/kafka-client/README.md.
 import { KafkaClient, NodeNetwork, compression, crc32c } from 'trunkline/client';
 import { nodeClock, nodeRandom, nodeScramHashes, stderrLogger } from 'trunkline/client';
 

@@ -1,4 +1,4 @@
-// The examples in the READMEs of libs/kernel, libs/raft, libs/metadata and libs/coordinator.
+// The examples in the READMEs of libs/kernel, libs/broker-raft, libs/broker-metadata and libs/broker-coordinator.
 import {
   DEFAULT_GROUP_CONFIG,
   DEFAULT_SHARD_RUNTIME_CONFIG,
@@ -6,10 +6,10 @@ import {
   ShardRuntime,
   groupRecordCodec,
   type ShardLog,
-} from '@trunkline/coordinator';
+} from '@trunkline/broker-coordinator';
 import { ExponentialBackoff, sleep, type Clock, type Logger } from '@trunkline/kernel';
-import { MetadataManager, type MetadataManagerOptions, type NewTopic } from '@trunkline/metadata';
-import { RaftHost, type RaftHostOptions } from '@trunkline/raft';
+import { MetadataManager, type MetadataManagerOptions, type NewTopic } from '@trunkline/broker-metadata';
+import { RaftHost, type RaftHostOptions } from '@trunkline/broker-raft';
 
 export async function kernelExample(clock: Clock, tryConnect: () => Promise<boolean>, signal: AbortSignal) {
   const backoff = new ExponentialBackoff({ initialMs: 20, maxMs: 1_000 });

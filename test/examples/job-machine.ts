@@ -1,5 +1,5 @@
-// The example in the README of libs/jobs.
-import { JobMachine, type Now } from '@trunkline/jobs';
+// The example in the README of libs/job-store.
+import { JobMachine, type Now } from '@trunkline/job-store';
 
 export function jobsExample(now: Now) {
   const machine = new JobMachine();

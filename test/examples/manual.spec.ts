@@ -10,7 +10,7 @@ import { Test } from '@nestjs/testing';
 import { Bus, type Queue, Reject, TrunklineModule, call, json } from 'trunkline';
 import { embedded } from 'trunkline/embedded';
 import { createTestBus } from 'trunkline/testing';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import * as calls from '../../apps/examples/src/calls/shop.js';
 import * as kinds from '../../apps/examples/src/event-kinds/orders.js';
 import { Media } from '../../apps/examples/src/pipeline/media.js';

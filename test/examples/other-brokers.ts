@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
-import { freePort, until } from '@trunkline/testing';
+import { freePort, until } from '@trunkline/test-support';
 
 export interface OtherBroker {
   readonly url: string;

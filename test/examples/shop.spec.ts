@@ -2,7 +2,7 @@ import 'reflect-metadata';
 import { NestFactory } from '@nestjs/core';
 import { describe, expect, it } from '@jest/globals';
 import { Bus } from 'trunkline';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { OrderPlaced, PriceOf, Shop, ShopModule } from './shop.js';
 
 describe('the README example', () => {

@@ -1,8 +1,8 @@
 import type { Epoch, Logger } from '@trunkline/kernel';
-import { DEFAULT_LOG_CONFIG, type LogIdentity, LogManager } from '@trunkline/log';
+import { DEFAULT_LOG_CONFIG, type LogIdentity, LogManager } from '@trunkline/broker-log';
 import { NodeDisk, compression, crc32c, nodeClock, readTextLines } from '@trunkline/platform';
-import { ListOffsets, decodeRequestBody, decodeRequestHeader, encodeResponse } from '@trunkline/protocol';
-import { type RecordBatch, batchesIn } from '@trunkline/records';
+import { ListOffsets, decodeRequestBody, decodeRequestHeader, encodeResponse } from '@trunkline/kafka-protocol';
+import { type RecordBatch, batchesIn } from '@trunkline/kafka-records';
 
 export async function append(dir: string, identity: LogIdentity, batch: RecordBatch, epoch: Epoch, logger: Logger) {
   const logs = await LogManager.open({ disk: new NodeDisk(), clock: nodeClock, crc32c, compression, logger, dir });

@@ -2,7 +2,7 @@ import 'reflect-metadata';
 import { expect, it } from '@jest/globals';
 import { Controller, Param, Post } from '@nestjs/common';
 import { Test } from '@nestjs/testing';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { ClsService } from 'nestjs-cls';
 import { Bus, Respond, Subscribe, Work, call, queue, text, topic } from 'trunkline';
 import { TenantModule } from './teams.js';

@@ -1,7 +1,7 @@
 // The systems with Apache Kafka, and what they cannot promise. README.md explains each exception.
-// Imported by path, because the index of @trunkline/testing needs Jest.
-import { startApacheKafka } from '../../libs/testing/dist/apache-kafka.js';
-import { freePort } from '../../libs/testing/dist/ports.js';
+// Imported by path, because the index of @trunkline/test-support needs Jest.
+import { startApacheKafka } from '../../libs/test-support/dist/apache-kafka.js';
+import { freePort } from '../../libs/test-support/dist/ports.js';
 
 /** Its session of 45 s also has to cover the time before and after a stall. */
 export const TOPIC_EXCEPTIONS = { maxStallMs: 35_000, waitsForFrozen: true, startsSlowly: true };

@@ -1,7 +1,7 @@
 // Redis with replicas. An operator fails a primary over before stopping it. A killed one is back before it is replaced.
-// Imported by path, because the index of @trunkline/testing needs Jest.
-import { startRedisSentinel } from '../../libs/testing/dist/redis-sentinel.js';
-import { startRedisCluster } from '../../libs/testing/dist/redis-server.js';
+// Imported by path, because the index of @trunkline/test-support needs Jest.
+import { startRedisSentinel } from '../../libs/test-support/dist/redis-sentinel.js';
+import { startRedisCluster } from '../../libs/test-support/dist/redis-server.js';
 import { waitForNone } from './wait.mjs';
 
 const isPrimary = (server) => server.cli('role').startsWith('master');

@@ -1,10 +1,10 @@
 // The systems that a day runs on. A server has an `address`, `close()`, and `nodes` that restart on the same data.
 import { join } from 'node:path';
-import { ElectLeaders, Metadata } from '@trunkline/protocol';
-// Imported by path, because the index of @trunkline/testing needs Jest.
-import { freePort } from '../../libs/testing/dist/ports.js';
-import { startProcess } from '../../libs/testing/dist/process-fixture.js';
-import { startRedis } from '../../libs/testing/dist/redis-server.js';
+import { ElectLeaders, Metadata } from '@trunkline/kafka-protocol';
+// Imported by path, because the index of @trunkline/test-support needs Jest.
+import { freePort } from '../../libs/test-support/dist/ports.js';
+import { startProcess } from '../../libs/test-support/dist/process-fixture.js';
+import { startRedis } from '../../libs/test-support/dist/redis-server.js';
 import { ClusterClient } from '../bench/lib/cluster-wire.mjs';
 import { startNats } from '../bench/lib/servers.mjs';
 import { trunklineNodes } from '../bench/lib/three-nodes.mjs';

@@ -1,7 +1,7 @@
 import { inProcessLinks } from '@trunkline/broker';
 import type { Link } from '@trunkline/kernel';
-import * as apis from '@trunkline/protocol';
-import { ReceivedFrames } from '../../libs/testing/src/broker/received-frames.js';
+import * as apis from '@trunkline/kafka-protocol';
+import { ReceivedFrames } from '../../libs/test-support/src/broker/received-frames.js';
 import { framed, mutateBytes } from './mutate-bytes.js';
 import { mutateField } from './mutate-fields.js';
 import type { Round } from './round.js';

@@ -1,5 +1,5 @@
 import { createHash, createHmac, pbkdf2Sync } from 'node:crypto';
-import type { ScramHashes } from '@trunkline/client';
+import type { ScramHashes } from '@trunkline/kafka-client';
 
 export const PASSWORD = 'correct-horse-battery';
 export const SALT: Uint8Array = Buffer.from('salt of alice');

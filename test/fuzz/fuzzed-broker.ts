@@ -3,13 +3,13 @@ import { setImmediate as nextTick } from 'node:timers/promises';
 import { Broker, brokerConfig } from '@trunkline/broker';
 import { type Logger, type Security, type Uuid, silentLogger, utf8 } from '@trunkline/kernel';
 import { SeededRandom, VirtualClock, compression, crc32c, loadNodeSecurity } from '@trunkline/platform';
-import { AlterUserScramCredentials, ApiVersions, CreateTopics, Fetch, Produce } from '@trunkline/protocol';
-import type { AnyApi, Decoded, Encodable } from '@trunkline/protocol';
-import { buildBatch } from '@trunkline/records';
+import { AlterUserScramCredentials, ApiVersions, CreateTopics, Fetch, Produce } from '@trunkline/kafka-protocol';
+import type { AnyApi, Decoded, Encodable } from '@trunkline/kafka-protocol';
+import { buildBatch } from '@trunkline/kafka-records';
 import { MemoryDisk } from '../../libs/engine-embedded/src/memory-disk.js';
 // The package's entry loads Jest, which does not run in a plain process.
-import { LinkClient } from '../../libs/testing/src/broker/link-client.js';
-import { InProcessNetwork } from '../../libs/testing/src/fakes/in-process-network.js';
+import { LinkClient } from '../../libs/test-support/src/broker/link-client.js';
+import { InProcessNetwork } from '../../libs/test-support/src/fakes/in-process-network.js';
 import { PASSWORD, SALT, saltedPassword } from './credentials.js';
 
 const DISK_BYTES_MAX = 128 * 2 ** 20;

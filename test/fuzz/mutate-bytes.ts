@@ -1,5 +1,5 @@
 import { crc32c } from '@trunkline/platform';
-import { BATCH_HEADER_BYTES, LOG_OVERHEAD_BYTES } from '@trunkline/records';
+import { BATCH_HEADER_BYTES, LOG_OVERHEAD_BYTES } from '@trunkline/kafka-records';
 import type { Round } from './round.js';
 
 /** The edges of fixed-width integers and of varints, and the separators of SASL messages. */

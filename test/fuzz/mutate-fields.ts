@@ -1,5 +1,5 @@
 import { ZERO_UUID } from '@trunkline/kernel';
-import type { AnyType, PrimitiveName } from '@trunkline/protocol';
+import type { AnyType, PrimitiveName } from '@trunkline/kafka-protocol';
 import { mutateBatch, mutateBytes } from './mutate-bytes.js';
 import type { Round } from './round.js';
 

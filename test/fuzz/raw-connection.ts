@@ -1,6 +1,6 @@
 import type { Link } from '@trunkline/kernel';
-import { type AnyApi, FRAME_SIZE_BYTES, encodeRequest } from '@trunkline/protocol';
-import { ReceivedFrames } from '../../libs/testing/src/broker/received-frames.js';
+import { type AnyApi, FRAME_SIZE_BYTES, encodeRequest } from '@trunkline/kafka-protocol';
+import { ReceivedFrames } from '../../libs/test-support/src/broker/received-frames.js';
 
 /** A request without its size prefix. */
 export function requestFrame(api: AnyApi, version: number, body: unknown, correlationId = 1): Buffer {

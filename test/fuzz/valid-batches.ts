@@ -1,6 +1,6 @@
 import { COMPRESSION_TYPES, type CompressionType, utf8 } from '@trunkline/kernel';
 import { compression, crc32c } from '@trunkline/platform';
-import { type BatchOptions, buildBatch } from '@trunkline/records';
+import { type BatchOptions, buildBatch } from '@trunkline/kafka-records';
 import type { Round } from './round.js';
 
 const CODECS = Object.keys(COMPRESSION_TYPES) as CompressionType[];

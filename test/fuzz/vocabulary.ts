@@ -1,5 +1,5 @@
 import { ZERO_UUID, utf8 } from '@trunkline/kernel';
-import { type AnyType, type PrimitiveName, encodeAssignment, encodeSubscription } from '@trunkline/protocol';
+import { type AnyType, type PrimitiveName, encodeAssignment, encodeSubscription } from '@trunkline/kafka-protocol';
 import { hasVersion } from './mutate-fields.js';
 import type { Round } from './round.js';
 import { validBatch } from './valid-batches.js';

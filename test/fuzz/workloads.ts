@@ -1,4 +1,4 @@
-import { type KafkaClient, PUSH_CONNECTION } from '@trunkline/client';
+import { type KafkaClient, PUSH_CONNECTION } from '@trunkline/kafka-client';
 import { sleep } from '@trunkline/kernel';
 import type { Round } from './round.js';
 

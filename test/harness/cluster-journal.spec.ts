@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { Journal } from '../e2e/cluster/journal.js';
 
 const record = (value: string, offset: number, partition = 0) => ({ value, offset, partition });

@@ -1,6 +1,6 @@
 import { type Socket, connect, createServer } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { freePort, until } from '@trunkline/testing';
+import { freePort, until } from '@trunkline/test-support';
 import { Proxy, type Source } from '../e2e/cluster/proxy.js';
 
 /** A Kafka request header with a client id. */

@@ -5,7 +5,7 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterEach, expect, it } from '@jest/globals';
-import { describeUnless, freePort, until, whyNotPosix } from '@trunkline/testing';
+import { describeUnless, freePort, until, whyNotPosix } from '@trunkline/test-support';
 
 const LONG_PART = `
   import { writeFileSync } from 'node:fs';

@@ -1,7 +1,7 @@
 import { setTimeout as yieldFor } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { json, queue } from '@trunkline/bus';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { EmbeddedFixture } from './embedded-fixture.js';
 
 let fixture: EmbeddedFixture;

@@ -4,8 +4,8 @@ import type { BusEngine } from '@trunkline/bus';
 import type { SubscriptionOptions } from '@trunkline/bus/engine';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { KafkaEngine } from '@trunkline/engine-kafka';
-import { GroupHeartbeat, decodeRequestBody, decodeRequestHeader } from '@trunkline/protocol';
-import { until } from '@trunkline/testing';
+import { GroupHeartbeat, decodeRequestBody, decodeRequestHeader } from '@trunkline/kafka-protocol';
+import { until } from '@trunkline/test-support';
 import { HoldingNetwork } from './holding-network.js';
 
 const CLIENT = { graceMs: 1_000, defaultLeaseMs: 1_000, heartbeatMs: 300, commitMs: 10 };

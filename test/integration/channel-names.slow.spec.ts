@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { Bus, type BusOptions, allKinds, call, every, queue, text, topic, topicPattern } from '@trunkline/bus';
 import { busInternals } from '@trunkline/bus/internal';
 import { kafka } from '@trunkline/engine-kafka';
-import { BusWorld } from '@trunkline/testing';
+import { BusWorld } from '@trunkline/test-support';
 
 const channelNames = { prefix: 'dev.', rename: { customers: 'crm.customers' } };
 const [Orders, Customers] = [topic('orders', text()), topic('customers', text())];

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { CONFIG_RESOURCE_TYPES } from '@trunkline/metadata';
+import { CONFIG_RESOURCE_TYPES } from '@trunkline/broker-metadata';
 import { expiredTopicsOf } from '../../libs/broker/src/backup/expired-topics.js';
 import { ChannelRoles } from '../../libs/bus/src/engine-kit/combined/channel-roles.js';
 import { busTopics } from '../../libs/bus/src/operations/admin/bus-topics.js';

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
-import { type Consumer, KafkaClient } from '@trunkline/client';
+import { type Consumer, KafkaClient } from '@trunkline/kafka-client';
 import type { EmbeddedCluster } from '@trunkline/engine-embedded';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import kafkajs from 'kafkajs';
 import { nodePorts } from '../conformance/client/brokers.js';
 import { BackgroundConsumer, BackgroundProducer } from '../conformance/client/three-nodes-fixture.js';

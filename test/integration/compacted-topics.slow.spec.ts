@@ -3,7 +3,7 @@ import { type Bus, type Topic, queue, text, topic } from '@trunkline/bus';
 import { readHistory } from '@trunkline/bus/engine';
 import { fromUtf8 } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { EmbeddedFixture } from './embedded-fixture.js';
 
 const EAGER = {

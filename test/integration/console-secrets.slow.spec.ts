@@ -3,7 +3,7 @@ import { Bus, call, json } from '@trunkline/bus';
 import { readHistory } from '@trunkline/bus/engine';
 import { memory } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { startTestConsole } from '../../libs/console/test/console-client.js';
 
 it.each([

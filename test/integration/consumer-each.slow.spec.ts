@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
-import { KafkaClient } from '@trunkline/client';
+import { KafkaClient } from '@trunkline/kafka-client';
 import { silentLogger, sleep } from '@trunkline/kernel';
 import { crc32c, nodeClock, nodeRandom } from '@trunkline/platform';
-import { InProcessNetwork, startTestBroker, until } from '@trunkline/testing';
+import { InProcessNetwork, startTestBroker, until } from '@trunkline/test-support';
 
 let test: Awaited<ReturnType<typeof startTestBroker>>;
 let client: KafkaClient;

@@ -5,7 +5,7 @@ import { EventPattern, MessagePattern, Transport } from '@nestjs/microservices';
 import { busInternals } from '@trunkline/bus/internal';
 import { type Bus, type Message, Reject, Respond, Subscribe, Work } from '@trunkline/nest';
 import { call, fixed, json, queue, topic } from '@trunkline/nest';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
 import { catchError, from, lastValueFrom, of, timeout } from 'rxjs';

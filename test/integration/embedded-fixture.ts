@@ -1,5 +1,5 @@
 import { Bus } from '@trunkline/bus';
-import type { Admin } from '@trunkline/client';
+import type { Admin } from '@trunkline/kafka-client';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { KafkaClient, type KafkaOptions, kafka } from '@trunkline/engine-kafka';
 import type { Logger } from '@trunkline/kernel';

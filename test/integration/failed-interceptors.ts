@@ -4,7 +4,7 @@ import { Catch, type NestInterceptor, UseFilters, UseGuards, UseInterceptors, ap
 import { EventPattern, MessagePattern, Transport } from '@nestjs/microservices';
 import { type Bus, type Interceptor, type Message, Respond, RetryLater, Subscribe, Work } from '@trunkline/nest';
 import { call, fixed, json, queue, topic } from '@trunkline/nest';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
 import { TimeoutError, catchError, lastValueFrom, of, retry, timeout } from 'rxjs';

@@ -7,7 +7,7 @@ import { Bus, queue, text, topic } from '@trunkline/bus';
 import { KafkaEngine, type KafkaOptions, kafka } from '@trunkline/engine-kafka';
 import type { Link } from '@trunkline/kernel';
 import { NodeNetwork, nodeClock, nodeRandom } from '@trunkline/platform';
-import { LOCAL_CERTIFICATE, LOCAL_KEY, itUnless, until, whyFileMissing } from '@trunkline/testing';
+import { LOCAL_CERTIFICATE, LOCAL_KEY, itUnless, until, whyFileMissing } from '@trunkline/test-support';
 import { EmbeddedFixture } from './embedded-fixture.js';
 
 const Events = topic('events', text(), { partitions: 2 });

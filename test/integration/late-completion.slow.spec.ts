@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { KafkaEngine } from '@trunkline/engine-kafka';
-import { GroupHeartbeat } from '@trunkline/protocol';
-import { until } from '@trunkline/testing';
+import { GroupHeartbeat } from '@trunkline/kafka-protocol';
+import { until } from '@trunkline/test-support';
 import { HoldingNetwork } from './holding-network.js';
 
 const CHANNEL = { channel: 'jobs', partitions: 2 };

@@ -2,8 +2,8 @@ import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { KafkaEngine } from '@trunkline/engine-kafka';
 import type { Network } from '@trunkline/kernel';
-import { Fetch, OffsetFetch, SyncGroup } from '@trunkline/protocol';
-import { until } from '@trunkline/testing';
+import { Fetch, OffsetFetch, SyncGroup } from '@trunkline/kafka-protocol';
+import { until } from '@trunkline/test-support';
 import { HoldingNetwork } from './holding-network.js';
 
 let broker: EmbeddedBroker;

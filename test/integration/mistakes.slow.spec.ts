@@ -12,7 +12,7 @@ import { RedisDedupeStore, redis } from '@trunkline/engine-redis';
 import { TrunklineModule } from '@trunkline/nest';
 import { TrunklineClient, TrunklineServer } from '@trunkline/nest/transport';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { RecordingLogger } from '@trunkline/testing';
+import { RecordingLogger } from '@trunkline/test-support';
 
 let logger: RecordingLogger;
 const opened: { close(): unknown }[] = [];

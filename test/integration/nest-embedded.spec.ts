@@ -16,7 +16,7 @@ import {
   queue,
   topic,
 } from '@trunkline/nest';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { IsInt } from 'class-validator';
 
 class OrderPlaced {

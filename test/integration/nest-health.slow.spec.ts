@@ -7,7 +7,7 @@ import { KafkaEngine } from '@trunkline/engine-kafka';
 import type { Address, Link, Listener, Network } from '@trunkline/kernel';
 import { Bus, Subscribe, TrunklineHealthIndicator, TrunklineModule, json, topic } from '@trunkline/nest';
 import { NodeNetwork } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 
 const Placed = topic('orders.placed', json<number>());
 

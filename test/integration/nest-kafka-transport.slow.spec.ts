@@ -8,7 +8,7 @@ import type { Delivery } from '@trunkline/bus';
 import { type EmbeddedEngine, embedded } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { TrunklineClient, TrunklineServer } from '@trunkline/nest/transport';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { type Observable, from, lastValueFrom, toArray } from 'rxjs';
 
 /** Creates the controller for either transport. `prefix` keeps their topics apart. */

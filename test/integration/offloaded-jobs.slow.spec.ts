@@ -2,7 +2,7 @@ import { afterEach, expect, it } from '@jest/globals';
 import { Bus, fixed, json, queue } from '@trunkline/bus';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 
 const Drafts = queue('drafts', json<string>(), { tracked: true, output: json<string>(), result: json<boolean>() });
 const IDS = Array.from({ length: 40 }, (_, index) => `job-${10 + index}`);

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
-import { freePort } from '@trunkline/testing';
+import { freePort } from '@trunkline/test-support';
 import { describeOutages } from './outages.js';
 
 describeOutages(async () => {

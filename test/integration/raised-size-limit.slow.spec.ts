@@ -3,7 +3,7 @@ import { Bus, call, json, queue, topic } from '@trunkline/bus';
 import { kafka } from '@trunkline/engine-kafka';
 import { silentLogger } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { EmbeddedFixture } from './embedded-fixture.js';
 
 const MIB = 1_048_576;

@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import type { SubscriptionOptions } from '@trunkline/bus/engine';
-import { GroupMember, KafkaError } from '@trunkline/client';
+import { GroupMember, KafkaError } from '@trunkline/kafka-client';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { KafkaEngine } from '@trunkline/engine-kafka';
-import { GroupHeartbeat, OffsetCommit } from '@trunkline/protocol';
-import { until } from '@trunkline/testing';
+import { GroupHeartbeat, OffsetCommit } from '@trunkline/kafka-protocol';
+import { until } from '@trunkline/test-support';
 import { HoldingNetwork } from './holding-network.js';
 
 const OPTIONS: SubscriptionOptions = {

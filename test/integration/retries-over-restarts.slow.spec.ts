@@ -3,8 +3,8 @@ import { Bus, RetryLater, fixed, queue, text } from '@trunkline/bus';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { KafkaClient, KafkaEngine } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { GroupHeartbeat } from '@trunkline/protocol';
-import { until } from '@trunkline/testing';
+import { GroupHeartbeat } from '@trunkline/kafka-protocol';
+import { until } from '@trunkline/test-support';
 import { HoldingNetwork } from './holding-network.js';
 
 const COUNT = 3_000;

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { busInternals } from '@trunkline/bus/internal';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { EmbeddedFixture } from './embedded-fixture.js';
 
 const CHANNEL = 'shop.report.schedule';

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { Bus, type BusEngine, TrunklineError, json, queue, text, topic, topicPattern } from '@trunkline/bus';
 import { MemoryStore, memory } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { EmbeddedFixture } from './embedded-fixture.js';
 
 const [A, B, C] = [topic('shop.a', text()), topic('shop.b', text()), topic('shop.c', text())];

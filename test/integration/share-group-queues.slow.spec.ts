@@ -3,7 +3,7 @@ import { type Delivery, type SubscriptionOptions } from '@trunkline/bus/engine';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import type { KafkaEngine } from '@trunkline/engine-kafka';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 
 describe('log-based queues in a share group of the broker', () => {
   let broker: EmbeddedBroker;

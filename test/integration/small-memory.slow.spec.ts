@@ -4,9 +4,9 @@ import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { concatBytes } from '@trunkline/kernel';
 import { compression, crc32c } from '@trunkline/platform';
-import { CreateTopics, DescribeConfigs, Fetch, Produce, encodeRequest } from '@trunkline/protocol';
-import { BatchBuilder } from '@trunkline/records';
-import { RawClient, until } from '@trunkline/testing';
+import { CreateTopics, DescribeConfigs, Fetch, Produce, encodeRequest } from '@trunkline/kafka-protocol';
+import { BatchBuilder } from '@trunkline/kafka-records';
+import { RawClient, until } from '@trunkline/test-support';
 
 const MIB = 1024 * 1024;
 const MESSAGE_BYTES = 40 * MIB;

@@ -1,10 +1,10 @@
 import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
 import { Bus, call, json } from '@trunkline/bus';
-import type { Admin } from '@trunkline/client';
+import type { Admin } from '@trunkline/kafka-client';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { type KafkaOptions, kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { RecordingLogger, until } from '@trunkline/testing';
+import { RecordingLogger, until } from '@trunkline/test-support';
 import { AUTHORIZER, plainUsers } from '../wire/authorization/fixture.js';
 
 const Echo = call('shop.echo', { request: json<number>(), reply: json<number>(), partitions: 1 });

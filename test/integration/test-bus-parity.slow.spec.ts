@@ -6,7 +6,7 @@ import { embedded } from '@trunkline/engine-embedded';
 import { memory } from '@trunkline/engine-memory';
 import { Bus, Reject, TrunklineModule, call, every, fixed, json, queue, topic } from '@trunkline/nest';
 import { type TestBus, createTestBus } from '@trunkline/nest/testing';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 
 const HOUR_MS = 3_600_000;
 const tracked = (name: string, more = {}) => queue(name, json<number>(), { tracked: true, result: json(), ...more });

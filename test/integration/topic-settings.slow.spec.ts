@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { type Bus, call, json, queue, topic } from '@trunkline/bus';
 import { KafkaClient } from '@trunkline/engine-kafka';
 import { utf8 } from '@trunkline/kernel';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { EmbeddedFixture } from './embedded-fixture.js';
 
 const Double = call('double', { request: json<number>(), reply: json<number>() });

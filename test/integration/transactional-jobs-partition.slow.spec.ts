@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { Bus, json, queue, topic } from '@trunkline/bus';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 
 const Reports = queue('reports', json<number>(), { tracked: true, partitions: 4 });
 const Placed = topic('placed', json<number>(), { partitions: 1 });

@@ -5,8 +5,8 @@ import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { KafkaEngine } from '@trunkline/engine-kafka';
 import { fromUtf8 } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { EndTxn } from '@trunkline/protocol';
-import { until } from '@trunkline/testing';
+import { EndTxn } from '@trunkline/kafka-protocol';
+import { until } from '@trunkline/test-support';
 import { decodeCrashRecord } from '../../libs/engine-kafka/src/crash-record.js';
 import { HoldingNetwork } from './holding-network.js';
 

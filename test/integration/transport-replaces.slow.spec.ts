@@ -5,7 +5,7 @@ import { EventPattern, MessagePattern, type RmqContext, RmqRecordBuilder, Transp
 import { memory } from '@trunkline/engine-memory';
 import { TrunklineHealthIndicator, TrunklineModule } from '@trunkline/nest';
 import type { TrunklineContext, TrunklineServerOptions } from '@trunkline/nest/transport';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { lastValueFrom } from 'rxjs';
 import { eventCases } from './transport/events.js';
 import { portedCases, prefetchCases } from './transport/ported.js';

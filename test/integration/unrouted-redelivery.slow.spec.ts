@@ -6,7 +6,7 @@ import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { silentLogger } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { freePort } from '@trunkline/testing';
+import { freePort } from '@trunkline/test-support';
 import { lastValueFrom } from 'rxjs';
 import { System } from './transport/system.js';
 

@@ -10,7 +10,7 @@ import { Injectable } from '@nestjs/common';
 import { Test } from '@nestjs/testing';
 import { transformSync } from '@swc/core';
 import { memory } from '@trunkline/engine-memory';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { Bus, TrunklineModule, Work, json, queue } from 'trunkline';
 import { runSample, samplesOf } from '../examples/page-samples.js';
 

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
-import { type RedisServer, startRedis } from '@trunkline/testing';
+import { type RedisServer, startRedis } from '@trunkline/test-support';
 import { build } from 'esbuild';
 import { Project, tarball } from './project.js';
 

@@ -2,7 +2,7 @@
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { freePort, until } from '@trunkline/testing';
+import { freePort, until } from '@trunkline/test-support';
 import { NEST_11, NEST_12 } from './getting-started-suite.js';
 import { Guide } from './guide.js';
 import { Project, type RunningProgram, tarball } from './project.js';

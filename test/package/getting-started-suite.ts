@@ -1,7 +1,7 @@
 import { cpSync, existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { freePort } from '@trunkline/testing';
+import { freePort } from '@trunkline/test-support';
 import { GETTING_STARTED, expectEndToEndTestsToPass } from './getting-started.js';
 import { type ObserveCollector, startObserveCollector } from './observe-collector.js';
 import { type NodeChoice, Project } from './project.js';

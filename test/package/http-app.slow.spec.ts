@@ -8,7 +8,7 @@ import {
   startRedis,
   until,
   whyLeftOut,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 import pg from 'pg';
 import { Collector } from './http-app/collector.js';
 import { type LogLine, Shop, installShop } from './http-app/shop.js';

@@ -1,6 +1,6 @@
 // Runs docs/live-updates.md: two instances of an application, with real socket.io and graphql-ws clients.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { startRedis, until } from '@trunkline/testing';
+import { startRedis, until } from '@trunkline/test-support';
 import { Project, type RunningProgram } from './project.js';
 import { compileRecipes, importRecipe, installRecipes } from './recipes.js';
 

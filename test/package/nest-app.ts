@@ -1,7 +1,7 @@
 import { cpSync, readFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { itUnless, startRedis, until } from '@trunkline/testing';
+import { itUnless, startRedis, until } from '@trunkline/test-support';
 import { GETTING_STARTED, expectEndToEndTestsToPass } from './getting-started.js';
 import { type NodeChoice, Project, tarball } from './project.js';
 

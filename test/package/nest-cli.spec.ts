@@ -1,7 +1,7 @@
 // Runs Nest's CLI, which is installed elsewhere, in a fresh copy of the checkout.
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { freePort } from '@trunkline/testing';
+import { freePort } from '@trunkline/test-support';
 import { NEST_12 } from './getting-started-suite.js';
 import { Project } from './project.js';
 

@@ -1,7 +1,7 @@
 // Runs the table of test/integration/nest-oracle on the newest release of each major version of Nest.
 import { readFileSync, readdirSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import ts from 'typescript';
 import { type ObserveCollector, startObserveCollector } from './observe-collector.js';
 import { Project, tarball } from './project.js';

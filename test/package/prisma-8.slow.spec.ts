@@ -1,6 +1,6 @@
 // Runs the Prisma 8 example of docs/reference/sql-libraries.md on PostgreSQL, in a process of its own.
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { type PostgresServer, describeUnless, startPostgres, whyLeftOut } from '@trunkline/testing';
+import { type PostgresServer, describeUnless, startPostgres, whyLeftOut } from '@trunkline/test-support';
 import { Project } from './project.js';
 import { compileRecipes, installRecipes } from './recipes.js';
 

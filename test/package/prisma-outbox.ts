@@ -3,7 +3,7 @@ import 'reflect-metadata';
 import { beforeAll, describe, expect, it } from '@jest/globals';
 import type { DynamicModule, Type } from '@nestjs/common';
 import { Test } from '@nestjs/testing';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { Bus, type Topic } from 'trunkline';
 import { memory } from 'trunkline/memory';
 import { type PostgresOutboxOptions, type Sql, prismaOutbox } from 'trunkline/postgres';

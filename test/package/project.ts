@@ -2,7 +2,7 @@ import { execFile, execFileSync, spawn } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 
 /** The PATH of the user's shell, without the directories that `npm run` puts before it. */
 const SHELL_PATH = (process.env['PATH'] ?? '').split(delimiter).filter((dir) => !dir.includes('node_modules'));

@@ -5,7 +5,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from
 import { Bus, type Message, bytes, nodeClock, nodeRandom, queue } from 'trunkline/bus';
 import { memory } from 'trunkline/memory';
 import type { PostgresInbox, PostgresOutbox } from 'trunkline/postgres';
-import { type PostgresServer, describeUnless, startPostgres, until, whyLeftOut } from '@trunkline/testing';
+import { type PostgresServer, describeUnless, startPostgres, until, whyLeftOut } from '@trunkline/test-support';
 import pg from 'pg';
 import { type Library, describeFailedTransactions } from '../integration/engines/postgres/postgres-failures.js';
 import { describeRecipe } from '../integration/engines/postgres/transaction-recipes/index.js';

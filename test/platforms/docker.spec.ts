@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { afterEach, expect, it } from '@jest/globals';
-import { describeUnless, until } from '@trunkline/testing';
+import { describeUnless, until } from '@trunkline/test-support';
 import { parse } from 'yaml';
 import { deployFile } from '../e2e/deployment/manifests.js';
 import { whyNoDocker } from './given.mjs';

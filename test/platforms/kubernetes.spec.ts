@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { describeUnless, until } from '@trunkline/testing';
+import { describeUnless, until } from '@trunkline/test-support';
 import { parse } from 'yaml';
 import { kubernetesObjects } from '../e2e/deployment/manifests.js';
 import { childEnvironment, whyNoKubernetes } from './given.mjs';

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { describeUnless, until } from '@trunkline/testing';
+import { describeUnless, until } from '@trunkline/test-support';
 import { deployFile } from '../e2e/deployment/manifests.js';
 import { whyNoSystemd } from './given.mjs';
 import { IMAGE, ordersWith, sh, succeeds } from './shell.js';

@@ -2,9 +2,9 @@
 // nor the job store nor routed calls, as on Apache Kafka.
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { Bus, call, json, queue, topic } from '@trunkline/bus';
-import { KafkaError } from '@trunkline/client';
+import { KafkaError } from '@trunkline/kafka-client';
 import { KafkaEngine } from '@trunkline/engine-kafka';
-import { DedupeProduce, JobExchange, OpenCalls, ReadShareProgress } from '@trunkline/protocol';
+import { DedupeProduce, JobExchange, OpenCalls, ReadShareProgress } from '@trunkline/kafka-protocol';
 import { bootstrapOf } from './cluster/node.js';
 import { ProbedCluster } from './cluster/probed-cluster.js';
 import { SimHost } from './system/host.js';

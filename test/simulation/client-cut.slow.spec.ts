@@ -3,7 +3,7 @@ import { afterEach, describe, expect, it } from '@jest/globals';
 import { Bus, call, json, queue, topic } from '@trunkline/bus';
 import { KafkaEngine } from '@trunkline/engine-kafka';
 import { TrunklineClient, TrunklineServer } from '@trunkline/nest/transport';
-import { partitionOfKey } from '@trunkline/protocol';
+import { partitionOfKey } from '@trunkline/kafka-protocol';
 import { firstValueFrom } from 'rxjs';
 import { bootstrapOf } from './cluster/node.js';
 import { ProbedCluster } from './cluster/probed-cluster.js';

@@ -1,5 +1,5 @@
 import { utf8 } from '@trunkline/kernel';
-import type { SimDisk } from '@trunkline/testing';
+import type { SimDisk } from '@trunkline/test-support';
 import { DATA_DIR, segmentPaths, splitBatches } from './segment-files.js';
 
 /** The ways in which one copy of a partition can be damaged. */

@@ -1,7 +1,7 @@
 // Which replica leads when crashes have emptied the ISR and the ELR of running brokers.
 import { afterEach, expect, it } from '@jest/globals';
-import { CONFIG_RESOURCE_TYPES, logLossesOf } from '@trunkline/metadata';
-import { ElectLeaders, IncrementalAlterConfigs } from '@trunkline/protocol';
+import { CONFIG_RESOURCE_TYPES, logLossesOf } from '@trunkline/broker-metadata';
+import { ElectLeaders, IncrementalAlterConfigs } from '@trunkline/kafka-protocol';
 import type { ClusterNode } from './cluster/node.js';
 import { ProbedCluster } from './cluster/probed-cluster.js';
 

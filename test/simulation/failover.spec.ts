@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { nodeId, utf8, type Uuid } from '@trunkline/kernel';
-import { BROKER_CONFIG_DEFINITIONS } from '@trunkline/metadata';
-import type { Voter } from '@trunkline/raft';
+import { BROKER_CONFIG_DEFINITIONS } from '@trunkline/broker-metadata';
+import type { Voter } from '@trunkline/broker-raft';
 import { Simulator } from './simulator.js';
 import { QuorumInvariants } from './raft/invariants.js';
 import { RaftNetwork } from './raft/network.js';

@@ -1,12 +1,12 @@
 // What a process with many handlers costs while it is idle, and what its members keep although they share a connection.
 import { afterEach, expect, it } from '@jest/globals';
 import { Bus, call, json, topic } from '@trunkline/bus';
-import { isCallBatch } from '@trunkline/calls';
-import { GroupMember, KafkaClient } from '@trunkline/client';
+import { isCallBatch } from '@trunkline/call-router';
+import { GroupMember, KafkaClient } from '@trunkline/kafka-client';
 import { KafkaEngine } from '@trunkline/engine-kafka';
 import type { Link, Network } from '@trunkline/kernel';
-import { DescribeGroups, LeaveGroup, decodeRequestHeader } from '@trunkline/protocol';
-import { ReceivedFrames } from '../../libs/testing/src/broker/received-frames.js';
+import { DescribeGroups, LeaveGroup, decodeRequestHeader } from '@trunkline/kafka-protocol';
+import { ReceivedFrames } from '../../libs/test-support/src/broker/received-frames.js';
 import { bootstrapOf } from './cluster/node.js';
 import { ProbedCluster } from './cluster/probed-cluster.js';
 import { SimHost } from './system/host.js';

@@ -1,7 +1,7 @@
 // What a client learns when it requests metadata right after a leader's connections close. Times are virtual.
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { CreateTopics, Metadata } from '@trunkline/protocol';
-import { SimNetwork } from '@trunkline/testing';
+import { CreateTopics, Metadata } from '@trunkline/kafka-protocol';
+import { SimNetwork } from '@trunkline/test-support';
 import { ClusterNode } from './cluster/node.js';
 import { Lifetime, Simulator } from './simulator.js';
 

@@ -1,5 +1,5 @@
-import { BATCH_HEADER_BYTES, batchBaseOffsetAt, batchSizeAt } from '@trunkline/records';
-import type { SimDisk, SimRandom } from '@trunkline/testing';
+import { BATCH_HEADER_BYTES, batchBaseOffsetAt, batchSizeAt } from '@trunkline/kafka-records';
+import type { SimDisk, SimRandom } from '@trunkline/test-support';
 
 export const DATA_DIR = '/data';
 /** A batch's checksum covers the bytes from this position on. */

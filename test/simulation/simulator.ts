@@ -1,5 +1,5 @@
 import { type Clock, type LogFields, type Logger, invariant } from '@trunkline/kernel';
-import { SimRandom } from '@trunkline/testing';
+import { SimRandom } from '@trunkline/test-support';
 
 /** The lifetime of one process. Events that were scheduled for it are dropped once it has ended. */
 export class Lifetime {

@@ -12,8 +12,8 @@ import {
   FindCoordinator,
   InitProducerId,
   Produce,
-} from '@trunkline/protocol';
-import { batchesIn, buildBatch, endTransactionMarkerOf } from '@trunkline/records';
+} from '@trunkline/kafka-protocol';
+import { batchesIn, buildBatch, endTransactionMarkerOf } from '@trunkline/kafka-records';
 import { createNetwork } from './cluster/network.js';
 import { ClusterNode } from './cluster/node.js';
 import { Simulator } from './simulator.js';

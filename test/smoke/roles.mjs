@@ -2,10 +2,10 @@
 // import packages dynamically, so running it is the only way to prove that its imports exist.
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
-// Imported by path, because the index of @trunkline/testing needs Jest.
-import { postgresFolder } from '../../libs/testing/dist/postgres-folder.js';
-import { startRedisSentinel } from '../../libs/testing/dist/redis-sentinel.js';
-import { startPostgres } from '../../libs/testing/dist/servers/postgres-server.js';
+// Imported by path, because the index of @trunkline/test-support needs Jest.
+import { postgresFolder } from '../../libs/test-support/dist/postgres-folder.js';
+import { startRedisSentinel } from '../../libs/test-support/dist/redis-sentinel.js';
+import { startPostgres } from '../../libs/test-support/dist/servers/postgres-server.js';
 import { countConnections } from '../bench/lib/connections.mjs';
 import { createTopic } from '../bench/lib/kafka-wire.mjs';
 import { Role } from '../bench/lib/measure.mjs';

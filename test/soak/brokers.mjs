@@ -1,10 +1,10 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-// Imported by path, because the index of @trunkline/testing needs Jest.
-import { startApacheKafka } from '../../libs/testing/dist/apache-kafka.js';
-import { startBrokerProcess } from '../../libs/testing/dist/process-fixture.js';
-import { startRedis } from '../../libs/testing/dist/redis-server.js';
+// Imported by path, because the index of @trunkline/test-support needs Jest.
+import { startApacheKafka } from '../../libs/test-support/dist/apache-kafka.js';
+import { startBrokerProcess } from '../../libs/test-support/dist/process-fixture.js';
+import { startRedis } from '../../libs/test-support/dist/redis-server.js';
 
 /** Brokers by name. Each can be killed and restarted with the same data and address. */
 export const brokers = {

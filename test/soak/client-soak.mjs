@@ -1,7 +1,7 @@
 // `npm run soak -- --minutes 10 --broker trunkline|kafka [--seed N] [--port N]` runs producers, a standalone consumer
 // and a consumer group while the broker is killed at times chosen by the seed. It reports lost, duplicated and
 // reordered records and the client's memory use. Exits with 1 if a check fails.
-import { KafkaClient } from '@trunkline/client';
+import { KafkaClient } from '@trunkline/kafka-client';
 import { silentLogger } from '@trunkline/kernel';
 import { NodeNetwork, compression, crc32c, nodeClock, nodeRandom, nodeScramHashes } from '@trunkline/platform';
 import { broker, minutes, random, run, title, unhandled } from './harness.mjs';

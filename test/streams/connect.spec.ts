@@ -1,7 +1,7 @@
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from '@jest/globals';
-import { freePort } from '@trunkline/testing';
+import { freePort } from '@trunkline/test-support';
 import { expectAborted, killJobInTransaction, killTransactionCoordinator } from './fixture/faults.js';
 import { type JobFixture, describeEngine } from './fixture/job-fixture.js';
 

@@ -4,7 +4,13 @@ import { expect, it } from '@jest/globals';
 import { Bus, json, topic } from '@trunkline/bus';
 import { kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { apacheKafkaJars, apacheKafkaVersion, describeUnless, freePorts, startApacheKafka } from '@trunkline/testing';
+import {
+  apacheKafkaJars,
+  apacheKafkaVersion,
+  describeUnless,
+  freePorts,
+  startApacheKafka,
+} from '@trunkline/test-support';
 import { afterTest, scratch } from '../e2e/backup/fixture.js';
 import { startTrunklineNodes } from '../e2e/cluster/nodes.js';
 import { RecoveryApp } from '../e2e/recovery-app.js';

@@ -2,3 +2,18 @@
 
 /** The commit of 0.9.0, whose documented programs must keep working. */
 export const LAST_RELEASE = '58112583';
+
+/** The libraries that 0.9.0 and earlier commits name differently, by their names there. */
+export const RENAMED_LIBS = {
+  coordinator: 'broker-coordinator',
+  log: 'broker-log',
+  metadata: 'broker-metadata',
+  raft: 'broker-raft',
+  client: 'kafka-client',
+  protocol: 'kafka-protocol',
+  records: 'kafka-records',
+  jobs: 'job-store',
+  calls: 'call-router',
+  testing: 'test-support',
+  entries: 'entry-points',
+};

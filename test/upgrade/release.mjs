@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { JOBS_MODULE, embedLua } from '../../scripts/embed-lua.mjs';
-import { LAST_RELEASE } from './commits.mjs';
+import { LAST_RELEASE, RENAMED_LIBS } from './commits.mjs';
 
 export * from './commits.mjs';
 
@@ -19,7 +19,7 @@ export function whyUnavailable(commit = LAST_RELEASE) {
   return status === 0 ? undefined : `commit ${commit} is not in this clone: git fetch --unshallow`;
 }
 
-/** Maps each package entry, such as `@trunkline/nest/testing` or `trunkline/redis`, to its source file. */
+/** Maps each package entry, such as `@trunkline/nest/testing` or `trunkline/redis`, to its source file, also under its current name. */
 function packageEntries(root) {
   const entries = new Map();
   const libs = readdirSync(join(root, 'libs')).sort();
@@ -27,8 +27,10 @@ function packageEntries(root) {
     const manifest = join(folder, 'package.json');
     if (!existsSync(manifest)) continue;
     const { name, exports = {} } = JSON.parse(readFileSync(manifest, 'utf8'));
+    const currentName = name.replace(/(?<=^@trunkline\/).*/, (lib) => RENAMED_LIBS[lib] ?? lib);
     for (const [subpath, { 'trunkline-source': source }] of Object.entries(exports)) {
-      if (source !== undefined) entries.set(name + subpath.slice(1), join(folder, source));
+      if (source === undefined) continue;
+      for (const each of [name, currentName]) entries.set(each + subpath.slice(1), join(folder, source));
     }
   }
   return entries;

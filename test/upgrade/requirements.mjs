@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { postgresFolder } from '../../libs/testing/src/postgres-folder.ts';
+import { postgresFolder } from '../../libs/test-support/src/postgres-folder.ts';
 
 /** The reason to skip tests that need a missing server. In CI nothing is skipped, so those tests fail instead. */
 const unless = (isInstalled, name) => (isInstalled || process.env.CI ? undefined : `${name} is missing`);

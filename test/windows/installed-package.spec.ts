@@ -3,7 +3,7 @@ import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, expect, it } from '@jest/globals';
-import { type TestProcess, freePort, startProcess, until } from '@trunkline/testing';
+import { type TestProcess, freePort, startProcess, until } from '@trunkline/test-support';
 
 const app = process.env['TRUNKLINE_WINDOWS_APP'];
 if (app === undefined) throw new Error('run these tests with "npm run test:windows"');

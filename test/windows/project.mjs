@@ -13,7 +13,7 @@ export const windows = {
     'test/wire/broker-app.slow',
     'libs/platform/src/{disk,process,text-file}/*',
     'libs/platform/src/network/node-network',
-    'libs/log/src/*/{foreign-files,log-manager,idle-restart,partition-log,recovery}',
+    'libs/broker-log/src/*/{foreign-files,log-manager,idle-restart,partition-log,recovery}',
     'libs/broker/src/{broker,directories/failed-directory,health/health,node/cluster-data.slow}',
     'libs/claims/src/{claims,claimed-messages,retention,queue-cleanup}',
     'libs/console/src/nest/development-token',

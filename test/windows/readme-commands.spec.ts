@@ -5,7 +5,7 @@ import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterEach, expect, it } from '@jest/globals';
-import { freePort, until } from '@trunkline/testing';
+import { freePort, until } from '@trunkline/test-support';
 
 const cwd = process.env['TRUNKLINE_WINDOWS_CLONE'];
 if (cwd === undefined) throw new Error('run these tests with "npm run test:windows"');

@@ -8,8 +8,8 @@ import {
   IncrementalAlterConfigs,
   ListConfigResources,
   errorName,
-} from '@trunkline/protocol';
-import { type TestBroker, startTestBroker } from '@trunkline/testing';
+} from '@trunkline/kafka-protocol';
+import { type TestBroker, startTestBroker } from '@trunkline/test-support';
 import {
   BROKER,
   BROKER_LOGGER,

@@ -8,7 +8,7 @@ import {
   type Encodable,
   Metadata,
   errorName,
-} from '@trunkline/protocol';
+} from '@trunkline/kafka-protocol';
 
 /** Anything that can send a request: the fixture's own connection or another one. */
 export interface Sender {

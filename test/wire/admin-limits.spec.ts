@@ -7,8 +7,8 @@ import {
   DescribeConfigs,
   DescribeTopicPartitions,
   Metadata,
-} from '@trunkline/protocol';
-import { type TestBroker, startTestBroker } from '@trunkline/testing';
+} from '@trunkline/kafka-protocol';
+import { type TestBroker, startTestBroker } from '@trunkline/test-support';
 import { BROKER, NO_ID, TOPIC, codes, create, metadataOf, topic } from './admin-fixture.js';
 
 const MANY = 10_001;

@@ -10,8 +10,8 @@ import {
   Metadata,
   advertisedVersions,
   errorName,
-} from '@trunkline/protocol';
-import { type TestBroker, startTestBroker } from '@trunkline/testing';
+} from '@trunkline/kafka-protocol';
+import { type TestBroker, startTestBroker } from '@trunkline/test-support';
 import { NO_ID, UNKNOWN_ID, codes, create, idOf, metadataOf, topic, versionsOf } from './admin-fixture.js';
 
 const NOT_REQUESTED = -2147483648;

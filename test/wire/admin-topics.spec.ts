@@ -7,8 +7,8 @@ import {
   Metadata,
   Produce,
   errorName,
-} from '@trunkline/protocol';
-import { type TestBroker, startTestBroker } from '@trunkline/testing';
+} from '@trunkline/kafka-protocol';
+import { type TestBroker, startTestBroker } from '@trunkline/test-support';
 import {
   NO_ID,
   UNKNOWN_ID,

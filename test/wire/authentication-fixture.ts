@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { afterAll, afterEach } from '@jest/globals';
 import type { Clock } from '@trunkline/kernel';
 import { NodeNetwork, nodeClock } from '@trunkline/platform';
-import { CreateDelegationToken, SaslAuthenticate, SaslHandshake, errorName } from '@trunkline/protocol';
-import { type LinkClient, RecordingLogger, startTestBroker } from '@trunkline/testing';
+import { CreateDelegationToken, SaslAuthenticate, SaslHandshake, errorName } from '@trunkline/kafka-protocol';
+import { type LinkClient, RecordingLogger, startTestBroker } from '@trunkline/test-support';
 
 export const PLAIN_MODULE = 'org.apache.kafka.common.security.plain.PlainLoginModule required';
 export const SCRAM_MODULE = 'org.apache.kafka.common.security.scram.ScramLoginModule required';

@@ -17,7 +17,7 @@ import {
   SaslHandshake,
   encodeRequest,
   errorName,
-} from '@trunkline/protocol';
+} from '@trunkline/kafka-protocol';
 import {
   LinkClient,
   RecordingLogger,
@@ -25,7 +25,7 @@ import {
   TestTokenIssuer,
   startTestBroker,
   startTestCluster,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 import {
   PLAIN_MODULE,
   SCRAM_MODULE,

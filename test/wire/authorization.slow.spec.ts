@@ -1,6 +1,6 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { HANDLERS, brokerConfig, handler } from '@trunkline/broker';
-import * as apis from '@trunkline/protocol';
+import * as apis from '@trunkline/kafka-protocol';
 import {
   LinkClient,
   ManualClock,
@@ -11,7 +11,7 @@ import {
   startTestBroker,
   startTestCluster,
   until,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 import { CASES } from './authorization/cases.js';
 import {
   AUTHORIZER,

@@ -5,8 +5,15 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
-import { AddOffsetsToTxn, ApiVersions, Fetch, FindCoordinator, InitProducerId, Metadata } from '@trunkline/protocol';
-import { RawClient, freePort, until, itUnless, whyNotPosix } from '@trunkline/testing';
+import {
+  AddOffsetsToTxn,
+  ApiVersions,
+  Fetch,
+  FindCoordinator,
+  InitProducerId,
+  Metadata,
+} from '@trunkline/kafka-protocol';
+import { RawClient, freePort, until, itUnless, whyNotPosix } from '@trunkline/test-support';
 
 // Under Wine the checkout of the specs is not built, so the program comes from the installed package.
 const app = process.env['TRUNKLINE_WINDOWS_APP'];

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
-import { AlterPartitionReassignments, CreateTopics } from '@trunkline/protocol';
-import { startTestCluster, until } from '@trunkline/testing';
+import { AlterPartitionReassignments, CreateTopics } from '@trunkline/kafka-protocol';
+import { startTestCluster, until } from '@trunkline/test-support';
 import { CALL, callFixture } from './calls-fixture.js';
 
 const { linkOn, onEnd } = callFixture();

@@ -9,12 +9,12 @@ import {
   isCallBatch,
   readToClient,
   writeToBroker,
-} from '@trunkline/calls';
+} from '@trunkline/call-router';
 import { KafkaEngine, type KafkaOptions } from '@trunkline/engine-kafka';
 import { type Clock, type Link, type Network, fromUtf8, utf8 } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
-import { FrameAssembler, OpenCalls, encodeRequest } from '@trunkline/protocol';
-import { InProcessNetwork, RecordingLogger, startTestBroker, until } from '@trunkline/testing';
+import { FrameAssembler, OpenCalls, encodeRequest } from '@trunkline/kafka-protocol';
+import { InProcessNetwork, RecordingLogger, startTestBroker, until } from '@trunkline/test-support';
 import { newTopic } from './authorization/fixture.js';
 
 export const CALL = 'prices';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { AlterClientQuotas } from '@trunkline/protocol';
-import { until } from '@trunkline/testing';
+import { AlterClientQuotas } from '@trunkline/kafka-protocol';
+import { until } from '@trunkline/test-support';
 import { AUTHORIZER, acl, createAcls, plainUsers } from './authorization/fixture.js';
 import { CALL, callFixture } from './calls-fixture.js';
 

@@ -8,8 +8,8 @@ import {
   JoinGroup,
   OpenCalls,
   errorName,
-} from '@trunkline/protocol';
-import { until } from '@trunkline/testing';
+} from '@trunkline/kafka-protocol';
+import { until } from '@trunkline/test-support';
 import { newTopic } from './authorization/fixture.js';
 import { CALL, callFixture } from './calls-fixture.js';
 

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { DescribeLogDirs, ListOffsets, errorName } from '@trunkline/protocol';
-import { SimDisk, type TestBroker, until } from '@trunkline/testing';
+import { DescribeLogDirs, ListOffsets, errorName } from '@trunkline/kafka-protocol';
+import { SimDisk, type TestBroker, until } from '@trunkline/test-support';
 import { batchOf, createTopic, fetch, produce, startDataBroker } from './data-fixture.js';
 
 let broker: TestBroker | undefined;

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { Uuid } from '@trunkline/kernel';
 import { HANDLERS, NO_RESPONSE, type RequestContext } from '@trunkline/broker';
-import { Fetch, Produce, errorName } from '@trunkline/protocol';
-import { type TestBroker, until } from '@trunkline/testing';
+import { Fetch, Produce, errorName } from '@trunkline/kafka-protocol';
+import { type TestBroker, until } from '@trunkline/test-support';
 import {
   type FetchOptions,
   type TestTopic,

@@ -1,8 +1,8 @@
 import { ApiError, type Uuid, fromUtf8, utf8 } from '@trunkline/kernel';
 import { compression, crc32c } from '@trunkline/platform';
-import { type AnyApi, type Decoded, type Encodable, Fetch, Produce, errorName } from '@trunkline/protocol';
-import { type BatchOptions, type NewRecord, batchesIn, buildBatch } from '@trunkline/records';
-import { type TestBroker, type TestBrokerOptions, startTestBroker } from '@trunkline/testing';
+import { type AnyApi, type Decoded, type Encodable, Fetch, Produce, errorName } from '@trunkline/kafka-protocol';
+import { type BatchOptions, type NewRecord, batchesIn, buildBatch } from '@trunkline/kafka-records';
+import { type TestBroker, type TestBrokerOptions, startTestBroker } from '@trunkline/test-support';
 
 /** Anything that can send a request: the fixture's own connection or another one. */
 export interface Sender {

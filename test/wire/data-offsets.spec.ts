@@ -1,7 +1,13 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { utf8 } from '@trunkline/kernel';
-import { DeleteRecords, DescribeLogDirs, ListOffsets, OffsetForLeaderEpoch, errorName } from '@trunkline/protocol';
-import type { TestBroker } from '@trunkline/testing';
+import {
+  DeleteRecords,
+  DescribeLogDirs,
+  ListOffsets,
+  OffsetForLeaderEpoch,
+  errorName,
+} from '@trunkline/kafka-protocol';
+import type { TestBroker } from '@trunkline/test-support';
 import { type TestTopic, batchOf, createTopic, fetch, produce, startDataBroker } from './data-fixture.js';
 
 let broker: TestBroker;

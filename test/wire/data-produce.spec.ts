@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type Uuid, utf8 } from '@trunkline/kernel';
 import { NodeDisk, crc32c } from '@trunkline/platform';
-import { Produce, errorName } from '@trunkline/protocol';
-import { GatedDisk, type TestBroker, until } from '@trunkline/testing';
+import { Produce, errorName } from '@trunkline/kafka-protocol';
+import { GatedDisk, type TestBroker, until } from '@trunkline/test-support';
 import { NO_ID, batchOf, createTopic, fetch, produce, produceRequest, startDataBroker } from './data-fixture.js';
 
 const UNKNOWN_ID = 'BBBBBBBBBBBBBBBBBBBBBA' as Uuid;

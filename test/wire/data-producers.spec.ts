@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { DescribeProducers, InitProducerId, errorName } from '@trunkline/protocol';
-import type { TestBroker } from '@trunkline/testing';
+import { DescribeProducers, InitProducerId, errorName } from '@trunkline/kafka-protocol';
+import type { TestBroker } from '@trunkline/test-support';
 import { batchOf, createTopic, produce, startDataBroker } from './data-fixture.js';
 
 let broker: TestBroker;

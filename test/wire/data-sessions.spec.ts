@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { ZERO_UUID } from '@trunkline/kernel';
-import { Fetch, errorName } from '@trunkline/protocol';
-import { type LinkClient, type TestBroker, until } from '@trunkline/testing';
+import { Fetch, errorName } from '@trunkline/kafka-protocol';
+import { type LinkClient, type TestBroker, until } from '@trunkline/test-support';
 import {
   type TestTopic,
   batchOf,

@@ -1,7 +1,7 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { ApiError } from '@trunkline/kernel';
-import { DescribeProducers, errorName, ListOffsets, WriteTxnMarkers } from '@trunkline/protocol';
-import { type TestBroker, until } from '@trunkline/testing';
+import { DescribeProducers, errorName, ListOffsets, WriteTxnMarkers } from '@trunkline/kafka-protocol';
+import { type TestBroker, until } from '@trunkline/test-support';
 import { batchOf, createTopic, fetch, produce, type Sender, startDataBroker, type TestTopic } from './data-fixture.js';
 
 let broker: TestBroker;

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { expect, it } from '@jest/globals';
 import { HANDLERS, servedVersions } from '@trunkline/broker';
 import { ApiError } from '@trunkline/kernel';
-import { decodeBody, encodeResponse } from '@trunkline/protocol';
+import { decodeBody, encodeResponse } from '@trunkline/kafka-protocol';
 
 interface Golden {
   readonly name: string;

@@ -1,6 +1,6 @@
 import { afterEach, expect, it } from '@jest/globals';
-import { GROUP_HEARTBEAT_MEMBERS_MAX, GroupHeartbeat, LeaveGroup, errorName } from '@trunkline/protocol';
-import { GatedDisk, LinkClient, SimDisk, type TestBroker, until } from '@trunkline/testing';
+import { GROUP_HEARTBEAT_MEMBERS_MAX, GroupHeartbeat, LeaveGroup, errorName } from '@trunkline/kafka-protocol';
+import { GatedDisk, LinkClient, SimDisk, type TestBroker, until } from '@trunkline/test-support';
 import { AUTHORIZER, acl, createAcls, logIn, plainUsers } from './authorization/fixture.js';
 import type { Sender } from './data-fixture.js';
 import { join, startGroupBroker, sync } from './groups-fixture.js';

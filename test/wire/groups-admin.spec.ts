@@ -7,8 +7,8 @@ import {
   Metadata,
   OffsetDelete,
   errorName,
-} from '@trunkline/protocol';
-import { type TestBroker, startTestBroker } from '@trunkline/testing';
+} from '@trunkline/kafka-protocol';
+import { type TestBroker, startTestBroker } from '@trunkline/test-support';
 import { createTopic } from './data-fixture.js';
 import { commit, fetchOffset, heartbeat, join, leave, startGroupBroker, subscription, sync } from './groups-fixture.js';
 

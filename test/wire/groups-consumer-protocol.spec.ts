@@ -7,8 +7,8 @@ import {
   type Encodable,
   IncrementalAlterConfigs,
   errorName,
-} from '@trunkline/protocol';
-import type { TestBroker } from '@trunkline/testing';
+} from '@trunkline/kafka-protocol';
+import type { TestBroker } from '@trunkline/test-support';
 import { InProcessMembers } from '../../libs/broker/src/groups/in-process-members.js';
 import { IN_PROCESS_HOST } from '../../libs/broker/src/server/in-process-link.js';
 import { startGroupBroker } from './groups-fixture.js';

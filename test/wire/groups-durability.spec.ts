@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { DescribeGroups, ListGroups, errorName } from '@trunkline/protocol';
-import { GatedDisk, SimDisk, type TestBroker, until } from '@trunkline/testing';
+import { DescribeGroups, ListGroups, errorName } from '@trunkline/kafka-protocol';
+import { GatedDisk, SimDisk, type TestBroker, until } from '@trunkline/test-support';
 import { createTopic } from './data-fixture.js';
 import { commit, fetchOffset, heartbeat, join, startGroupBroker, subscription, sync } from './groups-fixture.js';
 

@@ -9,9 +9,9 @@ import {
   encodeBody,
   ConsumerProtocolSubscription,
   errorName,
-} from '@trunkline/protocol';
+} from '@trunkline/kafka-protocol';
 import { concatBytes } from '@trunkline/kernel';
-import { type TestBroker, type TestBrokerOptions, startTestBroker } from '@trunkline/testing';
+import { type TestBroker, type TestBrokerOptions, startTestBroker } from '@trunkline/test-support';
 import type { Sender } from './data-fixture.js';
 
 export const NO_ID = 'AAAAAAAAAAAAAAAAAAAAAA' as Uuid;

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { Heartbeat, JoinGroup, LeaveGroup, SyncGroup, errorName } from '@trunkline/protocol';
-import { type TestBroker, until } from '@trunkline/testing';
+import { Heartbeat, JoinGroup, LeaveGroup, SyncGroup, errorName } from '@trunkline/kafka-protocol';
+import { type TestBroker, until } from '@trunkline/test-support';
 import { heartbeat, join, joinFully, leave, startGroupBroker, subscription, sync } from './groups-fixture.js';
 
 let broker: TestBroker;

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { Uuid } from '@trunkline/kernel';
-import { OffsetCommit, OffsetFetch, errorName } from '@trunkline/protocol';
-import type { TestBroker } from '@trunkline/testing';
+import { OffsetCommit, OffsetFetch, errorName } from '@trunkline/kafka-protocol';
+import type { TestBroker } from '@trunkline/test-support';
 import { type TestTopic, createTopic, deleteTopic } from './data-fixture.js';
 import { NO_ID, commit, fetchOffset, join, startGroupBroker, sync } from './groups-fixture.js';
 

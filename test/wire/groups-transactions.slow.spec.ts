@@ -7,8 +7,8 @@ import {
   OffsetFetch,
   TxnOffsetCommit,
   errorName,
-} from '@trunkline/protocol';
-import { type TestBroker, type TestCluster, startTestCluster, until } from '@trunkline/testing';
+} from '@trunkline/kafka-protocol';
+import { type TestBroker, type TestCluster, startTestCluster, until } from '@trunkline/test-support';
 import { type Sender, createTopic } from './data-fixture.js';
 import { commit, startGroupBroker } from './groups-fixture.js';
 

@@ -1,4 +1,4 @@
-import type { TestBroker } from '@trunkline/testing';
+import type { TestBroker } from '@trunkline/test-support';
 
 /** A response that takes longer than this counts as a hang. These requests wait only for the disk. */
 const RESPONSE_TIMEOUT_MS = 8_000;

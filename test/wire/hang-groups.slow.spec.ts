@@ -1,7 +1,7 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { NodeNetwork } from '@trunkline/platform';
-import { DescribeGroups, OffsetDelete, errorName } from '@trunkline/protocol';
-import { RawClient, type TestBroker, until } from '@trunkline/testing';
+import { DescribeGroups, OffsetDelete, errorName } from '@trunkline/kafka-protocol';
+import { RawClient, type TestBroker, until } from '@trunkline/test-support';
 import { commit, heartbeat, join, joinFully, leave, startGroupBroker, subscription, sync } from './groups-fixture.js';
 import { withTimeout, portOf } from './hang-fixture.js';
 

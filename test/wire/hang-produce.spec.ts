@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { NodeNetwork } from '@trunkline/platform';
-import { Produce, errorName } from '@trunkline/protocol';
-import { ConnectionEnded, RawClient, type TestBroker } from '@trunkline/testing';
+import { Produce, errorName } from '@trunkline/kafka-protocol';
+import { ConnectionEnded, RawClient, type TestBroker } from '@trunkline/test-support';
 import { type TestTopic, batchOf, createTopic, startDataBroker } from './data-fixture.js';
 import { withTimeout, portOf } from './hang-fixture.js';
 

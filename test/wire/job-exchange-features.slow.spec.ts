@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { crc32c } from '@trunkline/platform';
-import * as apis from '@trunkline/protocol';
-import { RecordBatch, buildBatch } from '@trunkline/records';
-import { ManualClock, type TestBroker, startTestBroker, until } from '@trunkline/testing';
+import * as apis from '@trunkline/kafka-protocol';
+import { RecordBatch, buildBatch } from '@trunkline/kafka-records';
+import { ManualClock, type TestBroker, startTestBroker, until } from '@trunkline/test-support';
 import {
   OTHER_WORKER,
   QUEUE,

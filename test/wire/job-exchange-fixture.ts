@@ -1,8 +1,8 @@
 import { type Uuid, fromUtf8, utf8 } from '@trunkline/kernel';
 import { crc32c } from '@trunkline/platform';
-import * as apis from '@trunkline/protocol';
-import { RecordBatch, buildBatch } from '@trunkline/records';
-import { type LinkClient, until } from '@trunkline/testing';
+import * as apis from '@trunkline/kafka-protocol';
+import { RecordBatch, buildBatch } from '@trunkline/kafka-records';
+import { type LinkClient, until } from '@trunkline/test-support';
 import type { Sender } from './data-fixture.js';
 
 type Operation = Partial<apis.EncodableJobCall>;

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import * as apis from '@trunkline/protocol';
-import { ManualClock, type TestBroker, startTestBroker, until } from '@trunkline/testing';
+import * as apis from '@trunkline/kafka-protocol';
+import { ManualClock, type TestBroker, startTestBroker, until } from '@trunkline/test-support';
 import {
   OTHER_WORKER,
   QUEUE,

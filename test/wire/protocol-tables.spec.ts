@@ -3,8 +3,8 @@ import { readFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from '@jest/globals';
-import * as protocol from '@trunkline/protocol';
-import { itUnless, kafkaMessages } from '@trunkline/testing';
+import * as protocol from '@trunkline/kafka-protocol';
+import { itUnless, kafkaMessages } from '@trunkline/test-support';
 import { isStreamsRecord } from './vectors/folder.mjs';
 
 // Compares each of our message tables with the published field tables. Separate code lays out each side per version, so

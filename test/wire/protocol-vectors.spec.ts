@@ -5,9 +5,9 @@ import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from '@jest/globals';
 import * as kernel from '@trunkline/kernel';
 import * as platform from '@trunkline/platform';
-import * as protocol from '@trunkline/protocol';
-import * as records from '@trunkline/records';
-import { itUnless, kafkaMessages } from '@trunkline/testing';
+import * as protocol from '@trunkline/kafka-protocol';
+import * as records from '@trunkline/kafka-records';
+import { itUnless, kafkaMessages } from '@trunkline/test-support';
 import { checkFolder } from './vectors/folder.mjs';
 
 const here = (path: string): string => fileURLToPath(new URL(path, import.meta.url));

@@ -15,8 +15,8 @@ import {
   correlationIdOf,
   decodeResponse,
   encodeRequest,
-} from '@trunkline/protocol';
-import { RecordingLogger, type TestBrokerOptions, until } from '@trunkline/testing';
+} from '@trunkline/kafka-protocol';
+import { RecordingLogger, type TestBrokerOptions, until } from '@trunkline/test-support';
 import { type FetchOptions, type TestTopic, fetchRequest, startDataBroker, valuesIn } from './data-fixture.js';
 
 const FETCH_VERSION = 12;

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
-import * as apis from '@trunkline/protocol';
-import { until } from '@trunkline/testing';
+import * as apis from '@trunkline/kafka-protocol';
+import { until } from '@trunkline/test-support';
 import { AUTHORIZER, acl, createAcls, errorsIn, logIn, plainUsers } from './authorization/fixture.js';
 import { type TestTopic, batchOf, createTopic, produce } from './data-fixture.js';
 import { type PushClient, pushBrokers } from './push-fixture.js';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import * as apis from '@trunkline/protocol';
-import { until } from '@trunkline/testing';
+import * as apis from '@trunkline/kafka-protocol';
+import { until } from '@trunkline/test-support';
 import { batchOf, createTopic, deleteTopic, fetchRequest, produce, produceRequest } from './data-fixture.js';
 import { errorsIn } from './authorization/fixture.js';
 import { type PushClient, pushBrokers } from './push-fixture.js';

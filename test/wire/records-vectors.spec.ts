@@ -10,8 +10,8 @@ import {
   type NewRecord,
   type RecordBatch,
   validateProduced,
-} from '@trunkline/records';
-import { kafkaMessages } from '@trunkline/testing';
+} from '@trunkline/kafka-records';
+import { kafkaMessages } from '@trunkline/test-support';
 
 // Kafka's own codec wrote these vectors. If the full published set is absent, the project's golden subset is used.
 const ALL = kafkaMessages('vectors/records.jsonl');

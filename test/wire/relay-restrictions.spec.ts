@@ -1,7 +1,7 @@
 // The connections that a broker must not relay.
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { ApiVersions, EXTENSION_SOFTWARE_NAME, OpenRelay } from '@trunkline/protocol';
-import { LinkClient, type TestCluster, startTestCluster, until } from '@trunkline/testing';
+import { ApiVersions, EXTENSION_SOFTWARE_NAME, OpenRelay } from '@trunkline/kafka-protocol';
+import { LinkClient, type TestCluster, startTestCluster, until } from '@trunkline/test-support';
 import { errorsIn, logIn, plainUsers } from './authorization/fixture.js';
 
 const LISTENERS = ['CONTROLLER', 'NODES', 'OPEN', 'SASL', 'MIGRATING'];

@@ -1,6 +1,6 @@
 import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
-import * as apis from '@trunkline/protocol';
-import { LinkClient, type TestCluster, startTestCluster, until } from '@trunkline/testing';
+import * as apis from '@trunkline/kafka-protocol';
+import { LinkClient, type TestCluster, startTestCluster, until } from '@trunkline/test-support';
 import { framed, mutateBytes } from '../fuzz/mutate-bytes.js';
 import { RawConnection, requestFrame } from '../fuzz/raw-connection.js';
 import { Round } from '../fuzz/round.js';

@@ -1,6 +1,6 @@
 import { generateKeyPairSync } from 'node:crypto';
 import { afterEach, describe, expect, it } from '@jest/globals';
-import * as apis from '@trunkline/protocol';
+import * as apis from '@trunkline/kafka-protocol';
 import {
   LinkClient,
   ManualClock,
@@ -8,7 +8,7 @@ import {
   type TestBrokerOptions,
   startTestBroker,
   until,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 import { PLAIN_MODULE, logIn, scramLogIn, setPassword } from './authentication-fixture.js';
 import { errorsIn, newTopic, sendGenerated } from './authorization/fixture.js';
 import { type Sender, batchOf } from './data-fixture.js';

@@ -4,8 +4,8 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { HANDLERS, servedVersions } from '@trunkline/broker';
 import { type Logger, concatBytes, silentLogger } from '@trunkline/kernel';
 import { NodeNetwork } from '@trunkline/platform';
-import { APIS, ApiVersions, Metadata, Produce, encodeRequest, requestHeaderVersion } from '@trunkline/protocol';
-import { RawClient, type TestBroker, startTestBroker, until } from '@trunkline/testing';
+import { APIS, ApiVersions, Metadata, Produce, encodeRequest, requestHeaderVersion } from '@trunkline/kafka-protocol';
+import { RawClient, type TestBroker, startTestBroker, until } from '@trunkline/test-support';
 import fc from 'fast-check';
 import { batchOf } from './data-fixture.js';
 

@@ -7,8 +7,8 @@ import {
   ShareFetch,
   ShareGroupHeartbeat,
   errorName,
-} from '@trunkline/protocol';
-import { batchesIn } from '@trunkline/records';
+} from '@trunkline/kafka-protocol';
+import { batchesIn } from '@trunkline/kafka-records';
 import type { Sender, TestTopic } from './data-fixture.js';
 
 export const [ACCEPT, RELEASE, RENEW] = [1, 2, 4];

@@ -12,8 +12,8 @@ import {
   InitProducerId,
   ShareGroupDescribe,
   UpdateFeatures,
-} from '@trunkline/protocol';
-import { type TestBroker, type TestCluster, startTestCluster, until } from '@trunkline/testing';
+} from '@trunkline/kafka-protocol';
+import { type TestBroker, type TestCluster, startTestCluster, until } from '@trunkline/test-support';
 import { batchOf, createTopic, deleteTopic, fetch, produce, startDataBroker } from './data-fixture.js';
 import { ACCEPT, RELEASE, RENEW, RawShareMember, configureGroup } from './share-fixture.js';
 

@@ -11,9 +11,9 @@ async function main() {
   if (folder === undefined) return stop('usage: npm run wire:vectors -- DIR');
   if (!existsSync(folder) || !statSync(folder).isDirectory()) return stop(`${folder} is not a folder`);
   const [protocol, kernel, records, platform] = await Promise.all([
-    import('@trunkline/protocol'),
+    import('@trunkline/kafka-protocol'),
     import('@trunkline/kernel'),
-    import('@trunkline/records'),
+    import('@trunkline/kafka-records'),
     import('@trunkline/platform'),
   ]);
   const { count, differing, notes } = checkFolder(folder, { protocol, kernel, records, platform });

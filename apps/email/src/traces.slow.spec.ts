@@ -8,7 +8,7 @@ import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { trace } from '@opentelemetry/api';
 import { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } from '../../../test/peers/opentelemetry.js';
 import { SMTPServer } from 'smtp-server';
-import { freePort, until } from '@trunkline/testing';
+import { freePort, until } from '@trunkline/test-support';
 import { AppModule } from './app.module.js';
 import { emailConfig } from './config.js';
 

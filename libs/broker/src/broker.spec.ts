@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import type { Disk, DiskFile } from '@trunkline/kernel';
 import { NodeDisk, NodeNetwork } from '@trunkline/platform';
-import { ApiVersions, Metadata } from '@trunkline/protocol';
+import { ApiVersions, Metadata } from '@trunkline/kafka-protocol';
 import {
   InProcessNetwork,
   LinkClient,
@@ -12,7 +12,7 @@ import {
   startTestBroker,
   itUnless,
   whyNotPosix,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 import { StartFault, handler } from './index.js';
 
 let broker: TestBroker | undefined;

@@ -1,4 +1,4 @@
-import type { AnyApi } from '@trunkline/protocol';
+import type { AnyApi } from '@trunkline/kafka-protocol';
 import type { BrokerComponents } from './components.js';
 import * as narrow from './server/handler.js';
 

@@ -1,6 +1,11 @@
 import { invariant } from '@trunkline/kernel';
-import { type MetadataImage, MetadataManager, TopicAutoCreation, readBootstrapRecords } from '@trunkline/metadata';
-import type { Voter } from '@trunkline/raft';
+import {
+  type MetadataImage,
+  MetadataManager,
+  TopicAutoCreation,
+  readBootstrapRecords,
+} from '@trunkline/broker-metadata';
+import type { Voter } from '@trunkline/broker-raft';
 import { AdminGate } from './core/admin-gate.js';
 import { BackupSessions } from './backup/backup-sessions.js';
 import { CallRouters } from './calls/call-routers.js';

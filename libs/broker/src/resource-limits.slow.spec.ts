@@ -17,9 +17,9 @@ import {
   OffsetFetch,
   Produce,
   SyncGroup,
-} from '@trunkline/protocol';
-import { BatchBuilder } from '@trunkline/records';
-import { startTestBroker, type TestBroker } from '@trunkline/testing';
+} from '@trunkline/kafka-protocol';
+import { BatchBuilder } from '@trunkline/kafka-records';
+import { startTestBroker, type TestBroker } from '@trunkline/test-support';
 
 const MIB = 1 << 20;
 let broker: TestBroker;

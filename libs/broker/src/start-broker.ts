@@ -1,4 +1,4 @@
-import { SUPPORTED_FEATURES } from '@trunkline/metadata';
+import { SUPPORTED_FEATURES } from '@trunkline/broker-metadata';
 import { resourceLimits } from './config/resource-limits.js';
 import type { HangDetectingDisk } from './directories/hang-detecting-disk.js';
 import { HANDLERS } from './handler-table.js';

@@ -1,7 +1,7 @@
 import { type Logger, type NodeId, nodeId, silentLogger } from '@trunkline/kernel';
-import { DiskMetadataLog, MetadataManager, SUPPORTED_FEATURES } from '@trunkline/metadata';
+import { DiskMetadataLog, MetadataManager, SUPPORTED_FEATURES } from '@trunkline/broker-metadata';
 import { crc32c } from '@trunkline/platform';
-import { ManualClock, SimDisk, SimRandom } from '@trunkline/testing';
+import { ManualClock, SimDisk, SimRandom } from '@trunkline/test-support';
 import { ActiveController } from '../src/node/active-controller.js';
 
 export const SESSION_MS = 3_000;

@@ -14,8 +14,8 @@ import {
   type AnyApi,
   type Decoded,
   type Encodable,
-} from '@trunkline/protocol';
-import { batchesIn, buildBatch } from '@trunkline/records';
+} from '@trunkline/kafka-protocol';
+import { batchesIn, buildBatch } from '@trunkline/kafka-records';
 
 /** Sends a request to one broker. */
 export type SendRequest = <A extends AnyApi>(

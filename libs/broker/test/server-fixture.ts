@@ -1,6 +1,6 @@
 import { type Logger, concatBytes } from '@trunkline/kernel';
-import { ApiVersions, FindCoordinator, Heartbeat, Metadata, encodeRequest, errorCode } from '@trunkline/protocol';
-import { InProcessNetwork, ManualClock, ManualLink } from '@trunkline/testing';
+import { ApiVersions, FindCoordinator, Heartbeat, Metadata, encodeRequest, errorCode } from '@trunkline/kafka-protocol';
+import { InProcessNetwork, ManualClock, ManualLink } from '@trunkline/test-support';
 import { type HandlerResponse, handler } from '../src/server/handler.js';
 import { MemoryBudget } from '../src/server/memory-budget.js';
 import { BrokerMetrics } from '../src/server/metrics.js';

@@ -1,9 +1,9 @@
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { PartitionImage } from '@trunkline/metadata';
-import { CreateTopics, errorName } from '@trunkline/protocol';
-import { batchSizeAt } from '@trunkline/records';
-import { type TestCluster, until } from '@trunkline/testing';
+import type { PartitionImage } from '@trunkline/broker-metadata';
+import { CreateTopics, errorName } from '@trunkline/kafka-protocol';
+import { batchSizeAt } from '@trunkline/kafka-records';
+import { type TestCluster, until } from '@trunkline/test-support';
 import { type SendRequest, produce } from './requests.js';
 
 /** Partition `t-0` in a test cluster. Node 1 is the controller, and must keep running. */

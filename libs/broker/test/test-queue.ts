@@ -1,8 +1,8 @@
-import { JOB_HEADER, type JobClaim, type JobHistory, type JobSettlement, type Now } from '@trunkline/jobs';
+import { JOB_HEADER, type JobClaim, type JobHistory, type JobSettlement, type Now } from '@trunkline/job-store';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { compression, crc32c } from '@trunkline/platform';
-import { CreateTopics, DeleteRecords, errorName, IncrementalAlterConfigs, Produce } from '@trunkline/protocol';
-import { type BatchOptions, buildBatch, type NewRecord } from '@trunkline/records';
+import { CreateTopics, DeleteRecords, errorName, IncrementalAlterConfigs, Produce } from '@trunkline/kafka-protocol';
+import { type BatchOptions, buildBatch, type NewRecord } from '@trunkline/kafka-records';
 import type { Broker } from '../src/broker.js';
 import type { JobLeader } from '../src/jobs/job-leader.js';
 import type { JobOperations, JobPartition } from '../src/jobs/job-partition.js';

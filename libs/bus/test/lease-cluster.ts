@@ -1,6 +1,6 @@
 import { expect } from '@jest/globals';
 import { VirtualClock } from '@trunkline/platform';
-import { type ModelLease, ModelLeaseStore } from '@trunkline/testing';
+import { type ModelLease, ModelLeaseStore } from '@trunkline/test-support';
 import type { Deliver, Delivery, SubscriptionOptions } from '../src/core/engine.js';
 import { type LeaseDispatcherOptions, LeaseDispatcher } from '../src/engine-kit/leases/lease-dispatcher.js';
 

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { Bus, type ClaimCheck, Reject, bytes, call, fixed, queue, text, topic } from '@trunkline/bus';
 import { MemoryEngine, MemoryStore } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { claimCheck } from './claim-check.js';
 import { folder } from './folder.js';
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { bytesEqual } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
-import { S3Server, freePort } from '@trunkline/testing';
+import { S3Server, freePort } from '@trunkline/test-support';
 import { claimCheck } from './claim-check.js';
 import { folder } from './folder.js';
 import type { PayloadStore } from './payload-store.js';

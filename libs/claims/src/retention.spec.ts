@@ -5,7 +5,7 @@ import { Readable } from 'node:stream';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { type Bus, Reject, TrunklineError, every, queue, text, topic } from '@trunkline/bus';
 import { nodeClock } from '@trunkline/platform';
-import { BusWorld, until } from '@trunkline/testing';
+import { BusWorld, until } from '@trunkline/test-support';
 import { claimCheck } from './claim-check.js';
 import { folder } from './folder.js';
 import { QueueKeys } from './keys.js';

@@ -5,7 +5,7 @@ import { Readable } from 'node:stream';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import type { ClaimTicket } from '@trunkline/bus';
 import { silentLogger, utf8 } from '@trunkline/kernel';
-import { S3Server, freePort } from '@trunkline/testing';
+import { S3Server, freePort } from '@trunkline/test-support';
 import { type StoredClaims, claimCheck } from './claim-check.js';
 import type { PayloadStore } from './payload-store.js';
 import { s3 } from './s3.js';

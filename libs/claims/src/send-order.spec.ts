@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { type Bus, type BusOptions, TrunklineError, call, queue, text, topic } from '@trunkline/bus';
 import { busInternals } from '@trunkline/bus/internal';
 import { fromUtf8, sleep, utf8 } from '@trunkline/kernel';
-import { BusWorld } from '@trunkline/testing';
+import { BusWorld } from '@trunkline/test-support';
 
 const Events = topic('events', text(), { partitions: 1, tombstones: true });
 const KEY = { key: 'a' };

@@ -3,7 +3,7 @@ import { type Bus, Reject, bytes, json, queue, topic } from '@trunkline/bus';
 import { memory } from '@trunkline/engine-memory';
 import { silentLogger } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { startBus } from '../test/console-client.js';
 import type { ConsoleContext } from './core/context.js';
 import type { DeadLetterScan } from './dead-letters/api-types.js';

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { Reject, json, topic } from '@trunkline/bus';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import type { GroupSummary, Listing, TopicDetails, TopicSummary } from '../src/cluster/api-types.js';
 import type { DeadLetterCount, DeadLetterDetails } from '../src/dead-letters/api-types.js';
 import { type OperationsFixture, WAIT_MS } from './operations-fixture.js';

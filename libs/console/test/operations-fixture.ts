@@ -1,7 +1,7 @@
 import { afterAll, beforeAll } from '@jest/globals';
 import type { Bus } from '@trunkline/bus';
 import type { BusEngine } from '@trunkline/bus/engine';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import type { DeadLetterScan } from '../src/dead-letters/api-types.js';
 import type { JobDetails, JobStateName, QueueDetails, QueueStats, ScheduleStats } from '../src/queues/api-types.js';
 import { type TestConsole, startBus, startTestConsole } from './console-client.js';

@@ -3,7 +3,7 @@ import { Bus, call, json, queue, topic } from '@trunkline/bus';
 import type { BusEngine } from '@trunkline/bus/engine';
 import { utf8 } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import type { CallDetail } from '../src/calls/api-types.js';
 import type { ServiceDetail, ServiceMap } from '../src/map/api-types.js';
 import type { Overview } from '../src/overview/api-types.js';

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { Reject, every, json, queue } from '@trunkline/bus';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import type { JobList, JobMessageLookup, QueueList, QueuedMessages } from '../src/queues/api-types.js';
 import { type OperationsFixture, WAIT_MS } from './operations-fixture.js';
 

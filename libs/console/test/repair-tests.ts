@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { Reject, every, fixed, json, queue } from '@trunkline/bus';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import type { JobList, NamedPage, TenantView } from '../src/queues/api-types.js';
 import { failedBulkTests, unfinishedBulkTests } from './bulk-tests.js';
 import { type OperationsFixture, WAIT_MS } from './operations-fixture.js';

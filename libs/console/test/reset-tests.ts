@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { Reject, json, queue, topic } from '@trunkline/bus';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import type { ClusterSummary, GroupView, ResetPreview } from '../src/cluster/api-types.js';
 import { type OperationsFixture, WAIT_MS } from './operations-fixture.js';
 

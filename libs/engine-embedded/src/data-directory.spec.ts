@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { folder } from '@trunkline/claims';
-import { itUnless, whyNotPosix } from '@trunkline/testing';
+import { itUnless, whyNotPosix } from '@trunkline/test-support';
 import { Backups } from './backups.js';
 import { embedded } from './embedded.js';
 import type { EmbeddedEngine } from './engine.js';

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { Bus, call, json, queue, topic } from '@trunkline/bus';
 import { KafkaClient } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { EmbeddedBroker } from './embedded-broker.js';
 
 let broker: EmbeddedBroker;

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { NodeDisk } from '@trunkline/platform';
-import { RecordingLogger, until } from '@trunkline/testing';
+import { RecordingLogger, until } from '@trunkline/test-support';
 import { embedded } from './embedded.js';
 
 let dataDir: string;

@@ -7,7 +7,7 @@ import { Bus, type BusEngine, type Delivery, text, topic } from '@trunkline/bus'
 import { KafkaClient, kafka } from '@trunkline/engine-kafka';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { RecordingLogger } from '@trunkline/testing';
+import { RecordingLogger } from '@trunkline/test-support';
 import { EmbeddedBroker } from './embedded-broker.js';
 import { embedded } from './embedded.js';
 

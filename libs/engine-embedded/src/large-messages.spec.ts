@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { embedded } from './embedded.js';
 
 it("delivers a message above the producer's default request size when the engine's limit allows it", async () => {

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals
 import { Bus, text, topic } from '@trunkline/bus';
 import { silentLogger, utf8 } from '@trunkline/kernel';
 import { CodecMissing, compression, nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import type { EmbeddedEngine } from './engine.js';
 import { embedded } from './embedded.js';
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, expect, it } from '@jest/globals';
 import type { BusEngine } from '@trunkline/bus/engine';
 import { type KafkaEngine, kafka } from '@trunkline/engine-kafka';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { EmbeddedCluster } from './cluster/embedded-cluster.js';
 import { EmbeddedBroker } from './embedded-broker.js';
 

@@ -1,4 +1,4 @@
-import { type Cluster, Producer } from '@trunkline/client';
+import { type Cluster, Producer } from '@trunkline/kafka-client';
 import type { KafkaSettings } from './options.js';
 import { producerOptions } from './producer-options.js';
 

@@ -1,8 +1,8 @@
 import { expect, it } from '@jest/globals';
 import { type Delivery, PartitionDispatcher, RedeliverAfter, type SubscriptionOptions } from '@trunkline/bus/engine';
-import type { Cluster } from '@trunkline/client';
+import type { Cluster } from '@trunkline/kafka-client';
 import { utf8 } from '@trunkline/kernel';
-import { ManualClock } from '@trunkline/testing';
+import { ManualClock } from '@trunkline/test-support';
 import { decodeProgress, withProgress } from './progress-codec.js';
 import { partitionLog } from './read-offsets.js';
 

@@ -1,5 +1,5 @@
 import type { OutageLog } from '@trunkline/bus/engine';
-import type { BrokerNode, ClientObserver, Cluster, KafkaError } from '@trunkline/client';
+import type { BrokerNode, ClientObserver, Cluster, KafkaError } from '@trunkline/kafka-client';
 import type { Timer } from '@trunkline/kernel';
 import { asTrunklineError } from './errors.js';
 

@@ -1,5 +1,5 @@
 import { TrunklineError } from '@trunkline/bus/engine';
-import type { Cluster, KafkaError } from '@trunkline/client';
+import type { Cluster, KafkaError } from '@trunkline/kafka-client';
 
 /** The replicas of this topic list every broker that existed when the first consumer group joined. */
 const OFFSETS_TOPIC = '__consumer_offsets';

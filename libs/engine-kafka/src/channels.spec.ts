@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { sharedChannels } from '@trunkline/bus/engine';
-import { KafkaClient } from '@trunkline/client';
+import { KafkaClient } from '@trunkline/kafka-client';
 import { ZERO_UUID, silentLogger } from '@trunkline/kernel';
 import { crc32c } from '@trunkline/platform';
-import { CreateTopics, Metadata, errorCode } from '@trunkline/protocol';
-import { ManualClock, ScriptedCluster, SimRandom } from '@trunkline/testing';
+import { CreateTopics, Metadata, errorCode } from '@trunkline/kafka-protocol';
+import { ManualClock, ScriptedCluster, SimRandom } from '@trunkline/test-support';
 import { Channels, existingTopic } from './channels.js';
 import { kafkaSettings } from './options.js';
 

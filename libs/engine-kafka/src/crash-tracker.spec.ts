@@ -6,9 +6,9 @@ import {
   ExclusiveRun,
   RedeliverAfter,
 } from '@trunkline/bus/engine';
-import { type TopicPartition, nameOfPartition } from '@trunkline/client';
+import { type TopicPartition, nameOfPartition } from '@trunkline/kafka-client';
 import { silentLogger } from '@trunkline/kernel';
-import { ManualClock } from '@trunkline/testing';
+import { ManualClock } from '@trunkline/test-support';
 import { decodeCrashRecord, encodeCrashRecord } from './crash-record.js';
 import { NO_PROGRESS } from './progress-codec.js';
 

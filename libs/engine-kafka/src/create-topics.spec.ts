@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { deadLetterChannels } from '@trunkline/bus/engine';
-import { type Admin, KafkaError } from '@trunkline/client';
+import { type Admin, KafkaError } from '@trunkline/kafka-client';
 import { createPlannedTopics } from './create-topics.js';
 import { topicConfigs } from './topic-configs.js';
 

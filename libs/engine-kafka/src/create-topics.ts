@@ -1,5 +1,5 @@
 import type { PlannedTopic } from '@trunkline/bus/engine';
-import type { Admin, KafkaError } from '@trunkline/client';
+import type { Admin, KafkaError } from '@trunkline/kafka-client';
 import { hasRole } from '@trunkline/kernel';
 import { NO_SIZE_LIMIT } from './topic-configs.js';
 

@@ -1,5 +1,5 @@
 import type { Delivery } from '@trunkline/bus/engine';
-import type { FetchedRecord } from '@trunkline/client';
+import type { FetchedRecord } from '@trunkline/kafka-client';
 
 /** Converts a record to a delivery. The key and value are views of the fetched bytes. */
 export function deliveryOf(record: FetchedRecord): { -readonly [Field in keyof Delivery]: Delivery[Field] } {

@@ -1,4 +1,4 @@
-import { type AclBinding, type AclOperation, type Admin, KafkaError } from '@trunkline/client';
+import { type AclBinding, type AclOperation, type Admin, KafkaError } from '@trunkline/kafka-client';
 
 const OPTIONS = { timeoutMs: 5_000 };
 

@@ -1,5 +1,5 @@
 import { type ErrorCode, TrunklineError } from '@trunkline/bus/engine';
-import { KafkaError } from '@trunkline/client';
+import { KafkaError } from '@trunkline/kafka-client';
 import { asError } from '@trunkline/kernel';
 
 const CODES: Readonly<Partial<Record<KafkaError['code'], ErrorCode>>> = {

@@ -1,4 +1,4 @@
-import type { FetchedBatch, FetchedPartition } from '@trunkline/client';
+import type { FetchedBatch, FetchedPartition } from '@trunkline/kafka-client';
 
 /** The heap memory of the objects that represent a batch, in addition to its bytes. */
 const BATCH_OVERHEAD_BYTES = 512;

@@ -1,4 +1,4 @@
-import { type Cluster, type TopicPartition, nameOfPartition, offsetsFor } from '@trunkline/client';
+import { type Cluster, type TopicPartition, nameOfPartition, offsetsFor } from '@trunkline/kafka-client';
 
 /** Brokers keep the offsets of an empty group for a week by default, and some for only a day. */
 const OLD_MS = 86_400_000;

@@ -1,5 +1,5 @@
 import { type SubscriptionOptions, waitAtMost } from '@trunkline/bus/engine';
-import type { Cluster, GroupMember } from '@trunkline/client';
+import type { Cluster, GroupMember } from '@trunkline/kafka-client';
 
 /** The commits of finished messages in partitions that a member releases. */
 export class FinalCommits {

@@ -1,4 +1,4 @@
-import type { Admin } from '@trunkline/client';
+import type { Admin } from '@trunkline/kafka-client';
 
 // A group's note is the metadata of its committed offset in the first partition of a topic.
 

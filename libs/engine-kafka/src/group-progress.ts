@@ -6,7 +6,7 @@ import {
   type TypedGroup,
   groupPositions,
   lagAt,
-} from '@trunkline/client';
+} from '@trunkline/kafka-client';
 import { NO_PROGRESS, decodeProgress, ownMetadata } from './progress-codec.js';
 
 /** The offset at which a group resumes a partition, and the later messages that the bus has already finished. */

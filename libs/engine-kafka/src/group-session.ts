@@ -1,5 +1,5 @@
 import { LAST_RUN_LEASE_MS, OwnershipGuard, type StallDetector } from '@trunkline/bus/engine';
-import { type Cluster, type GroupMember, type TopicPartition, nameOfPartition } from '@trunkline/client';
+import { type Cluster, type GroupMember, type TopicPartition, nameOfPartition } from '@trunkline/kafka-client';
 import type { PartitionReader } from './reader.js';
 import { type SharedStallDetector, shareStallDetector } from './shared-stall-detector.js';
 

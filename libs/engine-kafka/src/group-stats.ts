@@ -6,7 +6,7 @@ import {
   type ShareGroupOffsets,
   type TopicPartition,
   readRecords,
-} from '@trunkline/client';
+} from '@trunkline/kafka-client';
 import { asTrunklineError } from './errors.js';
 import { countUnfinished, positionOf, survivingProgress } from './group-progress.js';
 import { findShareGroup } from './leases/group-type.js';

@@ -1,4 +1,4 @@
-export { KafkaClient } from '@trunkline/client';
+export { KafkaClient } from '@trunkline/kafka-client';
 export { type TopicCreation, createPlannedTopics } from './create-topics.js';
 export { type EnginePorts, KafkaEngine, kafka, kafkaOverLinks } from './engine.js';
 export { type PartitionProgress, countUnfinished, groupProgress, withUnreadPartitions } from './group-progress.js';

@@ -1,5 +1,5 @@
 import type { ChannelSpec } from '@trunkline/bus/engine';
-import type { Admin } from '@trunkline/client';
+import type { Admin } from '@trunkline/kafka-client';
 import type { Logger } from '@trunkline/kernel';
 import type { KafkaSettings } from './options.js';
 import { KAFKA_DEFAULT_RETENTION_MS, messageLifetimeMs } from './topic-configs.js';

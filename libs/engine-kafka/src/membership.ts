@@ -19,7 +19,7 @@ import {
   type TopicPartition,
   nameOfPartition,
   routedMemberAssignor,
-} from '@trunkline/client';
+} from '@trunkline/kafka-client';
 import { type Timer, type Uuid, ZERO_UUID, asError, ExponentialBackoff, sleep } from '@trunkline/kernel';
 import { decodeCrashRecord, encodeCrashRecord } from './crash-record.js';
 import { FinalCommits } from './final-commits.js';

@@ -1,5 +1,5 @@
 import { TrunklineError } from '@trunkline/bus/engine';
-import { type Admin, type Cluster, KafkaError } from '@trunkline/client';
+import { type Admin, type Cluster, KafkaError } from '@trunkline/kafka-client';
 
 const ADVICE = '"trunkline plan" lists the topics and ACLs that the application needs';
 

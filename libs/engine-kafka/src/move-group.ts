@@ -1,5 +1,5 @@
 import { type GroupMove, TrunklineError, movedPosition } from '@trunkline/bus/engine';
-import { type Admin, type Cluster, KafkaError } from '@trunkline/client';
+import { type Admin, type Cluster, KafkaError } from '@trunkline/kafka-client';
 import { countMembers } from './group-stats.js';
 import { decodeProgress, ownMetadata, withProgress } from './progress-codec.js';
 

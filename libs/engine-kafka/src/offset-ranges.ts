@@ -1,5 +1,5 @@
 import { type PartitionRange, type TimeRange, rangeBetween } from '@trunkline/bus/engine';
-import { type Admin, type Cluster, type OffsetSpec, offsetsFor } from '@trunkline/client';
+import { type Admin, type Cluster, type OffsetSpec, offsetsFor } from '@trunkline/kafka-client';
 import { asTrunklineError } from './errors.js';
 
 const LOOKUP = { timeoutMs: 10_000, isolationLevel: 'read_committed' } as const;

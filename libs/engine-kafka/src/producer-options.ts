@@ -1,5 +1,5 @@
 import { TrunklineError } from '@trunkline/bus/engine';
-import { PRODUCER_DEFAULTS, type ProducerOptions } from '@trunkline/client';
+import { PRODUCER_DEFAULTS, type ProducerOptions } from '@trunkline/kafka-client';
 import { type Compression, asError } from '@trunkline/kernel';
 import type { KafkaSettings } from './options.js';
 

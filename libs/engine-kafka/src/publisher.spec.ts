@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import type { OutgoingMessage } from '@trunkline/bus/engine';
-import { KafkaClient } from '@trunkline/client';
+import { KafkaClient } from '@trunkline/kafka-client';
 import { silentLogger } from '@trunkline/kernel';
 import { crc32c, nodeClock, nodeRandom } from '@trunkline/platform';
-import { InitProducerId, Produce } from '@trunkline/protocol';
-import { ScriptedCluster } from '@trunkline/testing';
+import { InitProducerId, Produce } from '@trunkline/kafka-protocol';
+import { ScriptedCluster } from '@trunkline/test-support';
 import { kafkaSettings } from './options.js';
 import { Publisher } from './publisher.js';
 

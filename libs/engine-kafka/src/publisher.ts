@@ -13,7 +13,7 @@ import {
   Producer,
   type ProducerHeader,
   partitionOfKey,
-} from '@trunkline/client';
+} from '@trunkline/kafka-client';
 import { defaultPendingSendBytes, defaultPendingSends } from '@trunkline/kernel';
 import { configuredHeapBytes } from '@trunkline/platform';
 import { bestEffortProducer } from './best-effort-producer.js';

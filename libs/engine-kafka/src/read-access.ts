@@ -1,4 +1,4 @@
-import type { Admin } from '@trunkline/client';
+import type { Admin } from '@trunkline/kafka-client';
 
 /** False if the broker does not report a topic's authorized operations. */
 export async function isReadDenied(admin: Admin, topic: string): Promise<boolean> {

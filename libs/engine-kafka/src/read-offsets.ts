@@ -13,7 +13,7 @@ import {
   Fetcher,
   type KafkaError,
   type TopicPartition,
-} from '@trunkline/client';
+} from '@trunkline/kafka-client';
 import { type Timer, asError } from '@trunkline/kernel';
 import { deliveryOf } from './delivery.js';
 import { summaryCapacity } from './summary-codec.js';

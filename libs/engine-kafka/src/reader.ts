@@ -17,7 +17,7 @@ import {
   type KafkaError,
   type TopicPartition,
   nameOfPartition,
-} from '@trunkline/client';
+} from '@trunkline/kafka-client';
 import { type Timer, asError, soon } from '@trunkline/kernel';
 import { deliveryOf } from './delivery.js';
 import { excerptOf, withoutLargeBuffer } from './excerpt.js';

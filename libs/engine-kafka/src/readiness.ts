@@ -1,5 +1,5 @@
 import { TrunklineError, waitAtMost } from '@trunkline/bus/engine';
-import type { Cluster } from '@trunkline/client';
+import type { Cluster } from '@trunkline/kafka-client';
 
 /** How long a subscription may take to start consuming. */
 export const READY_TIMEOUT_MS = 60_000;

@@ -1,5 +1,5 @@
 import { type Delivery, HEADER, waitAtMost } from '@trunkline/bus/engine';
-import type { ClientPorts } from '@trunkline/client';
+import type { ClientPorts } from '@trunkline/kafka-client';
 import { EMPTY_BYTES, asError } from '@trunkline/kernel';
 import type { Publisher } from './publisher.js';
 

@@ -1,7 +1,7 @@
 import { setImmediate as nextTick } from 'node:timers/promises';
 import { expect, it } from '@jest/globals';
 import { PartitionDispatcher } from '@trunkline/bus/engine';
-import { ManualClock } from '@trunkline/testing';
+import { ManualClock } from '@trunkline/test-support';
 import { Revocations } from './revocations.js';
 
 const PARTITION = { topic: 'orders', partition: 0 };

@@ -1,5 +1,5 @@
 import { type PartitionDispatcher, waitAtMost } from '@trunkline/bus/engine';
-import { type ReleasePartitions, type TopicPartition, nameOfPartition } from '@trunkline/client';
+import { type ReleasePartitions, type TopicPartition, nameOfPartition } from '@trunkline/kafka-client';
 import type { Clock } from '@trunkline/kernel';
 import type { PartitionReader } from './reader.js';
 

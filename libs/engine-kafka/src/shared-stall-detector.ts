@@ -1,5 +1,5 @@
 import { StallDetector } from '@trunkline/bus/engine';
-import type { Cluster } from '@trunkline/client';
+import type { Cluster } from '@trunkline/kafka-client';
 import { alignedClock } from '@trunkline/kernel';
 
 /** One user's reference to a detector that is shared. */

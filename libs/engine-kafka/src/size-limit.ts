@@ -1,5 +1,5 @@
-import type { RouterFrame } from '@trunkline/calls';
-import { KafkaError } from '@trunkline/client';
+import type { RouterFrame } from '@trunkline/call-router';
+import { KafkaError } from '@trunkline/kafka-client';
 import { KAFKA_DEFAULTS } from './options.js';
 import { OVERHEAD_BYTES } from './topic-configs.js';
 

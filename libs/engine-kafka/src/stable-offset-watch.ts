@@ -1,4 +1,4 @@
-import type { Watermarks } from '@trunkline/client';
+import type { Watermarks } from '@trunkline/kafka-client';
 
 /** By default a broker aborts every transaction within 15 minutes (`transaction.max.timeout.ms`). */
 const MAX_OPEN_MS = 960_000;

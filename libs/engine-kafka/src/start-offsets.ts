@@ -6,7 +6,7 @@ import {
   type TopicPartition,
   nameOfPartition,
   offsetsFor,
-} from '@trunkline/client';
+} from '@trunkline/kafka-client';
 import { warnAboutExpiredOffsets } from './expired-offsets.js';
 
 const LOOKUP_TIMEOUT_MS = 10_000;

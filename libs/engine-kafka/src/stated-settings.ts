@@ -1,5 +1,5 @@
 import type { ChannelSpec } from '@trunkline/bus/engine';
-import type { Admin, Cluster } from '@trunkline/client';
+import type { Admin, Cluster } from '@trunkline/kafka-client';
 import { type Logger, hasRole } from '@trunkline/kernel';
 import { SIZE_CONFIGS, sizeLimitFix } from './size-limit.js';
 

@@ -1,4 +1,4 @@
-import type { ClusterImage } from '@trunkline/client';
+import type { ClusterImage } from '@trunkline/kafka-client';
 
 /**
  * Identifies a cluster by its id and its brokers' addresses. The id alone is not enough, because a container image or a

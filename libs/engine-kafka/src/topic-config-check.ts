@@ -1,5 +1,5 @@
 import type { ChannelSpec } from '@trunkline/bus/engine';
-import type { Admin, ConfigEntry } from '@trunkline/client';
+import type { Admin, ConfigEntry } from '@trunkline/kafka-client';
 import type { Logger } from '@trunkline/kernel';
 import { MIN_JOB_RETENTION_MS, NO_SIZE_LIMIT, needsNoSizeLimit, promptCompactionConfigs } from './topic-configs.js';
 

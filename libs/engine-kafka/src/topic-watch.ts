@@ -1,5 +1,5 @@
 import type { SubscriptionOptions } from '@trunkline/bus/engine';
-import type { Cluster, TopicImage, TopicPartition } from '@trunkline/client';
+import type { Cluster, TopicImage, TopicPartition } from '@trunkline/kafka-client';
 import { type Timer, ZERO_UUID } from '@trunkline/kernel';
 
 /** How often the metadata of a deleted topic is requested. */

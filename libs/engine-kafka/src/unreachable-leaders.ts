@@ -1,4 +1,4 @@
-import type { Cluster, TopicPartition } from '@trunkline/client';
+import type { Cluster, TopicPartition } from '@trunkline/kafka-client';
 
 /** Whether this client cannot reach the leader of a partition, while it can reach another broker. */
 export function isCutOff(cluster: Cluster, topic: string, partition: number): boolean {

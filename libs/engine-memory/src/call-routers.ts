@@ -1,5 +1,5 @@
 import type { CallLink, CallLinkListener } from '@trunkline/bus/engine';
-import { CALL_LIMITS, type CallPeer, CallRouter, type PeerFrame, QueueBudget } from '@trunkline/calls';
+import { CALL_LIMITS, type CallPeer, CallRouter, type PeerFrame, QueueBudget } from '@trunkline/call-router';
 import { type Clock, soon } from '@trunkline/kernel';
 import { withIsolatedContext } from '@trunkline/platform';
 

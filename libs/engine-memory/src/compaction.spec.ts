@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { type HistoryMode, readHistory } from '@trunkline/bus/engine';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
-import { ManualClock, until } from '@trunkline/testing';
+import { ManualClock, until } from '@trunkline/test-support';
 import { MemoryEngine } from './engine.js';
 import { MemoryStore, type StoreOptions } from './store.js';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { type Delivery, PublishFailed, RedeliverAfter } from '@trunkline/bus/engine';
-import { ManualClock } from '@trunkline/testing';
+import { ManualClock } from '@trunkline/test-support';
 import { MemoryEngine } from './engine.js';
 import { MemoryStore, type StoreOptions } from './store.js';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { type Message, json, queue } from '@trunkline/bus';
-import { BusWorld, until } from '@trunkline/testing';
+import { BusWorld, until } from '@trunkline/test-support';
 
 const Jobs = queue('jobs', json<string>(), { partitions: 4, sharing: 'partitions' });
 const JOB_MS = 240_000;

@@ -1,5 +1,5 @@
 import { type Delivery, type OutgoingMessage, copyDelivery } from '@trunkline/bus/engine';
-import type { JobAdmission } from '@trunkline/jobs';
+import type { JobAdmission } from '@trunkline/job-store';
 import { KeyIndex, sizeOf } from './compaction.js';
 
 /**

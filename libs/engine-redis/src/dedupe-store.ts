@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { type Claim, type Claimant, type DedupeStore, TrunklineError } from '@trunkline/bus';
-import { DEFAULT_LEASE_MS } from '@trunkline/jobs';
+import { DEFAULT_LEASE_MS } from '@trunkline/job-store';
 import type { Timer } from '@trunkline/kernel';
 import { Connection } from './connection/connection.js';
 import { type RedisOptions, type RedisSettings, RANGES, checkRange, redisSettings } from './options.js';

@@ -1,4 +1,4 @@
-import { JOB_STATES } from '@trunkline/jobs';
+import { JOB_STATES } from '@trunkline/job-store';
 import { hasRole } from '@trunkline/kernel';
 import { DROP_COPIES } from './calls/copies.js';
 import type { ChannelConfig } from './channel-config.js';

@@ -1,5 +1,5 @@
 import { type PublishCall, type StallDetector, TrunklineError } from '@trunkline/bus/engine';
-import type { JobAdmission } from '@trunkline/jobs';
+import type { JobAdmission } from '@trunkline/job-store';
 import { ExponentialBackoff, sleep } from '@trunkline/kernel';
 import { encodeBatch } from './batch-codec.js';
 import { APPEND_COPIES } from './calls/copies.js';

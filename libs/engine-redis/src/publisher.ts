@@ -8,7 +8,7 @@ import {
   TrunklineError,
 } from '@trunkline/bus/engine';
 import { alignedClock } from '@trunkline/kernel';
-import { JOB_HEADER } from '@trunkline/jobs';
+import { JOB_HEADER } from '@trunkline/job-store';
 import type { ChannelConfig } from './channel-config.js';
 import { CURRENT_MARK } from './connection/release-mark.js';
 import { dedupeArgument } from './dedupe-windows.js';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { alignedClock } from '@trunkline/kernel';
-import { ManualClock } from '@trunkline/testing';
+import { ManualClock } from '@trunkline/test-support';
 import { SharedInterval } from './shared-interval.js';
 
 describe('an aligned clock', () => {

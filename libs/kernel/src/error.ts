@@ -1,7 +1,7 @@
 /**
  * An expected failure caused by a caller, a peer or a disk, identified by a code from a fixed set.
  *
- * On the broker side the codes are Kafka's error names (`CORRUPT_MESSAGE`); `@trunkline/protocol` maps them to numbers.
+ * On the broker side the codes are Kafka's error names (`CORRUPT_MESSAGE`); `@trunkline/kafka-protocol` maps them to numbers.
  * `detail` says what was wrong and where. It never contains payload bytes.
  */
 export class ApiError<Code extends string = string> extends Error {

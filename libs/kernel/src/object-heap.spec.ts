@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { SimRandom } from '@trunkline/testing';
+import { SimRandom } from '@trunkline/test-support';
 import { ObjectHeap } from './object-heap.js';
 
 it('keeps the smallest item first while items are added, changed and removed', () => {

@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { expect, it } from '@jest/globals';
-import { describeUnless, whyNotPosix } from '@trunkline/testing';
+import { describeUnless, whyNotPosix } from '@trunkline/test-support';
 import { shellCommand } from './shell-command.js';
 
 describeUnless(whyNotPosix('shells'), 'a suggested command', () => {

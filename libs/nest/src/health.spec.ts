@@ -6,7 +6,7 @@ import { Test } from '@nestjs/testing';
 import { afterEach, expect, it } from '@jest/globals';
 import type { Deliver, Subscription, SubscriptionOptions } from '@trunkline/bus/engine';
 import { MemoryEngine } from '@trunkline/engine-memory';
-import { BusWorld, until } from '@trunkline/testing';
+import { BusWorld, until } from '@trunkline/test-support';
 import { Bus, Subscribe, TrunklineHealthIndicator, TrunklineModule, Work, json, queue, topic } from './index.js';
 
 const Report = queue('reports.make', json<number>());

@@ -2,7 +2,7 @@ import 'reflect-metadata';
 import { expect, it } from '@jest/globals';
 import { Test } from '@nestjs/testing';
 import { memory } from '@trunkline/engine-memory';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { Bus, TrunklineHealthIndicator, TrunklineModule, json, queue } from './index.js';
 
 const Charge = queue('charge', json<number>());

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from '@jest/globals';
-import { itUnless, kafkaMessages } from '@trunkline/testing';
+import { itUnless, kafkaMessages } from '@trunkline/test-support';
 import fc from 'fast-check';
 import { crc32c, crc32cInJs } from './node-checksum.js';
 

@@ -10,7 +10,7 @@ let deriving = 0;
 const waiting: (() => void)[] = [];
 
 /**
- * The SASL/SCRAM hashes, from `node:crypto`. Implements the `ScramHashes` port of `@trunkline/client`.
+ * The SASL/SCRAM hashes, from `node:crypto`. Implements the `ScramHashes` port of `@trunkline/kafka-client`.
  *
  * `pbkdf2` runs in the thread pool, at most two calls at a time.
  */

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { Bus, topic, topicPattern } from '@trunkline/bus';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { MockRegistry } from '../test/mock-registry.js';
 import { OrderMessage, decode, encode, record } from '../test/schemas.js';
 import { schemaRegistry } from './schema-registry.js';

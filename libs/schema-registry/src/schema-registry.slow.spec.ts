@@ -4,7 +4,7 @@ import { SchemaRegistry as OtherClient, SchemaType } from '../../../test/peers/c
 import { Bus, type BusOptions, bytes, call, fixed, queue, text, topic } from '@trunkline/bus';
 import { MemoryEngine, MemoryStore } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { MockRegistry } from '../test/mock-registry.js';
 import {
   LineMessage,

@@ -1,6 +1,6 @@
 // A minimal cluster client with one connection per node. It retries every few milliseconds without backoff, so a
 // measurement shows the cluster's recovery time and not a client's.
-import { CreateTopics, DescribeQuorum, Metadata, Produce, decodeResponse } from '@trunkline/protocol';
+import { CreateTopics, DescribeQuorum, Metadata, Produce, decodeResponse } from '@trunkline/kafka-protocol';
 import { RawConnection, batchOf, frameOf, produceFrame } from './kafka-wire.mjs';
 import { nowMs } from './measure.mjs';
 

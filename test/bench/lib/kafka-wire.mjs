@@ -4,8 +4,8 @@ import net from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { concatBytes } from '@trunkline/kernel';
 import { crc32c } from '@trunkline/platform';
-import { CreateTopics, Fetch, ListOffsets, Produce, decodeResponse, encodeRequest } from '@trunkline/protocol';
-import { buildBatch } from '@trunkline/records';
+import { CreateTopics, Fetch, ListOffsets, Produce, decodeResponse, encodeRequest } from '@trunkline/kafka-protocol';
+import { buildBatch } from '@trunkline/kafka-records';
 
 const CORRELATION_ID_OFFSET = 8;
 const LEADER_TIMEOUT_MS = 30_000;

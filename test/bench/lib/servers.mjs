@@ -6,9 +6,9 @@ import net from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-// Imported by path, because the index of @trunkline/testing needs Jest.
-import { APACHE_KAFKA_REFERENCE_VERSION, apacheKafkaJars } from '../../../libs/testing/dist/apache-kafka-jars.js';
-import { startApacheKafka as startKafka } from '../../../libs/testing/dist/apache-kafka.js';
+// Imported by path, because the index of @trunkline/test-support needs Jest.
+import { APACHE_KAFKA_REFERENCE_VERSION, apacheKafkaJars } from '../../../libs/test-support/dist/apache-kafka-jars.js';
+import { startApacheKafka as startKafka } from '../../../libs/test-support/dist/apache-kafka.js';
 import { nowMs } from './measure.mjs';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));

@@ -1,7 +1,7 @@
 // Three-node clusters of Trunkline and of Apache Kafka, with default settings. Each node is a broker and a controller.
-import { APACHE_KAFKA_REFERENCE_VERSION } from '../../../libs/testing/dist/apache-kafka-jars.js';
-import { newClusterId, startApacheKafka } from '../../../libs/testing/dist/apache-kafka.js';
-import { freePorts } from '../../../libs/testing/dist/ports.js';
+import { APACHE_KAFKA_REFERENCE_VERSION } from '../../../libs/test-support/dist/apache-kafka-jars.js';
+import { newClusterId, startApacheKafka } from '../../../libs/test-support/dist/apache-kafka.js';
+import { freePorts } from '../../../libs/test-support/dist/ports.js';
 import { NodeProcesses, THREE_REPLICAS, votersOf } from '../../e2e/node-processes.ts';
 import { hasApacheKafka } from './servers.mjs';
 

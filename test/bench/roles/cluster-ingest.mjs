@@ -1,6 +1,6 @@
 // Produces batches to each partition's leader for `ms`, over `connections` connections with `window` requests in flight
 // on each. Reports the throughput and the longest time that any partition went without an acknowledgement.
-import { Produce, decodeResponse } from '@trunkline/protocol';
+import { Produce, decodeResponse } from '@trunkline/kafka-protocol';
 import { RawConnection, batchOf, produceFrame } from '../lib/kafka-wire.mjs';
 import { args, nowMs, sendToParent } from '../lib/measure.mjs';
 

@@ -1,6 +1,6 @@
 // Fills the topic that the console searches, or reads it with a plain consumer that parses every payload.
 import { json, topic } from '@trunkline/bus';
-import { KafkaClient } from '@trunkline/client';
+import { KafkaClient } from '@trunkline/kafka-client';
 import { createBus } from '../lib/create-bus.mjs';
 import { args, nowMs, sendToParent, timeOperations } from '../lib/measure.mjs';
 

@@ -1,6 +1,6 @@
 // Reads a topic from the beginning in chunks of up to `bytesMax` (1 MB), repeatedly, for `ms`. `leaders` has the port of
 // each partition's leader. Without it, the role reads partition 0 from `port`.
-import { batchesIn } from '@trunkline/records';
+import { batchesIn } from '@trunkline/kafka-records';
 import { args, nowMs, sendToParent } from '../lib/measure.mjs';
 import { RawConnection, fetchFrame, fetchedRecords } from '../lib/kafka-wire.mjs';
 

@@ -1,5 +1,5 @@
 // Consume-transform-produce with Trunkline's client: each transaction forwards a few records and commits their offset.
-import { KafkaClient } from '@trunkline/client';
+import { KafkaClient } from '@trunkline/kafka-client';
 import { silentLogger } from '@trunkline/kernel';
 import { NodeNetwork, crc32c, nodeClock, nodeRandom } from '@trunkline/platform';
 import { args, nowMs, sendToParent } from '../lib/measure.mjs';

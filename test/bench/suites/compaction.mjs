@@ -3,8 +3,8 @@
 import { rmSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { crc32c } from '@trunkline/platform';
-import { Fetch, IncrementalAlterConfigs, Produce } from '@trunkline/protocol';
-import { BatchBuilder, batchesIn } from '@trunkline/records';
+import { Fetch, IncrementalAlterConfigs, Produce } from '@trunkline/kafka-protocol';
+import { BatchBuilder, batchesIn } from '@trunkline/kafka-records';
 import { createTopic, request } from '../lib/kafka-wire.mjs';
 import { median, nowMs, residentMb } from '../lib/measure.mjs';
 import { hasApacheKafka, startApacheKafka, startBroker, tempDirectory } from '../lib/servers.mjs';

@@ -1,8 +1,8 @@
 // The time from opening the console's login link until its first page is usable, with 1,000 topics against 10. Each run
 // starts a new `trunkline console` and uses a browser context with an empty cache. The page is usable once it lists the
 // topics and every health check has finished.
-import { CreateTopics } from '@trunkline/protocol';
-import { startProcess } from '../../../libs/testing/dist/process-fixture.js';
+import { CreateTopics } from '@trunkline/kafka-protocol';
+import { startProcess } from '../../../libs/test-support/dist/process-fixture.js';
 import { request } from '../lib/kafka-wire.mjs';
 import { median, nowMs } from '../lib/measure.mjs';
 import { startBroker } from '../lib/servers.mjs';

@@ -4,9 +4,9 @@ import { memory } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { PostgresInbox, pgTransactions } from '@trunkline/postgres';
 import pg from 'pg';
-// Imported by path, because the index of @trunkline/testing needs Jest.
-import { postgresFolder } from '../../../libs/testing/dist/postgres-folder.js';
-import { startPostgres } from '../../../libs/testing/dist/servers/postgres-server.js';
+// Imported by path, because the index of @trunkline/test-support needs Jest.
+import { postgresFolder } from '../../../libs/test-support/dist/postgres-folder.js';
+import { startPostgres } from '../../../libs/test-support/dist/servers/postgres-server.js';
 import { median, nowMs, scaled } from '../lib/measure.mjs';
 import { isAvailable } from '../lib/report.mjs';
 

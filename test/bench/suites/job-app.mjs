@@ -1,5 +1,5 @@
 // What an app with dozens of queues and schedules costs before it does any work, and how that grows with their number.
-import { Metadata } from '@trunkline/protocol';
+import { Metadata } from '@trunkline/kafka-protocol';
 import { addedMb, againstBullMq, againstLimit, againstTenth, compareJobs } from '../lib/compare-jobs.mjs';
 import { idleCpuPercent } from '../lib/idle-cpu.mjs';
 import { request } from '../lib/kafka-wire.mjs';

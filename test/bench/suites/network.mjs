@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { apacheKafkaJars } from '../../../libs/testing/dist/apache-kafka-jars.js';
+import { apacheKafkaJars } from '../../../libs/test-support/dist/apache-kafka-jars.js';
 import { REPOSITORY, SourceTree } from '../../upgrade/release.mjs';
 import { isAvailable } from '../lib/report.mjs';
 

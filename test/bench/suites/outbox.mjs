@@ -1,9 +1,9 @@
 // Jobs sent in a PostgreSQL transaction: the `outbox` option, against an explicit outbox and graphile-worker, and
 // its adapters against those of 0.6.0.
 import pg from 'pg';
-// Imported by path, because the index of @trunkline/testing needs Jest.
-import { postgresFolder } from '../../../libs/testing/dist/postgres-folder.js';
-import { startPostgres } from '../../../libs/testing/dist/servers/postgres-server.js';
+// Imported by path, because the index of @trunkline/test-support needs Jest.
+import { postgresFolder } from '../../../libs/test-support/dist/postgres-folder.js';
+import { startPostgres } from '../../../libs/test-support/dist/servers/postgres-server.js';
 import { whyUnavailable } from '../../upgrade/release.mjs';
 import { V0_6_0 } from '../lib/baselines.mjs';
 import { bundledPrograms } from '../lib/job-systems.mjs';

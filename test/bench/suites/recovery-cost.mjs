@@ -1,6 +1,6 @@
 // What the checks for lost records cost a healthy broker or cluster, against the release before them.
 import { execFileSync } from 'node:child_process';
-import { ListOffsets, Produce, decodeResponse } from '@trunkline/protocol';
+import { ListOffsets, Produce, decodeResponse } from '@trunkline/kafka-protocol';
 import { whyUnavailable } from '../../upgrade/release.mjs';
 import { V0_5_0 } from '../lib/baselines.mjs';
 import { ClusterClient, sleep } from '../lib/cluster-wire.mjs';

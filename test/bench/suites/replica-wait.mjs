@@ -1,6 +1,6 @@
 // The cost of waiting for the replica of Sentinel's primary.
-// Imported by path, because the index of @trunkline/testing needs Jest.
-import { startRedisSentinel } from '../../../libs/testing/dist/redis-sentinel.js';
+// Imported by path, because the index of @trunkline/test-support needs Jest.
+import { startRedisSentinel } from '../../../libs/test-support/dist/redis-sentinel.js';
 import { compareVariants } from '../lib/alternating-roles.mjs';
 import { isAvailable } from '../lib/report.mjs';
 import { whyNoRedis } from '../lib/servers.mjs';

@@ -1,8 +1,8 @@
 // The cost of security: TLS with SCRAM and ACLs against Apache Kafka with the same settings, and a large set of ACLs.
-import { KafkaClient } from '@trunkline/client';
+import { KafkaClient } from '@trunkline/kafka-client';
 import { silentLogger } from '@trunkline/kernel';
 import { NodeNetwork, compression, crc32c, nodeClock, nodeRandom, nodeScramHashes } from '@trunkline/platform';
-import { TestAuthority } from '../../../libs/testing/dist/servers/test-authority.js';
+import { TestAuthority } from '../../../libs/test-support/dist/servers/test-authority.js';
 import { createTopic } from '../lib/kafka-wire.mjs';
 import { median, runRole } from '../lib/measure.mjs';
 import { freePort, hasApacheKafka, startApacheKafka, startBroker } from '../lib/servers.mjs';

@@ -1,7 +1,7 @@
 // The broker's job store at its limits: much output in a small heap, and a very large backlog.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { json, queue } from '@trunkline/bus';
-import { KafkaClient } from '@trunkline/client';
+import { KafkaClient } from '@trunkline/kafka-client';
 import { silentLogger } from '@trunkline/kernel';
 import { NodeNetwork, crc32c, nodeClock, nodeRandom } from '@trunkline/platform';
 import { againstLimit, againstTenth, compareJobs } from '../lib/compare-jobs.mjs';

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { itSinceKafka4 } from './brokers.js';
-import type { ConfigResource } from '@trunkline/client';
+import type { ConfigResource } from '@trunkline/kafka-client';
 import { describeAdmin, eventually } from './admin-fixture.js';
 import { codeOf } from './client-fixture.js';
 

@@ -7,8 +7,8 @@ import {
   Producer,
   type ProducerOptions,
   type SaslOptions,
-} from '@trunkline/client';
-import { until } from '@trunkline/testing';
+} from '@trunkline/kafka-client';
+import { until } from '@trunkline/test-support';
 import { isDeepStrictEqual } from 'node:util';
 import { type RunningBroker, type TestedBroker, kafkaBrokers, nodePorts } from './brokers.js';
 import { waitForMarkers } from './transaction-markers.js';

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { Admin } from '@trunkline/client';
-import { itUnless, until } from '@trunkline/testing';
+import { Admin } from '@trunkline/kafka-client';
+import { itUnless, until } from '@trunkline/test-support';
 import { describeAdmin } from './admin-fixture.js';
 import { codeOf } from './client-fixture.js';
 import { kafkaBrokers, kafkaBrokersWith } from './brokers.js';

@@ -1,7 +1,14 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { Admin, type RequestOptions, type BodyOf, type Cluster, KafkaClient, type Target } from '@trunkline/client';
-import { type AnyApi, advertisedVersions } from '@trunkline/protocol';
-import { until } from '@trunkline/testing';
+import {
+  Admin,
+  type RequestOptions,
+  type BodyOf,
+  type Cluster,
+  KafkaClient,
+  type Target,
+} from '@trunkline/kafka-client';
+import { type AnyApi, advertisedVersions } from '@trunkline/kafka-protocol';
+import { until } from '@trunkline/test-support';
 import { waitUntilUsable } from './admin-fixture.js';
 import { type RunningBroker, itSinceKafka4, kafkaBrokers, nodePorts } from './brokers.js';
 

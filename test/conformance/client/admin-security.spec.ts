@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { type AclBinding, type Admin, KafkaClient, type QuotaEntity } from '@trunkline/client';
-import { freePort, startApacheKafka } from '@trunkline/testing';
+import { type AclBinding, type Admin, KafkaClient, type QuotaEntity } from '@trunkline/kafka-client';
+import { freePort, startApacheKafka } from '@trunkline/test-support';
 import { AdminFixture, describeAdmin, eventually } from './admin-fixture.js';
 import { codeOf } from './client-fixture.js';
 import { type RunningBroker, freePortPair, kafkaBrokersWith, nodePorts, trunkline } from './brokers.js';

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { describeAdmin } from './admin-fixture.js';
 import { codeOf } from './client-fixture.js';
 import { itSinceKafka4, kafkaBrokersWith } from './brokers.js';

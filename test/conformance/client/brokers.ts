@@ -1,5 +1,5 @@
 import { it } from '@jest/globals';
-import type { ClientPorts } from '@trunkline/client';
+import type { ClientPorts } from '@trunkline/kafka-client';
 import { silentLogger } from '@trunkline/kernel';
 import { NodeNetwork, compression, crc32c, nodeClock, nodeRandom, nodeScramHashes } from '@trunkline/platform';
 import {
@@ -9,7 +9,7 @@ import {
   startApacheKafka,
   startTestBroker,
   whyLeftOut,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 
 /** A broker that runs for one spec file. */
 export interface RunningBroker {

@@ -1,9 +1,9 @@
-import { type ClientOptions, KafkaClient, KafkaError } from '@trunkline/client';
+import { type ClientOptions, KafkaClient, KafkaError } from '@trunkline/kafka-client';
 import { ZERO_UUID, utf8 } from '@trunkline/kernel';
 import { crc32c } from '@trunkline/platform';
-import { CreatePartitions, CreateTopics, DeleteTopics, Produce } from '@trunkline/protocol';
-import { type NewRecord, buildBatch } from '@trunkline/records';
-import { until } from '@trunkline/testing';
+import { CreatePartitions, CreateTopics, DeleteTopics, Produce } from '@trunkline/kafka-protocol';
+import { type NewRecord, buildBatch } from '@trunkline/kafka-records';
+import { until } from '@trunkline/test-support';
 import { type RunningBroker, type TestedBroker, nodePorts } from './brokers.js';
 import { waitForMarkers } from './transaction-markers.js';
 

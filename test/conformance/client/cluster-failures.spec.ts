@@ -1,10 +1,10 @@
 import { type AddressInfo, type Server, type Socket, connect, createServer } from 'node:net';
 import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
-import { KafkaClient } from '@trunkline/client';
+import { KafkaClient } from '@trunkline/kafka-client';
 import type { Network } from '@trunkline/kernel';
 import { NodeNetwork } from '@trunkline/platform';
-import { ListGroups, Metadata } from '@trunkline/protocol';
-import { describeUnless } from '@trunkline/testing';
+import { ListGroups, Metadata } from '@trunkline/kafka-protocol';
+import { describeUnless } from '@trunkline/test-support';
 import {
   type RestartableBroker,
   type TestedBroker,

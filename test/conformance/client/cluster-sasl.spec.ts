@@ -1,9 +1,9 @@
 import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { KafkaClient, type SaslOptions } from '@trunkline/client';
+import { KafkaClient, type SaslOptions } from '@trunkline/kafka-client';
 import { fromUtf8 } from '@trunkline/kernel';
-import { Metadata } from '@trunkline/protocol';
-import { TestTokenIssuer, describeUnless, startApacheKafka, until } from '@trunkline/testing';
+import { Metadata } from '@trunkline/kafka-protocol';
+import { TestTokenIssuer, describeUnless, startApacheKafka, until } from '@trunkline/test-support';
 import { PLAIN_MODULE, scratchFiles } from '../../wire/authentication-fixture.js';
 import { type RunningBroker, freePortPair, nodePorts, ownKafkaSkipReason, trunkline } from './brokers.js';
 

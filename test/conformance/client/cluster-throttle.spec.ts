@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { KafkaClient } from '@trunkline/client';
-import { describeUnless, until } from '@trunkline/testing';
+import { KafkaClient } from '@trunkline/kafka-client';
+import { describeUnless, until } from '@trunkline/test-support';
 import { type RunningBroker, apacheKafka, apacheKafkaSkipReason, nodePorts } from './brokers.js';
 
 const TOPIC = `cluster-throttle-${Date.now()}`;

@@ -1,5 +1,5 @@
 import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
-import { KafkaClient } from '@trunkline/client';
+import { KafkaClient } from '@trunkline/kafka-client';
 import { TlsNetwork, type TlsOptions } from '@trunkline/platform';
 import {
   LOCAL_CERTIFICATE,
@@ -7,7 +7,7 @@ import {
   type SecureApacheKafka,
   describeUnless,
   startSecureApacheKafka,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 import { PLAIN_MODULE } from '../../wire/authentication-fixture.js';
 import { freePortPair, nodePorts, ownKafkaSkipReason, trunkline } from './brokers.js';
 

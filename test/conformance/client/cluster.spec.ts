@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { KafkaClient } from '@trunkline/client';
+import { KafkaClient } from '@trunkline/kafka-client';
 import { ZERO_UUID } from '@trunkline/kernel';
-import { ApiVersions, CreateTopics, DeleteTopics, FindCoordinator, Metadata } from '@trunkline/protocol';
-import { until } from '@trunkline/testing';
+import { ApiVersions, CreateTopics, DeleteTopics, FindCoordinator, Metadata } from '@trunkline/kafka-protocol';
+import { until } from '@trunkline/test-support';
 import { type RunningBroker, type TestedBroker, kafkaBrokers, nodePorts } from './brokers.js';
 
 const TOPIC = `cluster-${Date.now()}`;

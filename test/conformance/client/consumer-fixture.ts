@@ -5,9 +5,9 @@ import {
   Fetcher,
   type FetcherOptions,
   type KafkaError,
-} from '@trunkline/client';
-import { DeleteRecords } from '@trunkline/protocol';
-import { until } from '@trunkline/testing';
+} from '@trunkline/kafka-client';
+import { DeleteRecords } from '@trunkline/kafka-protocol';
+import { until } from '@trunkline/test-support';
 import { ClientFixture, type BorrowedBroker } from './client-fixture.js';
 
 /** A client for a running broker, with its own topics and fetchers, for the fetcher and consumer specs. */

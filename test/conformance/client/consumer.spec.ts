@@ -6,8 +6,8 @@ import {
   FetchError,
   type FetchedRecord,
   rangeAssignor,
-} from '@trunkline/client';
-import { until } from '@trunkline/testing';
+} from '@trunkline/kafka-client';
+import { until } from '@trunkline/test-support';
 import { type TestedBroker, kafkaBrokers } from './brokers.js';
 import { ConsumerFixture } from './consumer-fixture.js';
 
@@ -394,7 +394,7 @@ function describeConsumer(tested: TestedBroker): void {
 
       /** Returns the committed offset as another client of the group sees it. */
       async function committed(group: string, topic: string): Promise<number | undefined> {
-        const { GroupMember } = await import('@trunkline/client');
+        const { GroupMember } = await import('@trunkline/kafka-client');
         const idle = { onAssigned: () => {}, onRevoked: () => {}, onLost: () => {} };
         const other = new GroupMember(fixture.client.cluster, { groupId: group, topics: [`${topic}-none`] }, idle);
         const [found] = await other.committed([{ topic, partition: 0 }]);

@@ -1,5 +1,5 @@
 import type { Address, Link, LinkEvents, Listener, Network } from '@trunkline/kernel';
-import type { SimRandom } from '@trunkline/testing';
+import type { SimRandom } from '@trunkline/test-support';
 
 /** A network that cuts connections at random: before a write, in the middle of it, or when its response arrives. */
 export class FaultyNetwork implements Network {

@@ -1,5 +1,5 @@
-import type { ResponseCallback, BodyOf, Cluster, SendOptions } from '@trunkline/client';
-import { type AnyApi, type Encodable, Fetch } from '@trunkline/protocol';
+import type { ResponseCallback, BodyOf, Cluster, SendOptions } from '@trunkline/kafka-client';
+import { type AnyApi, type Encodable, Fetch } from '@trunkline/kafka-protocol';
 
 /** A Fetch request as it was sent. */
 export interface RecordedFetch {

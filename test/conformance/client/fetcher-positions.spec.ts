@@ -1,7 +1,7 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
-import { FetchError, KafkaError, Producer, offsetsFor } from '@trunkline/client';
+import { FetchError, KafkaError, Producer, offsetsFor } from '@trunkline/kafka-client';
 import { utf8 } from '@trunkline/kernel';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { type TestedBroker, kafkaBrokers } from './brokers.js';
 import { ConsumerFixture } from './consumer-fixture.js';
 

@@ -1,9 +1,9 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { utf8 } from '@trunkline/kernel';
 import { compression, crc32c } from '@trunkline/platform';
-import { Fetch } from '@trunkline/protocol';
-import { buildBatch } from '@trunkline/records';
-import { until } from '@trunkline/testing';
+import { Fetch } from '@trunkline/kafka-protocol';
+import { buildBatch } from '@trunkline/kafka-records';
+import { until } from '@trunkline/test-support';
 import { type TestedBroker, kafkaBrokers } from './brokers.js';
 import { ConsumerFixture } from './consumer-fixture.js';
 import { spyOnFetches } from './fetch-spy.js';

@@ -6,8 +6,8 @@ import {
   rangeAssignor,
   roundRobinAssignor,
   stickyAssignor,
-} from '@trunkline/client';
-import { until } from '@trunkline/testing';
+} from '@trunkline/kafka-client';
+import { until } from '@trunkline/test-support';
 import kafkajs from 'kafkajs';
 import { type TestedBroker, nodePorts } from './brokers.js';
 import { GroupFixture, type RecordingMember, waitUntilAssigned } from './groups-fixture.js';

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { LeaveGroup, ConsumerGroupHeartbeat } from '@trunkline/protocol';
-import { until } from '@trunkline/testing';
+import { LeaveGroup, ConsumerGroupHeartbeat } from '@trunkline/kafka-protocol';
+import { until } from '@trunkline/test-support';
 import { type TestedBroker, kafkaBrokersWith, trunkline } from './brokers.js';
 import { GroupFixture, type RecordingMember, waitUntilAssigned } from './groups-fixture.js';
 

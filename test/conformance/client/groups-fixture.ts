@@ -4,8 +4,8 @@ import {
   type GroupOptions,
   type TopicPartition,
   type KafkaClient,
-} from '@trunkline/client';
-import { until } from '@trunkline/testing';
+} from '@trunkline/kafka-client';
+import { until } from '@trunkline/test-support';
 import { ClientFixture, type BorrowedBroker } from './client-fixture.js';
 
 /** A client for a running broker, with its own topics and group members. */

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { KafkaClient } from '@trunkline/client';
-import { LeaveGroup } from '@trunkline/protocol';
-import { until } from '@trunkline/testing';
+import { KafkaClient } from '@trunkline/kafka-client';
+import { LeaveGroup } from '@trunkline/kafka-protocol';
+import { until } from '@trunkline/test-support';
 import { type TestedBroker, nodePorts } from './brokers.js';
 import { GroupFixture, waitUntilAssigned } from './groups-fixture.js';
 

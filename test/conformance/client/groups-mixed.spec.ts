@@ -8,8 +8,8 @@ import {
   rangeAssignor,
   roundRobinAssignor,
   stickyAssignor,
-} from '@trunkline/client';
-import { apacheKafkaJars, itUnless, until, whyLeftOut } from '@trunkline/testing';
+} from '@trunkline/kafka-client';
+import { apacheKafkaJars, itUnless, until, whyLeftOut } from '@trunkline/test-support';
 import { type TestedBroker, kafkaBrokers, trunkline } from './brokers.js';
 import { GroupFixture, type RecordingMember } from './groups-fixture.js';
 

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { type TestedBroker, kafkaBrokers } from './brokers.js';
 import { GroupFixture, waitUntilAssigned } from './groups-fixture.js';
 import { describeAssignment } from './groups-assignment.js';

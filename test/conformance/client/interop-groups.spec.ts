@@ -1,8 +1,8 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { afterAll, beforeAll, describe } from '@jest/globals';
-import { Admin, cooperativeStickyAssignor, rangeAssignor, roundRobinAssignor } from '@trunkline/client';
-import { QUICK_JAVA, apacheKafkaJars, itUnless, until, whyLeftOut } from '@trunkline/testing';
+import { Admin, cooperativeStickyAssignor, rangeAssignor, roundRobinAssignor } from '@trunkline/kafka-client';
+import { QUICK_JAVA, apacheKafkaJars, itUnless, until, whyLeftOut } from '@trunkline/test-support';
 import { CLIENTS, ConsumerProcess } from '../../wire/clients/client-process.js';
 import { kafkaBrokers } from './brokers.js';
 import { GroupFixture } from './groups-fixture.js';

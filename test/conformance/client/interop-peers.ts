@@ -5,7 +5,7 @@ import {
   Producer as PlatformaticProducer,
   compatibilityPartitioner,
 } from '@platformatic/kafka';
-import { QUICK_JAVA, apacheKafkaJars, whyLeftOut } from '@trunkline/testing';
+import { QUICK_JAVA, apacheKafkaJars, whyLeftOut } from '@trunkline/test-support';
 import kafkajs from 'kafkajs';
 import { run } from '../../wire/clients/client-process.js';
 

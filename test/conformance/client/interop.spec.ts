@@ -1,8 +1,8 @@
 import { expect, it } from '@jest/globals';
-import { Consumer } from '@trunkline/client';
+import { Consumer } from '@trunkline/kafka-client';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
-import { partitionOfKey } from '@trunkline/protocol';
-import { itUnless } from '@trunkline/testing';
+import { partitionOfKey } from '@trunkline/kafka-protocol';
+import { itUnless } from '@trunkline/test-support';
 import { type AdminFixture, describeAdmin } from './admin-fixture.js';
 import { type Codec, CODECS, PEERS, type Peer, type ReadRecord, type TextRecord } from './interop-peers.js';
 

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { KafkaClient, Producer, type ProducerOptions } from '@trunkline/client';
+import { KafkaClient, Producer, type ProducerOptions } from '@trunkline/kafka-client';
 import { NodeNetwork } from '@trunkline/platform';
-import { SimRandom } from '@trunkline/testing';
+import { SimRandom } from '@trunkline/test-support';
 import { kafkaBrokers, nodePorts } from './brokers.js';
 import { FaultyNetwork } from './faulty-network.js';
 import { ProducerFixture } from './producer-fixture.js';

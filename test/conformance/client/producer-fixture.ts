@@ -1,9 +1,9 @@
-import { Producer, type ProducerOptions } from '@trunkline/client';
+import { Producer, type ProducerOptions } from '@trunkline/kafka-client';
 import { fromUtf8 } from '@trunkline/kernel';
 import { compression } from '@trunkline/platform';
-import { Fetch, ListOffsets } from '@trunkline/protocol';
-import { RecordBatch, batchesIn } from '@trunkline/records';
-import { until } from '@trunkline/testing';
+import { Fetch, ListOffsets } from '@trunkline/kafka-protocol';
+import { RecordBatch, batchesIn } from '@trunkline/kafka-records';
+import { until } from '@trunkline/test-support';
 import { ClientFixture, type BorrowedBroker } from './client-fixture.js';
 
 /** A record as it is stored in a partition. */

@@ -1,8 +1,8 @@
 import { setImmediate } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import type { KafkaClient } from '@trunkline/client';
-import { Metadata, errorCode } from '@trunkline/protocol';
-import { until } from '@trunkline/testing';
+import type { KafkaClient } from '@trunkline/kafka-client';
+import { Metadata, errorCode } from '@trunkline/kafka-protocol';
+import { until } from '@trunkline/test-support';
 import { kafkaBrokers } from './brokers.js';
 import { codeOf } from './client-fixture.js';
 import { ProducerFixture } from './producer-fixture.js';

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { Producer } from '@trunkline/client';
-import { until } from '@trunkline/testing';
+import { Producer } from '@trunkline/kafka-client';
+import { until } from '@trunkline/test-support';
 import { type RestartableBroker, kafkaBrokers } from './brokers.js';
 import { ProducerFixture } from './producer-fixture.js';
 

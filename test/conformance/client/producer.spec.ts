@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import type { RecordMetadata } from '@trunkline/client';
+import type { RecordMetadata } from '@trunkline/kafka-client';
 import { compression, crc32c } from '@trunkline/platform';
-import { partitionOfKey } from '@trunkline/protocol';
-import { itUnless, kafkaMessages } from '@trunkline/testing';
+import { partitionOfKey } from '@trunkline/kafka-protocol';
+import { itUnless, kafkaMessages } from '@trunkline/test-support';
 import { kafkaBrokers } from './brokers.js';
 import { ProducerFixture } from './producer-fixture.js';
 

@@ -1,6 +1,6 @@
 import type { Link } from '@trunkline/kernel';
 import { NodeNetwork } from '@trunkline/platform';
-import { APIS } from '@trunkline/protocol';
+import { APIS } from '@trunkline/kafka-protocol';
 
 const SIZE_BYTES = 4;
 

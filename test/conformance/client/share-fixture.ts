@@ -4,9 +4,9 @@ import {
   ShareConsumer,
   type ShareConsumerOptions,
   type ShareRecord,
-} from '@trunkline/client';
-import { IncrementalAlterConfigs } from '@trunkline/protocol';
-import { until } from '@trunkline/testing';
+} from '@trunkline/kafka-client';
+import { IncrementalAlterConfigs } from '@trunkline/kafka-protocol';
+import { until } from '@trunkline/test-support';
 import { nodePorts } from './brokers.js';
 import { ClientFixture, type BorrowedBroker } from './client-fixture.js';
 

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import type { AcknowledgeResult } from '@trunkline/client';
-import { until } from '@trunkline/testing';
+import type { AcknowledgeResult } from '@trunkline/kafka-client';
+import { until } from '@trunkline/test-support';
 import { type TestedBroker, kafkaBrokersWith } from './brokers.js';
 import { SHORT_WAITS, ShareFixture, take, summarize, valuesOf } from './share-fixture.js';
 

@@ -1,6 +1,6 @@
-import { type ClientOptions, Consumer, KafkaClient, type Producer } from '@trunkline/client';
+import { type ClientOptions, Consumer, KafkaClient, type Producer } from '@trunkline/kafka-client';
 import { asError, fromUtf8 } from '@trunkline/kernel';
-import { type ApacheKafkaCluster, startApacheKafkaCluster, until } from '@trunkline/testing';
+import { type ApacheKafkaCluster, startApacheKafkaCluster, until } from '@trunkline/test-support';
 import { nodePorts } from './brokers.js';
 
 /** Three partitions that are replicated on all nodes. Each node leads one. */

@@ -1,5 +1,5 @@
-import { KafkaClient } from '@trunkline/client';
-import { until } from '@trunkline/testing';
+import { KafkaClient } from '@trunkline/kafka-client';
+import { until } from '@trunkline/test-support';
 import { nodePorts } from './brokers.js';
 
 /**

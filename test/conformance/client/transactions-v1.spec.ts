@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { type RequestOptions, type Cluster, KafkaError, Producer } from '@trunkline/client';
-import { type AnyApi, AddPartitionsToTxn } from '@trunkline/protocol';
-import { until } from '@trunkline/testing';
+import { type RequestOptions, type Cluster, KafkaError, Producer } from '@trunkline/kafka-client';
+import { type AnyApi, AddPartitionsToTxn } from '@trunkline/kafka-protocol';
+import { until } from '@trunkline/test-support';
 import { kafkaBrokersWith } from './brokers.js';
 import { ProducerFixture } from './producer-fixture.js';
 

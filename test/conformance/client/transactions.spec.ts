@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { KafkaClient, type Producer, type ProducerOptions } from '@trunkline/client';
-import { OffsetFetch } from '@trunkline/protocol';
-import { until } from '@trunkline/testing';
+import { KafkaClient, type Producer, type ProducerOptions } from '@trunkline/kafka-client';
+import { OffsetFetch } from '@trunkline/kafka-protocol';
+import { until } from '@trunkline/test-support';
 import { itSinceKafka4, kafkaBrokersWith, nodePorts } from './brokers.js';
 import { codeOf } from './client-fixture.js';
 import { ProducerFixture } from './producer-fixture.js';

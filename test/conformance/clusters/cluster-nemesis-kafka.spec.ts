@@ -1,5 +1,5 @@
 import { kafka } from '@trunkline/engine-kafka';
-import { KafkaClient } from '@trunkline/client';
+import { KafkaClient } from '@trunkline/kafka-client';
 import {
   type ApacheKafkaCluster,
   apacheKafkaVersion,
@@ -7,7 +7,7 @@ import {
   startApacheKafkaCluster,
   until,
   whyLeftOut,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 import { nodePorts } from '../client/brokers.js';
 import { type CrashTestCluster, describeWithBrokerCrashes } from '../broker-crashes.js';
 import { SHORTER_THAN_KAFKA_FAILOVER } from '../crash-exemptions.js';

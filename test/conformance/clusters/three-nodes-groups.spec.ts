@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, beforeEach, expect, it } from '@jest/globals';
-import type { Consumer, GroupOptions } from '@trunkline/client';
+import type { Consumer, GroupOptions } from '@trunkline/kafka-client';
 import { fromUtf8 } from '@trunkline/kernel';
-import { describeUnless, until } from '@trunkline/testing';
+import { describeUnless, until } from '@trunkline/test-support';
 import { apacheKafka, itSinceKafka4, ownKafkaSkipReason } from '../client/brokers.js';
 import {
   BackgroundConsumer,

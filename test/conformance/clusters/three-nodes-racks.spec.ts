@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { type Consumer, cooperativeStickyAssignor, rangeAssignor, stickyAssignor } from '@trunkline/client';
-import { describeUnless, until } from '@trunkline/testing';
+import { type Consumer, cooperativeStickyAssignor, rangeAssignor, stickyAssignor } from '@trunkline/kafka-client';
+import { describeUnless, until } from '@trunkline/test-support';
 import { ownKafkaSkipReason } from '../client/brokers.js';
 import { ThreeNodes } from '../client/three-nodes-fixture.js';
 

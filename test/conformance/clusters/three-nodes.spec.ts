@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, beforeEach, expect, it } from '@jest/globals';
-import { Consumer } from '@trunkline/client';
+import { Consumer } from '@trunkline/kafka-client';
 import { fromUtf8 } from '@trunkline/kernel';
-import { describeUnless, until } from '@trunkline/testing';
+import { describeUnless, until } from '@trunkline/test-support';
 import { ownKafkaSkipReason } from '../client/brokers.js';
 import {
   BackgroundConsumer,

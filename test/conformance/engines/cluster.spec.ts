@@ -1,4 +1,4 @@
-import { describeEngine } from '@trunkline/testing';
+import { describeEngine } from '@trunkline/test-support';
 import { startThreeBrokers } from '../cluster-fixture.js';
 import { TRUNKLINE_FEATURES } from '../kafka-features.js';
 

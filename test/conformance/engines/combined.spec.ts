@@ -8,7 +8,7 @@ import {
   startApacheKafka,
   startRedis,
   whyLeftOut,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 import { REDIS_FEATURES } from './redis-features.js';
 
 const PORT = Number(process.env['TRUNKLINE_TEST_PORT'] ?? 30_100) + 180;

@@ -1,5 +1,5 @@
 import { kafka } from '@trunkline/engine-kafka';
-import { apacheKafkaVersion, describeUnless, startApacheKafka, whyLeftOut } from '@trunkline/testing';
+import { apacheKafkaVersion, describeUnless, startApacheKafka, whyLeftOut } from '@trunkline/test-support';
 import { describeGuarantees } from '../guarantees/suite.mjs';
 
 const PORT = Number(process.env['TRUNKLINE_TEST_PORT'] ?? 30_100) + 190;

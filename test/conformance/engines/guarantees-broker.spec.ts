@@ -1,5 +1,5 @@
 import { kafka } from '@trunkline/engine-kafka';
-import { freePort } from '@trunkline/testing';
+import { freePort } from '@trunkline/test-support';
 import { describeGuarantees } from '../guarantees/suite.mjs';
 import { startTrunkline } from './trunkline-process.js';
 

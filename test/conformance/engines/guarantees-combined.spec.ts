@@ -1,7 +1,7 @@
 import { combined } from '@trunkline/bus';
 import { kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
-import { apacheKafkaVersion, describeUnless, startApacheKafka, startRedis, whyLeftOut } from '@trunkline/testing';
+import { apacheKafkaVersion, describeUnless, startApacheKafka, startRedis, whyLeftOut } from '@trunkline/test-support';
 import { describeGuarantees } from '../guarantees/suite.mjs';
 
 const PORT = Number(process.env['TRUNKLINE_TEST_PORT'] ?? 30_100) + 184;

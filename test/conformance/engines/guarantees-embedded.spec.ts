@@ -1,5 +1,5 @@
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
-import { freePort } from '@trunkline/testing';
+import { freePort } from '@trunkline/test-support';
 import { describeGuarantees } from '../guarantees/suite.mjs';
 
 describeGuarantees('embedded', async () => {

@@ -1,5 +1,5 @@
 import { redis } from '@trunkline/engine-redis';
-import { describeUnless, startRedis, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, startRedis, whyLeftOut } from '@trunkline/test-support';
 import { describeGuarantees } from '../guarantees/suite.mjs';
 
 describeUnless(whyLeftOut('redis-server'), 'the bus', () =>

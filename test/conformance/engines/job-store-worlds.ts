@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
-import type { EngineUnderTest } from '@trunkline/testing';
+import type { EngineUnderTest } from '@trunkline/test-support';
 import { TRUNKLINE_FEATURES } from '../kafka-features.js';
 import { startTrunkline } from './trunkline-process.js';
 

@@ -7,7 +7,7 @@ import {
   startApacheKafka,
   until,
   whyLeftOut,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 import { describeChangedTopics } from '../changed-topics.js';
 import { describeFailures } from './kafka-failures.js';
 

@@ -1,5 +1,11 @@
 import { kafka } from '@trunkline/engine-kafka';
-import { apacheKafkaVersion, describeEngine, describeUnless, startApacheKafka, whyLeftOut } from '@trunkline/testing';
+import {
+  apacheKafkaVersion,
+  describeEngine,
+  describeUnless,
+  startApacheKafka,
+  whyLeftOut,
+} from '@trunkline/test-support';
 import { KAFKA_FEATURES } from '../kafka-features.js';
 
 const PORT = Number(process.env['TRUNKLINE_TEST_PORT'] ?? 30_100) - 30;

@@ -3,8 +3,8 @@ import type { BusEngine, Delivery } from '@trunkline/bus';
 import type { Subscription } from '@trunkline/bus/engine';
 import { type KafkaOptions, kafka } from '@trunkline/engine-kafka';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
-import { CreatePartitions, DescribeGroups, LeaveGroup } from '@trunkline/protocol';
-import { RawClient, startProcess, until } from '@trunkline/testing';
+import { CreatePartitions, DescribeGroups, LeaveGroup } from '@trunkline/kafka-protocol';
+import { RawClient, startProcess, until } from '@trunkline/test-support';
 
 const WAIT_MS = 60_000;
 

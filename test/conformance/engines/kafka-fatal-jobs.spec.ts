@@ -12,7 +12,7 @@ import {
   startProcess,
   until,
   whyLeftOut,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 import { startTrunkline } from './trunkline-process.js';
 
 const WORKER = 'test/conformance/engines/kafka-worker.mjs';

@@ -10,7 +10,7 @@ import {
   startProcess,
   until,
   whyLeftOut,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 import { describeTransactionBatches } from './transaction-batches.js';
 import { WITHOUT_VERIFICATION, describeTransactionCommands } from './transaction-commands.js';
 import { startTrunkline } from './trunkline-process.js';

@@ -1,5 +1,5 @@
 import { kafka } from '@trunkline/engine-kafka';
-import { describeEngine } from '@trunkline/testing';
+import { describeEngine } from '@trunkline/test-support';
 import { TRUNKLINE_FEATURES } from '../kafka-features.js';
 import { startTrunkline } from './trunkline-process.js';
 

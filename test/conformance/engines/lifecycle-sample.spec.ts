@@ -1,6 +1,6 @@
 // A sample of the points of lifecycle-sweep.spec.ts. SEED selects another.
 import { SeededRandom } from '@trunkline/platform';
-import { describeUnless, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, whyLeftOut } from '@trunkline/test-support';
 import { SCENARIOS } from '../lifecycle/scenarios.js';
 import { ENGINES, casesOf, describeCases } from '../lifecycle/sweep.js';
 

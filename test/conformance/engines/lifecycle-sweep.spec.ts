@@ -1,7 +1,7 @@
 // Closes the bus or cuts its connections at every request of a start and of a shutdown.
 // SWEEP is a regular expression that selects tests by name, and POINTS=3,17 selects requests.
 import { describe } from '@jest/globals';
-import { describeUnless, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, whyLeftOut } from '@trunkline/test-support';
 import { SCENARIOS } from '../lifecycle/scenarios.js';
 import { ENGINES, casesOf, describeCases, nameOf } from '../lifecycle/sweep.js';
 

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
-import { describeUnless, freePort, startProcess, startRedis, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, freePort, startProcess, startRedis, whyLeftOut } from '@trunkline/test-support';
 
 const WAYS = [
   'the module with HTTP',

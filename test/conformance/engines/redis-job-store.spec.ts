@@ -5,7 +5,7 @@ import {
   startRedis,
   startRedisCluster,
   whyLeftOut,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 import { REDIS_FEATURES } from './redis-features.js';
 
 describeUnless(whyLeftOut('redis-server'), 'the bus', () => {

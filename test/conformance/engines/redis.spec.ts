@@ -1,5 +1,5 @@
 import { redis } from '@trunkline/engine-redis';
-import { describeEngine, describeUnless, startRedis, whyLeftOut } from '@trunkline/testing';
+import { describeEngine, describeUnless, startRedis, whyLeftOut } from '@trunkline/test-support';
 import { REDIS_FEATURES } from './redis-features.js';
 
 describeUnless(whyLeftOut('redis-server'), 'the bus', () =>

@@ -1,10 +1,10 @@
 import { setImmediate } from 'node:timers/promises';
 import { afterEach, expect, it, jest } from '@jest/globals';
 import { Bus, type Message, Reject, type SubscribeOptions, bytes, fixed, json, topic } from '@trunkline/bus';
-import { KafkaClient, KafkaError, Producer } from '@trunkline/client';
+import { KafkaClient, KafkaError, Producer } from '@trunkline/kafka-client';
 import { kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 
 const WAIT_MS = 60_000;
 const range = (count: number): number[] => Array.from({ length: count }, (_, index) => index);

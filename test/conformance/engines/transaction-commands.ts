@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { KafkaClient } from '@trunkline/client';
+import { KafkaClient } from '@trunkline/kafka-client';
 import { silentLogger, utf8 } from '@trunkline/kernel';
 import { NodeNetwork, crc32c, nodeClock, nodeRandom } from '@trunkline/platform';
-import { Produce } from '@trunkline/protocol';
-import { buildBatch } from '@trunkline/records';
-import { until } from '@trunkline/testing';
+import { Produce } from '@trunkline/kafka-protocol';
+import { buildBatch } from '@trunkline/kafka-records';
+import { until } from '@trunkline/test-support';
 import { TestCli } from '../../../apps/cli/src/in-process.js';
 
 const WAIT_MS = 60_000;

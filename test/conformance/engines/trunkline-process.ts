@@ -1,7 +1,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { startBrokerProcess } from '@trunkline/testing';
+import { startBrokerProcess } from '@trunkline/test-support';
 import type { KillableServer } from './kafka-failures.js';
 
 /** Starts the broker in its own process, with a temporary data directory that `close` removes. */

@@ -2,7 +2,7 @@
 // judges one pattern.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from '@jest/globals';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { isRequest } from './deployment.mjs';
 import { channelOf } from './service.mjs';
 

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { Transport } from '@nestjs/microservices';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { lastValueFrom } from 'rxjs';
 import { Bus } from 'trunkline';
 import { TrunklineClient } from 'trunkline/transport';

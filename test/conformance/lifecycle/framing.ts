@@ -1,4 +1,4 @@
-import { APIS, EXTENSION_APIS } from '@trunkline/protocol';
+import { APIS, EXTENSION_APIS } from '@trunkline/kafka-protocol';
 
 /** What a proxy needs to know about a wire protocol. */
 export interface Framing {

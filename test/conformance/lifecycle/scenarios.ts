@@ -1,6 +1,6 @@
 import { expect } from '@jest/globals';
 import { json, topic } from '@trunkline/bus';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import type { Instance } from './instance.js';
 import { RECOVERY_MS, type Trial, within } from './trial.js';
 

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { KafkaEngine } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
 import { type Clock, asError } from '@trunkline/kernel';
-import { freePort, startRedis, until } from '@trunkline/testing';
+import { freePort, startRedis, until } from '@trunkline/test-support';
 import { startTrunkline } from '../engines/trunkline-process.js';
 import { KAFKA_FRAMING, REDIS_FRAMING } from './framing.js';
 import { PATTERNS } from './patterns.js';

@@ -3,7 +3,7 @@ import { expect } from '@jest/globals';
 import type { BusEngine } from '@trunkline/bus/engine';
 import type { Clock } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import type { Framing } from './framing.js';
 import { Instance } from './instance.js';
 import type { Pattern } from './patterns.js';

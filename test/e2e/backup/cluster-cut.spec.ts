@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { folder } from '@trunkline/claims';
-import type { Cluster } from '@trunkline/client';
+import type { Cluster } from '@trunkline/kafka-client';
 import { Backups, EmbeddedBroker } from '@trunkline/engine-embedded';
 import { ZERO_UUID } from '@trunkline/kernel';
-import { BACKUP_CUT_STEPS, BackupCut, errorName } from '@trunkline/protocol';
-import { until } from '@trunkline/testing';
+import { BACKUP_CUT_STEPS, BackupCut, errorName } from '@trunkline/kafka-protocol';
+import { until } from '@trunkline/test-support';
 import { remoteSource } from '../../../apps/cli/src/backup/remote-source.js';
 import { Nodes } from '../operations/nodes.js';
 import { type Connection, afterCut, afterTest, connect, scratch } from './fixture.js';

@@ -6,7 +6,7 @@ import { folder } from '@trunkline/claims';
 import { Backups, EmbeddedBroker, embedded } from '@trunkline/engine-embedded';
 import { nodeId } from '@trunkline/kernel';
 import { NodeDisk, nodeRandom } from '@trunkline/platform';
-import { freePort, until } from '@trunkline/testing';
+import { freePort, until } from '@trunkline/test-support';
 import { CommandLine } from '../command.js';
 import { RecoveryApp } from '../recovery-app.js';
 import { type Connection, afterCut, afterTest, connect, scratch } from './fixture.js';

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach } from '@jest/globals';
-import { KafkaClient } from '@trunkline/client';
+import { KafkaClient } from '@trunkline/kafka-client';
 import type { BackupTarget } from '@trunkline/engine-embedded';
 import { nodePorts } from '../../conformance/client/brokers.js';
 import { Topics } from '../../streams/fixture/topics.js';

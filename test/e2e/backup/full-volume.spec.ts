@@ -2,7 +2,7 @@ import { readdirSync, rmSync } from 'node:fs';
 import { describe, expect, it } from '@jest/globals';
 import { folder } from '@trunkline/claims';
 import { Backups, EmbeddedBroker } from '@trunkline/engine-embedded';
-import { itUnless } from '@trunkline/testing';
+import { itUnless } from '@trunkline/test-support';
 import { Volume, volumesUnavailableReason } from '../cluster/volume.js';
 import { afterCut, afterTest, connect, scratch } from './fixture.js';
 

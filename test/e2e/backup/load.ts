@@ -2,7 +2,7 @@ import { expect } from '@jest/globals';
 import { Bus } from '@trunkline/bus';
 import { kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { type Connection, afterTest } from './fixture.js';
 
 /** Runs `step` with 0, 1, 2 and so on, until the returned function is called. */

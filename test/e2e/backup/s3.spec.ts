@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { describe, expect, it } from '@jest/globals';
 import { claimCheck, s3 } from '@trunkline/claims';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
-import { S3Server, freePort } from '@trunkline/testing';
+import { S3Server, freePort } from '@trunkline/test-support';
 import { CommandLine } from '../command.js';
 import { afterTest, connect, scratch } from './fixture.js';
 import { hasSeaweed, startSeaweed } from './seaweed.js';

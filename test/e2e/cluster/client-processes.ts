@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { apacheKafkaJars, until, whyLeftOut } from '@trunkline/testing';
+import { apacheKafkaJars, until, whyLeftOut } from '@trunkline/test-support';
 import { Journal } from './journal.js';
 
 const PROGRAMS = fileURLToPath(new URL('./programs/', import.meta.url));

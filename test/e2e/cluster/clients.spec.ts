@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import type { KafkaClient } from '@trunkline/client';
-import { until } from '@trunkline/testing';
+import type { KafkaClient } from '@trunkline/kafka-client';
+import { until } from '@trunkline/test-support';
 import { BUS_LOOPS } from './bus-loops.js';
 import { THIRD_PARTY_CLIENTS, type WorkingClient } from './client-processes.js';
 import { type Nodes, startApacheKafkaNodes, startTrunklineNodes } from './nodes.js';

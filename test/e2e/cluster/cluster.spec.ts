@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { itUnless, until } from '@trunkline/testing';
+import { itUnless, until } from '@trunkline/test-support';
 import { RecoveryApp } from '../recovery-app.js';
 import type { Send } from './history.js';
 import type { StoreName } from './job-queues.js';

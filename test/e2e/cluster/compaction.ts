@@ -1,5 +1,5 @@
-import type { KafkaClient, Producer } from '@trunkline/client';
-import { until } from '@trunkline/testing';
+import type { KafkaClient, Producer } from '@trunkline/kafka-client';
+import { until } from '@trunkline/test-support';
 import { type CompactionHistory, type KeyedWrite, removedWrites } from './compaction-history.js';
 import type { Nodes } from './nodes.js';
 import { type RandomInt, seededRandom } from './random.js';

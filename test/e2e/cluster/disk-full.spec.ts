@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import type { KafkaClient, Producer } from '@trunkline/client';
+import type { KafkaClient, Producer } from '@trunkline/kafka-client';
 import { fromUtf8 } from '@trunkline/kernel';
-import { describeUnless, until } from '@trunkline/testing';
+import { describeUnless, until } from '@trunkline/test-support';
 import { type Nodes, startTrunklineNodes } from './nodes.js';
 import { newClient } from './recorder.js';
 import { volumesUnavailableReason } from './volume.js';

@@ -1,5 +1,5 @@
 import { fileURLToPath } from 'node:url';
-import { type TestProcess, startProcess, until } from '@trunkline/testing';
+import { type TestProcess, startProcess, until } from '@trunkline/test-support';
 import { SourceTree } from '../../upgrade/release.mjs';
 import type { Attempt, JobHistory } from './job-history.js';
 import { LEASE_MS, MAX_ATTEMPTS, type StoreName, type WorkerEvent, keyOf, machineMs } from './job-queues.js';

@@ -1,6 +1,6 @@
 import { type Bus, json, topic } from '@trunkline/bus';
 import type { BusEngine } from '@trunkline/bus/engine';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { type Job, type JobAnomaly, JobHistory, findJobAnomalies, repeatedJobs, unfinished } from './job-history.js';
 import {
   MAX_ATTEMPTS,

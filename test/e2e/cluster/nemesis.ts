@@ -1,5 +1,5 @@
 import type { Uuid } from '@trunkline/kernel';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import type { RandomInt } from './random.js';
 import type { Nodes } from './nodes.js';
 import { newClient } from './recorder.js';

@@ -1,9 +1,9 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Uuid, nodeId } from '@trunkline/kernel';
-import { firstDirectoryId, formatDirectory } from '@trunkline/metadata';
+import { firstDirectoryId, formatDirectory } from '@trunkline/broker-metadata';
 import { NodeDisk, nodeRandom } from '@trunkline/platform';
-import { startApacheKafkaCluster } from '@trunkline/testing';
+import { startApacheKafkaCluster } from '@trunkline/test-support';
 import { NodeProcesses, THREE_REPLICAS, votersOf } from '../node-processes.js';
 import { Proxy } from './proxy.js';
 import { Volume } from './volume.js';

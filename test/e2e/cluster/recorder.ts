@@ -6,7 +6,7 @@ import {
   KafkaError,
   type Producer,
   offsetsFor,
-} from '@trunkline/client';
+} from '@trunkline/kafka-client';
 import { fromUtf8, silentLogger } from '@trunkline/kernel';
 import { NodeNetwork, compression, crc32c, nodeClock, nodeRandom, nodeScramHashes } from '@trunkline/platform';
 import type { History, Reading } from './history.js';

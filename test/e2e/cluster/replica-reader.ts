@@ -1,8 +1,8 @@
-import { type KafkaClient, KafkaError, type TopicPartition } from '@trunkline/client';
+import { type KafkaClient, KafkaError, type TopicPartition } from '@trunkline/kafka-client';
 import { fromUtf8 } from '@trunkline/kernel';
 import { compression } from '@trunkline/platform';
-import { Fetch } from '@trunkline/protocol';
-import { batchesIn, endTransactionMarkerOf } from '@trunkline/records';
+import { Fetch } from '@trunkline/kafka-protocol';
+import { batchesIn, endTransactionMarkerOf } from '@trunkline/kafka-records';
 
 export interface StoredRecord {
   readonly offset: number;

@@ -1,4 +1,4 @@
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { type Anomaly, findAnomalies } from './checker.js';
 import { seededRandom } from './random.js';
 import { History } from './history.js';

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { type TestProcess, freePort, startProcess, until } from '@trunkline/testing';
+import { type TestProcess, freePort, startProcess, until } from '@trunkline/test-support';
 import { SlowMailServer } from '../slow-mail-server.js';
 import { sleep } from './nemesis.js';
 import { type Nodes, startTrunklineNodes } from './nodes.js';

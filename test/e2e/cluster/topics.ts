@@ -1,5 +1,5 @@
-import { type KafkaClient, type TopicPartition, offsetsFor } from '@trunkline/client';
-import { until } from '@trunkline/testing';
+import { type KafkaClient, type TopicPartition, offsetsFor } from '@trunkline/kafka-client';
+import { until } from '@trunkline/test-support';
 
 /** Topic configs with which the cleaner works on a log every few seconds. */
 export const PROMPT_COMPACTION = {

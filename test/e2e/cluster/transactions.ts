@@ -1,7 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Consumer, type KafkaClient, KafkaError, type Producer, type TopicPartition } from '@trunkline/client';
+import {
+  type Consumer,
+  type KafkaClient,
+  KafkaError,
+  type Producer,
+  type TopicPartition,
+} from '@trunkline/kafka-client';
 import { fromUtf8 } from '@trunkline/kernel';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import type { Nodes } from './nodes.js';
 import { type RandomInt, seededRandom } from './random.js';
 import { newClient } from './recorder.js';

@@ -1,8 +1,8 @@
 import { utf8 } from '@trunkline/kernel';
 import { crc32c } from '@trunkline/platform';
-import { FindCoordinator, InitProducerId, OffsetCommit, Produce, errorName } from '@trunkline/protocol';
-import { buildBatch } from '@trunkline/records';
-import { RawClient } from '@trunkline/testing';
+import { FindCoordinator, InitProducerId, OffsetCommit, Produce, errorName } from '@trunkline/kafka-protocol';
+import { buildBatch } from '@trunkline/kafka-records';
+import { RawClient } from '@trunkline/test-support';
 import type { Acknowledged } from './history.js';
 
 /** The number of unacknowledged batches per producer, as in Kafka's own clients. */

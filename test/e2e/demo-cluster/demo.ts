@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type TestProcess, freePorts, startProcess, until } from '@trunkline/testing';
+import { type TestProcess, freePorts, startProcess, until } from '@trunkline/test-support';
 import { descendantsOf, isAlive } from '../processes.js';
 
 /** `npm start -- --cluster` with its own ports and data directory. */

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { freePort } from '@trunkline/testing';
+import { freePort } from '@trunkline/test-support';
 import { ClusterDemo } from './demo.js';
 
 describe('npm start -- --cluster', () => {

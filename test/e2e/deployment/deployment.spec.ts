@@ -17,9 +17,9 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
-import type { KafkaClient } from '@trunkline/client';
+import type { KafkaClient } from '@trunkline/kafka-client';
 import { fromUtf8 } from '@trunkline/kernel';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { newClient } from '../cluster/recorder.js';
 import { type LocalNode, localNodes, run } from './local-node.js';
 import {

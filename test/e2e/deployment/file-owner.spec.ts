@@ -18,7 +18,7 @@ import { join, resolve } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { folder } from '@trunkline/claims';
 import { Backups, EmbeddedBroker } from '@trunkline/engine-embedded';
-import { describeUnless, itUnless } from '@trunkline/testing';
+import { describeUnless, itUnless } from '@trunkline/test-support';
 import { newClient } from '../cluster/recorder.js';
 
 const BROKER = resolve('apps/broker/bin/trunkline-broker.js');

@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { freePort, until } from '@trunkline/testing';
+import { freePort, until } from '@trunkline/test-support';
 import { type Containers, type Environment, imageEnvironment, instruction } from './manifests.js';
 
 const BIN = resolve('apps/broker/bin/trunkline-broker.js');

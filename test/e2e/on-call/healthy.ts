@@ -15,7 +15,7 @@ import {
   schema,
   topic,
 } from '@trunkline/nest';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { z } from 'zod';
 import { handler } from '../../integration/health/scene.js';
 import { SPEED } from './prometheus.js';

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Reject, Respond, Schedule, Subscribe, Work, call, every, fixed, json, queue, topic } from '@trunkline/nest';
 import { PostgresOutbox, handleConnectionErrors, pgTransactions } from '@trunkline/postgres';
-import { startPostgres, until } from '@trunkline/testing';
+import { startPostgres, until } from '@trunkline/test-support';
 import pg from 'pg';
 import { handler } from '../../integration/health/scene.js';
 import { operatorOf } from '../../integration/health/servers.js';

@@ -4,7 +4,7 @@ import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Bus, type Message, RetryLater, Schedule, Work, every, json, queue, topic } from '@trunkline/nest';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { handler } from '../../integration/health/scene.js';
 import { type Values, testRules, withLabel } from './promtool.js';
 import { type Engine, Stage } from './stage.js';

@@ -7,7 +7,7 @@ import type { Type } from '@nestjs/common';
 import { Test } from '@nestjs/testing';
 import { silentLogger } from '@trunkline/kernel';
 import { Bus, TrunklineModule } from '@trunkline/nest';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { Registry } from 'prom-client';
 import type { Overview } from '../../../libs/console/src/overview/api-types.js';
 import { type Server, startServer } from '../../integration/health/servers.js';

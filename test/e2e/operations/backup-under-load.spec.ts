@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { json, queue } from '@trunkline/bus';
-import { S3Server, freePort, startBrokerProcess, startProcess, until } from '@trunkline/testing';
+import { S3Server, freePort, startBrokerProcess, startProcess, until } from '@trunkline/test-support';
 import { CommandLine } from '../command.js';
 import { RecoveryApp } from '../recovery-app.js';
 import { type Connection, afterTest, connect, scratch } from '../backup/fixture.js';

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { type Bus, cron, json, queue, topic } from '@trunkline/bus';
-import { startBrokerProcess, until } from '@trunkline/testing';
+import { startBrokerProcess, until } from '@trunkline/test-support';
 import { afterTest, connect, scratch } from '../backup/fixture.js';
 import { expectWholeTransfers, repeat, startBus, startTransfers } from '../backup/load.js';
 import { CommandLine } from '../command.js';

@@ -1,7 +1,7 @@
 import { rmSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import type { Admin } from '@trunkline/client';
-import { startBrokerProcess, until } from '@trunkline/testing';
+import type { Admin } from '@trunkline/kafka-client';
+import { startBrokerProcess, until } from '@trunkline/test-support';
 import { newClient } from '../cluster/recorder.js';
 import { Nodes } from './nodes.js';
 

@@ -1,5 +1,5 @@
 import { type SpawnSyncReturns, spawnSync } from 'node:child_process';
-import { freePort } from '@trunkline/testing';
+import { freePort } from '@trunkline/test-support';
 import { CommandLine } from '../command.js';
 import { BROKER_BIN, NodeProcesses, type Settings, votersOf } from '../node-processes.js';
 

@@ -1,7 +1,7 @@
 import type { ChildProcess } from 'node:child_process';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import type { Admin, KafkaClient } from '@trunkline/client';
-import { until } from '@trunkline/testing';
+import type { Admin, KafkaClient } from '@trunkline/kafka-client';
+import { until } from '@trunkline/test-support';
 import { findAnomalies } from '../cluster/checker.js';
 import { History } from '../cluster/history.js';
 import { Recorder, newClient, readAll } from '../cluster/recorder.js';

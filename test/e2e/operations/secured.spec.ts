@@ -1,7 +1,7 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { startBrokerProcess, until } from '@trunkline/testing';
+import { startBrokerProcess, until } from '@trunkline/test-support';
 import { TestCli } from '../../../apps/cli/src/in-process.js';
 import { Nodes } from './nodes.js';
 import { Shop } from './shop.js';

@@ -1,6 +1,6 @@
 import { appendFileSync, closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type TestProcess, until } from '@trunkline/testing';
+import { type TestProcess, until } from '@trunkline/test-support';
 
 /** A line that `app.mjs` or a spec has written. An id starts with its pattern and key, as in `job-a-…`. */
 export interface Entry {

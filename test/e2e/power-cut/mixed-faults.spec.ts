@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it } from '@jest/globals';
-import { describeUnless, itUnless, startProcess, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, itUnless, startProcess, whyLeftOut } from '@trunkline/test-support';
 import { LOG_WORKLOAD_SETTINGS } from '../cluster/log-workloads.js';
 import { networkUnavailableReason } from '../cluster/network/network.js';
 import { NetworkedNodes } from '../cluster/network/networked-nodes.js';

@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import type { Network } from '../cluster/network/network.js';
 import type { RandomInt } from '../cluster/random.js';
 import { newClient } from '../cluster/recorder.js';

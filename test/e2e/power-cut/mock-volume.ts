@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { volumesUnavailableReason } from '../cluster/volume.js';
 
 export type FileSystem = 'ext4' | 'xfs';

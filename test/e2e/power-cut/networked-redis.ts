@@ -1,4 +1,4 @@
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { Network } from '../cluster/network/network.js';
 import { NodeProcesses } from '../node-processes.js';
 import { startRepairing } from './systems.js';

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it } from '@jest/globals';
-import { type TestProcess, describeUnless, itUnless, startProcess, until, whyLeftOut } from '@trunkline/testing';
+import { type TestProcess, describeUnless, itUnless, startProcess, until, whyLeftOut } from '@trunkline/test-support';
 import { seededRandom } from '../cluster/random.js';
 import { useCleanups } from './cleanups.js';
 import { Journal, findAnomalies } from './journal.js';

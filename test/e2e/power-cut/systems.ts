@@ -1,6 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
-import { freePort, startRedis } from '@trunkline/testing';
+import { freePort, startRedis } from '@trunkline/test-support';
 import { NodeProcesses, type Settings, THREE_REPLICAS, votersOf } from '../node-processes.js';
 
 /** The servers of an app, each with its data in one of the given folders. */

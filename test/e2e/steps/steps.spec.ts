@@ -3,7 +3,14 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
-import { type TestProcess, freePort, startBrokerProcess, startProcess, startRedis, until } from '@trunkline/testing';
+import {
+  type TestProcess,
+  freePort,
+  startBrokerProcess,
+  startProcess,
+  startRedis,
+  until,
+} from '@trunkline/test-support';
 
 jest.setTimeout(600_000);
 

@@ -11,7 +11,14 @@ import { Bus, type Topic, json, topic, versioned } from '@trunkline/bus';
 import { kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { type TestProcess, freePort, startBrokerProcess, startProcess, startRedis, until } from '@trunkline/testing';
+import {
+  type TestProcess,
+  freePort,
+  startBrokerProcess,
+  startProcess,
+  startRedis,
+  until,
+} from '@trunkline/test-support';
 
 const WAIT_MS = 120_000;
 const CUSTOMERS = { acme: ['acme-crm', 'acme-chat'], globex: ['globex-erp'] };

@@ -8,7 +8,7 @@ import {
   batchesIn,
   headersAt,
   validateProduced,
-} from '@trunkline/records';
+} from '@trunkline/kafka-records';
 import { mutateBatch } from '../mutate-bytes.js';
 import { type Round, unlessRejected } from '../round.js';
 import { validBatch } from '../valid-batches.js';

@@ -7,8 +7,8 @@ import {
   isCallBatch,
   readToClient,
   writeToBroker,
-} from '@trunkline/calls';
-import { FRAME_SIZE_BYTES, OpenCalls } from '@trunkline/protocol';
+} from '@trunkline/call-router';
+import { FRAME_SIZE_BYTES, OpenCalls } from '@trunkline/kafka-protocol';
 import { FuzzedBroker } from '../fuzzed-broker.js';
 import { framed, mutateBytes } from '../mutate-bytes.js';
 import { RawConnection, requestFrame } from '../raw-connection.js';

@@ -1,7 +1,7 @@
 import { deepStrictEqual } from 'node:assert';
 import { concatBytes } from '@trunkline/kernel';
-import { subscribedTopics } from '@trunkline/coordinator';
-import * as protocol from '@trunkline/protocol';
+import { subscribedTopics } from '@trunkline/broker-coordinator';
+import * as protocol from '@trunkline/kafka-protocol';
 import { mutateBytes } from '../mutate-bytes.js';
 import { type Round, unlessRejected } from '../round.js';
 import { Vocabulary } from '../vocabulary.js';

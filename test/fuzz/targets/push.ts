@@ -1,7 +1,7 @@
 import { deepStrictEqual, ok } from 'node:assert';
 import { setImmediate as nextTick } from 'node:timers/promises';
 import { type AnyHandler, HANDLERS, servedVersions } from '@trunkline/broker';
-import * as apis from '@trunkline/protocol';
+import * as apis from '@trunkline/kafka-protocol';
 import { FuzzedBroker } from '../fuzzed-broker.js';
 import { framed, mutateBytes } from '../mutate-bytes.js';
 import { mutateField } from '../mutate-fields.js';

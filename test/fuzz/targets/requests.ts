@@ -2,7 +2,7 @@ import { deepStrictEqual } from 'node:assert';
 import { setImmediate as nextTick } from 'node:timers/promises';
 import { type AnyHandler, HANDLERS, servedVersions } from '@trunkline/broker';
 import { utf8 } from '@trunkline/kernel';
-import * as apis from '@trunkline/protocol';
+import * as apis from '@trunkline/kafka-protocol';
 import { PASSWORD } from '../credentials.js';
 import { FuzzedBroker } from '../fuzzed-broker.js';
 import { framed, mutateBytes } from '../mutate-bytes.js';

@@ -1,5 +1,5 @@
 import { deepStrictEqual } from 'node:assert';
-import { KafkaClient, KafkaError } from '@trunkline/client';
+import { KafkaClient, KafkaError } from '@trunkline/kafka-client';
 import { type Logger, type Network, silentLogger } from '@trunkline/kernel';
 import { SeededRandom, compression, crc32c } from '@trunkline/platform';
 import { CorruptingProxy, type Direction } from '../corrupting-proxy.js';

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, it } from '@jest/globals';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { redis } from '@trunkline/engine-redis';
 import { nodeClock } from '@trunkline/platform';
-import { describeUnless, startRedis, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, startRedis, whyLeftOut } from '@trunkline/test-support';
 import { checkSeed, seeds } from '../check-seed.js';
 import type { Environment } from '../environment.js';
 

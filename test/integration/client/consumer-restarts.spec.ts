@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { KafkaClient } from '@trunkline/client';
-import { OffsetForLeaderEpoch } from '@trunkline/protocol';
-import { until } from '@trunkline/testing';
+import { KafkaClient } from '@trunkline/kafka-client';
+import { OffsetForLeaderEpoch } from '@trunkline/kafka-protocol';
+import { until } from '@trunkline/test-support';
 import { type RestartableBroker, nodePorts, trunkline } from '../../conformance/client/brokers.js';
 import { ConsumerFixture } from '../../conformance/client/consumer-fixture.js';
 

@@ -1,6 +1,6 @@
 import { afterEach, expect, it } from '@jest/globals';
 import { ApiError, utf8 } from '@trunkline/kernel';
-import { startTestCluster, type TestCluster, until } from '@trunkline/testing';
+import { startTestCluster, type TestCluster, until } from '@trunkline/test-support';
 import type { SendRequest } from '../../../libs/broker/test/requests.js';
 import { jobsOf, TestQueue, YEAR_MS } from '../../../libs/broker/test/test-queue.js';
 

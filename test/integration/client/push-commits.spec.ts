@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { type AnyHandler, HANDLERS } from '@trunkline/broker';
 import { Bus, json, topic } from '@trunkline/bus';
-import { Fetcher, GroupMember, KafkaClient, PUSH_CONNECTION } from '@trunkline/client';
+import { Fetcher, GroupMember, KafkaClient, PUSH_CONNECTION } from '@trunkline/kafka-client';
 import { KafkaEngine } from '@trunkline/engine-kafka';
 import type { Clock } from '@trunkline/kernel';
 import { NodeNetwork, nodeClock, nodeRandom } from '@trunkline/platform';
@@ -12,8 +12,8 @@ import {
   type OffsetCommitRequest,
   OpenPush,
   errorName,
-} from '@trunkline/protocol';
-import { until } from '@trunkline/testing';
+} from '@trunkline/kafka-protocol';
+import { until } from '@trunkline/test-support';
 import { withApiVersions } from '../../../libs/broker/src/handlers/discovery/18-api-versions.js';
 import { batchOf, createTopic, produce } from '../../wire/data-fixture.js';
 import { pushBrokers } from '../../wire/push-fixture.js';

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
-import { KafkaClient } from '@trunkline/client';
+import { KafkaClient } from '@trunkline/kafka-client';
 import type { Network } from '@trunkline/kernel';
-import { ApiVersions, EXTENSION_SOFTWARE_NAME } from '@trunkline/protocol';
-import { type TestCluster, startTestCluster, until } from '@trunkline/testing';
+import { ApiVersions, EXTENSION_SOFTWARE_NAME } from '@trunkline/kafka-protocol';
+import { type TestCluster, startTestCluster, until } from '@trunkline/test-support';
 import { nodePorts } from '../../conformance/client/brokers.js';
 
 const SOFTWARE = { clientSoftwareName: EXTENSION_SOFTWARE_NAME, clientSoftwareVersion: 'test' };

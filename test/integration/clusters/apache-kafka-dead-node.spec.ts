@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { Bus, json, queue } from '@trunkline/bus';
-import { KafkaClient } from '@trunkline/client';
+import { KafkaClient } from '@trunkline/kafka-client';
 import { kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import {
@@ -10,7 +10,7 @@ import {
   startApacheKafkaCluster,
   until,
   whyLeftOut,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 
 const PORT = Number(process.env['TRUNKLINE_TEST_PORT'] ?? 30_100) + 210;
 /** Less than the 60 s for which a request to the dead node would be retried. */

@@ -1,7 +1,7 @@
 import { afterAll, expect, it } from '@jest/globals';
-import { type AcknowledgeResult, KafkaClient } from '@trunkline/client';
+import { type AcknowledgeResult, KafkaClient } from '@trunkline/kafka-client';
 import { fromUtf8 } from '@trunkline/kernel';
-import { type TestCluster, startTestCluster, until } from '@trunkline/testing';
+import { type TestCluster, startTestCluster, until } from '@trunkline/test-support';
 import { nodePorts } from '../../conformance/client/brokers.js';
 import { BackgroundProducer, MIN_ISR_2, THREE_PARTITIONS } from '../../conformance/client/three-nodes-fixture.js';
 

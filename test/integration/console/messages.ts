@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { Reject } from '@trunkline/bus';
 import type { BusEngine } from '@trunkline/bus/engine';
 import { utf8 } from '@trunkline/kernel';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import type { FlowEvent } from '../../../libs/console/src/flow/api-types.js';
 import type { SearchEvent, TailEvent } from '../../../libs/console/src/messages/api-types.js';
 import type { MessageSummary, MessageView } from '../../../libs/console/src/payloads/api-types.js';

@@ -11,7 +11,7 @@ import { doubleCsrf } from 'csrf-csrf';
 import helmet from 'helmet';
 import { Bus } from 'trunkline';
 import { TrunklineConsoleModule } from 'trunkline/console';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { testPage } from '../../../libs/console/test/test-page.js';
 import { ADMITTED, Mail, type Platform, type Prepare, rejected, startApp } from './mounted-app.js';
 

@@ -1,7 +1,7 @@
 import { Bus, CallFailed, type Codec, call, fixed, json, queue, topic } from '@trunkline/bus';
 import type { BusEngine } from '@trunkline/bus/engine';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import type { FlowEvent } from '../../../libs/console/src/flow/api-types.js';
 import type { SearchEvent } from '../../../libs/console/src/messages/api-types.js';
 import { startTestConsole } from '../../../libs/console/test/console-client.js';

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Bus, type BusEngine, type BusOptions } from '@trunkline/bus';
 import { silentLogger } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { type Audit, type Item, Ledger } from './ledger.js';
 
 /** One version of an app's code. */

@@ -2,7 +2,7 @@ import { afterEach, beforeEach } from '@jest/globals';
 import type { BusEngine } from '@trunkline/bus';
 import { kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
-import { describeUnless, freePort, startRedis, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, freePort, startRedis, whyLeftOut } from '@trunkline/test-support';
 import { startTrunkline } from '../../conformance/engines/trunkline-process.js';
 import { Deployment } from './deployment.js';
 

@@ -1,7 +1,7 @@
 import type { BusEngine, ClaimedJob, JobDemand, JobWorker, OutgoingMessage, EngineQueue } from '@trunkline/bus/engine';
 import { type Link, fromUtf8, utf8 } from '@trunkline/kernel';
 import { NodeNetwork } from '@trunkline/platform';
-import { JobExchange, apiByKey } from '@trunkline/protocol';
+import { JobExchange, apiByKey } from '@trunkline/kafka-protocol';
 
 export const DEMAND: JobDemand = { count: 100, bytes: 1_000_000, perKeyMax: 1 };
 export const NEVER = new AbortController().signal;

@@ -4,7 +4,7 @@ import { kafka } from '@trunkline/engine-kafka';
 import { MemoryStore, memory } from '@trunkline/engine-memory';
 import { redis } from '@trunkline/engine-redis';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { describeUnless, freePort, startRedis, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, freePort, startRedis, whyLeftOut } from '@trunkline/test-support';
 import { startTrunkline } from '../../conformance/engines/trunkline-process.js';
 
 interface Host {

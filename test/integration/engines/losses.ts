@@ -3,7 +3,7 @@ import { Bus, type RegisteredHandler, Reject, type SubscribeOptions, type Topic,
 import type { BusEngine, EngineAdmin } from '@trunkline/bus/engine';
 import type { Clock } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { RecordingLogger, until } from '@trunkline/testing';
+import { RecordingLogger, until } from '@trunkline/test-support';
 
 export const DAY_MS = 86_400_000;
 export const WAIT_MS = 30_000;

@@ -4,7 +4,7 @@ import type { SubscriptionOptions } from '@trunkline/bus/engine';
 import { type RedisEngine, type RedisOptions, redis } from '@trunkline/engine-redis';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { RecordingLogger, type RedisServer, startRedis } from '@trunkline/testing';
+import { RecordingLogger, type RedisServer, startRedis } from '@trunkline/test-support';
 
 /** The fixture's servers have no append-only file, which makes them faster. */
 const ENGINE_OPTIONS = { partitions: 1, durability: 'none' } as const;

@@ -7,7 +7,7 @@ import { type Bus, Subscribe } from '@trunkline/nest';
 import { VirtualClock } from '@trunkline/platform';
 import { PostgresOutbox, handleConnectionErrors, pgTransactions } from '@trunkline/postgres';
 import { schemaRegistry } from '@trunkline/schema-registry';
-import { type PostgresServer, startPostgres } from '@trunkline/testing';
+import { type PostgresServer, startPostgres } from '@trunkline/test-support';
 import pg from 'pg';
 import { MockRegistry } from '../../../libs/schema-registry/test/mock-registry.js';
 import { startTcpRelay } from '../engines/outages/tcp-relay.js';

@@ -1,5 +1,5 @@
 import { Reject, queue, text, topic } from '@trunkline/bus';
-import type { AclBinding } from '@trunkline/client';
+import type { AclBinding } from '@trunkline/kafka-client';
 import { KafkaEngine } from '@trunkline/engine-kafka';
 import { utf8 } from '@trunkline/kernel';
 import { type Message, Subscribe, Work } from '@trunkline/nest';

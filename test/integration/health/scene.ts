@@ -9,7 +9,7 @@ import {
   TrunklineModule,
   type TrunklineModuleOptions,
 } from '@trunkline/nest';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import type { Server, ServerKind } from './servers.js';
 
 export const WAIT_MS = 60_000;

@@ -1,4 +1,4 @@
-import { JOB_LIMITS } from '@trunkline/jobs';
+import { JOB_LIMITS } from '@trunkline/job-store';
 import { ACTIONS } from './actions.js';
 import { type Environment, Fleet, type Run } from './fleet.js';
 import { scenarioOf } from './scenario.js';

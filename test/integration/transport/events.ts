@@ -8,7 +8,7 @@ import {
   Transport,
 } from '@nestjs/microservices';
 import { Reject } from '@trunkline/bus';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { lastValueFrom } from 'rxjs';
 import type { System } from './system.js';

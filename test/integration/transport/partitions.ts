@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { EventPattern, MessagePattern } from '@nestjs/microservices';
 import { wrapEngine } from '@trunkline/bus/engine';
 import { json, topic } from '@trunkline/nest';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { lastValueFrom } from 'rxjs';
 import type { System } from './system.js';
 

@@ -4,7 +4,7 @@ import { UseInterceptors, applyDecorators } from '@nestjs/common';
 import { EventPattern, MessagePattern, type RmqContext, Transport } from '@nestjs/microservices';
 import { fixed } from '@trunkline/nest';
 import type { TrunklineContext } from '@trunkline/nest/transport';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ReplaySubject, firstValueFrom, lastValueFrom, timeout } from 'rxjs';
 import type { Handler, System } from './system.js';

@@ -6,7 +6,7 @@ import { busInternals } from '@trunkline/bus/internal';
 import { Respond, call, json } from '@trunkline/nest';
 import type { TrunklineContext } from '@trunkline/nest/transport';
 import { nodeClock } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { NEVER, Subject, concat, finalize, lastValueFrom, of, range, toArray } from 'rxjs';
 import type { Handler, System } from './system.js';
 

@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { freePort } from '@trunkline/testing';
+import { freePort } from '@trunkline/test-support';
 import { Project } from '../project.js';
 import { installTools } from './tools.js';
 

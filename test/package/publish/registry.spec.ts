@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { freePort } from '@trunkline/testing';
+import { freePort } from '@trunkline/test-support';
 import { NEST_12, gettingStartedTests } from '../getting-started-suite.js';
 import { Project, tarball } from '../project.js';
 import { LoopbackRegistry } from './loopback-registry.js';

@@ -1,4 +1,4 @@
-import { FindCoordinator, OffsetCommit, OffsetFetch, errorName } from '@trunkline/protocol';
+import { FindCoordinator, OffsetCommit, OffsetFetch, errorName } from '@trunkline/kafka-protocol';
 import type { Goal } from './producer.js';
 import { NoResponseError, SimClient, type SimNode } from './node.js';
 

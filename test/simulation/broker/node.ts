@@ -1,8 +1,8 @@
 import { Broker, brokerConfig } from '@trunkline/broker';
 import type { Network } from '@trunkline/kernel';
 import { compression, crc32c } from '@trunkline/platform';
-import type { AnyApi, Decoded, Encodable } from '@trunkline/protocol';
-import { InProcessNetwork, LinkClient, SimDisk, SimRandom } from '@trunkline/testing';
+import type { AnyApi, Decoded, Encodable } from '@trunkline/kafka-protocol';
+import { InProcessNetwork, LinkClient, SimDisk, SimRandom } from '@trunkline/test-support';
 import { brokerPushConfig } from '../push/settings.js';
 import { Lifetime, type Simulator } from '../simulator.js';
 

@@ -1,7 +1,7 @@
 import { utf8 } from '@trunkline/kernel';
 import { crc32c } from '@trunkline/platform';
-import { InitProducerId, Produce, errorName } from '@trunkline/protocol';
-import { buildBatch } from '@trunkline/records';
+import { InitProducerId, Produce, errorName } from '@trunkline/kafka-protocol';
+import { buildBatch } from '@trunkline/kafka-records';
 import type { PartitionLedger } from './ledger.js';
 import { NoResponseError, SimClient, type SimNode } from './node.js';
 

@@ -1,7 +1,7 @@
 import { fromUtf8 } from '@trunkline/kernel';
 import { compression } from '@trunkline/platform';
-import { Fetch, ListOffsets, errorName } from '@trunkline/protocol';
-import { batchesIn } from '@trunkline/records';
+import { Fetch, ListOffsets, errorName } from '@trunkline/kafka-protocol';
+import { batchesIn } from '@trunkline/kafka-records';
 import type { PartitionLedger } from './ledger.js';
 import { NoResponseError, SimClient, type SimNode } from './node.js';
 

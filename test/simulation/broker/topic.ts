@@ -7,7 +7,7 @@ import {
   IncrementalAlterConfigs,
   Metadata,
   errorName,
-} from '@trunkline/protocol';
+} from '@trunkline/kafka-protocol';
 import { PartitionLedger } from './ledger.js';
 import { NoResponseError, SimClient, type SimNode } from './node.js';
 import { SimCommitter } from './committer.js';

@@ -1,4 +1,4 @@
-import { type Consumer, type KafkaClient, KafkaError, PUSH_CONNECTION, type Producer } from '@trunkline/client';
+import { type Consumer, type KafkaClient, KafkaError, PUSH_CONNECTION, type Producer } from '@trunkline/kafka-client';
 import { fromUtf8 } from '@trunkline/kernel';
 import type { History, Reading } from '../../e2e/cluster/history.js';
 import type { SimHost } from '../system/host.js';

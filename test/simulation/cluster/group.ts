@@ -1,4 +1,10 @@
-import { type Consumer, type FetchedRecord, KafkaError, type TopicPartition, rangeAssignor } from '@trunkline/client';
+import {
+  type Consumer,
+  type FetchedRecord,
+  KafkaError,
+  type TopicPartition,
+  rangeAssignor,
+} from '@trunkline/kafka-client';
 import type { History, Reading } from '../../e2e/cluster/history.js';
 import type { SimHost } from '../system/host.js';
 import { type ClusterTopic, numberIn } from './clients.js';

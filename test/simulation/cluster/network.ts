@@ -1,4 +1,4 @@
-import { SimNetwork } from '@trunkline/testing';
+import { SimNetwork } from '@trunkline/test-support';
 import { Lifetime, type Simulator } from '../simulator.js';
 
 const LATENCIES_US = [

@@ -1,8 +1,8 @@
 import { Broker, StartFault, brokerConfig } from '@trunkline/broker';
 import { type Disk, nodeId } from '@trunkline/kernel';
-import { firstDirectoryId, formatDirectory } from '@trunkline/metadata';
+import { firstDirectoryId, formatDirectory } from '@trunkline/broker-metadata';
 import { compression, crc32c } from '@trunkline/platform';
-import { LinkClient, SimDisk, type SimNetwork, SimRandom } from '@trunkline/testing';
+import { LinkClient, SimDisk, type SimNetwork, SimRandom } from '@trunkline/test-support';
 import { brokerPushConfig } from '../push/settings.js';
 import { Lifetime, type Simulator } from '../simulator.js';
 import { DATA_DIR, flipBitInActiveSegment } from '../segment-files.js';

@@ -1,8 +1,8 @@
-import { BROKER_CONFIG_DEFINITIONS, type PartitionImage } from '@trunkline/metadata';
+import { BROKER_CONFIG_DEFINITIONS, type PartitionImage } from '@trunkline/broker-metadata';
 import { compression, crc32c } from '@trunkline/platform';
-import { CreateTopics, Produce, errorName } from '@trunkline/protocol';
-import { buildBatch } from '@trunkline/records';
-import type { SimNetwork } from '@trunkline/testing';
+import { CreateTopics, Produce, errorName } from '@trunkline/kafka-protocol';
+import { buildBatch } from '@trunkline/kafka-records';
+import type { SimNetwork } from '@trunkline/test-support';
 import { Simulator } from '../simulator.js';
 import { createNetwork } from './network.js';
 import { type ClusterEnvironment, ClusterNode, PORTS, SHORT_TIMEOUTS } from './node.js';

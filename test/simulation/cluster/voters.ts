@@ -1,4 +1,4 @@
-import { type Admin, KafkaError } from '@trunkline/client';
+import { type Admin, KafkaError } from '@trunkline/kafka-client';
 import type { SimHost } from '../system/host.js';
 
 type Voter = Parameters<Admin['cluster']['addRaftVoter']>[0];

@@ -1,4 +1,4 @@
-import type { JobSetInfo } from '@trunkline/jobs';
+import type { JobSetInfo } from '@trunkline/job-store';
 
 /** An item of output, or a checkpoint. */
 export interface Mark {

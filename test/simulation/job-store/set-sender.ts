@@ -1,5 +1,5 @@
 import type { OutgoingMessage } from '@trunkline/bus/engine';
-import { INTERNAL_ID_PREFIX, JOB_HEADER, type JobSighting } from '@trunkline/jobs';
+import { INTERNAL_ID_PREFIX, JOB_HEADER, type JobSighting } from '@trunkline/job-store';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { SET_QUEUE } from './ledger.js';
 import { NEVER, PortProcess } from './port-process.js';

@@ -1,5 +1,5 @@
 import type { ClaimedJob, JobWorker } from '@trunkline/bus/engine';
-import { INTERNAL_ID_PREFIX, JOB_HEADER } from '@trunkline/jobs';
+import { INTERNAL_ID_PREFIX, JOB_HEADER } from '@trunkline/job-store';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import type { SimHost } from '../system/host.js';
 import { NEVER, PortProcess } from './port-process.js';

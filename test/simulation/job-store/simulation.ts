@@ -1,4 +1,4 @@
-import { JOB_STORE_CONFIG } from '@trunkline/metadata';
+import { JOB_STORE_CONFIG } from '@trunkline/broker-metadata';
 import { FaultInjector } from '../cluster/fault-injector.js';
 import { healthProblems } from '../cluster/health.js';
 import { createNetwork } from '../cluster/network.js';

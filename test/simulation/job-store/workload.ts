@@ -1,4 +1,4 @@
-import { JobExchange } from '@trunkline/protocol';
+import { JobExchange } from '@trunkline/kafka-protocol';
 import { recordDisconnects } from './disconnects.js';
 import { type WorkerEnvironment, disturbWorkers, isolate } from './worker-faults.js';
 import type { SimHost } from '../system/host.js';

@@ -1,8 +1,8 @@
 // Bugs in the routing of calls. See ./index.d.mts for the format.
-const ROUTER = 'libs/calls/src/router.ts';
+const ROUTER = 'libs/call-router/src/router.ts';
 const ROUTERS = 'libs/broker/src/calls/call-routers.ts';
 const SESSION = 'libs/broker/src/calls/call-session.ts';
-const ROUTE = 'libs/client/src/calls/call-route.ts';
+const ROUTE = 'libs/kafka-client/src/calls/call-route.ts';
 
 export const CALLS = [
   {

@@ -3,10 +3,10 @@ export const CLIENTS = [
   {
     name: 'takes an offset from a member that was fenced',
     source: 'KIP-848',
-    foundBy: 'libs/coordinator/src/group/commit.spec.ts',
+    foundBy: 'libs/broker-coordinator/src/group/commit.spec.ts',
     changes: [
       {
-        file: 'libs/coordinator/src/group/commit.ts',
+        file: 'libs/broker-coordinator/src/group/commit.ts',
         find: "if (generation !== group.generationOf(memberId)) return 'ILLEGAL_GENERATION';",
         replace: '',
       },

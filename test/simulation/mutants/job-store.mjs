@@ -1,8 +1,8 @@
 // Bugs in the broker's job store. See ./index.d.mts for the format.
 
-const TRANSITIONS = 'libs/jobs/src/transitions.ts';
-const HANDLES = 'libs/jobs/src/handles.ts';
-const LOADER = 'libs/jobs/src/journal/table-loader.ts';
+const TRANSITIONS = 'libs/job-store/src/transitions.ts';
+const HANDLES = 'libs/job-store/src/handles.ts';
+const LOADER = 'libs/job-store/src/journal/table-loader.ts';
 const JOURNAL = 'libs/broker/src/jobs/job-journal.ts';
 
 const mutant = (name, source, ...changes) => ({
@@ -23,7 +23,7 @@ export const JOB_STORE = [
     'a snapshot replaces the journal only once its last entry is stored',
     [JOURNAL, 'start ??= offset;', 'this.#replayFrom = start ??= offset;'],
     // Simulated queues are too small for a snapshot of several entries.
-    ['libs/jobs/src/journal/journal-writer.ts', 'const ENTRY_BYTES = 256 * 1_024;', 'const ENTRY_BYTES = 128;'],
+    ['libs/job-store/src/journal/journal-writer.ts', 'const ENTRY_BYTES = 256 * 1_024;', 'const ENTRY_BYTES = 128;'],
   ),
   mutant("the job store's retention passes a live job", 'an unfinished job is never deleted', [
     HANDLES,
@@ -46,14 +46,14 @@ export const JOB_STORE = [
     'expiresAtMs: monotonicMs',
   ]),
   mutant("the job store's new leader reverses the jobs of a key", 'the order of a key must outlast its leader', [
-    'libs/jobs/src/table/job-table.ts',
+    'libs/job-store/src/table/job-table.ts',
     'yield* sortInSteps(slots, (a, b) => order[a]! - order[b]!);',
     'slots.sort((a, b) => order[b]! - order[a]!);',
   ]),
   mutant(
     "the job store's tokens restart with each leader",
     'a fencing token must exceed those of earlier leaders',
-    ['libs/jobs/src/claim.ts', 'Math.floor(now.wallMs) * 1_000', '0'],
+    ['libs/job-store/src/claim.ts', 'Math.floor(now.wallMs) * 1_000', '0'],
     [LOADER, 'let keyedCount = 0;', 'let keyedCount = 0; table.counters.lastToken = 0;'],
   ),
   mutant('the job store starts a delayed job early', 'no job starts before its time', [
@@ -67,7 +67,7 @@ export const JOB_STORE = [
     'void range',
   ]),
   mutant('the job store ends a set twice', 'a sender repeats a seal', [
-    'libs/jobs/src/admission.ts',
+    'libs/job-store/src/admission.ts',
     "if (isSeal && (table.sets.byName.get(job.set)?.state ?? 'open') !== 'open') return 'taken';",
     "if (isSeal && table.sets.byName.get(job.set)?.state === 'ended') table.sets.byName.get(job.set).state = 'open';",
   ]),
@@ -82,13 +82,13 @@ export const JOB_STORE = [
     ['and leaves its key open', 'table.withdrawKey(slot);', ''],
   ].map(([name, ...change]) => ({
     ...mutant(`the job store revives a lease ${name}`, 'a key has the leases of one claim', [
-      'libs/jobs/src/late-leases.ts',
+      'libs/job-store/src/late-leases.ts',
       ...change,
     ]),
-    foundBy: 'libs/jobs/src/job-machine-model.slow.spec.ts',
+    foundBy: 'libs/job-store/src/job-machine-model.slow.spec.ts',
   })),
   mutant('the job store repeats output', 'a worker repeats a call whose response was lost', [
-    'libs/jobs/src/lease-writes.ts',
+    'libs/job-store/src/lease-writes.ts',
     'last?.token === token ? last.indexInLease + last.count - index : 0',
     '0',
   ]),

@@ -1,6 +1,6 @@
 // Bugs in the push path. See ./index.d.mts for the format.
 const SUBSCRIBED_FETCH = 'libs/broker/src/fetch/subscribed-fetch.ts';
-const FETCHER = 'libs/client/src/consumer/fetcher.ts';
+const FETCHER = 'libs/kafka-client/src/consumer/fetcher.ts';
 const PUSH_SESSION = 'libs/broker/src/server/push/push-session.ts';
 const ADVANCE = 'read.of.fetchOffset = read.nextOffset;';
 
@@ -41,7 +41,7 @@ export const PUSH = [
     foundBy: 'cluster',
     changes: [
       {
-        file: 'libs/client/src/consumer/fetch/leader-fetches.ts',
+        file: 'libs/kafka-client/src/consumer/fetch/leader-fetches.ts',
         find: 'else if (state.fetch === undefined) isIncomplete = true;',
         replace: '',
       },

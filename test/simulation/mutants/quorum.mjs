@@ -6,7 +6,7 @@ export const QUORUM = [
     foundBy: 'raft',
     changes: [
       {
-        file: 'libs/raft/src/syncer.ts',
+        file: 'libs/broker-raft/src/syncer.ts',
         find: 'await this.storage.sync();',
         replace: '',
       },
@@ -18,7 +18,7 @@ export const QUORUM = [
     foundBy: 'raft',
     changes: [
       {
-        file: 'libs/raft/src/host.ts',
+        file: 'libs/broker-raft/src/host.ts',
         find: 'if (persist !== undefined) await storage.writeHardState(persist);',
         replace: '',
       },
@@ -30,7 +30,7 @@ export const QUORUM = [
     foundBy: 'raft',
     changes: [
       {
-        file: 'libs/raft/src/votes.ts',
+        file: 'libs/broker-raft/src/votes.ts',
         find: '(votedFor !== undefined && !isSame(votedFor, candidate))',
         replace: 'false',
       },
@@ -42,7 +42,7 @@ export const QUORUM = [
     foundBy: 'raft',
     changes: [
       {
-        file: 'libs/raft/src/leader.ts',
+        file: 'libs/broker-raft/src/leader.ts',
         find: 'if (end <= this.#startOffset || !',
         replace: 'if (!',
       },
@@ -54,7 +54,7 @@ export const QUORUM = [
     foundBy: 'raft',
     changes: [
       {
-        file: 'libs/raft/src/progress.ts',
+        file: 'libs/broker-raft/src/progress.ts',
         find: '? outline.stableEnd',
         replace: '? outline.endOffset',
       },
@@ -66,17 +66,17 @@ export const QUORUM = [
     foundBy: 'raft',
     changes: [
       {
-        file: 'libs/raft/src/replica.ts',
+        file: 'libs/broker-raft/src/replica.ts',
         find: 'return this.outline.stableEnd === this.outline.endOffset;',
         replace: 'return true;',
       },
       {
-        file: 'libs/raft/src/unattached.ts',
+        file: 'libs/broker-raft/src/unattached.ts',
         find: 'fetchOffset: outline.stableEnd',
         replace: 'fetchOffset: outline.endOffset',
       },
       {
-        file: 'libs/raft/src/unattached.ts',
+        file: 'libs/broker-raft/src/unattached.ts',
         find: 'outline.epochAt(outline.stableEnd - 1)',
         replace: 'outline.lastEpoch',
       },
@@ -88,7 +88,7 @@ export const QUORUM = [
     foundBy: 'raft',
     changes: [
       {
-        file: 'libs/raft/src/votes.ts',
+        file: 'libs/broker-raft/src/votes.ts',
         find: '!outline.isUpToDate(lastOffset, lastOffsetEpoch)',
         replace: 'false',
       },
@@ -100,7 +100,7 @@ export const QUORUM = [
     foundBy: 'raft',
     changes: [
       {
-        file: 'libs/raft/src/follower.ts',
+        file: 'libs/broker-raft/src/follower.ts',
         find: 'this.replica.truncateTo(target);',
         replace: 'this.replica.truncateTo(this.replica.highWatermark);',
       },
@@ -112,17 +112,17 @@ export const QUORUM = [
     foundBy: 'raft',
     changes: [
       {
-        file: 'libs/raft/src/log-outline.ts',
+        file: 'libs/broker-raft/src/log-outline.ts',
         find: 'return this.#voters.at(-1)!.set;',
         replace: 'return (this.#voters.findLast(({ offset }) => offset < this.committed) ?? this.#voters[0]!).set;',
       },
       {
-        file: 'libs/raft/src/log-outline.ts',
+        file: 'libs/broker-raft/src/log-outline.ts',
         find: '  #startOffset: Offset;',
         replace: '  committed = 0 as Offset;\n  #startOffset: Offset;',
       },
       {
-        file: 'libs/raft/src/replica.ts',
+        file: 'libs/broker-raft/src/replica.ts',
         find: 'this.#highWatermark = highWatermark;',
         replace: 'this.#highWatermark = this.outline.committed = highWatermark;',
       },
@@ -134,12 +134,12 @@ export const QUORUM = [
     foundBy: 'raft',
     changes: [
       {
-        file: 'libs/raft/src/membership.ts',
+        file: 'libs/broker-raft/src/membership.ts',
         find: "if (this.#pending !== undefined) return 'another",
         replace: "if (this.#pending === null) return 'another",
       },
       {
-        file: 'libs/raft/src/membership.ts',
+        file: 'libs/broker-raft/src/membership.ts',
         find: 'return outline.votersOffset >= highWatermark ?',
         replace: 'return outline.votersOffset < highWatermark - 1e9 ?',
       },
@@ -151,12 +151,12 @@ export const QUORUM = [
     foundBy: 'raft',
     changes: [
       {
-        file: 'libs/raft/src/membership.ts',
+        file: 'libs/broker-raft/src/membership.ts',
         find: 'if (!this.isReady())',
         replace: 'if (this.#pending === null)',
       },
       {
-        file: 'libs/raft/src/membership.ts',
+        file: 'libs/broker-raft/src/membership.ts',
         find: 'return outline.votersOffset >= highWatermark ?',
         replace: 'return outline.votersOffset < highWatermark - 1e9 ?',
       },
@@ -168,7 +168,7 @@ export const QUORUM = [
     foundBy: 'raft',
     changes: [
       {
-        file: 'libs/raft/src/log-outline.ts',
+        file: 'libs/broker-raft/src/log-outline.ts',
         find: 'at === 0 || offset < endOffset',
         replace: 'at === 0 || offset < endOffset + 1e9',
       },
@@ -180,7 +180,7 @@ export const QUORUM = [
     foundBy: 'raft',
     changes: [
       {
-        file: 'libs/raft/src/raft.ts',
+        file: 'libs/broker-raft/src/raft.ts',
         find: 'outline.votersAt(endOffset).toArray()',
         replace: 'outline.voters.toArray()',
       },
@@ -192,7 +192,7 @@ export const QUORUM = [
     foundBy: 'raft',
     changes: [
       {
-        file: 'libs/raft/src/voters.ts',
+        file: 'libs/broker-raft/src/voters.ts',
         find: 'left.id === right.id && left.directoryId === right.directoryId',
         replace: 'left.id === right.id',
       },
@@ -204,7 +204,7 @@ export const QUORUM = [
     foundBy: 'raft',
     changes: [
       {
-        file: 'libs/raft/src/replica.ts',
+        file: 'libs/broker-raft/src/replica.ts',
         find: 'return this.#hard.mayHaveForgotten && ',
         replace: 'return false && ',
       },
@@ -216,7 +216,7 @@ export const QUORUM = [
     foundBy: 'raft',
     changes: [
       {
-        file: 'libs/raft/src/votes.ts',
+        file: 'libs/broker-raft/src/votes.ts',
         find: 'hard.needsRepair || ',
         replace: '',
       },
@@ -228,7 +228,7 @@ export const QUORUM = [
     foundBy: 'raft',
     changes: [
       {
-        file: 'libs/raft/src/requests.ts',
+        file: 'libs/broker-raft/src/requests.ts',
         find: "if (request.currentLeaderEpoch < epoch) return reject('FENCED_LEADER_EPOCH');",
         replace: '',
       },
@@ -240,12 +240,12 @@ export const QUORUM = [
     foundBy: 'raft',
     changes: [
       {
-        file: 'libs/raft/src/raft.ts',
+        file: 'libs/broker-raft/src/raft.ts',
         find: "if (response.api === 'vote' && response.voteGranted && leaderEpoch === epoch) return false;",
         replace: '',
       },
       {
-        file: 'libs/raft/src/raft.ts',
+        file: 'libs/broker-raft/src/raft.ts',
         find: 'if (leaderEpoch === epoch && this.#hasLost(leaderId) && to.id !== leaderId) return false;',
         replace: '',
       },
@@ -254,10 +254,10 @@ export const QUORUM = [
   {
     name: 'does not run for election after appending its own removal',
     source: "Ongaro's thesis, 4.2.2",
-    foundBy: 'libs/raft/src/voters.spec.ts',
+    foundBy: 'libs/broker-raft/src/voters.spec.ts',
     changes: [
       {
-        file: 'libs/raft/src/replica.ts',
+        file: 'libs/broker-raft/src/replica.ts',
         find: '(outline.votersOffset >= this.#highWatermark && outline.earlierVoters?.has(this.self) === true)',
         replace: 'false',
       },
@@ -269,7 +269,7 @@ export const QUORUM = [
     foundBy: 'raft',
     changes: [
       {
-        file: 'libs/raft/src/progress.ts',
+        file: 'libs/broker-raft/src/progress.ts',
         find: 'ends.sort(',
         replace: 'if (!outline.voters.has(self)) ends.push(outline.stableEnd);\n    ends.sort(',
       },

@@ -64,8 +64,10 @@ export const RECOVERY = [
   {
     name: 'a slow member expires although it is connected',
     source: 'a connected member keeps its partitions for leaseMs',
-    foundBy: 'libs/coordinator/src/group/member-lease.spec.ts',
-    changes: [{ file: 'libs/coordinator/src/group/membership.ts', find: 'lease.isConnected()', replace: 'false' }],
+    foundBy: 'libs/broker-coordinator/src/group/member-lease.spec.ts',
+    changes: [
+      { file: 'libs/broker-coordinator/src/group/membership.ts', find: 'lease.isConnected()', replace: 'false' },
+    ],
   },
   {
     name: 'a slow member trusts a response from before its stall',
@@ -97,7 +99,7 @@ export const RECOVERY = [
     foundBy: 'system',
     changes: [
       {
-        file: 'libs/log/src/segment/segment-read.ts',
+        file: 'libs/broker-log/src/segment/segment-read.ts',
         find: '!batch.checksumHolds(this.rules.crc32c)',
         replace: 'false',
       },
@@ -106,10 +108,10 @@ export const RECOVERY = [
   {
     name: 'reads trust the base offset of a batch',
     source: 'the checksum of a batch does not cover its base offset',
-    foundBy: 'libs/log/src/compaction/compaction.spec.ts',
+    foundBy: 'libs/broker-log/src/compaction/compaction.spec.ts',
     changes: [
       {
-        file: 'libs/log/src/segment/segment-read.ts',
+        file: 'libs/broker-log/src/segment/segment-read.ts',
         find: 'let error = this.#headerError(bytes, at);',
         replace: 'let error;',
       },
@@ -121,7 +123,7 @@ export const RECOVERY = [
     foundBy: 'cluster',
     changes: [
       {
-        file: 'libs/log/src/segment/segment-read.ts',
+        file: 'libs/broker-log/src/segment/segment-read.ts',
         find: 'error = this.#contentError(bytes, at);',
         replace: '',
       },
@@ -147,7 +149,7 @@ export const RECOVERY = [
     stride: 2,
     changes: [
       {
-        file: 'libs/metadata/src/controller/partitions/partition-change-set.ts',
+        file: 'libs/broker-metadata/src/controller/partitions/partition-change-set.ts',
         find: 'comparesLogs: true,',
         replace: '',
       },

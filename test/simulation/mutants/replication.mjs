@@ -68,10 +68,10 @@ export const REPLICATION = [
   {
     name: 'the controller adds a replica with a stale broker epoch to the ISR',
     source: 'KIP-903',
-    foundBy: 'libs/metadata/src/controller/partitions/alter-partition.spec.ts',
+    foundBy: 'libs/broker-metadata/src/controller/partitions/alter-partition.spec.ts',
     changes: [
       {
-        file: 'libs/metadata/src/controller/partitions/alter-partition.ts',
+        file: 'libs/broker-metadata/src/controller/partitions/alter-partition.ts',
         find: 'brokerEpoch === -1n || brokerEpoch === broker.epoch',
         replace: 'brokerEpoch <= broker.epoch',
       },
@@ -120,7 +120,7 @@ export const REPLICATION = [
     foundBy: 'partitions',
     changes: [
       {
-        file: 'libs/metadata/src/controller/partitions/partition-changes.ts',
+        file: 'libs/broker-metadata/src/controller/partitions/partition-changes.ts',
         find: 'const eligible = isr.length > 0 ? isr : elr;',
         replace: 'const eligible = replicas;',
       },
@@ -132,7 +132,7 @@ export const REPLICATION = [
     foundBy: 'partitions',
     changes: [
       {
-        file: 'libs/metadata/src/controller/partitions/partition-changes.ts',
+        file: 'libs/broker-metadata/src/controller/partitions/partition-changes.ts',
         find: 'const unclean = update.unclean ?? NO_BROKERS;',
         replace: 'const unclean = NO_BROKERS;',
       },

@@ -6,12 +6,12 @@ export const STORAGE = [
     foundBy: 'broker',
     changes: [
       {
-        file: 'libs/log/src/partition/log-writer.ts',
+        file: 'libs/broker-log/src/partition/log-writer.ts',
         find: 'for (const segment of segments) await segment.sync();',
         replace: 'segments.length = 0;',
       },
       {
-        file: 'libs/log/src/segment/segment.ts',
+        file: 'libs/broker-log/src/segment/segment.ts',
         find: '.then(() => file.sync())',
         replace: '',
       },
@@ -23,7 +23,7 @@ export const STORAGE = [
     foundBy: 'broker',
     changes: [
       {
-        file: 'libs/metadata/src/storage/disk-metadata-log.ts',
+        file: 'libs/broker-metadata/src/storage/disk-metadata-log.ts',
         find: 'await file.write(this.#endByte, [bytes]);\n      await file.sync();',
         replace: 'await file.write(this.#endByte, [bytes]);',
       },
@@ -32,10 +32,10 @@ export const STORAGE = [
   {
     name: 'acknowledges metadata of a quorum before fdatasync',
     source: 'only synced data counts towards a commit',
-    foundBy: 'libs/metadata/src/quorum/disk-raft-storage.model.slow.spec.ts',
+    foundBy: 'libs/broker-metadata/src/quorum/disk-raft-storage.model.slow.spec.ts',
     changes: [
       {
-        file: 'libs/metadata/src/quorum/disk-raft-storage.ts',
+        file: 'libs/broker-metadata/src/quorum/disk-raft-storage.ts',
         find: 'return this.#segments.sync();',
         replace: 'return Promise.resolve();',
       },
@@ -47,12 +47,12 @@ export const STORAGE = [
     foundBy: 'broker',
     changes: [
       {
-        file: 'libs/log/src/segment/segment.ts',
+        file: 'libs/broker-log/src/segment/segment.ts',
         find: 'await this.disk.syncDir(this.dir);',
         replace: '',
       },
       {
-        file: 'libs/log/src/segment/written-marker.ts',
+        file: 'libs/broker-log/src/segment/written-marker.ts',
         find: 'await this.disk.syncDir(this.dir);',
         replace: '',
       },
@@ -61,10 +61,10 @@ export const STORAGE = [
   {
     name: 'starts a segment before the padding of the previous one is trimmed',
     source: 'only the last segment ends in zeros',
-    foundBy: 'libs/log/src/segment/padding.spec.ts',
+    foundBy: 'libs/broker-log/src/segment/padding.spec.ts',
     changes: [
       {
-        file: 'libs/log/src/segment/segment-chain.ts',
+        file: 'libs/broker-log/src/segment/segment-chain.ts',
         find: 'before.isPadded ? writer.trim(before) : undefined',
         replace: 'undefined',
       },
@@ -74,7 +74,7 @@ export const STORAGE = [
     name: 'trims padding without fdatasync',
     source: 'only the last segment ends in zeros',
     foundBy: 'broker',
-    changes: [{ file: 'libs/log/src/segment/padding.ts', find: 'await file.sync();', replace: '' }],
+    changes: [{ file: 'libs/broker-log/src/segment/padding.ts', find: 'await file.sync();', replace: '' }],
   },
   {
     name: 'does not sync the parent of a new log',
@@ -82,7 +82,7 @@ export const STORAGE = [
     foundBy: 'broker',
     changes: [
       {
-        file: 'libs/log/src/recovery/log-loader.ts',
+        file: 'libs/broker-log/src/recovery/log-loader.ts',
         find: 'await disk.syncDir(parentOf(this.#dir));',
         replace: '',
       },
@@ -94,7 +94,7 @@ export const STORAGE = [
     foundBy: 'broker',
     changes: [
       {
-        file: 'libs/log/src/files/checkpoint-file.ts',
+        file: 'libs/broker-log/src/files/checkpoint-file.ts',
         find: 'await file.write(0, [bytes]);\n    await file.sync();',
         replace: 'await file.write(0, [bytes]);',
       },
@@ -106,7 +106,7 @@ export const STORAGE = [
     foundBy: 'broker',
     changes: [
       {
-        file: 'libs/log/src/recovery/recovery.ts',
+        file: 'libs/broker-log/src/recovery/recovery.ts',
         find: 'const fileBytes = segment.sizeBytes;',
         replace: 'const fileBytes = Math.max(0, segment.sizeBytes - 1);',
       },
@@ -115,10 +115,10 @@ export const STORAGE = [
   {
     name: 'takes a wrong checksum for a torn tail',
     source: 'NATS #7549',
-    foundBy: 'libs/log/src/recovery/recovery.spec.ts',
+    foundBy: 'libs/broker-log/src/recovery/recovery.spec.ts',
     changes: [
       {
-        file: 'libs/log/src/recovery/recovery.ts',
+        file: 'libs/broker-log/src/recovery/recovery.ts',
         find: 'return hasLostSector(bytes.subarray(0, validAt), position, nextOffset);',
         replace: 'return true;',
       },
@@ -130,7 +130,7 @@ export const STORAGE = [
     foundBy: 'broker',
     changes: [
       {
-        file: 'libs/log/src/segment/segment.ts',
+        file: 'libs/broker-log/src/segment/segment.ts',
         find: 'await file.write(at, [await file.read(at, Math.min(READ_CHUNK_BYTES, this.sizeBytes - at))]);',
         replace: '',
       },
@@ -154,7 +154,7 @@ export const STORAGE = [
     foundBy: 'broker',
     changes: [
       {
-        file: 'libs/log/src/producers/producer-state.ts',
+        file: 'libs/broker-log/src/producers/producer-state.ts',
         find: 'RETAINED_BATCHES = 5;',
         replace: 'RETAINED_BATCHES = 1;',
       },

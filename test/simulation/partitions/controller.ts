@@ -7,15 +7,15 @@ import {
   type LoadedImage,
   type MetadataRecord,
   stepImage,
-} from '@trunkline/metadata';
+} from '@trunkline/broker-metadata';
 import {
   AlterPartition,
   type AlterPartitionRequest,
   type AlterPartitionResponse,
   type AnyApi,
   errorCode,
-} from '@trunkline/protocol';
-import { SimRandom } from '@trunkline/testing';
+} from '@trunkline/kafka-protocol';
+import { SimRandom } from '@trunkline/test-support';
 import { Lifetime, type Simulator } from '../simulator.js';
 import { CONTROLLER, type Endpoint } from './links.js';
 

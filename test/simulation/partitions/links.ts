@@ -14,7 +14,7 @@ import {
   decodeResponse,
   encodeRequest,
   encodeResponse,
-} from '@trunkline/protocol';
+} from '@trunkline/kafka-protocol';
 import type { Lifetime, Simulator } from '../simulator.js';
 
 /** The controller's ID on the simulated network. */

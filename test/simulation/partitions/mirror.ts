@@ -1,6 +1,6 @@
 import type { Offset } from '@trunkline/kernel';
-import type { Log } from '@trunkline/log';
-import { batchesIn, RecordBatch } from '@trunkline/records';
+import type { Log } from '@trunkline/broker-log';
+import { batchesIn, RecordBatch } from '@trunkline/kafka-records';
 
 /** An in-memory copy of a log's batch identities, so that checks need no disk reads. */
 export class LogMirror {

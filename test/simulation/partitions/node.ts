@@ -12,11 +12,11 @@ import {
   BrokerMetrics,
 } from '@trunkline/broker';
 import { type NodeId, offset, type Uuid } from '@trunkline/kernel';
-import { type Log, LogManager } from '@trunkline/log';
-import { emptyImage, type LoadedImage, stepImage, SUPPORTED_FEATURES, fullDelta } from '@trunkline/metadata';
+import { type Log, LogManager } from '@trunkline/broker-log';
+import { emptyImage, type LoadedImage, stepImage, SUPPORTED_FEATURES, fullDelta } from '@trunkline/broker-metadata';
 import { compression, crc32c } from '@trunkline/platform';
-import type { AnyApi } from '@trunkline/protocol';
-import { SimDisk, SimRandom } from '@trunkline/testing';
+import type { AnyApi } from '@trunkline/kafka-protocol';
+import { SimDisk, SimRandom } from '@trunkline/test-support';
 import { Lifetime, type Simulator } from '../simulator.js';
 import type { SimController } from './controller.js';
 import { CONTROLLER, type Endpoint, type SimLinks } from './links.js';

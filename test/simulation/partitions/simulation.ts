@@ -1,7 +1,7 @@
 import { type NodeId, nodeId, offset, utf8, fromUtf8, type Uuid } from '@trunkline/kernel';
 import { compression, crc32c } from '@trunkline/platform';
-import { type AnyApi, Fetch, Produce, type FetchResponse, type ProduceResponse } from '@trunkline/protocol';
-import { batchesIn, buildBatch } from '@trunkline/records';
+import { type AnyApi, Fetch, Produce, type FetchResponse, type ProduceResponse } from '@trunkline/kafka-protocol';
+import { batchesIn, buildBatch } from '@trunkline/kafka-records';
 import { Simulator } from '../simulator.js';
 import { SimController } from './controller.js';
 import { History } from './history.js';

@@ -1,5 +1,5 @@
-import { GroupMember, type KafkaClient, KafkaError } from '@trunkline/client';
-import { OffsetCommit } from '@trunkline/protocol';
+import { GroupMember, type KafkaClient, KafkaError } from '@trunkline/kafka-client';
+import { OffsetCommit } from '@trunkline/kafka-protocol';
 import type { SimHost } from '../system/host.js';
 
 const GROUP = 'committer';

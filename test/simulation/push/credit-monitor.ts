@@ -1,4 +1,4 @@
-import { FRAME_SIZE_BYTES } from '@trunkline/protocol';
+import { FRAME_SIZE_BYTES } from '@trunkline/kafka-protocol';
 import type { Findings } from './findings.js';
 
 /** Follows the credit of one subscription on the wire. Credit that is in flight counts, so the broker never has more. */

@@ -1,6 +1,6 @@
 // Which processes use the push path. The choices come from hashes, so they do not consume a run's random numbers.
 import { crc32 } from 'node:zlib';
-import { SimRandom } from '@trunkline/testing';
+import { SimRandom } from '@trunkline/test-support';
 
 const CLIENTS_PERCENT = 75;
 const BROKERS_PERCENT = 80;

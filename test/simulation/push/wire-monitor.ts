@@ -1,4 +1,4 @@
-import { isCallBatch } from '@trunkline/calls';
+import { isCallBatch } from '@trunkline/call-router';
 import type { Link, Network } from '@trunkline/kernel';
 import {
   ApiVersions,
@@ -15,8 +15,8 @@ import {
   decodeRequestHeader,
   decodeResponse,
   errorName,
-} from '@trunkline/protocol';
-import { ReceivedFrames } from '../../../libs/testing/src/broker/received-frames.js';
+} from '@trunkline/kafka-protocol';
+import { ReceivedFrames } from '../../../libs/test-support/src/broker/received-frames.js';
 import type { Simulator } from '../simulator.js';
 import { CreditMonitor } from './credit-monitor.js';
 import { Findings } from './findings.js';

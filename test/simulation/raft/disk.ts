@@ -9,8 +9,8 @@ import {
   type SnapshotPiece,
   type StoredRaft,
   type Voter,
-} from '@trunkline/raft';
-import type { SimRandom } from '@trunkline/testing';
+} from '@trunkline/broker-raft';
+import type { SimRandom } from '@trunkline/test-support';
 
 /** The state of the replicated state machine, as stored in a snapshot. */
 export interface MachineState {

@@ -5,7 +5,7 @@ import {
   type RaftResponse,
   type RaftStatus,
   type Voter,
-} from '@trunkline/raft';
+} from '@trunkline/broker-raft';
 import type { RaftDisk, MachineState } from './disk.js';
 import { chainedHash, type RaftSimNode, type StateMachineObserver } from './node.js';
 

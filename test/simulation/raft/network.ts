@@ -1,5 +1,5 @@
 import type { NodeId } from '@trunkline/kernel';
-import type { Peer, RaftRequest, RaftResponse, RaftTransport, Unanswered } from '@trunkline/raft';
+import type { Peer, RaftRequest, RaftResponse, RaftTransport, Unanswered } from '@trunkline/broker-raft';
 import type { Lifetime, Simulator } from '../simulator.js';
 import type { RaftSimNode } from './node.js';
 

@@ -11,7 +11,7 @@ import {
   type SnapshotId,
   type Voter,
   raftConfig,
-} from '@trunkline/raft';
+} from '@trunkline/broker-raft';
 import { Lifetime, type Simulator } from '../simulator.js';
 import { RaftDisk, RaftDiskStorage, type MachineState } from './disk.js';
 import type { RaftNetwork } from './network.js';

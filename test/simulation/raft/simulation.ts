@@ -1,5 +1,5 @@
 import { fromUtf8, nodeId, utf8, type Epoch, type Uuid } from '@trunkline/kernel';
-import type { RaftRequest, Voter } from '@trunkline/raft';
+import type { RaftRequest, Voter } from '@trunkline/broker-raft';
 import { Lifetime, Simulator } from '../simulator.js';
 import { VoterAdmin } from './voter-admin.js';
 import type { RaftDisk } from './disk.js';

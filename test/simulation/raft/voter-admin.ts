@@ -1,4 +1,4 @@
-import type { MembershipRequest, ReplicaKey } from '@trunkline/raft';
+import type { MembershipRequest, ReplicaKey } from '@trunkline/broker-raft';
 import { Lifetime, type Simulator } from '../simulator.js';
 import type { RaftSimNode } from './node.js';
 

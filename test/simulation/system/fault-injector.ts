@@ -1,4 +1,4 @@
-import type { SimNetwork } from '@trunkline/testing';
+import type { SimNetwork } from '@trunkline/test-support';
 import type { SimNode } from '../broker/node.js';
 import { Lifetime, type Simulator } from '../simulator.js';
 import { BROKER, type SimHost } from './host.js';

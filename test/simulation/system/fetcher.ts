@@ -1,4 +1,4 @@
-import { type FetchedPartition, Fetcher, type KafkaClient } from '@trunkline/client';
+import { type FetchedPartition, Fetcher, type KafkaClient } from '@trunkline/kafka-client';
 import { fromUtf8 } from '@trunkline/kernel';
 import type { TopicHistory } from './history.js';
 import type { SimHost } from './host.js';

@@ -5,9 +5,9 @@ import {
   PUSH_CONNECTION,
   type Producer,
   type ProducerOptions,
-} from '@trunkline/client';
+} from '@trunkline/kafka-client';
 import { crc32c } from '@trunkline/platform';
-import { type SimNetwork, SimRandom } from '@trunkline/testing';
+import { type SimNetwork, SimRandom } from '@trunkline/test-support';
 import { clientPushConfig, clientUsesPush } from '../push/settings.js';
 import { monitorPush } from '../push/wire-monitor.js';
 import { Lifetime, type Simulator } from '../simulator.js';

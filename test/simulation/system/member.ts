@@ -5,7 +5,7 @@ import {
   KafkaError,
   cooperativeStickyAssignor,
   rangeAssignor,
-} from '@trunkline/client';
+} from '@trunkline/kafka-client';
 import type { GroupHistory } from './history.js';
 import type { SimHost } from './host.js';
 import { toSeenRecord } from './fetcher.js';

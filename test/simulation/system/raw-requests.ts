@@ -7,8 +7,8 @@ import {
   Metadata,
   OffsetFetch,
   errorName,
-} from '@trunkline/protocol';
-import { batchesIn } from '@trunkline/records';
+} from '@trunkline/kafka-protocol';
+import { batchesIn } from '@trunkline/kafka-records';
 import type { SimClient } from '../broker/node.js';
 import type { SeenRecord } from './history.js';
 import { toSeenRecord } from './fetcher.js';

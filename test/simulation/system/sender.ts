@@ -1,4 +1,4 @@
-import { KafkaError, type Producer } from '@trunkline/client';
+import { KafkaError, type Producer } from '@trunkline/kafka-client';
 import type { TopicHistory } from './history.js';
 import type { SimHost } from './host.js';
 

@@ -1,4 +1,4 @@
-import { SimNetwork } from '@trunkline/testing';
+import { SimNetwork } from '@trunkline/test-support';
 import { SimClient, SimNode } from '../broker/node.js';
 import { SimTimeoutError, Lifetime, Simulator } from '../simulator.js';
 import { TRANSACTIONS_CONFIG, hasTransactions } from '../transactions/environment.js';

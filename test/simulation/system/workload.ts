@@ -1,4 +1,4 @@
-import type { SimNetwork } from '@trunkline/testing';
+import type { SimNetwork } from '@trunkline/test-support';
 import type { SimClient, SimNode } from '../broker/node.js';
 import type { Simulator } from '../simulator.js';
 import type { SimHost } from './host.js';

@@ -1,4 +1,4 @@
-import { type Consumer, KafkaError } from '@trunkline/client';
+import { type Consumer, KafkaError } from '@trunkline/kafka-client';
 import type { SimHost } from '../system/host.js';
 import { type ScenarioContext, type TopicShape, indexesOf } from './environment.js';
 import type { TransactionLedger } from './ledger.js';

@@ -1,5 +1,5 @@
 import type { Broker } from '@trunkline/broker';
-import type { SimDisk } from '@trunkline/testing';
+import type { SimDisk } from '@trunkline/test-support';
 import type { Simulator } from '../simulator.js';
 import type { SimHost } from '../system/host.js';
 

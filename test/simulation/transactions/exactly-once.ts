@@ -1,4 +1,4 @@
-import { LinkClient } from '@trunkline/testing';
+import { LinkClient } from '@trunkline/test-support';
 import { committedOffsets } from '../system/raw-requests.js';
 import { type BrokerMachine, type TopicShape, indexesOf } from './environment.js';
 import { type StoredLog, highWatermarkOf, storedLogs } from './stored-log.js';

@@ -4,7 +4,7 @@ import {
   KafkaError,
   type TopicPartition,
   cooperativeStickyAssignor,
-} from '@trunkline/client';
+} from '@trunkline/kafka-client';
 import type { SimHost } from '../system/host.js';
 import { type RunState, type TopicShape, indexesOf } from './environment.js';
 import type { Transaction, TransactionLedger } from './ledger.js';

@@ -1,6 +1,6 @@
 import { fromUtf8 } from '@trunkline/kernel';
 import { compression } from '@trunkline/platform';
-import { RecordBatch, endTransactionMarkerOf } from '@trunkline/records';
+import { RecordBatch, endTransactionMarkerOf } from '@trunkline/kafka-records';
 import { storedBatches } from '../segment-files.js';
 import type { BrokerMachine } from './environment.js';
 

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { Producer } from '@trunkline/client';
+import type { Producer } from '@trunkline/kafka-client';
 import type { SimHost } from '../system/host.js';
 import { CommittedReader } from './committed-reader.js';
 import { type Scenario, type ScenarioContext, type TopicShape, indexesOf } from './environment.js';

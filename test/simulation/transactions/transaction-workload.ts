@@ -1,5 +1,5 @@
 import type { Broker } from '@trunkline/broker';
-import type { Admin } from '@trunkline/client';
+import type { Admin } from '@trunkline/kafka-client';
 import type { SimHost } from '../system/host.js';
 import type { Workload } from '../system/workload.js';
 import { BusScenario } from './bus-scenario.js';

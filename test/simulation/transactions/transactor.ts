@@ -1,4 +1,4 @@
-import { type KafkaClient, KafkaError, type Producer } from '@trunkline/client';
+import { type KafkaClient, KafkaError, type Producer } from '@trunkline/kafka-client';
 import type { SimHost } from '../system/host.js';
 import type { RunState } from './environment.js';
 import type { Transaction, TransactionLedger } from './ledger.js';

@@ -1,4 +1,4 @@
-import { startProcess } from '../../../libs/testing/dist/process-fixture.js';
+import { startProcess } from '../../../libs/test-support/dist/process-fixture.js';
 
 const MEMBERS = 4;
 

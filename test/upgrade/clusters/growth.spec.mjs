@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { fromUtf8 } from '@trunkline/kernel';
-import { itUnless, until } from '@trunkline/testing';
+import { itUnless, until } from '@trunkline/test-support';
 import { newClient } from '../../e2e/cluster/recorder.js';
 import { Nodes } from '../../e2e/operations/nodes.js';
 import { SourceTree, whyUnavailable } from '../release.mjs';

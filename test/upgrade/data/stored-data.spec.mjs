@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { itUnless, startPostgres, startRedis } from '@trunkline/testing';
+import { itUnless, startPostgres, startRedis } from '@trunkline/test-support';
 import { TRANSACTIONS_WORK } from '../new-features.mjs';
 import { SourceTree } from '../release.mjs';
 import { whyNoPostgres, whyNoRedis } from '../requirements.mjs';

@@ -25,7 +25,7 @@ if (existsSync(output)) throw new Error(`${output} exists; released fixtures are
 
 const release = SourceTree.released(commit);
 const scratch = mkdtempSync(join(tmpdir(), 'trunkline-fixtures-'));
-const testSupport = async (file) => import(await release.bundle(join(REPOSITORY, 'libs/testing/src', file)));
+const testSupport = async (file) => import(await release.bundle(join(REPOSITORY, 'libs/test-support/src', file)));
 try {
   const writer = await release.bundle(join(import.meta.dirname, version === 'v1' ? '' : 'additions', 'writer.mjs'));
   const writers = { 'single-node': writeBroker, cluster: writeBroker, redis: writeRedis, postgres: writePostgres };

@@ -1,6 +1,6 @@
 import { fileURLToPath } from 'node:url';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from '@jest/globals';
-import { describeUnless, freePort, itUnless, startRedis } from '@trunkline/testing';
+import { describeUnless, freePort, itUnless, startRedis } from '@trunkline/test-support';
 import { whyUnavailable } from '../release.mjs';
 import { whyNoRedis } from '../requirements.mjs';
 import { Deployment, buildVersions } from './deployment.mjs';

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { describeUnless } from '@trunkline/testing';
+import { describeUnless } from '@trunkline/test-support';
 import { whyUnavailable } from '../release.mjs';
 import { expectEveryKindToArrive, expectNothingLost } from './checks.mjs';
 import { Deployment, buildVersions } from './deployment.mjs';

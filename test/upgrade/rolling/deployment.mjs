@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import { freePort } from '@trunkline/testing';
+import { freePort } from '@trunkline/test-support';
 import { NodeProcesses } from '../../e2e/node-processes.ts';
 import { SourceTree } from '../release.mjs';
 import { waitFor } from '../wait.mjs';

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
-import { describeUnless, startRedis, startRedisCluster } from '@trunkline/testing';
+import { describeUnless, startRedis, startRedisCluster } from '@trunkline/test-support';
 import { whyUnavailable } from '../release.mjs';
 import { whyNoRedis } from '../requirements.mjs';
 import { Deployment, buildVersions } from './deployment.mjs';

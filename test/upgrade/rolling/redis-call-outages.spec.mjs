@@ -1,6 +1,6 @@
 import { fileURLToPath } from 'node:url';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
-import { describeUnless, startRedis, startRedisCluster, startRedisSentinel } from '@trunkline/testing';
+import { describeUnless, startRedis, startRedisCluster, startRedisSentinel } from '@trunkline/test-support';
 import { moveSlot } from '../../integration/engines/redis/calls/move-slot.ts';
 import { SourceTree, whyUnavailable } from '../release.mjs';
 import { whyNoRedis } from '../requirements.mjs';

@@ -1,5 +1,5 @@
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from '@jest/globals';
-import { describeUnless, freePort, itUnless, startRedis } from '@trunkline/testing';
+import { describeUnless, freePort, itUnless, startRedis } from '@trunkline/test-support';
 import { whyUnavailable } from '../release.mjs';
 import { whyNoRedis } from '../requirements.mjs';
 import { expectEveryKindToArrive, expectNothingLost } from './checks.mjs';

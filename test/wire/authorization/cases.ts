@@ -1,5 +1,5 @@
 import { ZERO_UUID } from '@trunkline/kernel';
-import * as apis from '@trunkline/protocol';
+import * as apis from '@trunkline/kafka-protocol';
 import { batchOf } from '../data-fixture.js';
 import type { FieldValues, Right } from './fixture.js';
 

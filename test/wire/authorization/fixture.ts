@@ -1,5 +1,5 @@
 import { type Uuid, utf8 } from '@trunkline/kernel';
-import { ACL_OPERATIONS, ACL_RESOURCE_TYPES, type AclOperation } from '@trunkline/metadata';
+import { ACL_OPERATIONS, ACL_RESOURCE_TYPES, type AclOperation } from '@trunkline/broker-metadata';
 import {
   type AnyApi,
   type AnyType,
@@ -9,7 +9,7 @@ import {
   SaslAuthenticate,
   SaslHandshake,
   errorName,
-} from '@trunkline/protocol';
+} from '@trunkline/kafka-protocol';
 import { type Sender, batchOf } from '../data-fixture.js';
 
 export const AUTHORIZER = { 'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer' };

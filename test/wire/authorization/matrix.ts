@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { HANDLERS, servedVersions } from '@trunkline/broker';
-import * as apis from '@trunkline/protocol';
-import { until } from '@trunkline/testing';
+import * as apis from '@trunkline/kafka-protocol';
+import { until } from '@trunkline/test-support';
 import { CASES, type Case } from './cases.js';
 import {
   type Connection,

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { ZERO_UUID } from '@trunkline/kernel';
-import * as apis from '@trunkline/protocol';
-import { until } from '@trunkline/testing';
+import * as apis from '@trunkline/kafka-protocol';
+import { until } from '@trunkline/test-support';
 import { type Sender, batchOf } from '../data-fixture.js';
 import { type SecuredBroker, acl, createAcls, errorsIn, logIn, newTopic, sendGenerated } from './fixture.js';
 

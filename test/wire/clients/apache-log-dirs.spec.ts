@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { CreateTopics, DescribeLogDirs } from '@trunkline/protocol';
+import { CreateTopics, DescribeLogDirs } from '@trunkline/kafka-protocol';
 import {
   QUICK_JAVA,
   RawClient,
@@ -13,7 +13,7 @@ import {
   startBrokerProcess,
   until,
   whyLeftOut,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 import { run } from './client-process.js';
 
 const jars = apacheKafkaJars();

@@ -10,7 +10,7 @@ import {
   freePort,
   startBrokerProcess,
   whyLeftOut,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 import { run } from './client-process.js';
 import { KafkaTools } from './kafka-tools.js';
 

@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { until, whyLeftOut } from '@trunkline/testing';
+import { until, whyLeftOut } from '@trunkline/test-support';
 
 const PROGRAMS = fileURLToPath(new URL('./programs/', import.meta.url));
 

@@ -2,7 +2,14 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
-import { type TestProcess, describeUnless, freePort, startBrokerProcess, until, whyLeftOut } from '@trunkline/testing';
+import {
+  type TestProcess,
+  describeUnless,
+  freePort,
+  startBrokerProcess,
+  until,
+  whyLeftOut,
+} from '@trunkline/test-support';
 import { CLIENTS, type ClientProgram, ConsumerProcess, run } from './client-process.js';
 
 describe('real clients on the broker app', () => {

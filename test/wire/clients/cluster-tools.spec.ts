@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { apacheKafkaJars, describeUnless, until, whyLeftOut } from '@trunkline/testing';
+import { apacheKafkaJars, describeUnless, until, whyLeftOut } from '@trunkline/test-support';
 import { type Nodes, startApacheKafkaNodes, startTrunklineNodes } from '../../e2e/cluster/nodes.js';
 import { KafkaTools } from './kafka-tools.js';
 

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect } from '@jest/globals';
 import { utf8 } from '@trunkline/kernel';
 import { NodeNetwork } from '@trunkline/platform';
-import type { BatchOptions } from '@trunkline/records';
-import { apacheKafkaJars, itUnless, type TestBroker, until, whyLeftOut } from '@trunkline/testing';
+import type { BatchOptions } from '@trunkline/kafka-records';
+import { apacheKafkaJars, itUnless, type TestBroker, until, whyLeftOut } from '@trunkline/test-support';
 import { batchOf, createTopic, fetch, produce, startDataBroker } from '../data-fixture.js';
 import { CLIENTS, ConsumerProcess } from './client-process.js';
 import { KafkaTools } from './kafka-tools.js';

@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
-import { DescribeGroups, ListOffsets, OffsetFetch } from '@trunkline/protocol';
-import { RawClient, type TestProcess, freePort, startBrokerProcess, until } from '@trunkline/testing';
+import { DescribeGroups, ListOffsets, OffsetFetch } from '@trunkline/kafka-protocol';
+import { RawClient, type TestProcess, freePort, startBrokerProcess, until } from '@trunkline/test-support';
 import { CLIENTS, ConsumerProcess, run } from './client-process.js';
 
 const PARTITIONS = 4;

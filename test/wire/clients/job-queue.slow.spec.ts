@@ -1,9 +1,16 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { KafkaClient } from '@trunkline/client';
+import { KafkaClient } from '@trunkline/kafka-client';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { crc32c, NodeNetwork } from '@trunkline/platform';
-import { buildBatch, buildEndTransactionMarker, RecordBatch } from '@trunkline/records';
-import { apacheKafkaJars, itUnless, startTestBroker, type TestBroker, until, whyLeftOut } from '@trunkline/testing';
+import { buildBatch, buildEndTransactionMarker, RecordBatch } from '@trunkline/kafka-records';
+import {
+  apacheKafkaJars,
+  itUnless,
+  startTestBroker,
+  type TestBroker,
+  until,
+  whyLeftOut,
+} from '@trunkline/test-support';
 import kafkajs from 'kafkajs';
 import { recordOf, TestQueue, YEAR_MS } from '../../../libs/broker/test/test-queue.js';
 import { nodePorts } from '../../conformance/client/brokers.js';

@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { compression, crc32c } from '@trunkline/platform';
-import { CreateTopics, DescribeConfigs, Metadata, Produce, errorName } from '@trunkline/protocol';
-import { buildBatch } from '@trunkline/records';
-import { QUICK_JAVA, RawClient, apacheKafkaJars, describeUnless, until, whyLeftOut } from '@trunkline/testing';
+import { CreateTopics, DescribeConfigs, Metadata, Produce, errorName } from '@trunkline/kafka-protocol';
+import { buildBatch } from '@trunkline/kafka-records';
+import { QUICK_JAVA, RawClient, apacheKafkaJars, describeUnless, until, whyLeftOut } from '@trunkline/test-support';
 import { type Nodes, startTrunklineNodes } from '../../e2e/cluster/nodes.js';
 import { run } from './client-process.js';
 

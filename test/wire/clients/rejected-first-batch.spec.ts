@@ -2,8 +2,8 @@ import { expect, it } from '@jest/globals';
 import { type AnyHandler, HANDLERS } from '@trunkline/broker';
 import { ApiError } from '@trunkline/kernel';
 import { NodeNetwork } from '@trunkline/platform';
-import { Produce } from '@trunkline/protocol';
-import { describeUnless, whyLeftOut } from '@trunkline/testing';
+import { Produce } from '@trunkline/kafka-protocol';
+import { describeUnless, whyLeftOut } from '@trunkline/test-support';
 import { createTopic, startDataBroker } from '../data-fixture.js';
 import { run } from './client-process.js';
 

@@ -1,9 +1,9 @@
 // Follows the runbooks in docs/security.md, with real processes and a transactional load.
 import net from 'node:net';
 import { afterEach, expect, it } from '@jest/globals';
-import { KafkaClient } from '@trunkline/client';
+import { KafkaClient } from '@trunkline/kafka-client';
 import { TlsNetwork } from '@trunkline/platform';
-import { TestAuthority, freePort, until } from '@trunkline/testing';
+import { TestAuthority, freePort, until } from '@trunkline/test-support';
 import { nodePorts } from '../../conformance/client/brokers.js';
 import { NodeProcesses, votersOf } from '../../e2e/node-processes.js';
 import { SCRAM_MODULE, scratchFiles } from '../authentication-fixture.js';

@@ -8,7 +8,7 @@ import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt';
 import { expect, it } from '@jest/globals';
 import { SchemaRegistry as OtherClient } from '@kafkajs/confluent-schema-registry';
 import { schemaRegistry } from '@trunkline/schema-registry';
-import { describeUnless, itUnless } from '@trunkline/testing';
+import { describeUnless, itUnless } from '@trunkline/test-support';
 import {
   LineMessage,
   ORDER_JSON,

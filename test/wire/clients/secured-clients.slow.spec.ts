@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { KafkaClient, type SaslOptions } from '@trunkline/client';
+import { KafkaClient, type SaslOptions } from '@trunkline/kafka-client';
 import { TlsNetwork } from '@trunkline/platform';
 import {
   QUICK_JAVA,
@@ -15,7 +15,7 @@ import {
   describeUnless,
   startProcess,
   whyLeftOut,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 import { nodePorts } from '../../conformance/client/brokers.js';
 import { PLAIN_MODULE, scratchFiles } from '../authentication-fixture.js';
 import { run } from './client-process.js';

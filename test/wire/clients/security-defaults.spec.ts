@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { brokerConfig } from '@trunkline/broker';
-import { canonicalIp } from '@trunkline/metadata';
+import { canonicalIp } from '@trunkline/broker-metadata';
 import { NodeNetwork, nodeRandom } from '@trunkline/platform';
 import {
   AlterClientQuotas,
@@ -9,8 +9,8 @@ import {
   DescribeConfigs,
   IncrementalAlterConfigs,
   errorName,
-} from '@trunkline/protocol';
-import { LinkClient, type TestBroker } from '@trunkline/testing';
+} from '@trunkline/kafka-protocol';
+import { LinkClient, type TestBroker } from '@trunkline/test-support';
 import { listenerWarnings } from '../../../libs/broker/src/security/authentication/listener-warnings.js';
 import { brokersOfSpec, logIn, setPassword } from '../authentication-fixture.js';
 import { BROKER, SET, changeBody, describeBody } from '../differential/resources.js';

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect } from '@jest/globals';
-import { QUICK_JAVA, apacheKafkaJars, itUnless, whyLeftOut } from '@trunkline/testing';
+import { QUICK_JAVA, apacheKafkaJars, itUnless, whyLeftOut } from '@trunkline/test-support';
 import { trunkline } from '../../conformance/client/brokers.js';
 import { SHORT_WAITS, ShareFixture } from '../../conformance/client/share-fixture.js';
 import { run } from './client-process.js';

@@ -4,7 +4,7 @@ import net from 'node:net';
 import tls from 'node:tls';
 import { describe, expect, it } from '@jest/globals';
 import { TlsNetwork, type TlsOptions } from '@trunkline/platform';
-import { LinkClient, TestAuthority, pkcs12Store, until } from '@trunkline/testing';
+import { LinkClient, TestAuthority, pkcs12Store, until } from '@trunkline/test-support';
 import { PLAIN_MODULE, brokersOfSpec, logIn, scratchFiles, userOf } from '../authentication-fixture.js';
 
 const file = scratchFiles();

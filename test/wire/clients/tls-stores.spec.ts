@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import { NodeNetwork, TlsNetwork, type TlsOptions } from '@trunkline/platform';
-import { LinkClient, TestAuthority, TestTokenIssuer, describeUnless, until } from '@trunkline/testing';
+import { LinkClient, TestAuthority, TestTokenIssuer, describeUnless, until } from '@trunkline/test-support';
 import { Prometheus } from '../../../apps/broker/src/http/prometheus.js';
 import { bearer, brokersOfSpec, logIn, scratchFiles, userOf } from '../authentication-fixture.js';
 

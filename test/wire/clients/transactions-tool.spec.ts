@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { NodeNetwork } from '@trunkline/platform';
-import { apacheKafkaJars, describeUnless, type TestBroker, whyLeftOut } from '@trunkline/testing';
+import { apacheKafkaJars, describeUnless, type TestBroker, whyLeftOut } from '@trunkline/test-support';
 import { batchOf, createTopic, fetch, produce, startDataBroker } from '../data-fixture.js';
 import { KafkaTools } from './kafka-tools.js';
 

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll } from '@jest/globals';
-import { DescribeAcls } from '@trunkline/protocol';
+import { DescribeAcls } from '@trunkline/kafka-protocol';
 import {
   APACHE_KAFKA_REFERENCE_VERSION,
   type ApacheKafka,
@@ -8,7 +8,7 @@ import {
   startApacheKafka,
   until,
   whyLeftOut,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 import { freePortPair } from '../../conformance/client/brokers.js';
 import { AUTHORIZER, type SecuredBroker, acl, createAcls, logIn, plainUsers } from '../authorization/fixture.js';
 import { MATRIX_USERS, testMatrix } from '../authorization/matrix.js';

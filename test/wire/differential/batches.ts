@@ -1,8 +1,8 @@
 import { utf8 } from '@trunkline/kernel';
 import { compression, crc32c } from '@trunkline/platform';
-import { type Decoded, Fetch, Produce, type ProduceResponse } from '@trunkline/protocol';
-import { type BatchOptions, type NewRecord, batchesIn, buildBatch } from '@trunkline/records';
-import type { RawClient } from '@trunkline/testing';
+import { type Decoded, Fetch, Produce, type ProduceResponse } from '@trunkline/kafka-protocol';
+import { type BatchOptions, type NewRecord, batchesIn, buildBatch } from '@trunkline/kafka-records';
+import type { RawClient } from '@trunkline/test-support';
 import type { Conversation } from './conversation.js';
 import type { Topic } from './topics.js';
 

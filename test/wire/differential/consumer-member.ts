@@ -4,8 +4,8 @@ import {
   type Encodable,
   OffsetCommit,
   OffsetFetch,
-} from '@trunkline/protocol';
-import type { RawClient } from '@trunkline/testing';
+} from '@trunkline/kafka-protocol';
+import type { RawClient } from '@trunkline/test-support';
 import type { Conversation } from './conversation.js';
 import { type Topic, createGroup, createTopic } from './topics.js';
 

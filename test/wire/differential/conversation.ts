@@ -1,5 +1,5 @@
-import type { AnyApi, Decoded, Encodable } from '@trunkline/protocol';
-import { ConnectionEnded, RawClient } from '@trunkline/testing';
+import type { AnyApi, Decoded, Encodable } from '@trunkline/kafka-protocol';
+import { ConnectionEnded, RawClient } from '@trunkline/test-support';
 import { normalised } from './normalise.js';
 
 /** The outcome of one step: the broker's normalised response, or the fact that it closed the connection. */

@@ -12,7 +12,7 @@ import {
   startApacheKafka,
   startBrokerProcess,
   whyLeftOut,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 import { freePortPair } from '../../conformance/client/brokers.js';
 import { Conversation } from './conversation.js';
 import type { Scenario } from './scenario.js';

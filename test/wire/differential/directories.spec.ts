@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { AlterReplicaLogDirs, DescribeLogDirs, errorName } from '@trunkline/protocol';
+import { AlterReplicaLogDirs, DescribeLogDirs, errorName } from '@trunkline/kafka-protocol';
 import {
   APACHE_KAFKA_REFERENCE_VERSION,
   type ApacheKafka,
@@ -15,7 +15,7 @@ import {
   startBrokerProcess,
   until,
   whyLeftOut,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 import { freePortPair } from '../../conformance/client/brokers.js';
 import { batch, fill } from './batches.js';
 import { Conversation } from './conversation.js';

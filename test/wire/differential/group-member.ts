@@ -7,8 +7,8 @@ import {
   SyncGroup,
   encodeAssignment,
   encodeSubscription,
-} from '@trunkline/protocol';
-import type { RawClient } from '@trunkline/testing';
+} from '@trunkline/kafka-protocol';
+import type { RawClient } from '@trunkline/test-support';
 import type { Conversation } from './conversation.js';
 import { createGroup } from './topics.js';
 

@@ -7,8 +7,8 @@ import {
   type LeaderRecoveryState,
   type PartitionImage,
   type PartitionUpdate,
-} from '@trunkline/metadata';
-import { SimRandom, apacheKafkaJars, describeUnless, whyLeftOut } from '@trunkline/testing';
+} from '@trunkline/broker-metadata';
+import { SimRandom, apacheKafkaJars, describeUnless, whyLeftOut } from '@trunkline/test-support';
 
 const jars = apacheKafkaJars();
 const skipReason =

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { expect, it } from '@jest/globals';
-import { SimRandom, apacheKafkaJars, describeUnless, whyLeftOut } from '@trunkline/testing';
+import { SimRandom, apacheKafkaJars, describeUnless, whyLeftOut } from '@trunkline/test-support';
 import { parseMappingRules } from '../../../libs/broker/src/security/tls/principal-mapping.js';
 import { certificateSubject } from '../../../libs/platform/src/security/certificate-subject.js';
 

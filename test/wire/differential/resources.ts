@@ -1,5 +1,5 @@
-import { type Decoded, DescribeConfigs } from '@trunkline/protocol';
-import { type RawClient, until } from '@trunkline/testing';
+import { type Decoded, DescribeConfigs } from '@trunkline/kafka-protocol';
+import { type RawClient, until } from '@trunkline/test-support';
 import type { Conversation } from './conversation.js';
 
 export const TOPIC = 2;

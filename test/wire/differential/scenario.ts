@@ -1,4 +1,4 @@
-import type { AnyApi } from '@trunkline/protocol';
+import type { AnyApi } from '@trunkline/kafka-protocol';
 import type { Conversation } from './conversation.js';
 
 /** A sequence of requests that runs once against each broker. */

@@ -6,8 +6,8 @@ import {
   ShareAcknowledge,
   ShareFetch,
   ShareGroupHeartbeat,
-} from '@trunkline/protocol';
-import { type RawClient, until } from '@trunkline/testing';
+} from '@trunkline/kafka-protocol';
+import { type RawClient, until } from '@trunkline/test-support';
 import { batch, fill } from './batches.js';
 import type { Conversation } from './conversation.js';
 import { type Topic, createGroup, createTopic } from './topics.js';

@@ -1,6 +1,6 @@
 import { type Uuid, ZERO_UUID } from '@trunkline/kernel';
-import { CreateTopics, DescribeGroups, FindCoordinator, ListOffsets, Metadata } from '@trunkline/protocol';
-import { type RawClient, until } from '@trunkline/testing';
+import { CreateTopics, DescribeGroups, FindCoordinator, ListOffsets, Metadata } from '@trunkline/kafka-protocol';
+import { type RawClient, until } from '@trunkline/test-support';
 import type { Conversation } from './conversation.js';
 
 /** A topic on the broker under test. */

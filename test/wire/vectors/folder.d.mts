@@ -7,9 +7,9 @@ export interface FolderResult {
 }
 
 export interface Libs {
-  readonly protocol: typeof import('@trunkline/protocol');
+  readonly protocol: typeof import('@trunkline/kafka-protocol');
   readonly kernel: typeof import('@trunkline/kernel');
-  readonly records: typeof import('@trunkline/records');
+  readonly records: typeof import('@trunkline/kafka-records');
   readonly platform: typeof import('@trunkline/platform');
 }
 

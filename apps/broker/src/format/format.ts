@@ -5,7 +5,7 @@ import {
   formatDirectory,
   readMetaProperties,
   writeBootstrapRecords,
-} from '@trunkline/metadata';
+} from '@trunkline/broker-metadata';
 import { crc32c, nodeRandom } from '@trunkline/platform';
 import { diskOf } from '../command-disk.js';
 import { parseScramOption } from './scram-option.js';

@@ -6,7 +6,7 @@ import {
   SCRAM_MECHANISMS,
   type ScramCredentialRecord,
   scramRecordError,
-} from '@trunkline/metadata';
+} from '@trunkline/broker-metadata';
 import { nodeRandom, nodeScramHashes } from '@trunkline/platform';
 
 const FORM = 'must have the form SCRAM-SHA-256=[name=NAME,password=PASSWORD]';

@@ -1,5 +1,5 @@
 import { ApiError } from '@trunkline/kernel';
-import { errorName } from '@trunkline/protocol';
+import { errorName } from '@trunkline/kafka-protocol';
 import { CliError } from '../core/errors.js';
 
 /** Returns the response to BackupCut or BackupRead, or throws its error. */

@@ -1,4 +1,4 @@
-import { type Cluster, KafkaError, type RequestOptions } from '@trunkline/client';
+import { type Cluster, KafkaError, type RequestOptions } from '@trunkline/kafka-client';
 import type { BackupSource } from '@trunkline/engine-embedded';
 import { ApiError, type Uuid, ZERO_UUID, sleep } from '@trunkline/kernel';
 import {
@@ -8,7 +8,7 @@ import {
   BackupRead,
   type Decoded,
   type Encodable,
-} from '@trunkline/protocol';
+} from '@trunkline/kafka-protocol';
 import { CliError } from '../core/errors.js';
 import { checked } from './checked.js';
 

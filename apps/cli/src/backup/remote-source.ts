@@ -1,6 +1,6 @@
-import { type Cluster, KafkaError } from '@trunkline/client';
+import { type Cluster, KafkaError } from '@trunkline/kafka-client';
 import type { BackupSource } from '@trunkline/engine-embedded';
-import { BackupCut, BackupRead, errorName } from '@trunkline/protocol';
+import { BackupCut, BackupRead, errorName } from '@trunkline/kafka-protocol';
 import { CliError } from '../core/errors.js';
 import { checked } from './checked.js';
 import { ClusterSource, type SourceOptions } from './cluster-source.js';

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { bytes, call } from '@trunkline/bus';
-import type { Admin } from '@trunkline/client';
+import type { Admin } from '@trunkline/kafka-client';
 import { listOffsets } from '../core/lag.js';
 import type { Session } from '../core/session.js';
 import { topicPartitionsOf, readRecords } from '../records/read.js';

@@ -2,11 +2,11 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { KafkaClient } from '@trunkline/client';
+import { KafkaClient } from '@trunkline/kafka-client';
 import { EmbeddedCluster } from '@trunkline/engine-embedded';
 import { silentLogger } from '@trunkline/kernel';
 import { NodeNetwork, compression, crc32c, nodeClock, nodeRandom } from '@trunkline/platform';
-import { until as waitUntil } from '@trunkline/testing';
+import { until as waitUntil } from '@trunkline/test-support';
 import { TestCli } from '../in-process.js';
 
 let cluster: EmbeddedCluster;

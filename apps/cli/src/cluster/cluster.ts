@@ -1,4 +1,4 @@
-import { type FeatureUpdate, quorumHealth } from '@trunkline/client';
+import { type FeatureUpdate, quorumHealth } from '@trunkline/kafka-client';
 import { CliError, UsageError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 import { escapeControls, formatTable } from '../core/table.js';

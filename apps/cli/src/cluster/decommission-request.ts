@@ -1,5 +1,5 @@
-import { KafkaError } from '@trunkline/client';
-import { DECOMMISSION_STAGES, DECOMMISSION_STEPS, DecommissionNode } from '@trunkline/protocol';
+import { KafkaError } from '@trunkline/kafka-client';
+import { DECOMMISSION_STAGES, DECOMMISSION_STEPS, DecommissionNode } from '@trunkline/kafka-protocol';
 import type { Operation } from './operation.js';
 
 type Step = (typeof DECOMMISSION_STEPS)[number];

@@ -1,4 +1,4 @@
-import type { Admin, LogDir, TopicPartition } from '@trunkline/client';
+import type { Admin, LogDir, TopicPartition } from '@trunkline/kafka-client';
 import { formatBytes } from '../core/bytes.js';
 import { CliError } from '../core/errors.js';
 import { type PlannedMove, addedReplicas } from './moves.js';

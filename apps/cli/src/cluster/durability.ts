@@ -1,4 +1,4 @@
-import type { ConfigChanges } from '@trunkline/client';
+import type { ConfigChanges } from '@trunkline/kafka-client';
 import type { Operation } from './operation.js';
 import type { ClusterState } from './state.js';
 import { MIN_ISR, readTopicConfigs } from './topic-configs.js';

@@ -1,4 +1,4 @@
-import type { NewRaftVoter } from '@trunkline/client';
+import type { NewRaftVoter } from '@trunkline/kafka-client';
 import { CliError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 import { type MoveOptions, balanceCluster } from './balance.js';

@@ -1,4 +1,4 @@
-import type { Admin } from '@trunkline/client';
+import type { Admin } from '@trunkline/kafka-client';
 import { CliError } from '../core/errors.js';
 import { requestStep } from './decommission-request.js';
 import type { Disks } from './disks.js';

@@ -1,4 +1,4 @@
-import { type ConfigChanges, KafkaError } from '@trunkline/client';
+import { type ConfigChanges, KafkaError } from '@trunkline/kafka-client';
 import { requestStep } from './decommission-request.js';
 import { Disks } from './disks.js';
 import type { Operation } from './operation.js';

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Admin } from '@trunkline/client';
+import type { Admin } from '@trunkline/kafka-client';
 import type { Session } from '../core/session.js';
 
 /** A request to a silent node is given up after this time, and retried on another one. */

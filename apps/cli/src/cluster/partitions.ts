@@ -5,7 +5,7 @@ import type {
   Outcomes,
   PartitionDescription,
   TopicPartition,
-} from '@trunkline/client';
+} from '@trunkline/kafka-client';
 
 export interface PlacedPartition extends PartitionDescription {
   readonly topic: string;

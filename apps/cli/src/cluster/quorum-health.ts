@@ -1,4 +1,4 @@
-import type { QuorumHealth } from '@trunkline/client';
+import type { QuorumHealth } from '@trunkline/kafka-client';
 
 /** One line for the user. */
 export function formatQuorumHealth(health: QuorumHealth): string {

@@ -1,4 +1,4 @@
-import { type NewRaftVoter, type QuorumReplica, type RaftVoter, quorumHealthOf } from '@trunkline/client';
+import { type NewRaftVoter, type QuorumReplica, type RaftVoter, quorumHealthOf } from '@trunkline/kafka-client';
 import { CliError, UsageError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 

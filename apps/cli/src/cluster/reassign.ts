@@ -1,4 +1,4 @@
-import type { Admin } from '@trunkline/client';
+import type { Admin } from '@trunkline/kafka-client';
 import { readJsonFile } from '@trunkline/platform';
 import { CliError, UsageError } from '../core/errors.js';
 import type { Session } from '../core/session.js';

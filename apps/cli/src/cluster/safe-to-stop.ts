@@ -1,4 +1,4 @@
-import { KafkaError } from '@trunkline/client';
+import { KafkaError } from '@trunkline/kafka-client';
 import { CliError, UsageError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 import { requireVisibleTopics } from './hidden-topics.js';

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { Admin } from '@trunkline/client';
+import { Admin } from '@trunkline/kafka-client';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import type { Operation } from './operation.js';
 import { readClusterState } from './state.js';

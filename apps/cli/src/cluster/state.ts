@@ -1,4 +1,4 @@
-import { type BrokerDescription, type CallOptions, KafkaError, type QuorumDescription } from '@trunkline/client';
+import { type BrokerDescription, type CallOptions, KafkaError, type QuorumDescription } from '@trunkline/kafka-client';
 import { CliError } from '../core/errors.js';
 import type { Operation } from './operation.js';
 import { type OngoingMove, type PlacedPartition, describePartitions, ongoingMoves } from './partitions.js';

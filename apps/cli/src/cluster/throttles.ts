@@ -1,4 +1,4 @@
-import type { Admin, ConfigChanges } from '@trunkline/client';
+import type { Admin, ConfigChanges } from '@trunkline/kafka-client';
 import { type PlannedMove, addedReplicas } from './moves.js';
 import { valuesOfExisting } from './partitions.js';
 import { readTopicConfigs } from './topic-configs.js';

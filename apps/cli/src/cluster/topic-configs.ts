@@ -1,4 +1,4 @@
-import type { Admin, CallOptions, ConfigEntry } from '@trunkline/client';
+import type { Admin, CallOptions, ConfigEntry } from '@trunkline/kafka-client';
 import { valuesOfExisting } from './partitions.js';
 
 export const MIN_ISR = 'min.insync.replicas';

@@ -1,4 +1,4 @@
-import type { SaslOptions } from '@trunkline/client';
+import type { SaslOptions } from '@trunkline/kafka-client';
 import { type JaasEntry, asError, parseJaasLine } from '@trunkline/kernel';
 import { MECHANISMS } from '../core/context-file.js';
 import type { ClientProperties } from './client-properties.js';

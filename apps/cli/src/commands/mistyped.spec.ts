@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { freePort } from '@trunkline/testing';
+import { freePort } from '@trunkline/test-support';
 import { startCommand } from '../in-process.js';
 import { createProgram } from '../program.js';
 

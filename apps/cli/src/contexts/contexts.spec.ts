@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from '@jest/globals';
-import { LOCAL_CERTIFICATE } from '@trunkline/testing';
+import { LOCAL_CERTIFICATE } from '@trunkline/test-support';
 import { readCertificates } from '../core/certificates.js';
 import { startCommand } from '../in-process.js';
 

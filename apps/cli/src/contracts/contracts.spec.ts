@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { Bus, Reject } from '@trunkline/bus';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { Durations, Login, Measure, Repeat, Users } from '../../../../test/cli/contracts.js';
 import { TestCli } from '../in-process.js';
 

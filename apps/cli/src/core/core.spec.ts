@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { KafkaError } from '@trunkline/client';
+import { KafkaError } from '@trunkline/kafka-client';
 import { parseContexts } from './context-file.js';
 import { CliError, UsageError, describeFailure } from './errors.js';
 import { prettyJson } from './json.js';

@@ -1,6 +1,6 @@
-import { type Admin, type PartitionLag, groupLags } from '@trunkline/client';
+import { type Admin, type PartitionLag, groupLags } from '@trunkline/kafka-client';
 
-export { type PartitionLag, groupLags as lagsOfGroups, partitionOffsets as listOffsets } from '@trunkline/client';
+export { type PartitionLag, groupLags as lagsOfGroups, partitionOffsets as listOffsets } from '@trunkline/kafka-client';
 
 /** Returns the committed offsets and lag of groups that are not share groups. */
 export function lagsOf(

@@ -1,5 +1,5 @@
-import { type KafkaClient, KafkaError } from '@trunkline/client';
-import { Metadata } from '@trunkline/protocol';
+import { type KafkaClient, KafkaError } from '@trunkline/kafka-client';
+import { Metadata } from '@trunkline/kafka-protocol';
 
 const ATTEMPTS = 3;
 const TIMEOUT_MS = 2_000;

@@ -1,7 +1,7 @@
 import type { Bus } from '@trunkline/bus';
 import type { BusEngine } from '@trunkline/bus/engine';
 import type { RedisEngine } from '@trunkline/engine-redis';
-import { type Admin, KafkaClient, KafkaError } from '@trunkline/client';
+import { type Admin, KafkaClient, KafkaError } from '@trunkline/kafka-client';
 import { silentLogger } from '@trunkline/kernel';
 import {
   NodeNetwork,

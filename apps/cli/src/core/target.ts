@@ -1,4 +1,4 @@
-import type { SaslOptions } from '@trunkline/client';
+import type { SaslOptions } from '@trunkline/kafka-client';
 import { shellCommand } from '@trunkline/kernel';
 import type { TlsOptions } from '@trunkline/platform';
 import { type BrokerContext, type Contexts } from './context-file.js';

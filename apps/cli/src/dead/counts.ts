@@ -1,5 +1,5 @@
 import { type PartitionRange, deadLetterChannels, markedOffset, readHistory } from '@trunkline/bus/engine';
-import { KafkaError, readRecords } from '@trunkline/client';
+import { KafkaError, readRecords } from '@trunkline/kafka-client';
 import { baseOf, hasRole, parseChannel } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { listOffsets } from '../core/lag.js';

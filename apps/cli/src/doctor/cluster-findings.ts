@@ -1,4 +1,4 @@
-import type { Admin, QuorumHealth, TopicDescription } from '@trunkline/client';
+import type { Admin, QuorumHealth, TopicDescription } from '@trunkline/kafka-client';
 import { listed } from '../cluster/operation.js';
 import { formatQuorumHealth } from '../cluster/quorum-health.js';
 import { MIN_ISR } from '../cluster/topic-configs.js';

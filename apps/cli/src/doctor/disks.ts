@@ -1,6 +1,6 @@
-import { type Admin, type KafkaClient, KafkaError, supportsExtension } from '@trunkline/client';
+import { type Admin, type KafkaClient, KafkaError, supportsExtension } from '@trunkline/kafka-client';
 import { asError } from '@trunkline/kernel';
-import { type Decoded, DescribeDisks } from '@trunkline/protocol';
+import { type Decoded, DescribeDisks } from '@trunkline/kafka-protocol';
 import { listed } from '../cluster/operation.js';
 import { formatBytes } from '../core/bytes.js';
 import { formatDuration } from '../core/time.js';

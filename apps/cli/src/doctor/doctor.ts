@@ -6,8 +6,8 @@ import {
   KafkaError,
   type TopicDescription,
   quorumHealth,
-} from '@trunkline/client';
-import { ApiVersions } from '@trunkline/protocol';
+} from '@trunkline/kafka-client';
+import { ApiVersions } from '@trunkline/kafka-protocol';
 import { asError, hasRole, queueOfWorkers, workersGroup } from '@trunkline/kernel';
 import { sum } from '../core/lag.js';
 import { unfinishedByGroup } from '../groups/unfinished.js';

@@ -1,4 +1,4 @@
-import type { BrokerDescription, TopicDescription } from '@trunkline/client';
+import type { BrokerDescription, TopicDescription } from '@trunkline/kafka-client';
 import { shellCommand } from '@trunkline/kernel';
 import type { DeadLetterCount } from '../dead/format.js';
 import { formatDuration } from '../core/time.js';

@@ -1,5 +1,5 @@
 import { unfinishedJobs } from '@trunkline/bus/internal';
-import { type TopicDescription, hasJobStore, jobStoreTopics } from '@trunkline/client';
+import { type TopicDescription, hasJobStore, jobStoreTopics } from '@trunkline/kafka-client';
 import { asError, workersGroup } from '@trunkline/kernel';
 import type { Session } from '../core/session.js';
 import type { Finding, IdleGroup } from './findings.js';

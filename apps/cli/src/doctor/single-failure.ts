@@ -1,4 +1,4 @@
-import type { Admin, PartitionDescription, QuorumHealth, TopicDescription } from '@trunkline/client';
+import type { Admin, PartitionDescription, QuorumHealth, TopicDescription } from '@trunkline/kafka-client';
 import { Disks } from '../cluster/disks.js';
 import { DEFAULT_REPLICAS, SAFE_REPLICAS } from '../cluster/durability.js';
 import { NEEDS_ALL_TOPICS, hiddenTopics } from '../cluster/hidden-topics.js';

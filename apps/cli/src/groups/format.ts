@@ -1,4 +1,4 @@
-import type { DescribedMember, GroupListing } from '@trunkline/client';
+import type { DescribedMember, GroupListing } from '@trunkline/kafka-client';
 import { type PartitionLag, sum } from '../core/lag.js';
 import { type TableView, formatTable } from '../core/table.js';
 

@@ -1,4 +1,4 @@
-import { groupMembers } from '@trunkline/client';
+import { groupMembers } from '@trunkline/kafka-client';
 import { queueOfWorkers } from '@trunkline/kernel';
 import type { Session } from '../core/session.js';
 import { findStored, storedQueues } from '../queues/stored.js';

@@ -1,6 +1,6 @@
 import type { InspectedChannel, InspectedGroup } from '@trunkline/bus/engine';
 import { resetOffsets } from '@trunkline/bus/internal';
-import { offsetsAt } from '@trunkline/client';
+import { offsetsAt } from '@trunkline/kafka-client';
 import { shellCommand } from '@trunkline/kernel';
 import { CliError } from '../core/errors.js';
 import { lagsOfGroups } from '../core/lag.js';

@@ -1,5 +1,5 @@
 import { unfinishedJobs } from '@trunkline/bus/internal';
-import { JobClient, JobPartitionClient } from '@trunkline/client';
+import { JobClient, JobPartitionClient } from '@trunkline/kafka-client';
 import { hasRole, queueOfWorkers, workersGroup } from '@trunkline/kernel';
 import { CliError } from '../core/errors.js';
 import { type PartitionLag, listOffsets } from '../core/lag.js';

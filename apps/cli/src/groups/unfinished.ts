@@ -1,4 +1,4 @@
-import { type Admin, type PartitionLag, type TypedGroup, partitionOffsets } from '@trunkline/client';
+import { type Admin, type PartitionLag, type TypedGroup, partitionOffsets } from '@trunkline/kafka-client';
 import { countUnfinished, groupProgress, withUnreadPartitions } from '@trunkline/engine-kafka';
 
 /** The lag of groups, without deleted records and those that a bus has finished out of order. Throws if a group fails. */

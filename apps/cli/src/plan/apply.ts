@@ -1,5 +1,5 @@
 import type { PlannedAcl, PlannedTopic } from '@trunkline/bus';
-import type { AclBinding, Admin } from '@trunkline/client';
+import type { AclBinding, Admin } from '@trunkline/kafka-client';
 import { createPlannedTopics } from '@trunkline/engine-kafka';
 import { CliError } from '../core/errors.js';
 import type { Session } from '../core/session.js';

@@ -1,5 +1,5 @@
 import type { PlannedTopic } from '@trunkline/bus';
-import { JOB_STORE_CONFIG, hasJobStore } from '@trunkline/client';
+import { JOB_STORE_CONFIG, hasJobStore } from '@trunkline/kafka-client';
 import type { Session } from '../core/session.js';
 import type { PlanFile, Resources } from './plan-file.js';
 

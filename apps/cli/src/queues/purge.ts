@@ -1,5 +1,5 @@
 import { serviceOfSchedules } from '@trunkline/bus/internal';
-import { type Admin, KafkaError, type RecordsBefore, hasJobStore } from '@trunkline/client';
+import { type Admin, KafkaError, type RecordsBefore, hasJobStore } from '@trunkline/kafka-client';
 import { JobTopics } from '@trunkline/engine-kafka';
 import { baseOf, hasRole, silentLogger, workersGroup } from '@trunkline/kernel';
 import { CliError } from '../core/errors.js';

@@ -1,5 +1,5 @@
 import { unfinishedJobs } from '@trunkline/bus/internal';
-import type { TopicPartition } from '@trunkline/client';
+import type { TopicPartition } from '@trunkline/kafka-client';
 import { channelFor, queueOfWorkers, workersGroup } from '@trunkline/kernel';
 import { listOffsets, sum } from '../core/lag.js';
 import { unfinishedByGroup } from '../groups/unfinished.js';

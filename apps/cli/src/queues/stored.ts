@@ -1,6 +1,6 @@
 import type { EngineQueue } from '@trunkline/bus/engine';
 import { type DeclaredSchedule, schedulesIn, serviceOfSchedules } from '@trunkline/bus/internal';
-import { hasJobStore, jobStoreTopics } from '@trunkline/client';
+import { hasJobStore, jobStoreTopics } from '@trunkline/kafka-client';
 import { baseOf, hasRole, parseChannel } from '@trunkline/kernel';
 import { CliError } from '../core/errors.js';
 import type { Session } from '../core/session.js';

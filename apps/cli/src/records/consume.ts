@@ -1,4 +1,4 @@
-import { offsetsAt } from '@trunkline/client';
+import { offsetsAt } from '@trunkline/kafka-client';
 import type { Session } from '../core/session.js';
 import type { Position } from '../core/time.js';
 import { consumeInGroup } from './group.js';

@@ -1,4 +1,4 @@
-import type { FetchedRecord } from '@trunkline/client';
+import type { FetchedRecord } from '@trunkline/kafka-client';
 import { prettyJson } from '../core/json.js';
 import { headersByName, payloadText, shownVersion, textOf, versionLabel } from '../core/payload.js';
 import { escapeControls } from '../core/table.js';

@@ -1,4 +1,4 @@
-import type { Admin, Consumer, TopicPartition } from '@trunkline/client';
+import type { Admin, Consumer, TopicPartition } from '@trunkline/kafka-client';
 import { asError } from '@trunkline/kernel';
 import { CliError } from '../core/errors.js';
 import { lagsOf } from '../core/lag.js';

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { TestCli } from '../in-process.js';
 
 const dir = mkdtempSync(join(tmpdir(), 'trunkline-produce-'));

@@ -1,8 +1,8 @@
-import type { Admin, TopicPartition } from '@trunkline/client';
+import type { Admin, TopicPartition } from '@trunkline/kafka-client';
 import { CliError } from '../core/errors.js';
 import { listOffsets } from '../core/lag.js';
 
-export { readRecords } from '@trunkline/client';
+export { readRecords } from '@trunkline/kafka-client';
 
 /** The last stable offsets by `topic/partition`: where reading stops while a transaction is open. */
 export function stableEnds(

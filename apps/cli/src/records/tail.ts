@@ -1,4 +1,4 @@
-import type { TopicPartition } from '@trunkline/client';
+import type { TopicPartition } from '@trunkline/kafka-client';
 import { listOffsets } from '../core/lag.js';
 import type { Session } from '../core/session.js';
 import { recordPrinter } from './output.js';

@@ -1,4 +1,4 @@
-import type { AclBinding, AclFilter, AclOperation, AclResourceType, Admin } from '@trunkline/client';
+import type { AclBinding, AclFilter, AclOperation, AclResourceType, Admin } from '@trunkline/kafka-client';
 import { CliError, UsageError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 import { type TableView, formatTable } from '../core/table.js';

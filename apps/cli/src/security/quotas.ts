@@ -1,4 +1,4 @@
-import type { QuotaEntity } from '@trunkline/client';
+import type { QuotaEntity } from '@trunkline/kafka-client';
 import { UsageError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 

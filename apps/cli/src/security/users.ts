@@ -1,4 +1,4 @@
-import type { Admin, ScramMechanism } from '@trunkline/client';
+import type { Admin, ScramMechanism } from '@trunkline/kafka-client';
 import { CliError } from '../core/errors.js';
 import { readPassword } from '../core/password.js';
 import type { Session } from '../core/session.js';

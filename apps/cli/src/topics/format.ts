@@ -1,4 +1,4 @@
-import type { ConfigEntry, TopicDescription, TopicListing } from '@trunkline/client';
+import type { ConfigEntry, TopicDescription, TopicListing } from '@trunkline/kafka-client';
 import { type TableView, formatTable } from '../core/table.js';
 
 /** A row of `topics list`. `messages` is the sum of end minus start offsets, or undefined if one of them is unknown. */

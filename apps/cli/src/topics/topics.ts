@@ -1,4 +1,4 @@
-import type { Admin, ConfigEntry } from '@trunkline/client';
+import type { Admin, ConfigEntry } from '@trunkline/kafka-client';
 import { UsageError } from '../core/errors.js';
 import { listOffsets, sum } from '../core/lag.js';
 import type { Session } from '../core/session.js';

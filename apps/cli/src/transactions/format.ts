@@ -1,4 +1,4 @@
-import type { TransactionDescription, TransactionListing } from '@trunkline/client';
+import type { TransactionDescription, TransactionListing } from '@trunkline/kafka-client';
 import { type TableView, escapeControls, formatTable } from '../core/table.js';
 import { formatDuration, formatTime } from '../core/time.js';
 import type { CheckedTransaction } from './hanging.js';

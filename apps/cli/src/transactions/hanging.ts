@@ -1,4 +1,4 @@
-import type { ActiveProducer, Admin, TopicPartition, TransactionDescription } from '@trunkline/client';
+import type { ActiveProducer, Admin, TopicPartition, TransactionDescription } from '@trunkline/kafka-client';
 
 /** A transaction that is open in one partition. */
 export interface OpenTransaction extends TopicPartition, ActiveProducer {

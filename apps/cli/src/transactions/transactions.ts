@@ -1,4 +1,4 @@
-import { type Admin, hasTransactions } from '@trunkline/client';
+import { type Admin, hasTransactions } from '@trunkline/kafka-client';
 import { CliError, UsageError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 import { escapeControls } from '../core/table.js';

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { claimCheck } from 'trunkline/claims';
-import { S3Server, freePort } from '@trunkline/testing';
+import { S3Server, freePort } from '@trunkline/test-support';
 import { attachmentStore } from './attachment-store.js';
 
 it('connects to a bucket with the AWS variables, and names a missing one', async () => {

@@ -7,7 +7,7 @@ import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { Bus } from 'trunkline';
 import { embedded } from 'trunkline/embedded';
 import { createTestBus } from 'trunkline/testing';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { MailServer } from '../../test/mail-server.js';
 import { AppModule } from '../app.module.js';
 import { emailConfig } from '../config.js';

@@ -4,7 +4,7 @@ import { Test } from '@nestjs/testing';
 import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
 import { Bus, TrunklineError } from 'trunkline';
 import { type TestBus, createTestBus } from 'trunkline/testing';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { MailServer } from '../../test/mail-server.js';
 import { AppModule } from '../app.module.js';
 import { emailConfig } from '../config.js';

@@ -1,5 +1,5 @@
 import { afterEach, expect, it, jest } from '@jest/globals';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { MailServer } from '../../test/mail-server.js';
 import { SmtpPool } from './smtp-pool.js';
 

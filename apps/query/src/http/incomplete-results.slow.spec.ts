@@ -10,7 +10,7 @@ import { afterAll, beforeAll, expect, it, jest } from '@jest/globals';
 import { embedded } from 'trunkline/embedded';
 import { Bus, proto, queue } from 'trunkline';
 import { createTestBus } from 'trunkline/testing';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { AppModule } from '../app.module.js';
 import { queryConfig } from '../config.js';
 import { QueryJobSchema } from '../gen/trunkline/query/v1/query_pb.js';

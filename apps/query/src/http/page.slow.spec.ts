@@ -7,7 +7,7 @@ import { Test } from '@nestjs/testing';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { embedded } from 'trunkline/embedded';
 import { createTestBus } from 'trunkline/testing';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { AppModule } from '../app.module.js';
 import { queryConfig } from '../config.js';
 import type { QueryJobDto } from './queries.controller.js';

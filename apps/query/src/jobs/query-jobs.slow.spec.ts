@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { Bus, Reject } from 'trunkline';
 import { embedded } from 'trunkline/embedded';
 import { type TestBus, createTestBus } from 'trunkline/testing';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { AppModule } from '../app.module.js';
 import { queryConfig } from '../config.js';
 import { QueryFinished, QueryJobs } from '../contracts.js';

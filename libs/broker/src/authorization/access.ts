@@ -1,5 +1,10 @@
 import { ApiError, type Uuid } from '@trunkline/kernel';
-import { ACL_OPERATIONS, type AclOperation, type AclResourceType, CLUSTER_RESOURCE_NAME } from '@trunkline/metadata';
+import {
+  ACL_OPERATIONS,
+  type AclOperation,
+  type AclResourceType,
+  CLUSTER_RESOURCE_NAME,
+} from '@trunkline/broker-metadata';
 import type { AuditedRequest } from './audit-log.js';
 import type { Authorizer } from './authorizer.js';
 import { ALL_OPERATIONS } from './permissions.js';

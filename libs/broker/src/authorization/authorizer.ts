@@ -1,4 +1,4 @@
-import type { AclResourceType, AclsImage, MetadataImage } from '@trunkline/metadata';
+import type { AclResourceType, AclsImage, MetadataImage } from '@trunkline/broker-metadata';
 import type { BrokerConfig } from '../config/broker-config.js';
 import { addressBytes, addressText } from '../core/host-address.js';
 import type { AuditLog } from './audit-log.js';

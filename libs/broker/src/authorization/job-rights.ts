@@ -1,5 +1,5 @@
 import { ApiError, printable, workersGroup } from '@trunkline/kernel';
-import { type DecodedJobCall, JOB_OPERATION_NAMES, type JobOperationName } from '@trunkline/protocol';
+import { type DecodedJobCall, JOB_OPERATION_NAMES, type JobOperationName } from '@trunkline/kafka-protocol';
 import type { Access } from './access.js';
 
 type Rule = (call: DecodedJobCall, access: Access) => void;

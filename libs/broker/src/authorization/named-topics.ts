@@ -5,10 +5,10 @@ import {
   SEAL_PREFIX,
   carriedHeaders,
   carriedSettings,
-} from '@trunkline/jobs';
+} from '@trunkline/job-store';
 import { ApiError, EMPTY_BYTES, channelFor, forwardersGroup, fromUtf8, hasRole, printable } from '@trunkline/kernel';
-import { isJobQueue } from '@trunkline/metadata';
-import type { HeaderScreen, RecordHeader } from '@trunkline/records';
+import { isJobQueue } from '@trunkline/broker-metadata';
+import type { HeaderScreen, RecordHeader } from '@trunkline/kafka-records';
 import type { Access } from './access.js';
 
 /*

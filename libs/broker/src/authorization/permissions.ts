@@ -8,7 +8,7 @@ import {
   type AclOperation,
   type AclResourceType,
   type AclsImage,
-} from '@trunkline/metadata';
+} from '@trunkline/broker-metadata';
 import { addressBytes, addressText } from '../core/host-address.js';
 
 /** A set of operations, with one bit for each of Kafka's codes. Responses encode authorized operations this way. */

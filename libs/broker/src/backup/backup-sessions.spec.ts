@@ -1,8 +1,8 @@
 import { expect, it } from '@jest/globals';
 import { ZERO_UUID } from '@trunkline/kernel';
-import { emptyImage } from '@trunkline/metadata';
+import { emptyImage } from '@trunkline/broker-metadata';
 import { crc32c, nodeRandom } from '@trunkline/platform';
-import { ManualClock } from '@trunkline/testing';
+import { ManualClock } from '@trunkline/test-support';
 import { AdminGate } from '../core/admin-gate.js';
 import { BackupSessions, type BackupSessionsOptions } from './backup-sessions.js';
 

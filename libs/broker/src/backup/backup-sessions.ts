@@ -10,8 +10,8 @@ import {
   offset,
   sleep,
 } from '@trunkline/kernel';
-import type { LogCleaner } from '@trunkline/log';
-import { type LoadedImage, type MetadataManager, encodeSnapshot, recordsOf } from '@trunkline/metadata';
+import type { LogCleaner } from '@trunkline/broker-log';
+import { type LoadedImage, type MetadataManager, encodeSnapshot, recordsOf } from '@trunkline/broker-metadata';
 import type { BrokerConfig } from '../config/broker-config.js';
 import type { ReplicaManager } from '../replica/replica-manager.js';
 import type { AdminGate } from '../core/admin-gate.js';

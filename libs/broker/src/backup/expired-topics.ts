@@ -6,7 +6,7 @@ import {
   emptyImage,
   stepImage,
   topicConfigOf,
-} from '@trunkline/metadata';
+} from '@trunkline/broker-metadata';
 import type { VerifiedBackup } from './verify-backup.js';
 
 /** The default of `log.retention.check.interval.ms`. */

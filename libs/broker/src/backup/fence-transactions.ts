@@ -4,9 +4,9 @@ import {
   fencedTransaction,
   isPrepared,
   transactionRecordCodec,
-} from '@trunkline/coordinator';
+} from '@trunkline/broker-coordinator';
 import type { Crc32c } from '@trunkline/kernel';
-import { RecordBatch, buildBatch } from '@trunkline/records';
+import { RecordBatch, buildBatch } from '@trunkline/kafka-records';
 
 /**
  * Replays one partition of `__transaction_state` during a restore, and fences its producers. A producer that outlived

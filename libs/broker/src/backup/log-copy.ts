@@ -1,5 +1,5 @@
 import type { Crc32c, Uuid } from '@trunkline/kernel';
-import { type RecordBatch, batchesIn } from '@trunkline/records';
+import { type RecordBatch, batchesIn } from '@trunkline/kafka-records';
 import { BackupError } from './backup-error.js';
 import { type Chunk, type LogChunk, bytesOf } from './manifest.js';
 import type { LogRange } from './ports.js';

@@ -1,5 +1,5 @@
 import { fromUtf8, utf8 } from '@trunkline/kernel';
-import { topicNameFault } from '@trunkline/metadata';
+import { topicNameFault } from '@trunkline/broker-metadata';
 import { BackupError } from './backup-error.js';
 import type { BackupDependencies, LogRange } from './ports.js';
 

@@ -1,5 +1,5 @@
 import { ApiError, type Clock, type NodeId, asError, offset } from '@trunkline/kernel';
-import type { LoadedImage, PartitionImage, TopicImage } from '@trunkline/metadata';
+import type { LoadedImage, PartitionImage, TopicImage } from '@trunkline/broker-metadata';
 import { withTimeout } from '../core/with-timeout.js';
 import type { Partition } from '../replica/partition.js';
 import type { ReplicaManager } from '../replica/replica-manager.js';

@@ -1,6 +1,6 @@
 import { type Uuid, epoch, nodeId, offset, silentLogger } from '@trunkline/kernel';
-import { DEFAULT_LOG_CONFIG, PartitionLog } from '@trunkline/log';
-import { type MetadataRecord, TRANSACTION_STATE_TOPIC, seedSingleNodeLog } from '@trunkline/metadata';
+import { DEFAULT_LOG_CONFIG, PartitionLog } from '@trunkline/broker-log';
+import { type MetadataRecord, TRANSACTION_STATE_TOPIC, seedSingleNodeLog } from '@trunkline/broker-metadata';
 import { METADATA_DIR } from '../directories/metadata-directory.js';
 import { PRODUCER_ID_GAP, nextProducerIdOf, withGaps } from '../quorum/history-gaps.js';
 import { expiredTopicsOf, unlimitedRetention } from './expired-topics.js';

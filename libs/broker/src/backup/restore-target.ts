@@ -1,6 +1,6 @@
 import { type Disk, fromUtf8, systemCode, utf8 } from '@trunkline/kernel';
-import { readWhole, replaceFile } from '@trunkline/log';
-import { type MetaProperties, formatDirectory } from '@trunkline/metadata';
+import { readWhole, replaceFile } from '@trunkline/broker-log';
+import { type MetaProperties, formatDirectory } from '@trunkline/broker-metadata';
 import { BackupError } from './backup-error.js';
 
 const LOCK = '.lock';

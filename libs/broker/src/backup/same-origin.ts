@@ -1,5 +1,5 @@
 import type { Crc32c, Uuid } from '@trunkline/kernel';
-import { decodeSnapshot, firstDirectoryId } from '@trunkline/metadata';
+import { decodeSnapshot, firstDirectoryId } from '@trunkline/broker-metadata';
 import { BackupError } from './backup-error.js';
 import type { Manifest } from './manifest.js';
 import type { BackupDependencies, Cut } from './ports.js';

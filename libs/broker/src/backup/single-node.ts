@@ -8,7 +8,7 @@ import {
   type PartitionRecord,
   RESERVED_DIRECTORIES,
   recordsOf,
-} from '@trunkline/metadata';
+} from '@trunkline/broker-metadata';
 
 /** The configs of replica moves, which a restored node does not continue. */
 const MOVE_CONFIG = /^(cordoned\.log\.dirs|(leader|follower)\.replication\.throttled\.(rate|replicas))$/;

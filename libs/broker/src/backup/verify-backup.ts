@@ -1,5 +1,5 @@
-import { type MetadataRecord, decodeSnapshot } from '@trunkline/metadata';
-import type { RecordBatch } from '@trunkline/records';
+import { type MetadataRecord, decodeSnapshot } from '@trunkline/broker-metadata';
+import type { RecordBatch } from '@trunkline/kafka-records';
 import { BackupError } from './backup-error.js';
 import { forEachLimited } from './for-each-limited.js';
 import { verifiedBatches } from './log-copy.js';

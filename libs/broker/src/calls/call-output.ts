@@ -1,4 +1,4 @@
-import { BatchWriter, type FrameToClient, writeToClient } from '@trunkline/calls';
+import { BatchWriter, type FrameToClient, writeToClient } from '@trunkline/call-router';
 import type { AppliedQuota, ClientQuotas } from '../quotas/client-quotas.js';
 import type { CallTransport } from '../server/call-channel.js';
 import type { RequestContext } from '../server/request-context.js';

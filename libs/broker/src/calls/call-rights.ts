@@ -1,4 +1,4 @@
-import { type CallerFrame, decodeMessage } from '@trunkline/calls';
+import { type CallerFrame, decodeMessage } from '@trunkline/call-router';
 import { respondersGroup } from '@trunkline/kernel';
 import type { Access } from '../authorization/access.js';
 import { replyDenial } from '../authorization/named-topics.js';

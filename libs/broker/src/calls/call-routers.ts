@@ -1,4 +1,4 @@
-import { CALL_LIMITS, CallRouter, QueueBudget } from '@trunkline/calls';
+import { CALL_LIMITS, CallRouter, QueueBudget } from '@trunkline/call-router';
 import type { Clock, Timer, Uuid } from '@trunkline/kernel';
 import {
   type MetadataDelta,
@@ -7,8 +7,8 @@ import {
   type TopicImage,
   brokerConfigText,
   topicConfigText,
-} from '@trunkline/metadata';
-import { type ErrorName, errorCode } from '@trunkline/protocol';
+} from '@trunkline/broker-metadata';
+import { type ErrorName, errorCode } from '@trunkline/kafka-protocol';
 import type { BrokerConfig } from '../config/broker-config.js';
 import type { CallCounters, CallStats } from './call-stats.js';
 import type { Route, RoutePeer, RouteRejection } from './route.js';

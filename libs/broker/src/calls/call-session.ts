@@ -11,9 +11,9 @@ import {
   type RouterFrame,
   payloadBytesOf,
   readToBroker,
-} from '@trunkline/calls';
+} from '@trunkline/call-router';
 import { type Clock, type Logger, asError } from '@trunkline/kernel';
-import { errorCode } from '@trunkline/protocol';
+import { errorCode } from '@trunkline/kafka-protocol';
 import type { Access } from '../authorization/access.js';
 import type { ClientQuotas } from '../quotas/client-quotas.js';
 import type { CallTraffic, CallTransport } from '../server/call-channel.js';

@@ -1,4 +1,4 @@
-import type { Refusal } from '@trunkline/calls';
+import type { Refusal } from '@trunkline/call-router';
 
 /** What has happened to the routed requests of a broker since it started. */
 export interface CallCounters {

@@ -1,4 +1,4 @@
-import type { CallRouter, ClosedFrame } from '@trunkline/calls';
+import type { CallRouter, ClosedFrame } from '@trunkline/call-router';
 import type { Uuid } from '@trunkline/kernel';
 
 /** The router of a call on this broker, with the connections that have opened it. */

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { BROKER_CONFIG_DEFINITIONS } from '@trunkline/metadata';
+import { BROKER_CONFIG_DEFINITIONS } from '@trunkline/broker-metadata';
 import { type BrokerConfig, ConfigFault, DEFAULTS, brokerConfig } from './broker-config.js';
 
 const from = (values: Record<string, string>, origin = 'test'): { origin: string; values: Map<string, string> } => ({

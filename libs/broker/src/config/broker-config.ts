@@ -6,7 +6,7 @@ import {
   type StaticBrokerConfig,
   brokerFault,
   parseConfig,
-} from '@trunkline/metadata';
+} from '@trunkline/broker-metadata';
 import { type ClusterConfig, ClusterConfigError, parseCluster } from './cluster.js';
 import { ConfigFault, type ConfigProblem } from './config-fault.js';
 import { KAFKA_ONLY_SETTINGS } from './kafka-only-settings.js';

@@ -1,5 +1,5 @@
 import { hasProviderPlaceholder } from '@trunkline/kernel';
-import { BROKER_CONFIG_DEFINITIONS, configFault } from '@trunkline/metadata';
+import { BROKER_CONFIG_DEFINITIONS, configFault } from '@trunkline/broker-metadata';
 import type { ConfigProblem } from './config-fault.js';
 import { KAFKA_ONLY_SETTINGS } from './kafka-only-settings.js';
 import { parseListenerSetting } from './listener-setting-names.js';

@@ -1,4 +1,4 @@
-import { BROKER_CONFIG_DEFINITIONS } from '@trunkline/metadata';
+import { BROKER_CONFIG_DEFINITIONS } from '@trunkline/broker-metadata';
 import { KAFKA_ONLY_SETTINGS } from './kafka-only-settings.js';
 
 /** One row of `trunkline-broker settings`. */

@@ -5,7 +5,7 @@ import {
   type ConfigAlteration,
   isUnusedBrokerConfig,
   unusedBrokerConfig,
-} from '@trunkline/metadata';
+} from '@trunkline/broker-metadata';
 import { KAFKA_ONLY_SETTINGS, REMOVED_SETTINGS } from './kafka-only-settings.js';
 import { parseListenerSetting } from './listener-setting-names.js';
 import { isPluginSetting } from './security-settings.js';

@@ -1,5 +1,5 @@
 import type { ApiError } from '@trunkline/kernel';
-import { errorCode } from '@trunkline/protocol';
+import { errorCode } from '@trunkline/kafka-protocol';
 
 /** The error code and message of a response or of one of its parts. */
 export function errorFields(error: ApiError | undefined): { errorCode: number; errorMessage: string | null } {

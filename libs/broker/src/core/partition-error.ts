@@ -1,5 +1,5 @@
 import { ApiError } from '@trunkline/kernel';
-import { isErrorName } from '@trunkline/protocol';
+import { isErrorName } from '@trunkline/kafka-protocol';
 
 /**
  * Returns the failure of one partition as an error for its part of the response, while the other partitions continue.

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { ApiError } from '@trunkline/kernel';
-import { errorName } from '@trunkline/protocol';
-import { ManualClock } from '@trunkline/testing';
+import { errorName } from '@trunkline/kafka-protocol';
+import { ManualClock } from '@trunkline/test-support';
 import { adminError } from '../handlers/admin-error.js';
 import { withTimeout } from './with-timeout.js';
 

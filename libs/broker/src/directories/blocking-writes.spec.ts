@@ -1,7 +1,7 @@
 import fs from 'node:fs';
 import { afterEach, expect, it, jest } from '@jest/globals';
-import { CreateTopics } from '@trunkline/protocol';
-import { type TestBroker, startTestBroker } from '@trunkline/testing';
+import { CreateTopics } from '@trunkline/kafka-protocol';
+import { type TestBroker, startTestBroker } from '@trunkline/test-support';
 import { produce } from '../../test/requests.js';
 
 let broker: TestBroker;

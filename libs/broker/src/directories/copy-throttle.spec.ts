@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { ManualClock } from '@trunkline/testing';
+import { ManualClock } from '@trunkline/test-support';
 import { CopyThrottle } from './copy-throttle.js';
 
 describe('the throttle of copies between directories', () => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { SimDisk, SimRandom, startTestBroker, type TestBroker, until } from '@trunkline/testing';
+import { SimDisk, SimRandom, startTestBroker, type TestBroker, until } from '@trunkline/test-support';
 import { type SendRequest, createTopic, heldBy, moveTo, produce, valuesOf } from '../../test/requests.js';
 
 const config = { 'log.dirs': '/data/a,/data/b', 'log.segment.bytes': '1048576' };

@@ -1,6 +1,6 @@
 import { beforeEach, expect, it } from '@jest/globals';
 import { silentLogger } from '@trunkline/kernel';
-import { ManualClock, SimDisk } from '@trunkline/testing';
+import { ManualClock, SimDisk } from '@trunkline/test-support';
 import { DescriptorRetryDisk } from './descriptor-retry-disk.js';
 
 let inner: SimDisk;

@@ -1,7 +1,7 @@
 import { type Clock, type NodeId, type Timer, type Uuid } from '@trunkline/kernel';
-import type { LogIdentity } from '@trunkline/log';
-import type { MetadataDelta, MetadataImage, PartitionImage, TopicImage } from '@trunkline/metadata';
-import { AssignReplicasToDirs } from '@trunkline/protocol';
+import type { LogIdentity } from '@trunkline/broker-log';
+import type { MetadataDelta, MetadataImage, PartitionImage, TopicImage } from '@trunkline/broker-metadata';
+import { AssignReplicasToDirs } from '@trunkline/kafka-protocol';
 import type { ControllerChannel } from '../peers/controller-channel.js';
 import type { PeerRequest } from '../peers/peers.js';
 

@@ -3,8 +3,8 @@ import { dirname, normalize, sep } from 'node:path';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { asError, type Disk, type DiskFile } from '@trunkline/kernel';
 import { NodeDisk } from '@trunkline/platform';
-import { AlterPartitionReassignments, CreateTopics } from '@trunkline/protocol';
-import { type TestCluster, startTestBroker, startTestCluster, until } from '@trunkline/testing';
+import { AlterPartitionReassignments, CreateTopics } from '@trunkline/kafka-protocol';
+import { type TestCluster, startTestBroker, startTestCluster, until } from '@trunkline/test-support';
 import { type SendRequest, createTopic, directories, heldBy, moveTo, produce, valuesOf } from '../../test/requests.js';
 
 /** A disk on which writes below the path `broken` fail with EIO. */

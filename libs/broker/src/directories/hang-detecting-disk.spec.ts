@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import type { Disk } from '@trunkline/kernel';
-import { GatedDisk, ManualClock, RecordingLogger, SimDisk } from '@trunkline/testing';
+import { GatedDisk, ManualClock, RecordingLogger, SimDisk } from '@trunkline/test-support';
 import { HangDetectingDisk } from './hang-detecting-disk.js';
 
 const PATH = '/0.log';

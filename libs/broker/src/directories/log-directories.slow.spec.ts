@@ -2,8 +2,8 @@ import { cp, mkdir, readdir, rm, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { ZERO_UUID } from '@trunkline/kernel';
-import { DeleteTopics } from '@trunkline/protocol';
-import { startTestBroker, type TestBroker, until } from '@trunkline/testing';
+import { DeleteTopics } from '@trunkline/kafka-protocol';
+import { startTestBroker, type TestBroker, until } from '@trunkline/test-support';
 import { type SendRequest, createTopic, directories, heldBy, moveTo, produce, valuesOf } from '../../test/requests.js';
 
 let dirs: readonly string[];

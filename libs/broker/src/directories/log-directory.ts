@@ -1,5 +1,5 @@
 import { ApiError, systemCode, type Uuid } from '@trunkline/kernel';
-import { logFaultOf, type LogManager } from '@trunkline/log';
+import { logFaultOf, type LogManager } from '@trunkline/broker-log';
 
 /** A directory of `log.dirs`, as found at startup. */
 export interface FoundDirectory {

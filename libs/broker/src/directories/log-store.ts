@@ -1,5 +1,5 @@
 import type { Offset, Uuid } from '@trunkline/kernel';
-import type { KnownWatermark, Log, LogConfig, LogIdentity } from '@trunkline/log';
+import type { KnownWatermark, Log, LogConfig, LogIdentity } from '@trunkline/broker-log';
 
 /** Opens each log once, and deletes it with its topic. The `LogManager` of the log library implements it. */
 export interface LogStore {

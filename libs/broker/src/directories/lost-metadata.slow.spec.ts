@@ -3,14 +3,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { silentLogger, ZERO_UUID } from '@trunkline/kernel';
-import { CreatePartitions, DeleteTopics } from '@trunkline/protocol';
+import { CreatePartitions, DeleteTopics } from '@trunkline/kafka-protocol';
 import {
   CaseInsensitiveDisk,
   startTestBroker,
   startTestCluster,
   type TestBroker,
   type TestCluster,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 import { type SendRequest, createTopic, produce, valuesOf } from '../../test/requests.js';
 
 const METADATA = '__cluster_metadata-0';

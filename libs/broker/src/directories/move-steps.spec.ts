@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { type Epoch, silentLogger, type Uuid } from '@trunkline/kernel';
-import { DEFAULT_LOG_CONFIG, type LogIdentity } from '@trunkline/log';
+import { DEFAULT_LOG_CONFIG, type LogIdentity } from '@trunkline/broker-log';
 import { compression, crc32c, nodeClock } from '@trunkline/platform';
-import { batchOf, SimDisk, until } from '@trunkline/testing';
+import { batchOf, SimDisk, until } from '@trunkline/test-support';
 import { LogDirectories } from './log-directories.js';
 
 const orders: LogIdentity = { topic: 'orders', topicId: 'abcdefghijklmnopqrstuv' as Uuid, partition: 0 };

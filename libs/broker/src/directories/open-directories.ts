@@ -1,5 +1,5 @@
 import { ApiError, asError, type Disk, type Logger, type Random, systemCode, type Uuid } from '@trunkline/kernel';
-import { type MetaProperties, metaProperties } from '@trunkline/metadata';
+import { type MetaProperties, metaProperties } from '@trunkline/broker-metadata';
 import type { BrokerConfig } from '../config/broker-config.js';
 import { METADATA_DIR } from './metadata-directory.js';
 import type { CloseStack } from '../core/close-stack.js';

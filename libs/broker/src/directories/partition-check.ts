@@ -1,6 +1,6 @@
 import type { Disk } from '@trunkline/kernel';
-import { type LogIdentity, readOwnIdentity } from '@trunkline/log';
-import type { MetadataImage, MetadataManager } from '@trunkline/metadata';
+import { type LogIdentity, readOwnIdentity } from '@trunkline/broker-log';
+import type { MetadataImage, MetadataManager } from '@trunkline/broker-metadata';
 import type { BrokerConfig } from '../config/broker-config.js';
 import { METADATA_DIR, metadataDirOf } from './metadata-directory.js';
 import { abridged, counted } from '../core/partition-names.js';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import type { Uuid } from '@trunkline/kernel';
-import type { ReplicaMark } from '@trunkline/log';
+import type { ReplicaMark } from '@trunkline/broker-log';
 import type { OnlineDirectory } from './log-directory.js';
 import { resolveReplicaLocation } from './replica-location.js';
 

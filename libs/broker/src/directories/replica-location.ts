@@ -1,5 +1,5 @@
 import type { Uuid } from '@trunkline/kernel';
-import type { ReplicaMark } from '@trunkline/log';
+import type { ReplicaMark } from '@trunkline/broker-log';
 import type { OnlineDirectory } from './log-directory.js';
 
 /** The data of one replica that was found in one directory. */

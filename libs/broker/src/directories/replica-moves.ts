@@ -1,5 +1,5 @@
 import { asError, SerialQueue, type Logger } from '@trunkline/kernel';
-import { type LogIdentity, type MovableLog, MoveEnded, type PartitionLog } from '@trunkline/log';
+import { type LogIdentity, type MovableLog, MoveEnded, type PartitionLog } from '@trunkline/broker-log';
 import { isOnline, type OnlineDirectory } from './log-directory.js';
 
 /** A replica in one of this node's directories. */

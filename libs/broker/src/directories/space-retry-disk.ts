@@ -1,5 +1,5 @@
 import { type Clock, type Disk, type DiskFile, type Logger, sleep, systemCode } from '@trunkline/kernel';
-import type { QuorumMetadataLog } from '@trunkline/metadata';
+import type { QuorumMetadataLog } from '@trunkline/broker-metadata';
 import { METADATA_DIR } from './metadata-directory.js';
 import { ForwardingDisk } from './forwarding-disk.js';
 

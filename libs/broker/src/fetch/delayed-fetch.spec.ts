@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import { type Epoch, nodeId, silentLogger, type Uuid, utf8, ZERO_UUID } from '@trunkline/kernel';
-import { DEFAULT_LOG_CONFIG, PartitionLog } from '@trunkline/log';
+import { DEFAULT_LOG_CONFIG, PartitionLog } from '@trunkline/broker-log';
 import { compression, crc32c } from '@trunkline/platform';
-import { buildBatch, RecordBatch } from '@trunkline/records';
-import { GatedDisk, ManualClock, SimDisk, until } from '@trunkline/testing';
+import { buildBatch, RecordBatch } from '@trunkline/kafka-records';
+import { GatedDisk, ManualClock, SimDisk, until } from '@trunkline/test-support';
 import { Purgatory } from '../replica/purgatory.js';
 import { Partition } from '../replica/partition.js';
 import { MemoryBudget } from '../server/memory-budget.js';

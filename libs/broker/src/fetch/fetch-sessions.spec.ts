@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { type Uuid, ZERO_UUID } from '@trunkline/kernel';
-import { ManualClock } from '@trunkline/testing';
+import { ManualClock } from '@trunkline/test-support';
 import type { FetchPartition } from './fetch-partition.js';
 import { epochAfter } from './fetch-session.js';
 import type { FetchContext, FetchSessionLimits, SessionRequest } from './fetch-sessions.js';

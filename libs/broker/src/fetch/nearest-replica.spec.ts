@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { nodeId, offset, type Uuid } from '@trunkline/kernel';
-import type { BrokerImage } from '@trunkline/metadata';
+import type { BrokerImage } from '@trunkline/broker-metadata';
 import { LeaderReplication } from '../replica/leader-replication.js';
 import { nearestReplica } from './nearest-replica.js';
 

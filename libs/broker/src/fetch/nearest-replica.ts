@@ -1,5 +1,5 @@
 import type { NodeId, Offset } from '@trunkline/kernel';
-import type { MetadataImage } from '@trunkline/metadata';
+import type { MetadataImage } from '@trunkline/broker-metadata';
 import type { Partition } from '../replica/partition.js';
 
 /**

@@ -1,6 +1,6 @@
 import { ApiError, epoch, type NodeId, type Offset } from '@trunkline/kernel';
-import type { AbortedTransaction, CommittedRead, LogRead } from '@trunkline/log';
-import { errorCode, type ErrorName } from '@trunkline/protocol';
+import type { AbortedTransaction, CommittedRead, LogRead } from '@trunkline/broker-log';
+import { errorCode, type ErrorName } from '@trunkline/kafka-protocol';
 import { NO_EPOCH, type Partition } from '../replica/partition.js';
 import type { PartitionWatcher } from '../replica/partition-types.js';
 import type { ReplicaFlow } from '../replica/throttle/replica-flow.js';

@@ -13,7 +13,7 @@ import {
   type ShardMarker,
   type Step,
   type SyncRequest,
-} from '@trunkline/coordinator';
+} from '@trunkline/broker-coordinator';
 import {
   type GroupMemory,
   NEW_GROUP_SHARE,

@@ -15,7 +15,7 @@ import {
   type GroupShard,
   ShardRuntime,
   groupRecordCodec,
-} from '@trunkline/coordinator';
+} from '@trunkline/broker-coordinator';
 import {
   type MetadataDelta,
   type MetadataImage,
@@ -23,8 +23,8 @@ import {
   OFFSETS_TOPIC,
   type TopicAutoCreation,
   type TopicImage,
-} from '@trunkline/metadata';
-import { partitionOfGroup } from '@trunkline/protocol';
+} from '@trunkline/broker-metadata';
+import { partitionOfGroup } from '@trunkline/kafka-protocol';
 import type { BrokerConfig } from '../config/broker-config.js';
 import type { Partition } from '../replica/partition.js';
 import type { ReplicaManager } from '../replica/replica-manager.js';

@@ -1,11 +1,11 @@
 import { invariant } from '@trunkline/kernel';
-import type { GroupEnvironment } from '@trunkline/coordinator';
+import type { GroupEnvironment } from '@trunkline/broker-coordinator';
 import {
   CONFIG_RESOURCE_TYPES,
   GROUP_CONFIG_DEFINITIONS,
   type MetadataImage,
   inheritedText,
-} from '@trunkline/metadata';
+} from '@trunkline/broker-metadata';
 import type { BrokerConfig } from '../config/broker-config.js';
 import { type GroupMemory, NEW_GROUP_SHARE } from './group-memory.js';
 import { extraOffsetRetentionMs } from './position-retention.js';

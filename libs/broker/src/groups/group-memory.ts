@@ -1,4 +1,4 @@
-import type { GroupRecord, JoinRequest, StoredMember, StoredOffset } from '@trunkline/coordinator';
+import type { GroupRecord, JoinRequest, StoredMember, StoredOffset } from '@trunkline/broker-coordinator';
 
 // Estimates of the memory that group state takes. A character counts as two bytes, as it does outside Latin-1.
 

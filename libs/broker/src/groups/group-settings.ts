@@ -5,8 +5,8 @@ import {
   DEFAULT_SHARD_RUNTIME_CONFIG,
   type GroupConfig,
   type ShardRuntimeConfig,
-} from '@trunkline/coordinator';
-import { listOf } from '@trunkline/metadata';
+} from '@trunkline/broker-coordinator';
+import { listOf } from '@trunkline/broker-metadata';
 import type { BrokerConfig } from '../config/broker-config.js';
 
 const MINUTE_MS = 60_000;

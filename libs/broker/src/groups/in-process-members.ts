@@ -1,4 +1,4 @@
-import type { MemberOrigin } from '@trunkline/coordinator';
+import type { MemberOrigin } from '@trunkline/broker-coordinator';
 import { IN_PROCESS_HOST } from '../server/in-process-link.js';
 
 const CHOSEN_IDS_MAX = 10_000;

@@ -1,7 +1,7 @@
-import type { StoredOffset } from '@trunkline/coordinator';
+import type { StoredOffset } from '@trunkline/broker-coordinator';
 import { ApiError, type NodeId, epoch, groupBy } from '@trunkline/kernel';
-import { CONFIG_RESOURCE_TYPES, type MetadataManager, logLossesOf } from '@trunkline/metadata';
-import { OffsetForLeaderEpoch } from '@trunkline/protocol';
+import { CONFIG_RESOURCE_TYPES, type MetadataManager, logLossesOf } from '@trunkline/broker-metadata';
+import { OffsetForLeaderEpoch } from '@trunkline/kafka-protocol';
 import type { Peers } from '../peers/peers.js';
 import type { ReplicaManager } from '../replica/replica-manager.js';
 

@@ -9,12 +9,12 @@ import {
   type ShardProducer,
   ShardRuntime,
   groupRecordCodec,
-} from '@trunkline/coordinator';
+} from '@trunkline/broker-coordinator';
 import { type Disk, type Epoch, type Uuid, ZERO_UUID, nodeId, silentLogger, utf8 } from '@trunkline/kernel';
-import { DEFAULT_LOG_CONFIG, PartitionLog } from '@trunkline/log';
-import type { TopicConfig } from '@trunkline/metadata';
+import { DEFAULT_LOG_CONFIG, PartitionLog } from '@trunkline/broker-log';
+import type { TopicConfig } from '@trunkline/broker-metadata';
 import { compression, crc32c, nodeClock } from '@trunkline/platform';
-import { ManualClock, SimDisk, SimRandom } from '@trunkline/testing';
+import { ManualClock, SimDisk, SimRandom } from '@trunkline/test-support';
 import { Partition } from '../replica/partition.js';
 import { PartitionShardLog } from './partition-shard-log.js';
 

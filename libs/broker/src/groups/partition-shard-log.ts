@@ -1,5 +1,5 @@
 import { ApiError, EMPTY_BYTES, type Compression, type Crc32c, type Offset } from '@trunkline/kernel';
-import type { ShardLog, ShardMarker, ShardProducer, ShardRecord } from '@trunkline/coordinator';
+import type { ShardLog, ShardMarker, ShardProducer, ShardRecord } from '@trunkline/broker-coordinator';
 import {
   BatchBuilder,
   BatchSlab,
@@ -8,7 +8,7 @@ import {
   batchesIn,
   buildEndTransactionMarker,
   endTransactionMarkerOf,
-} from '@trunkline/records';
+} from '@trunkline/kafka-records';
 import type { Partition } from '../replica/partition.js';
 
 /** A batch is closed before it grows beyond this, unless one record alone is larger. */

@@ -1,5 +1,10 @@
 import { channelFor, parseChannel, queueOfWorkers } from '@trunkline/kernel';
-import { type MetadataImage, type StaticBrokerConfig, finishingGroupOf, topicConfigOf } from '@trunkline/metadata';
+import {
+  type MetadataImage,
+  type StaticBrokerConfig,
+  finishingGroupOf,
+  topicConfigOf,
+} from '@trunkline/broker-metadata';
 
 /**
  * How much longer than `offsets.retention.minutes` a group keeps its offsets of a topic. For a group of the bus, that is

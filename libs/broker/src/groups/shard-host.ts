@@ -1,6 +1,6 @@
 import { ApiError, type Clock, type NodeId, asError } from '@trunkline/kernel';
-import type { MetadataDelta, MetadataImage, MetadataManager, TopicImage } from '@trunkline/metadata';
-import { partitionOfGroup } from '@trunkline/protocol';
+import type { MetadataDelta, MetadataImage, MetadataManager, TopicImage } from '@trunkline/broker-metadata';
+import { partitionOfGroup } from '@trunkline/kafka-protocol';
 import type { BrokerConfig } from '../config/broker-config.js';
 import type { Partition } from '../replica/partition.js';
 import type { ReplicaManager } from '../replica/replica-manager.js';

@@ -1,6 +1,6 @@
 import { ApiError, type Clock, SerialQueue, SerialQueueFull } from '@trunkline/kernel';
-import type { RegexMatches } from '@trunkline/coordinator';
-import type { MetadataImage } from '@trunkline/metadata';
+import type { RegexMatches } from '@trunkline/broker-coordinator';
+import type { MetadataImage } from '@trunkline/broker-metadata';
 import { NamePattern } from '../core/name-pattern.js';
 
 const PENDING_PATTERNS_MAX = 1_000;

@@ -1,5 +1,5 @@
 import { ApiError, queueOfWorkers, workersGroup } from '@trunkline/kernel';
-import { isJobQueue, JOB_STORE_CONFIG, type MetadataImage } from '@trunkline/metadata';
+import { isJobQueue, JOB_STORE_CONFIG, type MetadataImage } from '@trunkline/broker-metadata';
 import type { Partition } from '../replica/partition.js';
 
 type Image = Pick<MetadataImage, 'configs'>;

@@ -1,5 +1,5 @@
 import type { ApiError } from '@trunkline/kernel';
-import { errorCode } from '@trunkline/protocol';
+import { errorCode } from '@trunkline/kafka-protocol';
 
 /** The error code and message of one result of an admin request. */
 export interface AdminError {

@@ -13,7 +13,7 @@ import {
   type RequestOf,
   ShareFetch,
   WriteTxnMarkers,
-} from '@trunkline/protocol';
+} from '@trunkline/kafka-protocol';
 import type { TopicPartitions } from '../replica/hosted-replicas.js';
 import type { ReplicaManager } from '../replica/replica-manager.js';
 import type { AnyHandler } from '../server/handler.js';

@@ -1,5 +1,5 @@
 import type { Clock } from '@trunkline/kernel';
-import { topicConfigText, type MetadataManager, type QuorumMetadataLog } from '@trunkline/metadata';
+import { topicConfigText, type MetadataManager, type QuorumMetadataLog } from '@trunkline/broker-metadata';
 import type { BrokerConfig } from '../config/broker-config.js';
 import type { BrokerProblem } from '../core/broker-problem.js';
 import { NEEDS_MAJORITY } from '../quorum/quorum-wait.js';

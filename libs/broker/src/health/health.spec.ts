@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { type DiskFile, silentLogger } from '@trunkline/kernel';
 import { NodeDisk } from '@trunkline/platform';
-import { IncrementalAlterConfigs } from '@trunkline/protocol';
-import { startTestBroker, type TestBroker, until } from '@trunkline/testing';
+import { IncrementalAlterConfigs } from '@trunkline/kafka-protocol';
+import { startTestBroker, type TestBroker, until } from '@trunkline/test-support';
 import { type SendRequest, createTopic, produce, valuesOf } from '../../test/requests.js';
 
 const systemError = (code: string): Error => Object.assign(new Error(`${code}: simulated`), { code });

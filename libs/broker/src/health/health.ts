@@ -1,6 +1,6 @@
 import type { Clock } from '@trunkline/kernel';
-import { logFaultOf, type LogCleaner } from '@trunkline/log';
-import type { MetadataManager, QuorumMetadataLog } from '@trunkline/metadata';
+import { logFaultOf, type LogCleaner } from '@trunkline/broker-log';
+import type { MetadataManager, QuorumMetadataLog } from '@trunkline/broker-metadata';
 import type { BrokerConfig } from '../config/broker-config.js';
 import type { DescriptorRetryDisk } from '../directories/descriptor-retry-disk.js';
 import { type HangDetectingDisk, describeHang } from '../directories/hang-detecting-disk.js';

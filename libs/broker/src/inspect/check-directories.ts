@@ -1,12 +1,12 @@
 import { type Crc32c, type Disk, asError } from '@trunkline/kernel';
-import { type Finding, type LogReport, checkLog, readOwnIdentity } from '@trunkline/log';
+import { type Finding, type LogReport, checkLog, readOwnIdentity } from '@trunkline/broker-log';
 import {
   type MetaProperties,
   type MetadataImage,
   RESERVED_DIRECTORIES,
   checkMetadataLog,
   readMetaProperties,
-} from '@trunkline/metadata';
+} from '@trunkline/broker-metadata';
 import { METADATA_DIR } from '../directories/metadata-directory.js';
 
 /** The result of checking the data directories of one node. */

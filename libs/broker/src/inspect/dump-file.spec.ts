@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import type { Disk } from '@trunkline/kernel';
 import { compression, crc32c } from '@trunkline/platform';
-import { batchOf, SimDisk } from '@trunkline/testing';
+import { batchOf, SimDisk } from '@trunkline/test-support';
 import { dumpFile } from './dump-file.js';
 
 const SEGMENT = '/orders-0/00000000000000000000.log';

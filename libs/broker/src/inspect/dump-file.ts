@@ -1,13 +1,13 @@
 import { type Compression, type Crc32c, type Disk, type DiskFile, asError } from '@trunkline/kernel';
-import { isPadding } from '@trunkline/log';
+import { isPadding } from '@trunkline/broker-log';
 import {
   BROKER_CONFIG_DEFINITIONS,
   CONFIG_RESOURCE_TYPES,
   unusedBrokerConfig,
   type MetadataRecord,
   decodeRecord,
-} from '@trunkline/metadata';
-import { BATCH_HEADER_BYTES, RecordBatch, batchSizeAt, controlTypeOf } from '@trunkline/records';
+} from '@trunkline/broker-metadata';
+import { BATCH_HEADER_BYTES, RecordBatch, batchSizeAt, controlTypeOf } from '@trunkline/kafka-records';
 import { METADATA_DIR } from '../directories/metadata-directory.js';
 
 export interface DumpOptions {

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
-import { JOB_LIMITS } from '@trunkline/jobs';
-import { READ_LIMITS } from '@trunkline/protocol';
+import { JOB_LIMITS } from '@trunkline/job-store';
+import { READ_LIMITS } from '@trunkline/kafka-protocol';
 import { blockingLeases } from './blocking-leases.js';
 
 it('fits in a field that an earlier client can skip, even if every lease of the largest renewal blocks a job', () => {

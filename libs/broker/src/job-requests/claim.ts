@@ -1,6 +1,6 @@
-import type { JobClaim, JobSettlement } from '@trunkline/jobs';
+import type { JobClaim, JobSettlement } from '@trunkline/job-store';
 import { ApiError, fromUtf8 } from '@trunkline/kernel';
-import type { DecodedJobCall } from '@trunkline/protocol';
+import type { DecodedJobCall } from '@trunkline/kafka-protocol';
 import type { JobPartition, LeasedJob } from '../jobs/job-partition.js';
 import type { StoredRecord } from '../jobs/stored-record.js';
 import { batchOf, leaseOf } from './encoding.js';

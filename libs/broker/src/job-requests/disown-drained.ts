@@ -1,4 +1,4 @@
-import { JOB_DISOWN_OBSTACLES } from '@trunkline/protocol';
+import { JOB_DISOWN_OBSTACLES } from '@trunkline/kafka-protocol';
 import type { JobOperations } from '../jobs/job-partition.js';
 import type { CallResult, JobCall } from './job-call.js';
 import type { QueueEndpoint } from './queue-endpoint.js';

@@ -5,15 +5,15 @@ import {
   type JobSettlement,
   type JobUpdates,
   type TenantInfo,
-} from '@trunkline/jobs';
+} from '@trunkline/job-store';
 import { type Crc32c, utf8 } from '@trunkline/kernel';
 import {
   type DecodedJobCall,
   type EncodableJobResult,
   JOB_SET_STATES,
   JOB_SETTLEMENT_KINDS,
-} from '@trunkline/protocol';
-import { BatchBuilder, BatchSlab, type EncodedRecord, type LogRecord } from '@trunkline/records';
+} from '@trunkline/kafka-protocol';
+import { BatchBuilder, BatchSlab, type EncodedRecord, type LogRecord } from '@trunkline/kafka-records';
 import type { HostedJob, LeasedJob } from '../jobs/job-partition.js';
 
 type WireLease = NonNullable<EncodableJobResult['leases']>[number];

@@ -1,5 +1,5 @@
 import { ApiError } from '@trunkline/kernel';
-import type { DecodedJobCall, EncodableJobResult } from '@trunkline/protocol';
+import type { DecodedJobCall, EncodableJobResult } from '@trunkline/kafka-protocol';
 import type { JobComponents } from './dependencies.js';
 import type { JobPartition } from '../jobs/job-partition.js';
 import type { RequestContext } from '../server/request-context.js';

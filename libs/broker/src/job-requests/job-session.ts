@@ -1,5 +1,5 @@
 import { ApiError, takeFirst } from '@trunkline/kernel';
-import type { DecodedJobCall, EncodableJobResult, JobExchangeRequest } from '@trunkline/protocol';
+import type { DecodedJobCall, EncodableJobResult, JobExchangeRequest } from '@trunkline/kafka-protocol';
 import type { JobComponents, JobHost } from './dependencies.js';
 import { errorFields } from '../core/error-fields.js';
 import { requireJobRights } from '../authorization/job-rights.js';

@@ -1,5 +1,5 @@
 import { ApiError, InvariantViolated, type Logger, asError, ZERO_UUID, printable } from '@trunkline/kernel';
-import { type EncodableJobResult, type JobExchangeRequest, isErrorName } from '@trunkline/protocol';
+import { type EncodableJobResult, type JobExchangeRequest, isErrorName } from '@trunkline/kafka-protocol';
 import type { JobComponents } from './dependencies.js';
 import type { HostResources } from '../config/resource-limits.js';
 import type { JobPartition } from '../jobs/job-partition.js';

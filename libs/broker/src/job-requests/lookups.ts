@@ -1,6 +1,6 @@
-import { JOB_LIMITS, JOB_STATES, type MultiStateQuery } from '@trunkline/jobs';
+import { JOB_LIMITS, JOB_STATES, type MultiStateQuery } from '@trunkline/job-store';
 import { ApiError } from '@trunkline/kernel';
-import { type DecodedJobCall, JOB_ORDERS } from '@trunkline/protocol';
+import { type DecodedJobCall, JOB_ORDERS } from '@trunkline/kafka-protocol';
 import type { HostedJob } from '../jobs/job-partition.js';
 import { batchOf, jobOf, scopeOf, setOf, tenantOf } from './encoding.js';
 import type { CallResult, JobCall } from './job-call.js';

@@ -1,6 +1,11 @@
-import { JOB_STATES, type JobCleaning, type JobSettlement, type Now, type PurgeableState } from '@trunkline/jobs';
+import { JOB_STATES, type JobCleaning, type JobSettlement, type Now, type PurgeableState } from '@trunkline/job-store';
 import { fromUtf8 } from '@trunkline/kernel';
-import { type DecodedJobCall, FINISHED_JOB_CHANGES, JOB_CHANGES, JOB_OUTPUT_ADMISSIONS } from '@trunkline/protocol';
+import {
+  type DecodedJobCall,
+  FINISHED_JOB_CHANGES,
+  JOB_CHANGES,
+  JOB_OUTPUT_ADMISSIONS,
+} from '@trunkline/kafka-protocol';
 import type { JobOperations } from '../jobs/job-partition.js';
 import { blockingLeases } from './blocking-leases.js';
 import { claimJobs } from './claim.js';

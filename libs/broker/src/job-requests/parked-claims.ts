@@ -1,4 +1,4 @@
-import type { JobClaim, Now } from '@trunkline/jobs';
+import type { JobClaim, Now } from '@trunkline/job-store';
 import type { Timer } from '@trunkline/kernel';
 import type { JobOperations, JobPartition, LeasedJob } from '../jobs/job-partition.js';
 import { fetchAllowanceBytes } from '../quotas/fetch-allowance.js';

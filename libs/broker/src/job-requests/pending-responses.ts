@@ -1,5 +1,5 @@
 import { ApiError, type Clock, soon, takeFirst } from '@trunkline/kernel';
-import type { EncodableJobResult } from '@trunkline/protocol';
+import type { EncodableJobResult } from '@trunkline/kafka-protocol';
 import { DelayedRequest, type Purgatory } from '../replica/purgatory.js';
 import type { RequestContext } from '../server/request-context.js';
 

@@ -1,4 +1,4 @@
-import type { Now } from '@trunkline/jobs';
+import type { Now } from '@trunkline/job-store';
 import type { ApiError, Uuid } from '@trunkline/kernel';
 import type { JobComponents, JobHost } from './dependencies.js';
 import type { HostedJob, JobOperations, JobPartition, JobWatcher } from '../jobs/job-partition.js';

@@ -1,4 +1,4 @@
-import type { DecodedJobCall } from '@trunkline/protocol';
+import type { DecodedJobCall } from '@trunkline/kafka-protocol';
 import type { CallResult } from './job-call.js';
 
 /** A call, its closures and its share of its request's context. */

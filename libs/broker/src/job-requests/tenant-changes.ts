@@ -1,5 +1,5 @@
-import type { TenantChange, TenantDefaults } from '@trunkline/jobs';
-import { type DecodedJobCall, JOB_TENANT_SETTINGS } from '@trunkline/protocol';
+import type { TenantChange, TenantDefaults } from '@trunkline/job-store';
+import { type DecodedJobCall, JOB_TENANT_SETTINGS } from '@trunkline/kafka-protocol';
 
 type Body<Name extends keyof DecodedJobCall> = NonNullable<DecodedJobCall[Name]>;
 

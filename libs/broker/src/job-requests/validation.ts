@@ -6,7 +6,7 @@ import {
   checkSetName,
   checkTenantChange,
   checkTenantDefaults,
-} from '@trunkline/jobs';
+} from '@trunkline/job-store';
 import { ApiError, fromUtf8, utf8 } from '@trunkline/kernel';
 import {
   type DecodedJobCall,
@@ -17,7 +17,7 @@ import {
   JOB_ORDERS,
   JOB_SETTLEMENT_KINDS,
   JOB_TENANT_SETTINGS,
-} from '@trunkline/protocol';
+} from '@trunkline/kafka-protocol';
 import { requireRange } from '../core/require-range.js';
 import { tenantChangeOf, tenantDefaultsOf } from './tenant-changes.js';
 

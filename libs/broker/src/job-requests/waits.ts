@@ -1,6 +1,6 @@
-import { JOB_STATES, type JobSighting, type MachineReport } from '@trunkline/jobs';
+import { JOB_STATES, type JobSighting, type MachineReport } from '@trunkline/job-store';
 import { ApiError } from '@trunkline/kernel';
-import { type DecodedJobCall, JOB_ADMISSIONS } from '@trunkline/protocol';
+import { type DecodedJobCall, JOB_ADMISSIONS } from '@trunkline/kafka-protocol';
 import type { HostedJob } from '../jobs/job-partition.js';
 import { requireJobRights } from '../authorization/job-rights.js';
 import { jobOf, updatesOf } from './encoding.js';

@@ -1,5 +1,5 @@
 import { ApiError, type Timer, afterPendingIo } from '@trunkline/kernel';
-import type { DecodedJobCall } from '@trunkline/protocol';
+import type { DecodedJobCall } from '@trunkline/kafka-protocol';
 import type { JobComponents, JobHost } from './dependencies.js';
 import type { JobPartition } from '../jobs/job-partition.js';
 import { wasClosedForSilence } from '../server/request-context.js';

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { INTERNAL_ID_PREFIX } from '@trunkline/jobs';
+import { INTERNAL_ID_PREFIX } from '@trunkline/job-store';
 import { utf8 } from '@trunkline/kernel';
-import { startTestBroker, startTestCluster, until } from '@trunkline/testing';
+import { startTestBroker, startTestCluster, until } from '@trunkline/test-support';
 import type { SendRequest } from '../../test/requests.js';
 import { TestQueue, YEAR_MS } from '../../test/test-queue.js';
 import type { JobLeader } from './job-leader.js';

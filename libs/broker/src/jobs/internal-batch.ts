@@ -1,6 +1,6 @@
-import { JOB_HEADER, isInternalId } from '@trunkline/jobs';
+import { JOB_HEADER, isInternalId } from '@trunkline/job-store';
 import type { Compression } from '@trunkline/kernel';
-import { NamedHeaders, type RecordBatch, RecordCursor } from '@trunkline/records';
+import { NamedHeaders, type RecordBatch, RecordCursor } from '@trunkline/kafka-records';
 
 /** Whether a batch has only schedules and seals. */
 export function isInternalBatch(batch: RecordBatch, compression: Compression): boolean {

@@ -1,4 +1,4 @@
-import type { JobListener, MachineJob } from '@trunkline/jobs';
+import type { JobListener, MachineJob } from '@trunkline/job-store';
 import type { ApiError } from '@trunkline/kernel';
 import type { JobWatcher } from './job-partition.js';
 

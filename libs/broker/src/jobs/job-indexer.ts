@@ -1,7 +1,7 @@
-import { type JobMachine, jobOptionsOf, type NewJob, type Now } from '@trunkline/jobs';
+import { type JobMachine, jobOptionsOf, type NewJob, type Now } from '@trunkline/job-store';
 import { ApiError, type Compression, type Offset, fromUtf8 } from '@trunkline/kernel';
-import type { LogRead } from '@trunkline/log';
-import { NamedHeaders, type RecordBatch, RecordCursor } from '@trunkline/records';
+import type { LogRead } from '@trunkline/broker-log';
+import { NamedHeaders, type RecordBatch, RecordCursor } from '@trunkline/kafka-records';
 import type { Partition } from '../replica/partition.js';
 import { classifyRead } from '../share/share-log.js';
 import { firstQueueOffset } from './load-journal.js';

@@ -1,4 +1,4 @@
-import type { JobMachine } from '@trunkline/jobs';
+import type { JobMachine } from '@trunkline/job-store';
 import { type Clock, type Crc32c, EMPTY_BYTES, type Offset } from '@trunkline/kernel';
 import type { Partition } from '../replica/partition.js';
 import type { JournalExtent, NextSlice } from './load-journal.js';

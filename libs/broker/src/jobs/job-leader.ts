@@ -1,6 +1,6 @@
-import type { Eviction, JobMachine, JobStats, MachineReport, Now } from '@trunkline/jobs';
+import type { Eviction, JobMachine, JobStats, MachineReport, Now } from '@trunkline/job-store';
 import { ApiError, type Offset, type PausableClock, type Timer } from '@trunkline/kernel';
-import type { ExpiredSegment } from '@trunkline/log';
+import type { ExpiredSegment } from '@trunkline/broker-log';
 import type { Partition } from '../replica/partition.js';
 import type { JobEvents } from './job-events.js';
 import { JobIndexer } from './job-indexer.js';

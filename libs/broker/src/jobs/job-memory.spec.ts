@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
-import { INTERNAL_ID_PREFIX } from '@trunkline/jobs';
+import { INTERNAL_ID_PREFIX } from '@trunkline/job-store';
 import { ApiError, utf8 } from '@trunkline/kernel';
-import { startTestBroker, type TestBroker, until } from '@trunkline/testing';
+import { startTestBroker, type TestBroker, until } from '@trunkline/test-support';
 import { jobsOf, purge, TestQueue, YEAR_MS } from '../../test/test-queue.js';
 import { JobMemory } from './job-memory.js';
 import type { QueueLoader } from './queue-loader.js';

@@ -1,4 +1,4 @@
-import type { Eviction } from '@trunkline/jobs';
+import type { Eviction } from '@trunkline/job-store';
 
 /** A queue's use of the memory. */
 export interface MemoryUser {

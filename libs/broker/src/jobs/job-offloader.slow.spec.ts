@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
-import { startTestBroker, type TestBroker, until } from '@trunkline/testing';
+import { startTestBroker, type TestBroker, until } from '@trunkline/test-support';
 import { jobsOf, TestQueue } from '../../test/test-queue.js';
 
 const BATCH = 100;

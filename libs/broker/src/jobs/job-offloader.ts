@@ -1,4 +1,4 @@
-import type { JobMachine, Steps } from '@trunkline/jobs';
+import type { JobMachine, Steps } from '@trunkline/job-store';
 import type { JobJournal } from './job-journal.js';
 import type { JobServices } from './job-services.js';
 import type { NextSlice } from './load-journal.js';

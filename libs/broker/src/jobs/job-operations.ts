@@ -1,4 +1,4 @@
-import type { JobMachine, JobSettlement, MachineSettlement } from '@trunkline/jobs';
+import type { JobMachine, JobSettlement, MachineSettlement } from '@trunkline/job-store';
 import type { JobJournal } from './job-journal.js';
 import type { JobOperations } from './job-partition.js';
 import { INLINE_BYTES_MAX, storeStack, storeValue } from './stored-values.js';

@@ -6,13 +6,13 @@ import type {
   MachineReport,
   Now,
   OutputAdmission,
-} from '@trunkline/jobs';
+} from '@trunkline/job-store';
 import type { ApiError } from '@trunkline/kernel';
 import type { Partition } from '../replica/partition.js';
 import type { StoredRecord } from './stored-record.js';
 import type { ResolvedReport } from './stored-values.js';
 
-export { JOB_STORE_CONFIG } from '@trunkline/metadata';
+export { JOB_STORE_CONFIG } from '@trunkline/broker-metadata';
 
 /** The queues that this broker leads: `components.jobs`. */
 export interface JobPartitions {

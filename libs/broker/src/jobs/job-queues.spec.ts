@@ -3,9 +3,15 @@ import { join } from 'node:path';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { type Clock, utf8 } from '@trunkline/kernel';
 import { compression, crc32c, NodeDisk, nodeClock } from '@trunkline/platform';
-import { ConsumerGroupHeartbeat, DeleteTopics, errorName, JoinGroup, ShareGroupHeartbeat } from '@trunkline/protocol';
-import { batchesIn, buildBatch, buildEndTransactionMarker, RecordBatch } from '@trunkline/records';
-import { startTestBroker, type TestBroker, type TestBrokerOptions, until } from '@trunkline/testing';
+import {
+  ConsumerGroupHeartbeat,
+  DeleteTopics,
+  errorName,
+  JoinGroup,
+  ShareGroupHeartbeat,
+} from '@trunkline/kafka-protocol';
+import { batchesIn, buildBatch, buildEndTransactionMarker, RecordBatch } from '@trunkline/kafka-records';
+import { startTestBroker, type TestBroker, type TestBrokerOptions, until } from '@trunkline/test-support';
 import { FIRST_SEGMENT } from '../../test/test-partition.js';
 import { jobsOf, purge, recordOf, TestQueue, YEAR_MS } from '../../test/test-queue.js';
 import { buildQueueBatch, encodeJournalRecord } from './queue-records.js';

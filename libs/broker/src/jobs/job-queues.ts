@@ -1,6 +1,6 @@
-import type { JobStats } from '@trunkline/jobs';
+import type { JobStats } from '@trunkline/job-store';
 import { ApiError, type Logger } from '@trunkline/kernel';
-import type { MetadataManager } from '@trunkline/metadata';
+import type { MetadataManager } from '@trunkline/broker-metadata';
 import type { BrokerConfig } from '../config/broker-config.js';
 import type { Partition } from '../replica/partition.js';
 import { RateLimitedLog } from '../core/rate-limited-log.js';

@@ -1,7 +1,7 @@
-import { type JobMachineOptions, JobReplay } from '@trunkline/jobs';
+import { type JobMachineOptions, JobReplay } from '@trunkline/job-store';
 import { ApiError, type Epoch, type Offset } from '@trunkline/kernel';
-import type { Log } from '@trunkline/log';
-import { batchesIn, type RecordBatch } from '@trunkline/records';
+import type { Log } from '@trunkline/broker-log';
+import { batchesIn, type RecordBatch } from '@trunkline/kafka-records';
 import type { Partition } from '../replica/partition.js';
 import { journalRecordOf } from './queue-records.js';
 

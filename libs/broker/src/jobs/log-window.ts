@@ -1,6 +1,6 @@
 import { ApiError, type Compression } from '@trunkline/kernel';
-import type { LogRead } from '@trunkline/log';
-import { batchesIn, isQueueBatch, type RecordBatch, RecordCursor } from '@trunkline/records';
+import type { LogRead } from '@trunkline/broker-log';
+import { batchesIn, isQueueBatch, type RecordBatch, RecordCursor } from '@trunkline/kafka-records';
 import { StoredRecord } from './stored-record.js';
 
 /** Estimates for the position of a record, and for the objects of a batch. */

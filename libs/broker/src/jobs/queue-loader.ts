@@ -1,4 +1,4 @@
-import type { Eviction } from '@trunkline/jobs';
+import type { Eviction } from '@trunkline/job-store';
 import {
   ApiError,
   asError,
@@ -8,9 +8,9 @@ import {
   PausableClock,
   type Timer,
 } from '@trunkline/kernel';
-import type { AppendInfo } from '@trunkline/log';
-import { JOB_STORE_CONFIG } from '@trunkline/metadata';
-import type { RecordBatch } from '@trunkline/records';
+import type { AppendInfo } from '@trunkline/broker-log';
+import { JOB_STORE_CONFIG } from '@trunkline/broker-metadata';
+import type { RecordBatch } from '@trunkline/kafka-records';
 import type { Partition } from '../replica/partition.js';
 import type { PartitionWatcher } from '../replica/partition-types.js';
 import type { QueueHooks } from '../replica/queue-hooks.js';

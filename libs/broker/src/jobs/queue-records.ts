@@ -1,5 +1,12 @@
 import { ApiError, type Crc32c } from '@trunkline/kernel';
-import { BatchSlab, buildBatch, isQueueBatch, type LogRecord, RecordBatch, RecordCursor } from '@trunkline/records';
+import {
+  BatchSlab,
+  buildBatch,
+  isQueueBatch,
+  type LogRecord,
+  RecordBatch,
+  RecordCursor,
+} from '@trunkline/kafka-records';
 import { StoredRecord } from './stored-record.js';
 
 /*

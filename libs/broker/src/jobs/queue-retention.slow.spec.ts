@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
-import type { PartitionLog } from '@trunkline/log';
-import { startTestBroker, type TestBroker, until } from '@trunkline/testing';
+import type { PartitionLog } from '@trunkline/broker-log';
+import { startTestBroker, type TestBroker, until } from '@trunkline/test-support';
 import { valuesOf } from '../../test/requests.js';
 import { jobsOf, TestQueue, YEAR_MS } from '../../test/test-queue.js';
 import { loadJournal } from './load-journal.js';

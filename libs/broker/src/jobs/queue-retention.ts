@@ -1,7 +1,7 @@
-import type { JobMachine } from '@trunkline/jobs';
+import type { JobMachine } from '@trunkline/job-store';
 import { ApiError, type Clock, type Crc32c, type Offset, type Random } from '@trunkline/kernel';
-import type { ExpiredSegment } from '@trunkline/log';
-import { BATCH_HEADER_BYTES } from '@trunkline/records';
+import type { ExpiredSegment } from '@trunkline/broker-log';
+import { BATCH_HEADER_BYTES } from '@trunkline/kafka-records';
 import type { Partition } from '../replica/partition.js';
 import type { JobJournal } from './job-journal.js';
 import type { NextSlice } from './load-journal.js';

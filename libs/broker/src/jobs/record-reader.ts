@@ -1,5 +1,5 @@
 import { asError, type Compression, type Offset } from '@trunkline/kernel';
-import type { Log, LogRead } from '@trunkline/log';
+import type { Log, LogRead } from '@trunkline/broker-log';
 import { LogWindow } from './log-window.js';
 import type { StoredRecord } from './stored-record.js';
 

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { startTestCluster, type TestCluster, until } from '@trunkline/testing';
+import { startTestCluster, type TestCluster, until } from '@trunkline/test-support';
 import type { SendRequest } from '../../test/requests.js';
 import { TestQueue, YEAR_MS } from '../../test/test-queue.js';
 

@@ -1,4 +1,4 @@
-import type { Steps } from '@trunkline/jobs';
+import type { Steps } from '@trunkline/job-store';
 import type { Clock } from '@trunkline/kernel';
 import type { NextSlice } from './load-journal.js';
 

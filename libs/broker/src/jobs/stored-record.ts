@@ -5,7 +5,7 @@ import {
   type LogRecord,
   type RecordCursor,
   type RecordHeader,
-} from '@trunkline/records';
+} from '@trunkline/kafka-records';
 
 /** A record as it is in the log. Its fields are decoded on access, because a claim only copies its bytes. */
 export class StoredRecord implements LogRecord, EncodedRecord {

@@ -5,7 +5,7 @@ import {
   noteHandles,
   resolveNotes,
   unpackOutput,
-} from '@trunkline/jobs';
+} from '@trunkline/job-store';
 import { ApiError, fromUtf8, utf8 } from '@trunkline/kernel';
 import type { Partition } from '../replica/partition.js';
 import type { JobJournal } from './job-journal.js';

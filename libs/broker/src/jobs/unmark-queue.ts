@@ -1,6 +1,6 @@
 import { ApiError, type Clock, sleep } from '@trunkline/kernel';
-import { CONFIG_RESOURCE_TYPES, JOB_STORE_CONFIG } from '@trunkline/metadata';
-import { errorName, IncrementalAlterConfigs, type ResponseOf } from '@trunkline/protocol';
+import { CONFIG_RESOURCE_TYPES, JOB_STORE_CONFIG } from '@trunkline/broker-metadata';
+import { errorName, IncrementalAlterConfigs, type ResponseOf } from '@trunkline/kafka-protocol';
 import type { Forwarding } from '../server/forwarding.js';
 import { ownRequestContext } from '../server/own-request-context.js';
 import type { ReplicaManager } from '../replica/replica-manager.js';

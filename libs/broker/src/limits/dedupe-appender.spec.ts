@@ -1,6 +1,6 @@
 import { afterEach, expect, it } from '@jest/globals';
-import { CreateTopics, DedupeProduce } from '@trunkline/protocol';
-import { ManualClock, type TestBroker, startTestBroker } from '@trunkline/testing';
+import { CreateTopics, DedupeProduce } from '@trunkline/kafka-protocol';
+import { ManualClock, type TestBroker, startTestBroker } from '@trunkline/test-support';
 import { DedupeAppender } from './dedupe-appender.js';
 
 let broker: TestBroker;

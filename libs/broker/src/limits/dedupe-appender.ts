@@ -1,6 +1,6 @@
 import { ApiError, type Timer } from '@trunkline/kernel';
-import type { DedupeProduceRequest } from '@trunkline/protocol';
-import { BatchBuilder, validateProduced } from '@trunkline/records';
+import type { DedupeProduceRequest } from '@trunkline/kafka-protocol';
+import { BatchBuilder, validateProduced } from '@trunkline/kafka-records';
 import type { Partition } from '../replica/partition.js';
 import { type DedupeDependencies, DedupeIndex, type DedupeSource, dedupeHeader } from './dedupe-index.js';
 

@@ -1,5 +1,5 @@
 import { ApiError, type Clock, type Compression, type Crc32c, type Offset, fromUtf8, utf8 } from '@trunkline/kernel';
-import { type RecordBatch, type RecordHeader, batchesIn } from '@trunkline/records';
+import { type RecordBatch, type RecordHeader, batchesIn } from '@trunkline/kafka-records';
 import type { Partition } from '../replica/partition.js';
 import type { Scheduler } from '../server/scheduler.js';
 

@@ -7,9 +7,9 @@ import {
   PermitShard,
   ShardRuntime,
   permitCodec,
-} from '@trunkline/coordinator';
+} from '@trunkline/broker-coordinator';
 import { ApiError, type NodeId, asError } from '@trunkline/kernel';
-import { PERMITS_TOPIC } from '@trunkline/metadata';
+import { PERMITS_TOPIC } from '@trunkline/broker-metadata';
 import { PartitionShardLog } from '../groups/partition-shard-log.js';
 import type { Partition } from '../replica/partition.js';
 import { type HostedShard, ShardHost } from '../groups/shard-host.js';

@@ -1,7 +1,7 @@
-import type { StoredOffset } from '@trunkline/coordinator';
+import type { StoredOffset } from '@trunkline/broker-coordinator';
 import { type NodeId, ZERO_UUID } from '@trunkline/kernel';
-import { OFFSETS_TOPIC, type TopicImage } from '@trunkline/metadata';
-import { partitionOfGroup } from '@trunkline/protocol';
+import { OFFSETS_TOPIC, type TopicImage } from '@trunkline/broker-metadata';
+import { partitionOfGroup } from '@trunkline/kafka-protocol';
 import type { GroupCoordinator } from '../groups/group-coordinator.js';
 import { type OutdatedCommitDependencies, OutdatedCommits } from '../groups/outdated-commits.js';
 import type { Shares } from '../share/shares.js';

@@ -9,8 +9,8 @@ import {
   type Uuid,
   ZERO_UUID,
 } from '@trunkline/kernel';
-import { finishingGroupOf, type TopicImage } from '@trunkline/metadata';
-import { errorName, QUEUE_MOVE_STEPS, QueueMove } from '@trunkline/protocol';
+import { finishingGroupOf, type TopicImage } from '@trunkline/broker-metadata';
+import { errorName, QUEUE_MOVE_STEPS, QueueMove } from '@trunkline/kafka-protocol';
 import type { BrokerConfig } from '../config/broker-config.js';
 import { RateLimitedLog } from '../core/rate-limited-log.js';
 import type { Partition } from '../replica/partition.js';

@@ -1,9 +1,9 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { compression, crc32c } from '@trunkline/platform';
 import { utf8 } from '@trunkline/kernel';
-import { CreateTopics, Produce, errorName } from '@trunkline/protocol';
-import { buildBatch } from '@trunkline/records';
-import { type TestCluster, startTestCluster, until } from '@trunkline/testing';
+import { CreateTopics, Produce, errorName } from '@trunkline/kafka-protocol';
+import { buildBatch } from '@trunkline/kafka-records';
+import { type TestCluster, startTestCluster, until } from '@trunkline/test-support';
 import type { BrokerStats } from './broker-stats.js';
 
 let cluster: TestCluster | undefined;

@@ -1,6 +1,6 @@
 import type { Clock } from '@trunkline/kernel';
-import type { LogCleanerStats, LogCleaner } from '@trunkline/log';
-import { topicConfigText, type MetadataManager, type QuorumMetadataLog } from '@trunkline/metadata';
+import type { LogCleanerStats, LogCleaner } from '@trunkline/broker-log';
+import { topicConfigText, type MetadataManager, type QuorumMetadataLog } from '@trunkline/broker-metadata';
 import type { Authorizer } from '../authorization/authorizer.js';
 import type { CallRouters } from '../calls/call-routers.js';
 import type { CallStats } from '../calls/call-stats.js';

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { type NodeId, ZERO_UUID, nodeId } from '@trunkline/kernel';
-import { LEADER_RECOVERY_STATES, type PartitionImage, type TopicImage } from '@trunkline/metadata';
+import { LEADER_RECOVERY_STATES, type PartitionImage, type TopicImage } from '@trunkline/broker-metadata';
 import { MetadataEvents } from './metadata-events.js';
 
 const ids = (...of: number[]): NodeId[] => of.map(nodeId);

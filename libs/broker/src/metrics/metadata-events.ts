@@ -1,5 +1,5 @@
 import type { NodeId } from '@trunkline/kernel';
-import { LEADER_RECOVERY_STATES, type MetadataDelta, type PartitionImage } from '@trunkline/metadata';
+import { LEADER_RECOVERY_STATES, type MetadataDelta, type PartitionImage } from '@trunkline/broker-metadata';
 
 /** Counts partition events since startup, derived from metadata changes. */
 export class MetadataEvents {

@@ -1,5 +1,5 @@
 import type { NodeId } from '@trunkline/kernel';
-import { type PartitionImage, type TopicsImage, isReassigning } from '@trunkline/metadata';
+import { type PartitionImage, type TopicsImage, isReassigning } from '@trunkline/broker-metadata';
 import { effectiveMinIsr, establishedReplicas } from '../replica/isr.js';
 
 /** Partition counts of a node and its cluster, according to the node's metadata. */

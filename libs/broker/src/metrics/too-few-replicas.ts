@@ -1,5 +1,10 @@
 import type { Logger } from '@trunkline/kernel';
-import { CLUSTER_REPLICAS, INTERNAL_TOPICS, type MetadataImage, type MetadataListener } from '@trunkline/metadata';
+import {
+  CLUSTER_REPLICAS,
+  INTERNAL_TOPICS,
+  type MetadataImage,
+  type MetadataListener,
+} from '@trunkline/broker-metadata';
 
 /** The names of the topics that have fewer replicas than their cluster could give them. */
 export interface TooFewReplicas {

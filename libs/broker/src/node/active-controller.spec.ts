@@ -1,5 +1,5 @@
 import { describe, expect, it, jest } from '@jest/globals';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { ControllerFixture, HEARTBEAT_MS, SESSION_MS } from '../../test/controller-fixture.js';
 import { settled } from '../../test/server-fixture.js';
 

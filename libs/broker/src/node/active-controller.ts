@@ -19,7 +19,7 @@ import {
   type ImpairmentReport,
   type LivenessContext,
   type MetadataManager,
-} from '@trunkline/metadata';
+} from '@trunkline/broker-metadata';
 import type { RequestContext } from '../server/request-context.js';
 import { MetadataPropagation } from './metadata-propagation.js';
 import { HeartbeatConnections } from './heartbeat-connections.js';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { ApiError, silentLogger, nodeId } from '@trunkline/kernel';
-import { BrokerHeartbeat, BrokerRegistration, type AnyApi, errorCode } from '@trunkline/protocol';
-import { SimRandom } from '@trunkline/testing';
+import { BrokerHeartbeat, BrokerRegistration, type AnyApi, errorCode } from '@trunkline/kafka-protocol';
+import { SimRandom } from '@trunkline/test-support';
 import { ControllerFixture, HEARTBEAT_MS, SESSION_MS } from '../../test/controller-fixture.js';
 import { settled } from '../../test/server-fixture.js';
 import type { ControllerChannel } from '../peers/controller-channel.js';

@@ -14,8 +14,8 @@ import {
   type MetadataManager,
   SUPPORTED_FEATURES,
   isCordoned,
-} from '@trunkline/metadata';
-import { BrokerHeartbeat, BrokerRegistration, errorName } from '@trunkline/protocol';
+} from '@trunkline/broker-metadata';
+import { BrokerHeartbeat, BrokerRegistration, errorName } from '@trunkline/kafka-protocol';
 import type { ControllerChannel } from '../peers/controller-channel.js';
 import type { PeerResponse } from '../peers/peers.js';
 import { StartFault } from '../core/start-fault.js';

@@ -1,6 +1,6 @@
 import { ApiError, type Clock, type Logger, type NodeId, type Timer, asError } from '@trunkline/kernel';
-import { METADATA_TOPIC } from '@trunkline/metadata';
-import { DescribeQuorum } from '@trunkline/protocol';
+import { METADATA_TOPIC } from '@trunkline/broker-metadata';
+import { DescribeQuorum } from '@trunkline/kafka-protocol';
 import type { ControllerChannel } from '../peers/controller-channel.js';
 import type { PeerResponse } from '../peers/peers.js';
 import type { BrokerMetrics } from '../server/metrics.js';

@@ -3,9 +3,9 @@ import { join } from 'node:path';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { ZERO_UUID, fromUtf8, silentLogger, utf8 } from '@trunkline/kernel';
 import { compression, crc32c } from '@trunkline/platform';
-import { CreateTopics, DeleteTopics, Fetch, Metadata, Produce, errorName } from '@trunkline/protocol';
-import { batchesIn, buildBatch } from '@trunkline/records';
-import { type TestCluster, startTestCluster, until } from '@trunkline/testing';
+import { CreateTopics, DeleteTopics, Fetch, Metadata, Produce, errorName } from '@trunkline/kafka-protocol';
+import { batchesIn, buildBatch } from '@trunkline/kafka-records';
+import { type TestCluster, startTestCluster, until } from '@trunkline/test-support';
 
 let cluster: TestCluster | undefined;
 afterEach(async () => {

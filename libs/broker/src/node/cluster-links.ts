@@ -8,9 +8,9 @@ import {
   systemCode,
   sleep,
 } from '@trunkline/kernel';
-import { type MetadataImage, endPointOf } from '@trunkline/metadata';
-import { DescribeCluster } from '@trunkline/protocol';
-import type { Voter } from '@trunkline/raft';
+import { type MetadataImage, endPointOf } from '@trunkline/broker-metadata';
+import { DescribeCluster } from '@trunkline/kafka-protocol';
+import type { Voter } from '@trunkline/broker-raft';
 import type { ClusterConfig } from '../config/cluster.js';
 import { NodePeers } from '../peers/node-peers.js';
 import { RelayDialer } from '../peers/relay-dialer.js';

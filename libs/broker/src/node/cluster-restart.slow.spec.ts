@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { silentLogger } from '@trunkline/kernel';
-import { CreateTopics, Metadata } from '@trunkline/protocol';
-import { type TestCluster, startTestCluster, until } from '@trunkline/testing';
+import { CreateTopics, Metadata } from '@trunkline/kafka-protocol';
+import { type TestCluster, startTestCluster, until } from '@trunkline/test-support';
 
 const IDS = [1, 2, 3];
 let cluster: TestCluster;

@@ -14,9 +14,9 @@ import {
   UnregisterBroker,
   UpdateFeatures,
   errorName,
-} from '@trunkline/protocol';
+} from '@trunkline/kafka-protocol';
 import { ZERO_UUID } from '@trunkline/kernel';
-import { type TestCluster, startTestCluster, until } from '@trunkline/testing';
+import { type TestCluster, startTestCluster, until } from '@trunkline/test-support';
 
 let cluster: TestCluster | undefined;
 afterEach(async () => {

@@ -1,8 +1,8 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { type NodeId, nodeId, silentLogger } from '@trunkline/kernel';
-import { SUPPORTED_FEATURES } from '@trunkline/metadata';
-import { type AnyApi, DescribeCluster } from '@trunkline/protocol';
-import { SimRandom, type TestCluster, startTestCluster, until } from '@trunkline/testing';
+import { SUPPORTED_FEATURES } from '@trunkline/broker-metadata';
+import { type AnyApi, DescribeCluster } from '@trunkline/kafka-protocol';
+import { SimRandom, type TestCluster, startTestCluster, until } from '@trunkline/test-support';
 import { ControllerFixture } from '../../test/controller-fixture.js';
 import { registerController } from './controller-registration.js';
 

@@ -1,7 +1,7 @@
 import { type Clock, type Logger, type NodeId, type Uuid, asError, sleep } from '@trunkline/kernel';
-import { type Endpoint, type MetadataManager, SUPPORTED_FEATURES } from '@trunkline/metadata';
-import { ControllerRegistration, DescribeCluster, errorName } from '@trunkline/protocol';
-import { NO_LEADER } from '@trunkline/raft';
+import { type Endpoint, type MetadataManager, SUPPORTED_FEATURES } from '@trunkline/broker-metadata';
+import { ControllerRegistration, DescribeCluster, errorName } from '@trunkline/kafka-protocol';
+import { NO_LEADER } from '@trunkline/broker-raft';
 import type { ControllerChannel } from '../peers/controller-channel.js';
 import { CONTROLLERS } from '../quorum/wiped-disk.js';
 import { StartFault, clusterMismatchError } from '../core/start-fault.js';

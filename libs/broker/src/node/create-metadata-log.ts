@@ -14,8 +14,8 @@ import {
   type MetadataLog,
   QuorumMetadataLog,
   firstDirectoryId,
-} from '@trunkline/metadata';
-import { type RaftConfig, type Voter, raftConfig } from '@trunkline/raft';
+} from '@trunkline/broker-metadata';
+import { type RaftConfig, type Voter, raftConfig } from '@trunkline/broker-raft';
 import type { BrokerConfig } from '../config/broker-config.js';
 import type { ClusterConfig } from '../config/cluster.js';
 import type { Peers } from '../peers/peers.js';

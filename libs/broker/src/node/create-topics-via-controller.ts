@@ -1,6 +1,6 @@
 import { ApiError } from '@trunkline/kernel';
-import type { CreateTopics as MakeTopics, MetadataManager, NewTopic } from '@trunkline/metadata';
-import { CreateTopics, errorName } from '@trunkline/protocol';
+import type { CreateTopics as MakeTopics, MetadataManager, NewTopic } from '@trunkline/broker-metadata';
+import { CreateTopics, errorName } from '@trunkline/kafka-protocol';
 import type { AdminGate } from '../core/admin-gate.js';
 import type { PeerRequest } from '../peers/peers.js';
 import type { Forwarding } from '../server/forwarding.js';

@@ -9,9 +9,9 @@ import {
   type Random,
   type Uuid,
 } from '@trunkline/kernel';
-import { type CleanStop, type LogCleaner, type LogIdentity, ProducerBudget } from '@trunkline/log';
-import { brokerConfigText, type MetadataManager, type ProducerIdBlock } from '@trunkline/metadata';
-import { AllocateProducerIds, errorName } from '@trunkline/protocol';
+import { type CleanStop, type LogCleaner, type LogIdentity, ProducerBudget } from '@trunkline/broker-log';
+import { brokerConfigText, type MetadataManager, type ProducerIdBlock } from '@trunkline/broker-metadata';
+import { AllocateProducerIds, errorName } from '@trunkline/kafka-protocol';
 import type { BrokerConfig } from '../config/broker-config.js';
 import type { ResourceLimits } from '../config/resource-limits.js';
 import { DirectoryAssignments } from '../directories/directory-assignments.js';

@@ -1,5 +1,12 @@
 import { ApiError, concatBytes } from '@trunkline/kernel';
-import { type AnyApi, Envelope, FRAME_SIZE_BYTES, decodeResponse, encodeRequest, errorName } from '@trunkline/protocol';
+import {
+  type AnyApi,
+  Envelope,
+  FRAME_SIZE_BYTES,
+  decodeResponse,
+  encodeRequest,
+  errorName,
+} from '@trunkline/kafka-protocol';
 import type { Forwarding } from '../server/forwarding.js';
 import type { ControllerChannel } from '../peers/controller-channel.js';
 import { encodePrincipal, principalOf } from '../security/authentication/principal.js';

@@ -1,9 +1,9 @@
 import { afterEach, expect, it } from '@jest/globals';
 import { nodeId } from '@trunkline/kernel';
 import { NodeDisk, compression, crc32c } from '@trunkline/platform';
-import { CreateTopics, Produce, errorName } from '@trunkline/protocol';
-import { buildBatch } from '@trunkline/records';
-import { type TestCluster, startTestCluster, until } from '@trunkline/testing';
+import { CreateTopics, Produce, errorName } from '@trunkline/kafka-protocol';
+import { buildBatch } from '@trunkline/kafka-records';
+import { type TestCluster, startTestCluster, until } from '@trunkline/test-support';
 
 let cluster: TestCluster | undefined;
 afterEach(async () => {

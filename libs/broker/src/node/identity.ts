@@ -1,5 +1,5 @@
 import { shellCommand } from '@trunkline/kernel';
-import { type MetaProperties, metaProperties, readMetaProperties } from '@trunkline/metadata';
+import { type MetaProperties, metaProperties, readMetaProperties } from '@trunkline/broker-metadata';
 import type { BrokerConfig } from '../config/broker-config.js';
 import { type FormatVoterOptions, type VoterFormat, formatVoter } from '../quorum/format-voter.js';
 import { startWaitWarnings } from '../quorum/quorum-wait.js';

@@ -1,6 +1,6 @@
 import { type Clock, type Logger, type NodeId, type Timer, asError } from '@trunkline/kernel';
-import type { ImpairmentReport, MetadataManager } from '@trunkline/metadata';
-import { ReportImpairments } from '@trunkline/protocol';
+import type { ImpairmentReport, MetadataManager } from '@trunkline/broker-metadata';
+import { ReportImpairments } from '@trunkline/kafka-protocol';
 import type { LogDirectories } from '../directories/log-directories.js';
 import type { ControllerChannel } from '../peers/controller-channel.js';
 import { SILENT_CHECKS, SilenceDetector, type SilenceDetectorOptions } from '../peers/silence-detector.js';

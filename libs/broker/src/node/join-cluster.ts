@@ -1,5 +1,5 @@
 import { type Disk, asError, type Clock, type Random, type Logger } from '@trunkline/kernel';
-import type { Endpoint, MetadataManager } from '@trunkline/metadata';
+import type { Endpoint, MetadataManager } from '@trunkline/broker-metadata';
 import type { Authorizer } from '../authorization/authorizer.js';
 import type { BrokerConfig } from '../config/broker-config.js';
 import type { LogDirectories } from '../directories/log-directories.js';

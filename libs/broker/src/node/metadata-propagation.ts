@@ -1,5 +1,5 @@
 import type { Clock, NodeId } from '@trunkline/kernel';
-import type { BrokerLiveness, MetadataImage } from '@trunkline/metadata';
+import type { BrokerLiveness, MetadataImage } from '@trunkline/broker-metadata';
 
 interface Waiting {
   /** The last offset that has to be applied. */

@@ -1,6 +1,6 @@
 import { afterEach, expect, it } from '@jest/globals';
-import { CreateTopics, FindCoordinator, OffsetCommit, OffsetFetch, errorName } from '@trunkline/protocol';
-import { type TestCluster, startTestCluster, until } from '@trunkline/testing';
+import { CreateTopics, FindCoordinator, OffsetCommit, OffsetFetch, errorName } from '@trunkline/kafka-protocol';
+import { type TestCluster, startTestCluster, until } from '@trunkline/test-support';
 
 let cluster: TestCluster | undefined;
 afterEach(async () => {

@@ -1,5 +1,11 @@
 import { type Clock, type Logger, type Timer, asError } from '@trunkline/kernel';
-import type { Controller, ImpairmentContext, LivenessContext, MetadataManager, ReplicaLogs } from '@trunkline/metadata';
+import type {
+  Controller,
+  ImpairmentContext,
+  LivenessContext,
+  MetadataManager,
+  ReplicaLogs,
+} from '@trunkline/broker-metadata';
 
 /** Runs one step, and returns whether more work may remain. */
 type Step = (controller: Controller) => ReturnType<Controller['balanceLeaders']>;

@@ -1,5 +1,5 @@
 import type { Disk, Clock, Logger } from '@trunkline/kernel';
-import type { MetadataManager, QuorumMetadataLog } from '@trunkline/metadata';
+import type { MetadataManager, QuorumMetadataLog } from '@trunkline/broker-metadata';
 import type { BrokerConfig } from '../config/broker-config.js';
 import type { ControllerChannel } from '../peers/controller-channel.js';
 import type { Peers } from '../peers/peers.js';

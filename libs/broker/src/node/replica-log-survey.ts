@@ -1,6 +1,6 @@
 import type { NodeId, Uuid } from '@trunkline/kernel';
-import type { MetadataImage, ReplicaLog, ReplicaLogs } from '@trunkline/metadata';
-import { DescribeReplicaLogs } from '@trunkline/protocol';
+import type { MetadataImage, ReplicaLog, ReplicaLogs } from '@trunkline/broker-metadata';
+import { DescribeReplicaLogs } from '@trunkline/kafka-protocol';
 import type { Peers } from '../peers/peers.js';
 
 /** The limit per request. */

@@ -1,6 +1,6 @@
 import type { Clock, NodeId, Timer } from '@trunkline/kernel';
-import type { MetadataImage, MetadataManager, TopicImage } from '@trunkline/metadata';
-import { ApiVersions } from '@trunkline/protocol';
+import type { MetadataImage, MetadataManager, TopicImage } from '@trunkline/broker-metadata';
+import { ApiVersions } from '@trunkline/kafka-protocol';
 import { VERSIONS_REQUEST } from '../peers/peer-versions.js';
 import type { Peers } from '../peers/peers.js';
 

@@ -6,9 +6,9 @@ import {
   IncrementalAlterConfigs,
   Produce,
   errorName,
-} from '@trunkline/protocol';
-import { buildBatch } from '@trunkline/records';
-import { type TestCluster, startTestCluster, until } from '@trunkline/testing';
+} from '@trunkline/kafka-protocol';
+import { buildBatch } from '@trunkline/kafka-records';
+import { type TestCluster, startTestCluster, until } from '@trunkline/test-support';
 
 let cluster: TestCluster | undefined;
 afterEach(async () => {

@@ -1,4 +1,4 @@
-import type { AnyApi } from '@trunkline/protocol';
+import type { AnyApi } from '@trunkline/kafka-protocol';
 import type { PeerRequest, PeerResponse } from './peers.js';
 
 /**

@@ -9,8 +9,8 @@ import {
   Metadata,
   UnregisterBroker,
   errorCode,
-} from '@trunkline/protocol';
-import { ManualClock, ScriptedCluster, until } from '@trunkline/testing';
+} from '@trunkline/kafka-protocol';
+import { ManualClock, ScriptedCluster, until } from '@trunkline/test-support';
 import { NodePeers } from './node-peers.js';
 import type { PeerLimits } from './peer-connection.js';
 import { PeerGone, PeerSilent } from './peers.js';

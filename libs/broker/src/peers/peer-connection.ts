@@ -17,7 +17,7 @@ import {
   decodeResponse,
   encodeRequest,
   errorCode,
-} from '@trunkline/protocol';
+} from '@trunkline/kafka-protocol';
 import { ResponseAssembler } from './response-assembler.js';
 import { API_VERSIONS_VERSION, VERSIONS_REQUEST, PeerVersions } from './peer-versions.js';
 import type { PeerAddress, PeerLogin, PeerNetwork } from './peer-network.js';

@@ -1,5 +1,5 @@
 import type { Address, Network } from '@trunkline/kernel';
-import type { AnyApi } from '@trunkline/protocol';
+import type { AnyApi } from '@trunkline/kafka-protocol';
 import type { PeerRequest, PeerResponse } from './peers.js';
 
 /** The address of another node. `name` is its listener, which determines the security. Default: the controller's. */

@@ -1,5 +1,5 @@
 import { ApiError, type NodeId } from '@trunkline/kernel';
-import { type AnyApi, ApiVersions, type Decoded, type Encodable } from '@trunkline/protocol';
+import { type AnyApi, ApiVersions, type Decoded, type Encodable } from '@trunkline/kafka-protocol';
 
 /** The ApiVersions version that every release in a mixed cluster supports. */
 export const API_VERSIONS_VERSION = 3;

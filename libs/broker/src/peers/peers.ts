@@ -1,5 +1,5 @@
 import { ApiError, type NodeId } from '@trunkline/kernel';
-import type { AnyApi, Decoded, Encodable } from '@trunkline/protocol';
+import type { AnyApi, Decoded, Encodable } from '@trunkline/kafka-protocol';
 
 /** A request to a peer. Fields with a default may be omitted. */
 export type PeerRequest<A extends AnyApi> = Encodable<A['request']>;

@@ -1,4 +1,4 @@
-import type { AnyApi } from '@trunkline/protocol';
+import type { AnyApi } from '@trunkline/kafka-protocol';
 
 /** A pending request to a node. Only its first outcome counts. */
 export class PendingRequest {

@@ -1,5 +1,5 @@
 import { ApiError, type Clock, type NodeId, asError } from '@trunkline/kernel';
-import { AcceptRelay, type RequestOf, errorName } from '@trunkline/protocol';
+import { AcceptRelay, type RequestOf, errorName } from '@trunkline/kafka-protocol';
 import type { PeerAddress, PeerNetwork } from './peer-network.js';
 import { RelayLink } from './relay-link.js';
 

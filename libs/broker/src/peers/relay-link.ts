@@ -1,5 +1,5 @@
 import { ApiError, type Link, type LinkEvents, asError } from '@trunkline/kernel';
-import { FrameAssembler, decodeResponse, encodeRequest } from '@trunkline/protocol';
+import { FrameAssembler, decodeResponse, encodeRequest } from '@trunkline/kafka-protocol';
 import type { SendLogin } from './peer-network.js';
 
 const HANDSHAKE_RESPONSE_BYTES_MAX = 64 * 1024;

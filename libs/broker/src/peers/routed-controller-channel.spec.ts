@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import { ApiError, type NodeId, nodeId } from '@trunkline/kernel';
-import type { ControllerRole } from '@trunkline/metadata';
+import type { ControllerRole } from '@trunkline/broker-metadata';
 import { nodeRandom } from '@trunkline/platform';
-import { ApiVersions, UnregisterBroker, errorCode } from '@trunkline/protocol';
-import { ManualClock, ScriptedCluster, until } from '@trunkline/testing';
+import { ApiVersions, UnregisterBroker, errorCode } from '@trunkline/kafka-protocol';
+import { ManualClock, ScriptedCluster, until } from '@trunkline/test-support';
 import { NodePeers } from './node-peers.js';
 import { RoutedControllerChannel } from './routed-controller-channel.js';
 

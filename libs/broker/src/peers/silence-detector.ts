@@ -1,5 +1,5 @@
 import type { NodeId } from '@trunkline/kernel';
-import { ApiVersions } from '@trunkline/protocol';
+import { ApiVersions } from '@trunkline/kafka-protocol';
 import type { NodePeers } from './node-peers.js';
 import { VERSIONS_REQUEST } from './peer-versions.js';
 

@@ -1,5 +1,5 @@
 import type { Clock } from '@trunkline/kernel';
-import type { MetadataManager } from '@trunkline/metadata';
+import type { MetadataManager } from '@trunkline/broker-metadata';
 import type { BrokerConfig } from '../config/broker-config.js';
 import type { GroupCoordinator } from '../groups/group-coordinator.js';
 import type { ActiveController } from '../node/active-controller.js';

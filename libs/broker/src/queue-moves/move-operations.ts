@@ -1,5 +1,5 @@
 import { ApiError, ZERO_UUID } from '@trunkline/kernel';
-import { type DecodedJobCall, JOB_MOVE_STAGES } from '@trunkline/protocol';
+import { type DecodedJobCall, JOB_MOVE_STAGES } from '@trunkline/kafka-protocol';
 import { QueueMover } from './queue-mover.js';
 import type { Partition } from '../replica/partition.js';
 import type { MoveComponents } from './dependencies.js';

@@ -1,6 +1,6 @@
 import { ApiError, type NodeId, type Offset, type Uuid, ZERO_UUID, workersGroup } from '@trunkline/kernel';
-import { finishingGroupOf, type TopicImage } from '@trunkline/metadata';
-import { errorName, QUEUE_MOVE_STEPS, QueueMove, type RequestOf } from '@trunkline/protocol';
+import { finishingGroupOf, type TopicImage } from '@trunkline/broker-metadata';
+import { errorName, QUEUE_MOVE_STEPS, QueueMove, type RequestOf } from '@trunkline/kafka-protocol';
 import type { PeerResponse } from '../peers/peers.js';
 import { NO_EPOCH, type Partition } from '../replica/partition.js';
 import { classifyRead } from '../share/share-log.js';

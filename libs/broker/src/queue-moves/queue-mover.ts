@@ -1,6 +1,6 @@
 import { ApiError, type NodeId, sleep, type Uuid, ZERO_UUID, workersGroup } from '@trunkline/kernel';
-import { CONFIG_RESOURCE_TYPES, JOB_STORE_CONFIG, type TopicImage } from '@trunkline/metadata';
-import { type JOB_MOVE_STAGES, QUEUE_MOVE_STEPS, QueueMove } from '@trunkline/protocol';
+import { CONFIG_RESOURCE_TYPES, JOB_STORE_CONFIG, type TopicImage } from '@trunkline/broker-metadata';
+import { type JOB_MOVE_STAGES, QUEUE_MOVE_STEPS, QueueMove } from '@trunkline/kafka-protocol';
 import type { Partition } from '../replica/partition.js';
 import { coordinatorOf } from '../log-queues/group-progress.js';
 import type { MoveComponents } from './dependencies.js';

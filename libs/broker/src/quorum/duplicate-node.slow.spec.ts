@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { type Link, type Network, nodeId } from '@trunkline/kernel';
 import { crc32c } from '@trunkline/platform';
-import { ManualClock, SimRandom, type TestCluster, startTestCluster, until } from '@trunkline/testing';
+import { ManualClock, SimRandom, type TestCluster, startTestCluster, until } from '@trunkline/test-support';
 import { settled } from '../../test/server-fixture.js';
 import { rejectDuplicateNode } from './duplicate-node.js';
 

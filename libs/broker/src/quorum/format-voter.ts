@@ -9,8 +9,8 @@ import {
   offset,
   sleep,
 } from '@trunkline/kernel';
-import { type MetaProperties, firstDirectoryId, formatDirectory } from '@trunkline/metadata';
-import { DescribeCluster } from '@trunkline/protocol';
+import { type MetaProperties, firstDirectoryId, formatDirectory } from '@trunkline/broker-metadata';
+import { DescribeCluster } from '@trunkline/kafka-protocol';
 import type { BrokerConfig } from '../config/broker-config.js';
 import type { Peers } from '../peers/peers.js';
 import { CONTROLLER_CONNECTION } from '../peers/routed-controller-channel.js';

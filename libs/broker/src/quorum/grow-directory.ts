@@ -1,5 +1,5 @@
 import { type Clock, type Crc32c, type Disk, type Logger, systemCode } from '@trunkline/kernel';
-import { type MetaProperties, checkMetadataLog, convertToQuorum, readMetaProperties } from '@trunkline/metadata';
+import { type MetaProperties, checkMetadataLog, convertToQuorum, readMetaProperties } from '@trunkline/broker-metadata';
 import { LOCK_NAME } from '../directories/open-directories.js';
 import { METADATA_DIR, QUORUM_STATE } from '../directories/metadata-directory.js';
 import { EPOCH_GAP } from './history-gaps.js';

@@ -1,5 +1,5 @@
 import type { NodeId } from '@trunkline/kernel';
-import type { MetadataRecord } from '@trunkline/metadata';
+import type { MetadataRecord } from '@trunkline/broker-metadata';
 
 // Restored or recovered metadata is older than what clients and lost nodes may have seen. Its counters therefore skip
 // ahead, so that no number of the lost history is used again with another meaning.

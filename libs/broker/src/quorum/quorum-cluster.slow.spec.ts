@@ -1,6 +1,13 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { AddRaftVoter, CreateTopics, DescribeQuorum, Metadata, RemoveRaftVoter, errorName } from '@trunkline/protocol';
-import { type TestCluster, startTestCluster, until } from '@trunkline/testing';
+import {
+  AddRaftVoter,
+  CreateTopics,
+  DescribeQuorum,
+  Metadata,
+  RemoveRaftVoter,
+  errorName,
+} from '@trunkline/kafka-protocol';
+import { type TestCluster, startTestCluster, until } from '@trunkline/test-support';
 
 let cluster: TestCluster | undefined;
 afterEach(async () => {

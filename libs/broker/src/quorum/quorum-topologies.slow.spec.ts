@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { CreateTopics, Metadata } from '@trunkline/protocol';
-import { type TestCluster, startTestCluster, until } from '@trunkline/testing';
+import { CreateTopics, Metadata } from '@trunkline/kafka-protocol';
+import { type TestCluster, startTestCluster, until } from '@trunkline/test-support';
 
 let cluster: TestCluster | undefined;
 afterEach(async () => {

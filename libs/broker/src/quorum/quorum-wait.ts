@@ -1,5 +1,5 @@
 import { ApiError, type Clock, type Logger, type NodeId, type Timer, asError } from '@trunkline/kernel';
-import type { MetadataManager } from '@trunkline/metadata';
+import type { MetadataManager } from '@trunkline/broker-metadata';
 import { StartFault } from '../core/start-fault.js';
 
 /** Longer than the first controller election takes. After this, the node logs what it is waiting for. */

@@ -1,5 +1,5 @@
 import type { Clock } from '@trunkline/kernel';
-import type { MetadataManager, QuorumMetadataLog } from '@trunkline/metadata';
+import type { MetadataManager, QuorumMetadataLog } from '@trunkline/broker-metadata';
 
 export interface ResignOptions {
   readonly quorum: QuorumMetadataLog;

@@ -1,5 +1,5 @@
 import { ApiError, type Logger } from '@trunkline/kernel';
-import type { RaftRequest, RaftStatus } from '@trunkline/raft';
+import type { RaftRequest, RaftStatus } from '@trunkline/broker-raft';
 import { EPOCH_GAP } from './history-gaps.js';
 import { StartFault } from '../core/start-fault.js';
 import { type DirectoryIdCheckOptions, describeControllers } from './wiped-disk.js';

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { AddRaftVoter, DescribeQuorum, RemoveRaftVoter, Vote, errorName } from '@trunkline/protocol';
+import { AddRaftVoter, DescribeQuorum, RemoveRaftVoter, Vote, errorName } from '@trunkline/kafka-protocol';
 import { ZERO_UUID } from '@trunkline/kernel';
-import { type TestBroker, type TestCluster, startTestBroker, startTestCluster } from '@trunkline/testing';
+import { type TestBroker, type TestCluster, startTestBroker, startTestCluster } from '@trunkline/test-support';
 
 let broker: TestBroker | undefined;
 let cluster: TestCluster | undefined;

@@ -1,8 +1,8 @@
 import { cp, rename, rm, stat, truncate } from 'node:fs/promises';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { type Logger, silentLogger } from '@trunkline/kernel';
-import { CreateTopics, Metadata } from '@trunkline/protocol';
-import { type TestCluster, startTestCluster, until } from '@trunkline/testing';
+import { CreateTopics, Metadata } from '@trunkline/kafka-protocol';
+import { type TestCluster, startTestCluster, until } from '@trunkline/test-support';
 import { PausableClock } from '../../test/pausable-clock.js';
 import { METADATA_DIR } from '../directories/metadata-directory.js';
 

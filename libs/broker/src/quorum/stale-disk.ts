@@ -1,7 +1,7 @@
 import { type Disk, type Logger, type NodeId, type Uuid, epoch, offset, utf8 } from '@trunkline/kernel';
-import { replaceFile } from '@trunkline/log';
-import type { FoundLog } from '@trunkline/metadata';
-import { DescribeQuorum } from '@trunkline/protocol';
+import { replaceFile } from '@trunkline/broker-log';
+import type { FoundLog } from '@trunkline/broker-metadata';
+import { DescribeQuorum } from '@trunkline/kafka-protocol';
 import type { Peers } from '../peers/peers.js';
 import { CONTROLLER_CONNECTION } from '../peers/routed-controller-channel.js';
 import { StartFault } from '../core/start-fault.js';

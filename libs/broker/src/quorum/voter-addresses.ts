@@ -1,5 +1,5 @@
 import type { NodeId } from '@trunkline/kernel';
-import type { Endpoint } from '@trunkline/raft';
+import type { Endpoint } from '@trunkline/broker-raft';
 import type { QuorumVoter } from '../config/cluster.js';
 
 /**

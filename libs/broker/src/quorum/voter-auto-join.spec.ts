@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { type Uuid, nodeId, silentLogger } from '@trunkline/kernel';
-import { type AnyApi, AddRaftVoter, DescribeQuorum, RemoveRaftVoter } from '@trunkline/protocol';
-import type { RaftStatus } from '@trunkline/raft';
-import { ManualClock, SimDisk, until } from '@trunkline/testing';
+import { type AnyApi, AddRaftVoter, DescribeQuorum, RemoveRaftVoter } from '@trunkline/kafka-protocol';
+import type { RaftStatus } from '@trunkline/broker-raft';
+import { ManualClock, SimDisk, until } from '@trunkline/test-support';
 import type { ControllerChannel } from '../peers/controller-channel.js';
 import { VoterAutoJoin } from './voter-auto-join.js';
 

@@ -1,8 +1,8 @@
 import { ApiError, type Clock, type Disk, type Logger, type Timer, asError, utf8 } from '@trunkline/kernel';
-import { replaceFile } from '@trunkline/log';
-import { METADATA_TOPIC } from '@trunkline/metadata';
-import { AddRaftVoter, DescribeQuorum, RemoveRaftVoter, errorName } from '@trunkline/protocol';
-import type { Endpoint, RaftStatus, ReplicaKey } from '@trunkline/raft';
+import { replaceFile } from '@trunkline/broker-log';
+import { METADATA_TOPIC } from '@trunkline/broker-metadata';
+import { AddRaftVoter, DescribeQuorum, RemoveRaftVoter, errorName } from '@trunkline/kafka-protocol';
+import type { Endpoint, RaftStatus, ReplicaKey } from '@trunkline/broker-raft';
 import type { ControllerChannel } from '../peers/controller-channel.js';
 import type { PeerResponse } from '../peers/peers.js';
 

@@ -1,6 +1,6 @@
 import { ApiError, type NodeId, type Clock } from '@trunkline/kernel';
-import type { QuorumMetadataLog } from '@trunkline/metadata';
-import type { ReplicaKey, ReplicaProgress } from '@trunkline/raft';
+import type { QuorumMetadataLog } from '@trunkline/broker-metadata';
+import type { ReplicaKey, ReplicaProgress } from '@trunkline/broker-raft';
 import type { BrokerConfig } from '../config/broker-config.js';
 
 interface Dependencies {

@@ -1,6 +1,6 @@
 import { type Clock, type Logger, type NodeId, sleep } from '@trunkline/kernel';
-import { DescribeCluster } from '@trunkline/protocol';
-import type { RaftStatus } from '@trunkline/raft';
+import { DescribeCluster } from '@trunkline/kafka-protocol';
+import type { RaftStatus } from '@trunkline/broker-raft';
 import { NEEDS_MAJORITY, FIRST_WARNING_MS } from './quorum-wait.js';
 import { CONTROLLER_CONNECTION } from '../peers/routed-controller-channel.js';
 import type { Peers, PeerResponse } from '../peers/peers.js';

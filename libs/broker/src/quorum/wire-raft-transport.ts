@@ -7,8 +7,8 @@ import {
   type NodeId,
   type Random,
 } from '@trunkline/kernel';
-import type { AnyApi } from '@trunkline/protocol';
-import type { Peer, RaftRequest, RaftResponse, RaftTransport, Unanswered } from '@trunkline/raft';
+import type { AnyApi } from '@trunkline/kafka-protocol';
+import type { Peer, RaftRequest, RaftResponse, RaftTransport, Unanswered } from '@trunkline/broker-raft';
 import type { QuorumVoter } from '../config/cluster.js';
 import { NodePeers } from '../peers/node-peers.js';
 import { MISDIRECTED } from '../peers/peer-connection.js';

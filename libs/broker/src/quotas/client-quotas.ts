@@ -7,7 +7,7 @@ import {
   type QuotaKey,
   canonicalIp,
   quotaEntityKey,
-} from '@trunkline/metadata';
+} from '@trunkline/broker-metadata';
 import type { BrokerConfig } from '../config/broker-config.js';
 import { principalOf } from '../security/authentication/principal.js';
 import type { RequestContext } from '../server/request-context.js';

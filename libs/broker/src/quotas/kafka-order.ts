@@ -1,5 +1,5 @@
 import { stringHash } from '@trunkline/kernel';
-import type { QuotaEntity } from '@trunkline/metadata';
+import type { QuotaEntity } from '@trunkline/broker-metadata';
 
 // Kafka lists entities, their parts and their values in the iteration order of Java's HashMap. The protocol promises
 // no order, but tools print the lists as they are and some clients index them, so our responses follow it.

@@ -5,8 +5,8 @@ import {
   CreateTopics,
   type CreateTopicsRequest,
   type DeleteTopicsRequest,
-} from '@trunkline/protocol';
-import { brokerNumber, type MetadataManager } from '@trunkline/metadata';
+} from '@trunkline/kafka-protocol';
+import { brokerNumber, type MetadataManager } from '@trunkline/broker-metadata';
 import type { BrokerConfig } from '../config/broker-config.js';
 import type { AnyHandler } from '../server/handler.js';
 import type { RequestContext } from '../server/request-context.js';

@@ -12,7 +12,7 @@ import {
   SaslHandshake,
   ShareFetch,
   WriteTxnMarkers,
-} from '@trunkline/protocol';
+} from '@trunkline/kafka-protocol';
 import type { AnyHandler } from '../server/handler.js';
 import type { RequestContext } from '../server/request-context.js';
 import type { Meter } from '../server/router.js';

@@ -1,9 +1,9 @@
 import { expect, it } from '@jest/globals';
 import { fromUtf8 } from '@trunkline/kernel';
-import { emptyImage } from '@trunkline/metadata';
+import { emptyImage } from '@trunkline/broker-metadata';
 import { nodeRandom } from '@trunkline/platform';
-import { WriteTxnMarkers } from '@trunkline/protocol';
-import { ManualClock } from '@trunkline/testing';
+import { WriteTxnMarkers } from '@trunkline/kafka-protocol';
+import { ManualClock } from '@trunkline/test-support';
 import { ClusterLinks, type ClusterLinksOptions } from '../node/cluster-links.js';
 import { inProcessLinks } from '../server/in-process-link.js';
 

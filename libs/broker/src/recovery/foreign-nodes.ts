@@ -1,6 +1,6 @@
 import { ApiError } from '@trunkline/kernel';
-import type { MetadataManager } from '@trunkline/metadata';
-import { ApiVersions, DescribeCluster, Produce } from '@trunkline/protocol';
+import type { MetadataManager } from '@trunkline/broker-metadata';
+import { ApiVersions, DescribeCluster, Produce } from '@trunkline/kafka-protocol';
 import type { AnyHandler } from '../server/handler.js';
 
 interface Dependencies {

@@ -5,7 +5,7 @@ import {
   recordsOf,
   replaceQuorumLog,
   withoutDecommissions,
-} from '@trunkline/metadata';
+} from '@trunkline/broker-metadata';
 import { RECOVERY_MARKER } from '../quorum/stale-disk.js';
 import { StartFault } from '../core/start-fault.js';
 import { EPOCH_GAP } from '../quorum/history-gaps.js';

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { type Uuid, nodeId } from '@trunkline/kernel';
-import type { MetadataRecord } from '@trunkline/metadata';
+import type { MetadataRecord } from '@trunkline/broker-metadata';
 import { planRecovery } from './recovery-plan.js';
 
 const topicId = 'AAAAAAAAAAAAAAAAAAAABA' as Uuid;

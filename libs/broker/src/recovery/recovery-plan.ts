@@ -5,7 +5,7 @@ import {
   type MetadataRecord,
   type PartitionRecord,
   logLossRecord,
-} from '@trunkline/metadata';
+} from '@trunkline/broker-metadata';
 import { EPOCH_GAP, PRODUCER_ID_GAP, withGaps } from '../quorum/history-gaps.js';
 
 const NO_LEADER = -1 as NodeId;

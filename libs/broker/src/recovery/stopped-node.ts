@@ -1,6 +1,6 @@
 import { type Disk, systemCode, utf8 } from '@trunkline/kernel';
-import { readWhole, replaceFile } from '@trunkline/log';
-import { type MetaProperties, changeClusterId, readMetaProperties } from '@trunkline/metadata';
+import { readWhole, replaceFile } from '@trunkline/broker-log';
+import { type MetaProperties, changeClusterId, readMetaProperties } from '@trunkline/broker-metadata';
 import { METADATA_DIR, QUORUM_STATE } from '../directories/metadata-directory.js';
 import { OLDER_COPY_MARKER, RECOVERY_MARKER } from '../quorum/stale-disk.js';
 import { StartFault } from '../core/start-fault.js';

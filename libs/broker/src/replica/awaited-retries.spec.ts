@@ -1,7 +1,7 @@
 import { beforeEach, expect, it } from '@jest/globals';
 import { utf8 } from '@trunkline/kernel';
 import { compression, crc32c } from '@trunkline/platform';
-import { RecordBatch, buildBatch } from '@trunkline/records';
+import { RecordBatch, buildBatch } from '@trunkline/kafka-records';
 import { AWAITED_RETRIES_MAX, AwaitedRetries, RETRY_WAIT_MS } from './awaited-retries.js';
 
 const TARGET = { connectionId: 1, topic: 'orders', index: 0, log: undefined };

@@ -1,8 +1,8 @@
 import { ApiError, type Clock } from '@trunkline/kernel';
-import type { Log } from '@trunkline/log';
-import { TOPIC_NAME_LENGTH_MAX } from '@trunkline/metadata';
-import { errorCode, isRetriable } from '@trunkline/protocol';
-import type { RecordBatch } from '@trunkline/records';
+import type { Log } from '@trunkline/broker-log';
+import { TOPIC_NAME_LENGTH_MAX } from '@trunkline/broker-metadata';
+import { errorCode, isRetriable } from '@trunkline/kafka-protocol';
+import type { RecordBatch } from '@trunkline/kafka-records';
 import { tryParseBatch } from './try-parse-batch.js';
 
 /** A Kafka producer's default request timeout. The batches that were in flight with the rejected one arrive sooner. */

@@ -1,5 +1,5 @@
 import { ApiError, type Offset, offset } from '@trunkline/kernel';
-import type { Log } from '@trunkline/log';
+import type { Log } from '@trunkline/broker-log';
 import type { FollowingPartition } from './follower-role.js';
 import { highWatermark } from './isr.js';
 import { type CommitWaiter, UncommittedAppends } from './uncommitted.js';

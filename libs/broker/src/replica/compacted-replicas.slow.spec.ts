@@ -2,10 +2,17 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { type Epoch, fromUtf8, utf8 } from '@trunkline/kernel';
-import { MovableLog } from '@trunkline/log';
-import { AlterPartitionReassignments, CreateTopics, IncrementalAlterConfigs, Produce } from '@trunkline/protocol';
-import { batchesIn } from '@trunkline/records';
-import { batchOf, LogFixture, RecordingLogger, startTestCluster, type TestCluster, until } from '@trunkline/testing';
+import { MovableLog } from '@trunkline/broker-log';
+import { AlterPartitionReassignments, CreateTopics, IncrementalAlterConfigs, Produce } from '@trunkline/kafka-protocol';
+import { batchesIn } from '@trunkline/kafka-records';
+import {
+  batchOf,
+  LogFixture,
+  RecordingLogger,
+  startTestCluster,
+  type TestCluster,
+  until,
+} from '@trunkline/test-support';
 import { startLogCleaner } from './log-cleaning.js';
 
 const SETTINGS = { flush: 'os', 'log.cleaner.backoff.ms': '10', 'replica.fetch.wait.max.ms': '20' };

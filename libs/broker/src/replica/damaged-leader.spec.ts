@@ -1,9 +1,9 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { silentLogger } from '@trunkline/kernel';
-import { AlterPartitionReassignments, CreateTopics } from '@trunkline/protocol';
-import { batchSizeAt } from '@trunkline/records';
-import { startTestCluster, type TestCluster, until } from '@trunkline/testing';
+import { AlterPartitionReassignments, CreateTopics } from '@trunkline/kafka-protocol';
+import { batchSizeAt } from '@trunkline/kafka-records';
+import { startTestCluster, type TestCluster, until } from '@trunkline/test-support';
 import { type SendRequest, produce, valuesOf } from '../../test/requests.js';
 
 let cluster: TestCluster;

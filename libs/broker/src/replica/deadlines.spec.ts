@@ -18,7 +18,7 @@ function set(deadlines: Deadlines, delayMs: number, run: () => void): () => void
   deadlines.set(alarm, delayMs);
   return () => deadlines.cancel(alarm);
 }
-import { ManualClock } from '@trunkline/testing';
+import { ManualClock } from '@trunkline/test-support';
 
 describe('deadlines', () => {
   it('run when they are due, and not inside the call that sets them', () => {

@@ -13,8 +13,8 @@ import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { ZERO_UUID } from '@trunkline/kernel';
 import { NodeDisk } from '@trunkline/platform';
-import { DeleteTopics, DescribeLogDirs, IncrementalAlterConfigs, ListOffsets } from '@trunkline/protocol';
-import { GatedDisk, startTestBroker, startTestCluster, type TestBroker, until } from '@trunkline/testing';
+import { DeleteTopics, DescribeLogDirs, IncrementalAlterConfigs, ListOffsets } from '@trunkline/kafka-protocol';
+import { GatedDisk, startTestBroker, startTestCluster, type TestBroker, until } from '@trunkline/test-support';
 import { createTopic, produce, type SendRequest, valuesOf } from '../../test/requests.js';
 
 const MARKER = '.kafka_cleanshutdown';

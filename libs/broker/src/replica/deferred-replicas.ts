@@ -1,4 +1,4 @@
-import type { PartitionImage } from '@trunkline/metadata';
+import type { PartitionImage } from '@trunkline/broker-metadata';
 
 /** The number of logs that are opened concurrently for requests. */
 const REQUESTED_CONCURRENCY = 16;

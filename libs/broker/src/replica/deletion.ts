@@ -1,5 +1,5 @@
 import { ApiError, type Offset } from '@trunkline/kernel';
-import type { TopicConfig } from '@trunkline/metadata';
+import type { TopicConfig } from '@trunkline/broker-metadata';
 import { DelayedRequest } from './purgatory.js';
 import type { PartitionWatcher } from './partition-types.js';
 

@@ -1,6 +1,6 @@
 import { ApiError, type Crc32c, type Epoch, type NodeId, type Offset, offset } from '@trunkline/kernel';
-import type { Log } from '@trunkline/log';
-import { batchesIn, type RecordBatch, trimPlaceholder } from '@trunkline/records';
+import type { Log } from '@trunkline/broker-log';
+import { batchesIn, type RecordBatch, trimPlaceholder } from '@trunkline/kafka-records';
 import type { SavedEnd } from './saved-end.js';
 
 /** What a follower role needs of its partition. */

@@ -1,7 +1,7 @@
 import { ApiError, asError, type Logger, type Uuid, ZERO_UUID } from '@trunkline/kernel';
-import { logFaultOf, type LogIdentity } from '@trunkline/log';
-import type { MetadataImage, TopicConfig, TopicImage } from '@trunkline/metadata';
-import type { ErrorName } from '@trunkline/protocol';
+import { logFaultOf, type LogIdentity } from '@trunkline/broker-log';
+import type { MetadataImage, TopicConfig, TopicImage } from '@trunkline/broker-metadata';
+import type { ErrorName } from '@trunkline/kafka-protocol';
 import { DeferredReplica, DeferredReplicas } from './deferred-replicas.js';
 import { Partition } from './partition.js';
 import type { OfflineReport } from './replica-faults.js';

@@ -1,9 +1,9 @@
 import { expect, it } from '@jest/globals';
 import { type Epoch, epoch, fromUtf8, nodeId, type Offset, utf8 } from '@trunkline/kernel';
-import type { PartitionLog } from '@trunkline/log';
+import type { PartitionLog } from '@trunkline/broker-log';
 import { crc32c } from '@trunkline/platform';
-import { buildPlaceholder, type RecordBatch } from '@trunkline/records';
-import { batchOf, LogFixture, recordsOf } from '@trunkline/testing';
+import { buildPlaceholder, type RecordBatch } from '@trunkline/kafka-records';
+import { batchOf, LogFixture, recordsOf } from '@trunkline/test-support';
 import { CommitTracker } from './commit-tracker.js';
 import { FollowerRole } from './follower-role.js';
 

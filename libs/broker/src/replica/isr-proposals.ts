@@ -1,5 +1,5 @@
 import { type Clock, type NodeId, nodeId, type Timer, type Uuid } from '@trunkline/kernel';
-import { AlterPartition, errorName } from '@trunkline/protocol';
+import { AlterPartition, errorName } from '@trunkline/kafka-protocol';
 import type { ControllerChannel } from '../peers/controller-channel.js';
 import type { PeerResponse } from '../peers/peers.js';
 import type { IsrOutcome, IsrProposal } from './leader-replication.js';

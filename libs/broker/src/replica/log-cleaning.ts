@@ -1,6 +1,11 @@
 import type { Clock, Logger, Random } from '@trunkline/kernel';
-import { LogCleaner, type LogCleanerConfig, type PartitionLog } from '@trunkline/log';
-import { brokerConfigText, INTERNAL_TOPICS, type MetadataImage, type MetadataManager } from '@trunkline/metadata';
+import { LogCleaner, type LogCleanerConfig, type PartitionLog } from '@trunkline/broker-log';
+import {
+  brokerConfigText,
+  INTERNAL_TOPICS,
+  type MetadataImage,
+  type MetadataManager,
+} from '@trunkline/broker-metadata';
 import type { BrokerConfig } from '../config/broker-config.js';
 import type { LogDirectories } from '../directories/log-directories.js';
 

@@ -1,6 +1,6 @@
 import type { Epoch, NodeId, Offset, Uuid } from '@trunkline/kernel';
-import type { Log } from '@trunkline/log';
-import type { TopicConfig } from '@trunkline/metadata';
+import type { Log } from '@trunkline/broker-log';
+import type { TopicConfig } from '@trunkline/broker-metadata';
 import type { IsrOutcome, IsrProposal, ReplicationRules } from './leader-replication.js';
 
 /** Notified when a partition's watermark moves, or when it fails, changes leader or is deleted. */

@@ -1,10 +1,10 @@
 import { describe, expect, it } from '@jest/globals';
 import { type Disk, type Epoch, nodeId, type Offset, silentLogger, type Uuid, utf8 } from '@trunkline/kernel';
-import { DEFAULT_LOG_CONFIG, type FlushMode, PartitionLog } from '@trunkline/log';
-import type { TopicConfig } from '@trunkline/metadata';
+import { DEFAULT_LOG_CONFIG, type FlushMode, PartitionLog } from '@trunkline/broker-log';
+import type { TopicConfig } from '@trunkline/broker-metadata';
 import { compression, crc32c } from '@trunkline/platform';
-import { buildBatch, RecordBatch } from '@trunkline/records';
-import { GatedDisk, ManualClock, SimDisk } from '@trunkline/testing';
+import { buildBatch, RecordBatch } from '@trunkline/kafka-records';
+import { GatedDisk, ManualClock, SimDisk } from '@trunkline/test-support';
 import { Partition } from './partition.js';
 import type { PartitionState, ReplicationContext } from './partition-types.js';
 import type { CommitWaiter } from './uncommitted.js';

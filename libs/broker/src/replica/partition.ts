@@ -1,7 +1,7 @@
 import { ApiError, type Epoch, type NodeId, type Offset, type Uuid } from '@trunkline/kernel';
-import type { AppendInfo, CommittedRead, Log, LogRead } from '@trunkline/log';
-import type { TopicConfig } from '@trunkline/metadata';
-import { isQueueBatch, type ProduceRules, RecordBatch } from '@trunkline/records';
+import type { AppendInfo, CommittedRead, Log, LogRead } from '@trunkline/broker-log';
+import type { TopicConfig } from '@trunkline/broker-metadata';
+import { isQueueBatch, type ProduceRules, RecordBatch } from '@trunkline/kafka-records';
 import { CommitTracker, type WaitsFor } from './commit-tracker.js';
 import { deletionStart } from './deletion.js';
 import { FollowerRole } from './follower-role.js';

@@ -1,5 +1,5 @@
-import type { TopicConfig } from '@trunkline/metadata';
-import { DECOMPRESSED_BYTES_MAX, type ProduceRules } from '@trunkline/records';
+import type { TopicConfig } from '@trunkline/broker-metadata';
+import { DECOMPRESSED_BYTES_MAX, type ProduceRules } from '@trunkline/kafka-records';
 
 /** Derives the validation rules for produced batches from a topic's config, for clients that support zstd. */
 export function produceRules(config: TopicConfig): ProduceRules {

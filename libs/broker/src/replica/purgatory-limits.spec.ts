@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { utf8 } from '@trunkline/kernel';
 import { crc32c } from '@trunkline/platform';
-import { Fetch, Produce, errorName } from '@trunkline/protocol';
-import { buildBatch } from '@trunkline/records';
-import { type TestBroker, startTestBroker } from '@trunkline/testing';
+import { Fetch, Produce, errorName } from '@trunkline/kafka-protocol';
+import { buildBatch } from '@trunkline/kafka-records';
+import { type TestBroker, startTestBroker } from '@trunkline/test-support';
 import { DelayedRequest } from './purgatory.js';
 
 class Filler extends DelayedRequest {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { ManualClock } from '@trunkline/testing';
+import { ManualClock } from '@trunkline/test-support';
 import { Purgatory, DelayedRequest } from './purgatory.js';
 
 function connection(connectionId: number) {

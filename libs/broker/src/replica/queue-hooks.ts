@@ -1,6 +1,6 @@
 import type { Offset } from '@trunkline/kernel';
-import type { AppendInfo } from '@trunkline/log';
-import type { RecordBatch } from '@trunkline/records';
+import type { AppendInfo } from '@trunkline/broker-log';
+import type { RecordBatch } from '@trunkline/kafka-records';
 
 /** Lets the job store take part in the appends and deletions of a queue's leader. */
 export interface QueueHooks {

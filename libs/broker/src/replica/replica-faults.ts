@@ -1,4 +1,4 @@
-import type { LogFault, LogIdentity } from '@trunkline/log';
+import type { LogFault, LogIdentity } from '@trunkline/broker-log';
 
 /** A replica without a usable log. */
 export interface OfflineReport {

@@ -1,5 +1,5 @@
 import { type Clock, SerialQueue, type Logger, type NodeId, type Offset, type Uuid } from '@trunkline/kernel';
-import type { KnownWatermark } from '@trunkline/log';
+import type { KnownWatermark } from '@trunkline/broker-log';
 import {
   CONFIG_RESOURCE_TYPES,
   INTERNAL_TOPICS,
@@ -11,7 +11,7 @@ import {
   topicConfigOf,
   type TopicImage,
   topicsMarkedBy,
-} from '@trunkline/metadata';
+} from '@trunkline/broker-metadata';
 import type { LogStore } from '../directories/log-store.js';
 import { AwaitedRetries } from './awaited-retries.js';
 import { DeferredReplica } from './deferred-replicas.js';

@@ -1,6 +1,6 @@
 import { ApiError, asError, type Logger, type NodeId, type Offset } from '@trunkline/kernel';
-import { DamagedLog, type Log, type LogConfig, logFaultOf, type LogIdentity } from '@trunkline/log';
-import { directoryIn, type PartitionImage } from '@trunkline/metadata';
+import { DamagedLog, type Log, type LogConfig, logFaultOf, type LogIdentity } from '@trunkline/broker-log';
+import { directoryIn, type PartitionImage } from '@trunkline/broker-metadata';
 import type { LogStore } from '../directories/log-store.js';
 import type { LostRecords } from './recovery/lost-records.js';
 

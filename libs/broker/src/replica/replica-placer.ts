@@ -1,6 +1,6 @@
 import { asError, epoch, type Logger, type NodeId, type Offset } from '@trunkline/kernel';
-import { DamagedLog, logFaultOf, type LogIdentity } from '@trunkline/log';
-import type { PartitionImage } from '@trunkline/metadata';
+import { DamagedLog, logFaultOf, type LogIdentity } from '@trunkline/broker-log';
+import type { PartitionImage } from '@trunkline/broker-metadata';
 import type { LogStore } from '../directories/log-store.js';
 import type { HostedTopic } from './hosted-replicas.js';
 import { Partition } from './partition.js';

@@ -1,4 +1,4 @@
-import { BROKER_CONFIG_DEFINITIONS } from '@trunkline/metadata';
+import { BROKER_CONFIG_DEFINITIONS } from '@trunkline/broker-metadata';
 
 /** The settings of partition replication. */
 export interface ReplicationSettings {

@@ -11,9 +11,9 @@ import {
   Metadata,
   OffsetForLeaderEpoch,
   Produce,
-} from '@trunkline/protocol';
-import { batchesIn, buildBatch } from '@trunkline/records';
-import { startTestCluster, type TestCluster, until } from '@trunkline/testing';
+} from '@trunkline/kafka-protocol';
+import { batchesIn, buildBatch } from '@trunkline/kafka-records';
+import { startTestCluster, type TestCluster, until } from '@trunkline/test-support';
 
 let cluster: TestCluster | undefined;
 afterEach(async () => {

@@ -1,5 +1,5 @@
 import { type Offset, offset } from '@trunkline/kernel';
-import type { Log } from '@trunkline/log';
+import type { Log } from '@trunkline/broker-log';
 
 /** The end of a replica's log in its node's checkpoint. The next start reports a loss if the log does not match it. */
 export class SavedEnd {

@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import { type Epoch, epoch, fromUtf8, nodeId, type Uuid } from '@trunkline/kernel';
-import { DEFAULT_LOG_CONFIG, type PartitionLog } from '@trunkline/log';
+import { DEFAULT_LOG_CONFIG, type PartitionLog } from '@trunkline/broker-log';
 import { crc32c } from '@trunkline/platform';
-import { errorName } from '@trunkline/protocol';
-import { batchOf, LogFixture, recordsOf } from '@trunkline/testing';
+import { errorName } from '@trunkline/kafka-protocol';
+import { batchOf, LogFixture, recordsOf } from '@trunkline/test-support';
 import { FetchPartition } from '../fetch/fetch-partition.js';
 import { PartitionRead } from '../fetch/partition-read.js';
 import { FollowedPartition } from './fetchers/followed-partition.js';

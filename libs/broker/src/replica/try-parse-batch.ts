@@ -1,5 +1,5 @@
 import { ApiError } from '@trunkline/kernel';
-import { RecordBatch } from '@trunkline/records';
+import { RecordBatch } from '@trunkline/kafka-records';
 
 /** Reads the header of a produced batch before its validation, which reports a malformed one. */
 export function tryParseBatch(records: Uint8Array): RecordBatch | undefined {

@@ -1,5 +1,5 @@
 import { asError, type Clock, type Disk, type Logger, type NodeId, type Timer, type Uuid } from '@trunkline/kernel';
-import { readUnsyncedMarker, writeUnsyncedMarker } from '@trunkline/log';
+import { readUnsyncedMarker, writeUnsyncedMarker } from '@trunkline/broker-log';
 import {
   CONFIG_RESOURCE_TYPES,
   type MetadataDelta,
@@ -7,7 +7,7 @@ import {
   type StaticBrokerConfig,
   topicConfigOf,
   type TopicImage,
-} from '@trunkline/metadata';
+} from '@trunkline/broker-metadata';
 import type { Partition } from './partition.js';
 import type { ReplicaManager } from './replica-manager.js';
 

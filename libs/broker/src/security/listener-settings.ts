@@ -1,4 +1,4 @@
-import { BROKER_CONFIG_DEFINITIONS } from '@trunkline/metadata';
+import { BROKER_CONFIG_DEFINITIONS } from '@trunkline/broker-metadata';
 import type { BrokerConfig } from '../config/broker-config.js';
 import { StartFault } from '../core/start-fault.js';
 

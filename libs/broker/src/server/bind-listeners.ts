@@ -1,5 +1,5 @@
 import type { Address } from '@trunkline/kernel';
-import type { Endpoint } from '@trunkline/metadata';
+import type { Endpoint } from '@trunkline/broker-metadata';
 import type { BrokerConfig } from '../config/broker-config.js';
 import { type AdvertisedAddress, SECURITY_PROTOCOLS } from '../config/listeners.js';
 import { listenerError } from '../core/start-fault.js';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { ApiError, InvariantViolated, concatBytes, invariant } from '@trunkline/kernel';
-import { ApiVersions, Heartbeat, decodeResponse } from '@trunkline/protocol';
+import { ApiVersions, Heartbeat, decodeResponse } from '@trunkline/kafka-protocol';
 import { SECOND, ServerFixture, settled } from '../../test/server-fixture.js';
 import { CLOSE_CONNECTION, NO_RESPONSE } from './handler.js';
 

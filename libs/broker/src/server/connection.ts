@@ -1,4 +1,4 @@
-import { isCallBatch } from '@trunkline/calls';
+import { isCallBatch } from '@trunkline/call-router';
 import { EMPTY_BYTES, type Clock, type Link, type Timer, takeFirst } from '@trunkline/kernel';
 import type { Authenticator } from './authenticator.js';
 import { type CallChannel, createCallChannel } from './call-channel.js';

@@ -1,4 +1,4 @@
-import type { AnyApi } from '@trunkline/protocol';
+import type { AnyApi } from '@trunkline/kafka-protocol';
 import type { RequestContext } from './request-context.js';
 
 /** Forwards requests that change metadata to the active controller. */

@@ -1,5 +1,5 @@
 import type { Clock, Link } from '@trunkline/kernel';
-import { FrameAssembler } from '@trunkline/protocol';
+import { FrameAssembler } from '@trunkline/kafka-protocol';
 import type { MemoryBudget } from './memory-budget.js';
 import type { ServerLimits } from '../config/server-limits.js';
 

@@ -1,5 +1,5 @@
 import { ApiError, concatBytes, invariant } from '@trunkline/kernel';
-import { type AnyApi, decodeBody, encodeBody } from '@trunkline/protocol';
+import { type AnyApi, decodeBody, encodeBody } from '@trunkline/kafka-protocol';
 import type { PeerRequest, PeerResponse } from '../peers/peers.js';
 import type { BrokerConfig } from '../config/broker-config.js';
 import { type AnyHandler, servedVersions } from './handler.js';

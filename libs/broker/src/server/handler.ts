@@ -1,5 +1,5 @@
 import type { ApiError } from '@trunkline/kernel';
-import { type AnyApi, type RequestOf, type ResponseOf, advertisedVersions } from '@trunkline/protocol';
+import { type AnyApi, type RequestOf, type ResponseOf, advertisedVersions } from '@trunkline/kafka-protocol';
 import type { RequestContext } from './request-context.js';
 
 /** Returned by Produce with acks=0: the client expects no response, so none is written. */

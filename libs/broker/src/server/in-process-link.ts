@@ -1,5 +1,5 @@
 import { type Link, type LinkEvents, invariant } from '@trunkline/kernel';
-import { BatchSlab } from '@trunkline/records';
+import { BatchSlab } from '@trunkline/kafka-records';
 
 /**
  * Runs a function soon, but not synchronously. `setImmediate` lets timers and sockets run first; a microtask does not.

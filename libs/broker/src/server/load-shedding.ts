@@ -1,4 +1,9 @@
-import { CONFIG_RESOURCE_TYPES, type MetadataImage, brokerConfigText, topicConfigText } from '@trunkline/metadata';
+import {
+  CONFIG_RESOURCE_TYPES,
+  type MetadataImage,
+  brokerConfigText,
+  topicConfigText,
+} from '@trunkline/broker-metadata';
 import type { BrokerConfig } from '../config/broker-config.js';
 import type { MemoryBudget } from './memory-budget.js';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { concatBytes } from '@trunkline/kernel';
-import { encodeRequest, FindCoordinator, Metadata } from '@trunkline/protocol';
+import { encodeRequest, FindCoordinator, Metadata } from '@trunkline/kafka-protocol';
 import { SECOND, ServerFixture } from '../../test/server-fixture.js';
 import { IN_PROCESS_HOST } from './in-process-link.js';
 

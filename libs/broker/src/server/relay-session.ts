@@ -1,5 +1,5 @@
 import { ApiError, type Clock, type Link } from '@trunkline/kernel';
-import { FRAME_SIZE_BYTES } from '@trunkline/protocol';
+import { FRAME_SIZE_BYTES } from '@trunkline/kafka-protocol';
 import type { RelayLink } from '../peers/relay-link.js';
 import type { MemoryBudget } from './memory-budget.js';
 import type { RelayControls, RelayedClient } from './request-context.js';

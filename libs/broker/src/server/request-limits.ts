@@ -1,4 +1,4 @@
-import { READ_LIMITS, type ReadLimits } from '@trunkline/protocol';
+import { READ_LIMITS, type ReadLimits } from '@trunkline/kafka-protocol';
 import type { AnyHandler } from './handler.js';
 import { REQUEST_HEAP_BYTES_MAX } from '../config/server-limits.js';
 

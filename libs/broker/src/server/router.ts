@@ -19,7 +19,7 @@ import {
   decodeRequestHeader,
   encodeResponse,
   errorCode,
-} from '@trunkline/protocol';
+} from '@trunkline/kafka-protocol';
 import {
   type AnyHandler,
   CLOSE_CONNECTION,

@@ -9,7 +9,7 @@ import {
   type Timer,
   printable,
 } from '@trunkline/kernel';
-import { canonicalIp } from '@trunkline/metadata';
+import { canonicalIp } from '@trunkline/broker-metadata';
 import type { Authenticator, SecuredListener } from './authenticator.js';
 import { Connection, type ConnectionHost, type HoardedBytes } from './connection.js';
 import { IN_PROCESS_HOST } from './in-process-link.js';

@@ -1,4 +1,4 @@
-import { EXTENSION_SOFTWARE_NAME } from '@trunkline/protocol';
+import { EXTENSION_SOFTWARE_NAME } from '@trunkline/kafka-protocol';
 import type { RequestContext } from './request-context.js';
 
 /** This broker's connections from Trunkline's own client, whose responses may have fields that Kafka lacks. */

@@ -1,4 +1,4 @@
-import type { MetadataDelta, MetadataManager } from '@trunkline/metadata';
+import type { MetadataDelta, MetadataManager } from '@trunkline/broker-metadata';
 
 /** Calls `run` after each matching change. Unlike in a listener, `metadata.image` then includes the change. */
 export function afterMetadataChange(

@@ -1,4 +1,4 @@
-import type { AcquireLimits } from '@trunkline/coordinator';
+import type { AcquireLimits } from '@trunkline/broker-coordinator';
 import type { ApiError } from '@trunkline/kernel';
 import { partitionError } from '../core/partition-error.js';
 import { DelayedRequest, type Purgatory, type WaitingConnection } from '../replica/purgatory.js';

@@ -1,6 +1,11 @@
-import type { SharePartitionKey, ShareStateInput, ShareStateOperation, ShareStateView } from '@trunkline/coordinator';
+import type {
+  SharePartitionKey,
+  ShareStateInput,
+  ShareStateOperation,
+  ShareStateView,
+} from '@trunkline/broker-coordinator';
 import { ApiError } from '@trunkline/kernel';
-import { CONFIG_RESOURCE_TYPES, logLossesOf } from '@trunkline/metadata';
+import { CONFIG_RESOURCE_TYPES, logLossesOf } from '@trunkline/broker-metadata';
 import { type OutdatedCommitDependencies, OutdatedCommits } from '../groups/outdated-commits.js';
 
 type Read = Extract<ShareStateOperation, { readonly kind: 'read' | 'summarize' }>;

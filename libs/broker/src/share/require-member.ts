@@ -1,6 +1,6 @@
-import { SHARE_MEMBER_ID_LENGTH_MAX } from '@trunkline/coordinator';
+import { SHARE_MEMBER_ID_LENGTH_MAX } from '@trunkline/broker-coordinator';
 import { ApiError } from '@trunkline/kernel';
-import type { MetadataManager } from '@trunkline/metadata';
+import type { MetadataManager } from '@trunkline/broker-metadata';
 import { requireShareGroups } from './share-group-settings.js';
 
 /** Throws ApiError UNSUPPORTED_VERSION if share groups are disabled, or INVALID_REQUEST. */

@@ -9,7 +9,7 @@ import {
   type ShareStateView,
   coordinatorKeyOf,
   shareStateCodec,
-} from '@trunkline/coordinator';
+} from '@trunkline/broker-coordinator';
 import {
   ApiError,
   type Clock,
@@ -19,7 +19,7 @@ import {
   type NodeId,
   asError,
 } from '@trunkline/kernel';
-import { type MetadataManager, SHARE_STATE_TOPIC, type TopicAutoCreation } from '@trunkline/metadata';
+import { type MetadataManager, SHARE_STATE_TOPIC, type TopicAutoCreation } from '@trunkline/broker-metadata';
 import type { BrokerConfig } from '../config/broker-config.js';
 import { PartitionShardLog } from '../groups/partition-shard-log.js';
 import type { Peers } from '../peers/peers.js';

@@ -1,6 +1,6 @@
-import type { SharePartitionConfig } from '@trunkline/coordinator';
+import type { SharePartitionConfig } from '@trunkline/broker-coordinator';
 import { ApiError } from '@trunkline/kernel';
-import { type MetadataImage, durationMsOf, featureLevel } from '@trunkline/metadata';
+import { type MetadataImage, durationMsOf, featureLevel } from '@trunkline/broker-metadata';
 
 /** The configs of a share group that apply on partition leaders. */
 export interface ShareGroupSettings extends SharePartitionConfig {

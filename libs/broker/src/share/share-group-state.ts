@@ -6,7 +6,7 @@ import type {
   ShareStateOperation,
   ShareStatePlan,
   ShareStateStep,
-} from '@trunkline/coordinator';
+} from '@trunkline/broker-coordinator';
 import { ApiError, type Uuid } from '@trunkline/kernel';
 import type { GroupCoordinator } from '../groups/group-coordinator.js';
 import { partitionError } from '../core/partition-error.js';

@@ -1,6 +1,6 @@
 import { ApiError, type Uuid } from '@trunkline/kernel';
-import type { MetadataManager } from '@trunkline/metadata';
-import { ListOffsets, errorName } from '@trunkline/protocol';
+import type { MetadataManager } from '@trunkline/broker-metadata';
+import { ListOffsets, errorName } from '@trunkline/kafka-protocol';
 import type { BrokerConfig } from '../config/broker-config.js';
 import { partitionError } from '../core/partition-error.js';
 import type { Peers } from '../peers/peers.js';

@@ -1,7 +1,7 @@
-import type { BatchSpan, OffsetRange } from '@trunkline/coordinator';
+import type { BatchSpan, OffsetRange } from '@trunkline/broker-coordinator';
 import { ApiError, type Offset } from '@trunkline/kernel';
-import type { AbortedTransaction, LogRead } from '@trunkline/log';
-import { type RecordBatch, batchesIn } from '@trunkline/records';
+import type { AbortedTransaction, LogRead } from '@trunkline/broker-log';
+import { type RecordBatch, batchesIn } from '@trunkline/kafka-records';
 import type { Partition } from '../replica/partition.js';
 import type { ShareGroupSettings } from './share-group-settings.js';
 

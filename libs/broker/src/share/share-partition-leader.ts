@@ -8,7 +8,7 @@ import {
   SharePartition,
   type SharePartitionKey,
   offsetOrderSelector,
-} from '@trunkline/coordinator';
+} from '@trunkline/broker-coordinator';
 import { ApiError, type Clock, ExponentialBackoff, type Timer, sleep, soon } from '@trunkline/kernel';
 import { readerError } from '../groups/workers-group.js';
 import type { Partition } from '../replica/partition.js';

@@ -1,4 +1,4 @@
-import { type SharePartitionKey, coordinatorKeyOf } from '@trunkline/coordinator';
+import { type SharePartitionKey, coordinatorKeyOf } from '@trunkline/broker-coordinator';
 import { ApiError } from '@trunkline/kernel';
 import { requireOrdinaryReader } from '../groups/workers-group.js';
 import type { Partition } from '../replica/partition.js';

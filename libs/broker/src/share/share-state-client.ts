@@ -3,7 +3,7 @@ import {
   type ShareStateOperation,
   type ShareStateView,
   coordinatorKeyOf,
-} from '@trunkline/coordinator';
+} from '@trunkline/broker-coordinator';
 import {
   ApiError,
   type BackoffPolicy,
@@ -13,7 +13,7 @@ import {
   sleep,
   soon,
 } from '@trunkline/kernel';
-import { errorName } from '@trunkline/protocol';
+import { errorName } from '@trunkline/kafka-protocol';
 import type { Peers } from '../peers/peers.js';
 import { byTopicId } from './by-topic.js';
 import { STATE_RPCS, type WireState, stateOf } from './state-rpcs.js';

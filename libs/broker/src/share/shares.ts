@@ -1,6 +1,6 @@
-import { type DeliveryCounters, newDeliveryCounters } from '@trunkline/coordinator';
+import { type DeliveryCounters, newDeliveryCounters } from '@trunkline/broker-coordinator';
 import { type ApiError, printable } from '@trunkline/kernel';
-import { CONFIG_RESOURCE_TYPES } from '@trunkline/metadata';
+import { CONFIG_RESOURCE_TYPES } from '@trunkline/broker-metadata';
 import type { GroupCoordinator } from '../groups/group-coordinator.js';
 import { RateLimitedLog } from '../core/rate-limited-log.js';
 import { afterMetadataChange } from './after-metadata-change.js';

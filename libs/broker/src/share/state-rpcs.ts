@@ -1,11 +1,11 @@
-import type { ShareStateOperation, ShareStateView, StateBatch } from '@trunkline/coordinator';
+import type { ShareStateOperation, ShareStateView, StateBatch } from '@trunkline/broker-coordinator';
 import {
   DeleteShareGroupState,
   InitializeShareGroupState,
   ReadShareGroupState,
   ReadShareGroupStateSummary,
   WriteShareGroupState,
-} from '@trunkline/protocol';
+} from '@trunkline/kafka-protocol';
 
 /** Kafka's RPC for each operation. They all have the same shape: a group id, topics, partitions. */
 export const STATE_RPCS = {

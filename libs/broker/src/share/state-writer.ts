@@ -1,4 +1,4 @@
-import type { ShareProgress } from '@trunkline/coordinator';
+import type { ShareProgress } from '@trunkline/broker-coordinator';
 import { ApiError, type Clock, ExponentialBackoff, sleep, soon } from '@trunkline/kernel';
 import { STATE_BACKOFF, isTransient } from './share-state-client.js';
 

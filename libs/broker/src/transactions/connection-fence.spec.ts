@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import type { ApiError } from '@trunkline/kernel';
-import { ManualClock } from '@trunkline/testing';
+import { ManualClock } from '@trunkline/test-support';
 import { ConnectionFence, type FencedRequest } from './connection-fence.js';
 
 const REJECTED = 'CONCURRENT_TRANSACTIONS';

@@ -1,4 +1,4 @@
-import type { ProducerIdentity } from '@trunkline/coordinator';
+import type { ProducerIdentity } from '@trunkline/broker-coordinator';
 import { ApiError, type Clock } from '@trunkline/kernel';
 
 /** Longer than it takes to read the requests that an abandoned connection delivers together. */

@@ -1,6 +1,6 @@
 import { ApiError, type NodeId, soon } from '@trunkline/kernel';
-import { type AddPartitionsRequest, transactionPartitions } from '@trunkline/coordinator';
-import { AddPartitionsToTxn, errorName } from '@trunkline/protocol';
+import { type AddPartitionsRequest, transactionPartitions } from '@trunkline/broker-coordinator';
+import { AddPartitionsToTxn, errorName } from '@trunkline/kafka-protocol';
 import type { PeerResponse, Peers } from '../peers/peers.js';
 import { PeerBatcher } from './peer-batcher.js';
 import type { TransactionCoordinator } from './transaction-coordinator.js';

@@ -19,7 +19,7 @@ import {
   type TransactionResult,
   TransactionShard,
   transactionRecordCodec,
-} from '@trunkline/coordinator';
+} from '@trunkline/broker-coordinator';
 import { PartitionShardLog } from '../groups/partition-shard-log.js';
 import type { Partition } from '../replica/partition.js';
 import type { RateLimitedLog } from '../core/rate-limited-log.js';

@@ -1,7 +1,7 @@
 import { ApiError, type NodeId, asError } from '@trunkline/kernel';
-import { transactionPartitions } from '@trunkline/coordinator';
-import type { MetadataManager } from '@trunkline/metadata';
-import { WriteTxnMarkers, errorName } from '@trunkline/protocol';
+import { transactionPartitions } from '@trunkline/broker-coordinator';
+import type { MetadataManager } from '@trunkline/broker-metadata';
+import { WriteTxnMarkers, errorName } from '@trunkline/kafka-protocol';
 import type { PeerResponse, Peers } from '../peers/peers.js';
 import { PeerBatcher } from './peer-batcher.js';
 

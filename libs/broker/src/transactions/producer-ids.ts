@@ -1,4 +1,4 @@
-import type { ProducerIdBlock } from '@trunkline/metadata';
+import type { ProducerIdBlock } from '@trunkline/broker-metadata';
 
 /**
  * The next block is requested when this share of the current one is used, so that producers do not wait for the disk.

@@ -1,5 +1,5 @@
 import { type BackoffPolicy, type Clock, type Timer, asError, backoffDelayMs, printable } from '@trunkline/kernel';
-import type { StoredTransaction } from '@trunkline/coordinator';
+import type { StoredTransaction } from '@trunkline/broker-coordinator';
 import type { RateLimitedLog } from '../core/rate-limited-log.js';
 import type { MarkerSender, MarkerTarget, OutgoingMarker } from './marker-sender.js';
 import type { TransactionCounters } from './transaction-stats.js';

@@ -14,13 +14,13 @@ import type {
   TransactionMemory,
   TransactionRequest,
   TransactionSuccess,
-} from '@trunkline/coordinator';
+} from '@trunkline/broker-coordinator';
 import {
   type MetadataManager,
   TRANSACTION_STATE_TOPIC,
   type TopicAutoCreation,
   transactionsAvailable,
-} from '@trunkline/metadata';
+} from '@trunkline/broker-metadata';
 import type { BrokerConfig } from '../config/broker-config.js';
 import type { ProducerIds } from './producer-ids.js';
 import type { ReplicaManager } from '../replica/replica-manager.js';

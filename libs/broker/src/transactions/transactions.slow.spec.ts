@@ -10,8 +10,8 @@ import {
   InitProducerId,
   Produce,
   errorName,
-} from '@trunkline/protocol';
-import { BatchBuilder, batchesIn, endTransactionMarkerOf } from '@trunkline/records';
+} from '@trunkline/kafka-protocol';
+import { BatchBuilder, batchesIn, endTransactionMarkerOf } from '@trunkline/kafka-records';
 import {
   RecordingLogger,
   type TestBroker,
@@ -19,7 +19,7 @@ import {
   startTestBroker,
   startTestCluster,
   until,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 import { ApiError, type Clock, type Offset } from '@trunkline/kernel';
 import type { Broker } from '../broker.js';
 import { PartitionShardLog } from '../groups/partition-shard-log.js';

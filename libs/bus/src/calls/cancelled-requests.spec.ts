@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { silentLogger } from '@trunkline/kernel';
-import { ManualClock } from '@trunkline/testing';
+import { ManualClock } from '@trunkline/test-support';
 import { CANCELLATIONS_MAX, CancelledRequests } from './cancelled-requests.js';
 
 /** The first cancellation is forgotten. */

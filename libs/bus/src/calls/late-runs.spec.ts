@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { sleep } from '@trunkline/kernel';
-import { BusWorld, RecordingLogger } from '@trunkline/testing';
+import { BusWorld, RecordingLogger } from '@trunkline/test-support';
 import { json } from '../core/contracts/codec.js';
 import { call } from '../core/contracts/contract.js';
 import type { RespondOptions } from '../core/options/handler-options.js';

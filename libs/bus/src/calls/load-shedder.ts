@@ -1,4 +1,4 @@
-import { RunTimes } from '@trunkline/calls';
+import { RunTimes } from '@trunkline/call-router';
 import { type Clock, EMPTY_BYTES } from '@trunkline/kernel';
 import type { Delivery, OutgoingMessage } from '../core/engine.js';
 import { TrunklineError } from '../core/errors/error.js';

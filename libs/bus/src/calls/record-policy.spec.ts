@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { fromUtf8 } from '@trunkline/kernel';
-import { BusWorld, withoutRouters } from '@trunkline/testing';
+import { BusWorld, withoutRouters } from '@trunkline/test-support';
 import { json } from '../core/contracts/codec.js';
 import { call, topic } from '../core/contracts/contract.js';
 import { CallFailed } from '../core/errors/error.js';

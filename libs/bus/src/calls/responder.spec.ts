@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { BusWorld, until } from '@trunkline/testing';
+import { BusWorld, until } from '@trunkline/test-support';
 import type { ClaimCheck } from '../core/messages/claims.js';
 import { type Codec, text } from '../core/contracts/codec.js';
 import { call } from '../core/contracts/contract.js';

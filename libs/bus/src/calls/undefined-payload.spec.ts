@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
-import { BusWorld } from '@trunkline/testing';
+import { BusWorld } from '@trunkline/test-support';
 import { z } from 'zod';
 import { json, schema } from '../core/contracts/codec.js';
 import { call, queue, topic } from '../core/contracts/contract.js';

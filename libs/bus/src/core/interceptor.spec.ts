@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { ManualClock } from '@trunkline/testing';
+import { ManualClock } from '@trunkline/test-support';
 import { type Exchange, type Interceptor, compose, timeout } from './interceptor.js';
 import type { Message } from './messages/message.js';
 

@@ -1,4 +1,4 @@
-import { INTERNAL_ID_PREFIX, JOB_HEADER, JOB_LIMITS } from '@trunkline/jobs';
+import { INTERNAL_ID_PREFIX, JOB_HEADER, JOB_LIMITS } from '@trunkline/job-store';
 import { utf8 } from '@trunkline/kernel';
 import { HEADER } from '../core/messages/headers.js';
 

@@ -1,4 +1,4 @@
-import { JOB_LIMITS, JOB_STATES, type JobQuery, type JobStats } from '@trunkline/jobs';
+import { JOB_LIMITS, JOB_STATES, type JobQuery, type JobStats } from '@trunkline/job-store';
 import { utf8 } from '@trunkline/kernel';
 import type { StoredJob, StoredPage } from '../core/port/job-store.js';
 

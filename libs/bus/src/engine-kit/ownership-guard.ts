@@ -1,4 +1,4 @@
-import { leaseTimes } from '@trunkline/jobs';
+import { leaseTimes } from '@trunkline/job-store';
 import type { SubscriptionOptions } from '../core/engine.js';
 import type { Stall, StallDetector } from './stall-detector.js';
 

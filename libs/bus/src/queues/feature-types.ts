@@ -1,4 +1,4 @@
-import type { JobError, JobState } from '@trunkline/jobs';
+import type { JobError, JobState } from '@trunkline/job-store';
 import type { Queue } from '../core/contracts/contract.js';
 import type { EnqueueOptions, TrackedEnqueueOptions } from '../core/options/send-options.js';
 import type { TenantRate } from '../core/options/tenant-limits.js';

@@ -1,4 +1,4 @@
-import type { JobChange } from '@trunkline/jobs';
+import type { JobChange } from '@trunkline/job-store';
 import type { DeliverySource } from '../pipeline/consume/delivery-source.js';
 import type { HandlerConsumer } from '../pipeline/consume/handler-consumer.js';
 import type { Queue } from '../core/contracts/contract.js';

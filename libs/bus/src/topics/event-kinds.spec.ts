@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
-import { BusWorld } from '@trunkline/testing';
+import { BusWorld } from '@trunkline/test-support';
 import { breakingChanges } from '../operations/async-api/changes.js';
 import { asyncApi } from '../operations/async-api/document.js';
 import { MemoryDedupeStore } from '../pipeline/consume/delivery/memory-dedupe-store.js';

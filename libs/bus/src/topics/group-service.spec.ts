@@ -1,7 +1,7 @@
 import { afterEach, expect, it } from '@jest/globals';
 import { MemoryEngine, MemoryStore } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { Bus } from '../bus.js';
 import { text } from '../core/contracts/codec.js';
 import { topic } from '../core/contracts/contract.js';

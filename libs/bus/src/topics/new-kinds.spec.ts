@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { utf8 } from '@trunkline/kernel';
-import { BusWorld } from '@trunkline/testing';
+import { BusWorld } from '@trunkline/test-support';
 import type { Bus } from '../bus.js';
 import { text } from '../core/contracts/codec.js';
 import { topic } from '../core/contracts/contract.js';

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { MemoryEngine, MemoryStore } from '@trunkline/engine-memory';
 import type { Clock } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { RecordingLogger, until } from '@trunkline/testing';
+import { RecordingLogger, until } from '@trunkline/test-support';
 import { Bus } from '../bus.js';
 import { text } from '../core/contracts/codec.js';
 import { topic } from '../core/contracts/contract.js';

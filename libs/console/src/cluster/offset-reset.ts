@@ -8,7 +8,7 @@ import {
   subscriberGroup,
   writeReplayMark,
 } from '@trunkline/bus/internal';
-import { type Admin, KafkaError, type OffsetTarget, offsetsAt } from '@trunkline/client';
+import { type Admin, KafkaError, type OffsetTarget, offsetsAt } from '@trunkline/kafka-client';
 import { channelFor } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
 import { missingRight } from '../core/denial.js';

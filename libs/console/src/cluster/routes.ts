@@ -1,4 +1,4 @@
-import type { OffsetTarget } from '@trunkline/client';
+import type { OffsetTarget } from '@trunkline/kafka-client';
 import type { ConsoleContext } from '../core/context.js';
 import type { Route } from '../core/route.js';
 import { Inputs } from '../inventory/inputs.js';

@@ -1,5 +1,5 @@
 import { TrunklineError } from '@trunkline/bus';
-import { KafkaError } from '@trunkline/client';
+import { KafkaError } from '@trunkline/kafka-client';
 import { HttpError } from './route.js';
 
 /** The error for an action that the cluster's ACLs do not allow. */

@@ -1,5 +1,5 @@
 import type { BusEngine } from '@trunkline/bus/engine';
-import { KafkaClient } from '@trunkline/client';
+import { KafkaClient } from '@trunkline/kafka-client';
 
 /** The engine itself, or the two that it combines. */
 export function enginesOf(engine: BusEngine): readonly BusEngine[] {

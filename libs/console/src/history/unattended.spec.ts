@@ -3,7 +3,7 @@ import { expect, it } from '@jest/globals';
 import { Reject, fixed, json, queue } from '@trunkline/bus';
 import { memory } from '@trunkline/engine-memory';
 import { sleep } from '@trunkline/kernel';
-import { ManualClock } from '@trunkline/testing';
+import { ManualClock } from '@trunkline/test-support';
 import { startBus, startTestConsole } from '../../test/console-client.js';
 import type { Overview } from '../overview/api-types.js';
 import type { History } from './api-types.js';

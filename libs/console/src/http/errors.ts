@@ -1,5 +1,5 @@
 import { TrunklineError } from '@trunkline/bus';
-import { KafkaError } from '@trunkline/client';
+import { KafkaError } from '@trunkline/kafka-client';
 import { type Logger, asError, printable } from '@trunkline/kernel';
 import type { ErrorBody } from '../core/api-types.js';
 import { asMissingRight } from '../core/denial.js';

@@ -3,7 +3,7 @@ import { afterEach, describe, expect, it } from '@jest/globals';
 import { TrunklineError } from '@trunkline/bus';
 import { memory } from '@trunkline/engine-memory';
 import { silentLogger } from '@trunkline/kernel';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { type TestConsole, startTestConsole } from '../../test/console-client.js';
 import { testPage } from '../../test/test-page.js';
 import type { Route } from '../core/route.js';

@@ -1,5 +1,5 @@
 import { expect, it, jest } from '@jest/globals';
-import { type KafkaClient, KafkaError } from '@trunkline/client';
+import { type KafkaClient, KafkaError } from '@trunkline/kafka-client';
 import { BrokerProbes } from './broker-probes.js';
 
 it.each([

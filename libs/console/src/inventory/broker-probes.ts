@@ -1,4 +1,4 @@
-import { type Admin, type KafkaClient, quorumHealth } from '@trunkline/client';
+import { type Admin, type KafkaClient, quorumHealth } from '@trunkline/kafka-client';
 
 const PING_TIMEOUT_MS = 2_000;
 /** A check of the overview fails after 6 s. */

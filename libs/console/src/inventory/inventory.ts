@@ -1,5 +1,5 @@
 import { type BusEngine, sharedChannels } from '@trunkline/bus/engine';
-import type { Admin } from '@trunkline/client';
+import type { Admin } from '@trunkline/kafka-client';
 import { hasRole } from '@trunkline/kernel';
 import type { ClusterSummary } from '../cluster/api-types.js';
 import type { ConsoleContext } from '../core/context.js';

@@ -10,7 +10,7 @@ import {
   jobStoreTopics,
   partitionOffsets,
   readRecords,
-} from '@trunkline/client';
+} from '@trunkline/kafka-client';
 import { type PartitionProgress, countUnfinished, groupProgress, withUnreadPartitions } from '@trunkline/engine-kafka';
 import { type Clock, workersGroup } from '@trunkline/kernel';
 import type { BrokerView, GroupView, PartitionView, TopicView } from '../cluster/api-types.js';

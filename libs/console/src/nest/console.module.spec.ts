@@ -15,7 +15,7 @@ import { FastifyAdapter } from '@nestjs/platform-fastify';
 import { Bus, json, topic } from '@trunkline/bus';
 import { memory } from '@trunkline/engine-memory';
 import { TrunklineModule } from '@trunkline/nest';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { testPage } from '../../test/test-page.js';
 import { TrunklineConsoleModule } from './console.module.js';
 

@@ -2,7 +2,7 @@ import { chmodSync, mkdtempSync, readdirSync, rmSync, utimesSync } from 'node:fs
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
-import { itUnless, whyNotPosix } from '@trunkline/testing';
+import { itUnless, whyNotPosix } from '@trunkline/test-support';
 import { developmentToken } from './development-token.js';
 
 let parent: string;

@@ -2,7 +2,7 @@ import { afterEach, expect, it } from '@jest/globals';
 import { CallFailed, Reject, type Topic, call, callError, json, queue, topic } from '@trunkline/bus';
 import { MemoryStore, memory } from '@trunkline/engine-memory';
 import { nodeClock } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { announce, announcedHandler, announcement } from '../../test/announcements.js';
 import type { TestConsole } from '../../test/console-client.js';
 import { Resources, WAIT_MS, eventually } from '../../test/overview-scenario.js';

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { bytes, json, queue, topic } from '@trunkline/bus';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import fc from 'fast-check';
 import { type TestConsole, startTestConsole } from '../../test/console-client.js';
 import { Redaction } from './redaction.js';

@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import { expect, it } from '@jest/globals';
-import { ManualClock } from '@trunkline/testing';
+import { ManualClock } from '@trunkline/test-support';
 import { Probe } from './probe.js';
 import type { Sample } from './sample.js';
 import { Sampler } from './sampler.js';

@@ -1,4 +1,4 @@
-import { type Cluster, type FetchedBatch, type FetchedPartition, FetchError, Fetcher } from '@trunkline/client';
+import { type Cluster, type FetchedBatch, type FetchedPartition, FetchError, Fetcher } from '@trunkline/kafka-client';
 import { sleep } from '@trunkline/kernel';
 import { asBuffer } from '../payloads/bytes-view.js';
 import type { StoredMessage } from '../payloads/decoder.js';

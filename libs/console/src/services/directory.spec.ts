@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import type { Announcement } from '@trunkline/bus/engine';
 import { memory } from '@trunkline/engine-memory';
 import { nodeClock } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { announce, announcedHandler, announcement, outcomes } from '../../test/announcements.js';
 import { ServiceDirectory, totalRate } from './directory.js';
 

@@ -7,7 +7,7 @@ import { afterEach, describe, expect, it } from '@jest/globals';
 import type { BusEngine, Delivery } from '@trunkline/bus/engine';
 import { kafka } from '@trunkline/engine-kafka';
 import { fromUtf8, silentLogger, utf8 } from '@trunkline/kernel';
-import { freePorts } from '@trunkline/testing';
+import { freePorts } from '@trunkline/test-support';
 import { embedded } from '../embedded.js';
 import { EmbeddedCluster } from './embedded-cluster.js';
 

@@ -1,6 +1,6 @@
 import type { CallLink, CallLinkListener } from '@trunkline/bus/engine';
-import type { RouterFrame } from '@trunkline/calls';
-import { CallClient, type KafkaCluster } from '@trunkline/client';
+import type { RouterFrame } from '@trunkline/call-router';
+import { CallClient, type KafkaCluster } from '@trunkline/kafka-client';
 import { withIsolatedContext } from '@trunkline/platform';
 import { asTrunklineError } from '../errors.js';
 import { frameWithSizeLimitFix } from '../size-limit.js';

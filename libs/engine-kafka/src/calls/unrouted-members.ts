@@ -1,4 +1,4 @@
-import { type Admin, isRoutedMember } from '@trunkline/client';
+import { type Admin, isRoutedMember } from '@trunkline/kafka-client';
 import { asTrunklineError } from '../errors.js';
 
 const OPTIONS = { timeoutMs: 5_000 };

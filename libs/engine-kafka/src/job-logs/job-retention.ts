@@ -5,7 +5,7 @@ import {
   unlessAborted,
   waitAtMost,
 } from '@trunkline/bus/engine';
-import { type Admin, type Cluster, KafkaError, type TypedGroup, groupPositions } from '@trunkline/client';
+import { type Admin, type Cluster, KafkaError, type TypedGroup, groupPositions } from '@trunkline/kafka-client';
 import { type Timer, channelFor, forwardersGroup, queueOfWorkers, workersGroup } from '@trunkline/kernel';
 import { asTrunklineError } from '../errors.js';
 import { offsetRanges } from '../offset-ranges.js';

@@ -1,5 +1,5 @@
 import { TrunklineError, topicOfGroup } from '@trunkline/bus/engine';
-import type { Admin } from '@trunkline/client';
+import type { Admin } from '@trunkline/kafka-client';
 import { type Logger, baseOf, channelFor, hasRole, queueOfWorkers } from '@trunkline/kernel';
 
 const UNLIMITED = { 'retention.ms': '-1', 'retention.bytes': '-1' } as const;

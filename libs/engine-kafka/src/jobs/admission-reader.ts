@@ -1,5 +1,5 @@
-import { type JobClient, JobPartitionClient } from '@trunkline/client';
-import { JOB_LIMITS, type JobAdmission } from '@trunkline/jobs';
+import { type JobClient, JobPartitionClient } from '@trunkline/kafka-client';
+import { JOB_LIMITS, type JobAdmission } from '@trunkline/job-store';
 import { isPlainTopic } from './store-errors.js';
 
 interface Lookup {

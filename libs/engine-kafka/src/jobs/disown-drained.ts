@@ -1,5 +1,5 @@
 import { TrunklineError } from '@trunkline/bus/engine';
-import type { Admin, Cluster, JobPartitionClient } from '@trunkline/client';
+import type { Admin, Cluster, JobPartitionClient } from '@trunkline/kafka-client';
 import { channelFor, forwardersGroup, workersGroup } from '@trunkline/kernel';
 import { unfinishedRanges } from '../group-stats.js';
 import { groupTypeOf } from '../leases/group-type.js';

@@ -1,5 +1,5 @@
 import type { ChannelSpec, JobStore, QueueStats, EngineQueue } from '@trunkline/bus/engine';
-import { type Cluster, JobClient, JobPartitionClient } from '@trunkline/client';
+import { type Cluster, JobClient, JobPartitionClient } from '@trunkline/kafka-client';
 import { workersGroup } from '@trunkline/kernel';
 import type { Channels } from '../channels.js';
 import type { KafkaSettings } from '../options.js';

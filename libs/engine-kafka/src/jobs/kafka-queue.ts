@@ -20,7 +20,13 @@ import {
   sumJobCounts,
   unlessAborted,
 } from '@trunkline/bus/engine';
-import { type JobClient, JobPartitionClient, JobSetClient, JobTenantClient, partitionOfKey } from '@trunkline/client';
+import {
+  type JobClient,
+  JobPartitionClient,
+  JobSetClient,
+  JobTenantClient,
+  partitionOfKey,
+} from '@trunkline/kafka-client';
 import {
   type JobCleaning,
   type JobPurge,
@@ -29,7 +35,7 @@ import {
   JOB_LIMITS,
   type JobUpdate,
   type StatePurge,
-} from '@trunkline/jobs';
+} from '@trunkline/job-store';
 import type { Random } from '@trunkline/kernel';
 import { KafkaWorker } from './kafka-worker.js';
 import { isPlainTopic, rethrow } from './store-errors.js';

@@ -6,8 +6,14 @@ import {
   type LeaseReference,
   TrunklineError,
 } from '@trunkline/bus/engine';
-import { type ClaimOutcome, type JobClient, JobMembership, JobPartitionClient, KafkaError } from '@trunkline/client';
-import { DEFAULT_LEASE_MS, leaseTimes } from '@trunkline/jobs';
+import {
+  type ClaimOutcome,
+  type JobClient,
+  JobMembership,
+  JobPartitionClient,
+  KafkaError,
+} from '@trunkline/kafka-client';
+import { DEFAULT_LEASE_MS, leaseTimes } from '@trunkline/job-store';
 import { isCutOff } from '../unreachable-leaders.js';
 import { OtherPartitions } from './other-partitions.js';
 import { rethrow } from './store-errors.js';

@@ -1,5 +1,5 @@
 import type { JobDemand } from '@trunkline/bus/engine';
-import type { ClaimOutcome, Cluster, JobMembership } from '@trunkline/client';
+import type { ClaimOutcome, Cluster, JobMembership } from '@trunkline/kafka-client';
 
 /**
  * A worker's partitions other than partition 0. Only one claim at a time may lease jobs, or the worker would get more

@@ -1,5 +1,5 @@
 import type { MoveStage, PartitionRange, QueueMoves } from '@trunkline/bus/engine';
-import { type Admin, type JobClient, JobPartitionClient, KafkaError } from '@trunkline/client';
+import { type Admin, type JobClient, JobPartitionClient, KafkaError } from '@trunkline/kafka-client';
 import { unfinishedRanges } from '../group-stats.js';
 import { rethrow } from './store-errors.js';
 

@@ -1,5 +1,5 @@
 import { TrunklineError } from '@trunkline/bus/engine';
-import { KafkaError } from '@trunkline/client';
+import { KafkaError } from '@trunkline/kafka-client';
 import { asTrunklineError } from '../errors.js';
 
 /** Whether a call has failed because its topic does not belong to the job store. */

@@ -9,7 +9,7 @@ import {
   type TopicPartition,
   canReadShareProgress,
   readShareProgress,
-} from '@trunkline/client';
+} from '@trunkline/kafka-client';
 import { sleep } from '@trunkline/kernel';
 import { encodeCrashRecord } from '../crash-record.js';
 import { withProgress } from '../progress-codec.js';

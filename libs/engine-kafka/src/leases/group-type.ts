@@ -1,5 +1,5 @@
 import { waitAtMost } from '@trunkline/bus/engine';
-import { Admin, type Cluster, KafkaError, type ShareGroupDescription } from '@trunkline/client';
+import { Admin, type Cluster, KafkaError, type ShareGroupDescription } from '@trunkline/kafka-client';
 
 const JOIN_CHECK_MS = 100;
 const LOOKUP_TIMEOUT_MS = 5_000;

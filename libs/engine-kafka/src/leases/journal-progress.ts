@@ -5,7 +5,7 @@ import {
   type ShareProgress,
   type TopicPartition,
   readShareProgress,
-} from '@trunkline/client';
+} from '@trunkline/kafka-client';
 import { NO_PROGRESS, decodeProgress, ownMetadata } from '../progress-codec.js';
 import { decodeJobState } from './job-state.js';
 

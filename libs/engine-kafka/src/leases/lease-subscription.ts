@@ -8,7 +8,7 @@ import {
   type SubscriptionStatus,
   unlessAborted,
 } from '@trunkline/bus/engine';
-import { type Cluster, type TopicImage, nameOfPartition } from '@trunkline/client';
+import { type Cluster, type TopicImage, nameOfPartition } from '@trunkline/kafka-client';
 import { asTrunklineError } from '../errors.js';
 import { awaitReady } from '../readiness.js';
 import type { SharedState } from '../subscription.js';

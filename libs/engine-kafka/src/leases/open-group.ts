@@ -6,7 +6,7 @@ import {
   KafkaError,
   type TopicImage,
   canReadShareProgress,
-} from '@trunkline/client';
+} from '@trunkline/kafka-client';
 import { existingTopic } from '../channels.js';
 import { asTrunklineError } from '../errors.js';
 import { warnAboutExpiredOffsets } from '../expired-offsets.js';

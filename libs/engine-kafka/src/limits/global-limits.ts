@@ -1,5 +1,5 @@
 import type { GlobalConcurrency, GlobalRate, RatePermit } from '@trunkline/bus/engine';
-import { type Cluster, PermitClient } from '@trunkline/client';
+import { type Cluster, PermitClient } from '@trunkline/kafka-client';
 import { PERMIT_GRACE_MS_MIN, utf8 } from '@trunkline/kernel';
 import { asTrunklineError } from '../errors.js';
 import { digestOf } from './digest.js';

@@ -1,5 +1,5 @@
 import type { Delivery, OutgoingMessage, PendingRetry } from '@trunkline/bus/engine';
-import { KafkaError } from '@trunkline/client';
+import { KafkaError } from '@trunkline/kafka-client';
 import type { Clock } from '@trunkline/kernel';
 import type { PartitionProducer } from './partition-producer.js';
 

@@ -1,5 +1,5 @@
 import type { PendingRetry } from '@trunkline/bus/engine';
-import type { Cluster, GroupMetadata, TopicPartition } from '@trunkline/client';
+import type { Cluster, GroupMetadata, TopicPartition } from '@trunkline/kafka-client';
 import type { KafkaSettings } from '../options.js';
 
 /** The part of a group member that transactions use. */

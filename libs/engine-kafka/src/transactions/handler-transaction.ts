@@ -1,5 +1,5 @@
 import { type DeliveryTransaction, type OutgoingMessage, TrunklineError } from '@trunkline/bus/engine';
-import type { Producer } from '@trunkline/client';
+import type { Producer } from '@trunkline/kafka-client';
 import { asTrunklineError } from '../errors.js';
 import { type AcceptedSends, sizeOf } from './accepted-sends.js';
 import { MAX_BATCH_BYTES } from './commit-queue.js';

@@ -6,7 +6,7 @@ import {
   type ProducerRecord,
   type TopicPartition,
   nameOfPartition,
-} from '@trunkline/client';
+} from '@trunkline/kafka-client';
 import { backoffDelayMs, sleep } from '@trunkline/kernel';
 import { asTrunklineError } from '../errors.js';
 import { producerOptions } from '../producer-options.js';

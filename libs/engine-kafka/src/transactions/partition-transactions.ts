@@ -7,7 +7,7 @@ import {
   revokedError,
   waitAtMost,
 } from '@trunkline/bus/engine';
-import { type Producer, type TopicPartition, nameOfPartition } from '@trunkline/client';
+import { type Producer, type TopicPartition, nameOfPartition } from '@trunkline/kafka-client';
 import { asTrunklineError } from '../errors.js';
 import type { AcceptedSends } from './accepted-sends.js';
 import { CommitQueue, MAX_BATCH_MESSAGES, type PendingCommit } from './commit-queue.js';

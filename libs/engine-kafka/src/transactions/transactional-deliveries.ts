@@ -1,5 +1,5 @@
 import { type SubscriptionOptions, type Deliver, type Delivery, revokedError } from '@trunkline/bus/engine';
-import { type TopicPartition, nameOfPartition } from '@trunkline/client';
+import { type TopicPartition, nameOfPartition } from '@trunkline/kafka-client';
 import { AcceptedSends } from './accepted-sends.js';
 import type { TransactionContext } from './context.js';
 import { PartitionTransactions } from './partition-transactions.js';

@@ -17,8 +17,8 @@ import type {
   JobSighting,
   JobUpdates,
   StatePurge,
-} from '@trunkline/jobs';
-import type { MachineReport, Now } from '@trunkline/jobs';
+} from '@trunkline/job-store';
+import type { MachineReport, Now } from '@trunkline/job-store';
 import type { Clock, Timer } from '@trunkline/kernel';
 import type { MemoryStore } from '../store.js';
 import { type MemoryQueue, nowOf, storedJob, storedJobWithStack, timerFor } from './queue.js';

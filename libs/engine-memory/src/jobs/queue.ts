@@ -1,5 +1,5 @@
 import type { Delivery, OutgoingMessage, StoredJob } from '@trunkline/bus/engine';
-import { type JobAdmission, JobMachine, type MachineJob, type Now, jobOptionsOf } from '@trunkline/jobs';
+import { type JobAdmission, JobMachine, type MachineJob, type Now, jobOptionsOf } from '@trunkline/job-store';
 import { type Clock, type Timer, soon } from '@trunkline/kernel';
 import { sizeOf } from '../compaction.js';
 import type { JobSink, PartitionLimits } from '../partition.js';

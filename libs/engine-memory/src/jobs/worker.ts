@@ -7,7 +7,7 @@ import type {
   Now,
   LeasedState,
   OutputAdmission,
-} from '@trunkline/jobs';
+} from '@trunkline/job-store';
 import { type Clock, type Timer, soon } from '@trunkline/kernel';
 import { type MemoryQueue, nowOf, timerFor } from './queue.js';
 

@@ -1,4 +1,4 @@
-import type { PeerFrame } from '@trunkline/calls';
+import type { PeerFrame } from '@trunkline/call-router';
 import type { Packable } from '../message-pack.js';
 import { type SessionFrame, hasMessage, publishedBytesOf, writeFrame, writePublished } from './frame-codec.js';
 

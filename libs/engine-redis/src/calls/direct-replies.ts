@@ -1,4 +1,4 @@
-import type { PeerFrame, ReplyFrame, RouterFrame } from '@trunkline/calls';
+import type { PeerFrame, ReplyFrame, RouterFrame } from '@trunkline/call-router';
 import { InFlightMap } from '@trunkline/kernel';
 import {
   type CallerNotice,

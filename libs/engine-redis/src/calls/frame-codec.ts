@@ -5,7 +5,7 @@ import {
   type RequestFrame,
   type RouterFrame,
   keyHash,
-} from '@trunkline/calls';
+} from '@trunkline/call-router';
 import { stringHash } from '@trunkline/kernel';
 import { type Packable, packValues } from '../message-pack.js';
 

@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { type CallLink, type CallLinkListener, type TrunklineError, waitAtMost } from '@trunkline/bus/engine';
-import type { PeerFrame } from '@trunkline/calls';
+import type { PeerFrame } from '@trunkline/call-router';
 import { ExponentialBackoff, type Timer } from '@trunkline/kernel';
 import { withIsolatedContext } from '@trunkline/platform';
 import { asTrunklineError } from '../errors.js';

@@ -1,5 +1,5 @@
 import { TrunklineError } from '@trunkline/bus/engine';
-import type { PeerFrame, RouterFrame } from '@trunkline/calls';
+import type { PeerFrame, RouterFrame } from '@trunkline/call-router';
 import { asError } from '@trunkline/kernel';
 import { withIsolatedContext } from '@trunkline/platform';
 import type { RedisContext } from '../context.js';

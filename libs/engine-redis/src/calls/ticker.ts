@@ -1,4 +1,4 @@
-import { CALL_LIMITS, type PeerFrame, type RouterFrame } from '@trunkline/calls';
+import { CALL_LIMITS, type PeerFrame, type RouterFrame } from '@trunkline/call-router';
 import { type Clock, InFlightMap, type Timer } from '@trunkline/kernel';
 
 /** How often a caller whose requests are all running makes the router check their responders. */

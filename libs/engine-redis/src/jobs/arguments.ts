@@ -8,7 +8,7 @@ import {
   type JobSettlement,
   type JobSighting,
   type NameQuery,
-} from '@trunkline/jobs';
+} from '@trunkline/job-store';
 import type { Packable } from '../message-pack.js';
 
 /** The nearest number that a script can take. */

@@ -1,5 +1,5 @@
 import type { ClaimedJob } from '@trunkline/bus/engine';
-import type { JobSettlement } from '@trunkline/jobs';
+import type { JobSettlement } from '@trunkline/job-store';
 import { NumberMap, bytesEqual } from '@trunkline/kernel';
 
 interface HeldLease {

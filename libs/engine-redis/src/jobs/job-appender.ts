@@ -1,5 +1,5 @@
 import type { OutgoingMessage } from '@trunkline/bus/engine';
-import { JOB_HEADER, type JobAdmission } from '@trunkline/jobs';
+import { JOB_HEADER, type JobAdmission } from '@trunkline/job-store';
 import type { BatchMessage } from '../batch-codec.js';
 import type { RedisContext } from '../context.js';
 import { FIXED_FIELDS } from '../delivery.js';

@@ -7,7 +7,7 @@ import {
   type JobStats,
   type MultiStateQuery,
   statesOf,
-} from '@trunkline/jobs';
+} from '@trunkline/job-store';
 import type { Packable } from '../message-pack.js';
 import { integerOf, scopeArguments } from './arguments.js';
 import type { JobPartition } from './job-partition.js';

@@ -1,4 +1,4 @@
-import { DEFAULT_JOB_RETENTION, INTERNAL_ID_PREFIX, JOB_HEADER, JOB_LIMITS } from '@trunkline/jobs';
+import { DEFAULT_JOB_RETENTION, INTERNAL_ID_PREFIX, JOB_HEADER, JOB_LIMITS } from '@trunkline/job-store';
 import { PRELUDE, STATE_COPY, STORE_OWNER } from '../script.js';
 import { type LuaFiles, luaConstants } from './lua-bundle.js';
 import { FEATURES, LIB } from './lua.generated.js';

@@ -27,7 +27,7 @@ import {
   type JobUpdates,
   type StatePurge,
   statesToPurge,
-} from '@trunkline/jobs';
+} from '@trunkline/job-store';
 import { partitionOfKey } from '../partitioning.js';
 import { integerOf, scopeArguments, sightingArguments } from './arguments.js';
 import type { JobPartition } from './job-partition.js';

@@ -1,5 +1,5 @@
 import type { ClaimedJob, JobRecord, JobReport, Page, StoredJob } from '@trunkline/bus/engine';
-import { type FailedAttempt, JOB_STATES, type JobError, type JobFailures, type JobState } from '@trunkline/jobs';
+import { type FailedAttempt, JOB_STATES, type JobError, type JobFailures, type JobState } from '@trunkline/job-store';
 import { invariant } from '@trunkline/kernel';
 import { decodeBatch } from '../batch-codec.js';
 import { readRecord } from '../delivery.js';

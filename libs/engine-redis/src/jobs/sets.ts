@@ -1,5 +1,5 @@
 import type { Page, StoredSets } from '@trunkline/bus/engine';
-import { type JobSetInfo, type NameQuery, checkSetName } from '@trunkline/jobs';
+import { type JobSetInfo, type NameQuery, checkSetName } from '@trunkline/job-store';
 import type { ValueReader } from '../message-pack.js';
 import { pageArguments } from './arguments.js';
 import { readCounts, readPage } from './replies.js';

@@ -1,5 +1,5 @@
 import type { QueueStats } from '@trunkline/bus/engine';
-import { JOB_STATES, type JobState } from '@trunkline/jobs';
+import { JOB_STATES, type JobState } from '@trunkline/job-store';
 import type { RedisContext } from '../context.js';
 import type { ValueReader } from '../message-pack.js';
 import { JobPartition } from './job-partition.js';

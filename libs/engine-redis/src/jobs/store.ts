@@ -1,6 +1,6 @@
 import type { ChannelSpec, EngineQueue, JobStore } from '@trunkline/bus/engine';
 import type { Timer } from '@trunkline/kernel';
-import { JOB_LIMITS } from '@trunkline/jobs';
+import { JOB_LIMITS } from '@trunkline/job-store';
 import type { ChannelConfig } from '../channel-config.js';
 import type { RedisContext } from '../context.js';
 import { hasPlainTraces } from './moves/plain-traces.js';

@@ -6,7 +6,7 @@ import {
   type TenantInfo,
   checkTenantChange,
   checkTenantDefaults,
-} from '@trunkline/jobs';
+} from '@trunkline/job-store';
 import type { Packable, ValueReader } from '../message-pack.js';
 import { pageArguments } from './arguments.js';
 import type { JobPartition } from './job-partition.js';

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { JOB_STATES, type JobUpdate, type JobUpdates } from '@trunkline/jobs';
+import { JOB_STATES, type JobUpdate, type JobUpdates } from '@trunkline/job-store';
 import type { RedisContext } from '../context.js';
 import { ValueReader } from '../message-pack.js';
 import { integerOf } from './arguments.js';

@@ -14,7 +14,7 @@ import {
   type LeasedState,
   type OutputAdmission,
   leaseTimes,
-} from '@trunkline/jobs';
+} from '@trunkline/job-store';
 import { ValueReader } from '../message-pack.js';
 import { demandArguments, integerOf, settlementArguments } from './arguments.js';
 import { HeldLeases } from './held-leases.js';

@@ -1,5 +1,5 @@
 import type { EngineAdmin } from '@trunkline/bus/engine';
-import { JOB_STATES } from '@trunkline/jobs';
+import { JOB_STATES } from '@trunkline/job-store';
 import { BatchedScript } from '../connection/batched-script.js';
 import type { RedisContext } from '../context.js';
 import { jobKeys } from '../keys.js';

@@ -15,7 +15,7 @@ import { APP_PIPE } from '@nestjs/core';
 import { Payload as NestPayload } from '@nestjs/microservices';
 import { Test, type TestingModule } from '@nestjs/testing';
 import { memory } from '@trunkline/engine-memory';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { Transform, Type } from 'class-transformer';
 import { IsInt, ValidateNested } from 'class-validator';
 import { Bus, Headers, Respond, Subscribe, TrunklineModule, call, dto, json, topic } from '../index.js';

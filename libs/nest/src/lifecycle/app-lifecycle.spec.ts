@@ -6,7 +6,7 @@ import { FastifyAdapter } from '@nestjs/platform-fastify';
 import { Test } from '@nestjs/testing';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { MemoryEngine, memory } from '@trunkline/engine-memory';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { Bus, InjectBus, Respond, Subscribe, TrunklineModule, Work, call, json, queue, topic } from '../index.js';
 import { createTestBus } from '../testing/index.js';
 import { TrunklineServer } from '../transport/index.js';

@@ -6,7 +6,7 @@ import { Controller, Injectable, Module, Scope, Sse, UseGuards, ValidationPipe, 
 import { NestFactory } from '@nestjs/core';
 import { MemoryEngine, MemoryStore, memory } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { EMPTY, catchError, from, map } from 'rxjs';
 import { Bus, type Message, TrunklineModule, Work, json, queue } from '../index.js';
 

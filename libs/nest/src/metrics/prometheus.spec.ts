@@ -6,7 +6,7 @@ import { afterEach, expect, it } from '@jest/globals';
 import { AggregatorRegistry, Registry, register } from 'prom-client';
 import { MemoryStore, memory } from '@trunkline/engine-memory';
 import { wrapEngine } from '@trunkline/bus/engine';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import {
   Bus,
   type BusEngine,

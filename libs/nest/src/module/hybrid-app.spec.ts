@@ -17,7 +17,7 @@ import { FastifyAdapter, type NestFastifyApplication } from '@nestjs/platform-fa
 import { Test } from '@nestjs/testing';
 import { expect, it } from '@jest/globals';
 import { memory } from '@trunkline/engine-memory';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import {
   Bus,
   InjectBus,

@@ -7,7 +7,7 @@ import { Test, type TestingModule } from '@nestjs/testing';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { embedded } from '@trunkline/engine-embedded';
 import { memory } from '@trunkline/engine-memory';
-import { RecordingLogger, until } from '@trunkline/testing';
+import { RecordingLogger, until } from '@trunkline/test-support';
 import { IsEmail, IsInt } from 'class-validator';
 import { Bus, Respond, Schedule, Subscribe, TrunklineHealthIndicator, TrunklineModule, Work } from '../index.js';
 import { type TrunklineModuleOptions, call, dto, every, json, queue, topic } from '../index.js';

@@ -10,7 +10,7 @@ import { ListenersController } from '@nestjs/microservices/listeners-controller.
 import { Test } from '@nestjs/testing';
 import { afterEach, expect, it, jest } from '@jest/globals';
 import { memory } from '@trunkline/engine-memory';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { throwError } from 'rxjs';
 import { Bus, RetryLater, Subscribe, TrunklineModule, json, topic } from '../index.js';
 import { TrunklineServer } from '../transport/index.js';

@@ -24,7 +24,7 @@ import {
 import { Test, type TestingModule } from '@nestjs/testing';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { MemoryEngine, MemoryStore, memory } from '@trunkline/engine-memory';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { type Observable, of, throwError } from 'rxjs';
 import {
   Bus,

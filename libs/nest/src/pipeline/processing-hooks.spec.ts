@@ -5,7 +5,7 @@ import { ModulesContainer } from '@nestjs/core';
 import type { Server } from '@nestjs/microservices';
 import { Test, type TestingModule } from '@nestjs/testing';
 import { memory } from '@trunkline/engine-memory';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { Bus, type Message, Respond, RetryLater, Schedule, Subscribe, TrunklineModule, Work } from '../index.js';
 import { OnJobFailed, call, every, json, queue, topic } from '../index.js';
 

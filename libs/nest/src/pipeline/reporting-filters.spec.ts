@@ -5,7 +5,7 @@ import { APP_FILTER } from '@nestjs/core';
 import { RpcException } from '@nestjs/microservices';
 import { Test, type TestingModule } from '@nestjs/testing';
 import { memory } from '@trunkline/engine-memory';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { of, throwError } from 'rxjs';
 import { Bus, Respond, Subscribe, TrunklineModule, Work, call, fixed, json, queue, topic } from '../index.js';
 

@@ -5,7 +5,7 @@ import { EventPattern, MessagePattern } from '@nestjs/microservices';
 import { Test } from '@nestjs/testing';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { memory } from '@trunkline/engine-memory';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { setTimeout as delay } from 'node:timers/promises';
 import { catchError, firstValueFrom, lastValueFrom, map, of, retry, throwError, timeout } from 'rxjs';
 import { Bus, Reject, Respond, TrunklineModule, Work, call, json, queue } from '../index.js';

@@ -5,7 +5,7 @@ import { type CallHandler, Inject, Injectable, Scope, UseInterceptors } from '@n
 import { REQUEST } from '@nestjs/core';
 import { Test } from '@nestjs/testing';
 import { memory } from '@trunkline/engine-memory';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { timeout } from 'rxjs';
 import { Bus, TrunklineModule, type TrunklineRequest, Work, json, queue } from '../index.js';
 

@@ -6,7 +6,7 @@ import { busInternals } from '@trunkline/bus/internal';
 import { memory } from '@trunkline/engine-memory';
 import { silentLogger } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { Transform } from 'class-transformer';
 import { IsInt } from 'class-validator';
 import {

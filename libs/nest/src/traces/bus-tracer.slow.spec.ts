@@ -15,7 +15,7 @@ import {
 import { wrapEngine } from '@trunkline/bus/engine';
 import { memory } from '@trunkline/engine-memory';
 import { silentLogger, utf8 } from '@trunkline/kernel';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import {
   Bus,
   type BusEngine,

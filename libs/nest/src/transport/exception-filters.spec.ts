@@ -5,7 +5,7 @@ import { BaseRpcExceptionFilter, EventPattern, MessagePattern, RpcException } fr
 import { Test } from '@nestjs/testing';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { memory } from '@trunkline/engine-memory';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { lastValueFrom, of, throwError } from 'rxjs';
 import { Reject, RetryLater, fixed } from '../index.js';
 import { TrunklineClient, TrunklineServer } from './index.js';

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { silentLogger } from '@trunkline/kernel';
-import { ManualClock } from '@trunkline/testing';
+import { ManualClock } from '@trunkline/test-support';
 import { FailedEmitLog } from './failed-emit-log.js';
 
 it('logs a bounded number of lines in each window, and accounts for every failed emit', () => {

@@ -2,7 +2,7 @@ import 'reflect-metadata';
 import { afterEach, expect, it } from '@jest/globals';
 import { KafkaResponseDeserializer } from '@nestjs/microservices/deserializers/kafka-response.deserializer.js';
 import { memory } from '@trunkline/engine-memory';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { lastValueFrom, of, throwError, toArray } from 'rxjs';
 import { TrunklineClient, type TrunklineClientOptions, TrunklineServer } from './index.js';
 

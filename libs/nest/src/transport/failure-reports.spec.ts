@@ -6,7 +6,7 @@ import { NestFactory } from '@nestjs/core';
 import { EventPattern, MessagePattern, Transport } from '@nestjs/microservices';
 import type { BusObserver } from '@trunkline/bus';
 import { memory } from '@trunkline/engine-memory';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { lastValueFrom } from 'rxjs';
 import { TrunklineClient, TrunklineServer } from './index.js';
 

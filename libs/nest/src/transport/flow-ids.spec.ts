@@ -3,7 +3,7 @@ import { expect, it } from '@jest/globals';
 import type { Message } from '@trunkline/bus';
 import { memory } from '@trunkline/engine-memory';
 import { silentLogger } from '@trunkline/kernel';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { lastValueFrom } from 'rxjs';
 import { TrunklineClient, type TrunklineContext, TrunklineServer } from './index.js';
 

@@ -6,7 +6,7 @@ import { Test } from '@nestjs/testing';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { MemoryStore, memory } from '@trunkline/engine-memory';
 import { utf8 } from '@trunkline/kernel';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { lastValueFrom } from 'rxjs';
 import { TrunklineModule } from '../index.js';
 import { TrunklineClient, TrunklineServer, TrunklineTransportModule } from './index.js';

@@ -3,7 +3,7 @@ import { afterEach, expect, it } from '@jest/globals';
 import { Transport } from '@nestjs/microservices';
 import { memory } from '@trunkline/engine-memory';
 import { silentLogger } from '@trunkline/kernel';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { lastValueFrom } from 'rxjs';
 import { type PacketOptions, TrunklineClient, TrunklineServer } from './index.js';
 

@@ -4,7 +4,7 @@ import { KafkaHeaders } from '@nestjs/microservices';
 import { json, queue } from '@trunkline/bus';
 import { memory } from '@trunkline/engine-memory';
 import { utf8 } from '@trunkline/kernel';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { TrunklineServer, type TrunklineServerOptions } from './index.js';
 
 const TOPICS = ['echo.reply', 'kReplies', 'payouts', 'payouts.high', 'support.replies', 'trunkline.pauses'];

@@ -1,7 +1,7 @@
 import 'reflect-metadata';
 import { expect, it, jest } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
-import { RecordingLogger } from '@trunkline/testing';
+import { RecordingLogger } from '@trunkline/test-support';
 import { TrunklineServer } from './index.js';
 
 it('tells the engine which subscriptions serve requests, without a warning', async () => {

@@ -6,7 +6,7 @@ import { Ctx, MessagePattern, Payload, Transport } from '@nestjs/microservices';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { sleep } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
-import { BusWorld, RecordingLogger, until } from '@trunkline/testing';
+import { BusWorld, RecordingLogger, until } from '@trunkline/test-support';
 import { NEVER, concat, lastValueFrom, of } from 'rxjs';
 import { TrunklineModule } from '../index.js';
 import { TrunklineClient, type TrunklineContext, TrunklineServer, TrunklineTransportModule } from './index.js';

@@ -16,7 +16,7 @@ import { FastifyAdapter } from '@nestjs/platform-fastify';
 import { Test } from '@nestjs/testing';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { MemoryStore, memory } from '@trunkline/engine-memory';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { EMPTY, type Observable, concat, from, interval, lastValueFrom, of, take, toArray } from 'rxjs';
 import { Reject, fixed } from '../index.js';
 import { TrunklineClient, TrunklineContext, TrunklineServer, type TrunklineServerOptions } from './index.js';

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import zlib from 'node:zlib';
 import { describe, expect, it } from '@jest/globals';
-import { kafkaMessages } from '@trunkline/testing';
+import { kafkaMessages } from '@trunkline/test-support';
 import { COMPRESSION_TYPES, type CompressionType } from '@trunkline/kernel';
 import fc from 'fast-check';
 import { lz4Compress, lz4Decompress, loadLz4Frames } from './lz4-frame.js';

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import type { DiskFile } from '@trunkline/kernel';
-import { itUnless, whyNotPosix } from '@trunkline/testing';
+import { itUnless, whyNotPosix } from '@trunkline/test-support';
 import { NodeDisk } from './node-disk.js';
 
 describe('a disk with few descriptors', () => {

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { once } from 'node:events';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
-import { itUnless, whyFileMissing, whyNotPosix } from '@trunkline/testing';
+import { itUnless, whyFileMissing, whyNotPosix } from '@trunkline/test-support';
 import type { DiskFile } from '@trunkline/kernel';
 import { NodeDisk } from './node-disk.js';
 

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
 import type { DiskFile } from '@trunkline/kernel';
-import { itUnless } from '@trunkline/testing';
+import { itUnless } from '@trunkline/test-support';
 import { NodeDisk } from './node-disk.js';
 
 const whyNotLinux = process.platform === 'linux' ? undefined : 'only Linux uses O_DSYNC';

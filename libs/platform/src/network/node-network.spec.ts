@@ -6,7 +6,7 @@ import { networkInterfaces, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import type { Address, Link, Listener } from '@trunkline/kernel';
-import { itUnless, whyNotPosix } from '@trunkline/testing';
+import { itUnless, whyNotPosix } from '@trunkline/test-support';
 import { mergeSmall } from './node-link.js';
 import { NodeNetwork } from './node-network.js';
 import { receivesIntoSlabs } from './slab-receive.js';

@@ -2,7 +2,7 @@ import net from 'node:net';
 import tls from 'node:tls';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { type Link, fromUtf8, utf8 } from '@trunkline/kernel';
-import { LOCAL_CERTIFICATE as CERTIFICATE, LOCAL_KEY as KEY, until } from '@trunkline/testing';
+import { LOCAL_CERTIFICATE as CERTIFICATE, LOCAL_KEY as KEY, until } from '@trunkline/test-support';
 import { TlsNetwork, type TlsOptions } from './tls-network.js';
 
 const closing: (() => void)[] = [];

@@ -2,7 +2,7 @@ import { create, createFileRegistry } from '@bufbuild/protobuf';
 import { FieldDescriptorProto_Type, FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt';
 import { describe, expect, it } from '@jest/globals';
 import { bytes, topic } from '@trunkline/bus';
-import { BusWorld } from '@trunkline/testing';
+import { BusWorld } from '@trunkline/test-support';
 import type { ProtobufOptions } from '../options.js';
 import type { RegisteredSchema, RegistryClient } from '../registry-client.js';
 import { registryCodec } from '../registry-codec.js';

@@ -2,8 +2,15 @@ import { readFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { compression } from '@trunkline/platform';
-import { DescribeQuorum, ElectLeaders, ListGroups, Metadata, PartitionChangeRecord, Reader } from '@trunkline/protocol';
-import { batchesIn } from '@trunkline/records';
+import {
+  DescribeQuorum,
+  ElectLeaders,
+  ListGroups,
+  Metadata,
+  PartitionChangeRecord,
+  Reader,
+} from '@trunkline/kafka-protocol';
+import { batchesIn } from '@trunkline/kafka-records';
 import { CLIENT_PORT, type NetworkedNodes } from './networked-nodes.js';
 import { until } from './support.js';
 import { type Address, requestFrom } from './wire.js';

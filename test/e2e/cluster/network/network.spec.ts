@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { describeUnless } from '@trunkline/testing';
+import { describeUnless } from '@trunkline/test-support';
 import { LOG_WORKLOAD_SETTINGS } from '../log-workloads.js';
 import { type RunOptions, type RunResult, run, summarize } from '../run.js';
 import { Experiment, describeOutcome } from './experiment.js';

@@ -7,7 +7,7 @@ import type { Nodes } from '../nodes.js';
 import { Network } from './network.js';
 import { until } from './support.js';
 import { requestFrom } from './wire.js';
-import { ApiVersions } from '@trunkline/protocol';
+import { ApiVersions } from '@trunkline/kafka-protocol';
 
 export const CLIENT_PORT = 9092;
 const CONTROLLER_PORT = 9093;

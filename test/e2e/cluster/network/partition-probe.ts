@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { crc32c } from '@trunkline/platform';
-import { CreateTopics, Produce } from '@trunkline/protocol';
-import { buildBatch } from '@trunkline/records';
+import { CreateTopics, Produce } from '@trunkline/kafka-protocol';
+import { buildBatch } from '@trunkline/kafka-records';
 import type { Operation, Operations } from './operations.js';
 import { until } from './support.js';
 import { type Address, Wire, requestFrom } from './wire.js';

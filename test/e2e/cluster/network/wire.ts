@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { AnyApi, Decoded, Encodable } from '@trunkline/protocol';
+import type { AnyApi, Decoded, Encodable } from '@trunkline/kafka-protocol';
 import { RawClient } from './support.js';
 
 export interface Address {

@@ -1,10 +1,10 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { Bus, json, queue } from '@trunkline/bus';
-import type { AclBinding } from '@trunkline/client';
+import type { AclBinding } from '@trunkline/kafka-client';
 import { KafkaClient, kafka } from '@trunkline/engine-kafka';
 import { utf8 } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { apacheKafkaVersion, describeUnless, startApacheKafka, until, whyLeftOut } from '@trunkline/testing';
+import { apacheKafkaVersion, describeUnless, startApacheKafka, until, whyLeftOut } from '@trunkline/test-support';
 import { type RunningBroker, trunkline } from '../../../conformance/client/brokers.js';
 
 const PORT = Number(process.env['TRUNKLINE_TEST_PORT'] ?? 30_100) - 56;

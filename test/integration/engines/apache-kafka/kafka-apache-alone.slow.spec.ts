@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, expect, it, jest } from '@jest/globals';
 import { Bus, call, json, queue, topic } from '@trunkline/bus';
-import { KafkaClient } from '@trunkline/client';
+import { KafkaClient } from '@trunkline/kafka-client';
 import { type KafkaOptions, kafka } from '@trunkline/engine-kafka';
 import { TrunklineServer } from '@trunkline/nest/transport';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { JoinGroup } from '@trunkline/protocol';
+import { JoinGroup } from '@trunkline/kafka-protocol';
 import {
   type ApacheKafka,
   apacheKafkaVersion,
@@ -13,7 +13,7 @@ import {
   startApacheKafka,
   until,
   whyLeftOut,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 import { TestCli } from '../../../../apps/cli/src/in-process.js';
 import { freePortPair } from '../../../conformance/client/brokers.js';
 

@@ -10,7 +10,7 @@ import {
   startApacheKafka,
   until,
   whyLeftOut,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 
 const PORT = Number(process.env['TRUNKLINE_TEST_PORT'] ?? 30_100) + 62;
 const WAIT_MS = 30_000;

@@ -1,10 +1,10 @@
 import { afterAll, afterEach, beforeAll, expect, it, jest } from '@jest/globals';
 import { Bus, type Queue, every, json, queue, topic } from '@trunkline/bus';
-import { KafkaClient, KafkaError } from '@trunkline/client';
+import { KafkaClient, KafkaError } from '@trunkline/kafka-client';
 import { KafkaEngine, type KafkaOptions } from '@trunkline/engine-kafka';
 import { type Clock, utf8 } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { describeUnless, startApacheKafka, until } from '@trunkline/testing';
+import { describeUnless, startApacheKafka, until } from '@trunkline/test-support';
 import { freePortPair, ownKafkaSkipReason } from '../../../conformance/client/brokers.js';
 import { SecuredCluster, WAIT_MS } from '../permissions/secured-cluster.js';
 

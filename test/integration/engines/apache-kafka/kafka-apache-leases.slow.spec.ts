@@ -1,6 +1,6 @@
 import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
 import { type Delivery, RedeliverAfter, type SubscriptionOptions } from '@trunkline/bus/engine';
-import { ShareConsumer } from '@trunkline/client';
+import { ShareConsumer } from '@trunkline/kafka-client';
 import { type KafkaEngine, kafka } from '@trunkline/engine-kafka';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import {
@@ -10,7 +10,7 @@ import {
   startApacheKafka,
   until,
   whyLeftOut,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 
 const PORT = Number(process.env['TRUNKLINE_TEST_PORT'] ?? 30_100) - 76;
 const WAIT_MS = 40_000;

@@ -1,4 +1,4 @@
-import { apacheKafkaVersion, describeUnless, startApacheKafka, whyLeftOut } from '@trunkline/testing';
+import { apacheKafkaVersion, describeUnless, startApacheKafka, whyLeftOut } from '@trunkline/test-support';
 import { freePortPair } from '../../../conformance/client/brokers.js';
 import { testKafkaLosses } from '../outages/kafka-losses.js';
 

@@ -8,7 +8,7 @@ import {
   startSecureApacheKafka,
   until,
   whyLeftOut,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 
 const PORT = Number(process.env['TRUNKLINE_TEST_PORT'] ?? 30_100) - 50;
 const USER = { username: 'bus', password: 'secret' };

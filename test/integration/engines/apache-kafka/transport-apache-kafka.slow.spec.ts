@@ -8,7 +8,7 @@ import {
   freePorts,
   startApacheKafka,
   whyLeftOut,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 import { requestCases } from '../../transport/requests.js';
 import { System } from '../../transport/system.js';
 

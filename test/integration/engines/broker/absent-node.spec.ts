@@ -6,7 +6,7 @@ import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { Bus, call, json } from '@trunkline/bus';
 import { EmbeddedCluster } from '@trunkline/engine-embedded';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { TestCli } from '../../../../apps/cli/src/in-process.js';
 
 const WAIT_MS = 30_000;

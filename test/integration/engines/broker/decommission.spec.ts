@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import type { Admin, KafkaClient } from '@trunkline/client';
+import type { Admin, KafkaClient } from '@trunkline/kafka-client';
 import { EmbeddedCluster } from '@trunkline/engine-embedded';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { TestCli } from '../../../../apps/cli/src/in-process.js';
 import { newClient } from '../../../e2e/cluster/recorder.js';
 

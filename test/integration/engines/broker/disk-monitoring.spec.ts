@@ -4,7 +4,7 @@ import { Bus, json, queue, topic } from '@trunkline/bus';
 import { kafka } from '@trunkline/engine-kafka';
 import { silentLogger } from '@trunkline/kernel';
 import { NodeDisk, NodeNetwork, nodeClock, nodeRandom } from '@trunkline/platform';
-import { GatedDisk, type TestBroker, startTestBroker, until } from '@trunkline/testing';
+import { GatedDisk, type TestBroker, startTestBroker, until } from '@trunkline/test-support';
 import { registerDiskMetrics } from '../../../../apps/broker/src/http/disk-metrics.js';
 import { MetricRegistry } from '../../../../apps/broker/src/http/metric-registry.js';
 import { TestCli } from '../../../../apps/cli/src/in-process.js';

@@ -14,7 +14,7 @@ import {
   startRedis,
   until,
   whyLeftOut,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 import { startTrunkline } from '../../../conformance/engines/trunkline-process.js';
 
 const WAIT_MS = 25_000;

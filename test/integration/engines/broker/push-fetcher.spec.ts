@@ -1,8 +1,14 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { type ClientOptions, type FetcherOptions, Fetcher, KafkaClient, PUSH_CONNECTION } from '@trunkline/client';
+import {
+  type ClientOptions,
+  type FetcherOptions,
+  Fetcher,
+  KafkaClient,
+  PUSH_CONNECTION,
+} from '@trunkline/kafka-client';
 import { type Network, fromUtf8 } from '@trunkline/kernel';
 import { NodeNetwork } from '@trunkline/platform';
-import { startTestCluster, until } from '@trunkline/testing';
+import { startTestCluster, until } from '@trunkline/test-support';
 import { plainUsers } from '../../../wire/authorization/fixture.js';
 import { batchOf, createTopic, produce } from '../../../wire/data-fixture.js';
 import { pushBrokers } from '../../../wire/push-fixture.js';

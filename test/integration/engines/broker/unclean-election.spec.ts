@@ -1,10 +1,10 @@
 import { expect, it } from '@jest/globals';
 import { Bus, fixed, json, queue, topic } from '@trunkline/bus';
-import { KafkaClient, ShareConsumer } from '@trunkline/client';
+import { KafkaClient, ShareConsumer } from '@trunkline/kafka-client';
 import { EmbeddedCluster } from '@trunkline/engine-embedded';
 import { groupProgress, kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { nodePorts } from '../../../conformance/client/brokers.js';
 import { take, valuesOf } from '../../../conformance/client/share-fixture.js';
 import { afterTest } from '../../../e2e/backup/fixture.js';

@@ -6,7 +6,7 @@ import { Bus, Reject, call, combined, json, queue, topic } from '@trunkline/bus'
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { redis } from '@trunkline/engine-redis';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { type RedisSentinel, describeUnless, startRedisSentinel, until, whyLeftOut } from '@trunkline/testing';
+import { type RedisSentinel, describeUnless, startRedisSentinel, until, whyLeftOut } from '@trunkline/test-support';
 import { TestCli, startCommand } from '../../../../apps/cli/src/in-process.js';
 
 const Orders = topic('orders', json<string>());

@@ -2,7 +2,7 @@ import { afterAll, describe, expect, it } from '@jest/globals';
 import { combined, json, queue, topic } from '@trunkline/bus';
 import { embedded } from '@trunkline/engine-embedded';
 import { redis } from '@trunkline/engine-redis';
-import { type RedisServer, describeUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
+import { type RedisServer, describeUnless, startRedis, until, whyLeftOut } from '@trunkline/test-support';
 import type { ConsoleStatus } from '../../../../libs/console/src/core/api-types.js';
 import { deadLetterTests } from '../../../../libs/console/test/dead-letter-tests.js';
 import { OperationsFixture } from '../../../../libs/console/test/operations-fixture.js';

@@ -14,7 +14,7 @@ import {
   startRedis,
   until,
   whyLeftOut,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 import pg from 'pg';
 import { TestCli } from '../../../../apps/cli/src/in-process.js';
 

@@ -5,7 +5,7 @@ import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { describeUnless, freePort, startRedis, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, freePort, startRedis, until, whyLeftOut } from '@trunkline/test-support';
 import { TestCli } from '../../../../apps/cli/src/in-process.js';
 import { afterTest, scratch } from '../../../e2e/backup/fixture.js';
 

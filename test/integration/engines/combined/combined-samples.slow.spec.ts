@@ -13,7 +13,7 @@ import {
   startRedis,
   until,
   whyLeftOut,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 import { MailServer } from '../../../../apps/email/test/mail-server.js';
 
 const WAIT_MS = 60_000;

@@ -1,7 +1,7 @@
 // The rows of docs/changing.md about queues, kinds of job and schedules.
 import { describe, expect, it } from '@jest/globals';
 import { type Queue, every, json, queue } from '@trunkline/bus';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { type Version, WAIT_MS } from '../../deploys/deployment.js';
 import { EXACTLY_ONCE, type Item } from '../../deploys/ledger.js';
 import { enqueuing, mixing } from '../../deploys/senders.js';

@@ -4,7 +4,7 @@ import { type BusOptions, type Topic, json, topic } from '@trunkline/bus';
 import { readHistory } from '@trunkline/bus/engine';
 import { busInternals } from '@trunkline/bus/internal';
 import { nodeClock } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { type Deployment, type Version, WAIT_MS } from '../../deploys/deployment.js';
 import { EXACTLY_ONCE, type Item } from '../../deploys/ledger.js';
 import { mixing, publishing } from '../../deploys/senders.js';

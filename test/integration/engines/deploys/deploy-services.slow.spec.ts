@@ -1,7 +1,7 @@
 // The rows of docs/changing.md about services and subscribers.
 import { expect, it } from '@jest/globals';
 import { Reject, type SubscribeOptions, call, every, json, queue, topic, topicPattern } from '@trunkline/bus';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { type Version, WAIT_MS } from '../../deploys/deployment.js';
 import { EXACTLY_ONCE, type Item } from '../../deploys/ledger.js';
 import { enqueuing, mixing, publishing } from '../../deploys/senders.js';

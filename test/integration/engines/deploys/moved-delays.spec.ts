@@ -3,7 +3,7 @@ import { Bus, json, queue } from '@trunkline/bus';
 import { EmbeddedCluster } from '@trunkline/engine-embedded';
 import { KafkaEngine } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 
 const Mails = queue('mails', json<number>());
 const LOG = 'mails.tl-delays';

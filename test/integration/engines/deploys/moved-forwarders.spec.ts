@@ -4,7 +4,7 @@ import type { Deliver } from '@trunkline/bus/engine';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { KafkaEngine } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 
 const Mails = queue('mails', json<string>());
 const Reports = queue('reports', json<string>(), { tracked: true });

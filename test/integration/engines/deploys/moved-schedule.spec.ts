@@ -5,7 +5,7 @@ import { wrapEngine } from '@trunkline/bus/engine';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 
 const WAIT_MS = 30_000;
 /** Longer than a move takes. */

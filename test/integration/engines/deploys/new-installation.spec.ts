@@ -7,7 +7,7 @@ import { KafkaEngine } from '@trunkline/engine-kafka';
 import { RedisEngine } from '@trunkline/engine-redis';
 import { type Clock, silentLogger, utf8 } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { describeUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, startRedis, until, whyLeftOut } from '@trunkline/test-support';
 
 const WAIT_MS = 20_000;
 const QUEUES = Array.from({ length: 25 }, (_, at) =>

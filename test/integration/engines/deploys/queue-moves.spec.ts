@@ -8,7 +8,7 @@ import { EmbeddedBroker, EmbeddedCluster } from '@trunkline/engine-embedded';
 import { KafkaEngine } from '@trunkline/engine-kafka';
 import { fromUtf8, silentLogger, utf8 } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { DEMAND, NEVER, completed, job, join, openQueue, valueOf } from '../job-store-fixture.js';
 
 const PARTITIONS = [0, 1, 2, 3];

@@ -9,7 +9,7 @@ import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
 import { Schedule, Subscribe, TrunklineModule } from '@trunkline/nest';
-import { RecordingLogger, describeUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
+import { RecordingLogger, describeUnless, startRedis, until, whyLeftOut } from '@trunkline/test-support';
 import { Registry } from 'prom-client';
 
 const WAIT_MS = 30_000;

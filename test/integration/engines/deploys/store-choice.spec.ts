@@ -6,7 +6,7 @@ import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
 import { type Logger, silentLogger } from '@trunkline/kernel';
-import { describeUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, startRedis, until, whyLeftOut } from '@trunkline/test-support';
 import { TestCli } from '../../../../apps/cli/src/in-process.js';
 import { startBus } from '../../../../libs/console/test/console-client.js';
 

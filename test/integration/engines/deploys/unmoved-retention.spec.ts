@@ -3,7 +3,7 @@ import { Bus, type Queue, fixed, queue, text } from '@trunkline/bus';
 import { EmbeddedCluster } from '@trunkline/engine-embedded';
 import { KafkaEngine } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 
 const WAIT_MS = 60_000;
 /** Each record gets a segment of its own, which expires immediately. */

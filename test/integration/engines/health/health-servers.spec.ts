@@ -6,7 +6,7 @@ import { KafkaEngine } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
 import type { Link, Network } from '@trunkline/kernel';
 import { NodeNetwork, nodeClock, nodeRandom } from '@trunkline/platform';
-import { describeUnless, startRedis, startRedisCluster, startTestCluster, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, startRedis, startRedisCluster, startTestCluster, whyLeftOut } from '@trunkline/test-support';
 import { waitFor } from '../../health/scene.js';
 import { startServer } from '../../health/servers.js';
 

@@ -1,6 +1,6 @@
 // Every situation that the manual calls `down`, through the health indicator of a Nest app.
 import { afterAll, describe, expect, it } from '@jest/globals';
-import { describeUnless, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, until, whyLeftOut } from '@trunkline/test-support';
 import { HANDLER_SITUATIONS } from '../../health/handlers.js';
 import { INTEGRATION_SITUATIONS, closePostgres } from '../../health/integrations.js';
 import { OUTAGES } from '../../health/outages.js';

@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, expect, it } from '@jest/globals';
 import { Bus, text, topic } from '@trunkline/bus';
-import { KafkaClient } from '@trunkline/client';
+import { KafkaClient } from '@trunkline/kafka-client';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { type KafkaOptions, kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { freePort } from '@trunkline/testing';
+import { freePort } from '@trunkline/test-support';
 import { startTrunkline } from '../../../conformance/engines/trunkline-process.js';
 
 const opened: { close(): Promise<void> }[] = [];

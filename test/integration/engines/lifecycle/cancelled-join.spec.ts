@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import type { BusEngine } from '@trunkline/bus';
 import { embedded } from '@trunkline/engine-embedded';
-import { describeUnless, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, until, whyLeftOut } from '@trunkline/test-support';
 import { RedisFixture, publish } from '../redis-fixture.js';
 
 const fixture = new RedisFixture();

@@ -2,7 +2,7 @@ import { describe } from '@jest/globals';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
-import { describeUnless, freePort, startRedis, whyLeftOut, withoutRouters } from '@trunkline/testing';
+import { describeUnless, freePort, startRedis, whyLeftOut, withoutRouters } from '@trunkline/test-support';
 import { earlyInterceptorCases } from '../../early-interceptors.js';
 import { System } from '../../transport/system.js';
 

@@ -8,7 +8,7 @@ import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
 import { Bus, type BusEngine, TrunklineHealthIndicator, TrunklineModule, Work, json, queue } from '@trunkline/nest';
-import { RecordingLogger, freePort, startProcess, startRedis, until } from '@trunkline/testing';
+import { RecordingLogger, freePort, startProcess, startRedis, until } from '@trunkline/test-support';
 
 const Jobs = queue('jobs', json<number>());
 

@@ -8,7 +8,7 @@ import { kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
 import { Bus, type BusEngine, TrunklineModule, Work, json, queue } from '@trunkline/nest';
 import { TrunklineClient, TrunklineServer } from '@trunkline/nest/transport';
-import { itUnless, startRedis, whyLeftOut } from '@trunkline/testing';
+import { itUnless, startRedis, whyLeftOut } from '@trunkline/test-support';
 import { lastValueFrom } from 'rxjs';
 
 const Double = queue('double', json<number>(), { tracked: true, result: json<number>() });

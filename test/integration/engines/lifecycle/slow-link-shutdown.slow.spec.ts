@@ -10,7 +10,7 @@ import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { RecordingLogger, freePort, itUnless, startRedis, whyLeftOut } from '@trunkline/testing';
+import { RecordingLogger, freePort, itUnless, startRedis, whyLeftOut } from '@trunkline/test-support';
 
 const BYTES_PER_MS = 1_000;
 const Usage = topic('usage', bytes());

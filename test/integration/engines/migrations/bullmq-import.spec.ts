@@ -4,7 +4,7 @@ import { type Bus, allKinds, json, queue } from '@trunkline/bus';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { KafkaClient, kafka } from '@trunkline/engine-kafka';
 import { importBullMq, redis } from '@trunkline/engine-redis';
-import { describeUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, startRedis, until, whyLeftOut } from '@trunkline/test-support';
 import { FlowProducer, Queue, Worker } from 'bullmq';
 import { Redis } from 'ioredis';
 import { TestCli } from '../../../../apps/cli/src/in-process.js';

@@ -1,6 +1,6 @@
 // Runs each row of the feature tables in docs/migrating/bullmq.md on the real BullMQ and on Trunkline.
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
-import { describeUnless, startRedis, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, startRedis, whyLeftOut } from '@trunkline/test-support';
 import { EmbeddedBroker } from 'trunkline/embedded';
 import { SCENARIOS } from './bullmq-oracle/index.js';
 import { bullMqSide, trunklineSide } from './bullmq-oracle/sides.js';

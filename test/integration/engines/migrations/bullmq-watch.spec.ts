@@ -6,7 +6,7 @@ import { busInternals } from '@trunkline/bus/internal';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { importBullMq, redis } from '@trunkline/engine-redis';
-import { describeUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, startRedis, until, whyLeftOut } from '@trunkline/test-support';
 import { Queue, Worker } from 'bullmq';
 import { Redis } from 'ioredis';
 import { startBus } from '../../../../libs/console/test/console-client.js';

@@ -10,7 +10,7 @@ import type { Provider } from '@nestjs/common';
 import { AggregateRoot, CommandHandler, CqrsModule, EventPublisher, EventsHandler } from '@nestjs/cqrs';
 import { EventEmitterModule } from '@nestjs/event-emitter';
 import { Test, type TestingModule } from '@nestjs/testing';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { Bus, Subscribe, TrunklineModule } from 'trunkline';
 import { embedded } from 'trunkline/embedded';
 import * as cqrs from '../../../examples/from-cqrs.js';

@@ -15,7 +15,7 @@ import {
   RmqContext,
   Transport,
 } from '@nestjs/microservices';
-import { itUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
+import { itUnless, startRedis, until, whyLeftOut } from '@trunkline/test-support';
 import { Queue, UnrecoverableError } from 'bullmq';
 import { lastValueFrom } from 'rxjs';
 import * as trunkline from 'trunkline';

@@ -22,7 +22,7 @@ import {
 } from '@nestjs/microservices';
 import { embedded } from '@trunkline/engine-embedded';
 import { type PacketOptions, TrunklineClient, type TrunklineContext, TrunklineServer } from '@trunkline/nest/transport';
-import { freePort, itUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
+import { freePort, itUnless, startRedis, until, whyLeftOut } from '@trunkline/test-support';
 import { EMPTY, concat, interval, lastValueFrom, materialize, of, take, throwError, toArray } from 'rxjs';
 import { startNats, startRabbitMq, whyNoProgram } from '../../../examples/other-brokers.js';
 

@@ -5,7 +5,7 @@ import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { memory } from '@trunkline/engine-memory';
 import { redis } from '@trunkline/engine-redis';
-import { type RedisServer, describeUnless, freePort, startRedis, until, whyLeftOut } from '@trunkline/testing';
+import { type RedisServer, describeUnless, freePort, startRedis, until, whyLeftOut } from '@trunkline/test-support';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

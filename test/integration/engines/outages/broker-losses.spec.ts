@@ -2,7 +2,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it, jest } from '@jes
 import { json, queue, topic } from '@trunkline/bus';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { type KafkaEngine, kafka } from '@trunkline/engine-kafka';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { trunkline } from '../../../conformance/client/brokers.js';
 import { AUTHORIZER, plainUsers } from '../../../wire/authorization/fixture.js';
 import { adminOf, kafkaLossFixture, testKafkaLosses } from './kafka-losses.js';

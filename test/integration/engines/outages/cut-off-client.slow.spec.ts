@@ -1,8 +1,8 @@
 // Clients that cannot reach one broker of a healthy cluster, with default settings. Times are virtual.
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { Bus, call, json, queue, topic } from '@trunkline/bus';
-import { CALL_LIMITS } from '@trunkline/calls';
-import { KafkaClient } from '@trunkline/client';
+import { CALL_LIMITS } from '@trunkline/call-router';
+import { KafkaClient } from '@trunkline/kafka-client';
 import { KafkaEngine } from '@trunkline/engine-kafka';
 import { bootstrapOf } from '../../../simulation/cluster/node.js';
 import { ProbedCluster } from '../../../simulation/cluster/probed-cluster.js';

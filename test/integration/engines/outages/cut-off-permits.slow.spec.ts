@@ -6,7 +6,7 @@ import { KafkaEngine, kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
 import type { Network } from '@trunkline/kernel';
 import { NodeNetwork, nodeClock, nodeRandom } from '@trunkline/platform';
-import { describeUnless, freePort, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, freePort, until, whyLeftOut } from '@trunkline/test-support';
 import { RedisFixture } from '../redis-fixture.js';
 import { type TcpRelay, startTcpRelay } from './tcp-relay.js';
 

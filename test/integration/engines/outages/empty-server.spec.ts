@@ -1,12 +1,12 @@
 import { describe, expect, it } from '@jest/globals';
 import { Bus, type BusEngine, call, json } from '@trunkline/bus';
-import { Admin } from '@trunkline/client';
+import { Admin } from '@trunkline/kafka-client';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
 import { TrunklineClient, TrunklineServer } from '@trunkline/nest/transport';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { describeUnless, freePort, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, freePort, until, whyLeftOut } from '@trunkline/test-support';
 import { firstValueFrom, timeout } from 'rxjs';
 import { RedisFixture } from '../redis-fixture.js';
 

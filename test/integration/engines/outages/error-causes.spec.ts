@@ -5,7 +5,7 @@ import { Bus, queue, text } from '@trunkline/bus';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { type KafkaOptions, kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { describeUnless, freePort, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, freePort, until, whyLeftOut } from '@trunkline/test-support';
 import { RedisFixture } from '../redis-fixture.js';
 
 const fixture = new RedisFixture();

@@ -3,7 +3,7 @@ import { Bus, every, queue, text, topic } from '@trunkline/bus';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { KafkaEngine } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { type RedisServer, describeUnless, until, whyLeftOut } from '@trunkline/testing';
+import { type RedisServer, describeUnless, until, whyLeftOut } from '@trunkline/test-support';
 import { RedisFixture, numbered } from '../redis-fixture.js';
 
 const WAIT_MS = 30_000;

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import type { Admin } from '@trunkline/client';
+import type { Admin } from '@trunkline/kafka-client';
 import { KafkaClient, type KafkaEngine, kafka } from '@trunkline/engine-kafka';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import type { RunningBroker } from '../../../conformance/client/brokers.js';
 import { DAY_MS, LossFixture, WAIT_MS, testExpiredLetters, testMissedEvents } from '../losses.js';
 

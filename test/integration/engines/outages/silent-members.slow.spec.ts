@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { type KafkaEngine, kafka } from '@trunkline/engine-kafka';
-import { startProcess, until } from '@trunkline/testing';
+import { startProcess, until } from '@trunkline/test-support';
 
 const cleanups: (() => unknown)[] = [];
 let engine: KafkaEngine;

@@ -1,5 +1,5 @@
 import { type Socket, connect, createServer } from 'node:net';
-import { freePort } from '@trunkline/testing';
+import { freePort } from '@trunkline/test-support';
 
 export interface TcpRelay {
   readonly port: number;

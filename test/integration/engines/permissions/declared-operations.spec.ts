@@ -2,7 +2,7 @@ import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
 import { Bus, every, json, topic } from '@trunkline/bus';
 import { kafka } from '@trunkline/engine-kafka';
 import { NodeNetwork, nodeClock, nodeRandom } from '@trunkline/platform';
-import { RecordingLogger, startTestBroker } from '@trunkline/testing';
+import { RecordingLogger, startTestBroker } from '@trunkline/test-support';
 import { startCommand } from '../../../../apps/cli/src/in-process.js';
 import { PLAIN_MODULE, scratchFiles } from '../../../wire/authentication-fixture.js';
 import { OPERATIONS, handle, queueOf } from './declared-operations.js';

@@ -1,6 +1,6 @@
 import { expect } from '@jest/globals';
 import { type Bus, type JobMessage, Reject, cron, json, queue } from '@trunkline/bus';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 
 export const queueOf = (name: string, kind: string) =>
   queue(name, json<string>(), {

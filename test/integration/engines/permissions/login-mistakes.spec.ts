@@ -2,11 +2,11 @@ import { createPrivateKey } from 'node:crypto';
 import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { Bus, json, topic } from '@trunkline/bus';
-import { type ClientOptions, KafkaClient } from '@trunkline/client';
+import { type ClientOptions, KafkaClient } from '@trunkline/kafka-client';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { NodeNetwork, crc32c, nodeClock, nodeRandom } from '@trunkline/platform';
-import { LOCAL_KEY, RecordingLogger, TestAuthority, TestTokenIssuer, freePort, until } from '@trunkline/testing';
+import { LOCAL_KEY, RecordingLogger, TestAuthority, TestTokenIssuer, freePort, until } from '@trunkline/test-support';
 import { PLAIN_MODULE, scratchFiles } from '../../../wire/authentication-fixture.js';
 
 const file = scratchFiles();

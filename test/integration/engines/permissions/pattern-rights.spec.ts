@@ -3,7 +3,7 @@ import { Bus, text, topic, topicPattern } from '@trunkline/bus';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { RecordingLogger, until } from '@trunkline/testing';
+import { RecordingLogger, until } from '@trunkline/test-support';
 import { AUTHORIZER, plainUsers } from '../../../wire/authorization/fixture.js';
 
 // The service may read `trunkline.pauses`, but not write to it. Each test has topics of its own, under `prefix`.

@@ -13,7 +13,7 @@ import {
 import { busInternals } from '@trunkline/bus/internal';
 import { redis } from '@trunkline/engine-redis';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { describeUnless, startApacheKafka, startRedis, until } from '@trunkline/testing';
+import { describeUnless, startApacheKafka, startRedis, until } from '@trunkline/test-support';
 import {
   type RunningBroker,
   freePortPair,

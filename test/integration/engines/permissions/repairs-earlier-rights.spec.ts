@@ -4,7 +4,7 @@ import { Bus, Reject, json, queue } from '@trunkline/bus';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 
 const WAIT_MS = 30_000;
 const buses: Bus[] = [];

@@ -4,7 +4,7 @@ import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { KafkaClient, kafka } from '@trunkline/engine-kafka';
 import { fromUtf8 } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { RecordingLogger, until } from '@trunkline/testing';
+import { RecordingLogger, until } from '@trunkline/test-support';
 
 const Orders = topic('shop.orders', text(), { partitions: 2 });
 const Stored = queue('shop.stored', text());

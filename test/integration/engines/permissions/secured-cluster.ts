@@ -1,7 +1,7 @@
 import { expect } from '@jest/globals';
-import type { AclBinding } from '@trunkline/client';
+import type { AclBinding } from '@trunkline/kafka-client';
 import { type KafkaEngine, kafka } from '@trunkline/engine-kafka';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import type { RunningBroker } from '../../../conformance/client/brokers.js';
 
 export const TRIALS_MAX = 400;

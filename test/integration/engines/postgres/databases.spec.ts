@@ -3,7 +3,7 @@ import { Bus, bytes, queue, text } from '@trunkline/bus';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { PostgresInbox, PostgresOutbox, type Transaction } from '@trunkline/postgres';
-import { type PostgresServer, describeUnless, startPostgres, until, whyLeftOut } from '@trunkline/testing';
+import { type PostgresServer, describeUnless, startPostgres, until, whyLeftOut } from '@trunkline/test-support';
 import { drizzle } from 'drizzle-orm/node-postgres';
 import knexOf, { type Knex } from 'knex';
 import pg from 'pg';

@@ -6,7 +6,7 @@ import { memory } from '@trunkline/engine-memory';
 import { Bus, TrunklineHealthIndicator, TrunklineModule } from '@trunkline/nest';
 import { nodeClock } from '@trunkline/platform';
 import { PostgresOutbox, pgTransactions } from '@trunkline/postgres';
-import { describeUnless, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, until, whyLeftOut } from '@trunkline/test-support';
 import pg from 'pg';
 import { register } from 'prom-client';
 import { Database, Events } from './outbox-option-fixture.js';

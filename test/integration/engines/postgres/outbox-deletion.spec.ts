@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import type { Bus } from '@trunkline/bus';
 import { PostgresOutbox, type Transaction, pgTransactions } from '@trunkline/postgres';
-import { describeUnless, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, until, whyLeftOut } from '@trunkline/test-support';
 import pg from 'pg';
 import { Database, Events, WAIT_MS } from './outbox-option-fixture.js';
 

@@ -9,7 +9,7 @@ import { memory } from '@trunkline/engine-memory';
 import { redis } from '@trunkline/engine-redis';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { PostgresOutbox, pgTransactions } from '@trunkline/postgres';
-import { describeUnless, freePort, startBrokerProcess, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, freePort, startBrokerProcess, until, whyLeftOut } from '@trunkline/test-support';
 import { Database, Events, WAIT_MS } from './outbox-option-fixture.js';
 
 // Each writer closes before the next bus is created, so that the buses know as little of each other as two processes do.

@@ -6,7 +6,7 @@ import { Bus, type BusEngine, text, topic } from '@trunkline/bus';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { PostgresOutbox, pgTransactions } from '@trunkline/postgres';
-import { type PostgresServer, describeUnless, startPostgres, until, whyLeftOut } from '@trunkline/testing';
+import { type PostgresServer, describeUnless, startPostgres, until, whyLeftOut } from '@trunkline/test-support';
 import pg from 'pg';
 
 const Orders = topic('orders', text(), { partitions: 1 });

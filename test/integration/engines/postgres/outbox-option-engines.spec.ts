@@ -16,7 +16,7 @@ import {
   startRedis,
   until,
   whyLeftOut,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 import { RESULT_GRACE_MS } from '../../../../libs/bus/src/queues/tracked/job-retention.js';
 import { sharedEngine } from '../../../../libs/nest/src/module/shared-engine.js';
 import { withCapabilitiesOf } from '../../../../libs/nest/src/testing/production-capabilities.js';

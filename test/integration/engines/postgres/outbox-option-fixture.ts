@@ -4,7 +4,7 @@ import { Bus, type BusOptions, json, queue, topic } from '@trunkline/bus';
 import { memory } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { type PostgresOutboxOptions, pgTransactions, postgresOutbox } from '@trunkline/postgres';
-import { type PostgresServer, startPostgres, until } from '@trunkline/testing';
+import { type PostgresServer, startPostgres, until } from '@trunkline/test-support';
 import pg from 'pg';
 
 export const WAIT_MS = 20_000;

@@ -9,7 +9,7 @@ import { redis } from '@trunkline/engine-redis';
 import { Bus, TrunklineModule, type TrunklineModuleOptions } from '@trunkline/nest';
 import { type TestBus, createTestBus } from '@trunkline/nest/testing';
 import { PostgresInbox, PostgresOutbox, pgTransactions, postgresOutbox } from '@trunkline/postgres';
-import { describeUnless, itUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, itUnless, startRedis, until, whyLeftOut } from '@trunkline/test-support';
 import { Database, Echo, Events, WAIT_MS, gate } from './outbox-option-fixture.js';
 
 describeUnless(whyLeftOut('postgresql'), 'the outbox option of the module', () => {

@@ -5,7 +5,7 @@ import { busInternals } from '@trunkline/bus/internal';
 import { embedded } from '@trunkline/engine-embedded';
 import { memory } from '@trunkline/engine-memory';
 import { PostgresOutbox } from '@trunkline/postgres';
-import { describeUnless, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, until, whyLeftOut } from '@trunkline/test-support';
 import pg from 'pg';
 import { CommitWatcher } from '../../../../libs/postgres/src/ambient/commit-watcher.js';
 import { PendingRows } from '../../../../libs/postgres/src/ambient/pending-rows.js';

@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { type Bus, type SendInterceptor, call, json, queue } from '@trunkline/bus';
 import { embedded } from '@trunkline/engine-embedded';
 import { PostgresOutbox, pgTransactions } from '@trunkline/postgres';
-import { describeUnless, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, until, whyLeftOut } from '@trunkline/test-support';
 import { Database, Echo, Events, WAIT_MS, gate } from './outbox-option-fixture.js';
 
 const waitingFor =

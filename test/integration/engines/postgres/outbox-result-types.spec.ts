@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { PostgresOutbox, type Sql, type Transaction, pgTransactions } from '@trunkline/postgres';
-import { describeUnless, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, until, whyLeftOut } from '@trunkline/test-support';
 import pg from 'pg';
 import { Database, Events, WAIT_MS } from './outbox-option-fixture.js';
 

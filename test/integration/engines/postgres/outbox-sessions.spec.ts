@@ -5,7 +5,7 @@ import { busInternals } from '@trunkline/bus/internal';
 import { memory } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { PostgresInbox, PostgresOutbox, type Sql, type Transaction, pgTransactions } from '@trunkline/postgres';
-import { describeUnless, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, until, whyLeftOut } from '@trunkline/test-support';
 import pg from 'pg';
 import { Database, Events } from './outbox-option-fixture.js';
 

@@ -3,7 +3,7 @@ import { Bus, type Message, RetryLater, fixed, queue, text } from '@trunkline/bu
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { PostgresInbox, type Sql, type Transaction } from '@trunkline/postgres';
-import { type PostgresServer, startPostgres, until } from '@trunkline/testing';
+import { type PostgresServer, startPostgres, until } from '@trunkline/test-support';
 import pg from 'pg';
 
 /** A single attempt: an error that counts against the job dead-letters it. */

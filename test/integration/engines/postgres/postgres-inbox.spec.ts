@@ -5,7 +5,7 @@ import { memory } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { silentLogger, utf8 } from '@trunkline/kernel';
 import { PostgresInbox, type Transaction, pgTransactions } from '@trunkline/postgres';
-import { type PostgresServer, describeUnless, startPostgres, until, whyLeftOut } from '@trunkline/testing';
+import { type PostgresServer, describeUnless, startPostgres, until, whyLeftOut } from '@trunkline/test-support';
 import pg from 'pg';
 
 /** The table and the claim statement of version 0.1.0. */

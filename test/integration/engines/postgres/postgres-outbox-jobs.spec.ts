@@ -9,7 +9,7 @@ import { kafka } from '@trunkline/engine-kafka';
 import { memory } from '@trunkline/engine-memory';
 import { VirtualClock, nodeClock } from '@trunkline/platform';
 import { PostgresOutbox, pgTransactions } from '@trunkline/postgres';
-import { type PostgresServer, describeUnless, startPostgres, until, whyLeftOut } from '@trunkline/testing';
+import { type PostgresServer, describeUnless, startPostgres, until, whyLeftOut } from '@trunkline/test-support';
 import pg from 'pg';
 import { startBus } from '../../../../libs/console/test/console-client.js';
 

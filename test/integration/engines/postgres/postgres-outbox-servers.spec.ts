@@ -18,7 +18,7 @@ import {
   startRedis,
   until,
   whyLeftOut,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 import pg from 'pg';
 
 const Orders = topic('orders', json<number>());

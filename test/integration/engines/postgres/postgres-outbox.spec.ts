@@ -10,7 +10,14 @@ import { redis } from '@trunkline/engine-redis';
 import { silentLogger } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { PostgresOutbox, pgTransactions } from '@trunkline/postgres';
-import { type PostgresServer, describeUnless, startPostgres, startRedis, until, whyLeftOut } from '@trunkline/testing';
+import {
+  type PostgresServer,
+  describeUnless,
+  startPostgres,
+  startRedis,
+  until,
+  whyLeftOut,
+} from '@trunkline/test-support';
 import pg from 'pg';
 
 const Orders = topic('orders', json<number>(), { partitions: 1 });

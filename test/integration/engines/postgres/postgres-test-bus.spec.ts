@@ -6,7 +6,7 @@ import { memory } from '@trunkline/engine-memory';
 import { Bus, TrunklineModule, json, queue, topic } from '@trunkline/nest';
 import { type TestBus, createTestBus } from '@trunkline/nest/testing';
 import { PostgresOutbox, pgTransactions } from '@trunkline/postgres';
-import { type PostgresServer, describeUnless, startPostgres, whyLeftOut } from '@trunkline/testing';
+import { type PostgresServer, describeUnless, startPostgres, whyLeftOut } from '@trunkline/test-support';
 import pg from 'pg';
 
 const Countdown = topic('countdown', json<number>());

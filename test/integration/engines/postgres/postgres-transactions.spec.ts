@@ -3,7 +3,7 @@ import { Bus, type Message } from '@trunkline/bus';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { PostgresInbox, type Sql, type Transaction } from '@trunkline/postgres';
-import { type PostgresServer, describeUnless, startPostgres, whyLeftOut } from '@trunkline/testing';
+import { type PostgresServer, describeUnless, startPostgres, whyLeftOut } from '@trunkline/test-support';
 import { drizzle } from 'drizzle-orm/node-postgres';
 import knexOf from 'knex';
 import pg from 'pg';

@@ -16,7 +16,7 @@ import {
   startProcess,
   until,
   whyLeftOut,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 import pg from 'pg';
 import { startTrunkline } from '../../../conformance/engines/trunkline-process.js';
 

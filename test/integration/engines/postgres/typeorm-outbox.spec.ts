@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { expect, it, jest } from '@jest/globals';
 import { Test } from '@nestjs/testing';
-import { describeUnless, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, until, whyLeftOut } from '@trunkline/test-support';
 import { Bus, nodeClock, nodeRandom } from 'trunkline/bus';
 import { memory } from 'trunkline/memory';
 import { type PostgresOutboxOptions, type Sql, typeOrmOutbox } from 'trunkline/postgres';

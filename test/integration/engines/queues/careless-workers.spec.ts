@@ -15,7 +15,7 @@ import {
   startRedis,
   until,
   whyLeftOut,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 
 const GRACE_MS = 3_000;
 const WAIT_MS = 40_000;

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { BusEngine } from '@trunkline/bus/engine';
 import type { EmbeddedCluster } from '@trunkline/engine-embedded';
 import type { KafkaEngine } from '@trunkline/engine-kafka';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { startThreeBrokers } from '../../../conformance/cluster-fixture.js';
 
 const HOUR_MS = 3_600_000;

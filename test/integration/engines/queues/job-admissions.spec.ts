@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { every, fixed, json, queue } from '@trunkline/bus';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { describeOnEachHost } from '../job-store-hosts.js';
 
 const WAIT_MS = 30_000;

@@ -15,7 +15,7 @@ import {
   startRedis,
   until,
   whyLeftOut,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 import { freePortPair } from '../../../conformance/client/brokers.js';
 
 const RETENTION_MS = 300;

@@ -7,8 +7,8 @@ import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { KafkaEngine, type KafkaOptions } from '@trunkline/engine-kafka';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { NodeNetwork } from '@trunkline/platform';
-import { partitionOfKey } from '@trunkline/protocol';
-import { SimRandom, until } from '@trunkline/testing';
+import { partitionOfKey } from '@trunkline/kafka-protocol';
+import { SimRandom, until } from '@trunkline/test-support';
 import { FaultyNetwork } from '../../../conformance/client/faulty-network.js';
 import {
   DEMAND,

@@ -3,7 +3,7 @@ import type { BusEngine, ClaimedJob } from '@trunkline/bus/engine';
 import { EmbeddedCluster } from '@trunkline/engine-embedded';
 import { type KafkaOptions, kafka } from '@trunkline/engine-kafka';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { DEMAND, NEVER, completed, job, join, leaseOf, openQueue, valueOf, work } from '../job-store-fixture.js';
 
 let cluster: EmbeddedCluster;

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { every, fixed, json, queue } from '@trunkline/bus';
-import { INTERNAL_ID_PREFIX } from '@trunkline/jobs';
-import { until } from '@trunkline/testing';
+import { INTERNAL_ID_PREFIX } from '@trunkline/job-store';
+import { until } from '@trunkline/test-support';
 import { job, openQueue } from '../job-store-fixture.js';
 import { describeOnEachHost } from '../job-store-hosts.js';
 

@@ -11,7 +11,7 @@ import {
   startRedis,
   until,
   whyLeftOut,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 import { startTrunkline } from '../../../conformance/engines/trunkline-process.js';
 
 const REVOKE_MS = 500;

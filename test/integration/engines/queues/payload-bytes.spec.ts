@@ -8,7 +8,7 @@ import { embedded } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { describeUnless, freePort, startRedis, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, freePort, startRedis, until, whyLeftOut } from '@trunkline/test-support';
 import { startTrunkline } from '../../../conformance/engines/trunkline-process.js';
 
 const CLAIMED_BYTES = 500_000;

@@ -4,7 +4,7 @@ import { kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
 import { sleep } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
-import { describeUnless, freePort, startRedis, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, freePort, startRedis, until, whyLeftOut } from '@trunkline/test-support';
 import { startTrunkline } from '../../../conformance/engines/trunkline-process.js';
 import { type Environment, Fleet } from '../../queue-limits/fleet.js';
 import { brokenPromises } from '../../queue-limits/promises.js';

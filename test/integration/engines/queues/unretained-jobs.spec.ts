@@ -2,7 +2,7 @@ import { afterEach, expect, it } from '@jest/globals';
 import { Bus, json, queue } from '@trunkline/bus';
 import { kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { freePort, until } from '@trunkline/testing';
+import { freePort, until } from '@trunkline/test-support';
 import { Proxy } from '../../../e2e/cluster/proxy.js';
 import { startTrunkline } from '../../../conformance/engines/trunkline-process.js';
 

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { describeUnless, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, until, whyLeftOut } from '@trunkline/test-support';
 import { RedisFixture, collect, numbered, publish } from '../redis-fixture.js';
 
 const DELETE_CHANNEL = "for _, key in ipairs(redis.call('KEYS', 'tl:{prices*')) do redis.call('DEL', key) end";

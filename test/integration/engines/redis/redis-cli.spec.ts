@@ -15,7 +15,7 @@ import {
   startRedisCluster,
   until,
   whyLeftOut,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 import { CommandLine } from '../../../e2e/command.js';
 
 const HOOK_MS = 30_000;

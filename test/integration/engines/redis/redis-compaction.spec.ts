@@ -5,7 +5,14 @@ import { type HistoryMode, readHistory } from '@trunkline/bus/engine';
 import type { RedisEngine, RedisOptions } from '@trunkline/engine-redis';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
-import { type RedisServer, describeUnless, startRedis, startRedisCluster, until, whyLeftOut } from '@trunkline/testing';
+import {
+  type RedisServer,
+  describeUnless,
+  startRedis,
+  startRedisCluster,
+  until,
+  whyLeftOut,
+} from '@trunkline/test-support';
 import { RedisFixture, collect } from '../redis-fixture.js';
 
 type Update = readonly [key: string, value: string | null];

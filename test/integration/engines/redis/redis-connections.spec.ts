@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, jest } from '@jest/globals';
 import type { BusEngine } from '@trunkline/bus';
-import { LOCAL_CERTIFICATE, LOCAL_KEY, describeUnless, freePort, until, whyLeftOut } from '@trunkline/testing';
+import { LOCAL_CERTIFICATE, LOCAL_KEY, describeUnless, freePort, until, whyLeftOut } from '@trunkline/test-support';
 import { RedisFixture, collect, publish } from '../redis-fixture.js';
 
 describeUnless(whyLeftOut('redis-server'), 'connecting to Redis', () => {

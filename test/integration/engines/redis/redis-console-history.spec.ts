@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { cron, queue, text, topic } from '@trunkline/bus';
 import type { RedisOptions } from '@trunkline/engine-redis';
 import { nodeClock } from '@trunkline/platform';
-import { describeUnless, startRedisCluster, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, startRedisCluster, until, whyLeftOut } from '@trunkline/test-support';
 import type { History } from '../../../../libs/console/src/history/api-types.js';
 import { startTestConsole } from '../../../../libs/console/test/console-client.js';
 import { RedisFixture } from '../redis-fixture.js';

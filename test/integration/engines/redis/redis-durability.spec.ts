@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { Bus, json, queue } from '@trunkline/bus';
 import { type RedisOptions, redis } from '@trunkline/engine-redis';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { describeUnless, itUnless, startValkey, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, itUnless, startValkey, until, whyLeftOut } from '@trunkline/test-support';
 import { TestCli } from '../../../../apps/cli/src/in-process.js';
 import { RedisFixture } from '../redis-fixture.js';
 

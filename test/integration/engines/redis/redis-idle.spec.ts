@@ -8,7 +8,7 @@ import {
   startRedisCluster,
   until,
   whyLeftOut,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 import { RedisFixture, collect, numbered, publish } from '../redis-fixture.js';
 
 const GROUP = { kind: 'group', group: 'billing' } as const;

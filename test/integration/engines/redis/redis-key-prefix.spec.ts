@@ -1,7 +1,7 @@
 import { expect } from '@jest/globals';
 import { json, queue } from '@trunkline/bus';
 import { redis } from '@trunkline/engine-redis';
-import { itUnless, startRedis, whyLeftOut } from '@trunkline/testing';
+import { itUnless, startRedis, whyLeftOut } from '@trunkline/test-support';
 import { Redis } from 'ioredis';
 import { startBus } from '../../../../libs/console/test/console-client.js';
 

@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { Reject, queue, text } from '@trunkline/bus';
 import { redisDedupeStore } from '@trunkline/engine-redis';
 import { utf8 } from '@trunkline/kernel';
-import { type RedisServer, describeUnless, until, whyLeftOut } from '@trunkline/testing';
+import { type RedisServer, describeUnless, until, whyLeftOut } from '@trunkline/test-support';
 import { RedisFixture, collect, numbered, publish } from '../redis-fixture.js';
 
 const Jobs = queue('renders', text(), { partitions: 1 });

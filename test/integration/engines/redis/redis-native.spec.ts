@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { Bus, json, queue } from '@trunkline/bus';
 import { redis } from '@trunkline/engine-redis';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { describeUnless, startRedis, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, startRedis, whyLeftOut } from '@trunkline/test-support';
 import { Cluster, Redis } from 'ioredis';
 
 describeUnless(whyLeftOut('redis-server'), 'bus.native() on Redis', () => {

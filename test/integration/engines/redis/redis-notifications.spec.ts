@@ -1,7 +1,7 @@
 import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
 import type { BusEngine, Delivery, OutgoingMessage } from '@trunkline/bus';
 import { redis } from '@trunkline/engine-redis';
-import { ManualClock, type RedisServer, describeUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
+import { ManualClock, type RedisServer, describeUnless, startRedis, until, whyLeftOut } from '@trunkline/test-support';
 
 describeUnless(whyLeftOut('redis-server'), 'small batches on Redis', () => {
   let server: RedisServer;

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { queue, text, topic } from '@trunkline/bus';
-import { describeUnless, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, until, whyLeftOut } from '@trunkline/test-support';
 import { RedisFixture } from '../redis-fixture.js';
 
 const Orders = topic('orders', text(), { partitions: 4 });

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { type Bus, type Topic, json, queue, topic } from '@trunkline/bus';
 import type { RedisOptions } from '@trunkline/engine-redis';
-import { type RedisServer, describeUnless, until, whyLeftOut } from '@trunkline/testing';
+import { type RedisServer, describeUnless, until, whyLeftOut } from '@trunkline/test-support';
 import { TestCli } from '../../../../apps/cli/src/in-process.js';
 import { RedisFixture } from '../redis-fixture.js';
 

@@ -3,7 +3,7 @@ import { Bus, queue, text, topic } from '@trunkline/bus';
 import { sharedChannels } from '@trunkline/bus/engine';
 import { redis } from '@trunkline/engine-redis';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { type RedisServer, describeUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
+import { type RedisServer, describeUnless, startRedis, until, whyLeftOut } from '@trunkline/test-support';
 
 const WAIT_MS = 30_000;
 /** Applies to events and to finished jobs. */

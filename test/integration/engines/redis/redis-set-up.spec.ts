@@ -4,7 +4,7 @@ import { expect, it } from '@jest/globals';
 import { call, queue, text, topic } from '@trunkline/bus';
 import { redis } from '@trunkline/engine-redis';
 import { TrunklineClient } from '@trunkline/nest/transport';
-import { describeUnless, freePort, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, freePort, until, whyLeftOut } from '@trunkline/test-support';
 import { lastValueFrom } from 'rxjs';
 import { RedisFixture, collect, numbered } from '../redis-fixture.js';
 

@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { call, text, topic, topicPattern } from '@trunkline/bus';
 import type { RedisEngine } from '@trunkline/engine-redis';
 import { nodeClock } from '@trunkline/platform';
-import { describeUnless, startRedisCluster, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, startRedisCluster, until, whyLeftOut } from '@trunkline/test-support';
 import { RedisFixture } from '../redis-fixture.js';
 
 const INDEX = 'tl:{trunkline}:channels';

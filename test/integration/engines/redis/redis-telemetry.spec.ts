@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { queue, text } from '@trunkline/bus';
 import { sharedChannels } from '@trunkline/bus/engine';
 import type { RedisEngine } from '@trunkline/engine-redis';
-import { type RedisServer, describeUnless, until, whyLeftOut } from '@trunkline/testing';
+import { type RedisServer, describeUnless, until, whyLeftOut } from '@trunkline/test-support';
 import { RedisFixture, numbered, publish } from '../redis-fixture.js';
 
 const { announcements, journal } = sharedChannels();

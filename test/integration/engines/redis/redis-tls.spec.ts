@@ -4,7 +4,14 @@ import type { AddressInfo } from 'node:net';
 import { createServer } from 'node:tls';
 import { describe, expect, it } from '@jest/globals';
 import { type RedisOptions, redis } from '@trunkline/engine-redis';
-import { TestAuthority, describeUnless, freePort, startSentinelProcess, until, whyLeftOut } from '@trunkline/testing';
+import {
+  TestAuthority,
+  describeUnless,
+  freePort,
+  startSentinelProcess,
+  until,
+  whyLeftOut,
+} from '@trunkline/test-support';
 import { scratchFiles } from '../../../wire/authentication-fixture.js';
 import { RedisFixture, publish } from '../redis-fixture.js';
 

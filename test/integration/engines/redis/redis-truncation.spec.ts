@@ -1,7 +1,7 @@
 import { type Socket, connect, createServer } from 'node:net';
 import { expect, it } from '@jest/globals';
 import { call, queue, text, topic } from '@trunkline/bus';
-import { type RedisServer, describeUnless, freePort, until, whyLeftOut } from '@trunkline/testing';
+import { type RedisServer, describeUnless, freePort, until, whyLeftOut } from '@trunkline/test-support';
 import { RedisFixture, collect, numbered, publish } from '../redis-fixture.js';
 
 const GROUP = { kind: 'group', group: 'billing' } as const;

@@ -3,7 +3,7 @@ import { type Bus, Reject, bytes, cron, fixed, json, queue } from '@trunkline/bu
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
-import { describeUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, startRedis, until, whyLeftOut } from '@trunkline/test-support';
 import { readFile } from 'node:fs/promises';
 import { TestCli } from '../../../../apps/cli/src/in-process.js';
 import { startBus } from '../../../../libs/console/test/console-client.js';

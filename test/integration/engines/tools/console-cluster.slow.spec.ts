@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { Reject, json, queue, topic } from '@trunkline/bus';
 import { embedded } from '@trunkline/engine-embedded';
 import { KafkaClient } from '@trunkline/engine-kafka';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import type { ClusterSummary, Listing, TopicSummary } from '../../../../libs/console/src/cluster/api-types.js';
 import type { DeadLetterCount } from '../../../../libs/console/src/dead-letters/api-types.js';
 import { OperationsFixture, WAIT_MS } from '../../../../libs/console/test/operations-fixture.js';

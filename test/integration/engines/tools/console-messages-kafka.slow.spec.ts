@@ -1,5 +1,5 @@
 import { kafka } from '@trunkline/engine-kafka';
-import { apacheKafkaVersion, describeUnless, freePorts, startApacheKafka, whyLeftOut } from '@trunkline/testing';
+import { apacheKafkaVersion, describeUnless, freePorts, startApacheKafka, whyLeftOut } from '@trunkline/test-support';
 import { describeConsoleMessages } from '../../console/messages.js';
 
 describeUnless(whyLeftOut('Apache Kafka', apacheKafkaVersion()), 'Apache Kafka', () =>

@@ -1,6 +1,6 @@
 import { embedded } from '@trunkline/engine-embedded';
 import { redis } from '@trunkline/engine-redis';
-import { describeUnless, startRedis, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, startRedis, whyLeftOut } from '@trunkline/test-support';
 import { describeConsoleMessages } from '../../console/messages.js';
 
 for (const jobStore of [true, false]) {

@@ -7,7 +7,7 @@ import {
   freePorts,
   startApacheKafka,
   whyLeftOut,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 import { deadLetterTests } from '../../../../libs/console/test/dead-letter-tests.js';
 import { OperationsFixture, WAIT_MS } from '../../../../libs/console/test/operations-fixture.js';
 import { queueTests } from '../../../../libs/console/test/queue-tests.js';

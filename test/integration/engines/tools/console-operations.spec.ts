@@ -1,7 +1,7 @@
 import { afterAll, describe } from '@jest/globals';
 import { embedded } from '@trunkline/engine-embedded';
 import { redis } from '@trunkline/engine-redis';
-import { type RedisServer, describeUnless, startRedis, whyLeftOut } from '@trunkline/testing';
+import { type RedisServer, describeUnless, startRedis, whyLeftOut } from '@trunkline/test-support';
 import { deadLetterTests } from '../../../../libs/console/test/dead-letter-tests.js';
 import { OperationsFixture } from '../../../../libs/console/test/operations-fixture.js';
 import { queueTests } from '../../../../libs/console/test/queue-tests.js';

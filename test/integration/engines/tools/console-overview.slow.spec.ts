@@ -12,7 +12,7 @@ import {
   startRedis,
   until,
   whyLeftOut,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 import { KafkaSource } from '../../../../libs/console/src/inventory/kafka-source.js';
 import type { Overview } from '../../../../libs/console/src/overview/api-types.js';
 import { ANNOUNCEMENTS, announce, announcement } from '../../../../libs/console/test/announcements.js';

@@ -1,10 +1,10 @@
 // The table "Rights" of docs/reference/console.md.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type Bus, Reject, call, every, json, queue, topic } from '@trunkline/bus';
-import type { Admin } from '@trunkline/client';
+import type { Admin } from '@trunkline/kafka-client';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import type { Overview } from '../../../../libs/console/src/overview/api-types.js';
 import type { QueueList } from '../../../../libs/console/src/queues/api-types.js';
 import { type TestConsole, startBus, startTestConsole } from '../../../../libs/console/test/console-client.js';

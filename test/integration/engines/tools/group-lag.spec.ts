@@ -2,11 +2,11 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { type Bus, RetryLater, json, topic } from '@trunkline/bus';
 import { busInternals } from '@trunkline/bus/internal';
-import { KafkaClient, groupLags } from '@trunkline/client';
+import { KafkaClient, groupLags } from '@trunkline/kafka-client';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
-import { describeUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, startRedis, until, whyLeftOut } from '@trunkline/test-support';
 import { TestCli } from '../../../../apps/cli/src/in-process.js';
 import type { GroupSummary, Listing } from '../../../../libs/console/src/cluster/api-types.js';
 import { startBus, startTestConsole } from '../../../../libs/console/test/console-client.js';

@@ -4,7 +4,7 @@ import { type Bus, Reject, every, json, queue } from '@trunkline/bus';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
-import { describeUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, startRedis, until, whyLeftOut } from '@trunkline/test-support';
 import { type RunningCommand, TestCli } from '../../../../apps/cli/src/in-process.js';
 import type { JobList, JobOutputPage, NamedPage, QueueDetails } from '../../../../libs/console/src/queues/api-types.js';
 import { type TestConsole, startBus, startTestConsole } from '../../../../libs/console/test/console-client.js';

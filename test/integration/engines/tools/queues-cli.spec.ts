@@ -4,7 +4,7 @@ import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { describeUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, startRedis, until, whyLeftOut } from '@trunkline/test-support';
 import { TestCli } from '../../../../apps/cli/src/in-process.js';
 
 describe.each([true, false])('the queue commands on the broker with jobStore: %s', (jobStore) => {

@@ -4,7 +4,7 @@ import { type Bus, type BusOptions, Reject, every, fixed, json, queue, topic } f
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
-import { describeUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, startRedis, until, whyLeftOut } from '@trunkline/test-support';
 import { TestCli } from '../../../../apps/cli/src/in-process.js';
 import type { Overview } from '../../../../libs/console/src/overview/api-types.js';
 import type { QueueList } from '../../../../libs/console/src/queues/api-types.js';

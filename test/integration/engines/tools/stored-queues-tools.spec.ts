@@ -4,7 +4,7 @@ import { type Bus, type RegisteredHandler, Reject, every, json, queue } from '@t
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
-import { describeUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, startRedis, until, whyLeftOut } from '@trunkline/test-support';
 import { TestCli } from '../../../../apps/cli/src/in-process.js';
 import type { GroupView } from '../../../../libs/console/src/cluster/api-types.js';
 import type { Overview } from '../../../../libs/console/src/overview/api-types.js';

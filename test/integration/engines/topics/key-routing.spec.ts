@@ -4,7 +4,7 @@ import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { KafkaEngine } from '@trunkline/engine-kafka';
 import { utf8 } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 
 const KEYS = Array.from({ length: 20 }, (_, index) => `key-${index}`);
 const WAIT_MS = 30_000;

@@ -4,7 +4,7 @@ import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { redis } from '@trunkline/engine-redis';
 import { silentLogger } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
-import { itUnless, whyLeftOut } from '@trunkline/testing';
+import { itUnless, whyLeftOut } from '@trunkline/test-support';
 import { RedisFixture } from '../redis-fixture.js';
 
 const fixture = new RedisFixture();

@@ -4,7 +4,7 @@ import type { BusEngine, Delivery, OutgoingMessage } from '@trunkline/bus';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
-import { type RedisServer, describeUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
+import { type RedisServer, describeUnless, startRedis, until, whyLeftOut } from '@trunkline/test-support';
 import { Redis } from 'ioredis';
 
 const BUDGET_BYTES = 200_000;

@@ -2,12 +2,12 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { Bus, type BusOptions, call, json, queue, topic } from '@trunkline/bus';
 import { INTERNAL_ID_PREFIX, type OutgoingMessage } from '@trunkline/bus/engine';
-import type { AclBinding, ProducerRecord } from '@trunkline/client';
+import type { AclBinding, ProducerRecord } from '@trunkline/kafka-client';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { type KafkaEngine, kafka } from '@trunkline/engine-kafka';
 import { utf8 } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { RecordingLogger, until } from '@trunkline/testing';
+import { RecordingLogger, until } from '@trunkline/test-support';
 import { AUTHORIZER, plainUsers } from '../../../wire/authorization/fixture.js';
 
 type Headers = Readonly<Record<string, string>>;

@@ -7,7 +7,7 @@ import { MemoryStore, memory } from '@trunkline/engine-memory';
 import { redis } from '@trunkline/engine-redis';
 import { silentLogger } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { describeUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, startRedis, until, whyLeftOut } from '@trunkline/test-support';
 
 interface Server {
   engine(): BusEngine;

@@ -5,7 +5,7 @@ import { readHistory } from '@trunkline/bus/engine';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { describeUnless, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, until, whyLeftOut } from '@trunkline/test-support';
 import { PythonPage } from './python-page.js';
 
 const WAIT_MS = 60_000;

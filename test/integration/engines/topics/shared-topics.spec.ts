@@ -7,7 +7,7 @@ import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
 import { silentLogger } from '@trunkline/kernel';
-import { describeUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, startRedis, until, whyLeftOut } from '@trunkline/test-support';
 import { TestCli } from '../../../../apps/cli/src/in-process.js';
 import type { ServiceDetail } from '../../../../libs/console/src/map/api-types.js';
 import type { Overview } from '../../../../libs/console/src/overview/api-types.js';

@@ -14,7 +14,7 @@ import {
   startRedis,
   until,
   whyLeftOut,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 
 jest.setTimeout(300_000);
 

@@ -5,7 +5,7 @@ import { busInternals } from '@trunkline/bus/internal';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { KafkaClient, kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
-import { type RedisServer, describeUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
+import { type RedisServer, describeUnless, startRedis, until, whyLeftOut } from '@trunkline/test-support';
 import { Redis } from 'ioredis';
 import { TestCli } from '../../../../apps/cli/src/in-process.js';
 import { startBus } from '../../../../libs/console/test/console-client.js';

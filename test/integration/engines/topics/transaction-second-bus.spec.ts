@@ -3,7 +3,7 @@ import { Bus, text, topic } from '@trunkline/bus';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 
 const Paid = topic('paid', text(), { partitions: 1 });
 const Shipped = topic('shipped', text(), { partitions: 1 });

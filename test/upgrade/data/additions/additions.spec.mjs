@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { freePort, itUnless, startPostgres, startRedis } from '@trunkline/testing';
+import { freePort, itUnless, startPostgres, startRedis } from '@trunkline/test-support';
 import { SourceTree } from '../../release.mjs';
 import { whyNoPostgres, whyNoRedis } from '../../requirements.mjs';
 import { runProgram } from '../program.mjs';

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { describeUnless } from '@trunkline/testing';
+import { describeUnless } from '@trunkline/test-support';
 import { whyUnavailable } from '../../release.mjs';
 import { JobsFixture } from './fixture.mjs';
 import { expectGuarantees, expectTrackedOutcomes } from './guarantees.mjs';

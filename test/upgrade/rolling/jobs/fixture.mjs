@@ -1,6 +1,6 @@
 import { fileURLToPath } from 'node:url';
 import { afterAll, afterEach, beforeAll, beforeEach } from '@jest/globals';
-import { freePort, startRedis } from '@trunkline/testing';
+import { freePort, startRedis } from '@trunkline/test-support';
 import { Deployment, buildVersions } from '../deployment.mjs';
 
 const SERVICE = fileURLToPath(new URL('service.mjs', import.meta.url));

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { describeUnless } from '@trunkline/testing';
+import { describeUnless } from '@trunkline/test-support';
 import { whyUnavailable } from '../../release.mjs';
 import { whyNoRedis } from '../../requirements.mjs';
 import { JobsFixture } from './fixture.mjs';

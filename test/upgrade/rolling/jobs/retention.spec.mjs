@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { describeUnless, itUnless } from '@trunkline/testing';
+import { describeUnless, itUnless } from '@trunkline/test-support';
 import { whyUnavailable } from '../../release.mjs';
 import { whyNoRedis } from '../../requirements.mjs';
 import { JobsFixture } from './fixture.mjs';

@@ -1,4 +1,4 @@
-import { AlterConfigs, DescribeConfigs, IncrementalAlterConfigs } from '@trunkline/protocol';
+import { AlterConfigs, DescribeConfigs, IncrementalAlterConfigs } from '@trunkline/kafka-protocol';
 import type { Conversation } from '../conversation.js';
 import {
   APPEND,

@@ -7,8 +7,8 @@ import {
   RenewDelegationToken,
   SaslAuthenticate,
   SaslHandshake,
-} from '@trunkline/protocol';
-import { until } from '@trunkline/testing';
+} from '@trunkline/kafka-protocol';
+import { until } from '@trunkline/test-support';
 import { type Scenario, everyVersion, scenarios } from '../scenario.js';
 
 const hmac = new Uint8Array(32);

@@ -9,9 +9,9 @@ import {
   InitProducerId,
   ListOffsets,
   Produce,
-} from '@trunkline/protocol';
-import { type BatchOptions, batchesIn } from '@trunkline/records';
-import { type RawClient, until } from '@trunkline/testing';
+} from '@trunkline/kafka-protocol';
+import { type BatchOptions, batchesIn } from '@trunkline/kafka-records';
+import { type RawClient, until } from '@trunkline/test-support';
 import { BASE_TIMESTAMP_MS, batch, fetchBody, fill, produceBody } from '../batches.js';
 import type { Conversation } from '../conversation.js';
 import { intentionalDifference, type Scenario, scenarios } from '../scenario.js';

@@ -4,7 +4,7 @@ import {
   DescribeConfigs,
   IncrementalAlterConfigs,
   ListConfigResources,
-} from '@trunkline/protocol';
+} from '@trunkline/kafka-protocol';
 import {
   ANY_ORDER,
   APPEND,

@@ -1,4 +1,4 @@
-import { ApiVersions, Heartbeat, Metadata } from '@trunkline/protocol';
+import { ApiVersions, Heartbeat, Metadata } from '@trunkline/kafka-protocol';
 import type { Conversation } from '../conversation.js';
 import { type Scenario, everyVersion, scenarios } from '../scenario.js';
 

@@ -6,7 +6,7 @@ import {
   ListGroups,
   OffsetDelete,
   encodeSubscription,
-} from '@trunkline/protocol';
+} from '@trunkline/kafka-protocol';
 import { ConsumerGroup, type ConsumerMember, type HeartbeatFields } from '../consumer-member.js';
 import type { Conversation } from '../conversation.js';
 import { type JoinOptions, Member, assignment } from '../group-member.js';

@@ -1,5 +1,5 @@
 import { type Uuid, ZERO_UUID } from '@trunkline/kernel';
-import { AddRaftVoter, ApiVersions, RemoveRaftVoter, UpdateFeatures } from '@trunkline/protocol';
+import { AddRaftVoter, ApiVersions, RemoveRaftVoter, UpdateFeatures } from '@trunkline/kafka-protocol';
 import type { Conversation } from '../conversation.js';
 import { type Scenario, everyVersion, intentionalDifference, scenarios } from '../scenario.js';
 

@@ -1,4 +1,4 @@
-import { Fetch } from '@trunkline/protocol';
+import { Fetch } from '@trunkline/kafka-protocol';
 import { type FetchOptions, batch, fetchBody, fill } from '../batches.js';
 import type { Conversation } from '../conversation.js';
 import { type Scenario, everyVersion, scenarios } from '../scenario.js';

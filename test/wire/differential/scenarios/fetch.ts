@@ -1,5 +1,5 @@
 import { ZERO_UUID } from '@trunkline/kernel';
-import { DeleteRecords, DeleteTopics, Fetch } from '@trunkline/protocol';
+import { DeleteRecords, DeleteTopics, Fetch } from '@trunkline/kafka-protocol';
 import { batch, fetch, fetchBody, fill, produce } from '../batches.js';
 import type { Conversation } from '../conversation.js';
 import { type Scenario, intentionalDifference, everyVersion, scenarios } from '../scenario.js';

@@ -1,5 +1,12 @@
-import { DeleteGroups, DescribeGroups, ListGroups, OffsetCommit, OffsetDelete, OffsetFetch } from '@trunkline/protocol';
-import type { RawClient } from '@trunkline/testing';
+import {
+  DeleteGroups,
+  DescribeGroups,
+  ListGroups,
+  OffsetCommit,
+  OffsetDelete,
+  OffsetFetch,
+} from '@trunkline/kafka-protocol';
+import type { RawClient } from '@trunkline/test-support';
 import type { Conversation } from '../conversation.js';
 import { Member, assignment, subscription } from '../group-member.js';
 import { type Scenario, everyVersion, scenarios } from '../scenario.js';

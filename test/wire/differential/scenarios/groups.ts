@@ -1,5 +1,5 @@
-import { Heartbeat, JoinGroup, LeaveGroup, SyncGroup } from '@trunkline/protocol';
-import { until } from '@trunkline/testing';
+import { Heartbeat, JoinGroup, LeaveGroup, SyncGroup } from '@trunkline/kafka-protocol';
+import { until } from '@trunkline/test-support';
 import type { Conversation } from '../conversation.js';
 import { Member, assignment, subscription } from '../group-member.js';
 import { type Scenario, intentionalDifference, everyVersion, scenarios } from '../scenario.js';

@@ -1,4 +1,4 @@
-import { DescribeLogDirs } from '@trunkline/protocol';
+import { DescribeLogDirs } from '@trunkline/kafka-protocol';
 import { batch, fill } from '../batches.js';
 import { type Scenario, everyVersion, scenarios } from '../scenario.js';
 import { NO_TOPIC, createTopic } from '../topics.js';

@@ -1,5 +1,5 @@
 import { ZERO_UUID } from '@trunkline/kernel';
-import { DescribeCluster, DescribeTopicPartitions, FindCoordinator, Metadata } from '@trunkline/protocol';
+import { DescribeCluster, DescribeTopicPartitions, FindCoordinator, Metadata } from '@trunkline/kafka-protocol';
 import type { Conversation } from '../conversation.js';
 import { type Scenario, intentionalDifference, everyVersion, scenarios } from '../scenario.js';
 import {

@@ -1,4 +1,4 @@
-import { DeleteRecords, ListOffsets, OffsetForLeaderEpoch } from '@trunkline/protocol';
+import { DeleteRecords, ListOffsets, OffsetForLeaderEpoch } from '@trunkline/kafka-protocol';
 import { BASE_TIMESTAMP_MS, batch, fill } from '../batches.js';
 import type { Conversation } from '../conversation.js';
 import { type Scenario, intentionalDifference, everyVersion, scenarios } from '../scenario.js';

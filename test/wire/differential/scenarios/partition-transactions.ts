@@ -8,9 +8,9 @@ import {
   ListOffsets,
   Produce,
   WriteTxnMarkers,
-} from '@trunkline/protocol';
-import { batchesIn } from '@trunkline/records';
-import { type RawClient, until } from '@trunkline/testing';
+} from '@trunkline/kafka-protocol';
+import { batchesIn } from '@trunkline/kafka-records';
+import { type RawClient, until } from '@trunkline/test-support';
 import { BASE_TIMESTAMP_MS, batch, fetchBody, fill, produce } from '../batches.js';
 import type { Conversation } from '../conversation.js';
 import { type Scenario, everyVersion, scenarios } from '../scenario.js';

@@ -1,4 +1,4 @@
-import { Produce } from '@trunkline/protocol';
+import { Produce } from '@trunkline/kafka-protocol';
 import { batch, fill, recordBatches, produce, produceBody } from '../batches.js';
 import { type Scenario, everyVersion, scenarios } from '../scenario.js';
 import { NO_TOPIC, createGroup, createTopic } from '../topics.js';

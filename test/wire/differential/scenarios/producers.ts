@@ -1,6 +1,6 @@
-import { DescribeProducers, InitProducerId } from '@trunkline/protocol';
+import { DescribeProducers, InitProducerId } from '@trunkline/kafka-protocol';
 import { batch, produce } from '../batches.js';
-import { type RawClient, until } from '@trunkline/testing';
+import { type RawClient, until } from '@trunkline/test-support';
 import type { Conversation } from '../conversation.js';
 import { type Scenario, everyVersion, scenarios } from '../scenario.js';
 import { NO_TOPIC, type Topic, createTopic } from '../topics.js';

@@ -1,5 +1,5 @@
-import { AlterClientQuotas, DescribeClientQuotas } from '@trunkline/protocol';
-import { until } from '@trunkline/testing';
+import { AlterClientQuotas, DescribeClientQuotas } from '@trunkline/kafka-protocol';
+import { until } from '@trunkline/test-support';
 import { type Scenario, scenarios } from '../scenario.js';
 
 const KEYS = ['request_percentage', 'controller_mutation_rate', 'consumer_byte_rate', 'producer_byte_rate'];

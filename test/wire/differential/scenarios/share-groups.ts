@@ -13,7 +13,7 @@ import {
   OffsetDelete,
   OffsetFetch,
   ShareGroupDescribe,
-} from '@trunkline/protocol';
+} from '@trunkline/kafka-protocol';
 import { Conversation } from '../conversation.js';
 import { type Scenario, intentionalDifference, scenarios } from '../scenario.js';
 import {

@@ -1,4 +1,4 @@
-import { DescribeShareGroupOffsets } from '@trunkline/protocol';
+import { DescribeShareGroupOffsets } from '@trunkline/kafka-protocol';
 import type { Conversation } from '../conversation.js';
 import { type Scenario, scenarios } from '../scenario.js';
 import { ACCEPT, RELEASE, RENEW, shareSetup } from '../share-member.js';

@@ -1,5 +1,5 @@
 import { type Uuid, ZERO_UUID } from '@trunkline/kernel';
-import { CreatePartitions, CreateTopics, DeleteTopics, Metadata } from '@trunkline/protocol';
+import { CreatePartitions, CreateTopics, DeleteTopics, Metadata } from '@trunkline/kafka-protocol';
 import type { Conversation } from '../conversation.js';
 import { type Scenario, intentionalDifference, everyVersion, scenarios } from '../scenario.js';
 import { NO_TOPIC, waitUntilDeleted, createTopic, waitUntilUsable } from '../topics.js';

@@ -12,8 +12,8 @@ import {
   TxnOffsetCommit,
   type TxnOffsetCommitRequest,
   errorName,
-} from '@trunkline/protocol';
-import { type RawClient, until } from '@trunkline/testing';
+} from '@trunkline/kafka-protocol';
+import { type RawClient, until } from '@trunkline/test-support';
 import type { Conversation } from '../conversation.js';
 import { Member } from '../group-member.js';
 import { type Scenario, everyVersion, scenarios } from '../scenario.js';

@@ -8,8 +8,8 @@ import {
   ListTransactions,
   type ListTransactionsRequest,
   errorCode,
-} from '@trunkline/protocol';
-import { until } from '@trunkline/testing';
+} from '@trunkline/kafka-protocol';
+import { until } from '@trunkline/test-support';
 import type { Conversation } from '../conversation.js';
 import { type Scenario, everyVersion, intentionalDifference, scenarios } from '../scenario.js';
 import { createTopic } from '../topics.js';

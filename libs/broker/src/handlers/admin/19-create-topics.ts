@@ -5,8 +5,8 @@ import {
   type NewTopic,
   topicEntries,
   type MetadataManager,
-} from '@trunkline/metadata';
-import { CreateTopics, type CreateTopicsRequest, type ResponseOf } from '@trunkline/protocol';
+} from '@trunkline/broker-metadata';
+import { CreateTopics, type CreateTopicsRequest, type ResponseOf } from '@trunkline/kafka-protocol';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import { handler } from '../../server/handler.js';
 import { adminError } from '../admin-error.js';

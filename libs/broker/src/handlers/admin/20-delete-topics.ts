@@ -1,6 +1,6 @@
 import { ApiError, type Uuid, ZERO_UUID, type Clock } from '@trunkline/kernel';
-import type { MetadataImage, TopicTarget, MetadataManager } from '@trunkline/metadata';
-import { DeleteTopics, type DeleteTopicsRequest, type ResponseOf } from '@trunkline/protocol';
+import type { MetadataImage, TopicTarget, MetadataManager } from '@trunkline/broker-metadata';
+import { DeleteTopics, type DeleteTopicsRequest, type ResponseOf } from '@trunkline/kafka-protocol';
 import { handler } from '../../server/handler.js';
 import { adminError } from '../admin-error.js';
 import { withTimeout } from '../../core/with-timeout.js';

@@ -1,5 +1,5 @@
 import type { Clock } from '@trunkline/kernel';
-import { DescribeDisks, errorCode } from '@trunkline/protocol';
+import { DescribeDisks, errorCode } from '@trunkline/kafka-protocol';
 import { withTimeout } from '../../core/with-timeout.js';
 import { type DiskStatsDependencies, diskStats } from '../../metrics/disk-stats.js';
 import { handler } from '../../server/handler.js';

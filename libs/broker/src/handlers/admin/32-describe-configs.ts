@@ -11,8 +11,8 @@ import {
   topicEntries,
   topicNameFault,
   type MetadataManager,
-} from '@trunkline/metadata';
-import { DescribeConfigs, type DescribeConfigsRequest, type ResponseOf, errorCode } from '@trunkline/protocol';
+} from '@trunkline/broker-metadata';
+import { DescribeConfigs, type DescribeConfigsRequest, type ResponseOf, errorCode } from '@trunkline/kafka-protocol';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import { handler } from '../../server/handler.js';
 import { loggerConfigs } from './broker-loggers.js';

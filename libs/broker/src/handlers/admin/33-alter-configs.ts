@@ -1,6 +1,6 @@
 import type { Logger } from '@trunkline/kernel';
-import type { MetadataManager, QuorumMetadataLog } from '@trunkline/metadata';
-import { AlterConfigs } from '@trunkline/protocol';
+import type { MetadataManager, QuorumMetadataLog } from '@trunkline/broker-metadata';
+import { AlterConfigs } from '@trunkline/kafka-protocol';
 import { handler } from '../../server/handler.js';
 import { adminError } from '../admin-error.js';
 import { alteredConfigs } from './altered-configs.js';

@@ -1,4 +1,4 @@
-import { AlterReplicaLogDirs, errorCode, type ErrorName } from '@trunkline/protocol';
+import { AlterReplicaLogDirs, errorCode, type ErrorName } from '@trunkline/kafka-protocol';
 import type { LogDirectories } from '../../directories/log-directories.js';
 import { isOnline } from '../../directories/log-directory.js';
 import type { ReplicaManager } from '../../replica/replica-manager.js';

@@ -1,11 +1,11 @@
-import type { PartitionLog } from '@trunkline/log';
-import { isCordoned, type MetadataManager } from '@trunkline/metadata';
+import type { PartitionLog } from '@trunkline/broker-log';
+import { isCordoned, type MetadataManager } from '@trunkline/broker-metadata';
 import {
   DescribeLogDirs,
   type DescribeLogDirsRequest,
   type DescribeLogDirsResponse,
   errorCode,
-} from '@trunkline/protocol';
+} from '@trunkline/kafka-protocol';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import type { LogDirectories } from '../../directories/log-directories.js';
 import { isOnline, type LogDirectory } from '../../directories/log-directory.js';

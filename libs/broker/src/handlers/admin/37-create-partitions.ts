@@ -1,6 +1,6 @@
 import type { Clock } from '@trunkline/kernel';
-import type { MetadataManager } from '@trunkline/metadata';
-import { CreatePartitions, type ResponseOf } from '@trunkline/protocol';
+import type { MetadataManager } from '@trunkline/broker-metadata';
+import { CreatePartitions, type ResponseOf } from '@trunkline/kafka-protocol';
 import { handler } from '../../server/handler.js';
 import { adminError } from '../admin-error.js';
 import { withTimeout } from '../../core/with-timeout.js';

@@ -1,6 +1,6 @@
 import { ApiError, type Clock, groupBy } from '@trunkline/kernel';
-import type { ElectLeaders as Election, ElectionOutcome, MetadataManager } from '@trunkline/metadata';
-import { ElectLeaders, type ElectLeadersRequest, type ResponseOf, errorCode } from '@trunkline/protocol';
+import type { ElectLeaders as Election, ElectionOutcome, MetadataManager } from '@trunkline/broker-metadata';
+import { ElectLeaders, type ElectLeadersRequest, type ResponseOf, errorCode } from '@trunkline/kafka-protocol';
 import type { ActiveController } from '../../node/active-controller.js';
 import { surveyReplicaLogs } from '../../node/replica-log-survey.js';
 import type { Peers } from '../../peers/peers.js';

@@ -1,6 +1,6 @@
 import { ApiError, type Logger } from '@trunkline/kernel';
-import type { ConfigChange, ConfigOperation, MetadataManager, QuorumMetadataLog } from '@trunkline/metadata';
-import { IncrementalAlterConfigs, type IncrementalAlterConfigsRequest } from '@trunkline/protocol';
+import type { ConfigChange, ConfigOperation, MetadataManager, QuorumMetadataLog } from '@trunkline/broker-metadata';
+import { IncrementalAlterConfigs, type IncrementalAlterConfigsRequest } from '@trunkline/kafka-protocol';
 import { handler } from '../../server/handler.js';
 import { adminError } from '../admin-error.js';
 import { alteredConfigs } from './altered-configs.js';

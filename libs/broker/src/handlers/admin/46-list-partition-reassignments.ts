@@ -1,6 +1,6 @@
 import { groupBy } from '@trunkline/kernel';
-import { listReassignments, type MetadataManager } from '@trunkline/metadata';
-import { ListPartitionReassignments } from '@trunkline/protocol';
+import { listReassignments, type MetadataManager } from '@trunkline/broker-metadata';
+import { ListPartitionReassignments } from '@trunkline/kafka-protocol';
 import { handler } from '../../server/handler.js';
 import { adminError } from '../admin-error.js';
 import { DESCRIBED_MAX, requireAtMost } from './request-size.js';

@@ -1,6 +1,6 @@
 import { ApiError, type Clock } from '@trunkline/kernel';
-import type { FeatureUpdate, MetadataManager, QuorumMetadataLog } from '@trunkline/metadata';
-import { UpdateFeatures, type UpdateFeaturesRequest } from '@trunkline/protocol';
+import type { FeatureUpdate, MetadataManager, QuorumMetadataLog } from '@trunkline/broker-metadata';
+import { UpdateFeatures, type UpdateFeaturesRequest } from '@trunkline/kafka-protocol';
 import { handler } from '../../server/handler.js';
 import { adminError } from '../admin-error.js';
 import { withTimeout } from '../../core/with-timeout.js';

@@ -1,6 +1,6 @@
 import { ApiError } from '@trunkline/kernel';
-import { CONFIG_RESOURCE_TYPES, type MetadataImage, type MetadataManager } from '@trunkline/metadata';
-import { ListConfigResources, type ResponseOf, errorCode } from '@trunkline/protocol';
+import { CONFIG_RESOURCE_TYPES, type MetadataImage, type MetadataManager } from '@trunkline/broker-metadata';
+import { ListConfigResources, type ResponseOf, errorCode } from '@trunkline/kafka-protocol';
 import { handler } from '../../server/handler.js';
 
 interface Dependencies {

@@ -4,7 +4,7 @@ import {
   type ConfigAlteration,
   type ConfigResourceType,
   type MetadataManager,
-} from '@trunkline/metadata';
+} from '@trunkline/broker-metadata';
 import { checkUnusedConfig, unusedConfigsOf } from '../../config/unused-configs.js';
 import { adminError, type AdminError } from '../admin-error.js';
 import { CHANGED_MAX, requireAtMost } from './request-size.js';

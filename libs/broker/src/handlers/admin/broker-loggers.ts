@@ -1,11 +1,11 @@
 import { ApiError, printable, type Logger } from '@trunkline/kernel';
-import { CONFIG_RESOURCE_TYPES } from '@trunkline/metadata';
+import { CONFIG_RESOURCE_TYPES } from '@trunkline/broker-metadata';
 import type {
   DescribeConfigs,
   IncrementalAlterConfigs,
   IncrementalAlterConfigsRequest,
   ResponseOf,
-} from '@trunkline/protocol';
+} from '@trunkline/kafka-protocol';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import { AdjustableLogger, LOGGER_LEVELS, type LoggerLevel } from '../../core/adjustable-logger.js';
 import { adminError } from '../admin-error.js';

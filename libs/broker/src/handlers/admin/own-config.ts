@@ -1,4 +1,4 @@
-import { type StaticBrokerConfig, withBrokerFacts, type MetadataManager } from '@trunkline/metadata';
+import { type StaticBrokerConfig, withBrokerFacts, type MetadataManager } from '@trunkline/broker-metadata';
 import type { BrokerConfig } from '../../config/broker-config.js';
 
 interface Dependencies {

@@ -1,6 +1,6 @@
 import { ApiError } from '@trunkline/kernel';
-import { ACL_OPERATIONS, ACL_PATTERN_TYPES, ACL_PERMISSIONS, ACL_RESOURCE_TYPES } from '@trunkline/metadata';
-import * as apis from '@trunkline/protocol';
+import { ACL_OPERATIONS, ACL_PATTERN_TYPES, ACL_PERMISSIONS, ACL_RESOURCE_TYPES } from '@trunkline/broker-metadata';
+import * as apis from '@trunkline/kafka-protocol';
 import type { AnyHandler } from '../../server/handler.js';
 
 /** The items of one request that are logged individually. One more line counts the rest. */

@@ -1,5 +1,5 @@
 import { type ApiError, printable } from '@trunkline/kernel';
-import { type AnyApi, Envelope, type RequestOf, type ResponseOf } from '@trunkline/protocol';
+import { type AnyApi, Envelope, type RequestOf, type ResponseOf } from '@trunkline/kafka-protocol';
 import { envelope } from '../controller/58-envelope.js';
 import { type ForwardedHandler, isForwarded } from '../controller/forwarded.js';
 import { type AnyHandler, RejectedRequest } from '../../server/handler.js';

@@ -1,6 +1,6 @@
 import type { ApiError } from '@trunkline/kernel';
-import type { AclOperation, MetadataManager } from '@trunkline/metadata';
-import type { AnyApi, RequestOf, ResponseOf } from '@trunkline/protocol';
+import type { AclOperation, MetadataManager } from '@trunkline/broker-metadata';
+import type { AnyApi, RequestOf, ResponseOf } from '@trunkline/kafka-protocol';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import type { Access } from '../../authorization/access.js';
 

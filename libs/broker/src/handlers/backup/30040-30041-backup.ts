@@ -1,5 +1,5 @@
 import { ApiError, ZERO_UUID } from '@trunkline/kernel';
-import { BACKUP_CUT_STEPS, BackupCut, BackupRead } from '@trunkline/protocol';
+import { BACKUP_CUT_STEPS, BackupCut, BackupRead } from '@trunkline/kafka-protocol';
 import type { BackupSessions } from '../../backup/backup-sessions.js';
 import { handler } from '../../server/handler.js';
 import { errorFields } from '../../core/error-fields.js';

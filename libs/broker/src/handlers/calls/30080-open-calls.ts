@@ -1,7 +1,7 @@
-import { CALL_LIMITS } from '@trunkline/calls';
+import { CALL_LIMITS } from '@trunkline/call-router';
 import { ApiError } from '@trunkline/kernel';
-import type { QuorumMetadataLog } from '@trunkline/metadata';
-import { OpenCalls, errorCode } from '@trunkline/protocol';
+import type { QuorumMetadataLog } from '@trunkline/broker-metadata';
+import { OpenCalls, errorCode } from '@trunkline/kafka-protocol';
 import { CallSession, type CallSessionDependencies } from '../../calls/call-session.js';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import { handler } from '../../server/handler.js';

@@ -1,5 +1,5 @@
 import { nodeId } from '@trunkline/kernel';
-import { ReportImpairments, errorCode } from '@trunkline/protocol';
+import { ReportImpairments, errorCode } from '@trunkline/kafka-protocol';
 import type { ActiveController } from '../../node/active-controller.js';
 import { handler } from '../../server/handler.js';
 

@@ -1,7 +1,7 @@
 import { epoch, offset } from '@trunkline/kernel';
-import type { Log } from '@trunkline/log';
-import { DESCRIBED_EPOCHS_MAX, type ReplicaLog } from '@trunkline/metadata';
-import { DescribeReplicaLogs, errorCode } from '@trunkline/protocol';
+import type { Log } from '@trunkline/broker-log';
+import { DESCRIBED_EPOCHS_MAX, type ReplicaLog } from '@trunkline/broker-metadata';
+import { DescribeReplicaLogs, errorCode } from '@trunkline/kafka-protocol';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import type { LogDirectories } from '../../directories/log-directories.js';
 import { SURVEYED_PARTITIONS_MAX } from '../../node/replica-log-survey.js';

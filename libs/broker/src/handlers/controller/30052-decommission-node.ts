@@ -1,6 +1,6 @@
 import { ApiError, nodeId } from '@trunkline/kernel';
-import type { MetadataManager, QuorumMetadataLog } from '@trunkline/metadata';
-import { DECOMMISSION_STAGES, DECOMMISSION_STEPS, DecommissionNode } from '@trunkline/protocol';
+import type { MetadataManager, QuorumMetadataLog } from '@trunkline/broker-metadata';
+import { DECOMMISSION_STAGES, DECOMMISSION_STEPS, DecommissionNode } from '@trunkline/kafka-protocol';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import { handler } from '../../server/handler.js';
 import { adminError } from '../admin-error.js';

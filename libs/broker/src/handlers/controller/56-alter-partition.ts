@@ -1,6 +1,6 @@
 import { nodeId } from '@trunkline/kernel';
-import type { IsrOutcome, LeaderRecoveryState, MetadataManager } from '@trunkline/metadata';
-import { AlterPartition, type AlterPartitionRequest, type ResponseOf, errorCode } from '@trunkline/protocol';
+import type { IsrOutcome, LeaderRecoveryState, MetadataManager } from '@trunkline/broker-metadata';
+import { AlterPartition, type AlterPartitionRequest, type ResponseOf, errorCode } from '@trunkline/kafka-protocol';
 import { handler } from '../../server/handler.js';
 import { SMALL_ELEMENT_HEAP_BYTES } from '../../server/request-limits.js';
 

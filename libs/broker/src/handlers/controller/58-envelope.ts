@@ -1,5 +1,5 @@
 import { ApiError, concatBytes } from '@trunkline/kernel';
-import type { MetadataManager } from '@trunkline/metadata';
+import type { MetadataManager } from '@trunkline/broker-metadata';
 import {
   Envelope,
   MALFORMED,
@@ -9,7 +9,7 @@ import {
   encodeResponse,
   errorCode,
   FRAME_SIZE_BYTES,
-} from '@trunkline/protocol';
+} from '@trunkline/kafka-protocol';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import { decodePrincipal } from '../../security/authentication/principal.js';
 import { addressText } from '../../core/host-address.js';

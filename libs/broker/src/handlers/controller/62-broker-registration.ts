@@ -1,6 +1,6 @@
 import { ApiError, nodeId } from '@trunkline/kernel';
-import type { MetadataManager } from '@trunkline/metadata';
-import { BrokerRegistration, errorCode } from '@trunkline/protocol';
+import type { MetadataManager } from '@trunkline/broker-metadata';
+import { BrokerRegistration, errorCode } from '@trunkline/kafka-protocol';
 import type { ActiveController } from '../../node/active-controller.js';
 import { handler } from '../../server/handler.js';
 

@@ -1,6 +1,6 @@
 import { ApiError, nodeId } from '@trunkline/kernel';
-import type { MetadataManager } from '@trunkline/metadata';
-import { UnregisterBroker } from '@trunkline/protocol';
+import type { MetadataManager } from '@trunkline/broker-metadata';
+import { UnregisterBroker } from '@trunkline/kafka-protocol';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import { handler } from '../../server/handler.js';
 import { adminError } from '../admin-error.js';

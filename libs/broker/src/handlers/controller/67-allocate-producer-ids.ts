@@ -1,6 +1,6 @@
 import { nodeId } from '@trunkline/kernel';
-import type { MetadataManager } from '@trunkline/metadata';
-import { AllocateProducerIds, errorCode } from '@trunkline/protocol';
+import type { MetadataManager } from '@trunkline/broker-metadata';
+import { AllocateProducerIds, errorCode } from '@trunkline/kafka-protocol';
 import { handler } from '../../server/handler.js';
 
 interface Dependencies {

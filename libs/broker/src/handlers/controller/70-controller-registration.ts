@@ -1,6 +1,6 @@
 import { nodeId } from '@trunkline/kernel';
-import type { MetadataManager } from '@trunkline/metadata';
-import { ControllerRegistration } from '@trunkline/protocol';
+import type { MetadataManager } from '@trunkline/broker-metadata';
+import { ControllerRegistration } from '@trunkline/kafka-protocol';
 import { handler } from '../../server/handler.js';
 import { adminError } from '../admin-error.js';
 

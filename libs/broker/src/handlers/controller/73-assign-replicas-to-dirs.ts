@@ -1,6 +1,6 @@
 import { nodeId } from '@trunkline/kernel';
-import type { MetadataManager } from '@trunkline/metadata';
-import { AssignReplicasToDirs, errorCode } from '@trunkline/protocol';
+import type { MetadataManager } from '@trunkline/broker-metadata';
+import { AssignReplicasToDirs, errorCode } from '@trunkline/kafka-protocol';
 import { handler } from '../../server/handler.js';
 
 interface Dependencies {

@@ -9,8 +9,8 @@ import {
   decodeResponse,
   encodeRequest,
   errorName,
-} from '@trunkline/protocol';
-import { type TestCluster, startTestCluster } from '@trunkline/testing';
+} from '@trunkline/kafka-protocol';
+import { type TestCluster, startTestCluster } from '@trunkline/test-support';
 
 let cluster: TestCluster;
 let active: number;

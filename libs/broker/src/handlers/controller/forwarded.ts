@@ -1,5 +1,5 @@
 import { ApiError, InvariantViolated } from '@trunkline/kernel';
-import type { MetadataManager } from '@trunkline/metadata';
+import type { MetadataManager } from '@trunkline/broker-metadata';
 import type { AdminGate } from '../../core/admin-gate.js';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import type { ActiveController } from '../../node/active-controller.js';

@@ -8,8 +8,8 @@ import {
   topicNameFault,
   type MetadataManager,
   type TopicAutoCreation,
-} from '@trunkline/metadata';
-import { Metadata, type MetadataRequest, type ResponseOf, errorCode } from '@trunkline/protocol';
+} from '@trunkline/broker-metadata';
+import { Metadata, type MetadataRequest, type ResponseOf, errorCode } from '@trunkline/kafka-protocol';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import type { SuspectedBrokers } from '../../node/suspected-brokers.js';
 import type { ClientQuotas } from '../../quotas/client-quotas.js';

@@ -1,5 +1,5 @@
 import { ApiError } from '@trunkline/kernel';
-import { SUPPORTED_FEATURES, type MetadataManager, type QuorumMetadataLog } from '@trunkline/metadata';
+import { SUPPORTED_FEATURES, type MetadataManager, type QuorumMetadataLog } from '@trunkline/broker-metadata';
 import {
   ApiVersions,
   EXTENSION_APIS,
@@ -10,7 +10,7 @@ import {
   PushControl,
   type ResponseOf,
   errorCode,
-} from '@trunkline/protocol';
+} from '@trunkline/kafka-protocol';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import { NODE_SOFTWARE_NAME } from '../../peers/peer-versions.js';
 import type { TrunklineConnections } from '../../server/trunkline-connections.js';

@@ -1,6 +1,6 @@
 import { ApiError, type Random } from '@trunkline/kernel';
-import { endPointOf, type MetadataManager, type QuorumMetadataLog } from '@trunkline/metadata';
-import { DescribeCluster, type DescribeClusterRequest, type ResponseOf, errorCode } from '@trunkline/protocol';
+import { endPointOf, type MetadataManager, type QuorumMetadataLog } from '@trunkline/broker-metadata';
+import { DescribeCluster, type DescribeClusterRequest, type ResponseOf, errorCode } from '@trunkline/kafka-protocol';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import { handler } from '../../server/handler.js';
 import { CLUSTER_OPERATIONS } from './operations.js';

@@ -5,13 +5,13 @@ import {
   type PartitionImage,
   topicNameFault,
   type MetadataManager,
-} from '@trunkline/metadata';
+} from '@trunkline/broker-metadata';
 import {
   DescribeTopicPartitions,
   type DescribeTopicPartitionsRequest,
   type ResponseOf,
   errorCode,
-} from '@trunkline/protocol';
+} from '@trunkline/kafka-protocol';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import { handler } from '../../server/handler.js';
 import { LeaderView } from './leader-view.js';

@@ -1,6 +1,6 @@
 import type { NodeId } from '@trunkline/kernel';
-import { type BrokerImage, type MetadataImage, endPointOf } from '@trunkline/metadata';
-import { errorCode } from '@trunkline/protocol';
+import { type BrokerImage, type MetadataImage, endPointOf } from '@trunkline/broker-metadata';
+import { errorCode } from '@trunkline/kafka-protocol';
 
 /** A broker with its address on one listener. */
 export interface ReachableBroker {

@@ -1,7 +1,12 @@
 import { type ApiError, ZERO_UUID } from '@trunkline/kernel';
-import type { CommitAnswer } from '@trunkline/coordinator';
-import type { MetadataImage, TopicImage, MetadataManager } from '@trunkline/metadata';
-import { OffsetCommit, type OffsetCommitRequest, type OffsetCommitResponse, errorCode } from '@trunkline/protocol';
+import type { CommitAnswer } from '@trunkline/broker-coordinator';
+import type { MetadataImage, TopicImage, MetadataManager } from '@trunkline/broker-metadata';
+import {
+  OffsetCommit,
+  type OffsetCommitRequest,
+  type OffsetCommitResponse,
+  errorCode,
+} from '@trunkline/kafka-protocol';
 import type { GroupCoordinator } from '../../groups/group-coordinator.js';
 import { fenceQueueReader } from '../../groups/workers-group.js';
 import { handler } from '../../server/handler.js';

@@ -1,7 +1,7 @@
 import { ApiError, type Uuid, ZERO_UUID } from '@trunkline/kernel';
-import type { GroupShard, StoredOffset } from '@trunkline/coordinator';
-import type { MetadataImage } from '@trunkline/metadata';
-import { OffsetFetch, type OffsetFetchRequest, type OffsetFetchResponse, errorCode } from '@trunkline/protocol';
+import type { GroupShard, StoredOffset } from '@trunkline/broker-coordinator';
+import type { MetadataImage } from '@trunkline/broker-metadata';
+import { OffsetFetch, type OffsetFetchRequest, type OffsetFetchResponse, errorCode } from '@trunkline/kafka-protocol';
 import type { GroupCoordinator } from '../../groups/group-coordinator.js';
 import { type OutdatedCommitDependencies, OutdatedCommits } from '../../groups/outdated-commits.js';
 import { handler } from '../../server/handler.js';

@@ -4,7 +4,7 @@ import {
   type FindCoordinatorRequest,
   type FindCoordinatorResponse,
   errorCode,
-} from '@trunkline/protocol';
+} from '@trunkline/kafka-protocol';
 import type { GroupCoordinator } from '../../groups/group-coordinator.js';
 import { handler } from '../../server/handler.js';
 import type { ShardEndpoint } from '../../groups/shard-host.js';

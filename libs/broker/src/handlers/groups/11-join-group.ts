@@ -1,8 +1,8 @@
-import type { JoinAnswer, JoinRequest } from '@trunkline/coordinator';
-import { unionOfTopics } from '@trunkline/coordinator';
+import type { JoinAnswer, JoinRequest } from '@trunkline/broker-coordinator';
+import { unionOfTopics } from '@trunkline/broker-coordinator';
 import type { Random } from '@trunkline/kernel';
-import type { MetadataManager } from '@trunkline/metadata';
-import { JoinGroup, type JoinGroupRequest, type JoinGroupResponse, errorCode } from '@trunkline/protocol';
+import type { MetadataManager } from '@trunkline/broker-metadata';
+import { JoinGroup, type JoinGroupRequest, type JoinGroupResponse, errorCode } from '@trunkline/kafka-protocol';
 import type { GroupCoordinator } from '../../groups/group-coordinator.js';
 import { requireOrdinaryMember } from '../../groups/workers-group.js';
 import { handler } from '../../server/handler.js';

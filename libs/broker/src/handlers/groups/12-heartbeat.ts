@@ -1,6 +1,6 @@
-import { type GroupError, type MemberLease, unionOfTopics } from '@trunkline/coordinator';
-import type { MetadataManager } from '@trunkline/metadata';
-import { Heartbeat, type HeartbeatRequest, errorCode } from '@trunkline/protocol';
+import { type GroupError, type MemberLease, unionOfTopics } from '@trunkline/broker-coordinator';
+import type { MetadataManager } from '@trunkline/broker-metadata';
+import { Heartbeat, type HeartbeatRequest, errorCode } from '@trunkline/kafka-protocol';
 import type { GroupCoordinator } from '../../groups/group-coordinator.js';
 import { fenceQueueReader } from '../../groups/workers-group.js';
 import { handler } from '../../server/handler.js';

@@ -1,5 +1,5 @@
-import type { LeaveAnswer } from '@trunkline/coordinator';
-import { LeaveGroup, type LeaveGroupRequest, errorCode } from '@trunkline/protocol';
+import type { LeaveAnswer } from '@trunkline/broker-coordinator';
+import { LeaveGroup, type LeaveGroupRequest, errorCode } from '@trunkline/kafka-protocol';
 import type { GroupCoordinator } from '../../groups/group-coordinator.js';
 import { handler } from '../../server/handler.js';
 import { requireGroupId } from './group-request.js';

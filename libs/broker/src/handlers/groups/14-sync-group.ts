@@ -1,6 +1,6 @@
 import { ApiError, EMPTY_BYTES } from '@trunkline/kernel';
-import type { SyncAnswer, SyncRequest } from '@trunkline/coordinator';
-import { SyncGroup, type SyncGroupRequest, errorCode } from '@trunkline/protocol';
+import type { SyncAnswer, SyncRequest } from '@trunkline/broker-coordinator';
+import { SyncGroup, type SyncGroupRequest, errorCode } from '@trunkline/kafka-protocol';
 import type { GroupCoordinator } from '../../groups/group-coordinator.js';
 import { handler } from '../../server/handler.js';
 import { requireGroupId } from './group-request.js';

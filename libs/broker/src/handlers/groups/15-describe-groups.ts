@@ -1,6 +1,6 @@
 import { ApiError } from '@trunkline/kernel';
-import type { DescribedGroup } from '@trunkline/coordinator';
-import { DescribeGroups, type DescribeGroupsResponse, errorCode } from '@trunkline/protocol';
+import type { DescribedGroup } from '@trunkline/broker-coordinator';
+import { DescribeGroups, type DescribeGroupsResponse, errorCode } from '@trunkline/kafka-protocol';
 import type { GroupCoordinator } from '../../groups/group-coordinator.js';
 import { handler } from '../../server/handler.js';
 import { partitionError } from '../../core/partition-error.js';

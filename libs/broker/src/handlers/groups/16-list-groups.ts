@@ -1,6 +1,6 @@
 import { ApiError } from '@trunkline/kernel';
-import type { ListedGroup } from '@trunkline/coordinator';
-import { ListGroups, errorCode } from '@trunkline/protocol';
+import type { ListedGroup } from '@trunkline/broker-coordinator';
+import { ListGroups, errorCode } from '@trunkline/kafka-protocol';
 import type { GroupCoordinator } from '../../groups/group-coordinator.js';
 import { handler } from '../../server/handler.js';
 

@@ -1,11 +1,11 @@
-import type { CommitAnswer, CommittedOffset } from '@trunkline/coordinator';
-import { OFFSETS_TOPIC, type MetadataManager } from '@trunkline/metadata';
+import type { CommitAnswer, CommittedOffset } from '@trunkline/broker-coordinator';
+import { OFFSETS_TOPIC, type MetadataManager } from '@trunkline/broker-metadata';
 import {
   TxnOffsetCommit,
   type TxnOffsetCommitRequest,
   type TxnOffsetCommitResponse,
   errorCode,
-} from '@trunkline/protocol';
+} from '@trunkline/kafka-protocol';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import type { GroupCoordinator } from '../../groups/group-coordinator.js';
 import { fenceQueueReader } from '../../groups/workers-group.js';

@@ -1,4 +1,4 @@
-import type { MemberLease } from '@trunkline/coordinator';
+import type { MemberLease } from '@trunkline/broker-coordinator';
 import { ApiError, type Clock } from '@trunkline/kernel';
 import {
   GROUP_HEARTBEAT_MEMBERS_MAX,
@@ -6,7 +6,7 @@ import {
   type RequestOf,
   type ResponseOf,
   errorCode,
-} from '@trunkline/protocol';
+} from '@trunkline/kafka-protocol';
 import { requireRange } from '../../core/require-range.js';
 import { queueOfGroup } from '../../groups/workers-group.js';
 import { handler } from '../../server/handler.js';

@@ -1,5 +1,5 @@
-import type { GroupError } from '@trunkline/coordinator';
-import { DeleteGroups, errorCode } from '@trunkline/protocol';
+import type { GroupError } from '@trunkline/broker-coordinator';
+import { DeleteGroups, errorCode } from '@trunkline/kafka-protocol';
 import type { GroupCoordinator } from '../../groups/group-coordinator.js';
 import { handler } from '../../server/handler.js';
 import { partitionError } from '../../core/partition-error.js';

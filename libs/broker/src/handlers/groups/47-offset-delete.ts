@@ -1,6 +1,11 @@
-import type { DeleteOffsetsAnswer } from '@trunkline/coordinator';
-import type { MetadataManager } from '@trunkline/metadata';
-import { OffsetDelete, type OffsetDeleteRequest, type OffsetDeleteResponse, errorCode } from '@trunkline/protocol';
+import type { DeleteOffsetsAnswer } from '@trunkline/broker-coordinator';
+import type { MetadataManager } from '@trunkline/broker-metadata';
+import {
+  OffsetDelete,
+  type OffsetDeleteRequest,
+  type OffsetDeleteResponse,
+  errorCode,
+} from '@trunkline/kafka-protocol';
 import type { GroupCoordinator } from '../../groups/group-coordinator.js';
 import { handler } from '../../server/handler.js';
 import { requireGroupId } from './group-request.js';

@@ -1,6 +1,6 @@
-import type { ConsumerHeartbeatRequest, ConsumerHeartbeatResponse, RegexMatches } from '@trunkline/coordinator';
-import type { MetadataManager } from '@trunkline/metadata';
-import { ConsumerGroupHeartbeat, type ConsumerGroupHeartbeatResponse, errorCode } from '@trunkline/protocol';
+import type { ConsumerHeartbeatRequest, ConsumerHeartbeatResponse, RegexMatches } from '@trunkline/broker-coordinator';
+import type { MetadataManager } from '@trunkline/broker-metadata';
+import { ConsumerGroupHeartbeat, type ConsumerGroupHeartbeatResponse, errorCode } from '@trunkline/kafka-protocol';
 import { ApiError, type Random } from '@trunkline/kernel';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import type { GroupCoordinator } from '../../groups/group-coordinator.js';

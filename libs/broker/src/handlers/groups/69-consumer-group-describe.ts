@@ -1,7 +1,7 @@
 import { ApiError, printable } from '@trunkline/kernel';
-import type { DescribedConsumer } from '@trunkline/coordinator';
-import type { MetadataManager } from '@trunkline/metadata';
-import { ConsumerGroupDescribe, type ConsumerGroupDescribeResponse, errorCode } from '@trunkline/protocol';
+import type { DescribedConsumer } from '@trunkline/broker-coordinator';
+import type { MetadataManager } from '@trunkline/broker-metadata';
+import { ConsumerGroupDescribe, type ConsumerGroupDescribeResponse, errorCode } from '@trunkline/kafka-protocol';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import type { GroupCoordinator } from '../../groups/group-coordinator.js';
 import { handler } from '../../server/handler.js';

@@ -1,5 +1,5 @@
 import { ApiError } from '@trunkline/kernel';
-import { featureLevel, listOf, type MetadataManager } from '@trunkline/metadata';
+import { featureLevel, listOf, type MetadataManager } from '@trunkline/broker-metadata';
 import type { BrokerConfig } from '../../config/broker-config.js';
 
 interface Dependencies {

@@ -1,5 +1,5 @@
-import type { CommittedOffset } from '@trunkline/coordinator';
-import type { TopicImage } from '@trunkline/metadata';
+import type { CommittedOffset } from '@trunkline/broker-coordinator';
+import type { TopicImage } from '@trunkline/broker-metadata';
 
 /** A partition of an OffsetCommit or TxnOffsetCommit request. */
 interface PartitionCommit {

@@ -1,4 +1,4 @@
-import { JOB_EXCHANGE_LIMITS, JobExchange } from '@trunkline/protocol';
+import { JOB_EXCHANGE_LIMITS, JobExchange } from '@trunkline/kafka-protocol';
 import type { JobSessions } from '../../job-requests/job-sessions.js';
 import { handler } from '../../server/handler.js';
 import { SMALL_ELEMENT_HEAP_BYTES } from '../../server/request-limits.js';

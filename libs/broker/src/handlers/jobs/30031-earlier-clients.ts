@@ -1,4 +1,4 @@
-import { EarlierClients } from '@trunkline/protocol';
+import { EarlierClients } from '@trunkline/kafka-protocol';
 import { handler } from '../../server/handler.js';
 import { errorFields } from '../../core/error-fields.js';
 

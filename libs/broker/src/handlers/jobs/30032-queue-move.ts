@@ -1,4 +1,4 @@
-import { QueueMove } from '@trunkline/protocol';
+import { QueueMove } from '@trunkline/kafka-protocol';
 import { runMoveStep } from '../../queue-moves/move-steps.js';
 import { handler } from '../../server/handler.js';
 import { errorFields } from '../../core/error-fields.js';

@@ -1,6 +1,6 @@
-import type { PermitGrant, PermitRequest } from '@trunkline/coordinator';
+import type { PermitGrant, PermitRequest } from '@trunkline/broker-coordinator';
 import { ApiError, type Clock, type PermitGrace } from '@trunkline/kernel';
-import { ConcurrencyPermits, RatePermit, type RequestOf, errorCode } from '@trunkline/protocol';
+import { ConcurrencyPermits, RatePermit, type RequestOf, errorCode } from '@trunkline/kafka-protocol';
 import type { GlobalLimits } from '../../limits/global-limits.js';
 import { handler } from '../../server/handler.js';
 import { IN_PROCESS_HOST } from '../../server/in-process-link.js';

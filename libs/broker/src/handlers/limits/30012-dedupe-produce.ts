@@ -1,6 +1,6 @@
 import { ApiError, type Clock } from '@trunkline/kernel';
-import { INTERNAL_TOPICS, type MetadataManager } from '@trunkline/metadata';
-import { DedupeProduce, type DedupeProduceRequest, errorCode } from '@trunkline/protocol';
+import { INTERNAL_TOPICS, type MetadataManager } from '@trunkline/broker-metadata';
+import { DedupeProduce, type DedupeProduceRequest, errorCode } from '@trunkline/kafka-protocol';
 import type { GlobalLimits } from '../../limits/global-limits.js';
 import { formerPartitions } from '../../queue-moves/former-partitions.js';
 import type { Partition } from '../../replica/partition.js';

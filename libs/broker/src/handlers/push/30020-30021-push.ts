@@ -1,5 +1,5 @@
 import { ApiError } from '@trunkline/kernel';
-import { OpenPush, PushControl, errorCode } from '@trunkline/protocol';
+import { OpenPush, PushControl, errorCode } from '@trunkline/kafka-protocol';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import { CLOSE_CONNECTION, NO_RESPONSE, handler } from '../../server/handler.js';
 import { SUBSCRIPTIONS_MAX } from '../../server/push/push-session.js';

@@ -1,7 +1,7 @@
 import type { Clock, Uuid } from '@trunkline/kernel';
-import { METADATA_TOPIC, type MetadataManager, type QuorumMetadataLog } from '@trunkline/metadata';
-import { DescribeQuorum, type DescribeQuorumRequest, type ResponseOf, errorCode } from '@trunkline/protocol';
-import type { ReplicaProgress } from '@trunkline/raft';
+import { METADATA_TOPIC, type MetadataManager, type QuorumMetadataLog } from '@trunkline/broker-metadata';
+import { DescribeQuorum, type DescribeQuorumRequest, type ResponseOf, errorCode } from '@trunkline/kafka-protocol';
+import type { ReplicaProgress } from '@trunkline/broker-raft';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import { handler } from '../../server/handler.js';
 

@@ -1,6 +1,6 @@
 import type { Clock, Logger, Crc32c } from '@trunkline/kernel';
-import type { QuorumMetadataLog } from '@trunkline/metadata';
-import { RemoveRaftVoter, errorCode } from '@trunkline/protocol';
+import type { QuorumMetadataLog } from '@trunkline/broker-metadata';
+import { RemoveRaftVoter, errorCode } from '@trunkline/kafka-protocol';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import { handleRaftRequest } from './quorum-handler.js';
 import { requireMajorityWithout } from '../../quorum/voter-liveness.js';

@@ -1,8 +1,8 @@
 import { ApiError, invariant, type Logger, type Crc32c } from '@trunkline/kernel';
-import type { QuorumMetadataLog } from '@trunkline/metadata';
-import type { AnyApi, RequestOf, ResponseOf } from '@trunkline/protocol';
-import { errorCode } from '@trunkline/protocol';
-import type { RaftRequest, RaftResponse } from '@trunkline/raft';
+import type { QuorumMetadataLog } from '@trunkline/broker-metadata';
+import type { AnyApi, RequestOf, ResponseOf } from '@trunkline/kafka-protocol';
+import { errorCode } from '@trunkline/kafka-protocol';
+import type { RaftRequest, RaftResponse } from '@trunkline/broker-raft';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import { type AnyHandler, handler } from '../../server/handler.js';
 import { rejectRivalRequest } from '../../quorum/rival-quorum.js';

@@ -1,5 +1,5 @@
 import { ApiError, type Uuid, ZERO_UUID } from '@trunkline/kernel';
-import type { MetadataManager, QuorumMetadataLog } from '@trunkline/metadata';
+import type { MetadataManager, QuorumMetadataLog } from '@trunkline/broker-metadata';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import type { AnyHandler } from '../../server/handler.js';
 

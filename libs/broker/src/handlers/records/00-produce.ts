@@ -1,7 +1,7 @@
 import { ApiError, type Uuid, type Clock, type Crc32c, type Compression } from '@trunkline/kernel';
-import { INTERNAL_TOPICS, type MetadataManager } from '@trunkline/metadata';
-import { errorCode, isErrorName, Produce, type ProduceRequest, type ProduceResponse } from '@trunkline/protocol';
-import { BatchRefused, isTransactionalAt, RequestRefused, validateProduced } from '@trunkline/records';
+import { INTERNAL_TOPICS, type MetadataManager } from '@trunkline/broker-metadata';
+import { errorCode, isErrorName, Produce, type ProduceRequest, type ProduceResponse } from '@trunkline/kafka-protocol';
+import { BatchRefused, isTransactionalAt, RequestRefused, validateProduced } from '@trunkline/kafka-records';
 import { namedTopicScreen } from '../../authorization/named-topics.js';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import type { TrunklineConnections } from '../../server/trunkline-connections.js';

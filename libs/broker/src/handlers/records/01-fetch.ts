@@ -1,6 +1,6 @@
 import { ApiError, nodeId, type Clock, type Logger, type Crc32c } from '@trunkline/kernel';
-import type { MetadataManager, QuorumMetadataLog } from '@trunkline/metadata';
-import { ERROR_CODES, errorCode, Fetch, type FetchRequest, type FetchResponse } from '@trunkline/protocol';
+import type { MetadataManager, QuorumMetadataLog } from '@trunkline/broker-metadata';
+import { ERROR_CODES, errorCode, Fetch, type FetchRequest, type FetchResponse } from '@trunkline/kafka-protocol';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import type { DelayedFetch } from '../../fetch/delayed-fetch.js';
 import type { FetchContext } from '../../fetch/fetch-sessions.js';

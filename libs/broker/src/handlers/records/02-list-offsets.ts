@@ -1,5 +1,5 @@
 import { ApiError } from '@trunkline/kernel';
-import { errorCode, ListOffsets, type ListOffsetsRequest, type ListOffsetsResponse } from '@trunkline/protocol';
+import { errorCode, ListOffsets, type ListOffsetsRequest, type ListOffsetsResponse } from '@trunkline/kafka-protocol';
 import { NO_EPOCH, type Partition } from '../../replica/partition.js';
 import type { ReplicaManager } from '../../replica/replica-manager.js';
 import { handler } from '../../server/handler.js';

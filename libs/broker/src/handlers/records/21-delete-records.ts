@@ -1,6 +1,6 @@
 import { ApiError } from '@trunkline/kernel';
-import { INTERNAL_TOPICS } from '@trunkline/metadata';
-import { DeleteRecords, type DeleteRecordsResponse, errorCode } from '@trunkline/protocol';
+import { INTERNAL_TOPICS } from '@trunkline/broker-metadata';
+import { DeleteRecords, type DeleteRecordsResponse, errorCode } from '@trunkline/kafka-protocol';
 import { clampedOffset } from '../../replica/clamped-offset.js';
 import { PendingDeletion } from '../../replica/deletion.js';
 import type { Purgatory } from '../../replica/purgatory.js';

@@ -1,5 +1,5 @@
 import { ApiError } from '@trunkline/kernel';
-import { InitProducerId } from '@trunkline/protocol';
+import { InitProducerId } from '@trunkline/kafka-protocol';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import { handler } from '../../server/handler.js';
 import type { ProducerIds } from '../../transactions/producer-ids.js';

@@ -1,5 +1,5 @@
 import { epoch } from '@trunkline/kernel';
-import { errorCode, OffsetForLeaderEpoch, type OffsetForLeaderEpochResponse } from '@trunkline/protocol';
+import { errorCode, OffsetForLeaderEpoch, type OffsetForLeaderEpochResponse } from '@trunkline/kafka-protocol';
 import type { ReplicaManager } from '../../replica/replica-manager.js';
 import { handler } from '../../server/handler.js';
 import { partitionError } from '../../core/partition-error.js';

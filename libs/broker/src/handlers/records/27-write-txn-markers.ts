@@ -1,5 +1,5 @@
 import { ApiError } from '@trunkline/kernel';
-import { errorCode, WriteTxnMarkers, type WriteTxnMarkersRequest } from '@trunkline/protocol';
+import { errorCode, WriteTxnMarkers, type WriteTxnMarkersRequest } from '@trunkline/kafka-protocol';
 import type { MarkerWriter } from '../../replica/transactions/marker-writer.js';
 import type { TransactionMarker } from '../../replica/transactions/transaction-gate.js';
 import { handler } from '../../server/handler.js';

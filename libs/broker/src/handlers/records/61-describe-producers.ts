@@ -1,6 +1,6 @@
 import { ApiError } from '@trunkline/kernel';
-import { topicNameFault } from '@trunkline/metadata';
-import { DescribeProducers, type DescribeProducersResponse, errorCode } from '@trunkline/protocol';
+import { topicNameFault } from '@trunkline/broker-metadata';
+import { DescribeProducers, type DescribeProducersResponse, errorCode } from '@trunkline/kafka-protocol';
 import type { ReplicaManager } from '../../replica/replica-manager.js';
 import { handler } from '../../server/handler.js';
 import { partitionError } from '../../core/partition-error.js';

@@ -1,5 +1,5 @@
 import { type Uuid, ZERO_UUID } from '@trunkline/kernel';
-import type { MetadataImage } from '@trunkline/metadata';
+import type { MetadataImage } from '@trunkline/broker-metadata';
 
 /**
  * A partition that a client requested from the wrong node. It is identified by topic id if there is one, else by name.

@@ -1,7 +1,7 @@
 import { ApiError } from '@trunkline/kernel';
-import { brokerConfigText, INTERNAL_TOPICS, type MetadataManager } from '@trunkline/metadata';
-import type { ProduceRequest } from '@trunkline/protocol';
-import { isTransactionalAt, type RecordBatch } from '@trunkline/records';
+import { brokerConfigText, INTERNAL_TOPICS, type MetadataManager } from '@trunkline/broker-metadata';
+import type { ProduceRequest } from '@trunkline/kafka-protocol';
+import { isTransactionalAt, type RecordBatch } from '@trunkline/kafka-records';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import type { Partition } from '../../replica/partition.js';
 import type { VerificationGuard } from '../../replica/transactions/transaction-gate.js';

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { ApiError } from '@trunkline/kernel';
-import { errorCode } from '@trunkline/protocol';
+import { errorCode } from '@trunkline/kafka-protocol';
 import { produce } from './00-produce.js';
 
 it('reports internal errors as KAFKA_STORAGE_ERROR, because an unknown error makes the Java client write duplicates', () => {

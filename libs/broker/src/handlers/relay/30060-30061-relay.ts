@@ -1,6 +1,6 @@
 import { ApiError, type NodeId } from '@trunkline/kernel';
-import { endPointOf, type MetadataManager } from '@trunkline/metadata';
-import { AcceptRelay, OpenRelay, errorCode } from '@trunkline/protocol';
+import { endPointOf, type MetadataManager } from '@trunkline/broker-metadata';
+import { AcceptRelay, OpenRelay, errorCode } from '@trunkline/kafka-protocol';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import type { RelayDialer } from '../../peers/relay-dialer.js';
 import { handler } from '../../server/handler.js';

@@ -1,5 +1,5 @@
 import type { Address } from '@trunkline/kernel';
-import { canonicalIp } from '@trunkline/metadata';
+import { canonicalIp } from '@trunkline/broker-metadata';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import { ListenerSettings } from '../../security/listener-settings.js';
 import type { RelayedClient } from '../../server/request-context.js';

@@ -1,5 +1,5 @@
 import { ApiError, EMPTY_BYTES } from '@trunkline/kernel';
-import { SaslAuthenticate, SaslHandshake, errorCode } from '@trunkline/protocol';
+import { SaslAuthenticate, SaslHandshake, errorCode } from '@trunkline/kafka-protocol';
 import { handler } from '../../server/handler.js';
 
 // A login is handled by the connection's authenticator. These handlers see only the requests that are not part of one.

@@ -1,6 +1,6 @@
 import { ApiError } from '@trunkline/kernel';
-import { type AclBinding, aclMatcher, patternKey, type MetadataManager } from '@trunkline/metadata';
-import { CreateAcls, DeleteAcls, DescribeAcls } from '@trunkline/protocol';
+import { type AclBinding, aclMatcher, patternKey, type MetadataManager } from '@trunkline/broker-metadata';
+import { CreateAcls, DeleteAcls, DescribeAcls } from '@trunkline/kafka-protocol';
 import type { Authorizer } from '../../authorization/authorizer.js';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import { handler } from '../../server/handler.js';

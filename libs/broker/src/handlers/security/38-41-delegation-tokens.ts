@@ -5,7 +5,7 @@ import {
   ExpireDelegationToken,
   RenewDelegationToken,
   errorCode,
-} from '@trunkline/protocol';
+} from '@trunkline/kafka-protocol';
 import { principalOf } from '../../security/authentication/principal.js';
 import { type AnyHandler, handler } from '../../server/handler.js';
 import type { RequestContext } from '../../server/request-context.js';

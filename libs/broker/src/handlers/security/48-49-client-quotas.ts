@@ -1,6 +1,6 @@
 import { ApiError, printable } from '@trunkline/kernel';
-import { type QuotaEntity, type MetadataManager } from '@trunkline/metadata';
-import { AlterClientQuotas, DescribeClientQuotas, type DescribeClientQuotasRequest } from '@trunkline/protocol';
+import { type QuotaEntity, type MetadataManager } from '@trunkline/broker-metadata';
+import { AlterClientQuotas, DescribeClientQuotas, type DescribeClientQuotasRequest } from '@trunkline/kafka-protocol';
 import { orderedEntries, orderedValues } from '../../quotas/kafka-order.js';
 import { handler } from '../../server/handler.js';
 import { adminError } from '../admin-error.js';

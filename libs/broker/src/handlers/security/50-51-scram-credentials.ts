@@ -1,11 +1,11 @@
 import { ApiError, EMPTY_BYTES, type Hashes } from '@trunkline/kernel';
-import { SCRAM_MECHANISMS, type ScramRecord, type MetadataManager } from '@trunkline/metadata';
+import { SCRAM_MECHANISMS, type ScramRecord, type MetadataManager } from '@trunkline/broker-metadata';
 import {
   AlterUserScramCredentials,
   type AlterUserScramCredentialsRequest,
   DescribeUserScramCredentials,
   scramKeys,
-} from '@trunkline/protocol';
+} from '@trunkline/kafka-protocol';
 import type { BrokerAuthentication } from '../../server/authenticator.js';
 import { handler } from '../../server/handler.js';
 import { adminError } from '../admin-error.js';

@@ -1,7 +1,7 @@
-import { coordinatorKeyOf } from '@trunkline/coordinator';
+import { coordinatorKeyOf } from '@trunkline/broker-coordinator';
 import { ApiError } from '@trunkline/kernel';
-import type { MetadataManager } from '@trunkline/metadata';
-import { ReadShareProgress, packRanges } from '@trunkline/protocol';
+import type { MetadataManager } from '@trunkline/broker-metadata';
+import { ReadShareProgress, packRanges } from '@trunkline/kafka-protocol';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import { errorFields } from '../../core/error-fields.js';
 import { handler } from '../../server/handler.js';

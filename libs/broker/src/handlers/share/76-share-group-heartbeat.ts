@@ -1,7 +1,7 @@
-import type { ShareHeartbeatRequest, ShareHeartbeatResponse } from '@trunkline/coordinator';
+import type { ShareHeartbeatRequest, ShareHeartbeatResponse } from '@trunkline/broker-coordinator';
 import { ApiError, sleep, type Clock } from '@trunkline/kernel';
-import type { MetadataManager } from '@trunkline/metadata';
-import { ShareGroupHeartbeat } from '@trunkline/protocol';
+import type { MetadataManager } from '@trunkline/broker-metadata';
+import { ShareGroupHeartbeat } from '@trunkline/kafka-protocol';
 import type { GroupCoordinator } from '../../groups/group-coordinator.js';
 import { requireOrdinaryMember } from '../../groups/workers-group.js';
 import { handler } from '../../server/handler.js';

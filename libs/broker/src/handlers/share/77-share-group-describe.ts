@@ -1,6 +1,6 @@
 import type { ApiError } from '@trunkline/kernel';
-import type { MetadataManager } from '@trunkline/metadata';
-import { ShareGroupDescribe, type ShareGroupDescribeResponse } from '@trunkline/protocol';
+import type { MetadataManager } from '@trunkline/broker-metadata';
+import { ShareGroupDescribe, type ShareGroupDescribeResponse } from '@trunkline/kafka-protocol';
 import type { GroupCoordinator } from '../../groups/group-coordinator.js';
 import { handler } from '../../server/handler.js';
 import { requireShareGroups } from '../../share/share-group-settings.js';

@@ -1,6 +1,6 @@
 import { ApiError } from '@trunkline/kernel';
-import type { MetadataManager } from '@trunkline/metadata';
-import { ShareFetch, type ShareFetchRequest, type ShareFetchResponse } from '@trunkline/protocol';
+import type { MetadataManager } from '@trunkline/broker-metadata';
+import { ShareFetch, type ShareFetchRequest, type ShareFetchResponse } from '@trunkline/kafka-protocol';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import type { Fetches } from '../../fetch/fetches.js';
 import type { ClientQuotas } from '../../quotas/client-quotas.js';

@@ -1,6 +1,6 @@
 import { ApiError } from '@trunkline/kernel';
-import type { MetadataManager } from '@trunkline/metadata';
-import { ShareAcknowledge } from '@trunkline/protocol';
+import type { MetadataManager } from '@trunkline/broker-metadata';
+import { ShareAcknowledge } from '@trunkline/kafka-protocol';
 import { handler } from '../../server/handler.js';
 import { byTopicId } from '../../share/by-topic.js';
 import { CLOSE_EPOCH, OPEN_EPOCH } from '../../share/share-sessions.js';

@@ -1,4 +1,4 @@
-import { NO_SHARE_STATE, type ShareStateView } from '@trunkline/coordinator';
+import { NO_SHARE_STATE, type ShareStateView } from '@trunkline/broker-coordinator';
 import type { ApiError } from '@trunkline/kernel';
 import { type AnyHandler, handler } from '../../server/handler.js';
 import type { Shares } from '../../share/shares.js';

@@ -1,10 +1,10 @@
 import { ApiError, type Uuid, ZERO_UUID } from '@trunkline/kernel';
-import type { MetadataManager } from '@trunkline/metadata';
+import type { MetadataManager } from '@trunkline/broker-metadata';
 import {
   DescribeShareGroupOffsets,
   type DescribeShareGroupOffsetsRequest,
   type DescribeShareGroupOffsetsResponse,
-} from '@trunkline/protocol';
+} from '@trunkline/kafka-protocol';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import type { GroupCoordinator } from '../../groups/group-coordinator.js';
 import type { Peers } from '../../peers/peers.js';

@@ -1,7 +1,7 @@
-import type { ConvertedOffset } from '@trunkline/coordinator';
+import type { ConvertedOffset } from '@trunkline/broker-coordinator';
 import { ApiError, type Uuid, ZERO_UUID } from '@trunkline/kernel';
-import type { MetadataImage, MetadataManager } from '@trunkline/metadata';
-import { AlterShareGroupOffsets, type AlterShareGroupOffsetsRequest } from '@trunkline/protocol';
+import type { MetadataImage, MetadataManager } from '@trunkline/broker-metadata';
+import { AlterShareGroupOffsets, type AlterShareGroupOffsetsRequest } from '@trunkline/kafka-protocol';
 import { handler } from '../../server/handler.js';
 import { LARGE_ELEMENT_HEAP_BYTES } from '../../server/request-limits.js';
 import { requireShareGroups } from '../../share/share-group-settings.js';

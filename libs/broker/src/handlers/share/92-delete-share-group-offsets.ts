@@ -1,6 +1,6 @@
 import { ApiError, type Uuid, ZERO_UUID } from '@trunkline/kernel';
-import type { MetadataManager } from '@trunkline/metadata';
-import { DeleteShareGroupOffsets } from '@trunkline/protocol';
+import type { MetadataManager } from '@trunkline/broker-metadata';
+import { DeleteShareGroupOffsets } from '@trunkline/kafka-protocol';
 import { handler } from '../../server/handler.js';
 import { LARGE_ELEMENT_HEAP_BYTES } from '../../server/request-limits.js';
 import { requireShareGroups } from '../../share/share-group-settings.js';

@@ -1,6 +1,6 @@
-import { type AcknowledgementBatch, parseAcknowledgements } from '@trunkline/coordinator';
+import { type AcknowledgementBatch, parseAcknowledgements } from '@trunkline/broker-coordinator';
 import { ApiError, type Uuid } from '@trunkline/kernel';
-import type { MetadataManager } from '@trunkline/metadata';
+import type { MetadataManager } from '@trunkline/broker-metadata';
 import type { Access } from '../../authorization/access.js';
 import type { ShareSession } from '../../share/share-session.js';
 import { partitionError } from '../../core/partition-error.js';

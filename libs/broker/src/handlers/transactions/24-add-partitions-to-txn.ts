@@ -1,11 +1,11 @@
-import { transactionPartitions } from '@trunkline/coordinator';
-import type { MetadataManager } from '@trunkline/metadata';
+import { transactionPartitions } from '@trunkline/broker-coordinator';
+import type { MetadataManager } from '@trunkline/broker-metadata';
 import {
   AddPartitionsToTxn,
   type AddPartitionsToTxnRequest,
   type AddPartitionsToTxnResponse,
   errorCode,
-} from '@trunkline/protocol';
+} from '@trunkline/kafka-protocol';
 import { handler } from '../../server/handler.js';
 import type { RequestContext } from '../../server/request-context.js';
 import { partitionError } from '../../core/partition-error.js';

@@ -1,7 +1,7 @@
 import { ApiError, asError } from '@trunkline/kernel';
-import { transactionPartitions } from '@trunkline/coordinator';
-import { OFFSETS_TOPIC, type MetadataManager, type TopicAutoCreation } from '@trunkline/metadata';
-import { AddOffsetsToTxn, partitionOfGroup } from '@trunkline/protocol';
+import { transactionPartitions } from '@trunkline/broker-coordinator';
+import { OFFSETS_TOPIC, type MetadataManager, type TopicAutoCreation } from '@trunkline/broker-metadata';
+import { AddOffsetsToTxn, partitionOfGroup } from '@trunkline/kafka-protocol';
 import { handler } from '../../server/handler.js';
 import type { TransactionCoordinator } from '../../transactions/transaction-coordinator.js';
 import { transactionErrorCode } from './fenced-error.js';

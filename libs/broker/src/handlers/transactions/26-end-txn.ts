@@ -1,4 +1,4 @@
-import { EndTxn } from '@trunkline/protocol';
+import { EndTxn } from '@trunkline/kafka-protocol';
 import { handler } from '../../server/handler.js';
 import type { TransactionCoordinator } from '../../transactions/transaction-coordinator.js';
 import { transactionErrorCode } from './fenced-error.js';

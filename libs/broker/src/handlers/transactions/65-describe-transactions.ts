@@ -1,5 +1,5 @@
 import type { ApiError } from '@trunkline/kernel';
-import { DescribeTransactions, type DescribeTransactionsResponse, errorCode } from '@trunkline/protocol';
+import { DescribeTransactions, type DescribeTransactionsResponse, errorCode } from '@trunkline/kafka-protocol';
 import { handler } from '../../server/handler.js';
 import { partitionError } from '../../core/partition-error.js';
 import type { TransactionCoordinator } from '../../transactions/transaction-coordinator.js';

@@ -1,6 +1,6 @@
-import { type StoredTransaction, TRANSACTION_STATES } from '@trunkline/coordinator';
+import { type StoredTransaction, TRANSACTION_STATES } from '@trunkline/broker-coordinator';
 import type { Clock } from '@trunkline/kernel';
-import { ListTransactions, type ListTransactionsRequest, errorCode } from '@trunkline/protocol';
+import { ListTransactions, type ListTransactionsRequest, errorCode } from '@trunkline/kafka-protocol';
 import { NamePattern } from '../../core/name-pattern.js';
 import { handler } from '../../server/handler.js';
 import type { TransactionCoordinator } from '../../transactions/transaction-coordinator.js';

@@ -1,5 +1,5 @@
 import type { ApiError } from '@trunkline/kernel';
-import { errorCode } from '@trunkline/protocol';
+import { errorCode } from '@trunkline/kafka-protocol';
 
 /** The number of an error. A version from before PRODUCER_FENCED existed (KIP-588) gets INVALID_PRODUCER_EPOCH. */
 export function transactionErrorCode({ code }: ApiError, apiVersion: number, fencedSince: number): number {

@@ -1,12 +1,12 @@
-import { METADATA_TOPIC } from '@trunkline/metadata';
-import { BeginQuorumEpoch, EndQuorumEpoch, errorCode } from '@trunkline/protocol';
+import { METADATA_TOPIC } from '@trunkline/broker-metadata';
+import { BeginQuorumEpoch, EndQuorumEpoch, errorCode } from '@trunkline/kafka-protocol';
 import type {
   BeginQuorumEpochRequest,
   BeginQuorumEpochResponse,
   EndQuorumEpochRequest,
   EndQuorumEpochResponse,
   Leadership,
-} from '@trunkline/raft';
+} from '@trunkline/broker-raft';
 import type { PeerResponse } from '../../peers/peers.js';
 import { isNamedMetadata } from './metadata-partition.js';
 import {

@@ -1,6 +1,6 @@
-import { METADATA_TOPIC } from '@trunkline/metadata';
-import { FetchSnapshot, errorCode } from '@trunkline/protocol';
-import type { FetchSnapshotRequest, FetchSnapshotResponse } from '@trunkline/raft';
+import { METADATA_TOPIC } from '@trunkline/broker-metadata';
+import { FetchSnapshot, errorCode } from '@trunkline/kafka-protocol';
+import type { FetchSnapshotRequest, FetchSnapshotResponse } from '@trunkline/broker-raft';
 import {
   type RaftCodec,
   bareLeadership,

@@ -1,7 +1,7 @@
-import { logBatchOf } from '@trunkline/metadata';
-import { Fetch, type FetchRequest as FetchAsked, errorCode } from '@trunkline/protocol';
-import { type FetchRequest, type FetchResponse, type LogBatch, NO_RECORDS } from '@trunkline/raft';
-import { batchesIn } from '@trunkline/records';
+import { logBatchOf } from '@trunkline/broker-metadata';
+import { Fetch, type FetchRequest as FetchAsked, errorCode } from '@trunkline/kafka-protocol';
+import { type FetchRequest, type FetchResponse, type LogBatch, NO_RECORDS } from '@trunkline/broker-raft';
+import { batchesIn } from '@trunkline/kafka-records';
 import { METADATA_TOPIC_ID } from './metadata-partition.js';
 import {
   type RaftCodec,

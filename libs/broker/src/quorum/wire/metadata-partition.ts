@@ -1,6 +1,6 @@
 import type { Uuid } from '@trunkline/kernel';
-import { METADATA_TOPIC } from '@trunkline/metadata';
-import type { FetchRequest } from '@trunkline/protocol';
+import { METADATA_TOPIC } from '@trunkline/broker-metadata';
+import type { FetchRequest } from '@trunkline/kafka-protocol';
 
 /** The fixed topic id of `__cluster_metadata` in Kafka. */
 export const METADATA_TOPIC_ID = 'AAAAAAAAAAAAAAAAAAAAAQ' as Uuid;

@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import { ApiError, type Uuid, concatBytes, epoch, nodeId, offset } from '@trunkline/kernel';
 import { crc32c } from '@trunkline/platform';
-import { type AnyApi, type RequestOf, decodeBody, encodeBody } from '@trunkline/protocol';
-import { type LogBatch, NO_RECORDS, type RaftRequest, type RaftResponse } from '@trunkline/raft';
-import { buildBatch } from '@trunkline/records';
+import { type AnyApi, type RequestOf, decodeBody, encodeBody } from '@trunkline/kafka-protocol';
+import { type LogBatch, NO_RECORDS, type RaftRequest, type RaftResponse } from '@trunkline/broker-raft';
+import { buildBatch } from '@trunkline/kafka-records';
 import { beginQuorumEpochCodec, endQuorumEpochCodec } from './epochs.js';
 import { fetchSnapshotCodec } from './fetch-snapshot.js';
 import { fetchCodec } from './fetch.js';

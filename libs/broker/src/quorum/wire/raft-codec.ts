@@ -1,6 +1,6 @@
 import { ApiError, type Crc32c, type Epoch, type NodeId, type Offset, epoch, nodeId, offset } from '@trunkline/kernel';
-import type { AnyApi, RequestOf, ResponseOf } from '@trunkline/protocol';
-import { errorCode, errorName } from '@trunkline/protocol';
+import type { AnyApi, RequestOf, ResponseOf } from '@trunkline/kafka-protocol';
+import { errorCode, errorName } from '@trunkline/kafka-protocol';
 import {
   type Endpoint,
   type Leadership,
@@ -9,7 +9,7 @@ import {
   type RaftErrorCode,
   type RaftRequest,
   type RaftResponse,
-} from '@trunkline/raft';
+} from '@trunkline/broker-raft';
 import type { PeerRequest, PeerResponse } from '../../peers/peers.js';
 
 /** The node-specific inputs of a codec. */

@@ -1,6 +1,6 @@
-import { METADATA_TOPIC } from '@trunkline/metadata';
-import { Vote, errorCode } from '@trunkline/protocol';
-import type { VoteRequest, VoteResponse } from '@trunkline/raft';
+import { METADATA_TOPIC } from '@trunkline/broker-metadata';
+import { Vote, errorCode } from '@trunkline/kafka-protocol';
+import type { VoteRequest, VoteResponse } from '@trunkline/broker-raft';
 import { isNamedMetadata } from './metadata-partition.js';
 import {
   type RaftCodec,

@@ -1,10 +1,10 @@
-import { AddRaftVoter, RemoveRaftVoter, UpdateRaftVoter, errorCode } from '@trunkline/protocol';
+import { AddRaftVoter, RemoveRaftVoter, UpdateRaftVoter, errorCode } from '@trunkline/kafka-protocol';
 import type {
   AddRaftVoterRequest,
   RemoveRaftVoterRequest,
   UpdateRaftVoterRequest,
   VoterChangeResponse,
-} from '@trunkline/raft';
+} from '@trunkline/broker-raft';
 import {
   type RaftCodec,
   bareLeadership,

@@ -1,8 +1,8 @@
 import { afterEach, expect, it } from '@jest/globals';
 import { NodeDisk, compression, crc32c } from '@trunkline/platform';
-import { CreateTopics, Produce, errorName } from '@trunkline/protocol';
-import { buildBatch } from '@trunkline/records';
-import { GatedDisk, type TestCluster, startTestCluster, until } from '@trunkline/testing';
+import { CreateTopics, Produce, errorName } from '@trunkline/kafka-protocol';
+import { buildBatch } from '@trunkline/kafka-records';
+import { GatedDisk, type TestCluster, startTestCluster, until } from '@trunkline/test-support';
 
 let cluster: TestCluster | undefined;
 /** The disk of the node that falls behind. */

@@ -1,9 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import { type Epoch, fromUtf8, type NodeId, nodeId, silentLogger, type Uuid } from '@trunkline/kernel';
-import { DEFAULT_LOG_CONFIG } from '@trunkline/log';
+import { DEFAULT_LOG_CONFIG } from '@trunkline/broker-log';
 import { crc32c } from '@trunkline/platform';
-import { type Decoded, Fetch } from '@trunkline/protocol';
-import { batchOf, GatedDisk, LogFixture, ManualClock, recordsOf, SimDisk, until } from '@trunkline/testing';
+import { type Decoded, Fetch } from '@trunkline/kafka-protocol';
+import { batchOf, GatedDisk, LogFixture, ManualClock, recordsOf, SimDisk, until } from '@trunkline/test-support';
 import {
   type PeerRequestOptions,
   type PeerRequest,

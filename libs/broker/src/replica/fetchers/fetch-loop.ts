@@ -7,7 +7,7 @@ import {
   type NodeId,
   backoffDelayMs,
 } from '@trunkline/kernel';
-import { errorName, Fetch } from '@trunkline/protocol';
+import { errorName, Fetch } from '@trunkline/kafka-protocol';
 import type { Peers, PeerResponse } from '../../peers/peers.js';
 import type { ReplicationSettings } from '../replication-settings.js';
 import type { ReplicaFlow } from '../throttle/replica-flow.js';

@@ -1,5 +1,5 @@
 import { ApiError, type NodeId } from '@trunkline/kernel';
-import { errorName, ListOffsets } from '@trunkline/protocol';
+import { errorName, ListOffsets } from '@trunkline/kafka-protocol';
 import type { Peers } from '../../peers/peers.js';
 import { clampedOffset } from '../clamped-offset.js';
 import type { FollowedPartition } from './followed-partition.js';

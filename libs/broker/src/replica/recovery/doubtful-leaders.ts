@@ -1,5 +1,5 @@
 import type { Logger } from '@trunkline/kernel';
-import { CONFIG_RESOURCE_TYPES, logLossesOf, type MetadataListener } from '@trunkline/metadata';
+import { CONFIG_RESOURCE_TYPES, logLossesOf, type MetadataListener } from '@trunkline/broker-metadata';
 import { abridged, counted } from '../../core/partition-names.js';
 import type { ReplicaManager } from '../replica-manager.js';
 

@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { type Logger, offset, silentLogger } from '@trunkline/kernel';
-import { OffsetCommit, OffsetFetch } from '@trunkline/protocol';
-import { batchSizeAt } from '@trunkline/records';
-import { startTestBroker, type TestBroker, until } from '@trunkline/testing';
+import { OffsetCommit, OffsetFetch } from '@trunkline/kafka-protocol';
+import { batchSizeAt } from '@trunkline/kafka-records';
+import { startTestBroker, type TestBroker, until } from '@trunkline/test-support';
 import { createTopic, produce, type SendRequest } from '../../../test/requests.js';
 import { FIRST_SEGMENT } from '../../../test/test-partition.js';
 

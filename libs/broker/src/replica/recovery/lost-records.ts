@@ -1,5 +1,5 @@
 import { type Clock, type Epoch, type Logger, type Offset, offset, type Timer, type Uuid } from '@trunkline/kernel';
-import type { Log, LogConfig, LogIdentity } from '@trunkline/log';
+import type { Log, LogConfig, LogIdentity } from '@trunkline/broker-log';
 import { abridged, counted } from '../../core/partition-names.js';
 import type { MissingDirectory } from '../../directories/partition-check.js';
 

@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { silentLogger } from '@trunkline/kernel';
 import { NodeDisk } from '@trunkline/platform';
-import { startTestCluster, type TestCluster, type TestClusterOptions, until } from '@trunkline/testing';
+import { startTestCluster, type TestCluster, type TestClusterOptions, until } from '@trunkline/test-support';
 import { directories, valuesOf } from '../../../test/requests.js';
 import { FIRST_SEGMENT, TestPartition } from '../../../test/test-partition.js';
 

@@ -1,7 +1,7 @@
 import { asError, type Timer, type Uuid } from '@trunkline/kernel';
-import type { LogIdentity, LogManager } from '@trunkline/log';
-import { directoryIn, type PartitionImage, RESERVED_DIRECTORIES } from '@trunkline/metadata';
-import { AssignReplicasToDirs } from '@trunkline/protocol';
+import type { LogIdentity, LogManager } from '@trunkline/broker-log';
+import { directoryIn, type PartitionImage, RESERVED_DIRECTORIES } from '@trunkline/broker-metadata';
+import { AssignReplicasToDirs } from '@trunkline/kafka-protocol';
 import { type Assignment, ASSIGNMENTS_MAX, directoriesOf } from '../../directories/directory-assignments.js';
 import type { ReplicaFault } from '../replica-faults.js';
 import type { ReplicaManager } from '../replica-manager.js';

@@ -1,7 +1,7 @@
 import { type Clock, type NodeId, sleep } from '@trunkline/kernel';
-import type { LogIdentity } from '@trunkline/log';
-import { RESERVED_DIRECTORIES } from '@trunkline/metadata';
-import { AssignReplicasToDirs, errorName } from '@trunkline/protocol';
+import type { LogIdentity } from '@trunkline/broker-log';
+import { RESERVED_DIRECTORIES } from '@trunkline/broker-metadata';
+import { AssignReplicasToDirs, errorName } from '@trunkline/kafka-protocol';
 import { StartFault } from '../../core/start-fault.js';
 import { ASSIGNMENTS_MAX, directoriesOf } from '../../directories/directory-assignments.js';
 import type { ControllerChannel } from '../../peers/controller-channel.js';

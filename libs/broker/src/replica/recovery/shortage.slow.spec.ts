@@ -3,7 +3,7 @@ import { dirname } from 'node:path';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { type DiskFile, silentLogger } from '@trunkline/kernel';
 import { NodeDisk } from '@trunkline/platform';
-import { errorName, FindCoordinator, OffsetCommit } from '@trunkline/protocol';
+import { errorName, FindCoordinator, OffsetCommit } from '@trunkline/kafka-protocol';
 import {
   SimDisk,
   startTestBroker,
@@ -11,7 +11,7 @@ import {
   type TestBroker,
   type TestCluster,
   until,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 import { type SendRequest, createTopic, directories, produce, valuesOf } from '../../../test/requests.js';
 import { TestPartition } from '../../../test/test-partition.js';
 

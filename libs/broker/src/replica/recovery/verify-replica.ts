@@ -1,6 +1,6 @@
 import { ApiError, type NodeId, type Offset, offset } from '@trunkline/kernel';
-import { errorName, Fetch } from '@trunkline/protocol';
-import { batchesIn } from '@trunkline/records';
+import { errorName, Fetch } from '@trunkline/kafka-protocol';
+import { batchesIn } from '@trunkline/kafka-records';
 import type { Peers } from '../../peers/peers.js';
 import type { Partition } from '../partition.js';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { ManualClock } from '@trunkline/testing';
+import { ManualClock } from '@trunkline/test-support';
 import { ReplicaFlow, UNLIMITED_BYTES } from './replica-flow.js';
 import { throttledHere } from './replica-flows.js';
 

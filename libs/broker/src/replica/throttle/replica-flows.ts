@@ -6,7 +6,7 @@ import {
   type StaticBrokerConfig,
   brokerNumber,
   topicConfigText,
-} from '@trunkline/metadata';
+} from '@trunkline/broker-metadata';
 import type { RateWindows } from './byte-rate.js';
 import { ReplicaFlow } from './replica-flow.js';
 

@@ -1,5 +1,5 @@
 import type { Clock, Logger, Timer } from '@trunkline/kernel';
-import type { OpenTransaction } from '@trunkline/log';
+import type { OpenTransaction } from '@trunkline/broker-log';
 import type { Partition } from '../partition.js';
 
 /** Kafka's allowance for a coordinator to abort a transaction that has timed out. */

@@ -1,5 +1,5 @@
 import { ApiError, type Clock, type Crc32c } from '@trunkline/kernel';
-import { buildEndTransactionMarker, RecordBatch } from '@trunkline/records';
+import { buildEndTransactionMarker, RecordBatch } from '@trunkline/kafka-records';
 import type { Partition } from '../partition.js';
 import type { ReplicaManager } from '../replica-manager.js';
 import type { TransactionMarker } from './transaction-gate.js';

@@ -1,9 +1,9 @@
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { silentLogger, utf8 } from '@trunkline/kernel';
 import { crc32c } from '@trunkline/platform';
-import { CreateTopics, errorName, Fetch, Produce } from '@trunkline/protocol';
-import { batchesIn, buildBatch } from '@trunkline/records';
-import { ManualClock, startTestCluster, type TestCluster, until } from '@trunkline/testing';
+import { CreateTopics, errorName, Fetch, Produce } from '@trunkline/kafka-protocol';
+import { batchesIn, buildBatch } from '@trunkline/kafka-records';
+import { ManualClock, startTestCluster, type TestCluster, until } from '@trunkline/test-support';
 import { LateTransactions } from './late-transactions.js';
 
 const ABORT = { type: 'ABORT', producerId: 5n, producerEpoch: 0, coordinatorEpoch: 1, transactionVersion: 1 } as const;

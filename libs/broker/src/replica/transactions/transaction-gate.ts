@@ -1,6 +1,6 @@
 import { ApiError, type Epoch } from '@trunkline/kernel';
-import type { AppendInfo, Log, ProducerStatus } from '@trunkline/log';
-import type { EndTransactionMarker, RecordBatch } from '@trunkline/records';
+import type { AppendInfo, Log, ProducerStatus } from '@trunkline/broker-log';
+import type { EndTransactionMarker, RecordBatch } from '@trunkline/kafka-records';
 import type { TransactionalWrite, TransactionVerifier } from './transaction-verifier.js';
 
 /** The limit on producers per partition between the start of a verification and their first append. */

@@ -1,5 +1,5 @@
 import type { Clock, Logger, Network, Random, Security } from '@trunkline/kernel';
-import type { MetadataManager } from '@trunkline/metadata';
+import type { MetadataManager } from '@trunkline/broker-metadata';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import type { PeerNetwork } from '../../peers/peer-network.js';
 import type { BrokerAuthentication, CertificateStats, SecuredListener } from '../../server/authenticator.js';

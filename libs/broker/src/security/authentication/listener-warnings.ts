@@ -1,4 +1,4 @@
-import { canonicalIp } from '@trunkline/metadata';
+import { canonicalIp } from '@trunkline/broker-metadata';
 import type { BrokerConfig } from '../../config/broker-config.js';
 import { parseListenerSetting } from '../../config/listener-setting-names.js';
 import { ListenerSettings } from '../listener-settings.js';

@@ -1,6 +1,11 @@
 import { type Random, type Security, fromBase64, fromUtf8, toBase64, utf8 } from '@trunkline/kernel';
-import { SCRAM_ITERATIONS_MAX, SCRAM_ITERATIONS_MIN, SCRAM_MECHANISMS, type ScramMechanism } from '@trunkline/metadata';
-import { scramKeys, scramMask } from '@trunkline/protocol';
+import {
+  SCRAM_ITERATIONS_MAX,
+  SCRAM_ITERATIONS_MIN,
+  SCRAM_MECHANISMS,
+  type ScramMechanism,
+} from '@trunkline/broker-metadata';
+import { scramKeys, scramMask } from '@trunkline/kafka-protocol';
 import type { ListenerSettings } from '../listener-settings.js';
 import { jaasOptions } from './jaas-options.js';
 import { tokenSource } from './node-token.js';

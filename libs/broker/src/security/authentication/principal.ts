@@ -1,5 +1,5 @@
 import { ApiError, concatBytes } from '@trunkline/kernel';
-import { DefaultPrincipalData, decodeBody, encodeBody } from '@trunkline/protocol';
+import { DefaultPrincipalData, decodeBody, encodeBody } from '@trunkline/kafka-protocol';
 import type { RequestContext } from '../../server/request-context.js';
 
 /** The principal of a client that has not authenticated. */

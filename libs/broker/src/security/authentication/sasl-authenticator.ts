@@ -11,7 +11,7 @@ import {
   decodeRequestHeader,
   encodeResponse,
   errorCode,
-} from '@trunkline/protocol';
+} from '@trunkline/kafka-protocol';
 import type { Authenticator, LoginOutcome } from '../../server/authenticator.js';
 import { apiKeyOf } from '../../server/routing.js';
 import {

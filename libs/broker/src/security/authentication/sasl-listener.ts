@@ -1,5 +1,10 @@
 import { type Random, toBase64 } from '@trunkline/kernel';
-import { type MetadataImage, SCRAM_MECHANISMS, type ScramCredential, type ScramMechanism } from '@trunkline/metadata';
+import {
+  type MetadataImage,
+  SCRAM_MECHANISMS,
+  type ScramCredential,
+  type ScramMechanism,
+} from '@trunkline/broker-metadata';
 import type { BrokerAuthentication } from '../../server/authenticator.js';
 import type { ListenerSettings } from '../listener-settings.js';
 import { SettingErrors } from '../setting-errors.js';

@@ -1,6 +1,6 @@
 import { type Hashes, type Random, utf8 } from '@trunkline/kernel';
-import { SCRAM_ITERATIONS_MIN, type ScramCredential, type ScramMechanism } from '@trunkline/metadata';
-import { scramKeys } from '@trunkline/protocol';
+import { SCRAM_ITERATIONS_MIN, type ScramCredential, type ScramMechanism } from '@trunkline/broker-metadata';
+import { scramKeys } from '@trunkline/kafka-protocol';
 
 /** A user's secret: the password, or the result of PBKDF2 on it. */
 export type ScramSecret =

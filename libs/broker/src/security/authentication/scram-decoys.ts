@@ -6,7 +6,7 @@ import {
   type ScramImage,
   type ScramMechanism,
   scramDecoySecret,
-} from '@trunkline/metadata';
+} from '@trunkline/broker-metadata';
 
 /** What a client learns about a user before it has proved anything. */
 export type ScramChallenge = Pick<ScramCredential, 'salt' | 'iterations'>;

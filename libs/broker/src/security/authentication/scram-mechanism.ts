@@ -1,6 +1,6 @@
 import { type Random, type Security, fromBase64, fromUtf8, printable, toBase64, utf8 } from '@trunkline/kernel';
-import { type ScramCredential, type ScramMechanism } from '@trunkline/metadata';
-import { scramMask } from '@trunkline/protocol';
+import { type ScramCredential, type ScramMechanism } from '@trunkline/broker-metadata';
+import { scramMask } from '@trunkline/kafka-protocol';
 import {
   LoginFailed,
   SMALL_REQUEST_BYTES_MAX,

@@ -11,7 +11,7 @@ import {
   printable,
   systemCode,
 } from '@trunkline/kernel';
-import { SaslAuthenticate, SaslHandshake, errorName } from '@trunkline/protocol';
+import { SaslAuthenticate, SaslHandshake, errorName } from '@trunkline/kafka-protocol';
 import type { PeerAddress, PeerLogin, PeerNetwork, SendLogin } from '../../peers/peer-network.js';
 import type { ClientExchange } from './node-credentials.js';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import type { Clock } from '@trunkline/kernel';
-import { RecordingLogger } from '@trunkline/testing';
+import { RecordingLogger } from '@trunkline/test-support';
 import { CertificateExpiry } from './certificate-expiry.js';
 
 const DAY_MS = 86_400_000;

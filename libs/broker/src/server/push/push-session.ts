@@ -1,5 +1,5 @@
 import { type Clock, type Timer, takeFirst } from '@trunkline/kernel';
-import { PushControl, encodeIdleFrame, encodeSubscriptionEnd } from '@trunkline/protocol';
+import { PushControl, encodeIdleFrame, encodeSubscriptionEnd } from '@trunkline/kafka-protocol';
 import type { ServerLimits } from '../../config/server-limits.js';
 import type { IdleRun, PushControls } from '../request-context.js';
 import { apiKeyOf, type ConnectionInfo, type Outcome, type Routing, type SubscribedRequest } from '../routing.js';

@@ -1,4 +1,4 @@
-import type { DeniedFrame, ResponderState } from '@trunkline/calls';
+import type { DeniedFrame, ResponderState } from '@trunkline/call-router';
 import type { Clock, Timer } from '@trunkline/kernel';
 import { TrunklineError } from '../../core/errors/error.js';
 import { IdleWaiter, waitAtMost } from '../../core/waiting.js';

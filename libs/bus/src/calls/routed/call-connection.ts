@@ -1,4 +1,4 @@
-import type { PeerFrame } from '@trunkline/calls';
+import type { PeerFrame } from '@trunkline/call-router';
 import type { Clock } from '@trunkline/kernel';
 import type { CallLink } from '../../core/engine.js';
 import type { TrunklineError } from '../../core/errors/error.js';

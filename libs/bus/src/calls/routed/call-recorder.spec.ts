@@ -1,5 +1,5 @@
 import { expect, it, jest } from '@jest/globals';
-import { MessageEncoder } from '@trunkline/calls';
+import { MessageEncoder } from '@trunkline/call-router';
 import { silentLogger } from '@trunkline/kernel';
 import { VirtualClock } from '@trunkline/platform';
 import type { BusEngine } from '../../core/engine.js';

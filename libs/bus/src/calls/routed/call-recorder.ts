@@ -1,4 +1,4 @@
-import { type DecodedMessage, decodeMessage } from '@trunkline/calls';
+import { type DecodedMessage, decodeMessage } from '@trunkline/call-router';
 import { EMPTY_BYTES, type Timer, soon, utf8 } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import type { OutgoingMessage } from '../../core/engine.js';

@@ -1,4 +1,4 @@
-import { MessageEncoder, type RouterFrame } from '@trunkline/calls';
+import { MessageEncoder, type RouterFrame } from '@trunkline/call-router';
 import type { BusContext } from '../../core/context.js';
 import { isBroadcastCall } from '../../core/contracts/contract.js';
 import type {

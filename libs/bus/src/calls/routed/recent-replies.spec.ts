@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
-import { BusWorld, CuttableLink } from '@trunkline/testing';
+import { BusWorld, CuttableLink } from '@trunkline/test-support';
 import { json } from '../../core/contracts/codec.js';
 import { call } from '../../core/contracts/contract.js';
 import type { TrunklineError } from '../../core/errors/error.js';

@@ -1,4 +1,4 @@
-import { MessageEncoder } from '@trunkline/calls';
+import { MessageEncoder } from '@trunkline/call-router';
 import { type Clock, Deque, InFlightMap, type Timer, utf8 } from '@trunkline/kernel';
 import type { MessageHeaders } from '../../core/engine.js';
 import { HEADER } from '../../core/messages/headers.js';

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { MessageEncoder, type RequestFrame, decodeMessage } from '@trunkline/calls';
+import { MessageEncoder, type RequestFrame, decodeMessage } from '@trunkline/call-router';
 import { fromUtf8, silentLogger, utf8 } from '@trunkline/kernel';
 import { VirtualClock } from '@trunkline/platform';
 import { CallRecorder } from './call-recorder.js';

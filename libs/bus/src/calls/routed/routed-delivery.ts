@@ -1,4 +1,4 @@
-import type { DecodedMessage } from '@trunkline/calls';
+import type { DecodedMessage } from '@trunkline/call-router';
 import type { Delivery, OutgoingMessage } from '../../core/engine.js';
 import type { CallRecord } from '../../core/options/call-record.js';
 

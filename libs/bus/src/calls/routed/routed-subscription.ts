@@ -4,7 +4,7 @@ import {
   type MessageEncoder,
   type ProbeFrame,
   decodeMessage,
-} from '@trunkline/calls';
+} from '@trunkline/call-router';
 import { sleep } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import type { Deliver, Delivery, Subscription, SubscriptionOptions, SubscriptionStatus } from '../../core/engine.js';

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until, withoutRouters } from '@trunkline/testing';
+import { until, withoutRouters } from '@trunkline/test-support';
 import { Bus } from '../../bus.js';
 import { text } from '../../core/contracts/codec.js';
 import { call } from '../../core/contracts/contract.js';

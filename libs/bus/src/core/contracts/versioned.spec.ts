@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
-import { BusWorld, RecordingLogger } from '@trunkline/testing';
+import { BusWorld, RecordingLogger } from '@trunkline/test-support';
 import { z } from 'zod';
 import { breakingChanges } from '../../operations/async-api/changes.js';
 import { type AsyncApiDocument, asyncApi } from '../../operations/async-api/document.js';

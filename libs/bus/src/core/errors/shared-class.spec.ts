@@ -1,5 +1,5 @@
 import { expect, it, jest } from '@jest/globals';
-import { BusWorld } from '@trunkline/testing';
+import { BusWorld } from '@trunkline/test-support';
 import { json } from '../contracts/codec.js';
 import { call } from '../contracts/contract.js';
 import { Reject, RemoteError, RetryLater, TrunklineError } from './error.js';

@@ -1,4 +1,4 @@
-import type { PurgeableState } from '@trunkline/jobs';
+import type { PurgeableState } from '@trunkline/job-store';
 import { TrunklineError } from '../errors/error.js';
 import type { StoredAdmin, EngineQueue } from '../port/job-store.js';
 

@@ -1,4 +1,4 @@
-import { CARRIED_HEADER, INTERNAL_ID_PREFIX, JOB_HEADER, JOB_LIMITS } from '@trunkline/jobs';
+import { CARRIED_HEADER, INTERNAL_ID_PREFIX, JOB_HEADER, JOB_LIMITS } from '@trunkline/job-store';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { TrunklineError } from '../errors/error.js';
 import { wrongType } from '../options/input-types.js';

@@ -1,7 +1,7 @@
 import { setImmediate as tick } from 'node:timers/promises';
 import { expect, it } from '@jest/globals';
 import { VirtualClock } from '@trunkline/platform';
-import { RecordingLogger } from '@trunkline/testing';
+import { RecordingLogger } from '@trunkline/test-support';
 import type { BusEngine } from '../engine.js';
 import { ShutdownDeadline } from './shutdown-deadline.js';
 

@@ -1,4 +1,4 @@
-import { JOB_HEADER, JOB_LIMITS } from '@trunkline/jobs';
+import { JOB_HEADER, JOB_LIMITS } from '@trunkline/job-store';
 import { bytesEqual, fromUtf8, utf8 } from '@trunkline/kernel';
 import type { MessageHeaders } from '../port/messages.js';
 import { TrunklineError } from '../errors/error.js';

@@ -1,4 +1,4 @@
-import { INTERNAL_ID_PREFIX } from '@trunkline/jobs';
+import { INTERNAL_ID_PREFIX } from '@trunkline/job-store';
 import { type Codec, bindCodec } from '../contracts/codec.js';
 import { TrunklineError } from '../errors/error.js';
 import { wrongType } from './input-types.js';

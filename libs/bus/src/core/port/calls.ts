@@ -1,4 +1,4 @@
-import type { PeerFrame, RouterFrame } from '@trunkline/calls';
+import type { PeerFrame, RouterFrame } from '@trunkline/call-router';
 import type { TrunklineError } from '../errors/error.js';
 import type { Deliver, SubscriptionOptions } from './subscriptions.js';
 

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { MemoryEngine, type MemoryOptions, MemoryStore } from '@trunkline/engine-memory';
-import { BusWorld, RecordingLogger } from '@trunkline/testing';
+import { BusWorld, RecordingLogger } from '@trunkline/test-support';
 import {
   type BusOptions,
   Reject,

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { nodeClock } from '@trunkline/platform';
-import { RecordingLogger } from '@trunkline/testing';
+import { RecordingLogger } from '@trunkline/test-support';
 import type { Delivery } from '../../core/engine.js';
 import { CrashTracker } from './crash-tracker.js';
 import { ExclusiveRun } from './exclusive-run.js';

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { ManualClock } from '@trunkline/testing';
+import { ManualClock } from '@trunkline/test-support';
 import { ExclusiveRun } from './exclusive-run.js';
 
 const NEVER = new Promise<void>(() => {});

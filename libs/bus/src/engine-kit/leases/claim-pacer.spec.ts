@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { ManualClock } from '@trunkline/testing';
+import { ManualClock } from '@trunkline/test-support';
 import { ClaimPacer } from './claim-pacer.js';
 
 const STEP_MS = 0.25;

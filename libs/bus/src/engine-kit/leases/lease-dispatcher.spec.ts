@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { SeededRandom } from '@trunkline/platform';
-import type { ModelLease } from '@trunkline/testing';
+import type { ModelLease } from '@trunkline/test-support';
 import { Cluster, LEASE_MS, NEVER, done } from '../../../test/lease-cluster.js';
 import { RedeliverAfter } from '../../core/errors/engine-errors.js';
 import type { Deliver, Delivery } from '../../core/engine.js';

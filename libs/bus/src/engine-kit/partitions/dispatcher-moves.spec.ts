@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { utf8 } from '@trunkline/kernel';
-import { ManualClock } from '@trunkline/testing';
+import { ManualClock } from '@trunkline/test-support';
 import fc from 'fast-check';
 import type { Delivery } from '../../core/engine.js';
 import { type AssignedPartition, type DispatcherOptions, PartitionDispatcher } from './dispatcher.js';

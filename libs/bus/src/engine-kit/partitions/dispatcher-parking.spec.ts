@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { utf8 } from '@trunkline/kernel';
-import { ManualClock } from '@trunkline/testing';
+import { ManualClock } from '@trunkline/test-support';
 import fc from 'fast-check';
 import { RedeliverAfter } from '../../core/errors/engine-errors.js';
 import type { Delivery, LogGap, OwnedPartition } from '../../core/engine.js';

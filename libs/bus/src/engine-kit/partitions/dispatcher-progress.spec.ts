@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { ManualClock } from '@trunkline/testing';
+import { ManualClock } from '@trunkline/test-support';
 import fc from 'fast-check';
 import { RedeliverAfter } from '../../core/errors/engine-errors.js';
 import type { Delivery } from '../../core/engine.js';

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
-import { BusWorld } from '@trunkline/testing';
+import { BusWorld } from '@trunkline/test-support';
 import type { Bus } from '../../bus.js';
 import { utf8 } from '@trunkline/kernel';
 import { text } from '../../core/contracts/codec.js';

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { BusWorld } from '@trunkline/testing';
+import { BusWorld } from '@trunkline/test-support';
 import { json } from '../../core/contracts/codec.js';
 import { queue } from '../../core/contracts/contract.js';
 

@@ -1,4 +1,4 @@
-import { JOB_HEADER } from '@trunkline/jobs';
+import { JOB_HEADER } from '@trunkline/job-store';
 import { channelFor } from '@trunkline/kernel';
 import type { Codec, JsonSchema } from '../../core/contracts/codec.js';
 import { type Contract, type DeclaredError, isCall } from '../../core/contracts/contract.js';

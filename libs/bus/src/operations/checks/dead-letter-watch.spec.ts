@@ -1,6 +1,6 @@
 import { afterEach, expect, it, jest } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
-import { BusWorld, RecordingLogger } from '@trunkline/testing';
+import { BusWorld, RecordingLogger } from '@trunkline/test-support';
 import { text } from '../../core/contracts/codec.js';
 import { topic } from '../../core/contracts/contract.js';
 import type { EngineAdmin } from '../../core/engine.js';

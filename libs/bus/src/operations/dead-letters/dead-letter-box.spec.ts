@@ -1,7 +1,7 @@
 import { afterEach, expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { utf8 } from '@trunkline/kernel';
-import { BusWorld } from '@trunkline/testing';
+import { BusWorld } from '@trunkline/test-support';
 import { bytes } from '../../core/contracts/codec.js';
 import { queue } from '../../core/contracts/contract.js';
 import { PublishFailed } from '../../core/errors/engine-errors.js';

@@ -1,4 +1,4 @@
-import type { JobScope } from '@trunkline/jobs';
+import type { JobScope } from '@trunkline/job-store';
 import { TrunklineError } from '../../core/errors/error.js';
 import type { FailedJobActions } from '../../queues/tracked/failure-records.js';
 import type { GroupFailures } from './group-failures.js';

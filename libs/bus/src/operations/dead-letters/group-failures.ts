@@ -1,4 +1,4 @@
-import { FINISHED_STATES } from '@trunkline/jobs';
+import { FINISHED_STATES } from '@trunkline/job-store';
 import { channelFor, queueOfWorkers } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import { isTracked } from '../../core/contracts/contract.js';

@@ -1,4 +1,4 @@
-import type { JobScope, JobState } from '@trunkline/jobs';
+import type { JobScope, JobState } from '@trunkline/job-store';
 import type { OutgoingMessage } from '../../core/engine.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import type { IndexedLetter } from './letter-index.js';

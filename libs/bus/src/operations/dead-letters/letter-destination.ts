@@ -1,4 +1,4 @@
-import { INTERNAL_ID_PREFIX } from '@trunkline/jobs';
+import { INTERNAL_ID_PREFIX } from '@trunkline/job-store';
 import { baseOf, channelFor, hasRole, utf8 } from '@trunkline/kernel';
 import type { OutgoingMessage } from '../../core/engine.js';
 import { HEADER } from '../../core/messages/headers.js';

@@ -1,4 +1,4 @@
-import type { JobScope } from '@trunkline/jobs';
+import type { JobScope } from '@trunkline/job-store';
 import { channelFor } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import type { OutgoingMessage } from '../../core/engine.js';

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { utf8 } from '@trunkline/kernel';
-import { BusWorld } from '@trunkline/testing';
+import { BusWorld } from '@trunkline/test-support';
 import { json } from '../../core/contracts/codec.js';
 import { queue, topic } from '../../core/contracts/contract.js';
 import { Reject, TrunklineError } from '../../core/errors/error.js';

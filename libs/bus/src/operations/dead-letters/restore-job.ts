@@ -1,4 +1,4 @@
-import { JOB_HEADER } from '@trunkline/jobs';
+import { JOB_HEADER } from '@trunkline/job-store';
 import type { OutgoingMessage } from '../../core/engine.js';
 import { headerText } from '../../core/messages/message.js';
 import { readHistory } from '../../engine-kit/read-history.js';

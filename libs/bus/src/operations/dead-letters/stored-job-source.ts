@@ -1,4 +1,4 @@
-import { JOB_HEADER, JOB_LIMITS, type JobAdmission, type JobScope } from '@trunkline/jobs';
+import { JOB_HEADER, JOB_LIMITS, type JobAdmission, type JobScope } from '@trunkline/job-store';
 import type { OutgoingMessage } from '../../core/engine.js';
 import { HEADER } from '../../core/messages/headers.js';
 import { adminOf } from '../../core/jobs/job-admin.js';

@@ -1,6 +1,6 @@
 import { describe, expect, it, jest } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
-import { BusWorld } from '@trunkline/testing';
+import { BusWorld } from '@trunkline/test-support';
 import { text } from '../../core/contracts/codec.js';
 import { queue } from '../../core/contracts/contract.js';
 import type { Message } from '../../core/messages/message.js';

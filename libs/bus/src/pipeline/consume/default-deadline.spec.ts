@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { sleep } from '@trunkline/kernel';
-import { BusWorld } from '@trunkline/testing';
+import { BusWorld } from '@trunkline/test-support';
 import { json } from '../../core/contracts/codec.js';
 import { queue, topic } from '../../core/contracts/contract.js';
 import type { Message } from '../../core/messages/message.js';

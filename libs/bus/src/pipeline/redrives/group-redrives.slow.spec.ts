@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { fromUtf8, sleep, utf8 } from '@trunkline/kernel';
-import { BusWorld } from '@trunkline/testing';
+import { BusWorld } from '@trunkline/test-support';
 import type { Bus } from '../../bus.js';
 import type { BusOptions } from '../../core/options/bus-options.js';
 import { json } from '../../core/contracts/codec.js';

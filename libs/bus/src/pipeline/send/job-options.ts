@@ -1,4 +1,4 @@
-import { JOB_HEADER } from '@trunkline/jobs';
+import { JOB_HEADER } from '@trunkline/job-store';
 import { type Clock, channelFor, utf8 } from '@trunkline/kernel';
 import { type Queue, isTracked } from '../../core/contracts/contract.js';
 import type { BusEngine, Dedupe, OutgoingMessage } from '../../core/engine.js';

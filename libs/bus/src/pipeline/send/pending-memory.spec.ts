@@ -3,7 +3,7 @@ import { runInNewContext } from 'node:vm';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import type { Bus, BusOptions } from '@trunkline/bus';
 import { MemoryEngine } from '@trunkline/engine-memory';
-import { BusWorld } from '@trunkline/testing';
+import { BusWorld } from '@trunkline/test-support';
 import { json, text } from '../../core/contracts/codec.js';
 import { call, queue, topic } from '../../core/contracts/contract.js';
 import type { TrunklineError } from '../../core/errors/error.js';

@@ -1,7 +1,7 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { BusWorld } from '@trunkline/testing';
+import { BusWorld } from '@trunkline/test-support';
 import { bytes, json, text } from '../../core/contracts/codec.js';
 import { call, queue, topic } from '../../core/contracts/contract.js';
 import type { SendInterceptor } from '../../core/interceptor.js';

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { BusWorld } from '@trunkline/testing';
+import { BusWorld } from '@trunkline/test-support';
 import { z } from 'zod';
 import type { Bus } from '../../bus.js';
 import type { BusOptions } from '../../core/options/bus-options.js';

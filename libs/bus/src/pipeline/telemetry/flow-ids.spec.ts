@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
-import { BusWorld } from '@trunkline/testing';
+import { BusWorld } from '@trunkline/test-support';
 import { type BusOptions, type Message, Reject, bytes, call, every, json, queue, topic } from '../../index.js';
 
 const First = topic('first', json<number>(), { partitions: 1 });

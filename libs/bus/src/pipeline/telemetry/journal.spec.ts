@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { fromUtf8 } from '@trunkline/kernel';
-import { BusWorld, RecordingLogger, TelemetryRecorder } from '@trunkline/testing';
+import { BusWorld, RecordingLogger, TelemetryRecorder } from '@trunkline/test-support';
 import type { JournalEntry } from '../../engine.js';
 import { type BusOptions, call, fixed, json, queue, topic } from '../../index.js';
 

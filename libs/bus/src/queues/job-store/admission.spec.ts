@@ -1,7 +1,7 @@
 import { afterEach, expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
-import type { JobAdmission } from '@trunkline/jobs';
-import { BusWorld } from '@trunkline/testing';
+import type { JobAdmission } from '@trunkline/job-store';
+import { BusWorld } from '@trunkline/test-support';
 import { text } from '../../core/contracts/codec.js';
 import { queue } from '../../core/contracts/contract.js';
 import type { OutgoingMessage } from '../../core/engine.js';

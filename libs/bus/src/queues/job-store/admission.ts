@@ -1,4 +1,4 @@
-import { type JobAdmission, JOB_HEADER } from '@trunkline/jobs';
+import { type JobAdmission, JOB_HEADER } from '@trunkline/job-store';
 import { utf8 } from '@trunkline/kernel';
 import type { OutgoingMessage } from '../../core/engine.js';
 import { TrunklineError } from '../../core/errors/error.js';

@@ -1,4 +1,4 @@
-import { JOB_HEADER } from '@trunkline/jobs';
+import { JOB_HEADER } from '@trunkline/job-store';
 import { utf8 } from '@trunkline/kernel';
 import type { BusEngine, OutgoingMessage } from '../../core/engine.js';
 import { TrunklineError } from '../../core/errors/error.js';

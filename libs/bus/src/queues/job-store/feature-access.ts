@@ -1,4 +1,4 @@
-import { JOB_LIMITS, type NameQuery } from '@trunkline/jobs';
+import { JOB_LIMITS, type NameQuery } from '@trunkline/job-store';
 import { TrunklineError } from '../../core/errors/error.js';
 import { wrongType } from '../../core/options/input-types.js';
 import { survivesHeader } from '../../core/jobs/job-names.js';

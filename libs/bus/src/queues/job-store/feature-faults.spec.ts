@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { sleep } from '@trunkline/kernel';
-import { BusWorld } from '@trunkline/testing';
+import { BusWorld } from '@trunkline/test-support';
 import { type Faults, createRemoteBus, patched, unavailable } from '../../../test/remote-bus.js';
 import { json } from '../../core/contracts/codec.js';
 import { queue } from '../../core/contracts/contract.js';

@@ -1,4 +1,4 @@
-import { JOB_HEADER, type JobSettlement, SEAL_PREFIX, carriedSettings } from '@trunkline/jobs';
+import { JOB_HEADER, type JobSettlement, SEAL_PREFIX, carriedSettings } from '@trunkline/job-store';
 import { utf8 } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import { isTracked } from '../../core/contracts/contract.js';

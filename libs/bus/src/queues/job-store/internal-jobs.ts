@@ -1,4 +1,4 @@
-import { INTERNAL_ID_PREFIX, type JobSettlement } from '@trunkline/jobs';
+import { INTERNAL_ID_PREFIX, type JobSettlement } from '@trunkline/job-store';
 import { type Clock, type Timer, backoffDelayMs, sleep, soon } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import type { ClaimedJob, JobWorker, LeaseReference } from '../../core/port/job-store.js';

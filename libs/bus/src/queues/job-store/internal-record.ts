@@ -1,4 +1,4 @@
-import { CARRIED_HEADER, INTERNAL_ID_PREFIX, JOB_HEADER, carriedHeaders, carriedSettings } from '@trunkline/jobs';
+import { CARRIED_HEADER, INTERNAL_ID_PREFIX, JOB_HEADER, carriedHeaders, carriedSettings } from '@trunkline/job-store';
 import { utf8 } from '@trunkline/kernel';
 import type { Dedupe, OutgoingMessage } from '../../core/engine.js';
 import { TrunklineError } from '../../core/errors/error.js';

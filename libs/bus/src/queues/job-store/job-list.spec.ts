@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { JobMachine } from '@trunkline/jobs';
+import { JobMachine } from '@trunkline/job-store';
 import { utf8 } from '@trunkline/kernel';
 import { listJobsFrom } from './job-list.js';
 

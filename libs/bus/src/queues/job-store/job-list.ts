@@ -1,4 +1,4 @@
-import { JOB_LIMITS, JOB_STATES, type JobState, type MultiStateQuery, statesOf } from '@trunkline/jobs';
+import { JOB_LIMITS, JOB_STATES, type JobState, type MultiStateQuery, statesOf } from '@trunkline/job-store';
 import type { DecoderSettings } from '../../core/contracts/decoding.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import { adminOf } from '../../core/jobs/job-admin.js';

@@ -1,4 +1,4 @@
-import { JOB_HEADER, JOB_LIMITS } from '@trunkline/jobs';
+import { JOB_HEADER, JOB_LIMITS } from '@trunkline/job-store';
 import { channelFor, utf8 } from '@trunkline/kernel';
 import { isTracked, needsOnePartition } from '../../core/contracts/contract.js';
 import { asOrdinaryJob } from '../../core/jobs/job-names.js';

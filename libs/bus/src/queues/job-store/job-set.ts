@@ -1,4 +1,4 @@
-import { JOB_HEADER, JOB_STATES, type JobState, SEAL_PREFIX } from '@trunkline/jobs';
+import { JOB_HEADER, JOB_STATES, type JobState, SEAL_PREFIX } from '@trunkline/job-store';
 import type { BusContext } from '../../core/context.js';
 import type { BusEngine } from '../../core/engine.js';
 import { TrunklineError } from '../../core/errors/error.js';

@@ -1,4 +1,4 @@
-import { JOB_LIMITS } from '@trunkline/jobs';
+import { JOB_LIMITS } from '@trunkline/job-store';
 import type { DeliverySource } from '../../pipeline/consume/delivery-source.js';
 import type { BusContext } from '../../core/context.js';
 import { isTracked } from '../../core/contracts/contract.js';

@@ -1,4 +1,4 @@
-import { JOB_LIMITS, type JobState } from '@trunkline/jobs';
+import { JOB_LIMITS, type JobState } from '@trunkline/job-store';
 import { baseOf, channelFor, hasRole } from '@trunkline/kernel';
 import type { StoredJob, EngineQueue, QueueStats } from '../../core/port/job-store.js';
 import { OTHERS_FROM } from '../../engine-kit/job-positions.js';

@@ -1,4 +1,4 @@
-import { AWAITED_OFFSET, FINISHED_STATES, type JobChange, type JobSighting, JOB_LIMITS } from '@trunkline/jobs';
+import { AWAITED_OFFSET, FINISHED_STATES, type JobChange, type JobSighting, JOB_LIMITS } from '@trunkline/job-store';
 import { decodePayload } from '../../core/contracts/decoding.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import { adminOf } from '../../core/jobs/job-admin.js';

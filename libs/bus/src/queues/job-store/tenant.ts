@@ -1,4 +1,4 @@
-import { JOB_LIMITS, type TenantChange, type TenantInfo } from '@trunkline/jobs';
+import { JOB_LIMITS, type TenantChange, type TenantInfo } from '@trunkline/job-store';
 import { TrunklineError } from '../../core/errors/error.js';
 import { limitProblem } from '../../core/options/group-limits.js';
 import { typeName, wrongType } from '../../core/options/input-types.js';

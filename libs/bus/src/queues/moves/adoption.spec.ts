@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { MemoryEngine, MemoryStore } from '@trunkline/engine-memory';
-import { JOB_HEADER } from '@trunkline/jobs';
+import { JOB_HEADER } from '@trunkline/job-store';
 import { utf8 } from '@trunkline/kernel';
 import { VirtualClock, nodeRandom } from '@trunkline/platform';
 import { Bus, type JobEvent, Reject, fixed, json, queue } from '../../index.js';

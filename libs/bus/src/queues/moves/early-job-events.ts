@@ -1,4 +1,4 @@
-import { FINISHED_STATES, type JobSighting } from '@trunkline/jobs';
+import { FINISHED_STATES, type JobSighting } from '@trunkline/job-store';
 import { sleep } from '@trunkline/kernel';
 import { decodePayload } from '../../core/contracts/decoding.js';
 import { type WatchedJob, jobEvents } from '../job-store/watches/job-events.js';

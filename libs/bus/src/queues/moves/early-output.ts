@@ -1,4 +1,4 @@
-import { JOB_LIMITS } from '@trunkline/jobs';
+import { JOB_LIMITS } from '@trunkline/job-store';
 import { channelFor, fromUtf8, utf8 } from '@trunkline/kernel';
 import type { Channels } from '../../core/channels.js';
 import type { BusContext } from '../../core/context.js';

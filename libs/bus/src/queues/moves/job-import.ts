@@ -1,4 +1,4 @@
-import { JOB_HEADER, type JobHistory, jobHistoryHeader } from '@trunkline/jobs';
+import { JOB_HEADER, type JobHistory, jobHistoryHeader } from '@trunkline/job-store';
 import { EMPTY_BYTES, channelFor, sleep, utf8 } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import { isTracked } from '../../core/contracts/contract.js';

@@ -1,4 +1,4 @@
-import { JOB_LIMITS } from '@trunkline/jobs';
+import { JOB_LIMITS } from '@trunkline/job-store';
 import { channelFor, workersGroup } from '@trunkline/kernel';
 import { deadLetterSpec } from '../../core/dead-letter-channels.js';
 import { channelsOf } from '../../core/channels.js';

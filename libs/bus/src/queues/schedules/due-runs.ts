@@ -1,4 +1,4 @@
-import { JOB_LIMITS, type JobState } from '@trunkline/jobs';
+import { JOB_LIMITS, type JobState } from '@trunkline/job-store';
 import { channelFor, workersGroup } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import type { EngineQueue } from '../../core/port/job-store.js';

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { BusWorld } from '@trunkline/testing';
+import { BusWorld } from '@trunkline/test-support';
 import { Reject } from '../../core/errors/error.js';
 import { every } from './recurrence.js';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
-import { BusWorld, RecordingLogger } from '@trunkline/testing';
+import { BusWorld, RecordingLogger } from '@trunkline/test-support';
 import { json } from '../../core/contracts/codec.js';
 import { queue } from '../../core/contracts/contract.js';
 import type { Interceptor, SendInterceptor } from '../../core/interceptor.js';

@@ -1,4 +1,4 @@
-import { JOB_LIMITS, type OutputAdmission } from '@trunkline/jobs';
+import { JOB_LIMITS, type OutputAdmission } from '@trunkline/job-store';
 import { type Clock, sleep, utf8 } from '@trunkline/kernel';
 import { isTracked } from '../../core/contracts/contract.js';
 import { UNDEFINED_PAYLOAD, encodePayload } from '../../pipeline/send/payload-encoder.js';

@@ -1,4 +1,4 @@
-import type { JobScope } from '@trunkline/jobs';
+import type { JobScope } from '@trunkline/job-store';
 import type { Delivery } from '../../core/engine.js';
 import type { Correction } from './job-correction.js';
 

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { silentLogger } from '@trunkline/kernel';
-import { BusWorld } from '@trunkline/testing';
+import { BusWorld } from '@trunkline/test-support';
 import { json, text } from '../../core/contracts/codec.js';
 import { queue } from '../../core/contracts/contract.js';
 import { allKinds } from '../../core/contracts/job-kinds.js';

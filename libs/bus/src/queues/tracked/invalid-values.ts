@@ -1,4 +1,4 @@
-import { JOB_LIMITS } from '@trunkline/jobs';
+import { JOB_LIMITS } from '@trunkline/job-store';
 import type { Logger } from '@trunkline/kernel';
 import type { Contract } from '../../core/contracts/contract-types.js';
 import { inheritsResult, labelOf } from '../../core/contracts/job-kinds.js';

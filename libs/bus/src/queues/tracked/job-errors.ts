@@ -1,4 +1,4 @@
-import { JOB_LIMITS } from '@trunkline/jobs';
+import { JOB_LIMITS } from '@trunkline/job-store';
 import { Reject, RetryLater, TrunklineError } from '../../core/errors/error.js';
 import { errorMessage } from '../../core/errors/thrown-value.js';
 import type { JobError } from './job-types.js';

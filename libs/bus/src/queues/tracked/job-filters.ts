@@ -6,7 +6,7 @@ import {
   type JobState,
   PURGEABLE_STATES,
   type PurgeableState,
-} from '@trunkline/jobs';
+} from '@trunkline/job-store';
 import { booleanOption } from '../../core/context.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import { typeName, wrongType } from '../../core/options/input-types.js';

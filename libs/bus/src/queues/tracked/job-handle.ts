@@ -1,4 +1,4 @@
-import type { JobChange } from '@trunkline/jobs';
+import type { JobChange } from '@trunkline/job-store';
 import type { Clock } from '@trunkline/kernel';
 import { booleanOption } from '../../core/context.js';
 import { checkedTimeout } from '../../core/contracts/contract.js';

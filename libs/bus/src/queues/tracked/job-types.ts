@@ -1,12 +1,12 @@
 import type { Received } from '../../core/contracts/received.js';
-import type { JobError, JobState, PurgeableState } from '@trunkline/jobs';
+import type { JobError, JobState, PurgeableState } from '@trunkline/job-store';
 import type { Queue, TrackedQueue } from '../../core/contracts/contract.js';
 import type { JobKind } from '../../core/contracts/job-kinds.js';
 import type { Message } from '../../core/messages/message.js';
 import type { JobSetStatus, NamePage, NamePageOptions, TenantStatus } from '../feature-types.js';
 import type { JobEvent, JobProgress, JobWatchOptions, QueueEvent, WatchOptions } from './watch-types.js';
 
-export { JOB_STATES, type JobError, type JobState } from '@trunkline/jobs';
+export { JOB_STATES, type JobError, type JobState } from '@trunkline/job-store';
 
 /** Any tracked queue, with unknown payload and result types. */
 export type AnyTrackedQueue = TrackedQueue<unknown, never, unknown, never>;

@@ -1,4 +1,4 @@
-import type { JobError, JobState } from '@trunkline/jobs';
+import type { JobError, JobState } from '@trunkline/job-store';
 
 /** A number, a string, or an object or array. At most 1,024 characters as JSON. */
 export type JobProgress = number | string | object;

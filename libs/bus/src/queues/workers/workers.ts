@@ -1,4 +1,4 @@
-import { JOB_LIMITS } from '@trunkline/jobs';
+import { JOB_LIMITS } from '@trunkline/job-store';
 import type { HandlerConsumer } from '../../pipeline/consume/handler-consumer.js';
 import type { Handle, Handler } from '../../pipeline/consume/delivery/intercepted-handler.js';
 import { handlerCodecs } from '../../core/contracts/contract-codecs.js';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { MemoryEngine, MemoryStore } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { Bus } from '../../bus.js';
 import { json, text } from '../../core/contracts/codec.js';
 import { call, queue, topic } from '../../core/contracts/contract.js';

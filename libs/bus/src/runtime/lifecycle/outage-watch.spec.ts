@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
-import { BusWorld, RecordingLogger } from '@trunkline/testing';
+import { BusWorld, RecordingLogger } from '@trunkline/test-support';
 import { ShutdownDeadline } from '../../core/lifetime/shutdown-deadline.js';
 import { watchForOutage } from './outage-watch.js';
 

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
-import { BusWorld } from '@trunkline/testing';
+import { BusWorld } from '@trunkline/test-support';
 import { json } from '../../core/contracts/codec.js';
 import { topic } from '../../core/contracts/contract.js';
 import { type ErrorCode, TrunklineError } from '../../core/errors/error.js';

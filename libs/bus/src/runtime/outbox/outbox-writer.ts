@@ -1,4 +1,4 @@
-import { JOB_HEADER } from '@trunkline/jobs';
+import { JOB_HEADER } from '@trunkline/job-store';
 import type { Channels } from '../../core/channels.js';
 import type { BusContext } from '../../core/context.js';
 import { type Contract, isTracked } from '../../core/contracts/contract.js';

@@ -1,5 +1,5 @@
 import type { OutgoingMessage } from '@trunkline/bus/engine';
-import type { Cluster } from '@trunkline/client';
+import type { Cluster } from '@trunkline/kafka-client';
 import { type Timer, asError } from '@trunkline/kernel';
 import type { JobState } from '../job-state.js';
 import { type ShareJob, copyOf } from './share-job.js';

@@ -1,5 +1,5 @@
 import { type SubscriptionOptions, TrunklineError } from '@trunkline/bus/engine';
-import { type Admin, type Cluster, KafkaError, type TopicPartition, offsetsFor } from '@trunkline/client';
+import { type Admin, type Cluster, KafkaError, type TopicPartition, offsetsFor } from '@trunkline/kafka-client';
 import { READY_TIMEOUT_MS } from '../../readiness.js';
 import { hasShareGroups } from '../group-type.js';
 

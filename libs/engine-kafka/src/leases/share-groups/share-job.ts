@@ -1,5 +1,5 @@
 import type { Lease, OutgoingMessage } from '@trunkline/bus/engine';
-import type { ShareRecord } from '@trunkline/client';
+import type { ShareRecord } from '@trunkline/kafka-client';
 import { type JobState, decodeJobState, encodeJobState, withJobState } from '../job-state.js';
 
 /** Marks a copy of a job, and holds its {@link JobState}. Handlers do not see it. */

@@ -7,7 +7,7 @@ import {
   ShareConsumer,
   type ShareRecord,
   nameOfPartition,
-} from '@trunkline/client';
+} from '@trunkline/kafka-client';
 import { sleep } from '@trunkline/kernel';
 import { asTrunklineError } from '../../errors.js';
 import type { KafkaSettings } from '../../options.js';

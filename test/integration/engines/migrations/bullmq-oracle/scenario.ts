@@ -1,5 +1,5 @@
 // It imports only types from the two systems, so that `npm test` can list the scenarios without BullMQ.
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import type { BullMqSide, TrunklineSide } from './sides.js';
 
 type Observed = Record<string, unknown>;

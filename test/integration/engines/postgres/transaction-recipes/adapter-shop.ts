@@ -1,5 +1,5 @@
 import { afterEach, beforeEach } from '@jest/globals';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { Bus, type BusOptions, json, nodeClock, nodeRandom, queue, topic } from 'trunkline/bus';
 import { memory } from 'trunkline/memory';
 import type { PostgresOutboxConfig, PostgresOutboxOptions, Sql } from 'trunkline/postgres';

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { busInternals } from '@trunkline/bus/internal';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import type { Message } from 'trunkline/bus';
 import { PostgresInbox, type Sql } from 'trunkline/postgres';
 import { Echo, KEY, Noted, type Shop } from './adapter-shop.js';

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, beforeEach } from '@jest/globals';
-import { type PostgresServer, startPostgres } from '@trunkline/testing';
+import { type PostgresServer, startPostgres } from '@trunkline/test-support';
 import pg from 'pg';
 import { postgresOutbox } from 'trunkline/postgres';
 import { startPgBouncer } from './pgbouncer.js';

@@ -1,4 +1,4 @@
-import { describeUnless, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, whyLeftOut } from '@trunkline/test-support';
 import { whyNoProgram } from '../../../../examples/other-brokers.js';
 import { type Recipe, useDatabase } from './database.js';
 import { testKills } from './kills.js';

@@ -1,7 +1,7 @@
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { expect, it } from '@jest/globals';
-import { startRedis, until } from '@trunkline/testing';
+import { startRedis, until } from '@trunkline/test-support';
 import { EmbeddedBroker } from 'trunkline/embedded';
 import type { Database, Recipe } from './database.js';
 

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type PostgresServer, freePort } from '@trunkline/testing';
+import { type PostgresServer, freePort } from '@trunkline/test-support';
 import { startProgram } from '../../../../examples/other-brokers.js';
 
 /** PgBouncer in transaction mode. It rotates and resets its connections, so any reliance on a session fails. */

@@ -1,5 +1,5 @@
 import { afterEach, expect, it } from '@jest/globals';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { type TestBus, createTestBus } from 'trunkline/testing';
 import type { Database, Recipe } from './database.js';
 import { Echo, Noted, Take, startShop } from './shop.js';

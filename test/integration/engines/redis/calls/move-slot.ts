@@ -1,5 +1,5 @@
 import { expect } from '@jest/globals';
-import type { RedisServer } from '@trunkline/testing';
+import type { RedisServer } from '@trunkline/test-support';
 
 /** Moves the slot of a key from its owner to another of a cluster's three masters. */
 export function moveSlot(key: string, owner: RedisServer, masters: readonly RedisServer[]): void {

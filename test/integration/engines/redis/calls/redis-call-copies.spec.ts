@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { call, json } from '@trunkline/bus';
 import { utf8 } from '@trunkline/kernel';
-import { type RedisServer, describeUnless, until, whyLeftOut } from '@trunkline/testing';
+import { type RedisServer, describeUnless, until, whyLeftOut } from '@trunkline/test-support';
 import { RedisFixture, publish } from '../../redis-fixture.js';
 
 const MIB = 1024 * 1024;

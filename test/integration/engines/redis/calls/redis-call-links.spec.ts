@@ -1,8 +1,8 @@
 import { expect, it, jest } from '@jest/globals';
-import type { PeerFrame, RouterFrame } from '@trunkline/calls';
+import type { PeerFrame, RouterFrame } from '@trunkline/call-router';
 import type { RedisOptions } from '@trunkline/engine-redis';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
-import { type RedisServer, describeUnless, startRedisCluster, until, whyLeftOut } from '@trunkline/testing';
+import { type RedisServer, describeUnless, startRedisCluster, until, whyLeftOut } from '@trunkline/test-support';
 import { Redis } from 'ioredis';
 import { batchOf } from '../../../../../libs/engine-redis/src/calls/batch.js';
 import { RouterClient } from '../../../../../libs/engine-redis/src/calls/router-client.js';

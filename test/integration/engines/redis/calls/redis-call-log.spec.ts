@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, expect, it, jest } from '@jest/globals';
 import { call, text } from '@trunkline/bus';
-import { type RedisServer, describeUnless, until, whyLeftOut } from '@trunkline/testing';
+import { type RedisServer, describeUnless, until, whyLeftOut } from '@trunkline/test-support';
 import { ROUTER } from '../../../../../libs/engine-redis/src/calls/scripts.js';
 import { script } from '../../../../../libs/engine-redis/src/script.js';
 import { RedisFixture, numbered } from '../../redis-fixture.js';

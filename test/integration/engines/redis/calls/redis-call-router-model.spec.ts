@@ -6,12 +6,12 @@ import {
   type PeerFrame,
   QueueBudget,
   type RouterFrame,
-} from '@trunkline/calls';
+} from '@trunkline/call-router';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { SeededRandom } from '@trunkline/platform';
-import { type RedisServer, describeUnless, startRedis, whyLeftOut } from '@trunkline/testing';
+import { type RedisServer, describeUnless, startRedis, whyLeftOut } from '@trunkline/test-support';
 import { Redis } from 'ioredis';
-import { RequestQueue } from '../../../../../libs/calls/src/request-queue.js';
+import { RequestQueue } from '../../../../../libs/call-router/src/request-queue.js';
 import { OWN_MESSAGE_BYTES, batchOf } from '../../../../../libs/engine-redis/src/calls/batch.js';
 import {
   INLINE_BYTES_MAX,

@@ -1,7 +1,7 @@
 import { afterEach, expect, it, jest } from '@jest/globals';
 import { call, json } from '@trunkline/bus';
 import type { RedisOptions } from '@trunkline/engine-redis';
-import { describeUnless, startRedisCluster, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, startRedisCluster, until, whyLeftOut } from '@trunkline/test-support';
 import { RouterClient } from '../../../../../libs/engine-redis/src/calls/router-client.js';
 import { RedisFixture, numbered } from '../../redis-fixture.js';
 

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { call, text } from '@trunkline/bus';
-import { describeUnless, freePort, startRedisCluster, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, freePort, startRedisCluster, until, whyLeftOut } from '@trunkline/test-support';
 import { REDIS_FRAMING } from '../../../../conformance/lifecycle/framing.js';
 import { RequestProxy } from '../../../../conformance/lifecycle/request-proxy.js';
 import { RedisFixture } from '../../redis-fixture.js';

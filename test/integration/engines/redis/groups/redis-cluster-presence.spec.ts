@@ -1,7 +1,7 @@
 import { setTimeout as yieldFor } from 'node:timers/promises';
 import { expect, it } from '@jest/globals';
 import { queue, text, topic } from '@trunkline/bus';
-import { describeUnless, freePort, startProcess, startRedisCluster, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, freePort, startProcess, startRedisCluster, until, whyLeftOut } from '@trunkline/test-support';
 import { Connection } from '../../../../../libs/engine-redis/src/connection/connection.js';
 import { withoutSubscriber } from '../../../../../libs/engine-redis/src/connection/subscribers.js';
 import { redisSettings } from '../../../../../libs/engine-redis/src/options.js';

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { describeUnless, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, until, whyLeftOut } from '@trunkline/test-support';
 import { RedisFixture, collect, publish } from '../../redis-fixture.js';
 
 const LOG = 'tl:{orders/0}:log';

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { queue, text } from '@trunkline/bus';
-import { describeUnless, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, until, whyLeftOut } from '@trunkline/test-support';
 import { RedisFixture } from '../../redis-fixture.js';
 
 describeUnless(whyLeftOut('redis-server'), 'a worker on Redis whose event loop is blocked', () => {

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { type RedisServer, describeUnless, startProcess, until, whyLeftOut } from '@trunkline/testing';
+import { type RedisServer, describeUnless, startProcess, until, whyLeftOut } from '@trunkline/test-support';
 import { RedisFixture, collect, publish } from '../../redis-fixture.js';
 
 const GROUP = { kind: 'group', group: 'g' } as const;

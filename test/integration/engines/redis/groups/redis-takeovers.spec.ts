@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { expect, it } from '@jest/globals';
 import { RetryLater, text, topic } from '@trunkline/bus';
-import { describeUnless, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, until, whyLeftOut } from '@trunkline/test-support';
 import { RedisFixture, crashOwner } from '../../redis-fixture.js';
 
 const Orders = topic('orders', text(), { partitions: 1 });

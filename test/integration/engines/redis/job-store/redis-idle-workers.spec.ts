@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { queue, text } from '@trunkline/bus';
 import type { Clock } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
-import { type RedisServer, describeUnless, until, whyLeftOut } from '@trunkline/testing';
+import { type RedisServer, describeUnless, until, whyLeftOut } from '@trunkline/test-support';
 import { numbered } from '../../redis-fixture.js';
 import { CHANNEL, NOW, claim, fixture, job, keyOf, openQueue, valuesOf } from './redis-job-store-fixture.js';
 

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { describeUnless, startRedis, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, startRedis, whyLeftOut } from '@trunkline/test-support';
 import { RecordedJobs, summarizeJobs } from '../../../../e2e/cluster/jobs.js';
 import { sleep } from '../../../../e2e/cluster/nemesis.js';
 import { seededRandom } from '../../../../e2e/cluster/random.js';

@@ -1,5 +1,5 @@
 import type { JobWorker, LeaseReference, StoredJob, EngineQueue } from '@trunkline/bus/engine';
-import type { JobMachine, JobRetention, JobSighting, MachineJob, Now } from '@trunkline/jobs';
+import type { JobMachine, JobRetention, JobSighting, MachineJob, Now } from '@trunkline/job-store';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 
 // The operations of redis-job-store-model.spec.ts that use lua/features.

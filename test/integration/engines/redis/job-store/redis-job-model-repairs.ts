@@ -1,5 +1,5 @@
 import type { OutgoingMessage } from '@trunkline/bus/engine';
-import { JOB_HEADER, JOB_STATES, type JobRetention, type JobState, jobOptionsOf } from '@trunkline/jobs';
+import { JOB_HEADER, JOB_STATES, type JobRetention, type JobState, jobOptionsOf } from '@trunkline/job-store';
 import { utf8 } from '@trunkline/kernel';
 import { type Context, type Operations, SETS, TENANTS } from './redis-job-model-features.js';
 

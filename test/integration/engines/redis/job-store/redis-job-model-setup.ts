@@ -1,4 +1,4 @@
-import type { RedisServer } from '@trunkline/testing';
+import type { RedisServer } from '@trunkline/test-support';
 
 /** SEEDS sets the number of runs, and SEED the first one. */
 export function seedsToRun(defaultCount: number) {

@@ -1,9 +1,9 @@
 import { expect, it } from '@jest/globals';
 import type { ClaimedJob } from '@trunkline/bus/engine';
-import { JobMachine, jobOptionsOf } from '@trunkline/jobs';
+import { JobMachine, jobOptionsOf } from '@trunkline/job-store';
 import { fromUtf8 } from '@trunkline/kernel';
 import { SeededRandom } from '@trunkline/platform';
-import { describeUnless, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, whyLeftOut } from '@trunkline/test-support';
 import { NOW, complete, fixture, job, openQueue } from './redis-job-store-fixture.js';
 
 const TENANTS = 120;

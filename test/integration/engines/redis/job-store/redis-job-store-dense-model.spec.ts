@@ -1,9 +1,9 @@
 import { expect, it } from '@jest/globals';
 import type { StoredJob } from '@trunkline/bus/engine';
-import { INTERNAL_ID_PREFIX, JobMachine, type MachineJob, jobOptionsOf } from '@trunkline/jobs';
+import { INTERNAL_ID_PREFIX, JobMachine, type MachineJob, jobOptionsOf } from '@trunkline/job-store';
 import { utf8 } from '@trunkline/kernel';
 import { SeededRandom } from '@trunkline/platform';
-import { describeUnless, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, whyLeftOut } from '@trunkline/test-support';
 import { ignoreOutages, seedsToRun } from './redis-job-model-setup.js';
 import { CHANNEL, NOW, fixture, job, openQueue } from './redis-job-store-fixture.js';
 

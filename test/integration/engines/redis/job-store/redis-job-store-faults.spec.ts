@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import type { Deliver } from '@trunkline/bus/engine';
 import type { RedisOptions } from '@trunkline/engine-redis';
 import { fromUtf8 } from '@trunkline/kernel';
-import { type RedisServer, describeUnless, startValkey, until, whyLeftOut } from '@trunkline/testing';
+import { type RedisServer, describeUnless, startValkey, until, whyLeftOut } from '@trunkline/test-support';
 import { numbered, publish } from '../../redis-fixture.js';
 import {
   CHANNEL,

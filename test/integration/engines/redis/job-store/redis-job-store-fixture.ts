@@ -1,9 +1,9 @@
 import { type Socket, connect, createServer } from 'node:net';
 import type { ClaimedJob, JobWorker, JobWorkerOptions } from '@trunkline/bus/engine';
 import type { RedisOptions } from '@trunkline/engine-redis';
-import { JOB_HEADER } from '@trunkline/jobs';
+import { JOB_HEADER } from '@trunkline/job-store';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
-import { type RedisServer, freePort } from '@trunkline/testing';
+import { type RedisServer, freePort } from '@trunkline/test-support';
 import { RedisFixture } from '../../redis-fixture.js';
 
 export const fixture = new RedisFixture();

@@ -10,10 +10,10 @@ import {
   type MachineJob,
   PURGEABLE_STATES,
   jobOptionsOf,
-} from '@trunkline/jobs';
+} from '@trunkline/job-store';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { SeededRandom } from '@trunkline/platform';
-import { type RedisServer, describeUnless, startRedis, whyLeftOut } from '@trunkline/testing';
+import { type RedisServer, describeUnless, startRedis, whyLeftOut } from '@trunkline/test-support';
 import { clearCache } from '../../redis-fixture.js';
 import { SETS, TENANTS, featureOperations, removeSettings } from './redis-job-model-features.js';
 import { repairOperations } from './redis-job-model-repairs.js';

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import type { JobWorkerOptions } from '@trunkline/bus/engine';
-import { describeUnless, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, until, whyLeftOut } from '@trunkline/test-support';
 import { numbered, publish } from '../../redis-fixture.js';
 import { NOW, claim, fixture, job, keyOf, leaseOf, openQueue, startRelay } from './redis-job-store-fixture.js';
 

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
-import { DEFAULT_JOB_RETENTION } from '@trunkline/jobs';
+import { DEFAULT_JOB_RETENTION } from '@trunkline/job-store';
 import { fromUtf8 } from '@trunkline/kernel';
-import { describeUnless, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, until, whyLeftOut } from '@trunkline/test-support';
 import { drain, fixture, job, keyOf, openQueue } from './redis-job-store-fixture.js';
 
 describeUnless(whyLeftOut('redis-server'), 'kept payloads on Redis', () => {

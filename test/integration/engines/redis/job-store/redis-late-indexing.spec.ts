@@ -1,8 +1,8 @@
 import { expect, it } from '@jest/globals';
 import type { ClaimedJob } from '@trunkline/bus/engine';
-import { JobMachine, jobOptionsOf } from '@trunkline/jobs';
+import { JobMachine, jobOptionsOf } from '@trunkline/job-store';
 import { SeededRandom } from '@trunkline/platform';
-import { describeUnless, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, until, whyLeftOut } from '@trunkline/test-support';
 import { clearCache, collect } from '../../redis-fixture.js';
 import {
   CHANNEL,

@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { Bus, json, queue } from '@trunkline/bus';
 import { redis } from '@trunkline/engine-redis';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { describeUnless, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, until, whyLeftOut } from '@trunkline/test-support';
 import { CHANNEL, NOW, claim, drain, fixture, job, keyOf, leaseOf, openQueue } from './redis-job-store-fixture.js';
 
 const HOUR_MS = 3_600_000;

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it } from '@jest/globals';
 import { queue, text } from '@trunkline/bus';
 import type { ClaimedJob, JobWorker } from '@trunkline/bus/engine';
-import { type RedisServer, describeUnless, startRedisCluster, until, whyLeftOut } from '@trunkline/testing';
+import { type RedisServer, describeUnless, startRedisCluster, until, whyLeftOut } from '@trunkline/test-support';
 import { numbered, publish } from '../../redis-fixture.js';
 import {
   CHANNEL,

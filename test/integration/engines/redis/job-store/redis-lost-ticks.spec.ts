@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { every } from '@trunkline/bus';
-import { describeUnless, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, until, whyLeftOut } from '@trunkline/test-support';
 import { RedisFixture } from '../../redis-fixture.js';
 
 describeUnless(whyLeftOut('redis-server'), 'a schedule on Redis', () => {

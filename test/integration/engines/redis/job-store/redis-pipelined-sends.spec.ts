@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, expect, it, jest } from '@jest/globals';
 import { TrunklineError } from '@trunkline/bus';
-import { describeUnless, freePort, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, freePort, until, whyLeftOut } from '@trunkline/test-support';
 import { JobAppender } from '../../../../../libs/engine-redis/src/jobs/job-appender.js';
 import { Proxy } from '../../../../e2e/cluster/proxy.js';
 import { numbered } from '../../redis-fixture.js';

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { type Bus, json, queue } from '@trunkline/bus';
 import { redis } from '@trunkline/engine-redis';
-import { describeUnless, startRedis, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, startRedis, whyLeftOut } from '@trunkline/test-support';
 import { startBus } from '../../../../../libs/console/test/console-client.js';
 
 describeUnless(whyLeftOut('redis-server'), 'a burst of jobs on Redis', () => {

@@ -1,7 +1,7 @@
 import { expect, it, jest } from '@jest/globals';
 import { json, queue, topic } from '@trunkline/bus';
 import { busInternals } from '@trunkline/bus/internal';
-import { describeUnless, itUnless, redisVersion, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, itUnless, redisVersion, until, whyLeftOut } from '@trunkline/test-support';
 import { Connection } from '../../../../../libs/engine-redis/src/connection/connection.js';
 import { RedisFixture } from '../../redis-fixture.js';
 import { MixedWorkload } from '../redis-mixed-workload.js';

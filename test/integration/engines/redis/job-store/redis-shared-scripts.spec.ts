@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { fromUtf8 } from '@trunkline/kernel';
-import { type RedisServer, describeUnless, whyLeftOut } from '@trunkline/testing';
+import { type RedisServer, describeUnless, whyLeftOut } from '@trunkline/test-support';
 import { numbered } from '../../redis-fixture.js';
 import { claim, fixture, job, leaseOf, openQueue } from './redis-job-store-fixture.js';
 

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { call, every, queue, text, topic } from '@trunkline/bus';
-import { type RedisServer, describeUnless, until, whyLeftOut } from '@trunkline/testing';
+import { type RedisServer, describeUnless, until, whyLeftOut } from '@trunkline/test-support';
 import { clearCache, collect, numbered, publish } from '../../redis-fixture.js';
 import {
   CHANNEL,

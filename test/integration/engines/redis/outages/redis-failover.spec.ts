@@ -2,7 +2,7 @@ import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
 import type { BusEngine } from '@trunkline/bus';
 import { redis } from '@trunkline/engine-redis';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
-import { type RedisServer, describeUnless, startRedisCluster, until, whyLeftOut } from '@trunkline/testing';
+import { type RedisServer, describeUnless, startRedisCluster, until, whyLeftOut } from '@trunkline/test-support';
 
 const WAIT_MS = 60_000;
 const PARTITIONS = 12;

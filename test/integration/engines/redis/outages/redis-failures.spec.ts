@@ -4,7 +4,7 @@ import type { Subscription } from '@trunkline/bus/engine';
 import { type RedisOptions, redis } from '@trunkline/engine-redis';
 import { type Clock, type Timer, fromUtf8, utf8 } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
-import { type RedisServer, describeUnless, startProcess, startRedis, until, whyLeftOut } from '@trunkline/testing';
+import { type RedisServer, describeUnless, startProcess, startRedis, until, whyLeftOut } from '@trunkline/test-support';
 import { Redis } from 'ioredis';
 import { type Elapsed, withoutStalls } from './stalls.js';
 

@@ -2,7 +2,7 @@ import { afterEach, expect, it } from '@jest/globals';
 import { Bus, text, topic } from '@trunkline/bus';
 import { redis } from '@trunkline/engine-redis';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { type RedisServer, describeUnless, startRedis, whyLeftOut } from '@trunkline/testing';
+import { type RedisServer, describeUnless, startRedis, whyLeftOut } from '@trunkline/test-support';
 
 const Events = topic('events', text());
 /** Redis extrapolates from the bytes that it has read, so slow small keys before a large one inflate its estimate. */

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { json, topic } from '@trunkline/bus';
 import { redis } from '@trunkline/engine-redis';
-import { describeUnless, type RedisServer, startRedis, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, type RedisServer, startRedis, whyLeftOut } from '@trunkline/test-support';
 import { DAY_MS, LossFixture, testExpiredLetters, testMissedEvents } from '../../losses.js';
 
 const logOf = (channel: string): string => `tl:{${channel}/0}:log`;

@@ -2,7 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { expect, it, jest } from '@jest/globals';
 import { type Bus, call, json, queue, topic } from '@trunkline/bus';
 import { redisDedupeStore } from '@trunkline/engine-redis';
-import { type RedisServer, describeUnless, until, whyLeftOut } from '@trunkline/testing';
+import { type RedisServer, describeUnless, until, whyLeftOut } from '@trunkline/test-support';
 import { RedisFixture } from '../../redis-fixture.js';
 import { Endpoint } from './endpoint.js';
 

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { redis } from '@trunkline/engine-redis';
-import { describeUnless, startRedis, startRedisCluster, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, startRedis, startRedisCluster, until, whyLeftOut } from '@trunkline/test-support';
 import { describeOutages } from '../../../outages.js';
 import { RedisFixture, collect } from '../../redis-fixture.js';
 

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { setImmediate as nextTick } from 'node:timers/promises';
 import { expect, it } from '@jest/globals';
-import { type RedisServer, describeUnless, startRedisCluster, until, whyLeftOut } from '@trunkline/testing';
+import { type RedisServer, describeUnless, startRedisCluster, until, whyLeftOut } from '@trunkline/test-support';
 import { Notifications } from '../../../../../libs/engine-redis/src/connection/notifications.js';
 import { type RedisOptions, redisSettings } from '../../../../../libs/engine-redis/src/options.js';
 import { RedisFixture, publish } from '../../redis-fixture.js';

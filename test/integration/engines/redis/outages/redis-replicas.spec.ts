@@ -13,7 +13,7 @@ import {
   startValkey,
   until,
   whyLeftOut,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 import { RedisFixture, publish } from '../../redis-fixture.js';
 
 const WAIT_MS = 30_000;

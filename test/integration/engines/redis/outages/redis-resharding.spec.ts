@@ -1,7 +1,14 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { type RedisServer, describeUnless, freePort, startRedisCluster, until, whyLeftOut } from '@trunkline/testing';
+import {
+  type RedisServer,
+  describeUnless,
+  freePort,
+  startRedisCluster,
+  until,
+  whyLeftOut,
+} from '@trunkline/test-support';
 import { Connection } from '../../../../../libs/engine-redis/src/connection/connection.js';
 import { redisSettings } from '../../../../../libs/engine-redis/src/options.js';
 import { workerScript } from '../../../../../libs/engine-redis/src/script.js';

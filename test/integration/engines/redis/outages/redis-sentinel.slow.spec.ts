@@ -9,7 +9,7 @@ import {
   startRedisSentinel,
   until,
   whyLeftOut,
-} from '@trunkline/testing';
+} from '@trunkline/test-support';
 import { RedisFixture, numbered, publish } from '../../redis-fixture.js';
 
 const WAIT_MS = 45_000;

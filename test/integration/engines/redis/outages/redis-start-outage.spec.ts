@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { expect, it } from '@jest/globals';
 import { text, topic } from '@trunkline/bus';
-import { describeUnless, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, until, whyLeftOut } from '@trunkline/test-support';
 import { ACQUIRE_LEASE, CURSOR_TIME } from '../../../../../libs/engine-redis/src/scripts.js';
 import { RedisFixture, collect, publish } from '../../redis-fixture.js';
 

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { Bus, text, topic } from '@trunkline/bus';
 import { redis } from '@trunkline/engine-redis';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { type RedisServer, describeUnless, startValkey, until, whyLeftOut } from '@trunkline/testing';
+import { type RedisServer, describeUnless, startValkey, until, whyLeftOut } from '@trunkline/test-support';
 
 const Noted = topic('noted', text());
 

@@ -1,7 +1,7 @@
 import { setTimeout as yieldFor } from 'node:timers/promises';
 import { expect, it } from '@jest/globals';
 import { queue, text } from '@trunkline/bus';
-import { describeUnless, startProcess, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, startProcess, until, whyLeftOut } from '@trunkline/test-support';
 import { RedisFixture, collect, crashOwner, publish } from '../../redis-fixture.js';
 
 const Jobs = queue('renders', text(), { partitions: 1, sharing: 'partitions' });

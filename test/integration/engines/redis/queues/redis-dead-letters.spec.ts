@@ -2,7 +2,7 @@ import { expect } from '@jest/globals';
 import { Bus, Reject, queue, text, topic } from '@trunkline/bus';
 import { redis } from '@trunkline/engine-redis';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { itUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
+import { itUnless, startRedis, until, whyLeftOut } from '@trunkline/test-support';
 
 const WAIT_MS = 30_000;
 const Jobs = queue('renders', text());

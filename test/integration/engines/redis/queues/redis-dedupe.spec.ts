@@ -3,7 +3,7 @@ import { Bus, json, queue } from '@trunkline/bus';
 import { type RedisDedupeStore, redisDedupeStore } from '@trunkline/engine-redis';
 import { MemoryEngine, MemoryStore } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { type RedisServer, describeUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
+import { type RedisServer, describeUnless, startRedis, until, whyLeftOut } from '@trunkline/test-support';
 
 /** The lease is renewed after a third of this time. The remainder outlasts the stalls of a busy machine. */
 const LEASE_MS = 4_500;

@@ -4,7 +4,7 @@ import { expect, it } from '@jest/globals';
 import { Bus, queue, text } from '@trunkline/bus';
 import { redis } from '@trunkline/engine-redis';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { describeUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, startRedis, until, whyLeftOut } from '@trunkline/test-support';
 
 const Reports = queue('reports', text());
 

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { Bus, queue, text } from '@trunkline/bus';
 import { redis } from '@trunkline/engine-redis';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { type RedisServer, describeUnless, startProcess, startRedis, until, whyLeftOut } from '@trunkline/testing';
+import { type RedisServer, describeUnless, startProcess, startRedis, until, whyLeftOut } from '@trunkline/test-support';
 
 const WORKER = 'test/integration/engines/redis/queues/redis-worker.mjs';
 const MAX_WORKERS = 12;

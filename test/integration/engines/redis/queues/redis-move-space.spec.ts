@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { Bus, queue, text } from '@trunkline/bus';
 import { redis } from '@trunkline/engine-redis';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { type RedisServer, describeUnless, until, whyLeftOut } from '@trunkline/testing';
+import { type RedisServer, describeUnless, until, whyLeftOut } from '@trunkline/test-support';
 import { RedisFixture, numbered } from '../../redis-fixture.js';
 
 const Renders = queue('renders', text(), { tracked: true });

@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { type Delivery, JOB_HEADER, type EngineQueue, jobHistoryHeader } from '@trunkline/bus/engine';
 import type { RedisEngine, RedisOptions } from '@trunkline/engine-redis';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
-import { type RedisServer, describeUnless, startRedisCluster, until, whyLeftOut } from '@trunkline/testing';
+import { type RedisServer, describeUnless, startRedisCluster, until, whyLeftOut } from '@trunkline/test-support';
 import { RedisFixture, collect, publish } from '../../redis-fixture.js';
 
 const fixture = new RedisFixture();

@@ -2,7 +2,7 @@
 import { expect, it } from '@jest/globals';
 import { Reject, every, json, queue } from '@trunkline/bus';
 import { redis } from '@trunkline/engine-redis';
-import { describeUnless, startRedis, until, whyLeftOut } from '@trunkline/testing';
+import { describeUnless, startRedis, until, whyLeftOut } from '@trunkline/test-support';
 import { TestCli } from '../../../../../apps/cli/src/in-process.js';
 import { startBus } from '../../../../../libs/console/test/console-client.js';
 

@@ -2,7 +2,7 @@
 // cluster of its own, and is listed under one store only.
 import { renameSync, rmSync } from 'node:fs';
 import { EmbeddedCluster } from '@trunkline/engine-embedded';
-import * as protocol from '@trunkline/protocol';
+import * as protocol from '@trunkline/kafka-protocol';
 import { newClient } from '../../../../e2e/cluster/recorder.ts';
 
 const [LEAVING, REMOVING, REMOVED] = [2, 3, 4];

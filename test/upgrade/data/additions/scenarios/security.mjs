@@ -1,5 +1,5 @@
 // SCRAM credentials, ACLs and client quotas, including deleted ones.
-import { KafkaClient } from '@trunkline/client';
+import { KafkaClient } from '@trunkline/kafka-client';
 import { silentLogger } from '@trunkline/kernel';
 import { NodeNetwork, compression, crc32c, nodeClock, nodeRandom, nodeScramHashes } from '@trunkline/platform';
 

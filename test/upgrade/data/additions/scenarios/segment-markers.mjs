@@ -1,7 +1,7 @@
 // The `written-*` files that a crash leaves beside the segments which no recovery point covers.
 import { cpSync, existsSync, readdirSync, rmSync } from 'node:fs';
 import { text, topic } from '@trunkline/bus';
-import { checkLog } from '@trunkline/log';
+import { checkLog } from '@trunkline/broker-log';
 import { NodeDisk, crc32c } from '@trunkline/platform';
 import { waitFor } from '../../../wait.mjs';
 

@@ -1,5 +1,5 @@
 // Expired leases that their jobs remember, and a key whose lease holds back another priority.
-import { JOB_HEADER } from '@trunkline/jobs';
+import { JOB_HEADER } from '@trunkline/job-store';
 import { waitFor } from '../../../wait.mjs';
 
 const LEASE_MS = 500;

@@ -1,5 +1,5 @@
 import { ApiError, ZERO_UUID } from '@trunkline/kernel';
-import { CONFIG_RESOURCE_TYPES } from '@trunkline/metadata';
+import { CONFIG_RESOURCE_TYPES } from '@trunkline/broker-metadata';
 import {
   AlterConfigs,
   CreatePartitions,
@@ -8,7 +8,7 @@ import {
   DescribeConfigs,
   IncrementalAlterConfigs,
   errorCode,
-} from '@trunkline/protocol';
+} from '@trunkline/kafka-protocol';
 import { type Access, DENIED } from '../../../authorization/access.js';
 import { type GuardedCall, type Rule, handleAllowed, rule } from '../rule.js';
 

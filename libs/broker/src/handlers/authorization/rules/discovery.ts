@@ -5,7 +5,7 @@ import {
   Metadata,
   type MetadataRequest,
   errorCode,
-} from '@trunkline/protocol';
+} from '@trunkline/kafka-protocol';
 import type { Access } from '../../../authorization/access.js';
 import { type GuardedCall, type Rule, mapResponse, rule, screen } from '../rule.js';
 

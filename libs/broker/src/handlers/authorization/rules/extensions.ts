@@ -14,7 +14,7 @@ import {
   ReportImpairments,
   RatePermit,
   ReadShareProgress,
-} from '@trunkline/protocol';
+} from '@trunkline/kafka-protocol';
 import { enforceNamedTopics } from '../../../authorization/named-topics.js';
 import { type Rule, clusterAction, requires, rule } from '../rule.js';
 

@@ -14,7 +14,7 @@ import {
   OffsetDelete,
   SyncGroup,
   errorCode,
-} from '@trunkline/protocol';
+} from '@trunkline/kafka-protocol';
 import { type Access, DENIED } from '../../../authorization/access.js';
 import { type Rule, handleAllowed, mapResponse, requires, rule, screen } from '../rule.js';
 

@@ -1,4 +1,4 @@
-import * as apis from '@trunkline/protocol';
+import * as apis from '@trunkline/kafka-protocol';
 import { type Rule, clusterAction, onCluster, unrestricted } from '../rule.js';
 import { ADMIN_RULES } from './admin.js';
 import { DISCOVERY_RULES } from './discovery.js';

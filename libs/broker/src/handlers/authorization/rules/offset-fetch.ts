@@ -1,5 +1,5 @@
 import { type ApiError, type Uuid, ZERO_UUID } from '@trunkline/kernel';
-import { OffsetFetch, type OffsetFetchRequest, type OffsetFetchResponse, errorCode } from '@trunkline/protocol';
+import { OffsetFetch, type OffsetFetchRequest, type OffsetFetchResponse, errorCode } from '@trunkline/kafka-protocol';
 import type { Access } from '../../../authorization/access.js';
 import { type GuardedCall, type Rule, rule, screen } from '../rule.js';
 

@@ -6,7 +6,7 @@ import {
   ListOffsets,
   OffsetForLeaderEpoch,
   Produce,
-} from '@trunkline/protocol';
+} from '@trunkline/kafka-protocol';
 import { isMetadataFetch } from '../../../quorum/wire/metadata-partition.js';
 import { DENIED } from '../../../authorization/access.js';
 import { type Rule, handleAllowed, rule } from '../rule.js';

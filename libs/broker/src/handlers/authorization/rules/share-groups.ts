@@ -8,7 +8,7 @@ import {
   ShareGroupDescribe,
   ShareGroupHeartbeat,
   errorCode,
-} from '@trunkline/protocol';
+} from '@trunkline/kafka-protocol';
 import { type Access, DENIED } from '../../../authorization/access.js';
 import { type Rule, handleAllowed, requires, rule, screen } from '../rule.js';
 import { mayDescribeAll, requireMembership, requireSubscription, withGroupOperations } from './groups.js';

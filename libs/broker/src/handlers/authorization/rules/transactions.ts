@@ -1,4 +1,4 @@
-import { INTERNAL_TOPICS } from '@trunkline/metadata';
+import { INTERNAL_TOPICS } from '@trunkline/broker-metadata';
 import {
   AddOffsetsToTxn,
   AddPartitionsToTxn,
@@ -9,7 +9,7 @@ import {
   TxnOffsetCommit,
   WriteTxnMarkers,
   errorCode,
-} from '@trunkline/protocol';
+} from '@trunkline/kafka-protocol';
 import { DENIED } from '../../../authorization/access.js';
 import { type Rule, handleAllowed, mapResponse, requires, rule } from '../rule.js';
 

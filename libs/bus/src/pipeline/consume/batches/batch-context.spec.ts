@@ -2,7 +2,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import { Bus } from '../../../bus.js';
 import { text } from '../../../core/contracts/codec.js';
 import { queue } from '../../../core/contracts/contract.js';

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { silentLogger, sleep } from '@trunkline/kernel';
-import { BusWorld } from '@trunkline/testing';
+import { BusWorld } from '@trunkline/test-support';
 import { json } from '../../../core/contracts/codec.js';
 import { queue, topic } from '../../../core/contracts/contract.js';
 import { SlowTenant } from '../../../core/errors/error.js';

@@ -1,4 +1,4 @@
-import { JOB_HEADER } from '@trunkline/jobs';
+import { JOB_HEADER } from '@trunkline/job-store';
 import { type Clock, type Timer, sleep } from '@trunkline/kernel';
 import type { DeliveryOrder } from '../../../core/engine.js';
 import { RetryLater, TrunklineError } from '../../../core/errors/error.js';

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { BusWorld } from '@trunkline/testing';
+import { BusWorld } from '@trunkline/test-support';
 import { text } from '../../../core/contracts/codec.js';
 import { queue, topic } from '../../../core/contracts/contract.js';
 import { RetryLater } from '../../../core/errors/error.js';

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
-import { BusWorld } from '@trunkline/testing';
+import { BusWorld } from '@trunkline/test-support';
 import type { Bus } from '../../../bus.js';
 import { json, text } from '../../../core/contracts/codec.js';
 import { call, queue } from '../../../core/contracts/contract.js';

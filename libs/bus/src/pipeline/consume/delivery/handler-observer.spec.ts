@@ -2,7 +2,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { RecordingLogger, until } from '@trunkline/testing';
+import { RecordingLogger, until } from '@trunkline/test-support';
 import { Bus } from '../../../bus.js';
 import { text } from '../../../core/contracts/codec.js';
 import { call, queue, topic } from '../../../core/contracts/contract.js';

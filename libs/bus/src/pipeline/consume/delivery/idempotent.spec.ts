@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { nodeRandom } from '@trunkline/platform';
-import { ManualClock } from '@trunkline/testing';
+import { ManualClock } from '@trunkline/test-support';
 import { RetryLater } from '../../../core/errors/error.js';
 import type { Exchange, Next } from '../../../core/interceptor.js';
 import type { Message } from '../../../core/messages/message.js';

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { until } from '@trunkline/testing';
+import { until } from '@trunkline/test-support';
 import type { DeadLetter } from '../../../operations/dead-letters/dead-letter.js';
 import { Bus } from '../../../bus.js';
 import { text } from '../../../core/contracts/codec.js';

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { utf8 } from '@trunkline/kernel';
-import { BusWorld, RecordingLogger } from '@trunkline/testing';
+import { BusWorld, RecordingLogger } from '@trunkline/test-support';
 import type { DeadLetter } from '../../../operations/dead-letters/dead-letter.js';
 import type { Bus } from '../../../bus.js';
 import { json } from '../../../core/contracts/codec.js';

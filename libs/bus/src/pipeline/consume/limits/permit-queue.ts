@@ -1,4 +1,4 @@
-import { JOB_LIMITS } from '@trunkline/jobs';
+import { JOB_LIMITS } from '@trunkline/job-store';
 import { type SendOrder, countEarlier } from './send-order.js';
 
 /** The waiters of one priority. */

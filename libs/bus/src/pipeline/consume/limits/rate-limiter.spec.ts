@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { type Timer, silentLogger } from '@trunkline/kernel';
 import { VirtualClock } from '@trunkline/platform';
-import { BusWorld } from '@trunkline/testing';
+import { BusWorld } from '@trunkline/test-support';
 import { json } from '../../../core/contracts/codec.js';
 import { queue } from '../../../core/contracts/contract.js';
 import type { RedeliverAfter } from '../../../core/errors/engine-errors.js';

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { BusWorld } from '@trunkline/testing';
+import { BusWorld } from '@trunkline/test-support';
 import { json } from '../../../core/contracts/codec.js';
 import { type QueueOptions, queue } from '../../../core/contracts/contract.js';
 import type { Message } from '../../../core/messages/message.js';

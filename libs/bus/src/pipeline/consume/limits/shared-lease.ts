@@ -1,4 +1,4 @@
-import { DEFAULT_LEASE_MS } from '@trunkline/jobs';
+import { DEFAULT_LEASE_MS } from '@trunkline/job-store';
 import { TrunklineError } from '../../../core/errors/error.js';
 
 /**

@@ -1,4 +1,4 @@
-import { JOB_HEADER, JOB_LIMITS } from '@trunkline/jobs';
+import { JOB_HEADER, JOB_LIMITS } from '@trunkline/job-store';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import type { BusContext } from '../../../core/context.js';
 import { RedeliverAfter } from '../../../core/errors/engine-errors.js';

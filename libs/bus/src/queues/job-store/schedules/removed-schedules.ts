@@ -1,4 +1,4 @@
-import { JOB_LIMITS } from '@trunkline/jobs';
+import { JOB_LIMITS } from '@trunkline/job-store';
 import type { Timer } from '@trunkline/kernel';
 import type { BusContext } from '../../../core/context.js';
 import type { EngineQueue } from '../../../core/port/job-store.js';

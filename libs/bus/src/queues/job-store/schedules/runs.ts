@@ -1,5 +1,5 @@
 // What `@Schedule` and stored schedules have in common: the id, the headers and the time of a run.
-import { JOB_HEADER } from '@trunkline/jobs';
+import { JOB_HEADER } from '@trunkline/job-store';
 import { utf8 } from '@trunkline/kernel';
 import type { OutgoingMessage } from '../../../core/engine.js';
 import { HEADER } from '../../../core/messages/headers.js';

@@ -1,4 +1,4 @@
-import { jobOptionsOf } from '@trunkline/jobs';
+import { jobOptionsOf } from '@trunkline/job-store';
 import { bytesEqual, channelFor, fromUtf8, utf8 } from '@trunkline/kernel';
 import { booleanOption } from '../../../core/context.js';
 import { isTracked } from '../../../core/contracts/contract.js';

@@ -1,4 +1,4 @@
-import { INTERNAL_ID_PREFIX, JOB_HEADER } from '@trunkline/jobs';
+import { INTERNAL_ID_PREFIX, JOB_HEADER } from '@trunkline/job-store';
 import { bytesEqual, utf8 } from '@trunkline/kernel';
 import type { BusContext } from '../../../core/context.js';
 import type { OutgoingMessage } from '../../../core/engine.js';

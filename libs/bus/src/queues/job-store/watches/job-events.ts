@@ -1,4 +1,4 @@
-import { FINISHED_STATES, type JobSighting } from '@trunkline/jobs';
+import { FINISHED_STATES, type JobSighting } from '@trunkline/job-store';
 import type { Clock } from '@trunkline/kernel';
 import { type DecoderSettings, decodePayload } from '../../../core/contracts/decoding.js';
 import { TrunklineError } from '../../../core/errors/error.js';

@@ -1,4 +1,4 @@
-import { JOB_LIMITS } from '@trunkline/jobs';
+import { JOB_LIMITS } from '@trunkline/job-store';
 import type { Clock, Timer } from '@trunkline/kernel';
 import type { EngineQueue } from '../../../core/port/job-store.js';
 

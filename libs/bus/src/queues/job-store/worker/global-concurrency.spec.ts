@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { sleep } from '@trunkline/kernel';
-import { BusWorld } from '@trunkline/testing';
+import { BusWorld } from '@trunkline/test-support';
 import { createRemoteBus } from '../../../../test/remote-bus.js';
 import { json } from '../../../core/contracts/codec.js';
 import { queue } from '../../../core/contracts/contract.js';

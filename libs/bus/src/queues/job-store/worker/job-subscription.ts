@@ -1,4 +1,4 @@
-import type { JobRetention } from '@trunkline/jobs';
+import type { JobRetention } from '@trunkline/job-store';
 import type { BusContext } from '../../../core/context.js';
 import type {
   Deliver,

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { BusWorld } from '@trunkline/testing';
+import { BusWorld } from '@trunkline/test-support';
 import { LEASE_MS, createRemoteBus, unavailable } from '../../../../test/remote-bus.js';
 import { json } from '../../../core/contracts/codec.js';
 import { queue } from '../../../core/contracts/contract.js';

@@ -4,7 +4,7 @@ import {
   type JobError,
   type JobSettlement,
   type OutputAdmission,
-} from '@trunkline/jobs';
+} from '@trunkline/job-store';
 import type { Delivery } from '../../../core/engine.js';
 import { HEADER } from '../../../core/messages/headers.js';
 import type { ClaimedJob, JobRecord, JobWorker, LeaseReference } from '../../../core/port/job-store.js';

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { silentLogger } from '@trunkline/kernel';
-import { BusWorld } from '@trunkline/testing';
+import { BusWorld } from '@trunkline/test-support';
 import { createRemoteBus, unavailable } from '../../../../test/remote-bus.js';
 import { text } from '../../../core/contracts/codec.js';
 import { queue } from '../../../core/contracts/contract.js';

@@ -1,4 +1,4 @@
-import { JOB_HEADER, type KeyTimes } from '@trunkline/jobs';
+import { JOB_HEADER, type KeyTimes } from '@trunkline/job-store';
 import { type Clock, afterPendingIo, bytesEqual } from '@trunkline/kernel';
 import type { StoredKeys } from '../../../core/port/job-store.js';
 import type { LeasedJob } from './leased-job.js';

@@ -1,4 +1,4 @@
-import { JOB_LIMITS, type TenantRate } from '@trunkline/jobs';
+import { JOB_LIMITS, type TenantRate } from '@trunkline/job-store';
 import type { Clock } from '@trunkline/kernel';
 import type { SubscriptionStatus } from '../../../core/engine.js';
 import type { QueueStats, StoredJob, EngineQueue } from '../../../core/port/job-store.js';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { silentLogger, utf8 } from '@trunkline/kernel';
-import { BusWorld } from '@trunkline/testing';
+import { BusWorld } from '@trunkline/test-support';
 import { text } from '../../../core/contracts/codec.js';
 import { queue } from '../../../core/contracts/contract.js';
 import type { OutgoingMessage } from '../../../core/engine.js';

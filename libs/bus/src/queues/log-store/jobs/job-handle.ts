@@ -1,4 +1,4 @@
-import type { JobChange } from '@trunkline/jobs';
+import type { JobChange } from '@trunkline/job-store';
 import type { BusContext } from '../../../core/context.js';
 import { decodePayload } from '../../../core/contracts/decoding.js';
 import type { Delivery } from '../../../core/engine.js';

@@ -1,4 +1,4 @@
-import { jobOptionsOf } from '@trunkline/jobs';
+import { jobOptionsOf } from '@trunkline/job-store';
 import { utf8 } from '@trunkline/kernel';
 import type { BusContext } from '../../../core/context.js';
 import type { DeliveryTransaction, OutgoingMessage } from '../../../core/engine.js';

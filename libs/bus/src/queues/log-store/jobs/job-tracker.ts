@@ -1,4 +1,4 @@
-import { JOB_HEADER } from '@trunkline/jobs';
+import { JOB_HEADER } from '@trunkline/job-store';
 import type { Clock } from '@trunkline/kernel';
 import type { DeliveryTracker } from '../../../pipeline/consume/delivery-tracker.js';
 import { FinishingCount } from '../../../pipeline/consume/finishing-count.js';

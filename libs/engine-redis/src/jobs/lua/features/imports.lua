@@ -1,4 +1,4 @@
--- Jobs that are imported with their past. It follows job-history.ts in libs/jobs.
+-- Jobs that are imported with their past. It follows job-history.ts in libs/job-store.
 local constants = require('constants')
 local features = require('lib.features')
 local records = require('lib.records')

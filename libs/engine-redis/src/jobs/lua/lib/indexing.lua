@@ -1,4 +1,4 @@
--- Turns the entries of the log into jobs. It reads headers like `jobOptionsOf` in libs/jobs.
+-- Turns the entries of the log into jobs. It reads headers like `jobOptionsOf` in libs/job-store.
 local constants = require('constants')
 local headers = require('headers')
 local features = require('lib.features')

@@ -105,7 +105,7 @@ local function close(name)
   end
 end
 
--- Follows `contestKey` in libs/jobs. Returns the job that gets a pick, and whether it delays a higher priority. Returns
+-- Follows `contestKey` in libs/job-store. Returns the job that gets a pick, and whether it delays a higher priority. Returns
 -- nothing if the key has a lease, which a script of an earlier release has ignored.
 local function contest(picked, kinds)
   local rivals, is_leased = rivals_of(picked.key)

@@ -1,4 +1,4 @@
--- Ends the leases of silent workers, and handles their late calls. It follows late-leases.ts in libs/jobs.
+-- Ends the leases of silent workers, and handles their late calls. It follows late-leases.ts in libs/job-store.
 local expired_leases = require('lib.expired_leases')
 local features = require('lib.features')
 local lease_pages = require('lib.lease_pages')

@@ -1,4 +1,4 @@
--- The transitions of a job that need no lease. Some also take a span. They follow `JobMachine` in libs/jobs.
+-- The transitions of a job that need no lease. Some also take a span. They follow `JobMachine` in libs/job-store.
 local events = require('lib.events')
 local features = require('lib.features')
 local ordering = require('lib.ordering')

@@ -1,4 +1,4 @@
--- Reads since when keys without a tenant have had their first jobs. It follows `keyTimes` in libs/jobs.
+-- Reads since when keys without a tenant have had their first jobs. It follows `keyTimes` in libs/job-store.
 -- Arguments: the keys. Result: for each { the earliest time of any priority, that of the lowest }, with 0 for none.
 local constants = require('constants')
 local ordering = require('lib.ordering')

@@ -10,7 +10,7 @@ local states = require('lib.states')
 local args = request.args
 local now = require('lib.storage').now
 
--- Whether another job with the same key waits for this leased job. This mirrors `hasSuccessor` in libs/jobs.
+-- Whether another job with the same key waits for this leased job. This mirrors `hasSuccessor` in libs/job-store.
 local function has_successor(seq, stored)
   if stored.next > 0 then return true end
   -- A cancelled or replaced job is no longer in its key's list, but its lease still blocks the jobs in that list.
