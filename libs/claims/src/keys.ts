@@ -6,7 +6,7 @@ import { nodeRandom } from '@trunkline/platform';
 //   <expiry in ms>-<random>                          any sender removes the payload when it expires
 //   9<hash of a queue>-<expiry in base 36><random>   a job's payload, which only the queue's cleanup removes
 //
-// Read as a time, the digits of a job's key are after the year 2255. So earlier releases never remove its payload.
+// Read as a time, the digits of a job's key are after the year 2255. So no sender removes its payload as expired.
 
 export const KEY = /^\d{13}-[A-Za-z0-9_-]{22}$/;
 /** The latest expiry time that fits the 13 digits of a key. */

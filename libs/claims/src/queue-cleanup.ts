@@ -123,7 +123,7 @@ function remainingMs(startMs: number | undefined, durationMs: number, nowMs: num
   return startMs === undefined || Math.abs(nowMs - startMs) >= durationMs ? 0 : startMs + durationMs - nowMs;
 }
 
-/** A store that was written for an earlier release ignores `after`. It gets a larger limit until its page reaches further. */
+/** A custom store may ignore `after`. Such a store gets a larger limit until its page reaches further. */
 async function* keysAfter(store: PayloadStore, start: string, signal: AbortSignal): AsyncGenerator<string> {
   for (let after = start, limit = PAGE_SIZE; ;) {
     const page = await store.list(limit, after, signal);

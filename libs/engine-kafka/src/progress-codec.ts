@@ -19,8 +19,8 @@ export const NO_PROGRESS: Progress = { finished: [], retries: [] };
  * ignored after a tool has reset the group's offset. Entries that do not fit are omitted; their messages are
  * redelivered.
  *
- * The summary is written only if the ranges do not suffice, because earlier releases ignore metadata that has one.
- * They reject new fields too, so a leading zero of the position marks a commit that has a `leaderEpoch`.
+ * The summary is written only if the ranges do not suffice. A leading zero of the position marks a commit that has a
+ * `leaderEpoch`.
  */
 export function withProgress(prefix: string, position: number, progress: Progress, leaderEpoch = -1): string {
   const { finished, retries, summary, importedUntil } = progress;

@@ -4,7 +4,7 @@ import { workerScript } from './script.js';
 /**
  * Applies a holder's update to a concurrency limit, with the rules of the kernel's `PermitPool`. Keys: a hash that maps
  * each holder to `held sequence leaseMs updatedMs ticket`; the ticket orders waiting holders, and is 0 for others.
- * ` graceMs process` follows if the permits end with their process. Earlier releases ignore that.
+ * ` graceMs process` follows if the permits end with their process.
  * Arguments: holder, sequence, limit, in use, wanted, lease ms, that suffix, the ms since the caller connected, and the
  * processes that it has found absent. Returns the number of further permits, and then the processes that are silent.
  */

@@ -4,7 +4,7 @@ const NO_PROGRESS: Progress = { finished: [], retries: [] };
 
 /** `[position, [gap, length, …], [[distance, attempt, dueMs, failures, firstMs], …]]`; the last two may be missing. */
 type EncodedProgress = readonly [number, readonly number[], readonly (readonly number[])[], EncodedSummary?];
-/** `[finishedCount, until, [[offset, keyHash], …]]`, with a hash for each blocked key. Earlier releases ignore it. */
+/** `[finishedCount, until, [[offset, keyHash], …]]`, with a hash for each blocked key. */
 type EncodedSummary = readonly [number, number, readonly (readonly number[])[]];
 
 /**

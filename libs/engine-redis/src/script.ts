@@ -174,7 +174,7 @@ local function unfinished(lease, position, first, last)
   if cursor then return math.max(0, open + lag_after(tonumber(cursor), first, last) - skipped) end
   return math.max(0, lag_after(position, first, last) - finished_after(lease, position))
 end
--- Copies the stream's groups to that set: an operator may have destroyed one, or an older release created one.
+-- Copies the stream's groups to that set: an operator may have destroyed one, or the set may lack one.
 local function record_groups(log, names, groups)
   if redis.call('EXISTS', log) == 0 then return end
   local unrecorded = {}

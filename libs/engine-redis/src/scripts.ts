@@ -248,7 +248,7 @@ for _, group in ipairs(groups_of(KEYS[1])) do
   if group.name == ARGV[1] then stored = group.seq end
 end
 local committed = progress and tonumber(string.match(progress, '^%[(%d+),'))
--- After a loss of data the group may be missing, or an older release may have committed a position past the end.
+-- After a loss of data the group may be missing, or its stored position may be past the end.
 local position = start_position(KEYS[1], last, math.min(stored or 0, last), committed)
 if position ~= stored then set_position(KEYS[1], ARGV[1], position) end
 if not progress or committed and committed ~= position then

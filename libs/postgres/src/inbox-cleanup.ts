@@ -84,7 +84,7 @@ export class InboxCleanup {
     return Number(row?.['count']) >= BATCH_ROWS;
   }
 
-  /** Tables created by version 0.1.0 have no index on `handled_at`. Resolves with whether the table has one now. */
+  /** An existing table may have no index on `handled_at`. Resolves with whether the table has one now. */
   async #ensureIndex(): Promise<boolean> {
     const { transaction, table, logger } = this.options;
     let isMissing = false;

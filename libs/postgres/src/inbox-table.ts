@@ -10,9 +10,9 @@ const GENERATED_ID = /^[\w-]{22}\.\d+$/;
 /**
  * The SQL statements of an inbox.
  *
- * Every message has an entry under its id alone, which is all that version 0.1.0 reads and writes. The id of a foreign
- * CloudEvent is unique only within its source, so such a message has two more entries: one for its source and id, and a
- * marker that records that this id is tracked by source. An id without the marker counts as handled for every source.
+ * Every message has an entry under its id alone, which may be its only one. The id of a foreign CloudEvent is unique
+ * only within its source, so such a message has two more entries: one for its source and id, and a marker that records
+ * that this id is tracked by source. An id without the marker counts as handled for every source.
  * Likewise, a position that serves as an id is unique only with its timestamp, because a topic can be created again.
  */
 export class InboxTable {
@@ -72,7 +72,7 @@ export class InboxTable {
       isNew = await insert(each.id);
     }
     if (isNew && !isNewId && byTimestamp !== undefined) {
-      // Earlier releases know this event only by the entries of the previous one, which would expire too soon.
+      // This event shares the entries without a timestamp with the previous one, so they would expire too soon.
       const ofSource = bySource === undefined ? [] : [bySource.marker, bySource.id];
       for (const each of [id, ...ofSource, byTimestamp.marker]) await this.#renew(sql, handler, each, message);
     }

@@ -15,7 +15,7 @@ type StoredCopy = Omit<PayloadCopy, 'bytes'> & { readonly base64: string };
 /**
  * One element of the JSON array in the `headers` column. The copy of a large payload follows its ticket's key, the
  * clock of the due time follows `ce_time`, and the server's label follows `ce_specversion`, which is then the first entry.
- * They need no columns, and a relay of an earlier release ignores them.
+ * So they need no columns of their own.
  */
 type Entry = readonly [name: string, base64: string, extra?: StoredCopy | string];
 

@@ -23,7 +23,7 @@ const busesByTable = new Map<string, Map<Bus['prepared'], TableUser>>();
 
 /**
  * Decides which rows of a shared table belong to a bus. Each row has the label of its server, such as
- * `redis:5f0c19a2/5f0c19a2`: the protocol, the hash of the address, and the store. Rows of earlier releases have no store.
+ * `redis:5f0c19a2/5f0c19a2`: the protocol, the hash of the address, and the store. A stored label may lack the store.
  *
  * Another address does not prove another server, because a standalone relay or a later deploy may use another address for
  * the same one. So a relay leaves only the rows of a protocol that it does not speak, and those of the other buses in its

@@ -35,7 +35,7 @@ export interface Poll extends TableView {
   readonly isRestricted: boolean;
 }
 
-/** A placeholder has this in `refused`, so that the relay of an earlier release does not send it. */
+/** A placeholder has this in `refused`. Unlike a rejected row, it counts as waiting. */
 const PLACEHOLDER = `'unfinished'`;
 const IS_WAITING = `(refused IS NULL OR refused = ${PLACEHOLDER})`;
 const WRITTEN_AT = 'extract(epoch FROM written_at)::text';

@@ -2,11 +2,11 @@ import type { EngineRole } from '@trunkline/bus/engine';
 import type { Clock } from '@trunkline/kernel';
 import type { OutboxRow } from './outbox-row.js';
 
-/** Only a job has this header. Those of the first releases lack it, so they are relayed with the events. */
+/** Only a job has this header. A job that was stored without it is relayed with the events. */
 const QUEUE_HEADER = 'tl-queue';
 const RECHECK_MS = 5_000;
 
-/** False if the row is a job's, or if a release that did not mark jobs may have written it. */
+/** False if the row is a job's, or if it may be a job that was stored without that header. */
 export function isEvent({ server, message }: OutboxRow): boolean {
   return server !== undefined && !message.headers.has(QUEUE_HEADER);
 }

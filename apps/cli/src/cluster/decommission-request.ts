@@ -14,7 +14,7 @@ const REQUEST_TIMEOUT_MS = 10_000;
 
 /**
  * Sends a step of a decommission to the active controller, and retries it through an election. Resolves with undefined
- * if the controller does not know the request, because it is Apache Kafka or an earlier release.
+ * if the controller does not know the request, as on Apache Kafka.
  */
 export async function requestStep(
   operation: Operation,
@@ -39,7 +39,7 @@ async function send({ admin, session }: Operation, nodeId: number, step: Step): 
     admin.cluster.describeQuorum(),
     admin.cluster.describe(),
   ]);
-  // A broker of an earlier release cannot forward the request.
+  // If the controller is also a broker, it gets the request directly, so that no broker has to forward it.
   const controller = brokers.find((broker) => broker.nodeId === leaderId);
   const { body } = await cluster.request(
     controller === undefined ? { kind: 'anyone' } : { kind: 'node', nodeId: controller.nodeId },

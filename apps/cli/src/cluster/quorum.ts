@@ -47,7 +47,7 @@ export async function remove(session: Session, nodeId: number): Promise<void> {
   const quorum = await cluster.describeQuorum();
   const { voters } = quorum;
   const voter = identify(nodeId, voters, 'voter');
-  // Trunkline's broker checks this too, but Apache Kafka and earlier releases do not.
+  // Trunkline's broker checks this too, but Apache Kafka does not.
   const unreachable = quorumHealthOf(quorum).unreachable.filter((id) => id !== nodeId);
   if (unreachable.length > 0 && 2 * unreachable.length >= voters.length - 1) {
     throw new CliError(

@@ -32,7 +32,7 @@ export async function checkDisks(
   }
 }
 
-/** Apache Kafka and earlier releases report only space. */
+/** Apache Kafka reports only space. */
 async function readLogDirs(admin: Admin, nodeId: number, timeoutMs: number): Promise<DiskReport> {
   const dirs = (await admin.cluster.describeLogDirs([nodeId], { timeoutMs })).value(nodeId);
   const directories = dirs.map(({ path, error, usableBytes, totalBytes = 0, replicas }) => ({

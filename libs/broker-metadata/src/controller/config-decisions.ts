@@ -74,7 +74,7 @@ export function decideConfigs(
   return changedRecords(resource, before, after);
 }
 
-/** The feature level that must precede these changes, if they set a broker config that earlier releases do not know. */
+/** The feature level that must precede these changes, if they set a broker config that has no effect. */
 export function featureRecordsFor(changes: readonly ConfigRecord[]): readonly MetadataRecord[] {
   const isUnused = ({ resourceType, name, value }: ConfigRecord): boolean =>
     resourceType === CONFIG_RESOURCE_TYPES.broker && value !== null && isUnusedBrokerConfig(name);

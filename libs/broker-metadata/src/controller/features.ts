@@ -3,8 +3,8 @@ import { JOB_STORE_FEATURE } from '../config/job-queues.js';
 import type { FeatureRange, MetadataRecord } from '../records.js';
 
 /**
- * Level 1 is written with the first quota by IP address or broker config without effect. It keeps earlier releases,
- * which would misread those, from joining.
+ * Level 1 is written with the first quota by IP address or broker config without effect. A node that does not support
+ * this level would misread those records, so it cannot join.
  */
 export const ADMIN_FEATURE = 'trunkline.admin.version';
 export const ADMIN_FEATURE_RECORD: MetadataRecord = { kind: 'feature-level', name: ADMIN_FEATURE, featureLevel: 1 };

@@ -3,8 +3,8 @@ import type { ConfigsImage } from '../image/image.js';
 import { CONFIG_RESOURCE_TYPES, type ConfigRecord } from '../records.js';
 
 /**
- * The secret is a config of a broker that cannot exist. No request can read or change it, and earlier releases keep it
- * without needing a new kind of record.
+ * The secret is a config of a broker that cannot exist. No request can read or change it, and storing it needs no new
+ * kind of record.
  */
 const RESOURCE = 'scram';
 const NAME = 'decoy.secret';

@@ -1,8 +1,8 @@
 import type { JobOperations } from '../jobs/job-partition.js';
 
 /**
- * The most tokens in a response's field `blocking`. A client of 0.7.0 or earlier does not know that field, and rejects
- * the whole response if it exceeds 128 KiB.
+ * The most tokens in a response's field `blocking`. At eight bytes each, they stay below 128 KiB, which is all that a
+ * client accepts of a tagged field that it does not know.
  */
 const BLOCKING_MAX = 16_000;
 

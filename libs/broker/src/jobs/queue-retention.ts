@@ -80,7 +80,7 @@ export class QueueRetention {
     return (await this.#handlesBefore(indexed))[0] ?? indexed;
   }
 
-  /** A leader of an earlier release may have deleted stack traces, which it does not know. They must not block retention. */
+  /** The handle of a stack trace may point below the start of the log. Such a handle must not block retention. */
   async #handlesBefore(limit: number): Promise<Float64Array> {
     const { machine, partition, clock, nextSlice } = this.options;
     const handles = await runSliced(machine.handlesBeforeInSteps(limit), clock, nextSlice);

@@ -120,7 +120,7 @@ export class WireRaftTransport implements RaftTransport {
       const reported = await this.#peers.request(id, codec.api, codec.writeRequest(request), timing);
       const response = codec.readResponse(reported, this.#options);
       isRightNode = !WRONG_NODE_CODES.has(response.errorCode);
-      // A node of an earlier release does not report its id in the handshake.
+      // If the handshake reported no node id, only the response shows that the connection leads to the wrong node.
       if (!isRightNode) this.#peers.disconnect(id, (each) => each === connectionName, MISDIRECTED);
       return response;
     } finally {

@@ -22,7 +22,7 @@ export function shareGroupSettingsOf(read: (name: string) => string): ShareGroup
     lockDurationMs: Number(read('share.record.lock.duration.ms')),
     deliveryCountLimit: Number(read('share.delivery.count.limit')),
     recordLocksMax: Number(read('share.partition.max.record.locks')),
-    // An earlier release stored durations unchecked. One that cannot be parsed must not skip records.
+    // A stored duration may be invalid. One that cannot be parsed must not skip records.
     offsetReset: reset === 'latest' ? reset : (agoMs ?? 'earliest'),
     readCommitted: read('share.isolation.level') === 'read_committed',
     allowsRenewal: read('share.renew.acknowledge.enable').trim().toLowerCase() === 'true',

@@ -20,7 +20,7 @@ const CODE_LENGTH_MAX = 100;
 const TEXT_LENGTH_MAX = 4_000;
 /** Details that are larger than this as JSON are omitted. */
 const DETAILS_BYTES_MAX = 65_536;
-/** The same for a body. It is a header, because earlier releases read the whole value as the details. */
+/** The same for a body. It is a header, because callers read the whole value as the details. */
 const BODY_BYTES_MAX = 16_384;
 
 /** Builds an error frame, with the details in the value and everything else in headers. */

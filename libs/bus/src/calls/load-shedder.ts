@@ -10,7 +10,7 @@ import { errorFrame } from './frames.js';
 const TRAVEL_SHARE = 0.1;
 /**
  * The error text of a request that a responder sheds under overload. Callers recognize such a request by this exact
- * text, which responders of earlier releases also send.
+ * text, so it must not change.
  */
 export const SHED_TEXT = 'the request waited too long to finish before its deadline';
 

@@ -78,7 +78,9 @@ export class QueueRouter implements StoredJobRouter {
     return store;
   }
 
-  /** A job that an earlier release has prepared looks like an event, so its channel must be created as a topic. */
+  /**
+   * A job that was stored without its queue's settings looks like an event, so its channel must be created as a topic.
+   */
   async #warnIfNew(name: string): Promise<void> {
     const { capabilities } = this.deps.engine;
     if (capabilities.jobs?.moves?.takesQueues !== true) return;
@@ -90,7 +92,7 @@ export class QueueRouter implements StoredJobRouter {
   }
 }
 
-/** Undefined unless the message is known to be a job. An earlier release shows that only by a job's options. */
+/** Undefined unless the message is known to be a job. Without its queue's settings, only a job's options show that. */
 function settingsOf(name: string, message: OutgoingMessage): QueueSettings | undefined {
   // If only `<queue>.high` were created, the job store could take the queue later, and nothing would read that channel.
   const hasJobOption = name !== message.channel || jobStoreFeature(message) !== undefined;

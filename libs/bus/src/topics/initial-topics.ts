@@ -57,8 +57,8 @@ export class InitialTopics {
   /** Resolves with the topics whose history may be skipped. */
   async #storeFirstStart(matching: readonly string[]): Promise<readonly string[]> {
     let names = matching;
-    // Earlier releases stored only positions. An instance that has just started has positions too, but it has stored its
-    // topics before those.
+    // A service may have stored positions without a list of its topics. An instance that has just started has positions
+    // too, but it has stored its topics before those.
     if ((await this.#filter(matching, (topic, group) => this.store.hasPosition(topic, group))).length > 0) {
       names = (await this.store.read()) ?? (await this.#olderThanUpgrade(matching));
     }

@@ -36,8 +36,8 @@ interface CheckedGroup {
  * The kinds of event that the other instances of this process's groups handle. A process that has a handler for every
  * event reads nothing. Any other reads the reports of its own service, which `KindReporter` writes.
  *
- * An earlier release writes no reports, and neither does an instance without the rights. While a group has more members
- * than reports, the process therefore also reads the announcements of all services.
+ * An instance without the rights writes no reports. While a group has more members than reports, the process therefore
+ * also reads the announcements of all services.
  */
 export class PeerKinds {
   readonly #service: AnnouncementFeed;
@@ -160,7 +160,7 @@ export class PeerKinds {
   async #needsFleet(): Promise<boolean> {
     if (!this.#fleet.isReading) return true;
     for (const [group, checked] of this.#groups) {
-      // The report of a crashed instance outlives its membership, so the count alone could hide an earlier release.
+      // The report of a crashed instance outlives its membership, so the count alone could hide a member without one.
       const reporting = new Set(this.#service.announced.instancesOf(group));
       if (this.#fleet.announced.instancesOf(group).some((instance) => !reporting.has(instance))) return true;
       await this.#count(group, checked);

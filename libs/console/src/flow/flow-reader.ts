@@ -129,7 +129,7 @@ export class FlowReader {
     yield* this.#scan({ ...pass, subject: 'causes', channels, times: { untilMs: start.createdAtMs + CLOCK_SKEW_MS } });
   }
 
-  /** A responder of an earlier release puts only the id of the request in its reply, not the root's. */
+  /** A stored reply may have only the id of its request, not the root's. */
   async *#findReplies(channels: readonly string[], times: TimeRange): Events {
     const records = [...this.#records.values()];
     const replies = records.filter(({ message, rootId }) => message.kind === 'reply' && rootId !== undefined);

@@ -118,7 +118,7 @@ function areAllAnnounced({ stats: { workers }, handlers }: QueueFacts): boolean 
   return workers !== undefined && handlers.length >= workers;
 }
 
-/** A worker of an earlier release does not announce its kinds, so it may handle any. */
+/** A worker that does not announce its kinds may handle any. */
 function eligibleWorkers({ handlers }: QueueFacts, { kind = '' }: JobFacts): AnnouncedHandler[] {
   return handlers.filter(({ jobKinds }) => jobKinds?.includes(kind) ?? true);
 }

@@ -74,7 +74,7 @@ export class OutcomeSum {
   /**
    * Adds a histogram whose bounds may differ from this one's. Each of its buckets is added to the bucket here that
    * contains its upper bound. Its last bucket has no upper bound, and goes into the first bucket above its lower bound.
-   * Otherwise, "over 10 s" from an earlier release would be shown as over an hour.
+   * Otherwise, "over 10 s" from a histogram that ends there would be shown as over an hour.
    */
   #addBuckets({ boundsMs, counts }: Pick<OutcomeSum, 'boundsMs' | 'counts'>, share: number): void {
     let at = 0;

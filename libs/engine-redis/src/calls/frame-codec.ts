@@ -31,7 +31,7 @@ export const UNREAD_FRAMES_MAX = 128;
 /** A responder publishes a batch of replies itself if they have this size on average. */
 export const DIRECT_FROM_BYTES = 4_096;
 
-/** The router names the session that has sent the next `count` requests. Earlier releases never get it. */
+/** The router names the session that has sent the next `count` requests. */
 export interface CallerNotice {
   readonly kind: 'caller';
   readonly session: string;

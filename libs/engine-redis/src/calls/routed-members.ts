@@ -3,7 +3,7 @@ import type { RedisContext } from '../context.js';
 import { listMembers } from '../group/member-list.js';
 import type { RouterServers } from './router-servers.js';
 
-/** Ends the id of a group member that also attaches to its call's router. Earlier releases ignore it. */
+/** Ends the id of a group member that also attaches to its call's router. */
 export const ROUTED_MARK = '~routed';
 
 export async function countUnroutedMembers(context: RedisContext, call: string, group: string): Promise<number> {

@@ -14,8 +14,8 @@ export function encodeCrashRecord({ holder = '', begun, crashes }: CrashRecord):
 }
 
 /**
- * `owner` is the member that had the lease and did not release it, or empty. Earlier releases leave the field unchanged,
- * so its starts count only if that member wrote them.
+ * `owner` is the member that had the lease and did not release it, or empty. The stored record may be that of a
+ * previous holder, so its starts count only if `owner` wrote them.
  */
 export function decodeCrashRecord(text: string, owner: string): CrashRecord {
   const [holder, begun, crashes]: EncodedRecord = text === '' ? ['', [], []] : (JSON.parse(text) as EncodedRecord);

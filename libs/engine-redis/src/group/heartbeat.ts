@@ -17,7 +17,7 @@ const RENEWALS_PER_LEASE = 5;
 /** A process expires after this many heartbeats. Its peers notice that one heartbeat later, within `leaseMs`. */
 const RENEWALS_PER_PROCESS = 3;
 
-/** How long a rest lasts, in multiples of `leaseMs`. Earlier releases wait for its end to replace a crashed member. */
+/** How long a rest lasts, in multiples of `leaseMs`. */
 const LEASES_PER_REST = 2;
 
 /**

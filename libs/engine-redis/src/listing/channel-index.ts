@@ -22,7 +22,7 @@ export interface ScannedNames {
   readonly scannedAtMs: number;
 }
 
-/** The stored names of the channels. It lacks those that earlier releases and restricted users created since a scan. */
+/** The stored names of the channels. It lacks those that restricted users have created since the last scan. */
 export class ChannelIndex {
   readonly #pending = new Set<string>();
   #nextWrite: Promise<void> | undefined;

@@ -12,7 +12,10 @@ import { EntryReader, EntryWriter, InvalidJournal } from './entry-bytes.js';
  * The changes of one flush are atomic. They may take several entries, and apply only once the last has been read.
  */
 export const VERSION = 1;
-/** Takes the place of `VERSION` once a value has been offloaded, so that an earlier broker rejects the journal. */
+/**
+ * Takes the place of `VERSION` once a value has been offloaded, so that a reader of `VERSION` alone rejects the
+ * journal.
+ */
 export const OFFLOADED_VERSION = 2;
 export const FLAG = { isFirst: 1, isLast: 2 } as const;
 export const ITEM = {
@@ -54,7 +57,7 @@ export const COUNTER_NAMES = [
   'purgedToken',
 ] as const satisfies readonly (keyof Counters)[];
 
-/** JSON, so a broker of an earlier version skips the fields that it does not know. */
+/** JSON, so a reader skips the fields that it does not know. */
 interface Notes extends Pick<Details, 'progress' | 'error' | 'failedAttempts' | 'expired' | 'stack'> {
   minLeaseMs: number | undefined;
   maxAttempts: number | undefined;

@@ -25,7 +25,7 @@ export class Replacements {
     this.#slots.set(token, slot);
   }
 
-  /** For a replay. An earlier broker may have ended a lease without writing the job that waited for it again. */
+  /** For a replay. A journal may record the end of a lease without a new entry for the job that waited for it. */
   keepOnly(isLeased: (token: number) => boolean): number[] {
     const freed = [...this.#tokens].filter(([, token]) => !isLeased(token)).map(([slot]) => slot);
     for (const slot of freed) this.set(slot, undefined);

@@ -20,7 +20,7 @@ import { authenticate } from './sasl/authenticate.js';
 import { type BrokerVersions, HANDSHAKE_ONLY, afterApiVersions } from './versions.js';
 
 const API_VERSIONS_TRIES = 3;
-/** The first OpenPush version with background requests. An older broker would close the connection on one. */
+/** The first OpenPush version with background requests. A broker without it would close the connection on one. */
 const BACKGROUND_SINCE = 1;
 /** How long a graceful close may take to flush written bytes. */
 const LAST_BYTES_TIMEOUT_MS = 1_000;
@@ -217,7 +217,7 @@ export class BrokerConnection {
     this.#connection.end(reason);
   }
 
-  /** Apache Kafka and earlier releases do not report their ID. */
+  /** Apache Kafka does not report its ID. */
   #wrongNodeError(): KafkaError | undefined {
     const { nodeId, about } = this.#connection.identity;
     const { trunklineNodeId: reachedId } = this.versions.response;

@@ -4,7 +4,7 @@ import { bool, int16, int32, struct, tagged } from '../schema.js';
 const request = struct({
   /** The credit with which each subscription starts. */
   windowBytes: int32,
-  /** Whether the broker may send idle frames instead of empty responses. Earlier brokers ignore it. */
+  /** Whether the broker may send idle frames instead of empty responses. */
   acceptsIdleFrames: tagged(0, bool),
 });
 
@@ -22,7 +22,7 @@ const response = struct({
  */
 export const OpenPush = api({ key: 30020, name: 'OpenPush', versions: [0, 1], flexibleFrom: 0, request, response });
 
-/** Brokers of an earlier release delay the response to a correlation id with this bit, so a client's ids stay below it. */
+/** This bit of a correlation id is reserved, so a client's ids stay below it. */
 export const DEFERRABLE_BIT = 0x4000_0000;
 
 /** The size of the frame that ends a subscription. It holds only the subscription's id. */

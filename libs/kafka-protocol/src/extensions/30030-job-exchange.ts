@@ -337,8 +337,7 @@ const result = struct({
   /** By state. */
   counts: tagged(1, array(float64)),
   /**
-   * The tokens of the renewed leases whose jobs block another job with the same key. Empty from a broker of an earlier
-   * release.
+   * The tokens of the renewed leases whose jobs block another job with the same key.
    */
   blocking: tagged(2, array(float64)),
   /** The number of jobs that a list has passed over. */

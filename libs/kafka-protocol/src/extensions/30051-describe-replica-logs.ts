@@ -21,7 +21,7 @@ const response = struct({
       isDurable: bool,
       /** Whether the log was left by a run that did not shut down cleanly. */
       hasCrashed: bool,
-      /** The replica knows that its records below this offset were committed. Releases up to 0.5.0 omit it. */
+      /** The replica knows that its records below this offset were committed. */
       highWatermark: tagged(0, float64),
     }),
   ),

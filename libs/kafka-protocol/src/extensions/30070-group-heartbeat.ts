@@ -21,7 +21,7 @@ const request = struct({
   members: array(member),
   /**
    * With members, it asks the broker to keep them as this connection's set. Without, it stands for their heartbeats.
-   * 0: no set. Earlier brokers ignore it.
+   * 0: no set.
    */
   setId: tagged(0, int32),
 });

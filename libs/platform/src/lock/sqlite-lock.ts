@@ -21,7 +21,7 @@ export function loadSqlite(): Sqlite | undefined {
 
 /**
  * Locks `file` with an exclusive SQLite transaction, which is a POSIX record lock (LockFileEx on Windows). Other
- * containers on the same volume see it, and it is the only lock that Trunkline 0.1.0 takes. The file stays empty.
+ * containers on the same volume see it. The file stays empty.
  *
  * Nothing else in this process may open the file: closing any descriptor of a file drops the process's record locks.
  */

@@ -74,7 +74,7 @@ export class TypeCheck {
     const isAgreed = candidates.every(({ typeName }) => typeName === declared?.typeName || this.#agreed.has(typeName));
     return (
       (isAgreed ? only(declared?.typeName) : undefined) ??
-      // Earlier releases wrote both numberings without padding, and a bus sends only its contract's type.
+      // A bus's stored message may have either numbering without padding, but a bus sends only its contract's type.
       (isOwn ? only(this.contract.typeName) : undefined) ??
       (this.countsMapEntries === undefined ? undefined : only(meant?.typeName)) ??
       possible

@@ -10,7 +10,7 @@ import {
 
 type RouterFrame = Parameters<CallLinkListener['receive']>[0];
 
-/** An engine whose requests travel through their channels, as on Apache Kafka or in an earlier release. */
+/** An engine whose requests travel through their channels, as on Apache Kafka. */
 export function withoutRouters(engine: BusEngine): BusEngine {
   return withRouting(engine, () => undefined);
 }

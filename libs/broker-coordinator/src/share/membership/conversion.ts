@@ -60,7 +60,7 @@ export function withInheritedOffsets(
   return { ...plan, topics };
 }
 
-/** Offsets of earlier releases have no topic id. */
+/** An offset that was stored without a topic id matches by the topic's name alone. */
 function isSameTopic(stored: Uuid, current: Uuid): boolean {
   return stored === ZERO_UUID || stored === current;
 }

@@ -59,15 +59,15 @@ export class DecommissionControl {
     const { configs, brokers } = this.state;
     // A single node can only have inherited decommissions, with the metadata of a cluster.
     if (!heartbeats) return resetRecords(configs);
-    // A controller of an earlier release may have registered the directory again, so it may hold replicas.
+    // The metadata may show a removed directory as registered again. It may then hold replicas, so it is admitted.
     const registered = brokers.get(brokerId)?.logDirs ?? [];
     if (logDirs.every((dir) => !isRemovedDirectory(configs, dir) || registered.includes(dir))) return [];
     throw rejection(`Node ${brokerId} was decommissioned`);
   }
 
   /**
-   * Amends the heartbeat of a broker that has registered with a removed id. A replacement loses the cordon. The removed
-   * node itself, which only a controller of an earlier release admits, is unregistered again.
+   * Amends the heartbeat of a broker that has registered with a removed id. A replacement loses the cordon. If the
+   * metadata shows the removed node itself as registered, it is unregistered again once it has no replicas.
    */
   reconcile(id: NodeId, heartbeat: HeartbeatDecision): HeartbeatDecision {
     const { configs, brokers } = this.state;
@@ -106,7 +106,7 @@ export class DecommissionControl {
     return 'removed';
   }
 
-  /** The cordon stays, so that a controller of an earlier release gives the node no replicas if it returns. */
+  /** The cordon stays, because `stageOf` reads the stage of a node only while it is cordoned. */
   #removal(id: NodeId): readonly MetadataRecord[] {
     const { configs, brokers } = this.state;
     const broker = brokers.get(id);

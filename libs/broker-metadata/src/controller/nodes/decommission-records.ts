@@ -6,8 +6,8 @@ import { ALL_DIRS, CORDONED_DIRS, isCordoned } from './cordons.js';
 
 export type DecommissionStage = (typeof DECOMMISSION_STAGES)[number];
 
-// These are the configs of two brokers that cannot exist. No request can name them, and earlier releases keep them in
-// their logs and snapshots.
+// These are the configs of two brokers that cannot exist. No request can name them, and logs and snapshots keep them
+// without a new kind of record.
 /** Maps a node id to its stage. */
 const STAGES = 'decommissions';
 /** Maps the id of a directory to the removed node that had it. */
@@ -17,7 +17,7 @@ const DIRECTORIES = 'removed-directories';
 const DIRECTORIES_MAX = 10_000;
 const BROKER = CONFIG_RESOURCE_TYPES.broker;
 
-/** The cordon decides whether a node is leaving, because Kafka's tools and earlier releases set and lift only that. */
+/** The cordon decides whether a node is leaving, because Kafka's tools set and lift only that. */
 export function stageOf(configs: ConfigsImage, id: NodeId): DecommissionStage {
   if (!isCordoned(configs, id)) return 'none';
   return (configs.of(BROKER, STAGES).get(String(id)) ?? 'leaving') as DecommissionStage;

@@ -73,7 +73,7 @@ export class LostRecords {
     const hadRecords: string[] = [];
     for (const { identity, isCountedOn } of missing) {
       const committedEnd = knownWatermark(identity);
-      // A crash can precede the creation of a directory. Releases up to 0.5.0 checkpoint only some partitions.
+      // A crash can precede the creation of a directory. A stored checkpoint may list only some partitions.
       if (committedEnd === undefined && !(wasShutDownCleanly && isCountedOn)) continue;
       lost.push(identity);
       this.#withoutDirectory.add(nameOf(identity));

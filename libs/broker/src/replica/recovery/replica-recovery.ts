@@ -126,7 +126,7 @@ export class ReplicaRecovery {
     const { nodeId } = this.options;
     const { lost, unassigned } = RESERVED_DIRECTORIES;
     if (state.isr.length === 0) {
-      // A controller of an earlier release removes even the last in-sync replica. It has to become electable again.
+      // The metadata may show even the last in-sync replica as removed. That replica has to become electable again.
       if (state.elr.includes(nodeId)) return directoryIn(state, nodeId) === lost ? unassigned : undefined;
       // The log must be open to be compared. From a fenced broker, the report would mean that it has lost records.
       const isFenced = this.options.replicas.image?.brokers.get(nodeId)?.fenced !== false;

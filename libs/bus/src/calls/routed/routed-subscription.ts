@@ -39,8 +39,8 @@ export interface RoutedSubscriptionDependencies extends Pick<BusContext, 'engine
 }
 
 /**
- * The subscription of one responder. It receives requests from the call's router, and also those that earlier releases
- * and plain Kafka clients publish to the call's channel.
+ * The subscription of one responder. It receives requests from the call's router, and also those that callers without a
+ * router, such as plain Kafka clients, publish to the call's channel.
  */
 export class RoutedSubscription implements Subscription {
   readonly ended: Promise<void>;

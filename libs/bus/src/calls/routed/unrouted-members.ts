@@ -8,8 +8,8 @@ import type { CallRouting } from '../../core/engine.js';
 const TRUSTED_MS = 500;
 
 /**
- * Finds out whether a call has responders that read only its channel and do not attach to its router, such as those of
- * earlier releases or in other languages.
+ * Finds out whether a call has responders that read only its channel and do not attach to its router, such as those in
+ * other languages.
  */
 export class UnroutedMembers {
   /** When a lookup last found such a responder, on the monotonic clock. */

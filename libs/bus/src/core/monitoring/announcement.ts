@@ -104,8 +104,8 @@ export interface AnnouncedOutcomes {
   readonly counts: readonly number[];
   /**
    * Further buckets for the durations above the last of `boundsMs`. Present only once there is such a duration.
-   * Extending `counts` instead would enlarge every announcement, and a console of an earlier release would mistake the
-   * change in its length for a restart of the process.
+   * Extending `counts` instead would enlarge every announcement, and a reader that compares two announcements could
+   * mistake the change in its length for a restart of the process.
    */
   readonly longer?: Pick<AnnouncedOutcomes, 'boundsMs' | 'counts'>;
   readonly sumMs: number;

@@ -47,7 +47,7 @@ export function limitProblem(name: LimitName, value: unknown): string | undefine
 
 export const LIMIT_NAMES = Object.keys(CHECKS) as readonly LimitName[];
 
-/** No group name contains a slash, so earlier releases read such a key as the pause of a group that cannot exist. */
+/** No group name contains a slash, so such a key cannot be mistaken for the pause of a group. */
 const SEPARATOR = '/limits/';
 const RECORD_BYTES_MAX = 1_024;
 

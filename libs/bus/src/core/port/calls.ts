@@ -13,8 +13,8 @@ export interface CallRouting {
    */
   readonly connect: (id: string, listener: CallLinkListener) => CallLink;
   /**
-   * The number of members of a call's group that did not subscribe with `isRouted`: responders of an earlier release or
-   * in another language. They get requests only through the call's channel.
+   * The number of members of a call's group that did not subscribe with `isRouted`, such as responders in another
+   * language. They get requests only through the call's channel.
    */
   readonly unroutedMembers: (call: string, group: string) => Promise<number>;
   /**

@@ -74,7 +74,7 @@ export async function* decodedHistory(
   const hasKinds = contract.kind === 'topic' || !hasRole(contract.name, 'schedules');
   for await (const delivery of storedMessages(deps, contract, options)) {
     if (contract.kind === 'queue' && isInternalRecord(delivery.headers)) continue;
-    // Earlier releases wrote a redriven event to its topic again.
+    // A topic may hold a redriven copy of an event, which is addressed to one group and is not a new event.
     if (contract.kind === 'topic' && delivery.headers.has(HEADER.forGroup)) continue;
     // A call with `record: 'headers'` leaves no payload to decode.
     if (delivery.headers.has(HEADER.recorded) && delivery.headers.has(HEADER.record)) continue;

@@ -39,7 +39,8 @@ export class DeadLetterWatch {
   async check(): Promise<void> {
     const letters = await this.#rangeOf(this.#channels.letters.channel);
     if (letters === undefined) return;
-    // An earlier release may have created the channel. On Redis, its writes also shorten the stream's expiry again.
+    // The channel may have been created with a retention of seven days. On Redis, each write by a process of 0.9.0 also
+    // shortens the stream's expiry again.
     if (!this.#isRaised || letters.start < letters.end)
       await this.deps.engine.ensure([{ ...this.#channels.letters, raisesRetention: true }]);
     this.#isRaised = true;
@@ -47,7 +48,8 @@ export class DeadLetterWatch {
     const hasExpired = letters.start !== this.#last?.offset;
     if (!hasExpired && letters.start === letters.end) return;
     const markers = await this.#rangeOf(this.#channels.markers.channel);
-    // An earlier release may have created the channel, or an operator may have raised the retention of the letters.
+    // The markers' channel may have been created with other settings, or an operator may have raised the retention of
+    // the letters.
     if (markers !== undefined) await this.deps.engine.ensure([this.#channels.markers]);
     if (hasExpired) await this.#report(letters.start, markers ?? { partition: 0, start: 0, end: 0 });
     if (letters.start < letters.end && markers !== undefined) await this.#cleanUp(letters);

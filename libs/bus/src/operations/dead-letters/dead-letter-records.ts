@@ -38,7 +38,7 @@ export class DeadLetterMarkers {
 
 /**
  * Offsets are reused when the dead-letter channel is re-created or Redis loses data, so a marker also has the timestamp
- * of its dead letter. The markers of version 0.1.0 have none, and match by offset alone.
+ * of its dead letter. A marker without a time matches by offset alone.
  */
 function markerId(offset: number, timestampMs?: number): string {
   return `${offset}@${timestampMs ?? ''}`;

@@ -129,7 +129,7 @@ export class FailedJobs implements FailedJobActions {
     }
   }
 
-  /** Earlier releases needed no right on the dead letters for `retry` and `clean`, so those keep working. */
+  /** An installation's ACLs may grant no right on the dead letters. `retry` and `clean` work without it. */
   #continueWithoutLetters({ change }: Action, cause: unknown): void {
     const { group, ledger } = this.failures;
     const { letters, markers } = ledger.specs;

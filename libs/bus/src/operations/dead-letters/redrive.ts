@@ -122,7 +122,7 @@ export class Redrive {
   }
 }
 
-/** Earlier releases closed only the dead letter that they sent, and left the older ones of its message open. */
+/** A message's older dead letters may be stored as open although its latest one was redriven. */
 function wasRedrivenSince(letter: IndexedLetter, index: LetterIndex, resolutions: Resolutions): boolean {
   return resolutions.outcomeOf(index.ofSameMessage(letter).at(-1)!) === 'redriven';
 }

@@ -69,7 +69,7 @@ function essentialUses(sources: UseSources): ResourceUse[] {
   ];
 }
 
-/** What redriven events need. An installation that was planned by an earlier release lacks it. */
+/** What redriven events need. The ACLs of an existing installation may lack it. */
 function redriveUses({ consumers, declarations, shared }: UseSources): ResourceUse[] {
   const subscribers = consumers.flatMap(({ name: by, redrives }): ResourceUse[] => {
     if (redrives === undefined) return [];
@@ -84,7 +84,7 @@ function redriveUses({ consumers, declarations, shared }: UseSources): ResourceU
   return [...subscribers, ...managers];
 }
 
-/** What keeps failed jobs and their dead letters in agreement. An installation of an earlier release lacks this too. */
+/** What keeps failed jobs and their dead letters in agreement. The ACLs of an existing installation may lack it. */
 function repairUses(sources: UseSources): ResourceUse[] {
   const { consumers, declarations, isStored } = sources;
   const hooks = consumers.flatMap(({ name: by, failuresOf: queue }) => {

@@ -40,7 +40,7 @@ const ENVELOPE = [
   HEADER.originTimestamp,
 ];
 const BROADCAST_RETENTION_MS = 365 * 86_400_000;
-/** No group name contains a slash, so earlier releases read such a key as the pause of a group that cannot exist. */
+/** No group name contains a slash, so such a key cannot be mistaken for the pause of a group. */
 const NOTICE_SUFFIX = '/redrive';
 
 /**

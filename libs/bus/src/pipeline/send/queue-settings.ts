@@ -41,7 +41,7 @@ export function withoutRelayHeaders(message: OutgoingMessage): OutgoingMessage {
   return { ...message, headers };
 }
 
-/** Undefined for an event, and for a job that an earlier release has prepared. An invalid setting gets its default. */
+/** Undefined for an event, and for a job that was stored without the header. An invalid setting gets its default. */
 export function queueSettingsOf({ headers }: OutgoingMessage): QueueSettings | undefined {
   const text = headerText(headers, SETTINGS_HEADER);
   if (text === undefined) return undefined;

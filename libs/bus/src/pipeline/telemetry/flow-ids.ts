@@ -62,7 +62,7 @@ export class FlowIds {
 
   /**
    * Adds the ids to a complete message, whose headers must be a `Map`. They are left out if they could take it over a
-   * limit, because earlier releases count them when they receive it. `hasOwnHeadersOnly` usually saves measuring them.
+   * limit at a receiver that counts them. `hasOwnHeadersOnly` usually saves measuring them.
    */
   addTo(message: OutgoingMessage, cause: Identified | undefined, hasOwnHeadersOnly = false): void {
     if (cause === undefined) return;

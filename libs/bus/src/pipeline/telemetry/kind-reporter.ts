@@ -25,7 +25,8 @@ export function kindsChannel(groupService: string): ChannelSpec {
  * Tells the service's other instances which kinds of event this one handles. A report has only those fields of an
  * announcement that `AnnouncedKinds` reads. It writes nothing if announcements are off, or if no group has kinds.
  *
- * A member is reported from before it joins until it has left, so that its peers do not take it for an earlier release.
+ * A member is reported from before it joins until it has left, so that its peers never see it as a member without a
+ * report.
  * Unlike announcements, reports do not slow down, so that of a crashed instance is overdue before its membership ends.
  */
 export class KindReporter {

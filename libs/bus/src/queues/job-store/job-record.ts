@@ -54,7 +54,10 @@ export function jobRecord(
   return record;
 }
 
-/** A copy costs Redis less. The cases that 0.3.0 covers keep their value, because the scripts of its workers make none. */
+/**
+ * A copy of the outcome costs Redis less than the job. If a queue drops its finished jobs, Redis still keeps the job
+ * itself when the queue has a result or `ifExists` is `'after'`.
+ */
 export function awaitedHeader(
   queue: AnyQueue | undefined,
   ifExists: RecordOptions['ifExists'],

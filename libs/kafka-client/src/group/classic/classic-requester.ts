@@ -133,7 +133,7 @@ export class ClassicRequester {
         errorCode = await this.#shareHeartbeats(request, isLatest);
       } catch (reason) {
         if (!isUnsupported(reason)) throw reason;
-        this.#hasGroupHeartbeat = false; // An earlier release has just taken over.
+        this.#hasGroupHeartbeat = false; // The group has just moved to a coordinator without GroupHeartbeat.
       }
       // The member has ended, or a join is using its connection. The state machine ignores the result.
       if (!isLatest() || (errorCode === undefined && !this.member.mayRepeat(this.#nowMs())))

@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { json, topic } from '@trunkline/bus';
 import type { Kit } from '../kit.js';
 
-/** It needs `Subscription.isUnfinished`, which the engines of earlier releases lack. */
+/** These tests need `Subscription.isUnfinished`. */
 export function describeClosedHistory(kit: Kit): void {
   describe('history', () => {
     it('fails instead of ending early if its bus closes', async () => {

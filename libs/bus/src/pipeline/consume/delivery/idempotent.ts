@@ -89,7 +89,7 @@ const LOOKUP_TTL_MS = 5_000;
 
 interface Keys {
   readonly key: string;
-  /** The key under which earlier releases stored the same event. */
+  /** Another key under which the store may already hold the same event. It is looked up, but never marked as done. */
   readonly legacyKey?: string;
 }
 

@@ -16,7 +16,7 @@ export type Condition = 'skip' | 'replace' | readonly ['delayed' | 'failed', enq
 /** Short results are stored in the operation, one character per byte. `attachment` names a separate record. */
 export type StoredResult = string | { readonly attachment: string } | null;
 
-/** What a worker reports with an error. Earlier releases neither write nor read it. */
+/** What a worker reports with an error. A stored operation may lack it. */
 export interface FailureNotes {
   readonly maxAttempts?: number;
   readonly retryAtMs?: number;
@@ -32,7 +32,7 @@ export type Operation =
   | readonly ['release', id: string, enqueueId: string]
   /** Adds a job whose sender made no reservation. */
   | readonly ['adopt', id: string, enqueueId: string, enqueuedAtMs: number]
-  /** Undoes the outcome of a transactional attempt that was not committed. Earlier releases record it first. */
+  /** Undoes the outcome of a transactional attempt that was not committed. A stored outcome may precede its commit. */
   | readonly ['reopen', id: string, enqueueId: string, position: string]
   | readonly ['start', id: string, enqueueId: string, owner: string, position: string]
   | readonly ['progress', id: string, enqueueId: string, owner: string, progress: JobProgress]

@@ -23,7 +23,7 @@ function expiry.count(job, sign)
   if job.extra.expires_at <= now then change = change + sign end
 end
 
--- The scripts of an earlier release start jobs without removing their members. Returns whether it found such a member.
+-- The index may still have members of jobs that have started. Removes them, and returns whether it found any.
 local function remove_stale_members()
   local has_found = false
   for _, member in ipairs(storage.first_members('x', CHECKED_MEMBERS)) do

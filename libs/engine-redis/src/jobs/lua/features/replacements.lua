@@ -1,5 +1,5 @@
 -- A job that has replaced a running one is postponed until that lease has ended. The end of the lease releases it. A
--- script of an earlier release does not, so the job also has a timer.
+-- stored job may still be postponed after that, so it also has a timer.
 -- `extra`: replaced_seq; replacement_seq, on the job with that lease.
 local ordering = require('lib.ordering')
 local pending = require('lib.pending')

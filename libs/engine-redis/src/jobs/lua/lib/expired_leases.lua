@@ -33,7 +33,7 @@ local function clear(job)
   end
 end
 
--- Returns the job and the lease of a token, or nil. An earlier release finishes a job without clearing its leases.
+-- Returns the job and the lease of a token, or nil. A finished job may still list expired leases, which do not count.
 local function find(token)
   local seq = storage.get_field(token_field(token))
   local job = seq and records.get_stored(struct.unpack('>d', seq))
@@ -46,7 +46,7 @@ end
 -- Call it when a claim takes the job.
 local function supersede(job) job.extra.expired[#job.extra.expired].started_at = nil end
 
--- Returns the job's latest lease if that has expired. The claim of an earlier release shows only in the job itself.
+-- Returns the job's latest lease if that has expired. A later claim may show only in the job itself, not in the lease.
 local function latest(job)
   local expired = records.extra_of(job).expired
   local lease = expired and expired[#expired]

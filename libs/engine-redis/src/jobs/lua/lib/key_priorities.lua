@@ -1,8 +1,8 @@
 -- Keeps the priorities of one key from running together. Each priority has its own list, and the others are its rivals.
 --
 -- While a rival has a lease, the first job of a list is blocked. It is stored as a postponed job whose `blocked_until`
--- equals its `postponed_until`. The end of the lease unblocks it. A script of an earlier release does not, but it runs
--- the timer, so no job is stranded.
+-- equals its `postponed_until`. The end of the lease unblocks it. If a stored job is still blocked after that, its
+-- timer unblocks it, so no job is stranded.
 local constants = require('constants')
 local ordering = require('lib.ordering')
 local pending = require('lib.pending')
@@ -106,7 +106,7 @@ local function close(name)
 end
 
 -- Follows `contestKey` in libs/job-store. Returns the job that gets a pick, and whether it delays a higher priority. Returns
--- nothing if the key has a lease, which a script of an earlier release has ignored.
+-- nothing if the key has a lease, since a stored job may be ready although its rival is leased.
 local function contest(picked, kinds)
   local rivals, is_leased = rivals_of(picked.key)
   if is_leased then return block(picked) end

@@ -20,7 +20,7 @@ local function expire(token)
   if list then list.claim = claim end
   local job = leases.end_lease(token)
   if not job then return end
-  -- The worker of an earlier release makes no late calls.
+  -- A stored lease may name a channel without lease times. Its worker makes no late calls.
   if presence.times_of(channel) then expired_leases.add(job, token, channel, claim) end
   leases.count_crash(job)
 end

@@ -12,7 +12,7 @@ local INDEX_MARK = '~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~~
 local ARRAY_16 = 220
 
 -- Most tracked queues use the extension only for the retention of failed jobs. It is then dormant: it stays encoded, and
--- the core calls no hooks. An 18th value marks that. Earlier releases read the extension as usual, and drop the mark.
+-- the core calls no hooks. An 18th value marks that. Without the mark, the extension is decoded as usual.
 local DORMANT_HEAD, CORE_VALUES = '\220\0\18', 16
 
 local function decode_dormant(stored, rest_at, ...) return { ... }, string.sub(stored, rest_at + 1) end
@@ -54,7 +54,7 @@ local stored_copy = redis.call('HGET', storage.records_key, constants.STATE_COPY
 local found = stored_state or stored_copy
 local state = found and found ~= DISOWNED and decode_state(found)
 if state and not stored_state then
-  -- An earlier release may have added timers since the copy was written.
+  -- The copy may lack timers that were added after it was written.
   state.wake_at, state.forget_at = math.min(state.wake_at, storage.now), math.min(state.forget_at, storage.now)
   if not require('lib.recovery').is_current(state) then state = nil end
 end

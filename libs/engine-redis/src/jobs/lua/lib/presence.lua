@@ -1,7 +1,6 @@
 -- Knows the workers that may have leases, and when Redis may have been unavailable.
 --
--- A worker's name ends with its lease ms and its grace ms. Its leases name its pub/sub channel, which is its name and '~'.
--- Because the two differ, the takeover of earlier releases, which has no grace period, finds none of its leases.
+-- A worker's name ends with its lease ms and grace ms. Its leases name its pub/sub channel, which is its name and '~'.
 --
 -- Workers poll while there are leases. A script cannot tell whether Redis was down, frozen or unreachable, so any long
 -- silence between two polls counts as an outage.
@@ -19,7 +18,7 @@ local MAX_SILENCE_MS, POLLS_PER_SILENCE = 3000, 3
 -- A queue that is used only now and then has nothing but outages, and its leases must end too.
 local MAX_OUTAGES = 3
 
--- Returns the lease ms and the grace ms of a channel's worker, or nil for a worker of an earlier release.
+-- Returns the lease ms and the grace ms of a channel's worker, or nil if the channel's name does not have them.
 local function times_of(channel)
   local lease_ms, grace_ms = string.match(channel, ':(%d+):(%d+)~$')
   return tonumber(lease_ms), tonumber(grace_ms)

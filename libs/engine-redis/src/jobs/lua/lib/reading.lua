@@ -10,7 +10,7 @@ local function result_of(job)
   return extra.result or extra.has_large_result and storage.get_field(records.result_field(job))
 end
 
--- The scripts of earlier releases replace an error and leave its stack trace, so that names its attempt.
+-- A stored stack trace may belong to a previous error, so it names its attempt and counts only for that one.
 local function stack_of(job)
   local extra = records.extra_of(job)
   return extra.error and extra.stack and extra.stack[1] == job.started_at and extra.stack[2]

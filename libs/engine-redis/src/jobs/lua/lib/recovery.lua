@@ -15,7 +15,7 @@ local function count_jobs(job_state)
   return count
 end
 
--- Whether the copy of the state describes the jobs. The scripts of earlier releases change them without updating it.
+-- Whether the copy of the state describes the jobs. A stored copy may be older than their last change.
 local function is_current(copy)
   if not storage.first_members('~', 1)[1] then return false end
   for job_state, count in ipairs(copy.counts) do
