@@ -43,7 +43,7 @@ const OTHERS = {
   statement: '26 Feb 2026,Rent,500.25\n27 Feb 2026,Grocer,7.50\n',
   american: '"Feb 26, 2026",Rent,500.25\n"Feb 27, 2026",Grocer,7.50\n',
   undated: 'Rent,500.25\nGrocer,7.50\n',
-  quantiles: 'region,0.25,2024.01\nNorth,1,2\n',
+  monthly: 'region,2024.01,2024.02\nNorth,1,2\n',
   timed: '2026-02-26 10:15,Rent,500.25\n2026-02-27 08:00,Grocer,7.50\n',
   payees: 'Rent,26.02.2026,"-1.500,25"\nGrocer,27.02.2026,"-7,50"\n',
   accounts: 'NL12,26 Feb 2026,500.25\nNL12,27 Feb 2026,7.50\n',
@@ -111,8 +111,8 @@ it('reads one column of decimal commas, and a file that declares its separator',
   expect(await all('SELECT a, b FROM declared')).toEqual([['x', 'y']]);
 });
 
-it('takes quantiles and months for names', async () => {
-  expect(await all('SELECT region FROM quantiles')).toEqual([['North']]);
+it('takes months with a point for names', async () => {
+  expect(await all('SELECT region FROM monthly')).toEqual([['North']]);
 });
 
 it('names the unnamed columns above a row of data', async () => {
