@@ -143,9 +143,14 @@ export class MovingQueue implements MovingBackend {
   }
 
   async moveIfUnread(): Promise<void> {
-    if (!this.canMove || (await this.settled()) !== undefined) return;
-    const isMover = await takeIfUnread(this.deps, this.queue);
-    if (isMover || hasMoved(await this.gate.afterHold())) await this.arrive(isMover);
+    if (!this.canMove) return;
+    if ((await this.settled()) === undefined) {
+      const isMover = await takeIfUnread(this.deps, this.queue);
+      if (!isMover && !hasMoved(await this.gate.afterHold())) return;
+      await this.arrive(isMover);
+    }
+    // The worker that took the queue may have died before it completed the move. An untracked one has nothing to import.
+    if (!isTracked(this.queue)) await this.deps.moves.finish(this.queue.name);
   }
 
   async isHeld(): Promise<boolean> {
