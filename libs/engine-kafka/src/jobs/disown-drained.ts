@@ -10,7 +10,8 @@ const TIMEOUT_MS = 30_000;
 /** The commit is repeated if a partition's end has moved meanwhile, which the job store's own records can cause too. */
 const ATTEMPTS_MAX = 5;
 /**
- * These topics hold data from before a queue's move to the job store, which the log-based store would take as current.
+ * The roles of a queue's topics that hold data from before its move to the job store. The log-based store would take
+ * that data as current.
  */
 const OUTDATED_ROLES = ['high', 'jobs', 'snapshots'] as const;
 

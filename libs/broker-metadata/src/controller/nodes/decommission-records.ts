@@ -6,8 +6,8 @@ import { ALL_DIRS, CORDONED_DIRS, isCordoned } from './cordons.js';
 
 export type DecommissionStage = (typeof DECOMMISSION_STAGES)[number];
 
-// These are the configs of two brokers that cannot exist. No request can name them, and logs and snapshots keep them
-// without a new kind of record.
+// Decommissions are stored as the configs of two brokers that cannot exist. No request can name those, and logs and
+// snapshots keep them without a new kind of record.
 /** Maps a node id to its stage. */
 const STAGES = 'decommissions';
 /** Maps the id of a directory to the removed node that had it. */

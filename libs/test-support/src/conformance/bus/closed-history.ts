@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { json, topic } from '@trunkline/bus';
 import type { Kit } from '../kit.js';
 
-/** These tests need `Subscription.isUnfinished`. */
+/** The engine under test must provide `Subscription.isUnfinished`. */
 export function describeClosedHistory(kit: Kit): void {
   describe('history', () => {
     it('fails instead of ending early if its bus closes', async () => {
