@@ -6,7 +6,7 @@ import type { JobStatus } from './job-types.js';
 import type { AnyQueue } from '../queue-backend.js';
 
 /** How many jobs of a page have their payloads read concurrently. */
-export const CONCURRENT_PAYLOAD_READS = 20;
+export const CONCURRENT_PAYLOAD_READS = 100;
 
 /** A payload that cannot be decoded must not hide its job, or the rest of a page. */
 export async function payloadOf(
