@@ -6,19 +6,22 @@ import { RequestProxy } from '../../../../conformance/lifecycle/request-proxy.js
 import { RedisFixture } from '../../redis-fixture.js';
 
 const WAIT_MS = 30_000;
-const Echo = call('echo', { request: text(), reply: text(), timeoutMs: WAIT_MS, record: false });
+const OPTIONS = { request: text(), reply: text(), timeoutMs: WAIT_MS, record: false } as const;
+const Echo = call('echo', OPTIONS);
+/** A router cannot tell whether a responder that lost its connection has started a request. */
+const RepeatableEcho = call('echo', { ...OPTIONS, redeliver: true });
 const STATE = 'tl:{echo}:router:state';
 const payloadOf = (id: number): string => `${id} `.padEnd(200_000 + id, String(id));
 
 describeUnless(whyLeftOut('redis-server'), 'calls on Redis that are too large to publish', () => {
   const fixture = new RedisFixture();
 
-  async function start(callerOptions: object, responderOptions = callerOptions) {
+  async function start(callerOptions: object, responderOptions = callerOptions, contract = Echo) {
     const runs: number[] = [];
     const [caller, responder] = [fixture.bus(callerOptions), fixture.bus(responderOptions)];
-    responder.respond(Echo, (payload) => (runs.push(Number.parseInt(payload)), `${payload}!`), { concurrency: 4 });
+    responder.respond(contract, (payload) => (runs.push(Number.parseInt(payload)), `${payload}!`), { concurrency: 4 });
     await Promise.all([caller.start(), responder.start()]);
-    const isEchoed = async (id: number) => (await caller.request(Echo, payloadOf(id))) === `${payloadOf(id)}!`;
+    const isEchoed = async (id: number) => (await caller.request(contract, payloadOf(id))) === `${payloadOf(id)}!`;
     return { runs, isEchoed };
   }
 
@@ -29,7 +32,9 @@ describeUnless(whyLeftOut('redis-server'), 'calls on Redis that are too large to
       const proxy = new RequestProxy(REDIS_FRAMING, { server: server.port, proxy: await freePort() });
       await proxy.listen();
       const [direct, proxied] = [{ url: server.url }, { url: `redis://127.0.0.1:${proxy.ports.proxy}` }];
-      const { runs, isEchoed } = await (side === 'caller' ? start(proxied, direct) : start(direct, proxied));
+      const { runs, isEchoed } = await (side === 'caller'
+        ? start(proxied, direct)
+        : start(direct, proxied, RepeatableEcho));
       fixture.defer(() => proxy.cut());
       expect(await isEchoed(1)).toBe(true);
       const storedMessages = () => server.cli('hkeys', STATE).match(/^m/gm) ?? [];
