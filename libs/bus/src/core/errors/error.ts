@@ -179,7 +179,7 @@ export class Reject extends Error {
 
 /**
  * Thrown by a handler to have its message redelivered after at least `delayMs`. It does not count as an attempt of the
- * retry policy, but a message that has been delivered 1,000 times is dead-lettered.
+ * retry policy, but in a message's 1,000th delivery, or a multiple of that, it dead-letters the message.
  *
  * A `cause` with the code `STORE_UNAVAILABLE` marks an outage. That bound then does not apply, and health is `down`.
  */

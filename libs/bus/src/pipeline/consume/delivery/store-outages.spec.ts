@@ -6,7 +6,7 @@ import type { ClaimCheck } from '../../../core/messages/claims.js';
 import { text } from '../../../core/contracts/codec.js';
 import { queue, topic } from '../../../core/contracts/contract.js';
 import type { DedupeStore } from '../../../core/dedupe-store.js';
-import { TrunklineError } from '../../../core/errors/error.js';
+import { RetryLater, TrunklineError } from '../../../core/errors/error.js';
 import { fixed } from '../../../core/options/retry.js';
 import { MemoryDedupeStore } from './memory-dedupe-store.js';
 
@@ -73,6 +73,25 @@ describe('while a store is unavailable', () => {
     await clock.pass(5_000);
     expect(attempts).toHaveLength(1);
     expect(attempts[0]).toBeGreaterThan(1_000);
+  });
+
+  it('a job that has waited for 1,000 deliveries can still be postponed, but not indefinitely', async () => {
+    const { clock, failing } = setUp();
+    const attempts: number[] = [];
+    const worker = bus.work(Job, (_job, { attempt }) => {
+      attempts.push(attempt);
+      throw new RetryLater(1_000);
+    });
+    await bus.start();
+    failing.add('get');
+    await bus.enqueue(Job, 'a');
+    await clock.pass(7 * 3_600_000);
+    failing.clear();
+    await clock.pass(60_000);
+    expect(attempts[0]).toBeGreaterThan(1_000);
+    expect(worker.health()).toMatchObject({ deadLettered: 0 });
+    await clock.pass(1_000_000);
+    expect(worker.health()).toMatchObject({ deadLettered: 1 });
   });
 
   it('a key that could not be released does not block the retry', async () => {
