@@ -41,6 +41,7 @@ export class StreamResponse<Req, Item, ReqIn, ItemIn> {
   #sequence = 0;
   #onCredit: (() => void) | undefined;
   #firstSent: Promise<void> | undefined;
+  #lastSent: Promise<void> = Promise.resolve();
   #sendError: TrunklineError | undefined;
   #heartbeatTimer: Timer | undefined;
   #hasSentFrame = false;
@@ -106,6 +107,7 @@ export class StreamResponse<Req, Item, ReqIn, ItemIn> {
     try {
       while (true) {
         await this.#awaitCredit();
+        if (this.deps.batcher.hasFrameBacklog) await this.#orAbort(this.#lastSent);
         const next = await this.#orAbort(Promise.resolve(items.next()));
         isDone = next.done === true;
         if (next.done === true) return;
@@ -203,11 +205,12 @@ export class StreamResponse<Req, Item, ReqIn, ItemIn> {
     this.#publish({ channel, partition, value, headers });
   }
 
-  /** Frames are not awaited individually: the credit bounds how many are in flight. */
+  /** Frames are awaited only while the process has a backlog of them. Otherwise the credit bounds those in flight. */
   #publish(frame: OutgoingMessage): void {
     this.#sequence += 1;
     this.#hasSentFrame = true;
     const sent = this.deps.batcher.send(frame, 'frame');
+    this.#lastSent = sent;
     if (this.#firstSent === undefined) {
       this.#firstSent = sent;
       this.onFirstFrame(frame, sent);

@@ -44,6 +44,7 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
   #responder: UploadResponder | undefined;
   #credit = 0;
   #sequence = 0;
+  #unacknowledged = 0;
   #wake: (() => void) | undefined;
   #livenessTimer: Timer | undefined;
   #hasReceivedFrame = false;
@@ -138,7 +139,8 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
   async #exchange(source: AsyncIterator<PartIn> | Iterator<PartIn>): Promise<Delivery> {
     let hasMore = true;
     while (!this.#isFinished) {
-      if (!hasMore || this.#sequence >= this.#credit) await this.#waitForResponder();
+      const isPaced = this.#unacknowledged > 0 && this.deps.batcher.hasFrameBacklog;
+      if (!hasMore || isPaced || this.#sequence >= this.#credit) await this.#waitForResponder();
       else hasMore = await this.#sendNext(source);
     }
     if (this.#reply === undefined) throw this.#failure ?? abortedError(this.call.name, this.spec.options.signal);
@@ -178,20 +180,23 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
     ]);
   }
 
-  /** Frames are not awaited individually: the credit bounds how many are in flight. */
+  /** Frames are awaited only while the process has a backlog of them. Otherwise the credit bounds those in flight. */
   #send(kind: Uint8Array, value: Uint8Array, headers: Map<string, Uint8Array>): void {
     if (this.#responder === undefined) return;
     this.#sequence += 1;
+    this.#unacknowledged += 1;
     headers.set(HEADER.frame, kind);
     const { channel, partition } = this.#responder;
     this.deps.batcher.post({ channel, partition, value, headers }, this.#onSent, 'frame');
   }
 
   readonly #onSent = (error?: TrunklineError): void => {
+    this.#unacknowledged -= 1;
     if (error !== undefined) this.fail(error);
+    else if (this.#unacknowledged === 0) this.#wake?.();
   };
 
-  /** Waits until the responder consumes another part or replies. */
+  /** Waits until the responder consumes another part or replies, or the engine has acknowledged every part. */
   async #waitForResponder(): Promise<void> {
     const { deadline } = this.spec;
     const { timeoutMs } = deadline;

@@ -133,6 +133,28 @@ it('lets a stream use its whole credit, although that exceeds the limit of sends
   expect({ outcomes, rows }).toEqual({ outcomes: ['done'], rows: 40 });
 });
 
+it.each(['streams', 'uploads'])('paces %s whose credit exceeds the limit of frames', async (kind) => {
+  const Import = call.upload('import', { request: text(), part: text(), reply: json<number>() });
+  const memory = new MemoryEngine({ store: world.store, clock: world.clock });
+  const delay = () => new Promise<void>((resolve) => world.clock.after(20, resolve));
+  const engine = wrapEngine(memory, { publish: (...given) => delay().then(() => memory.publish(...given)) });
+  const bus = world.bus('shop', { engine, limits: { maxPendingSendBytes: 16_777_216 } });
+  const rows: string[] = Array(32).fill('x'.repeat(1_000_000));
+  const count = async (items: AsyncIterable<string>) => {
+    let total = 0;
+    for await (const _ of items) total += 1;
+    return total;
+  };
+  bus.respondStream(Rows, () => rows);
+  bus.respondUpload(Import, (_, { parts }) => count(parts));
+  await bus.start();
+  const send = () => (kind === 'streams' ? count(bus.requestStream(Rows, 0)) : bus.upload(Import, '', rows));
+  const counts: number[] = [];
+  const outcomes = burst(4, async () => counts.push(await send()));
+  await world.pass(5_000);
+  expect({ outcomes, counts }).toEqual({ outcomes: Array(4).fill('done'), counts: Array(4).fill(32) });
+});
+
 describe.each([false, true])('with validateOnSend: %p', (validateOnSend) => {
   it.each([...Object.keys(SENDS), 'request'])('a pending %s does not keep its object alive', async (kind) => {
     setFlagsFromString('--expose-gc');

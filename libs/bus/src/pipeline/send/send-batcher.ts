@@ -10,10 +10,12 @@ import { serverFullError } from '../../core/errors/server-full.js';
 const REJECTION_EXPIRY_MS = 30_000;
 
 /**
- * The limit for the replies and stream frames of a bus whose `maxPendingSendBytes` is lower. Concurrency and credit pace
- * them, and with default settings a healthy stream or responder can have this much in flight.
+ * The limit for the replies and stream frames of a bus whose `maxPendingSendBytes` is lower. With default settings, a
+ * healthy responder can have this much in flight.
  */
 const FRAME_BYTES_MIN = 67_108_864;
+/** Above this size of pending frames, each stream and upload has only one frame in flight, so that none is rejected. */
+const FRAME_BYTES_PACED = 8_388_608;
 
 /** Called once for each message, without an error if the engine has stored it. */
 export type SendCallback = (error?: TrunklineError) => void;
@@ -68,6 +70,11 @@ export class SendBatcher {
   /** The number of messages that the engine has not yet acknowledged. */
   get pending(): number {
     return this.#pending.topics.count + this.#pending.rest.count + this.#frames.count;
+  }
+
+  /** Whether a stream or upload must wait for the acknowledgement of its frames before it sends another. */
+  get hasFrameBacklog(): boolean {
+    return this.#frames.bytes > FRAME_BYTES_PACED;
   }
 
   /** The pending sends of the server that has this role. */
