@@ -101,6 +101,14 @@ it.each<[string, (params: TransformFnParams) => unknown]>([
   expect(await stored(User)).toEqual({ phone: 'c' });
 });
 
+it("rejects an entity's excluded field that is sent only because another class's @Transform may read it", async () => {
+  class Summary {
+    @Transform(({ obj }) => String(obj.id)) @IsString() id!: string;
+  }
+  expect(() => dto(Summary).encode(new Account())).toThrow('token has @Exclude() in Account');
+  expect(await stored(Summary, instanceToPlain(new Account()))).toEqual({ id: '7' });
+});
+
 it('sends an excluded field from which a @Type function chooses the class', async () => {
   class Cat {}
   const classOf = (owner?: Record<string, unknown>) => (owner?.['kind'] === 'cat' ? Cat : Object);

@@ -58,10 +58,14 @@ function omitted(value: unknown, decoding: Decoding, ancestors: readonly object[
   return copy;
 }
 
-/** Throws for an entity's excluded field that arrives only because nothing removes the unknown fields of its object. */
-function checkKnown({ type, isValidated }: Decoding, entity: Function, name: string): void {
+/**
+ * Throws for an entity's excluded field that the contract's class does not know. Such a field is sent only because
+ * nothing removes the unknown fields of its object, or because a transform may read any field.
+ */
+function checkKnown({ type, isValidated, readers }: Decoding, entity: Function, name: string): void {
   const metadata = transformerMetadata();
-  if (type === undefined || isValidated || !metadata.isHidden(entity, name)) return;
+  const isStripped = isValidated && !readers.some(({ mayReadAnyField }) => mayReadAnyField);
+  if (type === undefined || isStripped || !metadata.isHidden(entity, name)) return;
   if (metadata.isExcluded(type, name) || isDeclared({ type, name })) return;
   const advice = 'send instanceToPlain(object) to omit it, or { ...object } to include it';
   throw new TypeError(`${name} has @Exclude() in ${entity.name}, but would be sent as part of ${type.name}; ${advice}`);
