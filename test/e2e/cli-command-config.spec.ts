@@ -137,7 +137,7 @@ it('names the remedy for a mistake, and the settings that hold it', async () => 
   expect(bare.stderr).toMatch(/set tls.*--tls, --ca/);
 });
 
-it('says that the open connections of a deleted user keep working', async () => {
+it('says that the open connections of a deleted user keep working on Apache Kafka', async () => {
   await run(saslPort, `${PLAIN}\n${TRUST}`, 'users', 'set', 'partner', '--password-stdin');
   expect(await run(saslPort, `${PLAIN}\n${TRUST}`, 'users', 'delete', 'partner', '--yes')).toMatchObject({
     stdout: 'deleted: partner\n',

@@ -9,7 +9,7 @@ import {
   startTestBroker,
   until,
 } from '@trunkline/test-support';
-import { PLAIN_MODULE, logIn, scramLogIn, setPassword } from './authentication-fixture.js';
+import { PLAIN_MODULE, logIn, scramLogIn, setPassword, userOf } from './authentication-fixture.js';
 import { errorsIn, newTopic, sendGenerated } from './authorization/fixture.js';
 import { type Sender, batchOf } from './data-fixture.js';
 
@@ -167,6 +167,17 @@ describe('a secured broker', () => {
       return client.send(api, version, body);
     };
     expect((await scramLogIn({ send }, 'bob', 'old')).error).toBe('SASL_AUTHENTICATION_FAILED');
+  });
+
+  it('ends the session of a SCRAM user that is removed, but not of one whose password changes', async () => {
+    await start(SASL);
+    await test.send(apis.AlterUserScramCredentials, 0, setPassword('bob', 'old'));
+    const client = connect();
+    await scramLogIn(client, 'bob', 'old');
+    await test.send(apis.AlterUserScramCredentials, 0, setPassword('bob', 'new'));
+    expect(await userOf(client)).toBe('bob');
+    await test.send(apis.AlterUserScramCredentials, 0, { deletions: [{ name: 'bob', mechanism: 1 }], upsertions: [] });
+    await expect(userOf(client)).rejects.toThrow('closed');
   });
 
   it('does not quote a private key whose lines were read as settings', async () => {

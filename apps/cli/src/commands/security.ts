@@ -28,7 +28,7 @@ export function addUsers(program: Command): void {
     .action(lazyAction(async () => (await loadUsers()).set));
   users
     .command('delete <name>')
-    .description("delete a user's credentials; ACLs and open connections stay")
+    .description("delete a user's credentials; ACLs stay")
     .addOption(mechanism('only this mechanism'))
     .action(lazyAction(async () => (await loadUsers()).remove));
 }

@@ -46,7 +46,7 @@ export async function remove(session: Session, user: string, options: Partial<Cr
   for (const { mechanism } of credentials) (await admin.scram.alter({ remove: [{ user, mechanism }] })).check();
   session.print.result({ deleted: user }, () => `deleted: ${name}`);
   session.print.note(
-    `open connections of ${name} keep working until connections.max.reauth.ms has passed, if it is set; to stop them now, remove the user's ACLs or restart the brokers`,
+    `on Apache Kafka, open connections of ${name} keep working until connections.max.reauth.ms has passed, if it is set; to stop them now, remove the user's ACLs or restart the brokers`,
   );
 }
 

@@ -6,6 +6,8 @@ export interface SaslStep {
   readonly user?: string;
   /** How much longer the client's credential is valid. Default: no limit. */
   readonly validForMs?: number;
+  /** Whether the user has been removed since the login, which ends the session. Default: never. */
+  readonly isRemoved?: () => boolean;
 }
 
 /** One login. It is called with each message of the client, and rejects with a {@link LoginFailed}. */

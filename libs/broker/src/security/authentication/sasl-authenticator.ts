@@ -51,13 +51,15 @@ const NONE: Outcome = { kind: 'none' };
  * The SASL state of one connection (KIP-43, KIP-152, KIP-368).
  *
  * Only ApiVersions and SaslHandshake are allowed before a login, and only its messages during it. A client may log in
- * again as the same user. After its session has expired, any other request closes the connection.
+ * again as the same user. After its session has expired or its user was removed, any other request closes the
+ * connection.
  */
 export class SaslAuthenticator implements Authenticator {
   principal: string | undefined;
   #mechanism: string | undefined;
   #login: Login | undefined;
   #expiresAtMs = Infinity;
+  #isRemoved: SaslStep['isRemoved'];
 
   constructor(private readonly listener: SaslListener) {}
 
@@ -76,6 +78,7 @@ export class SaslAuthenticator implements Authenticator {
   intercepts(frame: Uint8Array): boolean {
     if (this.#login !== undefined) return true;
     if (!this.isAuthenticated) return apiKeyOf(frame) !== ApiVersions.key;
+    if (this.#isRemoved?.() === true) return true;
     if (this.#expiresAtMs === Infinity) return false;
     return apiKeyOf(frame) === SaslHandshake.key || this.listener.clock.monotonicMs() > this.#expiresAtMs;
   }
@@ -100,8 +103,8 @@ export class SaslAuthenticator implements Authenticator {
     const { api, apiVersion, body } = received;
     const expected = login === undefined ? SaslHandshake : SaslAuthenticate;
     if (api.key !== expected.key) {
-      const state =
-        this.isAuthenticated && login === undefined ? 'after its session had expired' : 'before it had logged in';
+      const ended = this.#isRemoved?.() === true ? 'after its user was removed' : 'after its session had expired';
+      const state = this.isAuthenticated && login === undefined ? ended : 'before it had logged in';
       return closed(`the client sent ${api.name} ${state}; this listener requires SASL`);
     }
     if (apiVersion < 0 || apiVersion > expected.versions[1])
@@ -150,13 +153,14 @@ export class SaslAuthenticator implements Authenticator {
   }
 
   /** Starts the session, and returns its lifetime. 0 means that it does not expire. */
-  #complete({ name }: Login, { user, validForMs = Infinity }: SaslStep): bigint {
+  #complete({ name }: Login, { user, validForMs = Infinity, isRemoved }: SaslStep): bigint {
     const principal = `User:${user}`;
     if (this.isAuthenticated && principal !== this.principal)
       throw new LoginFailed('the user of a connection cannot change');
     const lifetimeMs = Math.max(1, Math.min(validForMs, this.listener.sessionMsMax(name)));
     this.principal = principal;
     this.#mechanism = name;
+    this.#isRemoved = isRemoved;
     this.#login = undefined;
     this.#expiresAtMs = this.listener.clock.monotonicMs() + lifetimeMs;
     return lifetimeMs === Infinity ? 0n : BigInt(Math.ceil(Math.min(lifetimeMs, SESSION_MS_MAX)));

@@ -77,7 +77,9 @@ async function openMechanism(
     const isStatic = (user: string): boolean => own !== undefined && user === options.get('username');
     const credentialOf = (user: string): Promise<ScramCredential | undefined> =>
       own !== undefined && isStatic(user) ? own(user) : storedCredential(user, mechanism);
-    return scramMechanism({ mechanism, credentialOf, isStatic, decoys, security, random });
+    const isRemoved = (user: string): boolean =>
+      context.loadedImage()?.scram?.get(user)?.get(mechanism.code) === undefined;
+    return scramMechanism({ mechanism, credentialOf, isStatic, isRemoved, decoys, security, random });
   }
   if (settings.mechanism === 'OAUTHBEARER')
     return (await import('./oauth-mechanism.js')).oauthMechanism(settings, options, context);

@@ -20,6 +20,8 @@ export interface ScramMechanismOptions {
   readonly credentialOf: (user: string) => Promise<ScramCredential | undefined>;
   /** Whether the user's password comes from the settings. It cannot change, although its salt can. */
   readonly isStatic: (user: string) => boolean;
+  /** Whether the metadata no longer has the user's credential for this mechanism. */
+  readonly isRemoved: (user: string) => boolean;
   readonly decoys: ScramDecoys;
   readonly security: Security;
   readonly random: Random;
@@ -43,7 +45,7 @@ export function scramMechanism(options: ScramMechanismOptions): SaslMechanism {
 
 async function respondToFirst(
   message: string,
-  { mechanism: { algorithm }, credentialOf, isStatic, decoys, security, random }: ScramMechanismOptions,
+  { mechanism: { algorithm }, credentialOf, isStatic, isRemoved, decoys, security, random }: ScramMechanismOptions,
 ): Promise<readonly [response: Uint8Array, next: SaslExchange]> {
   const {
     header = '',
@@ -82,7 +84,8 @@ async function respondToFirst(
     const current = await credentialOf(user);
     if (!isStatic(user) && (current === undefined || !security.equal(current.storedKey, storedKey)))
       throw new LoginFailed(`the password of ${printable(user)} has changed`);
-    return { response: utf8(`v=${toBase64(security.hmac(algorithm, credential.serverKey, signed))}`), user };
+    const response = utf8(`v=${toBase64(security.hmac(algorithm, credential.serverKey, signed))}`);
+    return { response, user, isRemoved: () => !isStatic(user) && isRemoved(user) };
   };
   return [utf8(serverFirst), finish];
 }
