@@ -1,6 +1,6 @@
 import { posix } from 'node:path';
 import ts from 'typescript';
-import { BUS_INTERNAL_USERS, LAYERS, TESTING } from './layer-table.js';
+import { BUS_INTERNAL_USERS, LAYERS, TEST_SUPPORT } from './layer-table.js';
 import { isTypeScript, packageOf, type PackageLocation, type SourceTree } from './source-tree.js';
 
 const SCOPE = '@trunkline/';
@@ -55,7 +55,7 @@ function packageViolation(location: PackageLocation, imported: string, isAvailab
       ? `is pure, but imports ${imported}`
       : undefined;
   }
-  const mayImportAll = location.kind === 'apps' || location.name === TESTING;
+  const mayImportAll = location.kind === 'apps' || location.name === TEST_SUPPORT;
   if (!mayImportAll && LAYERS[location.name]?.thirdParty?.includes(name) !== true) return `may not import ${name}`;
   return isAvailable() ? undefined : `imports ${name}, which its package.json does not declare`;
 }
@@ -67,12 +67,12 @@ function libViolation({ kind, name, isShipped }: PackageLocation, lib: string): 
     return `may not import ${lib}`;
   if (lib === 'bus/engine' || lib === 'bus/internal') return libViolation({ kind, name, isShipped }, 'bus');
   if (lib.includes('/')) return `imports the internal path ${lib}; import @trunkline/${lib.split('/')[0]}`;
-  if (LAYERS[lib] === undefined && lib !== TESTING)
+  if (LAYERS[lib] === undefined && lib !== TEST_SUPPORT)
     return `may not import ${lib}: it is an app, or there is no such lib`;
   if (!isShipped) return undefined;
   if (kind === 'libs' && lib === name) return 'imports its own index; import the file';
-  if (name === TESTING) return undefined;
-  if (lib === TESTING) return `may not import ${lib}: it is for tests only`;
+  if (name === TEST_SUPPORT) return undefined;
+  if (lib === TEST_SUPPORT) return `may not import ${lib}: it is for tests only`;
   const isAllowed = kind === 'apps' || LAYERS[name]?.imports.includes(lib) === true;
   return isAllowed ? undefined : `may not import ${lib}`;
 }

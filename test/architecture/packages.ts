@@ -1,9 +1,9 @@
 import { dependenciesOf, importsOf } from './imports.js';
 import { type PackageLocation, packageOf, type SourceTree } from './source-tree.js';
-import { BROKER_LIBS, BUS_LIBS, LAYERS, TESTING } from './layer-table.js';
+import { BROKER_LIBS, BUS_LIBS, LAYERS, TEST_SUPPORT } from './layer-table.js';
 
 const SCOPE = '@trunkline/';
-/** Apps and the testing lib may import every lib. */
+/** Apps and `test-support` may import every lib. */
 const ALL = { imports: Object.keys(LAYERS) };
 
 /** Yields a message wherever a package.json or tsconfig.json disagrees with the layer table or with the imports. */
@@ -11,7 +11,7 @@ export function* packageViolations(tree: SourceTree): Generator<string> {
   for (const [path, text] of tree) {
     const location = packageOf(path);
     if (location === undefined || path !== `${location.kind}/${location.name}/package.json`) continue;
-    const layer = location.kind === 'apps' || location.name === TESTING ? ALL : LAYERS[location.name];
+    const layer = location.kind === 'apps' || location.name === TEST_SUPPORT ? ALL : LAYERS[location.name];
     if (layer === undefined) {
       yield `${path}: the layer table has no entry for ${location.name}`;
       continue;

@@ -3,7 +3,7 @@ import { accessSync, constants, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { chromium } from 'playwright-core';
-// The index of the testing lib can be loaded only inside a spec.
+// The index of `test-support` can be loaded only inside a spec.
 import { freePort } from '../../libs/test-support/dist/ports.js';
 import { startProcess } from '../../libs/test-support/dist/process-fixture.js';
 

@@ -1,4 +1,4 @@
-// Checks records.jsonl: our records lib reads each `records` field and, where the bytes must match, writes it back.
+// Checks records.jsonl: `kafka-records` reads each `records` field and, where the bytes must match, writes it back.
 import { difference, fromBase64, fromHex, toBase64, toHex } from './json-form.mjs';
 
 const isUnsafe = (value) => typeof value === 'bigint' || value > Number.MAX_SAFE_INTEGER;

@@ -1,7 +1,7 @@
 import type { Offset, Uuid } from '@trunkline/kernel';
 import type { KnownWatermark, Log, LogConfig, LogIdentity } from '@trunkline/broker-log';
 
-/** Opens each log once, and deletes it with its topic. The `LogManager` of the log library implements it. */
+/** Opens each log once, and deletes it with its topic. The `LogManager` of `broker-log` implements it. */
 export interface LogStore {
   /**
    * Opens or creates a log. A log that failed with a shortage or damage is reopened. `assigned` is its directory
