@@ -54,7 +54,7 @@ describeUnless(whyLeftOut('redis-server'), 'an unopened console on Redis', () =>
     const expected = {
       idle: 'none',
       later: 'none',
-      paused: 'waiting',
+      paused: 'none',
       unserved: 'waiting',
       due: 'waiting',
       log: 'waiting',

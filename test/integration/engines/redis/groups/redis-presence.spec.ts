@@ -8,7 +8,7 @@ describeUnless(whyLeftOut('redis-server'), 'a worker on Redis whose event loop i
 
   it.each([
     ['the job store', true, 'tl:worker:*'],
-    ['the log-based store', false, 'tl:{renders}:heartbeats:*'],
+    ['the log-based store', false, 'tl:member:*'],
   ])('still counts as alive in %s after Redis has dropped its notifications', async (_, jobStore, ownChannel) => {
     const server = await fixture.server();
     const bus = fixture.bus({ url: server.url, jobStore });
