@@ -1,4 +1,4 @@
-import { type RequestOf, api } from '../api.js';
+import { api } from '../api.js';
 import { int16, int32, int64, nullable, string, struct, tagged } from '../schema.js';
 
 // The fields are those of the kernel's `PermitUpdate`.
@@ -31,4 +31,3 @@ export const ConcurrencyPermits = api({
   request,
   response,
 });
-export type ConcurrencyPermitsRequest = RequestOf<typeof ConcurrencyPermits>;

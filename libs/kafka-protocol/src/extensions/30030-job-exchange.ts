@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { type RequestOf, api } from '../api.js';
 import {
   type AnyType,
   type Decoded,
@@ -362,7 +362,6 @@ export const JobExchange = api({
   response,
 });
 export type JobExchangeRequest = RequestOf<typeof JobExchange>;
-export type JobExchangeResponse = ResponseOf<typeof JobExchange>;
 
 export type JobOperationName = keyof typeof operations;
 export const JOB_DISOWN_OBSTACLES = { workers: -1, jobs: -2 } as const;

@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { type RequestOf, api } from '../api.js';
 import { array, ignorable, int16, int32, nullable, since, string, struct, until, withDefault } from '../schema.js';
 
 /**
@@ -42,4 +42,3 @@ const response = struct({
 /** LeaveGroup (13): leaves a classic group. */
 export const LeaveGroup = api({ key: 13, name: 'LeaveGroup', versions: [0, 5], flexibleFrom: 4, request, response });
 export type LeaveGroupRequest = RequestOf<typeof LeaveGroup>;
-export type LeaveGroupResponse = ResponseOf<typeof LeaveGroup>;

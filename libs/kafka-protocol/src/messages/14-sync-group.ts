@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { type RequestOf, api } from '../api.js';
 import { array, bytes, ignorable, int16, int32, nullable, since, string, struct } from '../schema.js';
 
 /**
@@ -35,4 +35,3 @@ const response = struct({
 /** SyncGroup (14): distributes the leader’s assignment to the members of a classic group. */
 export const SyncGroup = api({ key: 14, name: 'SyncGroup', versions: [0, 5], flexibleFrom: 4, request, response });
 export type SyncGroupRequest = RequestOf<typeof SyncGroup>;
-export type SyncGroupResponse = ResponseOf<typeof SyncGroup>;

@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { type ResponseOf, api } from '../api.js';
 import { array, bool, bytes, ignorable, int16, int32, nullable, since, string, struct } from '../schema.js';
 
 /**
@@ -49,5 +49,4 @@ export const DescribeGroups = api({
   request,
   response,
 });
-export type DescribeGroupsRequest = RequestOf<typeof DescribeGroups>;
 export type DescribeGroupsResponse = ResponseOf<typeof DescribeGroups>;

@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { api } from '../api.js';
 import { array, ignorable, int16, int32, since, string, struct } from '../schema.js';
 
 /**
@@ -29,5 +29,3 @@ const response = struct({
 
 /** ListGroups (16): the groups that this broker coordinates. */
 export const ListGroups = api({ key: 16, name: 'ListGroups', versions: [0, 5], flexibleFrom: 3, request, response });
-export type ListGroupsRequest = RequestOf<typeof ListGroups>;
-export type ListGroupsResponse = ResponseOf<typeof ListGroups>;

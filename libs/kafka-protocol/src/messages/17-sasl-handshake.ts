@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { api } from '../api.js';
 import { array, int16, string, struct } from '../schema.js';
 
 /**
@@ -25,5 +25,3 @@ export const SaslHandshake = api({
   request,
   response,
 });
-export type SaslHandshakeRequest = RequestOf<typeof SaslHandshake>;
-export type SaslHandshakeResponse = ResponseOf<typeof SaslHandshake>;

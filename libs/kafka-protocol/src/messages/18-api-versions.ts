@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { api } from '../api.js';
 import { array, bool, ignorable, int16, int32, int64, since, string, struct, tagged } from '../schema.js';
 
 /**
@@ -63,5 +63,3 @@ const response = struct({
 
 /** ApiVersions (18): the API versions and features that a broker supports. */
 export const ApiVersions = api({ key: 18, name: 'ApiVersions', versions: [0, 4], flexibleFrom: 3, request, response });
-export type ApiVersionsRequest = RequestOf<typeof ApiVersions>;
-export type ApiVersionsResponse = ResponseOf<typeof ApiVersions>;

@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { type RequestOf, api } from '../api.js';
 import {
   array,
   bool,
@@ -89,4 +89,3 @@ export const CreateTopics = api({
   response,
 });
 export type CreateTopicsRequest = RequestOf<typeof CreateTopics>;
-export type CreateTopicsResponse = ResponseOf<typeof CreateTopics>;

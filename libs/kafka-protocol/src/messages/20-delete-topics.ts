@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { type RequestOf, api } from '../api.js';
 import {
   array,
   ignorable,
@@ -58,4 +58,3 @@ export const DeleteTopics = api({
   response,
 });
 export type DeleteTopicsRequest = RequestOf<typeof DeleteTopics>;
-export type DeleteTopicsResponse = ResponseOf<typeof DeleteTopics>;

@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { type ResponseOf, api } from '../api.js';
 import { array, int16, int32, int64, string, struct } from '../schema.js';
 
 /**
@@ -47,5 +47,4 @@ export const DeleteRecords = api({
   request,
   response,
 });
-export type DeleteRecordsRequest = RequestOf<typeof DeleteRecords>;
 export type DeleteRecordsResponse = ResponseOf<typeof DeleteRecords>;

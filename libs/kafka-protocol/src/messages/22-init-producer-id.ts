@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { api } from '../api.js';
 import { bool, int16, int32, int64, nullable, since, string, struct, withDefault } from '../schema.js';
 
 /**
@@ -37,5 +37,3 @@ export const InitProducerId = api({
   request,
   response,
 });
-export type InitProducerIdRequest = RequestOf<typeof InitProducerId>;
-export type InitProducerIdResponse = ResponseOf<typeof InitProducerId>;

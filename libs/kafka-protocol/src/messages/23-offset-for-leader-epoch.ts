@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { type ResponseOf, api } from '../api.js';
 import { array, ignorable, int16, int32, int64, since, string, struct, withDefault } from '../schema.js';
 
 /**
@@ -51,5 +51,4 @@ export const OffsetForLeaderEpoch = api({
   request,
   response,
 });
-export type OffsetForLeaderEpochRequest = RequestOf<typeof OffsetForLeaderEpoch>;
 export type OffsetForLeaderEpochResponse = ResponseOf<typeof OffsetForLeaderEpoch>;

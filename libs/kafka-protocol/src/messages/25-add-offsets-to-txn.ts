@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { api } from '../api.js';
 import { int16, int32, int64, string, struct } from '../schema.js';
 
 /**
@@ -28,5 +28,3 @@ export const AddOffsetsToTxn = api({
   request,
   response,
 });
-export type AddOffsetsToTxnRequest = RequestOf<typeof AddOffsetsToTxn>;
-export type AddOffsetsToTxnResponse = ResponseOf<typeof AddOffsetsToTxn>;

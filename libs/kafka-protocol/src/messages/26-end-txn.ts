@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { api } from '../api.js';
 import { bool, ignorable, int16, int32, int64, since, string, struct } from '../schema.js';
 
 /**
@@ -24,5 +24,3 @@ const response = struct({
 
 /** EndTxn (26): commits or aborts a transaction. */
 export const EndTxn = api({ key: 26, name: 'EndTxn', versions: [0, 5], flexibleFrom: 3, request, response });
-export type EndTxnRequest = RequestOf<typeof EndTxn>;
-export type EndTxnResponse = ResponseOf<typeof EndTxn>;

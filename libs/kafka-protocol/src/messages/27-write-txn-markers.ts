@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { type RequestOf, api } from '../api.js';
 import { array, bool, ignorable, int16, int32, int64, int8, since, string, struct } from '../schema.js';
 
 /**
@@ -55,4 +55,3 @@ export const WriteTxnMarkers = api({
   response,
 });
 export type WriteTxnMarkersRequest = RequestOf<typeof WriteTxnMarkers>;
-export type WriteTxnMarkersResponse = ResponseOf<typeof WriteTxnMarkers>;

@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { api } from '../api.js';
 import { array, int16, int32, int8, nullable, string, struct, withDefault } from '../schema.js';
 
 /**
@@ -48,5 +48,3 @@ export const DescribeAcls = api({
   request,
   response,
 });
-export type DescribeAclsRequest = RequestOf<typeof DescribeAcls>;
-export type DescribeAclsResponse = ResponseOf<typeof DescribeAcls>;

@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { api } from '../api.js';
 import { array, int16, int32, int8, nullable, string, struct, withDefault } from '../schema.js';
 
 /**
@@ -34,5 +34,3 @@ const response = struct({
 
 /** CreateAcls (30): creates ACLs. */
 export const CreateAcls = api({ key: 30, name: 'CreateAcls', versions: [1, 3], flexibleFrom: 2, request, response });
-export type CreateAclsRequest = RequestOf<typeof CreateAcls>;
-export type CreateAclsResponse = ResponseOf<typeof CreateAcls>;

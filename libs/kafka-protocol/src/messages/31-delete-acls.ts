@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { api } from '../api.js';
 import { array, int16, int32, int8, nullable, string, struct, withDefault } from '../schema.js';
 
 /**
@@ -47,5 +47,3 @@ const response = struct({
 
 /** DeleteAcls (31): deletes ACLs that match filters. */
 export const DeleteAcls = api({ key: 31, name: 'DeleteAcls', versions: [1, 3], flexibleFrom: 2, request, response });
-export type DeleteAclsRequest = RequestOf<typeof DeleteAcls>;
-export type DeleteAclsResponse = ResponseOf<typeof DeleteAcls>;

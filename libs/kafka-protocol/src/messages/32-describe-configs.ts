@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { type RequestOf, api } from '../api.js';
 import { array, bool, ignorable, int16, int32, int8, nullable, since, string, struct, withDefault } from '../schema.js';
 
 /**
@@ -61,4 +61,3 @@ export const DescribeConfigs = api({
   response,
 });
 export type DescribeConfigsRequest = RequestOf<typeof DescribeConfigs>;
-export type DescribeConfigsResponse = ResponseOf<typeof DescribeConfigs>;

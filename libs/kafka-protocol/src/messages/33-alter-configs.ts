@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { api } from '../api.js';
 import { array, bool, int16, int32, int8, nullable, string, struct } from '../schema.js';
 
 /**
@@ -44,5 +44,3 @@ export const AlterConfigs = api({
   request,
   response,
 });
-export type AlterConfigsRequest = RequestOf<typeof AlterConfigs>;
-export type AlterConfigsResponse = ResponseOf<typeof AlterConfigs>;

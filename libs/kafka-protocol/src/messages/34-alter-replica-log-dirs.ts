@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { api } from '../api.js';
 import { array, int16, int32, string, struct } from '../schema.js';
 
 /**
@@ -45,5 +45,3 @@ export const AlterReplicaLogDirs = api({
   request,
   response,
 });
-export type AlterReplicaLogDirsRequest = RequestOf<typeof AlterReplicaLogDirs>;
-export type AlterReplicaLogDirsResponse = ResponseOf<typeof AlterReplicaLogDirs>;

@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { api } from '../api.js';
 import { bytes, ignorable, int16, int64, nullable, since, string, struct } from '../schema.js';
 
 /**
@@ -28,5 +28,3 @@ export const SaslAuthenticate = api({
   request,
   response,
 });
-export type SaslAuthenticateRequest = RequestOf<typeof SaslAuthenticate>;
-export type SaslAuthenticateResponse = ResponseOf<typeof SaslAuthenticate>;

@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { type RequestOf, api } from '../api.js';
 import { array, bool, int16, int32, nullable, string, struct, withDefault } from '../schema.js';
 
 /**
@@ -47,4 +47,3 @@ export const CreatePartitions = api({
   response,
 });
 export type CreatePartitionsRequest = RequestOf<typeof CreatePartitions>;
-export type CreatePartitionsResponse = ResponseOf<typeof CreatePartitions>;

@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { api } from '../api.js';
 import { array, bytes, int16, int32, int64, nullable, since, string, struct } from '../schema.js';
 
 /**
@@ -43,5 +43,3 @@ export const CreateDelegationToken = api({
   request,
   response,
 });
-export type CreateDelegationTokenRequest = RequestOf<typeof CreateDelegationToken>;
-export type CreateDelegationTokenResponse = ResponseOf<typeof CreateDelegationToken>;

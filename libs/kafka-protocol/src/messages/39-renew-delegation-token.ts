@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { api } from '../api.js';
 import { bytes, int16, int32, int64, struct } from '../schema.js';
 
 /**
@@ -27,5 +27,3 @@ export const RenewDelegationToken = api({
   request,
   response,
 });
-export type RenewDelegationTokenRequest = RequestOf<typeof RenewDelegationToken>;
-export type RenewDelegationTokenResponse = ResponseOf<typeof RenewDelegationToken>;

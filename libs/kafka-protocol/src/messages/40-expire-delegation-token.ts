@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { api } from '../api.js';
 import { bytes, int16, int32, int64, struct } from '../schema.js';
 
 /**
@@ -27,5 +27,3 @@ export const ExpireDelegationToken = api({
   request,
   response,
 });
-export type ExpireDelegationTokenRequest = RequestOf<typeof ExpireDelegationToken>;
-export type ExpireDelegationTokenResponse = ResponseOf<typeof ExpireDelegationToken>;

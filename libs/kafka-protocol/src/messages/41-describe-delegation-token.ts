@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { api } from '../api.js';
 import { array, bytes, int16, int32, int64, nullable, since, string, struct } from '../schema.js';
 
 /**
@@ -52,5 +52,3 @@ export const DescribeDelegationToken = api({
   request,
   response,
 });
-export type DescribeDelegationTokenRequest = RequestOf<typeof DescribeDelegationToken>;
-export type DescribeDelegationTokenResponse = ResponseOf<typeof DescribeDelegationToken>;

@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { api } from '../api.js';
 import { array, int16, int32, string, struct } from '../schema.js';
 
 /**
@@ -30,5 +30,3 @@ export const DeleteGroups = api({
   request,
   response,
 });
-export type DeleteGroupsRequest = RequestOf<typeof DeleteGroups>;
-export type DeleteGroupsResponse = ResponseOf<typeof DeleteGroups>;

@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { type RequestOf, api } from '../api.js';
 import { array, int16, int32, int8, nullable, since, string, struct, withDefault } from '../schema.js';
 
 /**
@@ -48,4 +48,3 @@ export const ElectLeaders = api({
   response,
 });
 export type ElectLeadersRequest = RequestOf<typeof ElectLeaders>;
-export type ElectLeadersResponse = ResponseOf<typeof ElectLeaders>;

@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { type RequestOf, api } from '../api.js';
 import { array, bool, int16, int32, int8, nullable, string, struct } from '../schema.js';
 
 /**
@@ -46,4 +46,3 @@ export const IncrementalAlterConfigs = api({
   response,
 });
 export type IncrementalAlterConfigsRequest = RequestOf<typeof IncrementalAlterConfigs>;
-export type IncrementalAlterConfigsResponse = ResponseOf<typeof IncrementalAlterConfigs>;

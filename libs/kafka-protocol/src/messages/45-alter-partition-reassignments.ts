@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { api } from '../api.js';
 import { array, bool, ignorable, int16, int32, nullable, since, string, struct, withDefault } from '../schema.js';
 
 /**
@@ -51,5 +51,3 @@ export const AlterPartitionReassignments = api({
   request,
   response,
 });
-export type AlterPartitionReassignmentsRequest = RequestOf<typeof AlterPartitionReassignments>;
-export type AlterPartitionReassignmentsResponse = ResponseOf<typeof AlterPartitionReassignments>;

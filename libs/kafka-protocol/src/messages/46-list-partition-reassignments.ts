@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { api } from '../api.js';
 import { array, int16, int32, nullable, string, struct, withDefault } from '../schema.js';
 
 /**
@@ -48,5 +48,3 @@ export const ListPartitionReassignments = api({
   request,
   response,
 });
-export type ListPartitionReassignmentsRequest = RequestOf<typeof ListPartitionReassignments>;
-export type ListPartitionReassignmentsResponse = ResponseOf<typeof ListPartitionReassignments>;

@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { type RequestOf, api } from '../api.js';
 import { array, bool, float64, int16, int32, int8, nullable, string, struct } from '../schema.js';
 
 /**
@@ -52,4 +52,3 @@ export const DescribeClientQuotas = api({
   response,
 });
 export type DescribeClientQuotasRequest = RequestOf<typeof DescribeClientQuotas>;
-export type DescribeClientQuotasResponse = ResponseOf<typeof DescribeClientQuotas>;

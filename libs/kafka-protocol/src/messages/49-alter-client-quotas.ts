@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { api } from '../api.js';
 import { array, bool, float64, int16, int32, nullable, string, struct } from '../schema.js';
 
 /**
@@ -53,5 +53,3 @@ export const AlterClientQuotas = api({
   request,
   response,
 });
-export type AlterClientQuotasRequest = RequestOf<typeof AlterClientQuotas>;
-export type AlterClientQuotasResponse = ResponseOf<typeof AlterClientQuotas>;

@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { api } from '../api.js';
 import { array, int16, int32, int8, nullable, string, struct } from '../schema.js';
 
 /**
@@ -43,5 +43,3 @@ export const DescribeUserScramCredentials = api({
   request,
   response,
 });
-export type DescribeUserScramCredentialsRequest = RequestOf<typeof DescribeUserScramCredentials>;
-export type DescribeUserScramCredentialsResponse = ResponseOf<typeof DescribeUserScramCredentials>;

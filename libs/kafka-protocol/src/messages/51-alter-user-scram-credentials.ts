@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { type RequestOf, api } from '../api.js';
 import { array, bytes, int16, int32, int8, nullable, string, struct } from '../schema.js';
 
 /**
@@ -44,4 +44,3 @@ export const AlterUserScramCredentials = api({
   response,
 });
 export type AlterUserScramCredentialsRequest = RequestOf<typeof AlterUserScramCredentials>;
-export type AlterUserScramCredentialsResponse = ResponseOf<typeof AlterUserScramCredentials>;

@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { type RequestOf, api } from '../api.js';
 import { array, ignorable, int16, int32, int64, nullable, since, string, struct, uint16, uuid } from '../schema.js';
 
 /**
@@ -76,4 +76,3 @@ export const DescribeQuorum = api({
   response,
 });
 export type DescribeQuorumRequest = RequestOf<typeof DescribeQuorum>;
-export type DescribeQuorumResponse = ResponseOf<typeof DescribeQuorum>;

@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { type RequestOf, api } from '../api.js';
 import {
   array,
   bool,
@@ -62,4 +62,3 @@ export const UpdateFeatures = api({
   response,
 });
 export type UpdateFeaturesRequest = RequestOf<typeof UpdateFeatures>;
-export type UpdateFeaturesResponse = ResponseOf<typeof UpdateFeatures>;

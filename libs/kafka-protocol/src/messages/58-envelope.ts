@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { api } from '../api.js';
 import { bytes, int16, nullable, struct, withDefault } from '../schema.js';
 
 /**
@@ -18,5 +18,3 @@ const response = struct({
 
 /** Envelope (58): carries a client’s request from broker to controller. */
 export const Envelope = api({ key: 58, name: 'Envelope', versions: [0, 0], flexibleFrom: 0, request, response });
-export type EnvelopeRequest = RequestOf<typeof Envelope>;
-export type EnvelopeResponse = ResponseOf<typeof Envelope>;

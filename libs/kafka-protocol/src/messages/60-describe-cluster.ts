@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { type RequestOf, api } from '../api.js';
 import { array, bool, int16, int32, int8, nullable, since, string, struct, withDefault } from '../schema.js';
 
 /**
@@ -43,4 +43,3 @@ export const DescribeCluster = api({
   response,
 });
 export type DescribeClusterRequest = RequestOf<typeof DescribeCluster>;
-export type DescribeClusterResponse = ResponseOf<typeof DescribeCluster>;

@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { type ResponseOf, api } from '../api.js';
 import { array, int16, int32, int64, nullable, string, struct, withDefault } from '../schema.js';
 
 /**
@@ -49,5 +49,4 @@ export const DescribeProducers = api({
   request,
   response,
 });
-export type DescribeProducersRequest = RequestOf<typeof DescribeProducers>;
 export type DescribeProducersResponse = ResponseOf<typeof DescribeProducers>;

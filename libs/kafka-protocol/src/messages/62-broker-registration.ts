@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { api } from '../api.js';
 import {
   array,
   bool,
@@ -64,5 +64,3 @@ export const BrokerRegistration = api({
   request,
   response,
 });
-export type BrokerRegistrationRequest = RequestOf<typeof BrokerRegistration>;
-export type BrokerRegistrationResponse = ResponseOf<typeof BrokerRegistration>;

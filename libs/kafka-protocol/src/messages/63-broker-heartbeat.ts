@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { api } from '../api.js';
 import { array, bool, int16, int32, int64, nullable, since, struct, tagged, uuid, withDefault } from '../schema.js';
 
 /**
@@ -35,5 +35,3 @@ export const BrokerHeartbeat = api({
   request,
   response,
 });
-export type BrokerHeartbeatRequest = RequestOf<typeof BrokerHeartbeat>;
-export type BrokerHeartbeatResponse = ResponseOf<typeof BrokerHeartbeat>;

@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { api } from '../api.js';
 import { int16, int32, nullable, string, struct } from '../schema.js';
 
 /**
@@ -24,5 +24,3 @@ export const UnregisterBroker = api({
   request,
   response,
 });
-export type UnregisterBrokerRequest = RequestOf<typeof UnregisterBroker>;
-export type UnregisterBrokerResponse = ResponseOf<typeof UnregisterBroker>;

@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { type ResponseOf, api } from '../api.js';
 import { array, int16, int32, int64, string, struct } from '../schema.js';
 
 /**
@@ -39,5 +39,4 @@ export const DescribeTransactions = api({
   request,
   response,
 });
-export type DescribeTransactionsRequest = RequestOf<typeof DescribeTransactions>;
 export type DescribeTransactionsResponse = ResponseOf<typeof DescribeTransactions>;

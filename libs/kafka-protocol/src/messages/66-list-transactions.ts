@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { type RequestOf, api } from '../api.js';
 import { array, int16, int32, int64, nullable, since, string, struct } from '../schema.js';
 
 /**
@@ -38,4 +38,3 @@ export const ListTransactions = api({
   response,
 });
 export type ListTransactionsRequest = RequestOf<typeof ListTransactions>;
-export type ListTransactionsResponse = ResponseOf<typeof ListTransactions>;

@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { api } from '../api.js';
 import { int16, int32, int64, struct, withDefault } from '../schema.js';
 
 /**
@@ -26,5 +26,3 @@ export const AllocateProducerIds = api({
   request,
   response,
 });
-export type AllocateProducerIdsRequest = RequestOf<typeof AllocateProducerIds>;
-export type AllocateProducerIdsResponse = ResponseOf<typeof AllocateProducerIds>;

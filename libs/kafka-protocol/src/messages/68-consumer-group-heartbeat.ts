@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { type ResponseOf, api } from '../api.js';
 import { array, int16, int32, nullable, since, string, struct, uuid, withDefault } from '../schema.js';
 
 /**
@@ -61,5 +61,4 @@ export const ConsumerGroupHeartbeat = api({
   request,
   response,
 });
-export type ConsumerGroupHeartbeatRequest = RequestOf<typeof ConsumerGroupHeartbeat>;
 export type ConsumerGroupHeartbeatResponse = ResponseOf<typeof ConsumerGroupHeartbeat>;

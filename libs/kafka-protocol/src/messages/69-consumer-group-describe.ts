@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { type ResponseOf, api } from '../api.js';
 import {
   array,
   bool,
@@ -75,5 +75,4 @@ export const ConsumerGroupDescribe = api({
   request,
   response,
 });
-export type ConsumerGroupDescribeRequest = RequestOf<typeof ConsumerGroupDescribe>;
 export type ConsumerGroupDescribeResponse = ResponseOf<typeof ConsumerGroupDescribe>;

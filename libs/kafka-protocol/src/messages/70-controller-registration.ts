@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { api } from '../api.js';
 import { array, bool, int16, int32, nullable, string, struct, uint16, uuid } from '../schema.js';
 
 /**
@@ -41,5 +41,3 @@ export const ControllerRegistration = api({
   request,
   response,
 });
-export type ControllerRegistrationRequest = RequestOf<typeof ControllerRegistration>;
-export type ControllerRegistrationResponse = ResponseOf<typeof ControllerRegistration>;

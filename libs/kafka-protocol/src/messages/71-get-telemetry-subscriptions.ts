@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { api } from '../api.js';
 import { array, bool, int16, int32, int8, string, struct, uuid } from '../schema.js';
 
 /**
@@ -30,5 +30,3 @@ export const GetTelemetrySubscriptions = api({
   request,
   response,
 });
-export type GetTelemetrySubscriptionsRequest = RequestOf<typeof GetTelemetrySubscriptions>;
-export type GetTelemetrySubscriptionsResponse = ResponseOf<typeof GetTelemetrySubscriptions>;

@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { api } from '../api.js';
 import { bool, bytes, int16, int32, int8, struct, uuid } from '../schema.js';
 
 /**
@@ -27,5 +27,3 @@ export const PushTelemetry = api({
   request,
   response,
 });
-export type PushTelemetryRequest = RequestOf<typeof PushTelemetry>;
-export type PushTelemetryResponse = ResponseOf<typeof PushTelemetry>;

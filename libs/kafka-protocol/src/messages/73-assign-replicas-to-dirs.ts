@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { api } from '../api.js';
 import { array, int16, int32, int64, struct, uuid, withDefault } from '../schema.js';
 
 /**
@@ -55,5 +55,3 @@ export const AssignReplicasToDirs = api({
   request,
   response,
 });
-export type AssignReplicasToDirsRequest = RequestOf<typeof AssignReplicasToDirs>;
-export type AssignReplicasToDirsResponse = ResponseOf<typeof AssignReplicasToDirs>;

@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { api } from '../api.js';
 import { array, ignorable, int16, int32, int8, since, string, struct } from '../schema.js';
 
 /**
@@ -31,5 +31,3 @@ export const ListConfigResources = api({
   request,
   response,
 });
-export type ListConfigResourcesRequest = RequestOf<typeof ListConfigResources>;
-export type ListConfigResourcesResponse = ResponseOf<typeof ListConfigResources>;

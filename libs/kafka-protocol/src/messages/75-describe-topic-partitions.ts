@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { type RequestOf, api } from '../api.js';
 import { array, bool, int16, int32, nullable, string, struct, uuid, withDefault } from '../schema.js';
 
 /**
@@ -68,4 +68,3 @@ export const DescribeTopicPartitions = api({
   response,
 });
 export type DescribeTopicPartitionsRequest = RequestOf<typeof DescribeTopicPartitions>;
-export type DescribeTopicPartitionsResponse = ResponseOf<typeof DescribeTopicPartitions>;

@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { api } from '../api.js';
 import { array, int16, int32, nullable, string, struct, uuid, withDefault } from '../schema.js';
 
 /**
@@ -46,5 +46,3 @@ export const ShareGroupHeartbeat = api({
   request,
   response,
 });
-export type ShareGroupHeartbeatRequest = RequestOf<typeof ShareGroupHeartbeat>;
-export type ShareGroupHeartbeatResponse = ResponseOf<typeof ShareGroupHeartbeat>;

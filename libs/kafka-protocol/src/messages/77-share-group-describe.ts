@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { type ResponseOf, api } from '../api.js';
 import { array, bool, int16, int32, nullable, string, struct, uuid, withDefault } from '../schema.js';
 
 /**
@@ -56,5 +56,4 @@ export const ShareGroupDescribe = api({
   request,
   response,
 });
-export type ShareGroupDescribeRequest = RequestOf<typeof ShareGroupDescribe>;
 export type ShareGroupDescribeResponse = ResponseOf<typeof ShareGroupDescribe>;

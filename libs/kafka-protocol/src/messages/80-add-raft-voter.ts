@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { type RequestOf, api } from '../api.js';
 import { array, bool, int16, int32, nullable, since, string, struct, uint16, uuid } from '../schema.js';
 
 /**
@@ -38,4 +38,3 @@ export const AddRaftVoter = api({
   response,
 });
 export type AddRaftVoterRequest = RequestOf<typeof AddRaftVoter>;
-export type AddRaftVoterResponse = ResponseOf<typeof AddRaftVoter>;

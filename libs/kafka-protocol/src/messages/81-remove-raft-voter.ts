@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { type RequestOf, api } from '../api.js';
 import { int16, int32, nullable, string, struct, uuid } from '../schema.js';
 
 /**
@@ -27,4 +27,3 @@ export const RemoveRaftVoter = api({
   response,
 });
 export type RemoveRaftVoterRequest = RequestOf<typeof RemoveRaftVoter>;
-export type RemoveRaftVoterResponse = ResponseOf<typeof RemoveRaftVoter>;

@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { type RequestOf, api } from '../api.js';
 import { array, int16, int32, nullable, string, struct, tagged, uint16, uuid, withDefault } from '../schema.js';
 
 /**
@@ -47,4 +47,3 @@ export const UpdateRaftVoter = api({
   response,
 });
 export type UpdateRaftVoterRequest = RequestOf<typeof UpdateRaftVoter>;
-export type UpdateRaftVoterResponse = ResponseOf<typeof UpdateRaftVoter>;

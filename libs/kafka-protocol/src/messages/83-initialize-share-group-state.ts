@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { api } from '../api.js';
 import { array, int16, int32, int64, nullable, string, struct, uuid, withDefault } from '../schema.js';
 
 /**
@@ -45,5 +45,3 @@ export const InitializeShareGroupState = api({
   request,
   response,
 });
-export type InitializeShareGroupStateRequest = RequestOf<typeof InitializeShareGroupState>;
-export type InitializeShareGroupStateResponse = ResponseOf<typeof InitializeShareGroupState>;

@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { api } from '../api.js';
 import { array, int16, int32, int64, int8, nullable, string, struct, uuid, withDefault } from '../schema.js';
 
 /**
@@ -54,5 +54,3 @@ export const ReadShareGroupState = api({
   request,
   response,
 });
-export type ReadShareGroupStateRequest = RequestOf<typeof ReadShareGroupState>;
-export type ReadShareGroupStateResponse = ResponseOf<typeof ReadShareGroupState>;

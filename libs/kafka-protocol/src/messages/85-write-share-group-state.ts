@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { api } from '../api.js';
 import {
   array,
   ignorable,
@@ -70,5 +70,3 @@ export const WriteShareGroupState = api({
   request,
   response,
 });
-export type WriteShareGroupStateRequest = RequestOf<typeof WriteShareGroupState>;
-export type WriteShareGroupStateResponse = ResponseOf<typeof WriteShareGroupState>;

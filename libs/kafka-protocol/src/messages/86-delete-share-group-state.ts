@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { api } from '../api.js';
 import { array, int16, int32, nullable, string, struct, uuid, withDefault } from '../schema.js';
 
 /**
@@ -43,5 +43,3 @@ export const DeleteShareGroupState = api({
   request,
   response,
 });
-export type DeleteShareGroupStateRequest = RequestOf<typeof DeleteShareGroupState>;
-export type DeleteShareGroupStateResponse = ResponseOf<typeof DeleteShareGroupState>;

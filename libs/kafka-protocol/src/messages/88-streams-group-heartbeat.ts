@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { api } from '../api.js';
 import { array, bool, int16, int32, int64, int8, nullable, string, struct, uint16, withDefault } from '../schema.js';
 
 /**
@@ -134,5 +134,3 @@ export const StreamsGroupHeartbeat = api({
   request,
   response,
 });
-export type StreamsGroupHeartbeatRequest = RequestOf<typeof StreamsGroupHeartbeat>;
-export type StreamsGroupHeartbeatResponse = ResponseOf<typeof StreamsGroupHeartbeat>;

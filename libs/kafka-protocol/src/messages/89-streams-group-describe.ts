@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { api } from '../api.js';
 import { array, bool, int16, int32, int64, nullable, string, struct, uint16, withDefault } from '../schema.js';
 
 /**
@@ -109,5 +109,3 @@ export const StreamsGroupDescribe = api({
   request,
   response,
 });
-export type StreamsGroupDescribeRequest = RequestOf<typeof StreamsGroupDescribe>;
-export type StreamsGroupDescribeResponse = ResponseOf<typeof StreamsGroupDescribe>;

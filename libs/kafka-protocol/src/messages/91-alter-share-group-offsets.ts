@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { type RequestOf, api } from '../api.js';
 import { array, bool, int16, int32, int64, nullable, string, struct, tagged, uuid, withDefault } from '../schema.js';
 
 /**
@@ -57,4 +57,3 @@ export const AlterShareGroupOffsets = api({
   response,
 });
 export type AlterShareGroupOffsetsRequest = RequestOf<typeof AlterShareGroupOffsets>;
-export type AlterShareGroupOffsetsResponse = ResponseOf<typeof AlterShareGroupOffsets>;
