@@ -13,9 +13,7 @@ async function microtasks(): Promise<void> {
 
 interface MemberOptions extends Partial<SubscriptionOptions> {
   readonly dispatcher?: Partial<LeaseDispatcherOptions<ModelLease>>;
-  readonly storesRetries?: boolean;
   readonly renewsLate?: boolean;
-  readonly delaysReleases?: boolean;
 }
 
 /** Lease dispatchers on one model store, in virtual time. */
@@ -29,16 +27,7 @@ export class Cluster {
   }
 
   /** A member's calls fail while their name is in `down`. After `crash`, it does nothing more. */
-  member(
-    deliver: Deliver,
-    {
-      dispatcher: more,
-      storesRetries = true,
-      renewsLate = false,
-      delaysReleases = true,
-      ...options
-    }: MemberOptions = {},
-  ) {
+  member(deliver: Deliver, { dispatcher: more, renewsLate = false, ...options }: MemberOptions = {}) {
     const [down, lost, started] = [new Set<string>(), [] as number[], [] as Delivery[]];
     let isCrashed = false;
     let stalledMs = 0;
@@ -65,7 +54,7 @@ export class Cluster {
         return deliver(delivery);
       },
       clock,
-      source: { ...this.store.source(link), storesRetries, renewsLate, delaysReleases },
+      source: { ...this.store.source(link), renewsLate },
       pollMs: 100,
       ...more,
     });

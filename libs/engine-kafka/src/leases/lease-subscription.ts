@@ -1,45 +1,43 @@
 import {
   type Deliver,
-  type Lease,
   LeaseDispatcher,
   type Subscription,
   type SubscriptionCapacity,
-  type SubscriptionOptions,
   type SubscriptionStatus,
   unlessAborted,
 } from '@trunkline/bus/engine';
-import { type Cluster, type TopicImage, nameOfPartition } from '@trunkline/kafka-client';
+import { type TopicImage, nameOfPartition } from '@trunkline/kafka-client';
 import { asTrunklineError } from '../errors.js';
 import { awaitReady } from '../readiness.js';
 import type { SharedState } from '../subscription.js';
 import { TopicWatch, missingTopicError, reportRecreated } from '../topic-watch.js';
-import type { LeaseMember, LeaseSink } from './lease-member.js';
+import type { ShareJob } from './share-groups/share-job.js';
+import { ShareLeases, type ShareLeasesOptions } from './share-groups/share-leases.js';
 
-export interface LeaseSubscriptionSpec<L extends Lease> {
-  readonly cluster: Cluster;
-  readonly options: SubscriptionOptions;
+export interface LeaseSubscriptionSpec extends Omit<ShareLeasesOptions, 'sink'> {
   /** The topics of `options.channels`. */
   readonly topics: readonly TopicImage[];
   readonly deliver: Deliver;
   readonly shared: SharedState;
-  readonly createMember: (sink: LeaseSink<L>) => LeaseMember<L>;
 }
 
 /** A subscription whose members lease single messages of a share group. */
-export class LeaseSubscription<L extends Lease> implements Subscription {
-  readonly #member: LeaseMember<L>;
-  readonly #dispatcher: LeaseDispatcher<L>;
+export class LeaseSubscription implements Subscription {
+  readonly #member: ShareLeases;
+  readonly #dispatcher: LeaseDispatcher<ShareJob>;
   readonly #topics: TopicWatch;
   #closing: Promise<void> | undefined;
   #end: () => void = () => {};
   readonly ended = new Promise<void>((resolve) => (this.#end = resolve));
 
-  private constructor(private readonly spec: LeaseSubscriptionSpec<L>) {
+  private constructor(private readonly spec: LeaseSubscriptionSpec) {
     const { cluster, options, topics, deliver, shared } = spec;
-    this.#member = spec.createMember({
-      offer: (leases, sinceMs) => this.#dispatcher.offer(leases, sinceMs),
-      lose: (matches) => this.#dispatcher.lose(matches),
-      wake: () => this.#dispatcher.wake(),
+    this.#member = new ShareLeases({
+      ...spec,
+      sink: {
+        offer: (leases, sinceMs) => this.#dispatcher.offer(leases, sinceMs),
+        wake: () => this.#dispatcher.wake(),
+      },
     });
     const { clock } = cluster.ports;
     this.#dispatcher = new LeaseDispatcher({ subscription: options, deliver, clock, source: this.#member, batchMs: 8 });
@@ -53,7 +51,7 @@ export class LeaseSubscription<L extends Lease> implements Subscription {
   }
 
   /** Resolves once the subscription is consuming. On failure it cleans up. */
-  static async open<L extends Lease>(spec: LeaseSubscriptionSpec<L>): Promise<Subscription> {
+  static async open(spec: LeaseSubscriptionSpec): Promise<Subscription> {
     const subscription = new LeaseSubscription(spec);
     const member = subscription.#member;
     spec.shared.open.add(subscription);
@@ -74,7 +72,7 @@ export class LeaseSubscription<L extends Lease> implements Subscription {
     );
     const status = this.#dispatcher.status(assigned);
     if (status.state === 'closed') return status;
-    const stalledMs = Math.max(status.stalledMs ?? 0, this.#member.stalledMs ?? 0);
+    const stalledMs = Math.max(status.stalledMs ?? 0, this.#member.stalledMs);
     const reason = missingTopicError(cluster, options.channels) ?? this.#member.lastError;
     return { ...status, stalledMs, ...(reason !== undefined && { state: 'failed', reason }) };
   }

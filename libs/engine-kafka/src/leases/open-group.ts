@@ -18,8 +18,6 @@ import { convertForWorker } from './conversion.js';
 import { findShareGroup, groupTypeOf } from './group-type.js';
 import { LeaseSubscription } from './lease-subscription.js';
 import { canUseShareGroups, prepareShareGroup } from './share-groups/setup.js';
-import type { ShareJob } from './share-groups/share-job.js';
-import { ShareLeases } from './share-groups/share-leases.js';
 
 export interface GroupDependencies {
   readonly cluster: Cluster;
@@ -91,13 +89,16 @@ async function openLeases(
     if (!shared.deletesFinished(options.channels[0]!))
       void warnAboutExpiredOffsets(cluster, group, partitions, READY_TIMEOUT_MS);
   }
-  return await LeaseSubscription.open<ShareJob>({
+  return await LeaseSubscription.open({
     cluster,
+    settings,
+    publisher,
+    group,
     options,
+    limits,
     topics,
     deliver,
     shared,
-    createMember: (sink) => new ShareLeases({ cluster, settings, publisher, group, options, limits, sink }),
   });
 }
 

@@ -20,7 +20,7 @@ import type { Lease, LeaseSource } from './lease-source.js';
  * - `blocked`: a delivery with its key is still running here, under a lease that was lost.
  * - `suspect`: it waits to run alone.
  * - `queued`: it was rejected, and waits for an event such as a rate-limit permit.
- * - `delayed`: it waits in this process for a retry, or is a postponed suspect.
+ * - `delayed`: it waits in this process for a retry.
  */
 export type HeldState = 'behind' | 'ready' | 'blocked' | 'suspect' | 'running' | 'queued' | 'delayed' | 'ended';
 
@@ -55,7 +55,7 @@ export interface HeldLease<L extends Lease> {
 }
 
 /** One in this many starts goes to a channel that is not preferred. */
-export const NORMAL_EVERY = 8;
+const NORMAL_EVERY = 8;
 
 /** The leases of one member, with their states, their runs, and the order in which they start. */
 export class HeldLeases<L extends Lease> {

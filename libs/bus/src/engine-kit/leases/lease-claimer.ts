@@ -1,7 +1,6 @@
 import type { Timer } from '@trunkline/kernel';
 import { MESSAGE_OVERHEAD_BYTES } from '../message-memory.js';
 import { ClaimPacer } from './claim-pacer.js';
-import { NORMAL_EVERY } from './held-leases.js';
 import type { Lease, LeaseSource } from './lease-source.js';
 import { type StoreCallDependencies, StoreCall } from './store-call.js';
 
@@ -29,8 +28,6 @@ export class LeaseClaimer<L extends Lease> {
   /** False from the start of a claim until it returns messages, or until something suggests that there are some. */
   #mayHaveMessages = true;
   #hasBacklog = false;
-  /** Messages claimed since the last turn of the channels that are not preferred. */
-  #sinceNormal = 0;
   #poll: Timer | undefined;
 
   constructor(private readonly deps: ClaimerDependencies<L>) {
@@ -63,15 +60,13 @@ export class LeaseClaimer<L extends Lease> {
     if (!this.#mayHaveMessages || !this.#call.canStart || this.isPausing) return;
     const { clock, source, window } = this.deps;
     const runMax = window.runMax(this.#hasBacklog);
-    const normalCount = Math.floor((this.#sinceNormal + count) / NORMAL_EVERY);
     const sinceMs = clock.monotonicMs();
     this.#mayHaveMessages = false;
     void this.#call.run(
-      () => source.claim({ count, bytes, runMax, normalCount }),
+      () => source.claim({ count, bytes, runMax }),
       (leases) => {
         this.#hasBacklog = leases.length >= count;
         this.#pacer.claimed(leases.length, this.#hasBacklog);
-        this.#sinceNormal = (this.#sinceNormal + leases.length) % NORMAL_EVERY;
         if (leases.length > 0) this.wake();
         else this.#pollLater();
         this.deps.claimed(leases, leases[0]?.sinceMs ?? sinceMs);

@@ -76,7 +76,7 @@ describe('prefetch', () => {
     await cluster.pass(200);
     expect(cluster.store.leased).toBe(1);
     expect(cluster.store.settled.filter(({ kind }) => kind !== 'accept' && kind !== 'release')).toEqual([]);
-    expect(dispatcher.stalledMs).toBeGreaterThan(200);
+    expect(dispatcher.status([]).stalledMs).toBeGreaterThan(200);
   });
 
   it.each([
@@ -105,14 +105,14 @@ describe('prefetch', () => {
     const lookAhead = lookAheadBudget(cluster.clock, 20_000);
     const other = lookAhead.open(() => {});
     other.add(20_000);
-    const fail = () => Promise.reject(new RedeliverAfter(60_000));
-    const { dispatcher, started } = cluster.member(fail, { lookAhead, storesRetries: false });
+    const fail = () => Promise.reject(new RedeliverAfter(60_000, { localState: 'kept' }));
+    const { dispatcher, started } = cluster.member(fail, { lookAhead });
     await cluster.pass(500);
     expect(started).toHaveLength(3);
-    expect(dispatcher.stalledMs).toBeGreaterThan(400);
+    expect(dispatcher.status([]).stalledMs).toBeGreaterThan(400);
     other.close();
     await cluster.pass(1_000);
-    expect([started.length, dispatcher.stalledMs]).toEqual([10, 0]);
+    expect([started.length, dispatcher.status([]).stalledMs]).toEqual([10, 0]);
   });
 
   it("does not retain a claim's response for a job that waits here", async () => {
@@ -123,9 +123,9 @@ describe('prefetch', () => {
     const retained: number[] = [];
     const fail = (delivery: Delivery) => {
       retained.push(delivery.value!.buffer.byteLength + delivery.headers.get('x-trace')!.buffer.byteLength);
-      return Promise.reject(new RedeliverAfter(400));
+      return Promise.reject(new RedeliverAfter(400, { localState: 'kept' }));
     };
-    cluster.member(fail, { storesRetries: false });
+    cluster.member(fail);
     await cluster.pass(500);
     expect(retained).toEqual([2_000_000, 8]);
   });
@@ -276,12 +276,12 @@ describe('a lease', () => {
 });
 
 describe('a rejected job', () => {
-  it('stays with its member if the store cannot keep retries, and takes its attempt along on close', async () => {
+  it('stays with its member if it has local state, and takes its attempt along on close', async () => {
     const cluster = new Cluster();
     cluster.add(1);
-    const { dispatcher, started } = cluster.member(() => Promise.reject(new RedeliverAfter(100)), {
-      storesRetries: false,
-    });
+    const { dispatcher, started } = cluster.member(() =>
+      Promise.reject(new RedeliverAfter(100, { localState: 'kept' })),
+    );
     await cluster.pass(252);
     expect([started.map(({ attempt }) => attempt), cluster.kinds()]).toEqual([[1, 2, 3], []]);
     await Promise.all([dispatcher.close(0), cluster.pass(10)]);
@@ -298,7 +298,9 @@ describe('a rejected job', () => {
     const deliver = () => Promise.reject(new RedeliverAfter(1, { until }));
     const { dispatcher } = cluster.member(deliver, { concurrency: 8, waitingMax: 3 });
     await cluster.pass(2 * LEASE_MS);
-    expect([waiting, cluster.store.leased, cluster.store.requests.length, dispatcher.stalledMs]).toEqual([3, 3, 1, 0]);
+    expect([waiting, cluster.store.leased, cluster.store.requests.length, dispatcher.status([]).stalledMs]).toEqual([
+      3, 3, 1, 0,
+    ]);
     dispatcher.pause();
     await cluster.pass(10);
     expect([waiting, cluster.store.leased]).toEqual([0, 0]);
@@ -349,7 +351,7 @@ async function simulate(seed: number): Promise<string[]> {
       succeeded.add(delivery.offset);
     };
     const leaseLost = (_channel: string, _partition: number, offset: number): void => forget(owner, offset);
-    return { owner, ...cluster.member(deliver, { concurrency, leaseLost, storesRetries: seed % 4 !== 0 }) };
+    return { owner, ...cluster.member(deliver, { concurrency, leaseLost }) };
   };
   const members = [start(), start(), start()];
   for (let step = 0; step < 12; step++) {

@@ -23,11 +23,6 @@ export interface ClaimRequest {
    * is settled or has expired.
    */
   readonly runMax: number;
-  /**
-   * How many of `count` go to the channels that are not preferred, if they have messages. The rest goes to the
-   * preferred channels first, and then to the others.
-   */
-  readonly normalCount: number;
 }
 
 /** The end of a lease. */
@@ -36,7 +31,7 @@ export type Settlement<L extends Lease = Lease> =
   | { readonly kind: 'accept'; readonly lease: L }
   /**
    * It did not start, or was interrupted. Its attempt, failures and crashes are unchanged. It is available immediately,
-   * or after `delayMs` so that the messages after it can be claimed: see `delaysReleases`.
+   * or after `delayMs` so that the messages after it can be claimed.
    */
   | { readonly kind: 'release'; readonly lease: L; readonly delayMs?: number }
   /** It could not be renewed in time, and counts as expired. An engine whose leases expire on their own may skip it. */
@@ -63,17 +58,7 @@ export interface LeaseSource<L extends Lease = Lease> {
   /** A shorter time after which a message with a key is given up, if it could not be renewed. Default: `leaseMs`. */
   readonly keyedLeaseMs?: number;
   /**
-   * False if the store cannot delay a message or keep its attempt. The dispatcher then keeps the lease of a failed
-   * message and retries it itself. It sends `retry` only when it gives the message up. Default: true.
-   */
-  readonly storesRetries?: boolean;
-  /**
-   * True if the store applies the `delayMs` of a release. Otherwise the dispatcher keeps the leases of the suspects that
-   * it postpones, and cannot postpone one that another crash would dead-letter. Default: false.
-   */
-  readonly delaysReleases?: boolean;
-  /**
-   * With `delaysReleases`: true if a claim looks past any number of delayed messages. A backlog under one name of
+   * True if a claim looks past any number of messages that were released with a delay. A backlog under one name of
    * `rate.by` then waits in the store, and cannot hide other messages. Default: false.
    */
   readonly looksPastReleases?: boolean;
@@ -88,11 +73,6 @@ export interface LeaseSource<L extends Lease = Lease> {
    * Default: false.
    */
   readonly settlesLate?: boolean;
-  /**
-   * How long an accepted message without a key may wait for more settlements, because no claim is about to carry it. It
-   * is read before each use. Default: 0.
-   */
-  readonly settleLingerMs?: number;
   /**
    * Leases available messages, those of one key in offset order. It may wait for messages, for a small part of
    * `leaseMs`. It may wait longer if its leases have `sinceMs` and the engine ends it on `pause` and `close`. After an

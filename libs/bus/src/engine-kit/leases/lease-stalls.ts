@@ -17,7 +17,7 @@ export interface ReachedLimits {
 
 /** Why a member's messages wait. */
 export interface Stall {
-  /** The longest time for which a message has blocked others. */
+  /** The longest time for which a message has blocked others: later ones with its key, or all if no claim is possible. */
   readonly stalledMs: number;
   readonly notice: string | undefined;
   readonly failure: string | undefined;

@@ -5,28 +5,28 @@ import { SettlementQueue } from './settlement-queue.js';
 
 const accept = (key: Uint8Array | null) => ({ kind: 'accept', lease: { delivery: { key } } as Lease }) as const;
 
-/** A queue whose source lets settlements wait, with an accepted message that has no key. */
+/** A queue that lets settlements wait, with an accepted message that has no key. */
 function lingering() {
   const clock = new VirtualClock();
   const batches: number[] = [];
   const settle: LeaseSource['settle'] = async ({ length }) => void batches.push(length);
-  const source = { leaseMs: 1_000, claim: async () => [], renew: async () => [], settle, settleLingerMs: 2 };
+  const source = { leaseMs: 1_000, claim: async () => [], renew: async () => [], settle };
   const changed = (): void => queue.flush();
   const queue = new SettlementQueue<Lease>({
     clock,
     source,
     changed,
     onError: undefined,
-    lingerMs: 0,
+    lingerMs: 2,
     stored: () => {},
   });
   queue.add(accept(null));
   queue.flush();
   expect(batches).toEqual([]);
-  return { clock, source, queue, batches };
+  return { clock, queue, batches };
 }
 
-describe('a settlement that its source lets wait', () => {
+describe('a settlement that may wait', () => {
   it('is sent after that time, with those that followed', () => {
     const { clock, queue, batches } = lingering();
     queue.add(accept(null));
@@ -39,12 +39,5 @@ describe('a settlement that its source lets wait', () => {
     queue.add(accept(Uint8Array.of(1)));
     queue.flush();
     expect(batches).toEqual([2]);
-  });
-
-  it('is sent as soon as the source stops letting it wait', () => {
-    const { source, queue, batches } = lingering();
-    source.settleLingerMs = 0;
-    queue.flush();
-    expect(batches).toEqual([1]);
   });
 });

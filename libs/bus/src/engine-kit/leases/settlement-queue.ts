@@ -39,8 +39,7 @@ export class SettlementQueue<L extends Lease> {
   }
 
   add(settlement: Settlement<L>): void {
-    const { clock, changed } = this.deps;
-    const lingerMs = this.#lingerMs();
+    const { clock, changed, lingerMs } = this.deps;
     const isLarge = this.#waiting.push(settlement) >= LARGE_BATCH;
     this.#isDue ||= lingerMs === 0 || isLarge || settlement.kind !== 'accept' || settlement.lease.delivery.key !== null;
     if (this.#isDue) return;
@@ -53,7 +52,6 @@ export class SettlementQueue<L extends Lease> {
   flush(): void {
     // After a failure at the end of `close`, the remaining leases are left to expire.
     if (this.#isClosed && this.failure !== undefined) return this.#call.endBackoff();
-    this.#isDue ||= this.#waiting.length > 0 && this.#lingerMs() === 0;
     if (!this.#isDue || !this.#call.canStart) return;
     const { clock, source } = this.deps;
     const batch = this.#waiting;
@@ -77,10 +75,6 @@ export class SettlementQueue<L extends Lease> {
         this.#isDue = true;
       },
     );
-  }
-
-  #lingerMs(): number {
-    return Math.max(this.deps.lingerMs, this.deps.source.settleLingerMs ?? 0);
   }
 
   /** Sends what is left, without a linger or a backoff. It retries only while `awaitAcks` waits for finished messages. */

@@ -36,15 +36,11 @@ describe('crashes', () => {
     expect(dispatcher.inFlight).toBe(4);
   });
 
-  it.each([
-    { crashes: 2, delaysReleases: true },
-    { crashes: 4, delaysReleases: true },
-    { crashes: 3, delaysReleases: false },
-  ])('delay other jobs by one suspect at most, and show in the status: %j', async ({ crashes, delaysReleases }) => {
+  it.each([2, 4])('delay other jobs by one suspect at most, and show in the status: %i crashes', async (crashes) => {
     const cluster = new Cluster();
     for (let index = 0; index < 8; index++) cluster.store.add(undefined, { crashes });
     const deliver: Deliver = ({ offset }) => cluster.sleep(offset < 8 ? 10_000 : 1);
-    const { dispatcher, offsets, started } = cluster.member(deliver, { concurrency: 16, delaysReleases });
+    const { dispatcher, offsets, started } = cluster.member(deliver, { concurrency: 16 });
     await cluster.pass(100);
     cluster.add(100);
     expect(dispatcher.status([]).notice).toContain(`jobs/0/0 was interrupted by ${crashes} crashes`);
@@ -54,15 +50,6 @@ describe('crashes', () => {
     expect(await cluster.finish()).toBeLessThan(7 * 11_500);
     expect(started.slice(101).map((delivery) => delivery.crashes)).toEqual(Array(7).fill(crashes));
     expect(dispatcher.status([]).notice).toBeUndefined();
-  });
-
-  it('never hold a suspect beside other jobs if their crash would dead-letter it', async () => {
-    const cluster = new Cluster();
-    for (let index = 0; index < 2; index++) cluster.store.add(undefined, { crashes: 4 });
-    cluster.add(1);
-    const { offsets } = cluster.member(() => cluster.sleep(2_000), { concurrency: 4, delaysReleases: false });
-    await cluster.finish();
-    expect(offsets()).toEqual([0, 1, 2]);
   });
 
   it('do not starve suspects while other jobs keep the member busy', async () => {
@@ -94,7 +81,7 @@ describe('crashes', () => {
     await cluster.pass(10);
     cluster.store.add(undefined, { crashes: 2 });
     await cluster.pass(500);
-    expect(busy.dispatcher.stalledMs).toBeGreaterThan(400);
+    expect(busy.dispatcher.status([]).stalledMs).toBeGreaterThan(400);
     const idle = cluster.member(done);
     await cluster.pass(1_000);
     expect([busy.offsets(), idle.offsets()]).toEqual([[0], [1]]);

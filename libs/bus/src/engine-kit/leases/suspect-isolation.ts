@@ -2,7 +2,7 @@ import type { Clock, Timer } from '@trunkline/kernel';
 import { positionOf } from '../../core/messages/log-position.js';
 import { crashCount } from '../../core/messages/message.js';
 import type { HeldLease } from './held-leases.js';
-import type { Lease, LeaseSource } from './lease-source.js';
+import type { Lease } from './lease-source.js';
 
 /** One crash is usually a killed process, whose jobs should restart together. After this many, a message is a suspect. */
 export const SUSPECT_CRASHES = 2;
@@ -15,7 +15,6 @@ const IDLE_MS = WAIT_MS / 2;
 
 export interface IsolationDependencies<L extends Lease> {
   readonly clock: Clock;
-  readonly source: Pick<LeaseSource, 'delaysReleases'>;
   /** Gives a suspect back to the store. */
   readonly release: (held: HeldLease<L>) => void;
   readonly changed: () => void;
@@ -58,10 +57,8 @@ export class SuspectIsolation<L extends Lease> {
   }
 
   /** How long a suspect that arrives now must be postponed; 0 if it may be isolated. */
-  postponementMs({ delivery }: HeldLease<L>, inFlight: number): number {
+  postponementMs(inFlight: number): number {
     if (this.#turn === undefined) return 0;
-    // A suspect that waits in this member is charged for the crashes of the other jobs.
-    if (this.deps.source.delaysReleases !== true && crashCount(delivery) >= LAST_CHANCE_CRASHES) return 0;
     const nowMs = this.deps.clock.monotonicMs();
     const { endMs, lastRunMs } = this.#turn;
     if (nowMs < endMs && (inFlight > 0 || nowMs - lastRunMs < IDLE_MS)) return WAIT_MS;

@@ -1,4 +1,10 @@
-import type { ClaimRequest, Settlement, SubscriptionOptions } from '@trunkline/bus/engine';
+import type {
+  ClaimRequest,
+  LeaseDispatcher,
+  LeaseSource,
+  Settlement,
+  SubscriptionOptions,
+} from '@trunkline/bus/engine';
 import {
   type AcknowledgeResult,
   type AcknowledgeType,
@@ -12,7 +18,6 @@ import { sleep } from '@trunkline/kernel';
 import { asTrunklineError } from '../../errors.js';
 import type { KafkaSettings } from '../../options.js';
 import type { Publisher } from '../../publisher.js';
-import type { LeaseMember, LeaseSink } from '../lease-member.js';
 import { ParkedJobs } from './parked-jobs.js';
 import type { ShareGroupLimits } from './setup.js';
 import { type ShareJob, canRelease, isNearDeliveryLimit, shareJobOf } from './share-job.js';
@@ -24,7 +29,8 @@ export interface ShareLeasesOptions {
   readonly group: string;
   readonly options: SubscriptionOptions;
   readonly limits: ShareGroupLimits;
-  readonly sink: LeaseSink<ShareJob>;
+  /** Receives the jobs and wake-ups that the member reports between the dispatcher's calls. */
+  readonly sink: Pick<LeaseDispatcher<ShareJob>, 'offer' | 'wake'>;
 }
 
 /**
@@ -43,8 +49,7 @@ const HELD_MAX = 20_000;
  * Kafka cannot delay a record or store its attempt, and it discards one after a few deliveries. A job that needs any of
  * that is replaced: a copy with its state is appended to the topic, and then the original is accepted.
  */
-export class ShareLeases implements LeaseMember<ShareJob> {
-  readonly delaysReleases = true;
+export class ShareLeases implements LeaseSource<ShareJob> {
   readonly #consumer: ShareConsumer;
   readonly #parked: ParkedJobs;
   /** By partition, the highest offset at which this member has seen a job that is not a copy. */
@@ -86,6 +91,7 @@ export class ShareLeases implements LeaseMember<ShareJob> {
     return this.#consumer.acquisitionLockTimeoutMs ?? this.deps.limits.lockMs;
   }
 
+  /** Why the member cannot consume at the moment. */
   get lastError(): string | undefined {
     const error = this.#unreadable ?? this.#consumer.lastError;
     return this.#parked.copyError ?? (error && asTrunklineError(error).detail);
@@ -169,7 +175,7 @@ export class ShareLeases implements LeaseMember<ShareJob> {
 
   /**
    * Replaces the parked jobs by copies first. Closing the share session would release them, which the next member to
-   * get them would count as a crash.
+   * get them would count as a crash. Never rejects.
    */
   async close(): Promise<void> {
     this.#isClosed = true;
