@@ -56,7 +56,7 @@ export {
 export { CLIENT_METRICS_CONFIG_DEFINITIONS, GROUP_CONFIG_DEFINITIONS } from './config/other-configs.js';
 export { brokerFault, type ReadIntegerConfig } from './config/related-configs.js';
 export { finishingGroupOf, topicsMarkedBy } from './config/log-based-queues.js';
-export { brokerNumber, logConfigOf, topicConfigOf, type TopicConfig } from './config/topic-config.js';
+export { brokerNumber, topicConfigOf, type TopicConfig } from './config/topic-config.js';
 export { TOPIC_CONFIG_DEFINITIONS } from './config/topic-configs.js';
 export { configFault, listOf, parseConfig, type Parsed } from './config/value.js';
 export {

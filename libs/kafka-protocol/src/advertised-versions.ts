@@ -88,51 +88,6 @@ export const ADVERTISED_VERSIONS = {
   DeleteShareGroupOffsets: [0, 0],
 } as const satisfies Record<string, Range>;
 
-/** The versions that a controller listener advertises, by API name. */
-export const CONTROLLER_VERSIONS = {
-  Fetch: [4, 18],
-  SaslHandshake: [0, 1],
-  ApiVersions: [0, 4],
-  CreateTopics: [2, 7],
-  DeleteTopics: [1, 6],
-  DescribeAcls: [1, 3],
-  CreateAcls: [1, 3],
-  DeleteAcls: [1, 3],
-  DescribeConfigs: [1, 4],
-  AlterConfigs: [0, 2],
-  SaslAuthenticate: [0, 2],
-  CreatePartitions: [0, 3],
-  CreateDelegationToken: [1, 3],
-  RenewDelegationToken: [1, 2],
-  ExpireDelegationToken: [1, 2],
-  DescribeDelegationToken: [1, 3],
-  ElectLeaders: [0, 2],
-  IncrementalAlterConfigs: [0, 1],
-  AlterPartitionReassignments: [0, 1],
-  ListPartitionReassignments: [0, 0],
-  AlterClientQuotas: [0, 1],
-  DescribeUserScramCredentials: [0, 0],
-  AlterUserScramCredentials: [0, 0],
-  Vote: [0, 2],
-  BeginQuorumEpoch: [0, 1],
-  EndQuorumEpoch: [0, 1],
-  DescribeQuorum: [0, 2],
-  AlterPartition: [2, 3],
-  UpdateFeatures: [0, 2],
-  Envelope: [0, 0],
-  FetchSnapshot: [0, 1],
-  DescribeCluster: [0, 2],
-  BrokerRegistration: [0, 4],
-  BrokerHeartbeat: [0, 2],
-  UnregisterBroker: [0, 0],
-  AllocateProducerIds: [0, 0],
-  ControllerRegistration: [0, 0],
-  AssignReplicasToDirs: [0, 0],
-  AddRaftVoter: [0, 1],
-  RemoveRaftVoter: [0, 0],
-  UpdateRaftVoter: [0, 0],
-} as const satisfies Record<string, Range>;
-
 const advertised: ReadonlyMap<string, Range> = new Map(Object.entries(ADVERTISED_VERSIONS));
 
 /** Returns the range that a broker advertises to clients, or undefined for an API that is internal to the cluster. */

@@ -12,9 +12,6 @@ export type Epoch = Brand<number, 'Epoch'>;
 /** A broker's or controller's id. int32, 0 and up; -1 means none. */
 export type NodeId = Brand<number, 'NodeId'>;
 
-/** A partition's number inside its topic. int32, 0 and up. */
-export type PartitionIndex = Brand<number, 'PartitionIndex'>;
-
 /** 16 bytes in Kafka's text form: URL-safe base64, 22 characters, no padding. */
 export type Uuid = Brand<string, 'Uuid'>;
 
@@ -37,12 +34,6 @@ export function epoch(value: number): Epoch {
 export function nodeId(value: number): NodeId {
   if (!isInt32(value)) throw new RangeError(`node id ${value} is not an int32`);
   return value as NodeId;
-}
-
-/** Creates a partition index. Throws a RangeError outside int32. */
-export function partitionIndex(value: number): PartitionIndex {
-  if (!isInt32(value)) throw new RangeError(`partition ${value} is not an int32`);
-  return value as PartitionIndex;
 }
 
 function isInt32(value: number): boolean {

@@ -21,7 +21,6 @@ export * from './process/production.js';
 export * from './process/shell-hints.js';
 export * from './security/load-security.js';
 export * from './testing/seeded-random.js';
-export * from './process/start-failure.js';
 export * from './process/time-slice.js';
 export * from './text-file/properties.js';
 export * from './text-file/text-file.js';

@@ -5,12 +5,12 @@ import { difference, fromBase64, fromHex, same, toBase64, toHex } from './json-f
 export function primitives({ Reader, Writer }) {
   const read = {
     unsignedVarint: (reader) => reader.unsignedVarint(),
-    varint: (reader) => reader.varint(),
-    varlong: (reader) => reader.varlong(),
     float64: (reader) => reader.float64(),
     uuid: (reader) => reader.uuid(),
   };
   return ({ type, value, hex, decodeOnly, left, error }) => {
+    // Signed varints occur only in record batches, which have their own codec.
+    if (type === 'varint' || type === 'varlong') return undefined;
     if (!(type in read)) return `unknown type ${type}`;
     const reader = new Reader(fromHex(hex));
     if (error !== undefined) return expectMalformed(() => read[type](reader));
@@ -20,7 +20,7 @@ export function primitives({ Reader, Writer }) {
     if (decodeOnly === true) return undefined;
     const writer = new Writer();
     writer.begin();
-    writer[type](type === 'varlong' ? BigInt(value) : value);
+    writer[type](value);
     const written = toHex(Buffer.concat(writer.finish()));
     return written === hex ? undefined : `wrote ${written}`;
   };
@@ -61,7 +61,6 @@ export function apis(protocol) {
     const [first, last] = api.versions;
     const versions = Array.from({ length: last - first + 1 }, (_, index) => first + index);
     const shown = protocol.advertisedVersions(api);
-    const controller = protocol.CONTROLLER_VERSIONS[api.name];
     const seen = {
       name: api.name,
       min: first,
@@ -69,19 +68,9 @@ export function apis(protocol) {
       requestHeaderVersions: versions.map((version) => protocol.requestHeaderVersion(api, version)),
       responseHeaderVersions: versions.map((version) => protocol.responseHeaderVersion(api, version)),
       broker: shown && { min: shown[0], max: shown[1] },
-      controller: controller && { min: controller[0], max: controller[1] },
     };
-    const { name, min, max, requestHeaderVersions, responseHeaderVersions } = line;
-    const { advertised_broker: broker, advertised_controller: controllerShows } = line;
-    return difference(seen, {
-      name,
-      min,
-      max,
-      requestHeaderVersions,
-      responseHeaderVersions,
-      broker,
-      controller: controllerShows,
-    });
+    const { name, min, max, requestHeaderVersions, responseHeaderVersions, advertised_broker: broker } = line;
+    return difference(seen, { name, min, max, requestHeaderVersions, responseHeaderVersions, broker });
   };
 }
 

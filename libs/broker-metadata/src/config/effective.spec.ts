@@ -3,7 +3,7 @@ import { ControllerFixture, newTopic, staticConfig } from '../../test/fixture.js
 import type { ConfigChange } from '../controller/config-decisions.js';
 import { CONFIG_RESOURCE_TYPES, type ConfigResourceType } from '../records.js';
 import { brokerDefaultEntries, brokerEntries, groupEntries, topicEntries, type ConfigEntry } from './describe.js';
-import { logConfigOf, topicConfigOf } from './topic-config.js';
+import { topicConfigOf } from './topic-config.js';
 
 class ConfigFixture {
   readonly statics;
@@ -58,8 +58,8 @@ describe('an effective config', () => {
       '5000000 from 1 (segment.bytes=5000000:1 log.segment.bytes=4000000:2 log.segment.bytes=3000000:3 ' +
         'log.segment.bytes=2000000:4 log.segment.bytes=1073741824:5)',
     );
-    expect(logConfigOf(fixture.fixture.image, fixture.statics, 't').segmentBytesMax).toBe(5_000_000);
-    expect(logConfigOf(fixture.fixture.image, fixture.statics, 'other').segmentBytesMax).toBe(4_000_000);
+    expect(topicConfigOf(fixture.fixture.image, fixture.statics, 't').segmentBytesMax).toBe(5_000_000);
+    expect(topicConfigOf(fixture.fixture.image, fixture.statics, 'other').segmentBytesMax).toBe(4_000_000);
   });
 
   it('is converted from a coarser unit, and then lists no synonyms, as in Kafka', () => {
@@ -77,7 +77,7 @@ describe('an effective config', () => {
 
   it('keeps -1 (unlimited) when it is converted from a coarser unit', () => {
     const { fixture, statics } = new ConfigFixture({ 'log.retention.minutes': '-1' });
-    expect(logConfigOf(fixture.image, statics, 't').retentionMs).toBe(-1);
+    expect(topicConfigOf(fixture.image, statics, 't').retentionMs).toBe(-1);
   });
 
   it('is described for the empty broker name only if it was set cluster-wide', () => {

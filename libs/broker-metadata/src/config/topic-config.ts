@@ -75,15 +75,6 @@ export function topicConfigOf(
   };
 }
 
-/** Returns the part of {@link topicConfigOf} that a log needs. */
-export function logConfigOf(
-  image: { readonly configs: ConfigsImage },
-  statics: StaticBrokerConfig,
-  topic: string,
-): LogConfig {
-  return topicConfigOf(image, statics, topic);
-}
-
 /** Returns the effective value of a numeric broker config. */
 export function brokerNumber(configs: ConfigsImage, statics: StaticBrokerConfig, name: string): number {
   const definition = BROKER_CONFIG_DEFINITIONS.get(name);

@@ -1,6 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { BROKER_CONFIG_DEFINITIONS } from '@trunkline/broker-metadata';
-import { type BrokerConfig, ConfigFault, DEFAULTS, brokerConfig } from './broker-config.js';
+import { type BrokerConfig, ConfigFault, brokerConfig } from './broker-config.js';
+
+const DEFAULTS = brokerConfig([]);
 
 const from = (values: Record<string, string>, origin = 'test'): { origin: string; values: Map<string, string> } => ({
   origin,

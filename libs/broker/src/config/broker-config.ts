@@ -262,6 +262,3 @@ function readOverrides(text: string, origin: string): ReadonlyMap<string, number
   }
   return overrides;
 }
-
-/** The config of a broker with no settings. */
-export const DEFAULTS: BrokerConfig = brokerConfig([]);

@@ -102,9 +102,4 @@ export class FollowerState implements ReplicaState {
   isCaughtUp(leaderEnd: Offset, nowMs: number, lagMaxMs: number): boolean {
     return this.endOffset >= leaderEnd || nowMs - this.#caughtUpMs <= lagMaxMs;
   }
-
-  /** For ranking followers: a larger value is more recent. */
-  get caughtUpMs(): number {
-    return this.#caughtUpMs;
-  }
 }

@@ -82,7 +82,6 @@ describe('Reader', () => {
 
   it('rejects unterminated varints', () => {
     expect(() => new Reader(bytes('ffffffffff01')).unsignedVarint()).toThrow('more than 5 bytes');
-    expect(() => new Reader(bytes('ffffffffffffffffffff01')).varlong()).toThrow('more than 10 bytes');
     expect(() => new Reader(bytes('80')).unsignedVarint()).toThrow('expected 1 bytes, found 0');
   });
 

@@ -174,23 +174,6 @@ export class Reader {
     throw this.refuse('a varint of more than 5 bytes');
   }
 
-  /** Zigzag, at most five bytes. */
-  varint(): number {
-    const value = this.unsignedVarint();
-    return (value >>> 1) ^ -(value & 1);
-  }
-
-  /** Zigzag, at most ten bytes. */
-  varlong(): bigint {
-    let value = 0n;
-    for (let shift = 0n; shift <= 63n; shift += 7n) {
-      const byte = this.bytes[this.take(1)]!;
-      value |= BigInt(byte & 0x7f) << shift;
-      if (byte < 0x80) return BigInt.asIntN(64, (BigInt.asUintN(64, value) >> 1n) ^ -(value & 1n));
-    }
-    throw this.refuse('a varint of more than 10 bytes');
-  }
-
   /** Reads the length prefix of a compact string, byte array or array. A negative length means null. */
   compactLength(): number {
     return ((this.unsignedVarint() | 0) - 1) | 0;

@@ -125,18 +125,6 @@ export class Writer {
     this.#at = from;
   }
 
-  /** Zigzag. */
-  varint(value: number): void {
-    this.unsignedVarint((value << 1) ^ (value >> 31));
-  }
-
-  /** Zigzag. */
-  varlong(value: bigint): void {
-    let rest = BigInt.asUintN(64, (value << 1n) ^ (value >> 63n));
-    for (; rest > 0x7fn; rest >>= 7n) this.int8(Number(rest & 0x7fn) | 0x80);
-    this.int8(Number(rest));
-  }
-
   /** Writes a string after its length: an int16, or if `compact`, an unsigned varint of the length + 1. */
   string(value: string, compact: boolean): void {
     const { length } = value;

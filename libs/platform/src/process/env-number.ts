@@ -1,4 +1,7 @@
-import { EnvironmentFault } from './start-failure.js';
+/** An environment variable has an invalid value. The message is meant for the person who starts the program. */
+class EnvironmentFault extends Error {
+  override readonly name = 'EnvironmentFault';
+}
 
 /**
  * Reads an integer from an environment variable. Returns `defaultValue` if the variable is unset or empty.

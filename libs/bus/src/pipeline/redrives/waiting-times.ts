@@ -8,7 +8,7 @@ export async function waitingRedriveTimes(
   group: string,
 ): Promise<number[]> {
   const { channel } = redriveSpec(group);
-  if ((await deps.engine.capabilities.hasChannel?.(channel)) !== true) return [];
+  if (!(await deps.engine.capabilities.hasChannel(channel))) return [];
   const times = new Map<string, number>();
   for await (const record of readHistory(deps, channel, { catchUp: true })) {
     const key = redriveRecordKey(record);
