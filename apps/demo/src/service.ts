@@ -52,10 +52,6 @@ export class Service {
     this.ready.catch(() => {}); // `onExit` reports the failure even if nobody awaits `ready`.
   }
 
-  get pid(): number | undefined {
-    return this.#child.pid;
-  }
-
   /** Sends SIGTERM, and SIGKILL if the process is still running after `timeoutMs`. */
   async stop(timeoutMs: number): Promise<void> {
     this.#stopping = true;

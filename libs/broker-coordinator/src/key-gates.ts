@@ -21,19 +21,12 @@ interface Gate<Task> {
  */
 export class KeyGates<Task> {
   readonly #gates = new Map<string, Gate<Task>>();
-  #waiting = 0;
-
-  /** The number of queued tasks over all keys. */
-  get waiting(): number {
-    return this.#waiting;
-  }
 
   /** Returns whether the task may run now. Otherwise the task is queued, and `next` returns it later. */
   enter(key: string, mode: GateMode, task: Task): boolean {
     const gate = this.#gates.get(key);
     if (gate === undefined || (gate.waiting.length === 0 && admits(gate, mode))) return true;
     gate.waiting.push({ mode, task });
-    this.#waiting += 1;
     return false;
   }
 
@@ -66,7 +59,6 @@ export class KeyGates<Task> {
     const first = gate?.waiting[0];
     if (gate === undefined || first === undefined || !admits(gate, first.mode)) return undefined;
     gate.waiting.shift();
-    this.#waiting -= 1;
     if (gate.waiting.length === 0 && gate.shared === 0 && !gate.exclusive) this.#gates.delete(key);
     return first.task;
   }

@@ -47,7 +47,7 @@ describe('ExponentialBackoff', () => {
       policy,
       randomSource(() => 0),
     );
-    expect([backoff.next(), backoff.next(), backoff.next(), backoff.failures]).toEqual([10, 20, 40, 3]);
+    expect([backoff.next(), backoff.next(), backoff.next()]).toEqual([10, 20, 40]);
     backoff.reset();
     expect(backoff.next()).toBe(10);
   });

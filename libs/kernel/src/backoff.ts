@@ -60,11 +60,6 @@ export class ExponentialBackoff {
     private readonly random?: Random,
   ) {}
 
-  /** The number of failures since the last {@link reset}. */
-  get failures(): number {
-    return this.#failures;
-  }
-
   /** Records a failure and returns the delay in milliseconds before the next attempt. */
   next(): number {
     this.#failures += 1;

@@ -10,11 +10,9 @@ it.each([1, 2, 3])('behaves like an array while it grows and empties (seed %i)',
     const roll = below(100);
     const addsPercent = step % 400 < 150 ? 85 : 10;
     if (roll < addsPercent) {
-      const add = below(4) === 0 ? 'unshift' : 'push';
-      deque[add](item);
-      model[add](item);
-    } else if (roll < 95 || model.length === 0) expect(deque.shift()).toBe(model.shift());
-    else if (roll < 98) deque.remove(model.splice(below(model.length), 1)[0]!);
+      deque.push(item);
+      model.push(item);
+    } else if (roll < 98 || model.length === 0) expect(deque.shift()).toBe(model.shift());
     else {
       const chosen = model[below(model.length)];
       if (roll === 98) deque.retain((each) => each !== chosen);
@@ -22,12 +20,11 @@ it.each([1, 2, 3])('behaves like an array while it grows and empties (seed %i)',
       model = model.filter((each) => each !== chosen);
     }
     const { length, isEmpty } = deque;
-    expect({ items: [...deque].join(), length, isEmpty, first: deque.peek(), third: deque.at(2) }).toEqual({
+    expect({ items: [...deque].join(), length, isEmpty, first: deque.peek() }).toEqual({
       items: model.join(),
       length: model.length,
       isEmpty: model.length === 0,
       first: model[0],
-      third: model[2],
     });
   }
 });

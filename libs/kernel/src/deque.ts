@@ -1,7 +1,7 @@
 /** Consumed slots are reclaimed once there are this many, and they make up half of the array. */
 const COMPACT_FROM = 32;
 
-/** A queue whose `push`, `shift` and `unshift` take amortized constant time, however long it is. */
+/** A queue whose `push` and `shift` take amortized constant time, however long it is. */
 export class Deque<Item> {
   /** The slots before the head are unused. An empty queue has no slots. */
   #items: (Item | undefined)[] = [];
@@ -19,23 +19,10 @@ export class Deque<Item> {
     return this.#items[this.#head];
   }
 
-  /** The item at a non-negative distance from the front. */
-  at(index: number): Item | undefined {
-    return this.#items[this.#head + index];
-  }
-
   push(item: Item): void {
     // A literal has no spare capacity, and most queues never hold a second item.
     if (this.#items.length === 0) this.#items = [item];
     else this.#items.push(item);
-  }
-
-  unshift(item: Item): void {
-    if (this.#head === 0) {
-      this.#head = (this.#items.length >> 1) + 1;
-      this.#items = Array.from<Item | undefined>({ length: this.#head }).concat(this.#items);
-    }
-    this.#items[--this.#head] = item;
   }
 
   shift(): Item | undefined {
@@ -50,13 +37,6 @@ export class Deque<Item> {
       this.#head = 0;
     }
     return item;
-  }
-
-  /** Removes an item that is in the queue, in time proportional to its distance from the front. */
-  remove(item: Item): void {
-    const items = this.#items;
-    for (let at = items.indexOf(item, this.#head); at > this.#head; at--) items[at] = items[at - 1];
-    this.shift();
   }
 
   /** Removes and returns all items. */

@@ -19,6 +19,4 @@ it('NumberMap agrees with a Map while it grows, shrinks and has colliding keys',
     expect(ascending(map.keys())).toEqual(ascending(model.keys()));
     expect([map.size, map.values().length]).toEqual([model.size, model.size]);
   }
-  map.clear();
-  expect([map.size, map.keys()]).toEqual([0, []]);
 });

@@ -40,11 +40,6 @@ export class NumberMap<Value extends object> {
     if (values.length > 2_048 && 16 * this.size < values.length) this.#resize(this.#bits - 2);
   }
 
-  clear(): void {
-    this.#values = [];
-    this.#resize(BITS_MIN);
-  }
-
   /** A copy, so the map may change during the iteration. */
   keys(): number[] {
     return Array.from(this.#keys).filter((_, slot) => this.#values[slot] !== undefined);

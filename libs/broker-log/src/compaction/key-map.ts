@@ -50,10 +50,6 @@ export class KeyMap {
     this.#byteHashes = Int32Array.from({ length: 256 }, () => random.below(2 ** 32));
   }
 
-  get size(): number {
-    return this.#size;
-  }
-
   /** Sets the offset of the key at `start` in `bytes`. Returns false, and changes nothing, if the map is full. */
   put(bytes: Uint8Array, start: number, length: number, offset: number): boolean {
     const relative = offset - this.#baseOffset;

@@ -42,13 +42,6 @@ export class TimeIndex {
     return low < 2 ? this.baseOffset : this.#offsets[low - 2]!;
   }
 
-  truncateTo(offset: number): void {
-    while (this.#offsets.length > 0 && this.#offsets.at(-1)! >= offset) {
-      this.#offsets.pop();
-      this.#timestamps.pop();
-    }
-  }
-
   encode(): Uint8Array {
     const bytes = new Uint8Array(this.sizeBytes);
     const view = new DataView(bytes.buffer);

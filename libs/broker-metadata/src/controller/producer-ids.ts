@@ -14,10 +14,6 @@ export interface ProducerIdBlock {
 export class ProducerIds implements ReplicatedState<MetadataRecord> {
   #next = 0n;
 
-  get next(): bigint {
-    return this.#next;
-  }
-
   replay(record: MetadataRecord): void {
     if (record.kind === 'producer-ids') this.#next = record.nextProducerId;
   }

@@ -30,10 +30,10 @@ describe('PersistentMap', () => {
 
   it('copies a few hundred of ten thousand entries for one change', () => {
     let map = PersistentMap.empty<number>();
-    for (let each = 0; each < 10_000; each++) map = map.set(`topic-${each}`, each);
+    for (let each = 0; each < 10_000; each++) map = map.changed([[`topic-${each}`, each]]);
     expect(map.size).toBe(10_000);
     expect(map.copied('topic-77')).toBeLessThan(1000);
-    expect(map.delete('topic-77').has('topic-77')).toBe(false);
+    expect(map.changed([['topic-77', undefined]]).get('topic-77')).toBeUndefined();
     expect(map.get('topic-77')).toBe(77);
   });
 });

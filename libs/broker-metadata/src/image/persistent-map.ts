@@ -1,5 +1,5 @@
 /**
- * An immutable map. `set` and `delete` return a new map that shares most of its memory with the old one.
+ * An immutable map. `changed` returns a new map that shares most of its memory with the old one.
  *
  * Entries are spread over about √n buckets, so a change copies about 2√n items: some 200 for 10,000 entries. Iteration
  * goes bucket by bucket, so the order depends on the hashes of the keys.
@@ -22,20 +22,6 @@ export class PersistentMap<Value> implements Iterable<readonly [string, Value]> 
 
   get(key: string): Value | undefined {
     return this.#buckets[this.#bucketOf(key)]?.get(key);
-  }
-
-  has(key: string): boolean {
-    return this.get(key) !== undefined;
-  }
-
-  /** Returns a map in which `key` has `value`. */
-  set(key: string, value: Value): PersistentMap<Value> {
-    return this.changed([[key, value]]);
-  }
-
-  /** Returns a map without `key`, or this map if it has no such key. */
-  delete(key: string): PersistentMap<Value> {
-    return this.has(key) ? this.changed([[key, undefined]]) : this;
   }
 
   /** Applies many changes at once, copying each bucket at most once. A value of undefined deletes its key. */

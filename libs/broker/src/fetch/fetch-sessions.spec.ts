@@ -218,7 +218,6 @@ describe('fetch session eviction', () => {
     expect(finish(cache.begin(request({ sessionId: 2, sessionEpoch: 1 }, {}), false)).error).toBe(
       'FETCH_SESSION_ID_NOT_FOUND',
     );
-    expect(cache.evictions).toBe(1);
   });
 
   it('evicts an old session only for a larger one', () => {

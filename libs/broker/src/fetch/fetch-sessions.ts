@@ -56,7 +56,6 @@ const SESSION_ID_LIMIT = 0x7fff_ffff;
 export class FetchSessions {
   readonly #sessions = new Map<number, FetchSession>();
   #partitions = 0;
-  #evictions = 0;
 
   constructor(
     private readonly clock: Clock,
@@ -70,10 +69,6 @@ export class FetchSessions {
   /** Partitions in all sessions. */
   get partitionCount(): number {
     return this.#partitions;
-  }
-  /** The number of sessions evicted since startup. */
-  get evictions(): number {
-    return this.#evictions;
   }
 
   /** Resolves the partitions of a request. `usesTopicIds` is true from Fetch 13 on. */
@@ -135,7 +130,6 @@ export class FetchSessions {
       if (this.#partitions + partitions.length <= this.limits.partitionsMax) break;
       if (now - stalest.usedMs <= this.limits.evictionMs) return undefined;
       this.#remove(stalest);
-      this.#evictions += 1;
     }
     if (this.#sessions.size >= this.limits.slotsMax && !this.#evict(partitions.length, now)) return undefined;
     let id = 1 + this.random.below(SESSION_ID_LIMIT - 1);
@@ -161,7 +155,6 @@ export class FetchSessions {
     }
     if (victim === undefined) return false;
     this.#remove(victim);
-    this.#evictions += 1;
     return true;
   }
 

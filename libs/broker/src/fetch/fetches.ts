@@ -57,11 +57,6 @@ export class Fetches {
     return this.options.memory;
   }
 
-  /** fetch.max.bytes */
-  get bytesMax(): number {
-    return this.options.bytesMax;
-  }
-
   constructor(private readonly options: FetchesOptions) {
     const { clock, random, sessionSlotsMax } = options;
     const partitionsMax = options.sessionPartitionsMax ?? FETCH_SESSION_LIMITS.partitionsMax;

@@ -130,11 +130,6 @@ export abstract class HostedReplicas {
     return 'NOT_LEADER_OR_FOLLOWER';
   }
 
-  /** Finds a partition by topic id if there is one (newer versions), else by name. */
-  locate(topic: string, topicId: Uuid, index: number): Partition | ErrorName {
-    return topicId === ZERO_UUID && topic !== '' ? this.find(topic, index) : this.findById(topicId, index);
-  }
-
   /** Like {@link find}, but throws the error as an ApiError. */
   mustFind(topic: string, index: number): Partition {
     const found = this.find(topic, index);

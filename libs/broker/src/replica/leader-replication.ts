@@ -142,9 +142,6 @@ export class LeaderReplication {
     const joins = this.#pending?.joins;
     return joins === undefined ? this.isr : [...this.#isr, joins];
   }
-  get partitionEpoch(): number {
-    return this.#partitionEpoch;
-  }
   /** Whether fewer than min.insync.replicas are in sync. */
   get isUnderMinIsr(): boolean {
     return this.#isr.size < effectiveMinIsr(this.#minIsr, establishedReplicas(this.#assignment));

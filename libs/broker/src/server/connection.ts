@@ -138,11 +138,6 @@ export class Connection {
     link.open({ data: (bytes) => this.#data(bytes), drained: () => this.#drained(), closed: () => this.#closed() });
   }
 
-  /** The number of requests that have started and have no response yet. */
-  get inFlight(): number {
-    return this.#inFlight.length;
-  }
-
   /** Whether the peer has ever sent a complete request. Those before a required login do not count. */
   get hasSentRequest(): boolean {
     if (this.#authenticator?.isAuthenticated === false) return false;

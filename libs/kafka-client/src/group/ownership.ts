@@ -39,10 +39,6 @@ export class Ownership {
     return this.#revocations;
   }
 
-  has(partition: TopicPartition): boolean {
-    return this.#held.has(nameOfPartition(partition));
-  }
-
   isTarget(partition: TopicPartition): boolean {
     return this.#target.has(nameOfPartition(partition));
   }

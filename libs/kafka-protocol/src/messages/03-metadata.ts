@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { type RequestOf, api } from '../api.js';
 import {
   array,
   between,
@@ -83,4 +83,3 @@ const response = struct({
 /** Metadata (3): brokers, topics and partitions, and their leaders. */
 export const Metadata = api({ key: 3, name: 'Metadata', versions: [0, 13], flexibleFrom: 9, request, response });
 export type MetadataRequest = RequestOf<typeof Metadata>;
-export type MetadataResponse = ResponseOf<typeof Metadata>;

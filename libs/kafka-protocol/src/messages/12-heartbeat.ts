@@ -1,4 +1,4 @@
-import { type RequestOf, type ResponseOf, api } from '../api.js';
+import { type RequestOf, api } from '../api.js';
 import { ignorable, int16, int32, nullable, since, string, struct } from '../schema.js';
 
 /**
@@ -23,4 +23,3 @@ const response = struct({
 /** Heartbeat (12): keeps a member of a classic group alive, and notifies it of rebalances. */
 export const Heartbeat = api({ key: 12, name: 'Heartbeat', versions: [0, 4], flexibleFrom: 4, request, response });
 export type HeartbeatRequest = RequestOf<typeof Heartbeat>;
-export type HeartbeatResponse = ResponseOf<typeof Heartbeat>;

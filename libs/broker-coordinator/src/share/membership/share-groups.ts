@@ -61,10 +61,6 @@ export class ShareGroups implements GroupType {
     return this.#groups.has(groupId);
   }
 
-  hasMembers(groupId: string): boolean {
-    return (this.#groups.get(groupId)?.size ?? 0) > 0;
-  }
-
   *list(): Generator<ListedGroup> {
     for (const { groupId, state } of this.#groups.values()) {
       yield { groupId, protocolType: this.name, phase: state, type: this.name };

@@ -92,11 +92,6 @@ export class FetchLoop {
     void this.#run();
   }
 
-  /** The number of partitions in this loop. */
-  get size(): number {
-    return this.#followed.size;
-  }
-
   /** Adds a partition, in its current follower role. */
   follow(followed: FollowedPartition): void {
     if (this.#followed.get(followed.key)?.role === followed.role) return;

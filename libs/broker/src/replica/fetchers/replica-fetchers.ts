@@ -17,11 +17,6 @@ export class ReplicaFetchers {
 
   constructor(private readonly context: FetchLoopContext) {}
 
-  /** The number of fetch loops. */
-  get size(): number {
-    return this.#loops.size;
-  }
-
   /** Called when the role of a partition may have changed. */
   placed(partition: Partition): void {
     const { follower } = partition;
