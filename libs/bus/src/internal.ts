@@ -7,6 +7,7 @@ export { SHED_TEXT } from './calls/load-shedder.js';
 export { DRAINING_TEXT } from './operations/announcements/announcer.js';
 export { MISSED_NOTICE } from './pipeline/consume/health/handler-losses.js';
 export { type MayStream, StreamedReply } from './calls/streamed-reply.js';
+export { positionOf } from './core/messages/log-position.js';
 export { idOf as messageIdOf } from './core/messages/message-ids.js';
 export { isInternalName } from './topics/topic-pattern.js';
 export { JobInspector } from './queues/log-store/jobs/job-inspector.js';

@@ -130,8 +130,13 @@ export function decodeResponse<A extends AnyApi>(
 ): { readonly correlationId: number; readonly body: Decoded<A['response']> } {
   const reader = new Reader(frame, 'response header', limits);
   const correlationId = readResponseHeader(reader, api, apiVersion);
+  return { correlationId, body: readResponseBody(reader, api, apiVersion) };
+}
+
+/** Reads the body that follows a response header, as {@link decodeResponse} describes. */
+export function readResponseBody<A extends AnyApi>(reader: Reader, api: A, apiVersion: number): Decoded<A['response']> {
   const version = api.key === ApiVersions.key && isUnsupportedVersion(reader) ? 0 : apiVersion;
-  return { correlationId, body: api.response.read(reader, version) as Decoded<A['response']> };
+  return api.response.read(reader, version) as Decoded<A['response']>;
 }
 
 function isUnsupportedVersion(reader: Reader): boolean {

@@ -1,8 +1,7 @@
-import type { Admin, LogDir, TopicPartition } from '@trunkline/kafka-client';
+import { type Admin, type LogDir, type TopicPartition, nameOfPartition } from '@trunkline/kafka-client';
 import { formatBytes } from '../core/bytes.js';
 import { CliError } from '../core/errors.js';
 import { type PlannedMove, addedReplicas } from './moves.js';
-import { partitionName } from './partitions.js';
 
 const RESPONSE_TIMEOUT_MS = 5_000;
 
@@ -13,7 +12,7 @@ export class Disks {
   private constructor(private readonly dirs: ReadonlyMap<number, readonly LogDir[]>) {
     for (const [nodeId, ofNode] of dirs) {
       const replicas = ofNode.flatMap((dir) => dir.replicas).filter(({ isFuture }) => !isFuture);
-      this.#sizes.set(nodeId, new Map(replicas.map((replica) => [partitionName(replica), replica.sizeBytes])));
+      this.#sizes.set(nodeId, new Map(replicas.map((replica) => [nameOfPartition(replica), replica.sizeBytes])));
     }
   }
 
@@ -39,7 +38,7 @@ export class Disks {
 
   /** Undefined unless the broker has the replica in a working directory. */
   replicaBytes(nodeId: number, partition: TopicPartition): number | undefined {
-    return this.#sizes.get(nodeId)?.get(partitionName(partition));
+    return this.#sizes.get(nodeId)?.get(nameOfPartition(partition));
   }
 
   /** Whether every directory of the broker accepts no new replicas. */

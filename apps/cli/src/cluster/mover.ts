@@ -1,9 +1,10 @@
+import { nameOfPartition } from '@trunkline/kafka-client';
 import { formatBytes } from '../core/bytes.js';
 import { CliError } from '../core/errors.js';
 import { Disks } from './disks.js';
 import { type PlannedMove, addedReplicas } from './moves.js';
 import { type Operation, counted } from './operation.js';
-import { type OngoingMove, ongoingMoves, partitionName, valuesOfExisting } from './partitions.js';
+import { type OngoingMove, ongoingMoves, valuesOfExisting } from './partitions.js';
 import { type ClusterState, readClusterState } from './state.js';
 import { permanentlyThrottled, removeThrottles, throttle } from './throttles.js';
 
@@ -137,21 +138,21 @@ export function readDisks({ admin }: Operation, { brokers }: ClusterState): Prom
 
 /** The state once the moves in progress have completed, for showing a plan before they have. */
 export function afterOngoingMoves(state: ClusterState): ClusterState {
-  const targets = new Map(state.moves.map((move) => [partitionName(move), asPlanned(move).replicas]));
+  const targets = new Map(state.moves.map((move) => [nameOfPartition(move), asPlanned(move).replicas]));
   const partitions = state.partitions.map((one) => ({
     ...one,
-    replicas: targets.get(partitionName(one)) ?? one.replicas,
+    replicas: targets.get(nameOfPartition(one)) ?? one.replicas,
   }));
   return { ...state, partitions, moves: [] };
 }
 
 /** Throws CliError if a partition that has to move has no leader to copy from. */
 export function requireLeaders({ partitions }: ClusterState, moves: readonly PlannedMove[]): void {
-  const moving = new Set(moves.map(partitionName));
-  const offline = partitions.find((one) => one.leader === undefined && moving.has(partitionName(one)));
+  const moving = new Set(moves.map(nameOfPartition));
+  const offline = partitions.find((one) => one.leader === undefined && moving.has(nameOfPartition(one)));
   if (offline === undefined) return;
   const advice = `start one of its brokers (${offline.replicas.join(', ')}), or delete the topic`;
-  throw new CliError(`${partitionName(offline)} has no leader, so its records cannot be copied; ${advice}`);
+  throw new CliError(`${nameOfPartition(offline)} has no leader, so its records cannot be copied; ${advice}`);
 }
 
 function asPlanned({ topic, partition, replicas, adding, removing }: OngoingMove): PlannedMove {
@@ -162,5 +163,5 @@ function asPlanned({ topic, partition, replicas, adding, removing }: OngoingMove
 function stallReason(moves: readonly OngoingMove[], live: readonly number[]): string {
   const down = moves.flatMap((move) => asPlanned(move).replicas).find((id) => !live.includes(id));
   if (down !== undefined) return `node ${down} is down; start it, or interrupt this command and decommission it`;
-  return `${partitionName(moves[0]!)} may be written faster than it is copied; try a higher --throttle`;
+  return `${nameOfPartition(moves[0]!)} may be written faster than it is copied; try a higher --throttle`;
 }

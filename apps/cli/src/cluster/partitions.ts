@@ -40,7 +40,3 @@ export function valuesOfExisting<Key, T>(outcomes: Outcomes<Key, T>): T[] {
     .filter((key) => outcomes.get(key)?.error?.is('UNKNOWN_TOPIC_OR_PARTITION') !== true)
     .map((key) => outcomes.value(key));
 }
-
-export function partitionName({ topic, partition }: TopicPartition): string {
-  return `${topic}/${partition}`;
-}

@@ -1,4 +1,5 @@
-import { type OngoingMove, type PlacedPartition, partitionName } from './partitions.js';
+import { nameOfPartition } from '@trunkline/kafka-client';
+import type { OngoingMove, PlacedPartition } from './partitions.js';
 import { majorityOf } from './state.js';
 
 /** The facts that decide whether a node can stop. */
@@ -27,7 +28,7 @@ export interface Dependent {
  */
 export function dependentsOf(nodeId: number, facts: StopFacts): Dependent[] {
   const { voters, following, partitions, moves } = facts;
-  const adding = new Map(moves.map((move) => [partitionName(move), move.adding.length]));
+  const adding = new Map(moves.map((move) => [nameOfPartition(move), move.adding.length]));
   const quorum = {
     name: 'the metadata quorum',
     needed: majorityOf(voters.length),
@@ -36,7 +37,7 @@ export function dependentsOf(nodeId: number, facts: StopFacts): Dependent[] {
   const held = partitions
     .filter(({ replicas }) => replicas.includes(nodeId))
     .map((one): Dependent => {
-      const name = partitionName(one);
+      const name = nameOfPartition(one);
       return {
         name,
         needed: Math.min(facts.minIsrOf(one.topic), one.replicas.length - (adding.get(name) ?? 0)),

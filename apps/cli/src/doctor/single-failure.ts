@@ -1,9 +1,15 @@
-import type { Admin, PartitionDescription, QuorumHealth, TopicDescription } from '@trunkline/kafka-client';
+import {
+  type Admin,
+  type PartitionDescription,
+  type QuorumHealth,
+  type TopicDescription,
+  nameOfPartition,
+} from '@trunkline/kafka-client';
 import { Disks } from '../cluster/disks.js';
 import { DEFAULT_REPLICAS, SAFE_REPLICAS } from '../cluster/durability.js';
 import { NEEDS_ALL_TOPICS, hiddenTopics } from '../cluster/hidden-topics.js';
 import { counted, listed } from '../cluster/operation.js';
-import { type OngoingMove, ongoingMoves, partitionName } from '../cluster/partitions.js';
+import { type OngoingMove, ongoingMoves } from '../cluster/partitions.js';
 import { MIN_ISR } from '../cluster/topic-configs.js';
 import type { Finding } from './findings.js';
 
@@ -93,11 +99,11 @@ function voterFindings(quorum: QuorumHealth): Finding[] {
 }
 
 function topicFindings({ topics, moves, brokers }: RedundancyFacts): Finding[] {
-  const adding = new Map(moves.map((move) => [partitionName(move), move.adding.length]));
+  const adding = new Map(moves.map((move) => [nameOfPartition(move), move.adding.length]));
   const [tooFew, outOfSync]: [string[], string[]] = [[], []];
   for (const { name, minIsr, partitions } of topics) {
     const factorOf = ({ partition, replicas }: Partition): number =>
-      replicas.length - (adding.get(partitionName({ topic: name, partition })) ?? 0);
+      replicas.length - (adding.get(nameOfPartition({ topic: name, partition })) ?? 0);
     if (partitions.some((one) => factorOf(one) <= minIsr)) tooFew.push(name);
     else if (partitions.some(({ isr }) => isr.length <= minIsr)) outOfSync.push(name);
   }

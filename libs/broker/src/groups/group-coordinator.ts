@@ -4,7 +4,6 @@ import {
   type Compression,
   type Crc32c,
   type Logger,
-  type NodeId,
   asError,
   printable,
 } from '@trunkline/kernel';
@@ -37,6 +36,7 @@ import type { GroupMemory } from './group-memory.js';
 import { groupConfigOf, shardRuntimeConfigOf } from './group-settings.js';
 import { InProcessMembers } from './in-process-members.js';
 import { PartitionShardLog } from './partition-shard-log.js';
+import type { ShardEndpoint } from './shard-host.js';
 import { TopicPatterns } from './topic-patterns.js';
 
 export interface GroupCoordinatorOptions {
@@ -58,13 +58,6 @@ export interface GroupCoordinatorOptions {
 }
 
 export type GroupShardRuntime = ShardRuntime<GroupInput, GroupRecord, GroupShard>;
-
-/** The address of a group's coordinator, for clients. */
-export interface CoordinatorEndpoint {
-  readonly nodeId: NodeId;
-  readonly host: string;
-  readonly port: number;
-}
 
 /** Startup and metadata updates wait for a log up to this size to load. A larger one loads in the background. */
 const AWAITED_LOG_BYTES_MAX = 1024 * 1024;
@@ -155,7 +148,7 @@ export class GroupCoordinator {
    * Returns the address of a group's coordinator on a listener. The first call creates the offsets topic and waits for
    * it. Rejects with COORDINATOR_NOT_AVAILABLE while the group's partition has no leader.
    */
-  async find(groupId: string, listenerName: string): Promise<CoordinatorEndpoint> {
+  async find(groupId: string, listenerName: string): Promise<ShardEndpoint> {
     const { partitions } = await this.#ensureTopic();
     const leader = partitions[partitionOfGroup(groupId, partitions.length)]?.leader;
     const broker = leader === undefined ? undefined : this.#options.metadata.image.brokers.get(leader);

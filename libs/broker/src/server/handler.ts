@@ -63,14 +63,7 @@ export interface ApiHandler<A extends AnyApi, Dependencies = unknown> {
  * A handler with its request and response types erased, as kept in the list of handlers.
  * Without a type argument, it can be inspected but not run.
  */
-export interface AnyHandler<Dependencies = never> {
-  readonly api: AnyApi;
-  readonly advertised?: readonly [number, number];
-  readonly overlaps?: boolean;
-  readonly between?: 'nodes';
-  readonly early?: true;
-  readonly elementHeapBytes?: number;
-  readonly subscribable?: true | 'declined';
+export interface AnyHandler<Dependencies = never> extends Omit<ApiHandler<AnyApi>, 'mayDefer' | 'handle' | 'failed'> {
   mayDefer?(response: unknown): boolean;
   /** A property, because the compiler would not check the parameters of a method strictly. */
   readonly handle: (request: unknown, components: Dependencies, context: RequestContext) => unknown;

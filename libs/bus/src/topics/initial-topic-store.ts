@@ -1,7 +1,7 @@
 import { asError, fromUtf8, utf8 } from '@trunkline/kernel';
 import type { Channels } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
-import { TrunklineError } from '../core/errors/error.js';
+import { isRefusal } from '../core/errors/engine-errors.js';
 import { fnv1a } from '../engine-kit/partitions/partition-queue.js';
 import { readHistory } from '../engine-kit/read-history.js';
 import type { SendBatcher } from '../pipeline/send/send-batcher.js';
@@ -105,10 +105,6 @@ async function unlessRefused<T>(request: Promise<T> | undefined): Promise<T | un
     if (isRefusal(reason)) return undefined;
     throw reason;
   }
-}
-
-function isRefusal(reason: unknown): boolean {
-  return reason instanceof TrunklineError && reason.code === 'ENGINE_REFUSED';
 }
 
 /** A damaged record has no topics: reading one from its start loses nothing. */

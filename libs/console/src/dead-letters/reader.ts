@@ -3,9 +3,9 @@ import { DeadLetterMarkers, toDeadLetter } from '@trunkline/bus/internal';
 import { type Clock, channelFor, queueOfWorkers } from '@trunkline/kernel';
 import { HttpError } from '../core/route.js';
 import type { Inventory } from '../inventory/inventory.js';
-import type { LogRange } from '../inventory/source.js';
 import { messageBytes } from '../payloads/bytes-view.js';
 import type { PayloadDecoder } from '../payloads/decoder.js';
+import type { ChannelRange } from '../scan/window-reader.js';
 import type { DeadLetterDetails, DeadLetterScan } from './api-types.js';
 import { statusOf } from './matching.js';
 import { type ScanFilter, ScanResult } from './scan-result.js';
@@ -38,7 +38,7 @@ export class DeadLetterReader {
   ) {}
 
   /** The current offsets of a group's dead letters and markers. Responds with 404 if it has no dead-letter channel. */
-  async logsOf(group: string): Promise<{ readonly letters: LogRange; readonly markers: readonly LogRange[] }> {
+  async logsOf(group: string): Promise<{ readonly letters: ChannelRange; readonly markers: readonly ChannelRange[] }> {
     const [[letters], markers] = await Promise.all([
       this.inventory.currentRanges(channelFor(group, 'dead')),
       this.inventory.currentRanges(channelFor(group, 'redriven')),
@@ -114,7 +114,7 @@ export class DeadLetterReader {
     throw new HttpError(404, `${group} has no dead letter at offset ${offset}. It may have expired.`);
   }
 
-  async #markers(ranges: readonly LogRange[], signal: AbortSignal): Promise<DeadLetterMarkers> {
+  async #markers(ranges: readonly ChannelRange[], signal: AbortSignal): Promise<DeadLetterMarkers> {
     const markers = new DeadLetterMarkers();
     for await (const record of this.inventory.source.read(ranges, signal)) markers.add(record);
     return markers;

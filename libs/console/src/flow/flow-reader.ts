@@ -1,5 +1,6 @@
 import { HEADER } from '@trunkline/bus';
 import { type TimeRange, sharedChannels } from '@trunkline/bus/engine';
+import { positionOf } from '@trunkline/bus/internal';
 import { hasRole } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
 import { HttpError } from '../core/route.js';
@@ -12,7 +13,7 @@ import { Scan, type ScanBudget, type ScanContext } from '../scan/scan.js';
 import type { ChannelRange, Matcher } from '../scan/window-reader.js';
 import type { FlowEvent } from './api-types.js';
 import { attemptsQuery, flowMatcher, idMatcher, markerChannelOf, markersQuery } from './flow-queries.js';
-import { type FlowRecord, flowRecord, positionOf, rangeOfId } from './flow-record.js';
+import { type FlowRecord, flowRecord, rangeOfId } from './flow-record.js';
 import { buildTree } from './flow-tree.js';
 import { hidesDelayedJobs } from './hidden-delays.js';
 import type { LinkedStep } from './journal-steps.js';

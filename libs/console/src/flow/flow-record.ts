@@ -1,4 +1,5 @@
 import { HEADER } from '@trunkline/bus';
+import { positionOf } from '@trunkline/bus/internal';
 import type { MessageSummary } from '../payloads/api-types.js';
 import { utf8Prefix } from '../payloads/bytes-view.js';
 import type { PayloadDecoder, StoredMessage } from '../payloads/decoder.js';
@@ -50,10 +51,6 @@ export function flowRecord(stored: StoredMessage, decoder: PayloadDecoder): Flow
     inbox: (header(HEADER.replyTo) ?? header(HEADER.recorded))?.split(':')[0],
     frame: header(HEADER.frame),
   };
-}
-
-export function positionOf({ channel, partition, offset }: MessageSummary): string {
-  return `${channel}/${partition}/${offset}`;
 }
 
 /** The range of the one message that an id names, if the id is a position. */

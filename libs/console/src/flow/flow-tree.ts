@@ -1,6 +1,7 @@
+import { positionOf } from '@trunkline/bus/internal';
 import { baseOf, groupBy } from '@trunkline/kernel';
 import type { FlowNode, FlowStep } from './api-types.js';
-import { type FlowRecord, positionOf } from './flow-record.js';
+import type { FlowRecord } from './flow-record.js';
 import type { LinkedStep } from './journal-steps.js';
 
 /** At equal times, steps happened in this order. */

@@ -1,7 +1,8 @@
 import type { Delivery, EngineCombination, EngineRole } from '@trunkline/bus/engine';
 import { channelFor } from '@trunkline/kernel';
 import type { TopicView } from '../cluster/api-types.js';
-import type { ClusterState, EndOffsets, LogRange, Source } from './source.js';
+import type { ChannelRange } from '../scan/window-reader.js';
+import type { ClusterState, EndOffsets, Source } from './source.js';
 
 const ROLES: readonly EngineRole[] = ['topics', 'rest'];
 
@@ -55,7 +56,7 @@ export class CombinedSource implements Source {
     return { takenAtMs: topics.takenAtMs, ends: new Map([...topics.ends, ...rest.ends]) };
   }
 
-  async *read(ranges: readonly LogRange[], signal: AbortSignal): AsyncGenerator<Delivery, void, undefined> {
+  async *read(ranges: readonly ChannelRange[], signal: AbortSignal): AsyncGenerator<Delivery, void, undefined> {
     const located = await Promise.all(
       ranges.map(async ({ channel }) => this.#roles.get(channel) ?? (await this.combination.locate(channel))),
     );

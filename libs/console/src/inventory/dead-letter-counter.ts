@@ -2,7 +2,8 @@ import { markedOffset } from '@trunkline/bus/engine';
 import { DeadLetterMarkers } from '@trunkline/bus/internal';
 import { baseOf, channelFor, hasRole } from '@trunkline/kernel';
 import type { DeadLetterCount } from '../dead-letters/api-types.js';
-import { type ClusterState, type LogRange, type Source, sizeOf, storedRanges } from './source.js';
+import type { ChannelRange } from '../scan/window-reader.js';
+import { type ClusterState, type Source, sizeOf, storedRanges } from './source.js';
 
 /** What one call may read. The groups that do not fit are estimated, and counted by later calls. */
 const RECORDS_PER_CALL = 10_000;
@@ -14,8 +15,8 @@ const MARKERS_PER_ESTIMATE = 20_000;
 
 interface GroupLogs {
   readonly group: string;
-  readonly letters: readonly LogRange[];
-  readonly markers: readonly LogRange[];
+  readonly letters: readonly ChannelRange[];
+  readonly markers: readonly ChannelRange[];
   /** Changes whenever the count may have. */
   readonly version: string;
 }
@@ -117,7 +118,7 @@ export class DeadLetterCounter {
   }
 }
 
-function tailsOf(ranges: readonly LogRange[], count: number): LogRange[] {
+function tailsOf(ranges: readonly ChannelRange[], count: number): ChannelRange[] {
   return ranges.map((range) => ({ ...range, start: Math.max(range.start, range.end - count) }));
 }
 

@@ -7,7 +7,8 @@ import {
 } from '@trunkline/bus/internal';
 import { channelFor, forwardersGroup, isDelayLog } from '@trunkline/kernel';
 import { messageBytes } from '../payloads/bytes-view.js';
-import { type ClusterState, type LogRange, type Source, sizeOf, unfinishedRanges } from './source.js';
+import type { ChannelRange } from '../scan/window-reader.js';
+import { type ClusterState, type Source, sizeOf, unfinishedRanges } from './source.js';
 
 const BYTES_PER_CALL = 33_554_432;
 
@@ -59,7 +60,7 @@ export class DelayedJobCounter {
   }
 
   /** Reads the new records. Resolves with undefined if they exceed the budget; the next call continues. */
-  async #advance(ranges: readonly LogRange[], signal: AbortSignal): Promise<ReadonlyMap<string, Tier> | undefined> {
+  async #advance(ranges: readonly ChannelRange[], signal: AbortSignal): Promise<ReadonlyMap<string, Tier> | undefined> {
     const tiers = new Map<string, { end: number; messages: Tier['messages'] }>();
     const unread = ranges.map((range) => {
       const known = this.#tiers.get(idOf(range));
@@ -84,6 +85,6 @@ export class DelayedJobCounter {
 
 const NONE: DelayedJobs = { count: 0, nextMs: undefined };
 
-function idOf({ channel, partition }: Pick<LogRange, 'channel' | 'partition'>): string {
+function idOf({ channel, partition }: Pick<ChannelRange, 'channel' | 'partition'>): string {
   return `${channel}/${partition}`;
 }

@@ -3,7 +3,8 @@ import { type DelayedJobs, busTopics } from '@trunkline/bus/internal';
 import type { Clock } from '@trunkline/kernel';
 import type { GroupView, TopicView } from '../cluster/api-types.js';
 import { HttpError } from '../core/route.js';
-import { type ClusterState, type EndOffsets, type LogRange, type Source, sum, sumEnds } from './source.js';
+import type { ChannelRange } from '../scan/window-reader.js';
+import { type ClusterState, type EndOffsets, type Source, sum, sumEnds } from './source.js';
 
 /** The source for engines without brokers, such as Redis and the memory engine. */
 export class EngineSource implements Source {
@@ -44,7 +45,7 @@ export class EngineSource implements Source {
     return { takenAtMs, ends: sumEnds(topics.values(), (_, { end }) => end) };
   }
 
-  async *read(ranges: readonly LogRange[], signal: AbortSignal): AsyncGenerator<Delivery, void, undefined> {
+  async *read(ranges: readonly ChannelRange[], signal: AbortSignal): AsyncGenerator<Delivery, void, undefined> {
     for (const { channel, partition, start, end } of ranges) {
       if (start >= end || signal.aborted) continue;
       yield* readHistory(

@@ -7,6 +7,7 @@ import { HttpError } from '../core/route.js';
 import { kafkaOf } from '../core/servers.js';
 import type { DeadLetterCount } from '../dead-letters/api-types.js';
 import type { QueueList } from '../queues/api-types.js';
+import type { ChannelRange } from '../scan/window-reader.js';
 import { Cached } from './cached.js';
 import { CombinedSource } from './combined-source.js';
 import { DeadLetterCounter } from './dead-letter-counter.js';
@@ -14,7 +15,7 @@ import { EngineSource } from './engine-source.js';
 import { GroupControls } from './group-controls.js';
 import { KafkaSource } from './kafka-source.js';
 import { QueueStatistics, type WorkerActivity, queueNames } from './queue-statistics.js';
-import { type ClusterState, type LogRange, type Source, isOffline, isUnderReplicated } from './source.js';
+import { type ClusterState, type Source, isOffline, isUnderReplicated } from './source.js';
 import { withStoredGroups } from './stored-groups.js';
 import { type StoredEntry, type StoredQueues, loadStoredQueues } from './stored-queues.js';
 import { type SubscriberState, SubscriberStatistics } from './subscriber-statistics.js';
@@ -157,7 +158,7 @@ export class Inventory {
   }
 
   /** The stored offsets of one channel, from `sinceMs` on, without the cache. Empty if the channel does not exist. */
-  async currentRanges(channel: string, sinceMs?: number): Promise<LogRange[]> {
+  async currentRanges(channel: string, sinceMs?: number): Promise<ChannelRange[]> {
     if (!CHANNEL_NAME.test(channel)) return [];
     const ranges = await this.context.engine.capabilities.admin.offsetRanges(
       channel,

@@ -1,4 +1,4 @@
-import { type Delivery } from '@trunkline/bus/engine';
+import type { Delivery } from '@trunkline/bus/engine';
 import { busTopics } from '@trunkline/bus/internal';
 import {
   type Admin,
@@ -14,8 +14,9 @@ import {
 import { type PartitionProgress, countUnfinished, groupProgress, withUnreadPartitions } from '@trunkline/engine-kafka';
 import { type Clock, workersGroup } from '@trunkline/kernel';
 import type { BrokerView, GroupView, PartitionView, TopicView } from '../cluster/api-types.js';
+import type { ChannelRange } from '../scan/window-reader.js';
 import { BrokerProbes } from './broker-probes.js';
-import { type ClusterState, type EndOffsets, type LogRange, type Source, isOffline, sum, sumEnds } from './source.js';
+import { type ClusterState, type EndOffsets, type Source, isOffline, sum, sumEnds } from './source.js';
 
 const TIMEOUT_MS = 8_000;
 /** A read of fewer offsets than this fetches little ahead, because most of a full response would be discarded. */
@@ -107,7 +108,7 @@ export class KafkaSource implements Source {
     return { takenAtMs, ends: sumEnds(topics.values(), (topic, { partition }) => ends.get(`${topic}/${partition}`)) };
   }
 
-  async *read(ranges: readonly LogRange[], signal: AbortSignal): AsyncGenerator<Delivery, void, undefined> {
+  async *read(ranges: readonly ChannelRange[], signal: AbortSignal): AsyncGenerator<Delivery, void, undefined> {
     const byPartition = (field: 'start' | 'end'): Map<string, number> =>
       new Map(ranges.map((range) => [`${range.channel}/${range.partition}`, range[field]]));
     const records = readRecords(

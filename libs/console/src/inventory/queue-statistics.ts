@@ -4,19 +4,12 @@ import { asError, baseOf, channelFor, hasRole, isDelayLog, workersGroup } from '
 import type { ConsoleContext } from '../core/context.js';
 import type { DeadLetterCount } from '../dead-letters/api-types.js';
 import type { QueueList, QueueStats, ScheduleStats } from '../queues/api-types.js';
+import type { ChannelRange } from '../scan/window-reader.js';
 import { DelayedJobCounter } from './delayed-jobs.js';
 import { GroupControls } from './group-controls.js';
 import { QueueRates } from './queue-rates.js';
-import {
-  type ClusterState,
-  type LogRange,
-  type Source,
-  isOnBrokers,
-  storedRanges,
-  sum,
-  unfinishedRanges,
-} from './source.js';
-import { type StoredEntry, type StoredQueues } from './stored-queues.js';
+import { type ClusterState, type Source, isOnBrokers, storedRanges, sum, unfinishedRanges } from './source.js';
+import type { StoredEntry, StoredQueues } from './stored-queues.js';
 import { Timestamps } from './timestamps.js';
 
 /** What a queue's store knows about it. `added` is the sum of its end offsets. */
@@ -189,7 +182,7 @@ export function backlogOf(state: ClusterState, queue: string): ReturnType<typeof
   return channelsOf(state, queue).flatMap((channel) => unfinishedRanges(state.topics.get(channel), group));
 }
 
-function lastOffsetOf({ topics }: ClusterState, schedule: string): LogRange | undefined {
+function lastOffsetOf({ topics }: ClusterState, schedule: string): ChannelRange | undefined {
   const [range] = storedRanges(topics.get(schedule));
   return range && { ...range, start: Math.max(range.start, range.end - 1) };
 }

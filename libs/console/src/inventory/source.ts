@@ -1,6 +1,7 @@
 import type { Delivery } from '@trunkline/bus/engine';
 import type { DelayedJobs } from '@trunkline/bus/internal';
 import type { BrokerView, GroupView, PartitionView, TopicView } from '../cluster/api-types.js';
+import type { ChannelRange } from '../scan/window-reader.js';
 
 /** The brokers, topics and groups of an engine at one time. */
 export interface ClusterState {
@@ -15,14 +16,6 @@ export interface ClusterState {
   readonly groupsError?: string | undefined;
   /** By channel, if the engine delays messages itself. */
   readonly delayed?: ReadonlyMap<string, DelayedJobs>;
-}
-
-/** The offsets of a partition from `start` to the exclusive `end`. */
-export interface LogRange {
-  readonly channel: string;
-  readonly partition: number;
-  readonly start: number;
-  readonly end: number;
 }
 
 /** The sum of the end offsets of each topic at one time. A topic is left out if any of its offsets is unknown. */
@@ -40,11 +33,11 @@ export interface Source {
   /** The end offsets of all topics in `state`. */
   endOffsets(state: ClusterState): Promise<EndOffsets>;
   /** Yields the committed messages of each partition in order. It ends early if `signal` is aborted. */
-  read(ranges: readonly LogRange[], signal: AbortSignal): AsyncIterable<Delivery>;
+  read(ranges: readonly ChannelRange[], signal: AbortSignal): AsyncIterable<Delivery>;
 }
 
 /** The stored offsets of each partition of a topic. Empty if the topic does not exist. */
-export function storedRanges(topic: TopicView | undefined): LogRange[] {
+export function storedRanges(topic: TopicView | undefined): ChannelRange[] {
   if (topic === undefined) return [];
   return topic.partitions.flatMap(({ partition, start, end }) =>
     start === undefined || end === undefined ? [] : [{ channel: topic.name, partition, start, end }],
@@ -55,7 +48,7 @@ export function storedRanges(topic: TopicView | undefined): LogRange[] {
 export function unfinishedRanges(
   topic: TopicView | undefined,
   group: GroupView | undefined,
-): (LogRange & { readonly lag: number })[] {
+): (ChannelRange & { readonly lag: number })[] {
   return storedRanges(topic).map((range) => {
     const known = group?.partitions.find((each) => each.topic === range.channel && each.partition === range.partition);
     if (known === undefined) return { ...range, lag: range.end - range.start };
@@ -76,7 +69,7 @@ export function sumEnds(
   return totals;
 }
 
-export function sizeOf(ranges: readonly LogRange[]): number {
+export function sizeOf(ranges: readonly ChannelRange[]): number {
   return sum(ranges.map(({ start, end }) => Math.max(0, end - start)));
 }
 

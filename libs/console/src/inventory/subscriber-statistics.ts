@@ -2,9 +2,10 @@ import { sharedChannels } from '@trunkline/bus/engine';
 import { baseOf, groupBy, respondersGroup } from '@trunkline/kernel';
 import type { GroupView } from '../cluster/api-types.js';
 import type { ConsoleContext } from '../core/context.js';
+import type { ChannelRange } from '../scan/window-reader.js';
 import { GroupControls } from './group-controls.js';
 import { earliest } from './queue-statistics.js';
-import { type ClusterState, type LogRange, type Source, storedRanges } from './source.js';
+import { type ClusterState, type Source, storedRanges } from './source.js';
 import { Timestamps } from './timestamps.js';
 
 export interface SubscriberState {
@@ -62,7 +63,7 @@ export class SubscriberStatistics {
   }
 }
 
-type GroupRange = LogRange & { readonly group: string };
+type GroupRange = ChannelRange & { readonly group: string };
 
 /** The stored offsets that a group with members has yet to finish. */
 function unfinished({ topics }: ClusterState, { name, memberCount, partitions }: GroupView): GroupRange[] {

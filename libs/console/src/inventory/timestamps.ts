@@ -1,4 +1,5 @@
-import type { LogRange, Source } from './source.js';
+import type { ChannelRange } from '../scan/window-reader.js';
+import type { Source } from './source.js';
 
 /** The message at a position may be preceded by a few offsets without one, such as transaction markers. */
 const LOOKAHEAD = 8;
@@ -12,7 +13,10 @@ export class Timestamps {
   constructor(private readonly source: Source) {}
 
   /** Resolves with a function that gives the time of a range's first message. Each range needs its own partition. */
-  async load(ranges: readonly LogRange[], signal: AbortSignal): Promise<(range: LogRange) => number | undefined> {
+  async load(
+    ranges: readonly ChannelRange[],
+    signal: AbortSignal,
+  ): Promise<(range: ChannelRange) => number | undefined> {
     const filled = ranges.filter(({ start, end }) => start < end);
     const wanted = new Set(filled.map(idOf));
     const known = new Map([...this.#known].filter(([id]) => wanted.has(id)));
@@ -31,6 +35,6 @@ export class Timestamps {
   }
 }
 
-function idOf({ channel, partition, start }: LogRange): string {
+function idOf({ channel, partition, start }: ChannelRange): string {
   return `${channel}/${partition}/${start}`;
 }

@@ -4,10 +4,11 @@ import type { JobInspector } from '@trunkline/bus/internal';
 import { channelFor } from '@trunkline/kernel';
 import type { Inventory } from '../inventory/inventory.js';
 import { backlogOf, channelsOf } from '../inventory/queue-statistics.js';
-import { type LogRange, sizeOf } from '../inventory/source.js';
+import { sizeOf } from '../inventory/source.js';
 import type { MessageSummary } from '../payloads/api-types.js';
 import { messageBytes } from '../payloads/bytes-view.js';
 import type { PayloadDecoder, StoredMessage } from '../payloads/decoder.js';
+import type { ChannelRange } from '../scan/window-reader.js';
 import type { JobMessageLookup, QueuedMessages } from './api-types.js';
 import type { FoundRecord } from './queue-backend.js';
 
@@ -97,13 +98,13 @@ export class QueueMessages {
     }
   }
 
-  async #rangesSince(queue: string, sinceMs: number): Promise<LogRange[]> {
+  async #rangesSince(queue: string, sinceMs: number): Promise<ChannelRange[]> {
     const channels = channelsOf(await this.inventory.cluster(), queue);
     return (await Promise.all(channels.map((channel) => this.inventory.currentRanges(channel, sinceMs)))).flat();
   }
 
   /** Reads about `count` messages, in equal shares from the start of each range. */
-  async *#read(ranges: readonly LogRange[], count: number, signal: AbortSignal): AsyncGenerator<Delivery> {
+  async *#read(ranges: readonly ChannelRange[], count: number, signal: AbortSignal): AsyncGenerator<Delivery> {
     const filled = ranges.filter(({ start, end }) => start < end);
     const share = Math.ceil(count / filled.length);
     const heads = filled.map((range) => ({ ...range, end: Math.min(range.end, range.start + share) }));

@@ -2,6 +2,7 @@ import { promisify } from 'node:util';
 import { untraced } from '@trunkline/platform';
 import type { Cluster, Redis } from 'ioredis';
 import type { Connection } from './connection.js';
+import { addressOf } from './failed-primaries.js';
 
 /** Whether a node has refused this client's connection. ioredis creates a new client for each attempt. */
 const refusals = new WeakMap<Redis, boolean>();
@@ -57,8 +58,4 @@ async function absentOnListedNode(node: Redis, channels: readonly string[]): Pro
 async function absentOnNode(node: Redis, channels: readonly string[]): Promise<readonly string[]> {
   const counts = (await untraced(() => node.call('pubsub', ['numsub', ...channels]))) as readonly unknown[];
   return channels.filter((_, index) => counts[2 * index + 1] === 0);
-}
-
-function addressOf({ options }: Redis): string {
-  return `${options.host}:${options.port}`;
 }

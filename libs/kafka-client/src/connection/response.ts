@@ -1,15 +1,13 @@
 import {
   type AnyApi,
-  ApiVersions,
   type Decoded,
   type ReadLimits,
   Reader,
-  errorCode,
+  readResponseBody,
   readResponseHeader,
 } from '@trunkline/kafka-protocol';
 import { KafkaError } from '../error.js';
 
-const UNSUPPORTED_VERSION = errorCode('UNSUPPORTED_VERSION');
 /** Every response starts with a correlation ID. */
 const MIN_RESPONSE_BYTES = 4;
 /** The first two bytes of a TLS alert record, which appear where the size is expected (RFC 8446, 5.1). */
@@ -45,15 +43,7 @@ export function readResponse<A extends AnyApi>(
 ): Decoded<A['response']> & object {
   const reader = new Reader(frame, 'response header', limits);
   readResponseHeader(reader, api, apiVersion);
-  const version = api.key === ApiVersions.key && rejectsVersion(reader) ? 0 : apiVersion;
-  const body = api.response.read(reader, version) as Decoded<A['response']> & object;
+  const body = readResponseBody(reader, api, apiVersion) as Decoded<A['response']> & object;
   if (reader.remaining > 0) throw reader.refuse(`${reader.remaining} unexpected trailing bytes`);
   return body;
-}
-
-function rejectsVersion(reader: Reader): boolean {
-  const { at } = reader;
-  const code = reader.int16();
-  reader.at = at;
-  return code === UNSUPPORTED_VERSION;
 }

@@ -1,4 +1,5 @@
 import type { Delivery } from '@trunkline/bus';
+import { positionOf } from '@trunkline/bus/internal';
 import { hasRole } from '@trunkline/kernel';
 import { type StoredWork, hasLimitedJobs } from './stored-work.js';
 
@@ -90,8 +91,4 @@ export class ConsumerTracker {
 /** A routed request is in no log, and is not retried by the same consumer. */
 function isRouted({ partition }: Delivery): boolean {
   return partition < 0;
-}
-
-function positionOf({ channel, partition, offset }: Delivery): string {
-  return `${channel}/${partition}/${offset}`;
 }

@@ -1,6 +1,7 @@
 import { type MessageHandler, Transport } from '@nestjs/microservices';
 import { type Message, Reject, TrunklineError } from '@trunkline/bus';
 import { waitAtMost } from '@trunkline/bus/engine';
+import { positionOf } from '@trunkline/bus/internal';
 import type { Clock, Logger } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { isObservable, lastValueFrom } from 'rxjs';
@@ -127,10 +128,6 @@ function failureOf({ verdict, thrown }: Run): Error | undefined {
 function needsRetry(run: Run): boolean {
   const failure = failureOf(run);
   return failure !== undefined && !(failure instanceof Reject);
-}
-
-function positionOf({ channel, partition, offset }: Message): string {
-  return `${channel}/${partition}/${offset}`;
 }
 
 function ackTimeoutOf({ replaces, noAck = true, ackTimeoutMs }: TrunklineServerOptions): number | undefined {

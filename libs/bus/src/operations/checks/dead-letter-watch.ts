@@ -1,7 +1,7 @@
 import type { BusContext } from '../../core/context.js';
 import { deadLetterChannels, markedOffset } from '../../core/dead-letter-channels.js';
 import type { PartitionRange } from '../../core/engine.js';
-import { TrunklineError } from '../../core/errors/error.js';
+import { isRefusal } from '../../core/errors/engine-errors.js';
 import { readHistory } from '../../engine-kit/read-history.js';
 import { deleteResolvedLetters } from '../dead-letters/delete-resolved.js';
 import type { Checkpoint, CheckpointStore } from './checkpoint-store.js';
@@ -60,7 +60,7 @@ export class DeadLetterWatch {
     if (clock.monotonicMs() < this.#nextCleanupAtMs) return;
     let delayMs = CLEANUP_INTERVAL_MS;
     await deleteResolvedLetters(this.deps, this.options.group, letters).catch((reason: unknown) => {
-      if (!isRejected(reason)) throw reason;
+      if (!isRefusal(reason)) throw reason;
       delayMs = Infinity;
       const advice = 'grant what "trunkline plan" lists as optional, and restart';
       logger.warn(
@@ -123,11 +123,7 @@ export class DeadLetterWatch {
   }
 }
 
-function isRejected(reason: unknown): reason is TrunklineError {
-  return reason instanceof TrunklineError && reason.code === 'ENGINE_REFUSED';
-}
-
 function ifRejected(reason: unknown): undefined {
-  if (isRejected(reason)) return undefined;
+  if (isRefusal(reason)) return undefined;
   throw reason;
 }

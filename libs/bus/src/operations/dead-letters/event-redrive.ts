@@ -2,6 +2,7 @@ import { deadLetterSpec } from '../../core/dead-letter-channels.js';
 import type { Channels } from '../../core/channels.js';
 import type { BusContext } from '../../core/context.js';
 import type { ChannelSpec, OutgoingMessage } from '../../core/engine.js';
+import { isRefusal } from '../../core/errors/engine-errors.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import { sharedChannels } from '../../core/shared-channels.js';
 import type { SendBatcher } from '../../pipeline/send/send-batcher.js';
@@ -83,10 +84,6 @@ export class EventRedrive {
       throw new TrunklineError('ENGINE_REFUSED', detail, { cause });
     }
   }
-}
-
-function isRefusal(reason: unknown): reason is TrunklineError {
-  return reason instanceof TrunklineError && reason.code === 'ENGINE_REFUSED';
 }
 
 function ignoreRefusal(reason: unknown): undefined {
