@@ -68,7 +68,7 @@ function kindsProblem(members: readonly KnownHandler[]): readonly Problem[] {
   const names = different.slice(0, NAMED_KINDS_MAX).map((kind) => (kind === '' ? 'the topic itself' : `"${kind}"`));
   const more = different.length > names.length ? ` and ${different.length - names.length} more` : '';
   const title = `The instances of ${group} handle different kinds`;
-  const detail = `Only some of its ${members.length} instances have a handler for ${names.join(', ')}${more}. The others hold those events, unless they subscribe to the topic itself. They may skip them if they run Trunkline 0.4.0 or cannot read the announcements.`;
+  const detail = `Only some of its ${members.length} instances have a handler for ${names.join(', ')}${more}. The others hold those events, unless they subscribe to the topic itself. They may skip them if they cannot read the announcements.`;
   const common = { id: `kinds ${group}`, subject: group, service, action: inspect(service) };
   return [{ ...common, kind: 'group-kinds-differ', severity: 'warning', title, detail }];
 }

@@ -125,7 +125,7 @@ function unknownGroup(group: string, topic: string, isCreated: boolean): string 
 function membersRemain(group: string, timeoutMs: number): TrunklineError {
   return new TrunklineError(
     'TIMED_OUT',
-    `${group} was not moved: an instance did not release its partitions within ${timeoutMs} ms. It runs an earlier release, ` +
-      'which cannot follow a move, or one of its handlers is still running. Upgrade or stop it, or wait for the handler; the group stays paused',
+    `${group} was not moved: an instance did not release its partitions within ${timeoutMs} ms. It cannot follow a move, ` +
+      'like a plain Kafka consumer, or one of its handlers is still running. Stop it, or wait for the handler; the group stays paused',
   );
 }

@@ -97,7 +97,7 @@ export function describeGroupMoves(kit: Kit): void {
       await bus.drain(WAIT_MS);
       const offsets: number[] = [];
       await subscribe(await kit.engine(), orders.name, group.name, async ({ offset }) => void offsets.push(offset));
-      await expect(group.moveTo('earliest', { timeoutMs: 50 })).rejects.toThrow('earlier release');
+      await expect(group.moveTo('earliest', { timeoutMs: 50 })).rejects.toThrow('cannot follow a move');
       await publish(1);
       await atLeast(1, offsets);
       expect(offsets).toEqual([1]);
