@@ -1,15 +1,13 @@
 export * from './consumer-group/consumer-group-config.js';
 export type { RegexMatches } from './consumer-group/consumer-records.js';
 export type * from './consumer-group/consumer-requests.js';
-export type { DescribedConsumer, DescribedConsumerGroup } from './consumer-group/describe-consumer-group.js';
+export type { DescribedConsumer } from './consumer-group/describe-consumer-group.js';
 export * from './group/describe.js';
 export * from './group/group-config.js';
 export * from './group/group-environment.js';
 export * from './group/group-record-codec.js';
 export * from './group/group-records.js';
 export * from './group/group-shard.js';
-export type { OffsetAccess } from './group/group-type.js';
-export type { GroupPhase } from './group/live-group.js';
 export * from './group/requests.js';
 export * from './group/subscription.js';
 export * from './shard-runtime.js';

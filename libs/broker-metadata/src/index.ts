@@ -9,18 +9,12 @@ export type { BrokerHeartbeat, BrokerHeartbeatAnswer } from './controller/nodes/
 export { BrokerImpairments, type ImpairmentReport } from './controller/nodes/broker-impairments.js';
 export type { ImpairmentContext } from './controller/partitions/demotions.js';
 export { DESCRIBED_EPOCHS_MAX, type ReplicaLog, type ReplicaLogs } from './controller/partitions/replica-logs.js';
-export { BrokerLiveness, type BrokerLivenessOptions } from './controller/nodes/broker-liveness.js';
+export { BrokerLiveness } from './controller/nodes/broker-liveness.js';
 export type { BrokerRegistration, LivenessContext } from './controller/nodes/broker-registration.js';
 export type { ConfigAlteration, ConfigChange, ConfigOperation } from './controller/config-decisions.js';
-export { CONFIG_VALUE_BYTES_MAX, definitionsOf } from './controller/config-decisions.js';
+export { definitionsOf } from './controller/config-decisions.js';
 export { withBrokerFacts } from './config/broker-facts.js';
-export {
-  JOB_STORE_CONFIG,
-  JOB_STORE_FEATURE,
-  type MovedQueue,
-  type QueueStart,
-  isJobQueue,
-} from './config/job-queues.js';
+export { JOB_STORE_CONFIG, type MovedQueue, isJobQueue } from './config/job-queues.js';
 export { CLUSTER_REPLICAS } from './config/cluster-defaults.js';
 export { logLossRecord, logLossesOf } from './config/log-losses.js';
 export { durationMsOf } from './config/duration.js';
@@ -34,31 +28,14 @@ export {
   topicEntries,
   type ConfigEntry,
 } from './config/describe.js';
-export type {
-  Check,
-  ConfigDefinition,
-  ConfigDefinitions,
-  ConfigSynonym,
-  ConfigType,
-  ConfigValue,
-  UpdateMode,
-} from './config/definition.js';
-export {
-  CONFIG_SOURCES,
-  brokerConfigText,
-  brokerValues,
-  inheritedText,
-  topicConfigText,
-  type ConfigSource,
-  type SourcedValue,
-  type StaticBrokerConfig,
-} from './config/effective.js';
-export { CLIENT_METRICS_CONFIG_DEFINITIONS, GROUP_CONFIG_DEFINITIONS } from './config/other-configs.js';
-export { brokerFault, type ReadIntegerConfig } from './config/related-configs.js';
+export type { ConfigDefinition, ConfigValue } from './config/definition.js';
+export { brokerConfigText, inheritedText, topicConfigText, type StaticBrokerConfig } from './config/effective.js';
+export { GROUP_CONFIG_DEFINITIONS } from './config/other-configs.js';
+export { brokerFault } from './config/related-configs.js';
 export { finishingGroupOf, topicsMarkedBy } from './config/log-based-queues.js';
 export { brokerNumber, topicConfigOf, type TopicConfig } from './config/topic-config.js';
 export { TOPIC_CONFIG_DEFINITIONS } from './config/topic-configs.js';
-export { configFault, listOf, parseConfig, type Parsed } from './config/value.js';
+export { configFault, listOf, parseConfig } from './config/value.js';
 export {
   Controller,
   type ConfigOutcome,
@@ -68,19 +45,17 @@ export {
 export { isCordoned } from './controller/nodes/cordons.js';
 export { withoutDecommissions } from './controller/nodes/decommission-records.js';
 export type { ControllerRegistration } from './controller/nodes/controllers.js';
-export type { MetadataDelta, TopicChange } from './image/delta.js';
-export { DiskMetadataLog, type DiskMetadataLogOptions } from './storage/disk-metadata-log.js';
+export type { MetadataDelta } from './image/delta.js';
+export { DiskMetadataLog } from './storage/disk-metadata-log.js';
 export type { FeatureUpdate } from './controller/feature-updates.js';
-export { AUTOMATIC_FEATURES, INITIAL_FEATURES, SUPPORTED_FEATURES } from './controller/features.js';
+export { AUTOMATIC_FEATURES, SUPPORTED_FEATURES } from './controller/features.js';
 export { RESERVED_DIRECTORIES, directoryIn, hasDirectory } from './controller/nodes/directories.js';
-export type { ElectLeaders, ElectionOutcome, TopicPartitions } from './controller/partitions/elections.js';
-export { emptyImage, stepImage, fullDelta, type ImageStep, type LoadedImage } from './image/image-loader.js';
+export type { ElectLeaders, ElectionOutcome } from './controller/partitions/elections.js';
+export { emptyImage, stepImage, fullDelta, type LoadedImage } from './image/image-loader.js';
 export type {
   BrokerImage,
   ConfigMap,
   ConfigResource,
-  ConfigsImage,
-  ControllerImage,
   MetadataImage,
   PartitionImage,
   TopicImage,
@@ -96,28 +71,14 @@ export {
   renameDirectory,
   type MetaProperties,
 } from './storage/meta-properties.js';
-export type { ControllerRole, MetadataLog, MetadataSink } from './storage/metadata-log.js';
-export {
-  MetadataManager,
-  type Decide,
-  type ImageWatcher,
-  type MetadataListener,
-  type MetadataManagerOptions,
-  type RoleListener,
-} from './metadata-manager.js';
-export {
-  changePartition,
-  type Election,
-  type PartitionRules,
-  type PartitionUpdate,
-} from './controller/partitions/partition-changes.js';
-export { PRODUCER_ID_BLOCK_SIZE, type ProducerIdBlock } from './controller/producer-ids.js';
+export type { ControllerRole, MetadataLog } from './storage/metadata-log.js';
+export { MetadataManager, type MetadataListener, type MetadataManagerOptions } from './metadata-manager.js';
+export { changePartition, type Election, type PartitionUpdate } from './controller/partitions/partition-changes.js';
+export type { ProducerIdBlock } from './controller/producer-ids.js';
 export { isReassigning } from './controller/partitions/reassignment-completion.js';
 export {
   listReassignments,
   type AlterReassignments,
-  type OngoingReassignment,
-  type ReassignPartition,
   type ReassignmentOutcome,
 } from './controller/partitions/reassignments.js';
 export * from './records.js';
@@ -139,28 +100,25 @@ export {
   TRANSACTION_STATE_TOPIC,
   TopicAutoCreation,
   type CreateTopics,
-  type TopicAutoCreationOptions,
 } from './topic-auto-creation.js';
 export type { NewTopic } from './controller/topics/topic-decisions.js';
 export {
   INTERNAL_TOPICS,
   METADATA_TOPIC,
   TOPIC_NAME_LENGTH_MAX,
-  collisionKey,
   topicNameFault,
 } from './controller/topics/topic-name.js';
-export { DiskRaftStorage, logBatchOf, type DiskRaftStorageOptions, type FoundLog } from './quorum/disk-raft-storage.js';
+export { DiskRaftStorage, logBatchOf, type FoundLog } from './quorum/disk-raft-storage.js';
 export { type StoppedReplica, readStoppedReplica } from './quorum/stopped-replica.js';
-export { QuorumMetadataLog, type QuorumMetadataLogOptions } from './quorum/quorum-metadata-log.js';
-export { type ProtocolFeature, featureLevel, transactionsAvailable } from './image/feature-levels.js';
+export { QuorumMetadataLog } from './quorum/quorum-metadata-log.js';
+export { featureLevel, transactionsAvailable } from './image/feature-levels.js';
 export * from './acls/acl.js';
-export { type AclFilter, aclMatcher } from './acls/acl-filter.js';
+export { aclMatcher } from './acls/acl-filter.js';
 export type { AclsImage } from './acls/acls-image.js';
 export {
   CONNECTION_RATE,
   QUOTA_KEYS,
   quotaEntityKey,
-  type ClientQuota,
   type ClientQuotasImage,
   type QuotaEntity,
   type QuotaKey,
@@ -180,5 +138,5 @@ export { isUnusedBrokerConfig, unusedBrokerConfig } from './config/unused-broker
 export { scramDecoySecret } from './scram/decoy-secret.js';
 export { scramRecordError } from './scram/scram-control.js';
 export { readBootstrapRecords, writeBootstrapRecords } from './storage/bootstrap-records.js';
-export { type MetadataLogReport, checkMetadataLog } from './storage/check-metadata-log.js';
+export { checkMetadataLog } from './storage/check-metadata-log.js';
 export { decodeRecord } from './storage/record-codec.js';

@@ -36,7 +36,7 @@ export { reportDuplicateCheck, topicRetentionMs } from './pipeline/consume/healt
 export { type DelayedMessage, delayedMessage } from './operations/admin/delayed-message.js';
 export { DeadLetterMarkers, toDeadLetter } from './operations/dead-letters/dead-letter-records.js';
 export { extendWhileResponding, probeServers, watchForOutage } from './runtime/lifecycle/outage-watch.js';
-export { type SendCallback, SendBatcher } from './pipeline/send/send-batcher.js';
+export { SendBatcher } from './pipeline/send/send-batcher.js';
 export { checkKey, checkMessage } from './pipeline/send/send-checks.js';
 export { propagatedHeaders } from './pipeline/send/propagated-headers.js';
 export { FlowIds } from './pipeline/telemetry/flow-ids.js';

@@ -4,7 +4,7 @@ export { QueueBudget } from './queue-budget.js';
 export { keyHash } from './responders.js';
 export type { CallPeer } from './call-peer.js';
 export { RunTimes } from './run-times.js';
-export { CallRouter, type CallRouterOptions } from './router.js';
+export { CallRouter } from './router.js';
 export { MalformedBatchError } from './wire/batch-reader.js';
 export { BatchWriter } from './wire/batch-writer.js';
 export { BATCH_LIMITS, type ClosedFrame, type FrameToBroker, type FrameToClient, isCallBatch } from './wire/format.js';

@@ -1,6 +1,6 @@
 export { KafkaClient } from '@trunkline/kafka-client';
-export { type TopicCreation, createPlannedTopics } from './create-topics.js';
+export { createPlannedTopics } from './create-topics.js';
 export { type EnginePorts, KafkaEngine, kafka, kafkaOverLinks } from './engine.js';
 export { type PartitionProgress, countUnfinished, groupProgress, withUnreadPartitions } from './group-progress.js';
 export { JobTopics } from './job-logs/job-topics.js';
-export { type KafkaOptions, type OauthToken, type SaslOptions, type TlsOptions, KAFKA_DEFAULTS } from './options.js';
+export type { KafkaOptions, OauthToken, SaslOptions, TlsOptions } from './options.js';

@@ -4,4 +4,4 @@ export type { BullMqImportReport } from './bullmq/report.js';
 export { type DedupeStoreOptions, RedisDedupeStore, redisDedupeStore } from './dedupe-store.js';
 export type { ChannelOverview, GroupOverview } from './overview.js';
 export { RedisEngine, redis } from './engine.js';
-export { type RedisOptions, type SentinelOptions, REDIS_DEFAULTS } from './options.js';
+export type { RedisOptions, SentinelOptions } from './options.js';

@@ -9,7 +9,7 @@ export * from './connection/link-network.js';
 export * from './connection/sasl/sasl-options.js';
 export * from './consumer/consumer.js';
 export type { ConsumerListener } from './consumer/consumer-membership.js';
-export { CONSUMER_DEFAULTS, type ConsumerOptions } from './consumer/consumer-options.js';
+export type { ConsumerOptions } from './consumer/consumer-options.js';
 export type { MoveReason } from './consumer/fetch/fetch-event.js';
 export * from './consumer/fetch-error.js';
 export * from './consumer/fetched-batch.js';

@@ -117,16 +117,13 @@ export * from './records/transaction-log.js';
 export type {
   AnyType,
   ArrayOf,
-  Carries,
   Decoded,
   Encodable,
   Fields,
   Nullable,
   Optional,
   PrimitiveName,
-  Shape,
   Struct,
   Type,
-  VersionRange,
 } from './schema.js';
 export * from './extensions/index.js';

@@ -13,4 +13,3 @@ export * from './record-cursor.js';
 export * from './record-scanner.js';
 export * from './record.js';
 export { BATCH_HEADER_BYTES, DECOMPRESSED_BYTES_MAX, LOG_OVERHEAD_BYTES, MAGIC, RecordBatch } from './record-batch.js';
-export type { RecordTime } from './record-times.js';

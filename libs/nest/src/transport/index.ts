@@ -1,5 +1,4 @@
 export type { PacketOptions, TrunklineServerOptions } from './server-options.js';
-export { topicOf } from './topic-name.js';
 export type { TrunklineClientOptions } from './client-options.js';
 export { TrunklineClient } from './trunkline-client.js';
 export { TrunklineContext } from './trunkline-context.js';
