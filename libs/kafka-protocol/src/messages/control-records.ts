@@ -1,6 +1,6 @@
 // The keys and values of control records: transaction markers and the metadata quorum's records.
 import { message } from '../api.js';
-import { type Decoded, array, int16, int32, int64, since, string, struct, uint16, uuid } from '../schema.js';
+import { array, int16, int32, int64, since, string, struct, uint16, uuid } from '../schema.js';
 
 /** A control record's key after its int16 version: 0 is abort, 1 is commit, and higher types belong to the quorum. */
 export const ControlRecordTypeSchema = message({
@@ -11,7 +11,6 @@ export const ControlRecordTypeSchema = message({
     type: int16,
   }),
 });
-export type ControlRecordTypeSchema = Decoded<typeof ControlRecordTypeSchema>;
 
 /** The value of a commit or abort marker. */
 export const EndTxnMarker = message({
@@ -22,7 +21,6 @@ export const EndTxnMarker = message({
     coordinatorEpoch: int32,
   }),
 });
-export type EndTxnMarker = Decoded<typeof EndTxnMarker>;
 
 const voter = struct({
   voterId: int32,
@@ -41,7 +39,6 @@ export const LeaderChangeMessage = message({
     grantingVoters: array(voter),
   }),
 });
-export type LeaderChangeMessage = Decoded<typeof LeaderChangeMessage>;
 
 /** The first record of a snapshot of the metadata log. */
 export const SnapshotHeaderRecord = message({
@@ -53,7 +50,6 @@ export const SnapshotHeaderRecord = message({
     lastContainedLogTimestamp: int64,
   }),
 });
-export type SnapshotHeaderRecord = Decoded<typeof SnapshotHeaderRecord>;
 
 /** The last record of a snapshot of the metadata log. */
 export const SnapshotFooterRecord = message({
@@ -64,7 +60,6 @@ export const SnapshotFooterRecord = message({
     version: int16,
   }),
 });
-export type SnapshotFooterRecord = Decoded<typeof SnapshotFooterRecord>;
 
 /** The version of the quorum protocol. */
 export const KRaftVersionRecord = message({
@@ -76,7 +71,6 @@ export const KRaftVersionRecord = message({
     kRaftVersion: int16,
   }),
 });
-export type KRaftVersionRecord = Decoded<typeof KRaftVersionRecord>;
 
 /** The voters of the metadata quorum (KIP-853). */
 export const VotersRecord = message({
@@ -104,4 +98,3 @@ export const VotersRecord = message({
     ),
   }),
 });
-export type VotersRecord = Decoded<typeof VotersRecord>;

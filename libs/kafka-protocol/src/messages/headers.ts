@@ -1,6 +1,6 @@
 // The request and response headers.
 import { message } from '../api.js';
-import { type Decoded, classic, int16, int32, nullable, string, struct } from '../schema.js';
+import { classic, int16, int32, nullable, string, struct } from '../schema.js';
 
 /**
  * Version 1 precedes classic requests, and version 2 flexible ones. The client id uses the classic encoding in both.
@@ -16,7 +16,6 @@ export const RequestHeader = message({
     clientId: classic(nullable(string)),
   }),
 });
-export type RequestHeader = Decoded<typeof RequestHeader>;
 
 /** Version 0 precedes classic responses and all ApiVersions responses, and version 1 the other flexible ones. */
 export const ResponseHeader = message({
@@ -27,4 +26,3 @@ export const ResponseHeader = message({
     correlationId: int32,
   }),
 });
-export type ResponseHeader = Decoded<typeof ResponseHeader>;

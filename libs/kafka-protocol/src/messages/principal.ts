@@ -1,6 +1,6 @@
 // The identity of the client for which a broker forwards a request.
 import { message } from '../api.js';
-import { type Decoded, bool, string, struct } from '../schema.js';
+import { bool, string, struct } from '../schema.js';
 
 /** The principal in an Envelope, after an int16 version. */
 export const DefaultPrincipalData = message({
@@ -13,4 +13,3 @@ export const DefaultPrincipalData = message({
     tokenAuthenticated: bool,
   }),
 });
-export type DefaultPrincipalData = Decoded<typeof DefaultPrincipalData>;

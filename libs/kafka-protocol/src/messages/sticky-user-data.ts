@@ -12,7 +12,6 @@ export const StickyUserData = message({
     generation: since(1, int32, -1),
   }),
 });
-export type StickyUserData = Decoded<typeof StickyUserData>;
 
 /** For the cooperative sticky assignor: the generation. The assignment is in the subscription's owned partitions. */
 export const CooperativeStickyUserData = message({

@@ -27,7 +27,6 @@ export const ConsumerGroupCurrentMemberAssignmentKey = recordMessage({
     memberId: string,
   }),
 });
-export type ConsumerGroupCurrentMemberAssignmentKey = Decoded<typeof ConsumerGroupCurrentMemberAssignmentKey>;
 
 const topicPartitions = struct({
   topicId: uuid,
@@ -62,7 +61,6 @@ export const ConsumerGroupMemberMetadataKey = recordMessage({
     memberId: string,
   }),
 });
-export type ConsumerGroupMemberMetadataKey = Decoded<typeof ConsumerGroupMemberMetadataKey>;
 
 /** The member's metadata and subscription. */
 export const ConsumerGroupMemberMetadataValue = recordMessage({
@@ -95,7 +93,6 @@ export const ConsumerGroupMemberMetadataValue = recordMessage({
     ),
   }),
 });
-export type ConsumerGroupMemberMetadataValue = Decoded<typeof ConsumerGroupMemberMetadataValue>;
 
 /** The key of a group's metadata. */
 export const ConsumerGroupMetadataKey = recordMessage({
@@ -107,7 +104,6 @@ export const ConsumerGroupMetadataKey = recordMessage({
     groupId: string,
   }),
 });
-export type ConsumerGroupMetadataKey = Decoded<typeof ConsumerGroupMetadataKey>;
 
 /** The group’s epoch. */
 export const ConsumerGroupMetadataValue = recordMessage({
@@ -120,7 +116,6 @@ export const ConsumerGroupMetadataValue = recordMessage({
     metadataHash: tagged(0, int64, 0n),
   }),
 });
-export type ConsumerGroupMetadataValue = Decoded<typeof ConsumerGroupMetadataValue>;
 
 /** The key of a group's partition metadata, which only older brokers write. */
 export const ConsumerGroupPartitionMetadataKey = recordMessage({
@@ -132,7 +127,6 @@ export const ConsumerGroupPartitionMetadataKey = recordMessage({
     groupId: string,
   }),
 });
-export type ConsumerGroupPartitionMetadataKey = Decoded<typeof ConsumerGroupPartitionMetadataKey>;
 
 /** Topics with their number of partitions. */
 export const ConsumerGroupPartitionMetadataValue = recordMessage({
@@ -156,7 +150,6 @@ export const ConsumerGroupPartitionMetadataValue = recordMessage({
     ),
   }),
 });
-export type ConsumerGroupPartitionMetadataValue = Decoded<typeof ConsumerGroupPartitionMetadataValue>;
 
 /** The key of a subscribed regular expression. */
 export const ConsumerGroupRegularExpressionKey = recordMessage({
@@ -169,7 +162,6 @@ export const ConsumerGroupRegularExpressionKey = recordMessage({
     regularExpression: string,
   }),
 });
-export type ConsumerGroupRegularExpressionKey = Decoded<typeof ConsumerGroupRegularExpressionKey>;
 
 /** The topics that the regular expression matched. */
 export const ConsumerGroupRegularExpressionValue = recordMessage({
@@ -183,7 +175,6 @@ export const ConsumerGroupRegularExpressionValue = recordMessage({
     timestamp: int64,
   }),
 });
-export type ConsumerGroupRegularExpressionValue = Decoded<typeof ConsumerGroupRegularExpressionValue>;
 
 /** The key of a member's target assignment. */
 export const ConsumerGroupTargetAssignmentMemberKey = recordMessage({
@@ -196,7 +187,6 @@ export const ConsumerGroupTargetAssignmentMemberKey = recordMessage({
     memberId: string,
   }),
 });
-export type ConsumerGroupTargetAssignmentMemberKey = Decoded<typeof ConsumerGroupTargetAssignmentMemberKey>;
 
 /** The member's target assignment. */
 export const ConsumerGroupTargetAssignmentMemberValue = recordMessage({
@@ -213,7 +203,6 @@ export const ConsumerGroupTargetAssignmentMemberValue = recordMessage({
     ),
   }),
 });
-export type ConsumerGroupTargetAssignmentMemberValue = Decoded<typeof ConsumerGroupTargetAssignmentMemberValue>;
 
 /** The key of a group's target assignment metadata. */
 export const ConsumerGroupTargetAssignmentMetadataKey = recordMessage({
@@ -225,7 +214,6 @@ export const ConsumerGroupTargetAssignmentMetadataKey = recordMessage({
     groupId: string,
   }),
 });
-export type ConsumerGroupTargetAssignmentMetadataKey = Decoded<typeof ConsumerGroupTargetAssignmentMetadataKey>;
 
 /** The epoch of the target assignment. */
 export const ConsumerGroupTargetAssignmentMetadataValue = recordMessage({
@@ -238,4 +226,3 @@ export const ConsumerGroupTargetAssignmentMetadataValue = recordMessage({
     assignmentTimestamp: tagged(0, int64, 0n),
   }),
 });
-export type ConsumerGroupTargetAssignmentMetadataValue = Decoded<typeof ConsumerGroupTargetAssignmentMetadataValue>;

@@ -2,7 +2,6 @@
 // On disk: a key is an int16 with the table’s key, then the body; a value is an int16 version, then the body.
 import { recordMessage } from '../api.js';
 import {
-  type Decoded,
   array,
   between,
   bytes,
@@ -27,7 +26,6 @@ export const GroupMetadataKey = recordMessage({
     group: string,
   }),
 });
-export type GroupMetadataKey = Decoded<typeof GroupMetadataKey>;
 
 const memberMetadata = struct({
   memberId: string,
@@ -55,7 +53,6 @@ export const GroupMetadataValue = recordMessage({
     members: array(memberMetadata),
   }),
 });
-export type GroupMetadataValue = Decoded<typeof GroupMetadataValue>;
 
 /** The legacy form of OffsetCommitKey. */
 export const LegacyOffsetCommitKey = recordMessage({
@@ -69,7 +66,6 @@ export const LegacyOffsetCommitKey = recordMessage({
     partition: int32,
   }),
 });
-export type LegacyOffsetCommitKey = Decoded<typeof LegacyOffsetCommitKey>;
 
 /** The legacy form of OffsetCommitValue. */
 export const LegacyOffsetCommitValue = recordMessage({
@@ -83,7 +79,6 @@ export const LegacyOffsetCommitValue = recordMessage({
     commitTimestamp: int64,
   }),
 });
-export type LegacyOffsetCommitValue = Decoded<typeof LegacyOffsetCommitValue>;
 
 /** The key of a group's committed offset for a partition. */
 export const OffsetCommitKey = recordMessage({
@@ -97,7 +92,6 @@ export const OffsetCommitKey = recordMessage({
     partition: int32,
   }),
 });
-export type OffsetCommitKey = Decoded<typeof OffsetCommitKey>;
 
 /** The committed offset. A tombstone deletes it. */
 export const OffsetCommitValue = recordMessage({
@@ -114,4 +108,3 @@ export const OffsetCommitValue = recordMessage({
     topicId: ignorable(tagged(0, since(4, uuid))),
   }),
 });
-export type OffsetCommitValue = Decoded<typeof OffsetCommitValue>;

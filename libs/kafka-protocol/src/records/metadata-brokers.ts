@@ -95,7 +95,6 @@ export const FenceBrokerRecord = recordMessage({
     epoch: int64,
   }),
 });
-export type FenceBrokerRecord = Decoded<typeof FenceBrokerRecord>;
 
 /** Unfences a broker. Newer controllers write a registration change instead. */
 export const UnfenceBrokerRecord = recordMessage({
@@ -108,7 +107,6 @@ export const UnfenceBrokerRecord = recordMessage({
     epoch: int64,
   }),
 });
-export type UnfenceBrokerRecord = Decoded<typeof UnfenceBrokerRecord>;
 
 /** Registers a controller. */
 export const RegisterControllerRecord = recordMessage({

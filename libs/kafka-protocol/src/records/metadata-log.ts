@@ -13,7 +13,6 @@ export const BeginTransactionRecord = recordMessage({
     name: tagged(0, nullable(string), null),
   }),
 });
-export type BeginTransactionRecord = Decoded<typeof BeginTransactionRecord>;
 
 /** Commits the metadata transaction. */
 export const EndTransactionRecord = recordMessage({
@@ -23,7 +22,6 @@ export const EndTransactionRecord = recordMessage({
   flexibleFrom: 0,
   type: struct({}),
 });
-export type EndTransactionRecord = Decoded<typeof EndTransactionRecord>;
 
 /** Aborts the metadata transaction. */
 export const AbortTransactionRecord = recordMessage({
@@ -35,7 +33,6 @@ export const AbortTransactionRecord = recordMessage({
     reason: tagged(0, nullable(string), null),
   }),
 });
-export type AbortTransactionRecord = Decoded<typeof AbortTransactionRecord>;
 
 /** Has no effect except to advance the log. */
 export const NoOpRecord = recordMessage({
@@ -57,4 +54,3 @@ export const ZkMigrationStateRecord = recordMessage({
     zkMigrationState: int8,
   }),
 });
-export type ZkMigrationStateRecord = Decoded<typeof ZkMigrationStateRecord>;

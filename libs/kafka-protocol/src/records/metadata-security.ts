@@ -1,7 +1,7 @@
 // Records of the metadata log: ACLs, SCRAM credentials, delegation tokens.
 // On disk: unsigned varints 1, key, version, then the body.
 import { recordMessage } from '../api.js';
-import { type Decoded, array, bytes, int32, int64, int8, string, struct, uuid } from '../schema.js';
+import { array, bytes, int32, int64, int8, string, struct, uuid } from '../schema.js';
 
 /** An ACL. */
 export const AccessControlEntryRecord = recordMessage({
@@ -20,7 +20,6 @@ export const AccessControlEntryRecord = recordMessage({
     permissionType: int8,
   }),
 });
-export type AccessControlEntryRecord = Decoded<typeof AccessControlEntryRecord>;
 
 /** Removes an ACL. */
 export const RemoveAccessControlEntryRecord = recordMessage({
@@ -32,7 +31,6 @@ export const RemoveAccessControlEntryRecord = recordMessage({
     id: uuid,
   }),
 });
-export type RemoveAccessControlEntryRecord = Decoded<typeof RemoveAccessControlEntryRecord>;
 
 /** A user’s SCRAM credential. */
 export const UserScramCredentialRecord = recordMessage({
@@ -49,7 +47,6 @@ export const UserScramCredentialRecord = recordMessage({
     iterations: int32,
   }),
 });
-export type UserScramCredentialRecord = Decoded<typeof UserScramCredentialRecord>;
 
 /** Removes a user's SCRAM credential. */
 export const RemoveUserScramCredentialRecord = recordMessage({
@@ -62,7 +59,6 @@ export const RemoveUserScramCredentialRecord = recordMessage({
     mechanism: int8,
   }),
 });
-export type RemoveUserScramCredentialRecord = Decoded<typeof RemoveUserScramCredentialRecord>;
 
 /** A delegation token. */
 export const DelegationTokenRecord = recordMessage({
@@ -80,7 +76,6 @@ export const DelegationTokenRecord = recordMessage({
     tokenId: string,
   }),
 });
-export type DelegationTokenRecord = Decoded<typeof DelegationTokenRecord>;
 
 /** Removes a delegation token. */
 export const RemoveDelegationTokenRecord = recordMessage({
@@ -92,4 +87,3 @@ export const RemoveDelegationTokenRecord = recordMessage({
     tokenId: string,
   }),
 });
-export type RemoveDelegationTokenRecord = Decoded<typeof RemoveDelegationTokenRecord>;

@@ -14,7 +14,6 @@ export const ShareGroupCurrentMemberAssignmentKey = recordMessage({
     memberId: string,
   }),
 });
-export type ShareGroupCurrentMemberAssignmentKey = Decoded<typeof ShareGroupCurrentMemberAssignmentKey>;
 
 const topicPartitions = struct({
   topicId: uuid,
@@ -34,7 +33,6 @@ export const ShareGroupCurrentMemberAssignmentValue = recordMessage({
     assignedPartitions: array(topicPartitions),
   }),
 });
-export type ShareGroupCurrentMemberAssignmentValue = Decoded<typeof ShareGroupCurrentMemberAssignmentValue>;
 
 /** The key of a member's metadata. */
 export const ShareGroupMemberMetadataKey = recordMessage({
@@ -62,7 +60,6 @@ export const ShareGroupMemberMetadataValue = recordMessage({
     subscribedTopicNames: array(string),
   }),
 });
-export type ShareGroupMemberMetadataValue = Decoded<typeof ShareGroupMemberMetadataValue>;
 
 /** The key of a group's metadata. */
 export const ShareGroupMetadataKey = recordMessage({
@@ -74,7 +71,6 @@ export const ShareGroupMetadataKey = recordMessage({
     groupId: string,
   }),
 });
-export type ShareGroupMetadataKey = Decoded<typeof ShareGroupMetadataKey>;
 
 /** The group’s epoch. */
 export const ShareGroupMetadataValue = recordMessage({
@@ -87,7 +83,6 @@ export const ShareGroupMetadataValue = recordMessage({
     metadataHash: int64,
   }),
 });
-export type ShareGroupMetadataValue = Decoded<typeof ShareGroupMetadataValue>;
 
 /** The key of a group's share partition metadata. */
 export const ShareGroupStatePartitionMetadataKey = recordMessage({
@@ -99,7 +94,6 @@ export const ShareGroupStatePartitionMetadataKey = recordMessage({
     groupId: string,
   }),
 });
-export type ShareGroupStatePartitionMetadataKey = Decoded<typeof ShareGroupStatePartitionMetadataKey>;
 
 const topicPartitionsInfo = struct({
   topicId: uuid,
@@ -124,7 +118,6 @@ export const ShareGroupStatePartitionMetadataValue = recordMessage({
     deletingTopics: array(topicInfo),
   }),
 });
-export type ShareGroupStatePartitionMetadataValue = Decoded<typeof ShareGroupStatePartitionMetadataValue>;
 
 /** The key of a member's target assignment. */
 export const ShareGroupTargetAssignmentMemberKey = recordMessage({
@@ -137,7 +130,6 @@ export const ShareGroupTargetAssignmentMemberKey = recordMessage({
     memberId: string,
   }),
 });
-export type ShareGroupTargetAssignmentMemberKey = Decoded<typeof ShareGroupTargetAssignmentMemberKey>;
 
 /** The member's target assignment. */
 export const ShareGroupTargetAssignmentMemberValue = recordMessage({
@@ -154,7 +146,6 @@ export const ShareGroupTargetAssignmentMemberValue = recordMessage({
     ),
   }),
 });
-export type ShareGroupTargetAssignmentMemberValue = Decoded<typeof ShareGroupTargetAssignmentMemberValue>;
 
 /** The key of a group's target assignment metadata. */
 export const ShareGroupTargetAssignmentMetadataKey = recordMessage({
@@ -166,7 +157,6 @@ export const ShareGroupTargetAssignmentMetadataKey = recordMessage({
     groupId: string,
   }),
 });
-export type ShareGroupTargetAssignmentMetadataKey = Decoded<typeof ShareGroupTargetAssignmentMetadataKey>;
 
 /** The epoch of the target assignment. */
 export const ShareGroupTargetAssignmentMetadataValue = recordMessage({
@@ -179,4 +169,3 @@ export const ShareGroupTargetAssignmentMetadataValue = recordMessage({
     assignmentTimestamp: tagged(0, int64, 0n),
   }),
 });
-export type ShareGroupTargetAssignmentMetadataValue = Decoded<typeof ShareGroupTargetAssignmentMetadataValue>;

@@ -14,7 +14,6 @@ export const ShareSnapshotKey = recordMessage({
     partition: int32,
   }),
 });
-export type ShareSnapshotKey = Decoded<typeof ShareSnapshotKey>;
 
 /** The full state of a share partition. */
 export const ShareSnapshotValue = recordMessage({
@@ -40,7 +39,6 @@ export const ShareSnapshotValue = recordMessage({
     ),
   }),
 });
-export type ShareSnapshotValue = Decoded<typeof ShareSnapshotValue>;
 
 /** The key of a share partition's update. */
 export const ShareUpdateKey = recordMessage({
@@ -54,7 +52,6 @@ export const ShareUpdateKey = recordMessage({
     partition: int32,
   }),
 });
-export type ShareUpdateKey = Decoded<typeof ShareUpdateKey>;
 
 /** The changes since the share partition's last snapshot. */
 export const ShareUpdateValue = recordMessage({

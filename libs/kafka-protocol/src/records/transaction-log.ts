@@ -1,7 +1,7 @@
 // Records of __transaction_state.
 // On disk: a key is an int16 with the table’s key, then the body; a value is an int16 version, then the body.
 import { recordMessage } from '../api.js';
-import { type Decoded, array, int16, int32, int64, int8, nullable, since, string, struct, tagged } from '../schema.js';
+import { array, int16, int32, int64, int8, nullable, since, string, struct, tagged } from '../schema.js';
 
 /** The key of a transaction. */
 export const TransactionLogKey = recordMessage({
@@ -13,7 +13,6 @@ export const TransactionLogKey = recordMessage({
     transactionalId: string,
   }),
 });
-export type TransactionLogKey = Decoded<typeof TransactionLogKey>;
 
 /** The transaction's producer, state and partitions. A tombstone deletes it. */
 export const TransactionLogValue = recordMessage({
@@ -42,4 +41,3 @@ export const TransactionLogValue = recordMessage({
     clientTransactionVersion: tagged(2, since(1, int16, 0)),
   }),
 });
-export type TransactionLogValue = Decoded<typeof TransactionLogValue>;
