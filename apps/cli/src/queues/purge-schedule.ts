@@ -39,7 +39,7 @@ export async function purgeSchedule(session: Session, name: string, schedule: St
   }
   // A process never adds a run whose id the store knows. Removing the cancelled ones lets a later deploy add them.
   for (const { id } of (await stored.list({ order: 'newest', state: 'cancelled', kind, limit: PAGE_SIZE })).jobs)
-    if (id !== undefined) await stored.admin?.change(id, 'remove');
+    if (id !== undefined) await stored.admin.change(id, 'remove');
   if (runs.length > 0) {
     const due = formatTime(Math.max(Date.now(), ...runs.map(({ dueAtMs }) => dueAtMs)));
     throw new CliError(`a retry of ${name} cannot be cancelled before it is due; repeat this command after ${due}`);

@@ -83,7 +83,7 @@ export class QueueRouter implements StoredJobRouter {
    */
   async #warnIfNew(name: string): Promise<void> {
     const { capabilities } = this.deps.engine;
-    if (capabilities.jobs?.moves?.takesQueues !== true) return;
+    if (capabilities.jobs?.moves.takesQueues !== true) return;
     if (await capabilities.hasChannel(name).catch(() => true)) return;
     this.deps.logger.warn(
       `${name}: creating it as a topic with default settings, because this process does not know its contract; ` +

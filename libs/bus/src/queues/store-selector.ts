@@ -152,7 +152,7 @@ export class StoreSelector {
     const { logger } = this.deps;
     await this.storeOf(queue);
     if (this.#stateOf(name).choice.store !== 'job-store') return;
-    const count = (await this.#jobs?.skipBacklog?.(name)) ?? 0;
+    const count = (await this.#jobs?.skipBacklog(name)) ?? 0;
     if (count > 0)
       logger.warn(`${name}: cancelled ${count} waiting job(s), because its first worker has from: 'latest'`);
   }
@@ -235,7 +235,7 @@ export class StoreSelector {
   async #openWhole(jobs: JobStore, queue: AnyQueue): Promise<EngineQueue | undefined> {
     const stored = await jobs.open(channelsOf(queue)[0]!);
     if (stored === undefined) return undefined;
-    return (await jobs.moves?.stageOf(queue.name)) === 'importing' ? undefined : stored;
+    return (await jobs.moves.stageOf(queue.name)) === 'importing' ? undefined : stored;
   }
 
   #onLog(queue: AnyQueue, state: QueueState): QueueBackend {

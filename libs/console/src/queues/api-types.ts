@@ -153,7 +153,7 @@ export interface JobView {
 export interface JobList {
   /** Of the whole queue, whatever the filters. */
   readonly counts: Readonly<Record<JobStateName, number>>;
-  /** Of the selected kind, tenant and set. Absent, like `total`, if the broker is too old to count those. */
+  /** Of the selected kind, tenant and set. */
   readonly matching?: JobList['counts'] | undefined;
   /** The jobs on all pages. */
   readonly total?: number | undefined;

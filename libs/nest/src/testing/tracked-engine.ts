@@ -138,9 +138,9 @@ export class TrackedEngine implements BusEngine {
     return {
       open: (spec) => activity.track(store.open(spec)).then(wrap),
       find: (channel) => activity.track(store.find(channel)).then(wrap),
-      skipBacklog: (channel) => activity.track(Promise.resolve(store.skipBacklog?.(channel))),
+      skipBacklog: (channel) => activity.track(store.skipBacklog(channel)),
       disown: (channel) => activity.track(store.disown(channel)),
-      ...(store.moves !== undefined && { moves: store.moves }),
+      moves: store.moves,
       intercept: (worker) =>
         this.#subscribe(
           (deliver) => store.intercept?.({ ...worker, deliver }) ?? worker.subscribe(worker.options, deliver),

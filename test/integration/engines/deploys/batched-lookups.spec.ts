@@ -18,7 +18,7 @@ it('reads the stages of dozens of queues with one request to each broker', async
   await engine.start();
   const names = Array.from({ length: 30 }, (_, index) => `queue-${index}`);
   await Promise.all(names.map((name) => openQueue(engine, name)));
-  const stages = () => Promise.all(names.map((name) => engine.capabilities.jobs!.moves!.stageOf(name)));
+  const stages = () => Promise.all(names.map((name) => engine.capabilities.jobs!.moves.stageOf(name)));
   await stages();
   network.requests.length = 0;
   await stages();

@@ -42,7 +42,7 @@ it('runs the delayed jobs of a key that fall due during a move once, in the orde
   await sender.bus.close();
 
   const { jobs, lag } = await start(true, false);
-  const moves = jobs!.moves!;
+  const moves = jobs!.moves;
   await until('the take', async () => (await moves.hold('mails', 'a', 5_000)) && (await moves.take('mails', 'a')));
   await until('all jobs to be due', () => Date.now() > firstMs + JOBS * 20);
   await Promise.all([start(true, true), start(true, true)]);

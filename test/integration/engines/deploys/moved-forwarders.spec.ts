@@ -63,7 +63,7 @@ it('does not revive a cancelled job that a sender forwards after the move', asyn
   await bus.enqueue(Reports, 'kept', { id: 'kept', delayMs: 3_000 });
   await bus.job(Reports, 'cancelled').cancel();
   const { jobs, lag } = engine.capabilities;
-  const moves = jobs!.moves!;
+  const moves = jobs!.moves;
   await until('the take', async () => (await moves.hold('reports', 'a', 5_000)) && (await moves.take('reports', 'a')));
   const isForwarded = async () => (await lag('reports.tl-delays', 'reports.tl-delays.keepers')) === 0;
   await until('the sender has forwarded both', isForwarded, WAIT_MS);

@@ -45,7 +45,7 @@ function describeMovedQueues(startServer: () => Promise<Server>): void {
     buses.push(bus);
     register(bus);
     await bus.start();
-    const hasMoved = async (name: string) => (await engine.capabilities.jobs!.moves!.stageOf(name)) === 'stored';
+    const hasMoved = async (name: string) => (await engine.capabilities.jobs!.moves.stageOf(name)) === 'stored';
     return { bus, moved: (name: string) => until(`${name} to move`, () => hasMoved(name), WAIT_MS) };
   }
 

@@ -39,7 +39,7 @@ it('a schedule makes up for a missed time before it moves, even if its delay log
       return await deliver(delivery);
     });
   await start(wrapEngine(engine, { subscribe }));
-  const stage = () => engine.capabilities.jobs!.moves!.stageOf('shop.rare.schedule');
+  const stage = () => engine.capabilities.jobs!.moves.stageOf('shop.rare.schedule');
   await until('the move', async () => (await stage()) === 'stored', WAIT_MS);
   expect(times).toEqual([dueAtMs]);
 }, 90_000);

@@ -84,7 +84,7 @@ describe('on one broker', () => {
   it('forgets a hold in a restart', async () => {
     const { channel, moves } = await plainQueue(await connect(broker.bootstrap));
     expect(await moves.hold(channel, 'a', WAIT_MS)).toBe(true);
-    const after = (await restart()).capabilities.jobs!.moves!;
+    const after = (await restart()).capabilities.jobs!.moves;
     expect({ stage: await after.stageOf(channel), isTaken: await after.take(channel, 'a') }).toEqual({
       stage: 'log',
       isTaken: false,

@@ -28,7 +28,7 @@ function describeChoice(startServer: typeof startBroker, isBroker: boolean): voi
   const cli = new TestCli(() => server.url);
   const OWNER: WorkOptions = isBroker ? { transactional: true } : { order: 'partition' };
   const migrate = (name: string) => cli.run(['queues', 'migrate', name, '--to', 'partitions', '--yes']);
-  const stageOf = (name: string) => busInternals(buses[0]!).connection.engine.capabilities.jobs!.moves!.stageOf(name);
+  const stageOf = (name: string) => busInternals(buses[0]!).connection.engine.capabilities.jobs!.moves.stageOf(name);
   const numbers = (length: number) => Array.from({ length }, (_, at) => at);
   const hasRun = (jobs: readonly number[]) =>
     until('the jobs have run', () => jobs.every((job) => ran.includes(job)), WAIT_MS);

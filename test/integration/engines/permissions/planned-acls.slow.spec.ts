@@ -410,7 +410,7 @@ describe('the planned topics and rights on our broker', () => {
     bus.work(jobs, (job) => void results.push(job));
     bus.schedule('tick', every(1_000), () => void runs.count++);
     const { admin, operator } = cluster();
-    const stageOf = (name: string) => operator.capabilities.jobs!.moves!.stageOf(name);
+    const stageOf = (name: string) => operator.capabilities.jobs!.moves.stageOf(name);
     const runsAgain = async () => {
       const before = runs.count;
       await until('the schedule runs', () => runs.count > before + 1, WAIT_MS);

@@ -240,7 +240,7 @@ it('a reader cannot move a topic to the job store', async () => {
   await grant('reader', 'read', ['events.workers'], 'group');
   const engine = engineOf('reader');
   await started('reader', engine);
-  const moves = engine.capabilities.jobs!.moves!;
+  const moves = engine.capabilities.jobs!.moves;
   const advice = 'grant User:reader Write on the topic events';
   await expect(moves.hold('events', 'a', 60_000)).rejects.toThrow(advice);
   await expect(moves.take('events', 'a')).rejects.toThrow(advice);

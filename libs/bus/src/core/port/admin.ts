@@ -40,7 +40,7 @@ export interface EngineAdmin {
    * Deletes the messages of a partition before `offset`, which is at most its end. The bus frees the space of resolved
    * dead letters with it. Rejects with `ENGINE_REFUSED` if the server or its ACLs forbid that.
    */
-  readonly deleteBefore?: (channel: string, partition: number, offset: number) => Promise<void>;
+  readonly deleteBefore: (channel: string, partition: number, offset: number) => Promise<void>;
   /**
    * Finds the subscribers that could not receive redriven events: the principals whose ACLs let them subscribe as
    * `group`, but not both read and write `channel`, which carries the redrives. Empty if the ACLs cannot be read.

@@ -6,19 +6,17 @@ import { deadLetterSpec } from '../../core/dead-letter-channels.js';
 export function combinedAdmin(combination: EngineCombination): EngineAdmin {
   const { engines, locate } = combination;
   const [topics, rest] = [engines.topics.capabilities.admin, engines.rest.capabilities.admin];
-  const both = (name: keyof EngineAdmin): boolean => topics[name] !== undefined && rest[name] !== undefined;
   const of = async (channel: string): Promise<EngineAdmin> => ((await locate(channel)) === 'rest' ? rest : topics);
   const isOnTopics = (use: ResourceUse): boolean => usesTopics(combination, use);
   return {
     ...(topics.plan && { plan: (uses, options) => topics.plan!(uses.filter(isOnTopics), options) }),
     ...(topics.deniedSubscribers && { deniedSubscribers: topics.deniedSubscribers }),
     ...(rest.migrateToPartitions && { migrateToPartitions: rest.migrateToPartitions }),
-    ...(both('inspect') && { inspect: async () => (await Promise.all([topics.inspect!(), rest.inspect!()])).flat() }),
+    ...(topics.inspect &&
+      rest.inspect && { inspect: async () => (await Promise.all([topics.inspect!(), rest.inspect!()])).flat() }),
     offsetRanges: async (channel, times) => await (await of(channel)).offsetRanges(channel, times),
     peek: async (channel, ...range) => (await (await of(channel)).peek?.(channel, ...range)) ?? [],
-    ...(both('deleteBefore') && {
-      deleteBefore: async (channel, ...position) => await (await of(channel)).deleteBefore!(channel, ...position),
-    }),
+    deleteBefore: async (channel, ...position) => await (await of(channel)).deleteBefore(channel, ...position),
     moveGroup: async (move) =>
       await (await of(move.targets[0]?.channel ?? deadLetterSpec(move.group).channel)).moveGroup(move),
   };

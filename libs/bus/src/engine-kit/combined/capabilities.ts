@@ -82,8 +82,9 @@ function withoutTopics(jobs: JobStore, roles: ChannelRoles): JobStore {
     },
     disown: jobs.disown.bind(jobs),
     ...(jobs.disownDrained && { disownDrained: jobs.disownDrained.bind(jobs) }),
-    ...(jobs.skipBacklog && { skipBacklog: jobs.skipBacklog.bind(jobs) }),
-    ...pick(jobs, ['moves', 'intercept']),
+    skipBacklog: jobs.skipBacklog.bind(jobs),
+    moves: jobs.moves,
+    ...pick(jobs, ['intercept']),
   };
 }
 

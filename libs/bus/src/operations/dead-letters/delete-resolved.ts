@@ -22,7 +22,7 @@ export async function deleteResolvedLetters(
   const channels = deadLetterChannels(group);
   const untilMs = deps.clock.nowMs() - RESOLVED_RETENTION_MS;
   const [old] = await offsetRanges(channels.markers.channel, { untilMs });
-  if (deleteBefore === undefined || old === undefined || old.start === old.end) return;
+  if (old === undefined || old.start === old.end) return;
   for (const { channel } of [channels.markers, channels.letters]) {
     // A subscription to a channel without the right to read it keeps retrying, which would hold up the other checks.
     if ((await engineOf(deps.engine, channel).capabilities.isReadDenied?.(channel)) === true)

@@ -1,7 +1,6 @@
 import { JOB_HEADER, JOB_LIMITS, type JobAdmission, type JobScope } from '@trunkline/job-store';
 import type { OutgoingMessage } from '../../core/engine.js';
 import { HEADER } from '../../core/messages/headers.js';
-import { adminOf } from '../../core/jobs/job-admin.js';
 import { headerText } from '../../core/messages/message.js';
 import { locateJob } from '../../engine-kit/job-positions.js';
 import type { AnyQueue, JobStoreBackend } from '../../queues/queue-backend.js';
@@ -22,7 +21,7 @@ export class StoredJobSource implements JobSource {
     const ifFailedAt = locateJob(job.offset);
     const position = `${this.queue}/${ifFailedAt.partition}/${ifFailedAt.offset}`;
     const apply = async (change: 'retry' | 'remove'): Promise<boolean> =>
-      await adminOf(stored, this.queue, change).change(id, change, { ifFailedAt });
+      await stored.admin.change(id, change, { ifFailedAt });
     return {
       state: job.state,
       startedAtMs: job.startedAtMs,

@@ -3,7 +3,6 @@ import { utf8 } from '@trunkline/kernel';
 import type { BusEngine, OutgoingMessage } from '../../core/engine.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import { HEADER } from '../../core/messages/headers.js';
-import { adminOf } from '../../core/jobs/job-admin.js';
 import type { JobRecord, EngineQueue } from '../../core/port/job-store.js';
 import { locateJob } from '../../engine-kit/job-positions.js';
 import { type Correction, valueCorrection } from '../tracked/job-correction.js';
@@ -38,7 +37,6 @@ export async function correctJob(
   id: string,
   correctionFor: (kind: string) => Correction,
 ): Promise<boolean> {
-  adminOf(stored, queue, 'retry with a payload');
   const job = await stored.lookup(id, { withRecord: true });
   if (job?.state !== 'failed') return false;
   if (job.record === undefined)

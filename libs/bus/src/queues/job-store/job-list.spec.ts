@@ -17,7 +17,7 @@ async function pageAt(offset, order, adapt = (query) => query) {
     cost.transferred += page.jobs.length;
     return page;
   };
-  const { jobs, hasMore } = await listJobsFrom({ list } as never, 'mail', { order, limit: 2 }, offset);
+  const { jobs, hasMore } = await listJobsFrom({ list } as never, { order, limit: 2 }, offset);
   return { ids: jobs.map(({ id }) => id), hasMore, ...cost };
 }
 

@@ -1,7 +1,6 @@
 import { JOB_LIMITS, JOB_STATES, type JobState, type MultiStateQuery, statesOf } from '@trunkline/job-store';
 import type { DecoderSettings } from '../../core/contracts/decoding.js';
 import { TrunklineError } from '../../core/errors/error.js';
-import { adminOf } from '../../core/jobs/job-admin.js';
 import type { EngineQueue } from '../../core/port/job-store.js';
 import { filterField, listedStates, scopeOf, totalOf } from '../tracked/job-filters.js';
 import { CONCURRENT_PAYLOAD_READS, payloadOf } from '../tracked/job-payload.js';
@@ -23,8 +22,8 @@ export async function listStoredJobs(
   const after = cursor === '' ? undefined : order === 'id' ? cursor : Number(cursor);
   const query = { ...scopeOf(options), states: listedStates(options), order, limit, after, withStacks: true };
   const [page, counts] = await Promise.all([
-    listJobsFrom(stored, queue.name, query, offset),
-    options.total === true ? countStoredJobs(stored, queue.name, options) : undefined,
+    listJobsFrom(stored, query, offset),
+    options.total === true ? countStoredJobs(stored, options) : undefined,
   ]);
   // A job of an untracked sender has no id until a worker receives it.
   const unread = page.jobs.filter(({ id }) => id !== undefined);
@@ -44,14 +43,9 @@ export async function listStoredJobs(
   };
 }
 
-export async function countStoredJobs(
-  stored: EngineQueue,
-  queue: string,
-  filter: JobFilter,
-): Promise<Record<JobState, number>> {
-  const field = filterField(filter);
-  if (field === undefined) return { ...(await stored.stats()).counts };
-  return { ...(await adminOf(stored, queue, `counts by ${field}`).counts(scopeOf(filter))) };
+export async function countStoredJobs(stored: EngineQueue, filter: JobFilter): Promise<Record<JobState, number>> {
+  if (filterField(filter) === undefined) return { ...(await stored.stats()).counts };
+  return { ...(await stored.admin.counts(scopeOf(filter))) };
 }
 
 /**
@@ -60,28 +54,26 @@ export async function countStoredJobs(
  */
 export async function listJobsFrom(
   stored: EngineQueue,
-  queue: string,
   query: MultiStateQuery,
   offset = 0,
 ): ReturnType<EngineQueue['list']> {
   let { after } = query;
   for (let left = offset, limit = 1; left > 0;) {
     const step = { ...query, after, limit, skip: left - limit, withStacks: false };
-    const { jobs, hasMore, skipped = 0 } = await listPage(stored, queue, step);
+    const { jobs, hasMore, skipped = 0 } = await listPage(stored, step);
     const last = jobs.at(-1);
     if (!hasMore || last === undefined) return { jobs: [], hasMore: false };
     after = query.order === 'id' ? last.id : last.offset;
     left -= skipped + jobs.length;
     limit = skipped > 0 ? 1 : Math.min(left, JOB_LIMITS.pageSizeMax);
   }
-  return await listPage(stored, queue, { ...query, after });
+  return await listPage(stored, { ...query, after });
 }
 
-/** Every store can list one state or all. */
-function listPage(stored: EngineQueue, queue: string, query: MultiStateQuery): ReturnType<EngineQueue['list']> {
+function listPage(stored: EngineQueue, query: MultiStateQuery): ReturnType<EngineQueue['list']> {
   const { state: _state, states: _states, ...page } = query;
   const states = statesOf(query);
   if (states.length === JOB_STATES.length) return stored.list(page);
   if (states.length === 1) return stored.list({ ...page, state: states[0] });
-  return adminOf(stored, queue, 'a list of several states').list({ ...page, states });
+  return stored.admin.list({ ...page, states });
 }

@@ -1,10 +1,9 @@
-import { JOB_LIMITS } from '@trunkline/job-store';
+import { JOB_LIMITS, type PurgeableState } from '@trunkline/job-store';
 import type { DeliverySource } from '../../pipeline/consume/delivery-source.js';
 import type { BusContext } from '../../core/context.js';
 import { isTracked } from '../../core/contracts/contract.js';
 import type { ChannelSpec, OutgoingMessage } from '../../core/engine.js';
 import { TrunklineError } from '../../core/errors/error.js';
-import { adminOf, purgeStates } from '../../core/jobs/job-admin.js';
 import type { EngineQueue } from '../../core/port/job-store.js';
 import type { Backlog } from '../../core/monitoring/metrics.js';
 import type { EnqueueOptions, TrackedEnqueueOptions } from '../../core/options/send-options.js';
@@ -137,18 +136,13 @@ export class JobStoreAdapter implements JobStoreBackend {
   jobs(queue: AnyTrackedQueue): JobsOperations {
     const { stored } = this.#deps;
     return {
-      counts: (filter = {}) => countStoredJobs(stored, queue.name, filter),
+      counts: (filter = {}) => countStoredJobs(stored, filter),
       list: (options = {}) => listStoredJobs(this.#deps, queue, options),
-      purge: (options = {}) => purgeStates(stored, queue.name, purgedStates(options)),
+      purge: (options = {}) => purgeStates(stored, purgedStates(options)),
       clean: async (options) => {
         const { state, olderThanMs = 0 } = options;
-        const field = filterField(options);
-        if (field === undefined) return await stored.clean({ state, olderThanMs });
-        return await adminOf(stored, queue.name, `clean by ${field}`).clean({
-          state,
-          olderThanMs,
-          ...scopeOf(options),
-        });
+        if (filterField(options) === undefined) return await stored.clean({ state, olderThanMs });
+        return await stored.admin.clean({ state, olderThanMs, ...scopeOf(options) });
       },
     };
   }
@@ -252,4 +246,10 @@ export class JobStoreAdapter implements JobStoreBackend {
       return isAdded;
     });
   }
+}
+
+async function purgeStates(stored: EngineQueue, states: readonly PurgeableState[]): Promise<number> {
+  if (states.includes('waiting') && states.includes('retrying'))
+    return await stored.purge({ includesDelayed: states.includes('delayed') });
+  return await stored.admin.purge({ states });
 }

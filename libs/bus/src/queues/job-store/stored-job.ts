@@ -1,7 +1,6 @@
 import { AWAITED_OFFSET, FINISHED_STATES, type JobChange, type JobSighting, JOB_LIMITS } from '@trunkline/job-store';
 import { decodePayload } from '../../core/contracts/decoding.js';
 import { TrunklineError } from '../../core/errors/error.js';
-import { adminOf } from '../../core/jobs/job-admin.js';
 import {
   coversResult,
   inheritsResult,
@@ -89,7 +88,7 @@ export class StoredJobOperations implements JobOperations {
 
   remove(): Promise<boolean> {
     const { id, deps, queue } = this;
-    const apply = async (): Promise<boolean> => await adminOf(deps.stored, queue.name, 'remove').change(id, 'remove');
+    const apply = async (): Promise<boolean> => await deps.stored.admin.change(id, 'remove');
     deps.unread.delete(id);
     return deps.order.run(id, () => deps.failures.failedJobs(queue.name).change(id, 'remove', apply));
   }

@@ -31,7 +31,7 @@ export async function hasOverdue(deps: Dependencies, log: string, timeMs: number
 }
 
 async function unfinishedRanges({ engine }: Dependencies, log: string): Promise<readonly PartitionRange[]> {
-  return (await engine.capabilities.jobs?.moves?.unfinished?.(log, forwarderSubscription(log).mode.group)) ?? [];
+  return (await engine.capabilities.jobs?.moves.unfinished?.(log, forwarderSubscription(log).mode.group)) ?? [];
 }
 
 async function readDue(

@@ -52,7 +52,7 @@ export class Leftovers {
 
   /** This process has a worker for the queue on the job store. */
   watch(queue: AnyQueue, store: JobStoreBackend): void {
-    if (this.deps.engine.capabilities.jobs?.moves === undefined) return;
+    if (this.deps.engine.capabilities.jobs === undefined) return;
     this.#queues.set(queue.name, { queue, store });
     this.#wake?.abort();
     if (!this.#isRunning) void this.#run();

@@ -29,7 +29,7 @@ it('a worker reports no failure if the store takes its queue while it joins the 
   const worker = busOn(engine);
   worker.work(Mails, (mail) => void handled.push(mail));
   await worker.start();
-  await engine.capabilities.jobs!.moves!.hold('mails', 'another worker', 2_500);
+  await engine.capabilities.jobs!.moves.hold('mails', 'another worker', 2_500);
   const statuses = new Set<string>();
   for (let step = 0; step < 100; step++) {
     await clock.pass(50);

@@ -27,7 +27,7 @@ describe('sends to a queue that has not moved, while its stage cannot be read', 
     isDown = false;
     worker.work(Mails, (mail) => void handled.push(mail));
     for (const bus of buses) await bus.start();
-    const moves = engine.capabilities.jobs!.moves!;
+    const moves = engine.capabilities.jobs!.moves;
     const stageOf = moves.stageOf.bind(moves);
     moves.stageOf = (channel) =>
       isDown ? Promise.reject(new TrunklineError('ENGINE_UNAVAILABLE', 'connection refused')) : stageOf(channel);

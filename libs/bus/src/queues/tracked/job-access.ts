@@ -2,7 +2,6 @@ import type { Clock } from '@trunkline/kernel';
 import type { Channels } from '../../core/channels.js';
 import { type Contract, isTracked } from '../../core/contracts/contract.js';
 import { TrunklineError } from '../../core/errors/error.js';
-import { MissingJobAdmin } from '../../core/jobs/job-admin.js';
 import { isJobKind, labelOf } from '../../core/contracts/job-kinds.js';
 import type { Backlog } from '../../core/monitoring/metrics.js';
 import { checkJobId, notTracked } from '../../core/options/tracking-options.js';
@@ -147,7 +146,6 @@ export class JobAccess {
       try {
         return await operation(store);
       } catch (reason) {
-        if (reason instanceof MissingJobAdmin) throw reason;
         // A worker that owns partitions has moved the queue to the log-based store.
         const isMoved = reason instanceof TrunklineError && reason.code === 'UNSUPPORTED';
         if (isMoved && stores.forget(queue.name, store)) return await stores.use(queue, operation);

@@ -85,7 +85,7 @@ function describeSelections(kit: Kit): void {
   it('apply a condition or a correction to the failed job of one record, in any partition', async () => {
     const reports = queue(kit.name('reports'), text(), { tracked: true });
     const stored = await TestQueue.open(kit, reports.name, 2);
-    const admin = stored.port.admin!;
+    const admin = stored.port.admin;
     await stored.send('typo', { id: 'a' }, 1);
     const worker = await stored.join();
     const first = await worker.claimOne();

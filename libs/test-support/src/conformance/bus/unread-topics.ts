@@ -34,7 +34,7 @@ export function describeUnreadTopics(kit: Kit): void {
         bus.work(chart, (job) => gate.passed.then(() => void seen.push(job)));
       }
       await Promise.all(buses.map((bus) => bus.start()));
-      const stage = await busInternals(buses[0]!).connection.engine.capabilities.jobs!.moves!.stageOf(jobs.name);
+      const stage = await busInternals(buses[0]!).connection.engine.capabilities.jobs!.moves.stageOf(jobs.name);
       gate.open();
       expect(stage).toBe('stored');
       await atLeast(30, seen);

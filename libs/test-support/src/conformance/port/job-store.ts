@@ -373,7 +373,7 @@ function describeQueries(kit: Kit): void {
     const ids = Array.from({ length: 1_500 }, (_, index) => `job-${1_000 + index}`);
     await queue.admit(...ids.map((id, index) => ({ id, kind: index < 1_200 ? 'early' : 'late' })));
     await Promise.all(['job-1070', 'job-2400'].map((id) => queue.port.change(id, 'cancel')));
-    await queue.port.admin!.change('job-2400', 'remove');
+    await queue.port.admin.change('job-2400', 'remove');
     const page = async (query: Omit<JobQuery, 'limit'>): Promise<string> => {
       const { jobs, hasMore, skipped } = await queue.port.list({ ...query, limit: 2 });
       return [skipped, ...jobs.map(({ id }) => id), ...(hasMore ? ['…'] : [])].join(' ');

@@ -19,7 +19,7 @@ class PlainQueue {
   static async open(kit: Kit, channel = kit.name('plain')): Promise<PlainQueue> {
     const engine = await kit.engine();
     await engine.ensure([{ channel, partitions: PARTITIONS.length, isWork: true }]);
-    return new PlainQueue(engine, channel, engine.capabilities.jobs!.moves!);
+    return new PlainQueue(engine, channel, engine.capabilities.jobs!.moves);
   }
 
   get group(): string {
@@ -173,7 +173,7 @@ function describeFollowing(kit: Kit): void {
     await stored.send('a', { id: 'a' });
     expect(jobs.moves?.takesQueues).toBe(false);
     expect(await jobs.open({ channel, isWork: true })).toBeUndefined();
-    expect(await jobs.moves!.stageOf(channel)).toBe('log');
+    expect(await jobs.moves.stageOf(channel)).toBe('log');
     const queue = await jobs.open({ channel: stored.channel, isWork: true });
     expect(await queue?.lookup('a')).toMatchObject({ state: 'waiting' });
   });

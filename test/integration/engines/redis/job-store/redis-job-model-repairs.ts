@@ -16,7 +16,7 @@ interface RepairContext extends Context {
 
 export function repairOperations(context: RepairContext, retention: JobRetention): Operations {
   const { queue, worker, machine, now, chance, oneOf, anyId, lease, info } = context;
-  const admin = queue.admin!;
+  const admin = queue.admin;
   const scope = () => ({
     kind: oneOf([undefined, undefined, '', 'mail']),
     tenant: chance(0.4) ? oneOf([...TENANTS, '']) : undefined,

@@ -131,7 +131,7 @@ describeUnless(whyLeftOut('redis-server'), 'the job store on Redis', () => {
 
     const waiting = claim(worker);
     await earlier.publish([{ ...job('delayed'), notBeforeMs: Date.now() + 300 }]);
-    const delayed = await engine.capabilities.jobs!.moves!.delayed!(CHANNEL, 10);
+    const delayed = await engine.capabilities.jobs!.moves.delayed!(CHANNEL, 10);
     await engine.publish(delayed.messages);
     expect({ values: valuesOf(await waiting), stolen }).toEqual({ values: ['delayed'], stolen: [] });
   });

@@ -279,7 +279,7 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
       const tenant = hasFeatures && chance(0.7) ? oneOf([...TENANTS, '']) : undefined;
       if (hasRepairs) {
         const purge = { states: PURGEABLE_STATES.filter(() => chance(0.5)), tenant };
-        return [await queue.admin!.purge!(purge), machine.purge(purge, now())];
+        return [await queue.admin.purge(purge), machine.purge(purge, now())];
       }
       const options = { includesDelayed: chance(0.5), tenant };
       return [await queue.purge(options), machine.purge(options, now())];

@@ -15,7 +15,7 @@ describeUnless(whyLeftOut('redis-server'), 'kept payloads on Redis', () => {
     const entries = () => Number(server.cli('xlen', keyOf('log')));
     await until('a sweep', () => queue.clean({ state: 'failed', olderThanMs: 0 }).then(() => entries() < 4));
     expect(entries()).toBe(3);
-    expect(await queue.admin!.change('b', 'remove')).toBe(true);
+    expect(await queue.admin.change('b', 'remove')).toBe(true);
     expect({ entries: entries(), value: fromUtf8((await queue.record(2))!.value!) }).toEqual({
       entries: 2,
       value: 'c',

@@ -21,7 +21,7 @@ describeUnless(whyLeftOut('redis-server'), 'the memory of Redis and a move', () 
     fixture.defer(() => bus.close());
     if (works) bus.work(Renders, () => {});
     await bus.start();
-    return { bus, moves: engine.capabilities.jobs!.moves! };
+    return { bus, moves: engine.capabilities.jobs!.moves };
   }
 
   /** Leaves delayed jobs on the log-based store. */

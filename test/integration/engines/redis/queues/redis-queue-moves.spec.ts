@@ -12,7 +12,7 @@ const SPEC = { channel: CHANNEL, partitions: 3, isWork: true };
 const MODE = { kind: 'group', group: GROUP } as const;
 
 const jobsOf = (engine: RedisEngine) => engine.capabilities.jobs!;
-const movesOf = (engine: RedisEngine) => jobsOf(engine).moves!;
+const movesOf = (engine: RedisEngine) => jobsOf(engine).moves;
 const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 const job = (id: string, more = {}) => ({
   channel: CHANNEL,

@@ -7,7 +7,6 @@ import type {
   SubscriptionOptions,
   SubscriptionStatus,
 } from '../../../core/engine.js';
-import { adminOf } from '../../../core/jobs/job-admin.js';
 import type { JobWorker, EngineQueue } from '../../../core/port/job-store.js';
 import { waitAtMost } from '../../../core/waiting.js';
 import { LeaseDispatcher } from '../../../engine-kit/leases/lease-dispatcher.js';
@@ -57,7 +56,6 @@ export function subscribeToJobs(
 ): Promise<Subscription> {
   const { jobs, runtime } = deps.engine.capabilities;
   const subscribe = async (given: SubscriptionOptions, run: Deliver): Promise<Subscription> => {
-    if (selection.retention?.keepsPayloads === true) adminOf(deps.stored, deps.channel, 'keepPayloads');
     let subscription: JobSubscription | undefined;
     const tenants = selection.internal && new TenantDefaultsWriter(deps.clock, deps.stored);
     if (given.tenants !== undefined) await tenants?.start(given.tenants, selection.handled?.names ?? []);

@@ -99,7 +99,7 @@ export class DelayForwarder {
   async #sendDue(message: OutgoingMessage): Promise<void> {
     const { engine, batcher } = this.deps;
     const { dedupes, jobs } = engine.capabilities;
-    const dedupe = dedupes && jobs?.moves?.takesQueues === true ? copyDedupe(message.headers) : undefined;
+    const dedupe = dedupes && jobs?.moves.takesQueues === true ? copyDedupe(message.headers) : undefined;
     if (dedupe === undefined) return await batcher.send(message);
     await batcher.send({ ...message, dedupe }).catch(async (reason: unknown) => {
       if (TrunklineError.from(reason, 'ENGINE_UNAVAILABLE').retriable) throw reason;
