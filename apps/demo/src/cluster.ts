@@ -43,9 +43,15 @@ export class Cluster {
     });
   }
 
+  /** Stops the brokers, and kills those that are still running after `timeoutMs`. */
   async stop(timeoutMs: number): Promise<void> {
     this.#stopping = true;
-    await Promise.all([...this.#commands].map((command) => command.stop(timeoutMs)));
+    const stopCommands = (): Promise<unknown> =>
+      Promise.all([...this.#commands].map((command) => command.stop(2 * timeoutMs)));
+    // A command kills its brokers at its second SIGTERM. Killing the command itself would leave them running.
+    const killTimer = setTimeout(() => void stopCommands(), timeoutMs);
+    await stopCommands();
+    clearTimeout(killTimer);
   }
 
   #run(args: readonly string[]): Service {

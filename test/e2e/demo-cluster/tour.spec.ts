@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { freePort } from '@trunkline/test-support';
+import { isAlive } from '../processes.js';
 import { ClusterDemo } from './demo.js';
 
 describe('npm start -- --cluster', () => {
@@ -29,8 +30,14 @@ describe('npm start -- --cluster', () => {
     expect(demo.output).not.toContain('secret');
   });
 
-  it("prints the brokers' process ids, and leaves no process after Ctrl-C", async () => {
+  it("prints the brokers' process ids, and leaves no process after Ctrl-C, even if a broker hangs", async () => {
     const brokers = [1, 2, 3].map((id) => demo.pidOf(id));
-    expect(await demo.stop('SIGINT')).toEqual({ code: 0, pids: expect.arrayContaining(brokers) });
+    const hung = demo.pidOf(3);
+    process.kill(hung, 'SIGSTOP');
+    try {
+      expect(await demo.stop('SIGINT')).toEqual({ code: 0, pids: expect.arrayContaining(brokers) });
+    } finally {
+      if (isAlive(hung)) process.kill(hung, 'SIGKILL');
+    }
   });
 });
