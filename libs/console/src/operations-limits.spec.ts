@@ -1,4 +1,5 @@
-import { afterEach, beforeEach, expect, it } from '@jest/globals';
+import { getEventListeners } from 'node:events';
+import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
 import { type Bus, Reject, bytes, json, queue, topic } from '@trunkline/bus';
 import { memory } from '@trunkline/engine-memory';
 import { silentLogger } from '@trunkline/kernel';
@@ -64,6 +65,21 @@ it('pages through jobs from the newest to the oldest, also if they share a time'
   } while (cursor !== undefined);
   expect(pages).toEqual(['xy', 'za', 'bc', 'de']);
   expect(() => inspector.list({ cursor: 'nonsense' })).toThrow('cursor must be');
+});
+
+it('reads the messages of many jobs at once without a warning about leaked listeners', async () => {
+  const ids = Array.from({ length: 20 }, (_, index) => `job ${index}`);
+  for (const id of ids) await bus.enqueue(tracked('jobs'), 0, { id, delayMs: 3_600_000 });
+  const inspector = await new JobInspectors(context).of('jobs');
+  let listenersMax = 0;
+  const listen = context.signal.addEventListener.bind(context.signal);
+  jest.spyOn(context.signal, 'addEventListener').mockImplementation((...args: Parameters<typeof listen>) => {
+    listen(...args);
+    listenersMax = Math.max(listenersMax, getEventListeners(context.signal, 'abort').length);
+  });
+  const messages = await Promise.all(ids.map((id) => inspector.storedMessage(id)));
+  expect(messages.map((message) => message?.channel)).toEqual(ids.map(() => 'jobs'));
+  expect(listenersMax).toBeLessThanOrEqual(10); // Node 20 warns of more.
 });
 
 it('agrees with the workers on the jobs after a snapshot has replaced the state log', async () => {
