@@ -8,12 +8,13 @@ import * as platform from '@trunkline/platform';
 import * as protocol from '@trunkline/kafka-protocol';
 import * as records from '@trunkline/kafka-records';
 import { itUnless, kafkaMessages } from '@trunkline/test-support';
+import * as varints from '../../libs/kafka-records/src/varint.js';
 import { checkFolder } from './vectors/folder.mjs';
 
 const here = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
 const GOLDEN = here('./golden');
 const PUBLISHED = kafkaMessages('vectors');
-const libs = { protocol, kernel, records, platform };
+const libs = { protocol, kernel, records, varints, platform };
 
 /** Runs `run` on a temporary copy of one golden file with its first line changed. */
 function withChangedLine<T>(file: string, change: (line: string) => string, run: (folder: string) => T): T {
@@ -39,7 +40,13 @@ describe('protocol vectors', () => {
   itUnless(PUBLISHED.whyMissing, 'reads and writes every published vector', () => {
     const { count, differing } = checkFolder(PUBLISHED.path, libs);
     expect(differing).toEqual([]);
-    expect(count).toBeGreaterThan(6900);
+    expect(count).toBeGreaterThan(6800);
+  });
+
+  it.each(['varint', 'varlong'])('reports a %s that differs', (type) => {
+    const wrong = () => JSON.stringify({ type, value: 1, hex: '01' });
+    const { differing } = withChangedLine('primitives.jsonl', wrong, (folder) => checkFolder(folder, libs));
+    expect(differing).toEqual([{ file: 'primitives.jsonl', line: 1, why: 'read -1' }]);
   });
 
   it('rejects malformed input quickly, whatever lengths it claims', () => {

@@ -10,13 +10,14 @@ async function main() {
   const folder = process.argv[2];
   if (folder === undefined) return stop('usage: npm run wire:vectors -- DIR');
   if (!existsSync(folder) || !statSync(folder).isDirectory()) return stop(`${folder} is not a folder`);
-  const [protocol, kernel, records, platform] = await Promise.all([
+  const [protocol, kernel, records, varints, platform] = await Promise.all([
     import('@trunkline/kafka-protocol'),
     import('@trunkline/kernel'),
     import('@trunkline/kafka-records'),
+    import('../../libs/kafka-records/dist/varint.js'),
     import('@trunkline/platform'),
   ]);
-  const { count, differing, notes } = checkFolder(folder, { protocol, kernel, records, platform });
+  const { count, differing, notes } = checkFolder(folder, { protocol, kernel, records, varints, platform });
   for (const { file, line, why } of differing.slice(0, DIFFERENCES_SHOWN_MAX)) console.log(`${file}:${line} ${why}`);
   if (differing.length > DIFFERENCES_SHOWN_MAX) console.log(`and ${differing.length - DIFFERENCES_SHOWN_MAX} more`);
   for (const note of notes) console.log(note);

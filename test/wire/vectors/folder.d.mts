@@ -10,6 +10,7 @@ export interface Libs {
   readonly protocol: typeof import('@trunkline/kafka-protocol');
   readonly kernel: typeof import('@trunkline/kernel');
   readonly records: typeof import('@trunkline/kafka-records');
+  readonly varints: typeof import('../../../libs/kafka-records/src/varint.js');
   readonly platform: typeof import('@trunkline/platform');
 }
 

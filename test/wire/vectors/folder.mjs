@@ -7,6 +7,7 @@ import {
   crc32cLines,
   enums,
   groupPartitions,
+  isInexactVarlong,
   murmur2Lines,
   primitives,
   scram,
@@ -32,7 +33,7 @@ export function isStreamsRecord(name) {
 }
 
 /** The check for each file outside the message folders. */
-function checks({ protocol, kernel, records, platform }) {
+function checks({ protocol, kernel, records, varints, platform }) {
   return {
     'apis.jsonl': () => apis(protocol),
     'crc32c.jsonl': () => crc32cLines(platform),
@@ -44,7 +45,7 @@ function checks({ protocol, kernel, records, platform }) {
     'malformed.jsonl': () => malformed(protocol),
     'messages.jsonl': () => namedMessages(protocol),
     'murmur2.jsonl': () => murmur2Lines(protocol),
-    'primitives.jsonl': () => primitives(protocol),
+    'primitives.jsonl': () => primitives(protocol, varints),
     'records.jsonl': () => recordLines({ records, platform }),
     'scram.jsonl': () => scram(),
     'unknown-tags.jsonl': () => unknownTags(protocol),
@@ -89,11 +90,16 @@ function fail(result, file, line, why) {
 function checkLines(result, file, path, check) {
   let oldSets = 0;
   let roundedSets = 0;
+  let skipped = 0;
   for (const [index, line] of readFileSync(path, 'utf8').split('\n').entries()) {
     if (line.trim() === '' || isStreamsRecord(/"name":"(\w+)"/.exec(line)?.[1] ?? '')) continue;
     result.count += 1;
     try {
       const vector = parseLine(line);
+      if (file === 'primitives.jsonl' && isInexactVarlong(vector)) {
+        skipped += 1;
+        continue;
+      }
       const why = check(vector);
       if (why !== undefined) fail(result, file, index + 1, `${nameOf(vector)}${why}`);
       if (file === 'records.jsonl' && isLegacyMessageSet(vector)) oldSets += 1;
@@ -102,6 +108,8 @@ function checkLines(result, file, path, check) {
       fail(result, file, index + 1, error instanceof Error ? error.message : String(error));
     }
   }
+  result.count -= skipped;
+  if (skipped > 0) result.notes.push(`${file}: ${skipped} varlongs of 16 or more digits are skipped, and not counted`);
   if (oldSets > 0)
     result.notes.push(
       `records.jsonl: ${oldSets} legacy message sets (magic 0, 1) must be rejected, and count as equal when they are`,

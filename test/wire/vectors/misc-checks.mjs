@@ -2,15 +2,15 @@
 import { createHash, createHmac, pbkdf2Sync } from 'node:crypto';
 import { difference, fromBase64, fromHex, same, toBase64, toHex } from './json-form.mjs';
 
-export function primitives({ Reader, Writer }) {
+export function primitives({ Reader, Writer }, varints) {
   const read = {
     unsignedVarint: (reader) => reader.unsignedVarint(),
     float64: (reader) => reader.float64(),
     uuid: (reader) => reader.uuid(),
   };
-  return ({ type, value, hex, decodeOnly, left, error }) => {
-    // Signed varints occur only in record batches, which have their own codec.
-    if (type === 'varint' || type === 'varlong') return undefined;
+  return (vector) => {
+    const { type, value, hex, decodeOnly, left, error } = vector;
+    if (type === 'varint' || type === 'varlong') return signedVarint(varints, vector);
     if (!(type in read)) return `unknown type ${type}`;
     const reader = new Reader(fromHex(hex));
     if (error !== undefined) return expectMalformed(() => read[type](reader));
@@ -26,11 +26,30 @@ export function primitives({ Reader, Writer }) {
   };
 }
 
-function expectMalformed(run) {
+/** Signed varints occur only in record batches, which have their own codec. */
+function signedVarint({ VarintReader, writeVarint, writeVarlong }, { type, value, hex, decodeOnly, left, error }) {
+  const bytes = fromHex(hex);
+  const reader = new VarintReader(bytes, 0, bytes.length);
+  if (error !== undefined) return expectMalformed(() => reader[type](), 'CORRUPT_MESSAGE');
+  const seen = reader[type]();
+  if (seen !== value) return `read ${seen}`;
+  if (bytes.length - reader.at !== (left ?? 0)) return `${bytes.length - reader.at} bytes are left over`;
+  if (decodeOnly === true) return undefined;
+  const buffer = Buffer.alloc(10);
+  const written = toHex(buffer.subarray(0, (type === 'varint' ? writeVarint : writeVarlong)(buffer, 0, value)));
+  return written === hex ? undefined : `wrote ${written}`;
+}
+
+/** The codec of record batches reads a varlong as a number, so it may round one that `parseLine` made a bigint. */
+export function isInexactVarlong({ type, value }) {
+  return type === 'varlong' && typeof value === 'bigint';
+}
+
+function expectMalformed(run, code = 'MALFORMED') {
   try {
     return `was read as ${run()} instead of being rejected`;
   } catch (error) {
-    return error.code === 'MALFORMED' ? undefined : `was rejected with an unexpected error: ${error.stack}`;
+    return error.code === code ? undefined : `was rejected with an unexpected error: ${error.stack}`;
   }
 }
 
