@@ -8,8 +8,6 @@ export const CALL_LIMITS = {
   waitingMax: 20_000,
   /** The most bytes that wait for a slot in all routers of one host. */
   queuedBytesMax: 128 * 1024 * 1024,
-  /** The longest time that a request can have left until its timeout. A larger value is reduced to this. */
-  remainingMsMax: 2 ** 31 - 1,
   /** How long a disconnected responder keeps its requests and keys. A live process reconnects well within it. */
   reattachMs: 1_000,
   /**

@@ -36,7 +36,7 @@ export class StoredJobSource implements JobSource {
   }
 
   async time(): Promise<number | undefined> {
-    return await this.store.open.stored.time?.();
+    return await this.store.open.stored.time();
   }
 
   async failedIds({ kind, tenant, set }: JobScope): Promise<readonly string[]> {

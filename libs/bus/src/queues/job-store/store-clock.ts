@@ -38,7 +38,7 @@ export class StoreClock implements Clock {
 
   /** Returns undefined if the last measurement is recent enough. Never rejects. */
   sync(maxAgeMs = VALID_MS): Promise<void> | undefined {
-    if (this.syncing !== undefined || this.#isMeasuring || this.stored.time === undefined) return this.syncing;
+    if (this.syncing !== undefined || this.#isMeasuring) return this.syncing;
     const ageMs = this.local.monotonicMs() - this.#measured.monotonicMs;
     const hasStepped = Math.abs(this.local.nowMs() - this.#measured.wallMs - ageMs) > STEP_MS;
     if (ageMs < maxAgeMs && !hasStepped) return undefined;
@@ -52,7 +52,7 @@ export class StoreClock implements Clock {
     const sentMs = this.local.monotonicMs();
     this.#isMeasuring = true;
     try {
-      const serverMs = await this.stored.time?.();
+      const serverMs = await this.stored.time();
       this.#measured = { wallMs: this.local.nowMs(), monotonicMs: this.local.monotonicMs() };
       if (serverMs === undefined) return;
       // The server has read its clock at some point during the request, which bounds the offset.
