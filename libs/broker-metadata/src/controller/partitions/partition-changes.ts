@@ -193,6 +193,8 @@ function leadershipChange(partition: PartitionImage, { replicas }: Target, leade
 /**
  * Returns the latest leader, followed by the replicas that only a crash has removed from the ISR or the ELR since the
  * last possible commit. Their logs decide between diverged ones. A leader is not listed unless another replica is.
+ * The logs alone cannot show which diverged tail was committed, because a leader commits the records of earlier epochs
+ * without writing one of its own.
  */
 function lastKnownElrOf(
   partition: PartitionImage,

@@ -11,8 +11,9 @@ const NEAR_BATCH_LIMIT_BYTES = 2_048;
 const MAX_OWN_HEADER_BYTES = 16_384;
 
 /**
- * Whether up to two optional headers of `addedBytes` cannot take a complete message over a limit. The check assumes
- * that a receiver counts them. `hasOwnHeadersOnly` usually saves measuring the others.
+ * Whether up to two optional headers of `addedBytes` cannot take a complete message over a limit. Receivers do not
+ * count them, but an outbox's relay does when it checks a stored message. `hasOwnHeadersOnly` usually saves measuring
+ * the others.
  */
 export function hasHeaderSpace(
   { key, value, headers }: OutgoingMessage,

@@ -62,7 +62,7 @@ export class FlowIds {
 
   /**
    * Adds the ids to a complete message, whose headers must be a `Map`. They are left out if they could take it over a
-   * limit at a receiver that counts them. `hasOwnHeadersOnly` usually saves measuring them.
+   * limit. `hasOwnHeadersOnly` usually saves measuring them.
    */
   addTo(message: OutgoingMessage, cause: Identified | undefined, hasOwnHeadersOnly = false): void {
     if (cause === undefined) return;
