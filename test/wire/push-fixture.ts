@@ -4,7 +4,6 @@ import { type Clock, concatBytes } from '@trunkline/kernel';
 import { NodeNetwork, nodeClock } from '@trunkline/platform';
 import {
   type AnyApi,
-  DEFERRABLE_BIT,
   type Decoded,
   type Encodable,
   Fetch,
@@ -54,13 +53,6 @@ export class PushClient {
     const id = this.#nextId++;
     this.write(id, api, version, body);
     return decodeResponse(api, version, await until(`${api.name} has a response`, () => this.framesOf(id)[0])).body;
-  }
-
-  /** Sends a request with the mark of an earlier client, and returns its correlation id. */
-  sendDeferrable<A extends AnyApi>(api: A, version: number, body: Encodable<A['request']>): number {
-    const id = this.#nextId++ | DEFERRABLE_BIT;
-    this.write(id, api, version, body);
-    return id;
   }
 
   async open(windowBytes = 1_048_576): Promise<this> {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import * as apis from '@trunkline/kafka-protocol';
 import { until } from '@trunkline/test-support';
-import { batchOf, createTopic, deleteTopic, fetchRequest, produce, produceRequest } from './data-fixture.js';
+import { batchOf, createTopic, deleteTopic, fetchRequest, produce } from './data-fixture.js';
 import { errorsIn } from './authorization/fixture.js';
 import { type PushClient, pushBrokers } from './push-fixture.js';
 
@@ -120,27 +120,12 @@ describe('a subscription', () => {
 });
 
 describe('push mode', () => {
-  it('acknowledges immediately although an earlier client allows a delay', async () => {
-    const { client, test, clock } = await subscribed();
-    const other = await createTopic(test, 'other');
-    clock.hold();
-    const id = client.sendDeferrable(apis.Produce, 9, produceRequest(other, batchOf(['request'])));
-    const frame = await until('the acknowledgement has arrived', () => client.framesOf(id)[0]);
-    expect(errorsIn(apis.decodeResponse(apis.Produce, 9, frame).body)).toEqual([]);
-  });
-
-  it('ends at version 1, so that earlier clients read only replicated records', async () => {
-    const { apiKeys } = await roundTrip((await start()).connect());
-    expect(apiKeys.find(({ apiKey }) => apiKey === apis.OpenPush.key)).toMatchObject({ maxVersion: 1 });
-  });
-
   it('does not change what correlation ids mean on other connections', async () => {
     const { connect, test, clock } = await start();
     const topic = await createTopic(test, 'plain');
     clock.hold();
     const client = connect();
-    const id = client.sendDeferrable(apis.Produce, 9, produceRequest(topic, batchOf(['a'])));
-    await until('the acknowledgement has arrived', () => client.framesOf(id).length === 1);
+    await produce(client, topic, batchOf(['a']));
     client.write(-1, apis.Fetch, 12, fetchRequest([topic], { maxWaitMs: 60_000 }));
     await produce(client, topic, batchOf(['b']));
     await roundTrip(client);

@@ -75,7 +75,7 @@ class FuzzedSession {
     if (roll < 25) this.#send(apis.Fetch, 12, this.#validFetch(), this.#nextId());
     else if (roll < 35) this.#sendGenerated(round.pick(SUBSCRIBABLE), this.#nextId());
     else if (roll < 37) this.#sendGenerated(round.pick(CLIENT_HANDLERS), this.#nextId());
-    else if (roll < 65) this.#sendGenerated(PRODUCE, round.chance(80) ? apis.DEFERRABLE_BIT | 1 : 1);
+    else if (roll < 65) this.#sendGenerated(PRODUCE, 1);
     else {
       const subscriptionId = round.pick([...this.#subscriptions.keys(), this.#lastId, 1]);
       const control = { subscriptionId, creditBytes: round.pick(CREDITS_BYTES), stop: round.chance(30) };

@@ -10,7 +10,6 @@ import {
   ApiVersions,
   OffsetCommit,
   type OffsetCommitRequest,
-  OpenPush,
   errorName,
 } from '@trunkline/kafka-protocol';
 import { until } from '@trunkline/test-support';
@@ -25,20 +24,16 @@ const ORDERS = { topic: 'orders', partition: 0 };
 
 interface Options {
   readonly config?: Record<string, string>;
-  /** Serves OpenPush version 0 only, and closes the connection on a subscription to OffsetCommit. */
-  readonly isOlder?: boolean;
 }
 
 /** A broker that records each commit as `<offset> push` or `<offset> plain`. Commits wait for `gate.opened`. */
-async function startBroker({ config, isOlder = false }: Options = {}) {
+async function startBroker({ config }: Options = {}) {
   const commits: string[] = [];
   const gate = { opened: Promise.resolve(), finished: 0 };
   const handlers = HANDLERS.filter(({ api }) => api !== ApiVersions).map((handler): AnyHandler => {
-    if (isOlder && handler.api === OpenPush) return { ...handler, advertised: [0, 0] };
     if (handler.api !== OffsetCommit) return handler;
-    const { subscribable: _, ...older } = handler;
     return {
-      ...(isOlder ? older : handler),
+      ...handler,
       async handle(request, components, context) {
         const { committedOffset } = (request as OffsetCommitRequest).topics[0]!.partitions[0]!;
         commits.push(`${committedOffset} ${context.subscription ? 'push' : 'plain'}`);
@@ -183,11 +178,8 @@ describe('a commit through sendInBackground', () => {
     expect({ commits, throttles: seen.throttles }).toEqual({ commits: [], throttles: 1 });
   });
 
-  it.each([
-    ['whose push path has no commits', { isOlder: true }],
-    ['with push disabled', { config: { 'trunkline.push.enable': 'false' } }],
-  ])('is not sent to a broker %s', async (_name, options) => {
-    const { commit, commits, seen, stopTimers } = await startMember(options);
+  it('is not sent to a broker with push disabled', async () => {
+    const { commit, commits, seen, stopTimers } = await startMember({ config: { 'trunkline.push.enable': 'false' } });
     stopTimers();
     expect(await commit(1).outcome).toBe('not sent');
     expect({ commits, disconnects: seen.disconnects }).toEqual({ commits: [], disconnects: 0 });

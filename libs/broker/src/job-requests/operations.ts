@@ -7,7 +7,6 @@ import {
   JOB_OUTPUT_ADMISSIONS,
 } from '@trunkline/kafka-protocol';
 import type { JobOperations } from '../jobs/job-partition.js';
-import { blockingLeases } from './blocking-leases.js';
 import { claimJobs } from './claim.js';
 import { disownDrained } from './disown-drained.js';
 import { countsOf, scopeOf, settlementOf } from './encoding.js';
@@ -110,7 +109,8 @@ function leaseOperationOf(call: JobCall, queue: QueueEndpoint): Operation | unde
       return {};
     };
   }
-  if (renew !== null) return (jobs, now) => ({ ...jobs.renew(renew, now), blocking: blockingLeases(jobs, renew) });
+  if (renew !== null)
+    return (jobs, now) => ({ ...jobs.renew(renew, now), blocking: renew.filter((token) => jobs.hasSuccessor(token)) });
   if (progress !== null) {
     return (jobs) => {
       call.charge('producer_byte_rate', progress.json.length);

@@ -20,8 +20,6 @@ import { authenticate } from './sasl/authenticate.js';
 import { type BrokerVersions, HANDSHAKE_ONLY, afterApiVersions } from './versions.js';
 
 const API_VERSIONS_TRIES = 3;
-/** The first OpenPush version with background requests. A broker without it would close the connection on one. */
-const BACKGROUND_SINCE = 1;
 /** How long a graceful close may take to flush written bytes. */
 const LAST_BYTES_TIMEOUT_MS = 1_000;
 /** Re-authentication starts after 85% to 95% of the session lifetime (KIP-368). */
@@ -339,13 +337,12 @@ export class BrokerConnection {
 
   /** If the broker declines, the connection stays plain. */
   async #openPush(deadlineMs: number): Promise<void> {
-    const version = this.versions.pick(OpenPush, 0, OpenPush.versions[1]);
+    const version = this.versions.pick(OpenPush, 1, OpenPush.versions[1]);
     if (version === undefined) return;
     const windowBytes = this.config.pushWindowBytes ?? CLIENT_DEFAULTS.pushWindowBytes;
     const { body } = await this.#sendHandshake(OpenPush, version, { windowBytes, acceptsIdleFrames: true }, deadlineMs);
     if (body.errorCode !== 0) return;
-    const hasBackground = version >= BACKGROUND_SINCE;
-    this.#connection.enterPushMode({ windowBytes, subscriptionsMax: body.maxSubscriptions, hasBackground });
+    this.#connection.enterPushMode({ windowBytes, subscriptionsMax: body.maxSubscriptions });
   }
 
   async #authenticate(deadlineMs: number): Promise<void> {

@@ -2,7 +2,6 @@ import { isCallBatch } from '@trunkline/call-router';
 import { ApiError, byteLength, Deque } from '@trunkline/kernel';
 import {
   type AnyApi,
-  DEFERRABLE_BIT,
   type Encodable,
   FrameAssembler,
   IDLE_FRAME_ID,
@@ -153,7 +152,7 @@ export class Connection {
     } catch (reason) {
       return this.#encodingError(request, version, reason);
     }
-    this.#nextCorrelationId = (this.#nextCorrelationId + 1) % DEFERRABLE_BIT;
+    this.#nextCorrelationId = (this.#nextCorrelationId + 1) % 2 ** 31;
     request.version = version;
     request.correlationId = correlationId;
     request.sentMs = nowMs;

@@ -35,7 +35,7 @@ function subscribed() {
   };
   const identity = { nodeId: 1, about: 'broker 1', clientId: 'test' };
   const connection = new Connection(identity, LIMITS, { write, end() {}, capacityAvailable() {} }, {});
-  connection.enterPushMode({ windowBytes: WINDOW_BYTES, subscriptionsMax: 10, hasBackground: true });
+  connection.enterPushMode({ windowBytes: WINDOW_BYTES, subscriptionsMax: 10 });
   const subscribe = (nowMs: number, isBackground: boolean) => {
     const listener = { response() {}, ended() {} };
     const body = { groupId: 'g', topics: [] };

@@ -13,8 +13,6 @@ export interface PushTerms {
   /** The credit with which each subscription starts. */
   readonly windowBytes: number;
   readonly subscriptionsMax: number;
-  /** Whether the broker accepts background requests. */
-  readonly hasBackground: boolean;
 }
 
 export type ControlMessage = Encodable<(typeof PushControl)['request']>;
@@ -26,16 +24,14 @@ export class PushSubscriptions {
   #lastId = 0;
   /** While a quota delays the connection, no subscription is overdue. */
   #throttledUntilMs = -Infinity;
-  #backgroundFromMs: number;
+  #backgroundFromMs = -Infinity;
   /** The messages that wait for a re-authentication to finish. Undefined if there is none in progress. */
   #held: ControlMessage[] | undefined;
 
   constructor(
     private readonly terms: PushTerms,
     private readonly send: (message: ControlMessage, mayDefer: boolean) => void,
-  ) {
-    this.#backgroundFromMs = terms.hasBackground ? -Infinity : Infinity;
-  }
+  ) {}
 
   get size(): number {
     return this.#byId.size;
@@ -45,7 +41,7 @@ export class PushSubscriptions {
     return this.#byId.size < this.terms.subscriptionsMax;
   }
 
-  /** Whether the broker supports background requests, and would start one without delay. */
+  /** Whether the broker would start a background request without delay. */
   acceptsBackground(nowMs: number): boolean {
     return nowMs >= this.#backgroundFromMs && this.#held === undefined && this.hasCapacity;
   }

@@ -18,12 +18,10 @@ const response = struct({
  * OpenPush (30020): switches the connection to push mode. From then on, a request with a negative correlation id starts
  * a subscription.
  *
- * Version 1 has the same fields. A broker that offers it also accepts subscriptions to OffsetCommit, which run once.
+ * Both versions have the same fields. The client needs version 1, which promises that the broker accepts subscriptions
+ * to OffsetCommit. Those run once.
  */
 export const OpenPush = api({ key: 30020, name: 'OpenPush', versions: [0, 1], flexibleFrom: 0, request, response });
-
-/** This bit of a correlation id is reserved, so a client's ids stay below it. */
-export const DEFERRABLE_BIT = 0x4000_0000;
 
 /** The size of the frame that ends a subscription. It holds only the subscription's id. */
 export const SUBSCRIPTION_END_BYTES = 4;
