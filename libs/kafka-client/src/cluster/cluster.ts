@@ -106,7 +106,7 @@ export interface ClusterPush {
   /** False if the broker is known to lack push mode, or has no capacity for another subscription. */
   isAvailable(nodeId: number): boolean;
   /**
-   * Starts a subscription on {@link PUSH_CONNECTION}. `timeoutMs` limits the wait for each response. If push mode turns
+   * Starts a subscription on `PUSH_CONNECTION`. `timeoutMs` limits the wait for each response. If push mode turns
    * out to be unavailable, the subscription ends without a response or an error.
    */
   subscribe<A extends AnyApi>(
@@ -122,7 +122,7 @@ export interface ClusterPush {
    * The request and a successful response each wait briefly for another frame on the connection; `stop` ends that wait.
    * If the subscription ends without a response or an error, the request has not run.
    *
-   * @returns Undefined, without sending, unless {@link PUSH_CONNECTION} to this broker is open, supports such requests
+   * @returns Undefined, without sending, unless `PUSH_CONNECTION` to this broker is open, supports such requests
    *   and has not been throttled recently.
    */
   sendInBackground<A extends AnyApi>(
