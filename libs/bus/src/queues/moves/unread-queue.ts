@@ -2,6 +2,7 @@ import { channelFor, sleep, workersGroup } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import { isTracked } from '../../core/contracts/contract.js';
 import { TrunklineError } from '../../core/errors/error.js';
+import { hasHadSubscriber } from '../../core/topic-of-group.js';
 import type { AnyQueue } from '../queue-backend.js';
 import { type AttemptDependencies, HOLD_MS, SENDERS_SETTLE_MS } from './move-attempts.js';
 
@@ -18,7 +19,9 @@ export async function takeIfUnread(deps: Dependencies, queue: AnyQueue): Promise
   const { clock, engine, moves, uniqueId } = deps;
   const [channel, holder] = [queue.name, uniqueId()];
   try {
-    if (!(await isUnread(deps, queue)) || !(await moves.hold(channel, holder, HOLD_MS))) return false;
+    // The records of a subscribed topic are events. Only a log-based worker warns that it runs those as jobs.
+    if (!(await isUnread(deps, queue)) || (await hasHadSubscriber(engine, channel))) return false;
+    if (!(await moves.hold(channel, holder, HOLD_MS))) return false;
     try {
       if (engine.capabilities.multiProcess) await sleep(clock, SENDERS_SETTLE_MS);
       if (!(await isUnread(deps, queue)) || !(await moves.take(channel, holder))) return false;
