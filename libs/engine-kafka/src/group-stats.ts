@@ -10,6 +10,7 @@ import {
 import { asTrunklineError } from './errors.js';
 import { countUnfinished, positionOf, survivingProgress } from './group-progress.js';
 import { findShareGroup } from './leases/group-type.js';
+import { READY_TIMEOUT_MS } from './readiness.js';
 
 const TIMEOUT_MS = 5_000;
 const OPTIONS = { timeoutMs: TIMEOUT_MS };
@@ -38,7 +39,9 @@ export async function countMembers(cluster: Cluster, admin: Admin, group: string
 export async function hasPosition(cluster: Cluster, admin: Admin, topic: string, groupId: string): Promise<boolean> {
   const partitions = ((await cluster.topic(topic))?.partitions ?? []).map(({ partition }) => ({ topic, partition }));
   if (partitions.length === 0) return false;
-  const committed = (await admin.groups.listOffsets([{ groupId, partitions }], OPTIONS)).value(groupId);
+  // A handler's start asks this, so it waits for a loading coordinator as long as its subscription would.
+  const options = { timeoutMs: READY_TIMEOUT_MS };
+  const committed = (await admin.groups.listOffsets([{ groupId, partitions }], options)).value(groupId);
   return partitions.some((partition) => committed.get(partition)?.value !== undefined);
 }
 
