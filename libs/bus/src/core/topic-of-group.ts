@@ -1,4 +1,4 @@
-import { baseOf, hasRole, workersGroup } from '@trunkline/kernel';
+import { baseOf, hasRole, queueOfWorkers } from '@trunkline/kernel';
 import type { BusEngine } from './engine.js';
 import { engineOf } from './engine-roles.js';
 
@@ -10,9 +10,18 @@ export function topicOfGroup(group: string, topics: { has(name: string): boolean
   return undefined;
 }
 
-/** Whether the channel has had a subscriber, which shows in that subscriber's dead-letter channel. */
-export async function hasHadSubscriber(engine: BusEngine, channel: string): Promise<boolean> {
-  const names = new Set((await engineOf(engine, channel).capabilities.listChannels()).map((each) => each.channel));
+/**
+ * Returns a group that has subscribed to `topic`, given the names of all channels. A subscriber is recognized by its
+ * dead-letter channel. Unlike committed offsets, that exists for a broadcast subscriber too, and does not expire while
+ * a subscriber is stopped.
+ */
+export function findSubscriber(topic: string, names: ReadonlySet<string>): string | undefined {
   const groups = [...names].filter((name) => hasRole(name, 'dead')).map((name) => baseOf(name, 'dead'));
-  return groups.some((group) => !group.endsWith(workersGroup('')) && topicOfGroup(group, names) === channel);
+  return groups.find((group) => queueOfWorkers(group) === undefined && topicOfGroup(group, names) === topic);
+}
+
+/** Whether {@link findSubscriber} finds one among the engine's channels. */
+export async function hasHadSubscriber(engine: BusEngine, channel: string): Promise<boolean> {
+  const listed = await engineOf(engine, channel).capabilities.listChannels();
+  return findSubscriber(channel, new Set(listed.map((each) => each.channel))) !== undefined;
 }

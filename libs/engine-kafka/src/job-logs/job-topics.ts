@@ -1,6 +1,6 @@
-import { TrunklineError, topicOfGroup } from '@trunkline/bus/engine';
+import { TrunklineError, findSubscriber } from '@trunkline/bus/engine';
 import type { Admin } from '@trunkline/kafka-client';
-import { type Logger, baseOf, channelFor, hasRole, queueOfWorkers } from '@trunkline/kernel';
+import { type Logger, channelFor } from '@trunkline/kernel';
 
 const UNLIMITED = { 'retention.ms': '-1', 'retention.bytes': '-1' } as const;
 
@@ -20,21 +20,15 @@ export class JobTopics {
     return this.#withSubscribers.has(topic);
   }
 
-  /**
-   * Returns those of `topics` that exist and that no subscriber reads. A subscriber is recognized by its dead-letter
-   * topic. Unlike committed offsets, that exists for a broadcast subscriber too, and does not expire while a subscriber
-   * is stopped.
-   */
+  /** Returns those of `topics` that exist and that no subscriber reads. */
   async withoutSubscribers(topics: readonly string[]): Promise<string[]> {
     this.#listing ??= this.admin.topics
       .list()
       .then((listed) => new Set(listed.map(({ name }) => name)))
       .finally(() => (this.#listing = undefined));
     const names = await this.#listing;
-    const groups = [...names].flatMap((name) => (hasRole(name, 'dead') ? baseOf(name, 'dead') : []));
-    const subscribers = groups.filter((group) => queueOfWorkers(group) === undefined);
     for (const topic of topics) {
-      const subscriber = subscribers.find((group) => topicOfGroup(group, names) === topic);
+      const subscriber = findSubscriber(topic, names);
       if (subscriber === undefined) this.#withSubscribers.delete(topic);
       else if (!this.hasSubscriber(topic)) this.#warnOfSubscriber(topic, subscriber);
     }
