@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from '@jest/globals';
 import * as protocol from '@trunkline/kafka-protocol';
 import { itUnless, kafkaMessages } from '@trunkline/test-support';
-import { isStreamsRecord } from './vectors/folder.mjs';
+import { isUnusedTable } from './vectors/folder.mjs';
 
 // Compares each of our message tables with the published field tables. Separate code lays out each side per version, so
 // a different range, default or tag shows up in every version that it affects.
@@ -166,9 +166,10 @@ function normalise(layout: FieldLayout): FieldLayout {
 function tables(): readonly PublishedTable[] {
   return FOLDERS.flatMap((folder) =>
     readdirSync(join(PUBLISHED.path, folder))
-      .filter((file) => file.endsWith('.json') && !isStreamsRecord(file))
+      .filter((file) => file.endsWith('.json'))
       .map((file) => readFileSync(join(PUBLISHED.path, folder, file), 'utf8'))
-      .map((text) => JSON.parse(text.replaceAll(/^\s*\/\/.*/gm, '')) as PublishedTable),
+      .map((text) => JSON.parse(text.replaceAll(/^\s*\/\/.*/gm, '')) as PublishedTable)
+      .filter(({ name }) => !isUnusedTable(name)),
   );
 }
 

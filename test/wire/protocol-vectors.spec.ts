@@ -9,7 +9,7 @@ import * as protocol from '@trunkline/kafka-protocol';
 import * as records from '@trunkline/kafka-records';
 import { itUnless, kafkaMessages } from '@trunkline/test-support';
 import * as varints from '../../libs/kafka-records/src/varint.js';
-import { checkFolder } from './vectors/folder.mjs';
+import { checkFolder, isUnusedTable } from './vectors/folder.mjs';
 
 const here = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
 const GOLDEN = here('./golden');
@@ -34,13 +34,13 @@ describe('protocol vectors', () => {
   it('reads and writes the golden bytes of every message', () => {
     const { count, differing } = checkFolder(GOLDEN, libs);
     expect(differing).toEqual([]);
-    expect(count).toBeGreaterThan(900);
+    expect(count).toBeGreaterThan(850);
   });
 
   itUnless(PUBLISHED.whyMissing, 'reads and writes every published vector', () => {
     const { count, differing } = checkFolder(PUBLISHED.path, libs);
     expect(differing).toEqual([]);
-    expect(count).toBeGreaterThan(6800);
+    expect(count).toBeGreaterThan(6650);
   });
 
   it.each(['varint', 'varlong'])('reports a %s that differs', (type) => {
@@ -52,7 +52,9 @@ describe('protocol vectors', () => {
   it('rejects malformed input quickly, whatever lengths it claims', () => {
     const folder = PUBLISHED.whyMissing === undefined ? PUBLISHED.path : GOLDEN;
     const lines = readFileSync(join(folder, 'malformed.jsonl'), 'utf8').trim().split('\n');
-    const bodies = lines.map((line) => JSON.parse(line) as { name: string; version: number; hex: string });
+    const bodies = lines
+      .map((line) => JSON.parse(line) as { name: string; version: number; hex: string })
+      .filter(({ name }) => !isUnusedTable(name));
     const messages = new Map(
       protocol.APIS.flatMap(({ request, response }) => [request, response]).map((m) => [m.name, m]),
     );

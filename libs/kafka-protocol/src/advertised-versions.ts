@@ -5,7 +5,7 @@ type Range = readonly [first: number, last: number];
  *
  * They differ from the schemas in two places. Produce is advertised from v0 although v0 to v2 are rejected, because
  * librdkafka before 2.11 otherwise disables compression. InitProducerId stops at v5 although v6 exists. APIs that
- * depend on a feature (share groups, streams groups, telemetry) are listed; the broker decides whether to advertise
+ * depend on a feature (share groups, streams groups) are listed; the broker decides whether to advertise
  * them.
  */
 export const ADVERTISED_VERSIONS = {
@@ -66,8 +66,6 @@ export const ADVERTISED_VERSIONS = {
   ListTransactions: [0, 2],
   ConsumerGroupHeartbeat: [0, 1],
   ConsumerGroupDescribe: [0, 1],
-  GetTelemetrySubscriptions: [0, 0],
-  PushTelemetry: [0, 0],
   ListConfigResources: [0, 1],
   DescribeTopicPartitions: [0, 0],
   ShareGroupHeartbeat: [1, 1],
@@ -81,7 +79,6 @@ export const ADVERTISED_VERSIONS = {
   WriteShareGroupState: [0, 1],
   DeleteShareGroupState: [0, 0],
   ReadShareGroupStateSummary: [0, 1],
-  StreamsGroupHeartbeat: [0, 0],
   StreamsGroupDescribe: [0, 0],
   DescribeShareGroupOffsets: [0, 1],
   AlterShareGroupOffsets: [0, 0],

@@ -67,8 +67,6 @@ import { AllocateProducerIds } from './messages/67-allocate-producer-ids.js';
 import { ConsumerGroupHeartbeat } from './messages/68-consumer-group-heartbeat.js';
 import { ConsumerGroupDescribe } from './messages/69-consumer-group-describe.js';
 import { ControllerRegistration } from './messages/70-controller-registration.js';
-import { GetTelemetrySubscriptions } from './messages/71-get-telemetry-subscriptions.js';
-import { PushTelemetry } from './messages/72-push-telemetry.js';
 import { AssignReplicasToDirs } from './messages/73-assign-replicas-to-dirs.js';
 import { ListConfigResources } from './messages/74-list-config-resources.js';
 import { DescribeTopicPartitions } from './messages/75-describe-topic-partitions.js';
@@ -84,13 +82,12 @@ import { ReadShareGroupState } from './messages/84-read-share-group-state.js';
 import { WriteShareGroupState } from './messages/85-write-share-group-state.js';
 import { DeleteShareGroupState } from './messages/86-delete-share-group-state.js';
 import { ReadShareGroupStateSummary } from './messages/87-read-share-group-state-summary.js';
-import { StreamsGroupHeartbeat } from './messages/88-streams-group-heartbeat.js';
 import { StreamsGroupDescribe } from './messages/89-streams-group-describe.js';
 import { DescribeShareGroupOffsets } from './messages/90-describe-share-group-offsets.js';
 import { AlterShareGroupOffsets } from './messages/91-alter-share-group-offsets.js';
 import { DeleteShareGroupOffsets } from './messages/92-delete-share-group-offsets.js';
 
-/** Every API of Kafka 4.3, ordered by key. Keys 4 to 7 were removed from Kafka. */
+/** The APIs of Kafka 4.3 that the broker or the client uses, ordered by key. */
 export const APIS: readonly AnyApi[] = [
   Produce,
   Fetch,
@@ -159,8 +156,6 @@ export const APIS: readonly AnyApi[] = [
   ConsumerGroupHeartbeat,
   ConsumerGroupDescribe,
   ControllerRegistration,
-  GetTelemetrySubscriptions,
-  PushTelemetry,
   AssignReplicasToDirs,
   ListConfigResources,
   DescribeTopicPartitions,
@@ -176,7 +171,6 @@ export const APIS: readonly AnyApi[] = [
   WriteShareGroupState,
   DeleteShareGroupState,
   ReadShareGroupStateSummary,
-  StreamsGroupHeartbeat,
   StreamsGroupDescribe,
   DescribeShareGroupOffsets,
   AlterShareGroupOffsets,

@@ -16,4 +16,4 @@ export interface Libs {
 
 export function checkFolder(folder: string, libs: Libs): FolderResult;
 
-export function isStreamsRecord(name: string): boolean;
+export function isUnusedTable(name: string): boolean;

@@ -27,9 +27,18 @@ import { isLegacyMessageSet, isRounded, recordLines } from './record-checks.mjs'
 
 const MESSAGE_FOLDERS = ['messages', 'metadata-records', 'coordinator-records'];
 
-/** Whether a table, or its file, is a stored record of streams groups. The broker has no such groups, so we lack those. */
-export function isStreamsRecord(name) {
-  return /^StreamsGroup\w+(Key|Value)\b/.test(name);
+/** Kafka's tables that have no schema here, because neither the broker nor the client reads or writes them. */
+const UNUSED_TABLES = [
+  /^StreamsGroup\w+(Key|Value)\b/,
+  /^(StreamsGroupHeartbeat|GetTelemetrySubscriptions|PushTelemetry)/,
+  /^(ConsumerGroupPartitionMetadata(Key|Value)|LegacyOffsetCommitValue)\b/,
+  /^((Fence|Unfence)Broker|(Begin|End|Abort)Transaction|ZkMigrationState|(Remove)?DelegationToken)Record\b/,
+  /^(ControlRecordTypeSchema|EndTxnMarker)\b/, // `kafka-records` has its own codec for transaction markers.
+];
+
+/** Whether the name of a table, an API or a file is one of {@link UNUSED_TABLES}. */
+export function isUnusedTable(name) {
+  return UNUSED_TABLES.some((pattern) => pattern.test(name));
 }
 
 /** The check for each file outside the message folders. */
@@ -62,7 +71,7 @@ export function checkFolder(folder, libs) {
   for (const name of MESSAGE_FOLDERS) {
     if (!existsSync(join(folder, name))) continue;
     for (const file of readdirSync(join(folder, name)).sort()) {
-      if (isStreamsRecord(file)) continue;
+      if (isUnusedTable(file)) continue;
       checkLines(
         result,
         join(name, file),
@@ -92,7 +101,7 @@ function checkLines(result, file, path, check) {
   let roundedSets = 0;
   let skipped = 0;
   for (const [index, line] of readFileSync(path, 'utf8').split('\n').entries()) {
-    if (line.trim() === '' || isStreamsRecord(/"name":"(\w+)"/.exec(line)?.[1] ?? '')) continue;
+    if (line.trim() === '' || isUnusedTable(/"name":"(\w+)"/.exec(line)?.[1] ?? '')) continue;
     result.count += 1;
     try {
       const vector = parseLine(line);

@@ -2,26 +2,6 @@
 import { message } from '../api.js';
 import { array, int16, int32, int64, since, string, struct, uint16, uuid } from '../schema.js';
 
-/** A control record's key after its int16 version: 0 is abort, 1 is commit, and higher types belong to the quorum. */
-export const ControlRecordTypeSchema = message({
-  name: 'ControlRecordTypeSchema',
-  versions: [0, 0],
-  flexibleFrom: Infinity,
-  type: struct({
-    type: int16,
-  }),
-});
-
-/** The value of a commit or abort marker. */
-export const EndTxnMarker = message({
-  name: 'EndTxnMarker',
-  versions: [0, 0],
-  flexibleFrom: Infinity,
-  type: struct({
-    coordinatorEpoch: int32,
-  }),
-});
-
 const voter = struct({
   voterId: int32,
   voterDirectoryId: since(1, uuid),

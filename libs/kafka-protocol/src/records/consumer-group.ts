@@ -117,40 +117,6 @@ export const ConsumerGroupMetadataValue = recordMessage({
   }),
 });
 
-/** The key of a group's partition metadata, which only older brokers write. */
-export const ConsumerGroupPartitionMetadataKey = recordMessage({
-  key: 4,
-  name: 'ConsumerGroupPartitionMetadataKey',
-  versions: [0, 0],
-  flexibleFrom: Infinity,
-  type: struct({
-    groupId: string,
-  }),
-});
-
-/** Topics with their number of partitions. */
-export const ConsumerGroupPartitionMetadataValue = recordMessage({
-  key: 4,
-  name: 'ConsumerGroupPartitionMetadataValue',
-  versions: [0, 0],
-  flexibleFrom: 0,
-  type: struct({
-    topics: array(
-      struct({
-        topicId: uuid,
-        topicName: string,
-        numPartitions: int32,
-        partitionMetadata: array(
-          struct({
-            partition: int32,
-            racks: array(string),
-          }),
-        ),
-      }),
-    ),
-  }),
-});
-
 /** The key of a subscribed regular expression. */
 export const ConsumerGroupRegularExpressionKey = recordMessage({
   key: 16,

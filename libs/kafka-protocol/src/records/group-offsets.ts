@@ -67,19 +67,6 @@ export const LegacyOffsetCommitKey = recordMessage({
   }),
 });
 
-/** The legacy form of OffsetCommitValue. */
-export const LegacyOffsetCommitValue = recordMessage({
-  key: 0,
-  name: 'LegacyOffsetCommitValue',
-  versions: [0, 0],
-  flexibleFrom: Infinity,
-  type: struct({
-    offset: int64,
-    metadata: string,
-    commitTimestamp: int64,
-  }),
-});
-
 /** The key of a group's committed offset for a partition. */
 export const OffsetCommitKey = recordMessage({
   key: 1,

@@ -84,30 +84,6 @@ export const BrokerRegistrationChangeRecord = recordMessage({
 });
 export type BrokerRegistrationChangeRecord = Decoded<typeof BrokerRegistrationChangeRecord>;
 
-/** Fences a broker. Newer controllers write a registration change instead. */
-export const FenceBrokerRecord = recordMessage({
-  key: 7,
-  name: 'FenceBrokerRecord',
-  versions: [0, 0],
-  flexibleFrom: 0,
-  type: struct({
-    id: int32,
-    epoch: int64,
-  }),
-});
-
-/** Unfences a broker. Newer controllers write a registration change instead. */
-export const UnfenceBrokerRecord = recordMessage({
-  key: 8,
-  name: 'UnfenceBrokerRecord',
-  versions: [0, 0],
-  flexibleFrom: 0,
-  type: struct({
-    id: int32,
-    epoch: int64,
-  }),
-});
-
 /** Registers a controller. */
 export const RegisterControllerRecord = recordMessage({
   key: 27,

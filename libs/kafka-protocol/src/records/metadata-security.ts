@@ -1,7 +1,7 @@
 // Records of the metadata log: ACLs, SCRAM credentials, delegation tokens.
 // On disk: unsigned varints 1, key, version, then the body.
 import { recordMessage } from '../api.js';
-import { array, bytes, int32, int64, int8, string, struct, uuid } from '../schema.js';
+import { bytes, int32, int8, string, struct, uuid } from '../schema.js';
 
 /** An ACL. */
 export const AccessControlEntryRecord = recordMessage({
@@ -57,33 +57,5 @@ export const RemoveUserScramCredentialRecord = recordMessage({
   type: struct({
     name: string,
     mechanism: int8,
-  }),
-});
-
-/** A delegation token. */
-export const DelegationTokenRecord = recordMessage({
-  key: 10,
-  name: 'DelegationTokenRecord',
-  versions: [0, 0],
-  flexibleFrom: 0,
-  type: struct({
-    owner: string,
-    requester: string,
-    renewers: array(string),
-    issueTimestamp: int64,
-    maxTimestamp: int64,
-    expirationTimestamp: int64,
-    tokenId: string,
-  }),
-});
-
-/** Removes a delegation token. */
-export const RemoveDelegationTokenRecord = recordMessage({
-  key: 26,
-  name: 'RemoveDelegationTokenRecord',
-  versions: [0, 0],
-  flexibleFrom: 0,
-  type: struct({
-    tokenId: string,
   }),
 });
