@@ -190,7 +190,10 @@ describe('TxnOffsetCommit', () => {
     }));
     const topic = { name: 't', numPartitions: 3, replicationFactor: 3, assignments: [], configs: [] };
     await nodes.send(1, CreateTopics, 7, { topics: [topic], timeoutMs: 5_000 });
-    const { nodeId: first } = await nodes.send(2, FindCoordinator, 2, { key: 'g' });
+    const first = await until('the group has a coordinator', async () => {
+      const { nodeId } = await nodes.send(2, FindCoordinator, 2, { key: 'g' });
+      return nodeId < 0 ? undefined : nodeId;
+    });
     const nodeOf = (id: number): Node => ({
       broker: nodes.node(id).broker,
       send: (...args) => nodes.send(id, ...args),
