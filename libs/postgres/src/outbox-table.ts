@@ -1,3 +1,4 @@
+import { channelFor } from '@trunkline/kernel';
 import { SERVER_MARK, encodeHeaders } from './outbox-headers.js';
 import { COLUMNS, type NewRow, type OutboxRow, encodeRow, toOutboxRow } from './outbox-row.js';
 import { type RelayLock, tryRelayLock } from './relay-lock.js';
@@ -144,7 +145,7 @@ export class OutboxTable {
   ${SNAPSHOT} AS snapshot, txid_current_if_assigned()::text AS own
 FROM json_to_recordset($1::text::json) AS wanted (index int, name text, first bigint, last bigint),
 LATERAL (SELECT ${IS_WAITING} AS waits FROM ${this.#table} WHERE position BETWEEN first AND last
-  AND channel IN (name, name || '.high') AND (${IS_WAITING} OR first = last) ORDER BY position LIMIT 1) AS waiting`,
+  AND channel IN (name, name || '${channelFor('', 'high')}') AND (${IS_WAITING} OR first = last) ORDER BY position LIMIT 1) AS waiting`,
       [JSON.stringify(ranges.map(({ name, first, last }, index) => ({ index, name, first, last })))],
     );
     const waiting = new Set(toNumbers(row['found']).map((index) => ranges[index]!));

@@ -1,5 +1,5 @@
 import { HEADER, JOB_LIMITS, jobHeaders, jobNameProblem } from '@trunkline/bus/engine';
-import { utf8 } from '@trunkline/kernel';
+import { channelFor, utf8 } from '@trunkline/kernel';
 import { nodeRandom } from '@trunkline/platform';
 import { UsageError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
@@ -54,7 +54,7 @@ async function priorityOf(
 ): Promise<number | undefined> {
   const { priority } = options;
   if (priority === undefined) return isHigh ? 1 : undefined;
-  if (isHigh) throw new UsageError(`--priority cannot be used with ${queue}.high`);
+  if (isHigh) throw new UsageError(`--priority cannot be used with ${channelFor(queue, 'high')}`);
   const levels = (await queueSettings(session, queue, options))?.levels ?? JOB_LIMITS.priorityLevels;
   if (levels === 1) throw new UsageError(`${queue} has no priorities`);
   if (priority > levels) throw new UsageError(`${queue} has the priorities 1 to ${levels}`);

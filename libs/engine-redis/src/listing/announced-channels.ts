@@ -1,4 +1,5 @@
 import { sharedChannels } from '@trunkline/bus/engine';
+import { channelFor } from '@trunkline/kernel';
 import type { Connection } from '../connection/connection.js';
 import type { Keys } from '../keys.js';
 import { script } from '../script.js';
@@ -17,7 +18,7 @@ for _, entry in ipairs(entries) do
   local json = entry[2][2]
   last = entry[1]
   for name in string.gmatch(json, '{"name":"([%w._-]+)","kind":"') do found[name] = true end
-  for group in string.gmatch(json, '"group":"([%w._-]+)"') do found[group .. '.dead'] = true end
+  for group in string.gmatch(json, '"group":"([%w._-]+)"') do found[group .. '${channelFor('', 'dead')}'] = true end
 end
 for name in pairs(found) do names[#names + 1] = name end
 -- A stream that was deleted numbers its entries from the start again.
