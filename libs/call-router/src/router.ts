@@ -34,7 +34,7 @@ export class CallRouter {
    * requests stay queued.
    */
   readonly #backedUp = new WeakSet<CallPeer>();
-  /** Undefined while a responder is present. */
+  /** Since when the call has had no responder. Undefined while one is present. */
   #absentSinceMs: number | undefined;
   /**
    * Until this time, requests with a key stay queued, because the responders of an earlier router are still attaching.

@@ -24,7 +24,7 @@ export async function deniedSubscribers(
     .toSorted();
 }
 
-/** Undefined if the brokers have no ACLs, or do not show them to this client. */
+/** The ACLs that match a resource. Undefined if the brokers have no ACLs, or do not show them to this client. */
 async function aclsOf(
   admin: Admin,
   resourceType: 'topic' | 'group',

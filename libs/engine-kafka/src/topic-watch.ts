@@ -78,7 +78,7 @@ export class TopicWatch {
   }
 }
 
-/** A deleted topic causes no fetch error, because there is nothing left to fetch. */
+/** Health's reason if one of `channels` has been deleted. That causes no fetch error, because nothing is left to fetch. */
 export function missingTopicError(cluster: Cluster, channels: readonly string[]): string | undefined {
   const missing = channels.find((name) => !cluster.image.topics.has(name));
   return missing === undefined ? undefined : `topic ${missing} does not exist any more`;

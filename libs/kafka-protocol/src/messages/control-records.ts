@@ -1,4 +1,4 @@
-// The keys and values of control records: transaction markers and the metadata quorum's records.
+// The values of the metadata quorum's control records.
 import { message } from '../api.js';
 import { array, int16, int32, int64, since, string, struct, uint16, uuid } from '../schema.js';
 

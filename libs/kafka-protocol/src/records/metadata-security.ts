@@ -1,4 +1,4 @@
-// Records of the metadata log: ACLs, SCRAM credentials, delegation tokens.
+// Records of the metadata log: ACLs and SCRAM credentials.
 // On disk: unsigned varints 1, key, version, then the body.
 import { recordMessage } from '../api.js';
 import { bytes, int32, int8, string, struct, uuid } from '../schema.js';
