@@ -37,7 +37,7 @@ describeUnless(
       const result = await jobs.check();
       console.log(`Redis, ${store} store, seed ${SEED}: ${summarizeJobs(result)}`);
       expect(result.anomalies.slice(0, 10)).toEqual([]);
-      expect(result.useLeases).toBe(true);
+      expect(result.useLeases).toBe(store === 'server');
       expect(result.deadLettered).toBeGreaterThan(0);
     } finally {
       await jobs?.close();
