@@ -1,5 +1,9 @@
 import 'reflect-metadata';
-import { afterEach, describe, expect, it } from '@jest/globals';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { runInThisContext } from 'node:vm';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import {
   type DynamicModule,
   type ExecutionContext,
@@ -37,6 +41,18 @@ class AdminGuard {
 
 @Module({})
 class AppModule {}
+
+// `keepToken` writes to the temporary directory, which Node takes from the real environment and not from Jest's copy.
+const realEnv = runInThisContext('process.env');
+const systemTmpdir = tmpdir();
+let ownTmpdir: string;
+beforeAll(() => {
+  realEnv.TMPDIR = ownTmpdir = mkdtempSync(join(systemTmpdir, 'trunkline-token-'));
+});
+afterAll(() => {
+  realEnv.TMPDIR = systemTmpdir;
+  rmSync(ownTmpdir, { recursive: true });
+});
 
 let app: INestApplication | undefined;
 afterEach(async () => {
