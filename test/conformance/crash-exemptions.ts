@@ -34,3 +34,13 @@ export const SHORTER_THAN_KAFKA_FAILOVER = [
   // `bus.backlog` rejects if a leader or coordinator does not respond within 5 s.
   'is read by a process without workers',
 ];
+
+/**
+ * The tests that expect every call to get its reply. A crash of the broker that routes a call fails it with
+ * `RESPONDER_LOST`. Apache Kafka has no router, so it runs them with crashes.
+ */
+export const ROUTED_CALLS = [
+  String.raw`\) (requests|replies|routed requests|routed runs|an overloaded responder) `,
+  'may be responders',
+  'may be callers',
+];
