@@ -10,6 +10,8 @@ export const RUN_WITHOUT_CRASHES = [
   'cancelled at the responder',
   'expired before it could start',
   'paused, and continue when resumed',
+  'are paused and resumed in every process',
+  'pause and resume with their handler',
   'each once, when nothing fails',
   'take high-priority jobs first',
   'a schedule',

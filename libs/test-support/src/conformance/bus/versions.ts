@@ -108,7 +108,8 @@ function describeDeploys(kit: Kit): void {
       handle(next, after, isBatched, seenByNext);
       await next.start();
       expect(await atLeast(3, seenByNext)).toEqual(units(2, 3, 4));
-      expect(next.health()).toMatchObject({ status: 'up', lanes: [{ deadLettered: 0 }] });
+      await until('health is up', () => next.health().status === 'up', WAIT_MS);
+      expect(next.health().lanes).toMatchObject([{ deadLettered: 0 }]);
     });
   });
 }
