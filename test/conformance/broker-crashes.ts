@@ -28,6 +28,7 @@ export function describeWithBrokerCrashes(
 
   describeEngine(`${name} (SEED=${seed})`, {
     features,
+    crashes: true,
     open: async () => {
       const cluster = await start();
       const crasher = new Nemesis(cluster, seed);

@@ -10,8 +10,6 @@ export const RUN_WITHOUT_CRASHES = [
   'cancelled at the responder',
   'expired before it could start',
   'paused, and continue when resumed',
-  'are paused and resumed in every process',
-  'pause and resume with their handler',
   'each once, when nothing fails',
   'take high-priority jobs first',
   'a schedule',
@@ -35,14 +33,4 @@ export const SHORTER_THAN_KAFKA_FAILOVER = [
   'not for a request that was given up',
   // `bus.backlog` rejects if a leader or coordinator does not respond within 5 s.
   'is read by a process without workers',
-];
-
-/**
- * The tests that expect every call to get its reply. A crash of the broker that routes a call fails it with
- * `RESPONDER_LOST`. Apache Kafka has no router, so it runs them with crashes.
- */
-export const ROUTED_CALLS = [
-  String.raw`\) (requests|replies|routed requests|routed runs|an overloaded responder) `,
-  'may be responders',
-  'may be callers',
 ];

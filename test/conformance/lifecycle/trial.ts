@@ -1,4 +1,4 @@
-import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as nextTick, setTimeout as sleep } from 'node:timers/promises';
 import { expect } from '@jest/globals';
 import type { BusEngine } from '@trunkline/bus/engine';
 import type { Clock } from '@trunkline/kernel';
@@ -79,8 +79,9 @@ export class Trial {
   /** Asserts that a closed bus has no socket or timer, and runs nothing. */
   async expectNothingLeft({ bus, timers, runs }: Instance): Promise<void> {
     const runsAtClose = [...runs];
-    // A shutdown that has reached its deadline ends in the same turn as its last steps, which set and clear timers.
-    await nextTurn();
+    // A shutdown that has reached its deadline resolves in the same event-loop tick as its last steps. An immediate
+    // check could see a timer that one of them is about to clear.
+    await nextTick();
     const isReleased = () => this.proxy.connections === 0 && timers.pending().length === 0;
     await until('the release', isReleased, RELEASE_MS).catch(() => {}); // The assertion names what is left.
     const stacks = timers.pending().map(({ stack }) => stack);

@@ -27,6 +27,8 @@ export interface EngineUnderTest {
   readonly routesCalls?: boolean;
   /** Its workers cannot be transactional, so the tests of transactions use subscribers. */
   readonly transactsOnlyTopics?: boolean;
+  /** Its brokers crash during the tests. */
+  readonly crashes?: boolean;
   open(): Promise<EngineWorld>;
 }
 
@@ -71,6 +73,11 @@ export class Kit {
   get world(): EngineWorld {
     if (this.#world === undefined) throw new Error('the backend is not open');
     return this.#world;
+  }
+
+  /** Options for a call that must get its reply. Without them, a router's crash can fail it with `RESPONDER_LOST`. */
+  get callOptions(): { readonly redeliver?: boolean } {
+    return this.tested.crashes === true ? { redeliver: true } : {};
   }
 
   /** A name that no other test has. */

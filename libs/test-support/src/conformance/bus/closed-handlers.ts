@@ -69,9 +69,9 @@ const WITH_REPLAY: Record<string, Register> = {
   'a schedule': (bus, name, run) => [bus.schedule(name, every(1_000), () => void run()), async () => {}],
 };
 
-const RESPONDERS: Record<string, Register> = {
+const responders = (options: Kit['callOptions']): Record<string, Register> => ({
   'a responder': (bus, name, run) => {
-    const echo = call(name, { request: text(), reply: text() });
+    const echo = call(name, { request: text(), reply: text(), ...options });
     return [bus.respond(echo, run), () => bus.request(echo, '')];
   },
   'a responder of a broadcast call': (bus, name, run) => {
@@ -79,17 +79,17 @@ const RESPONDERS: Record<string, Register> = {
     return [bus.respond(echo, run), () => bus.gather(echo, '', { replies: 1 })];
   },
   'a responder of streams': (bus, name, run) => {
-    const rows = call.stream(name, { request: text(), item: text() });
+    const rows = call.stream(name, { request: text(), item: text(), ...options });
     const read = async (): Promise<void> => {
       for await (const _ of bus.requestStream(rows, ''));
     };
     return [bus.respondStream(rows, () => [run()]), read];
   },
   'a responder of uploads': (bus, name, run) => {
-    const files = call.upload(name, { request: text(), part: text(), reply: text() });
+    const files = call.upload(name, { request: text(), part: text(), reply: text(), ...options });
     return [bus.respondUpload(files, run), () => bus.upload(files, '', [])];
   },
-};
+});
 
 function fail(): never {
   throw new Error('invalid');
@@ -142,7 +142,11 @@ export function describeClosedHandlers(kit: Kit): void {
   };
 
   describe('closed handlers', () => {
-    const all = { ...HANDLERS, ...(features.replay && WITH_REPLAY), ...(features.partitionedBroadcast && RESPONDERS) };
+    const all = {
+      ...HANDLERS,
+      ...(features.replay && WITH_REPLAY),
+      ...(features.partitionedBroadcast && responders(kit.callOptions)),
+    };
     it.each(Object.entries(all))('are freed: %s', async (_, register) => {
       await expectFreed(await runAndClose(await started(), kit.name('import'), register));
     });

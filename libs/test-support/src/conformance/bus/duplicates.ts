@@ -110,7 +110,12 @@ export function describeDuplicates(kit: Kit): void {
     if (!kit.tested.features.partitionedBroadcast) return;
 
     it('of a request give its caller one reply', async () => {
-      const twice = call(kit.name('twice'), { request: json<number>(), reply: json<number>(), partitions: 1 });
+      const twice = call(kit.name('twice'), {
+        request: json<number>(),
+        reply: json<number>(),
+        partitions: 1,
+        ...kit.callOptions,
+      });
       await doubled(twice);
       const [client, server] = [kit.bus('front', { engine: withoutRouters(kit.world.engine()) }), kit.bus('back')];
       const seen: number[] = [];

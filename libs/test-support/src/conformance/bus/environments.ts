@@ -8,7 +8,7 @@ export function describeEnvironments(kit: Kit): void {
   describe('environments and context', () => {
     it('keeps two environments apart, and gives each every event of a topic that they share', async () => {
       const [Events, Shared, Jobs] = [topic('events', text()), topic('shared', text()), queue('jobs', text())];
-      const Where = call('where', { request: text(), reply: text() });
+      const Where = call('where', { request: text(), reply: text(), ...kit.callOptions });
       const rename = { shared: kit.name('shared') };
       const seen: string[] = [];
       const start = async (environment: string): Promise<Bus> => {
@@ -32,8 +32,8 @@ export function describeEnvironments(kit: Kit): void {
     it.each([true, false])('passes named headers through every pattern, with flowIds: %s', async (flowIds) => {
       const [First, Last] = [topic(kit.name('first'), text()), topic(kit.name('last'), text())];
       const Jobs = queue(kit.name('jobs'), text(), { tracked: true });
-      const Call = call(kit.name('call'), { request: text(), reply: text() });
-      const Stream = call.stream(kit.name('stream'), { request: text(), item: text() });
+      const Call = call(kit.name('call'), { request: text(), reply: text(), ...kit.callOptions });
+      const Stream = call.stream(kit.name('stream'), { request: text(), item: text(), ...kit.callOptions });
       // Each service sends to a channel that it has not opened, so the sends of all tenants wait together.
       const create = (name: string): Bus => kit.bus(name, { ...PATIENT, flowIds, propagateHeaders: ['x-tenant'] });
       const [left, right] = [create('left'), create('right')];

@@ -96,7 +96,12 @@ export function describeBusOptions(kit: Kit): void {
     if (!kit.tested.features.partitionedBroadcast) return;
 
     it('of requests: the responder sees the key, headers and trace context', async () => {
-      const rpc = call(kit.name('ask'), { request: json<number>(), reply: json<number>(), partitions: 2 });
+      const rpc = call(kit.name('ask'), {
+        request: json<number>(),
+        reply: json<number>(),
+        partitions: 2,
+        ...kit.callOptions,
+      });
       const placed = topic(kit.name('placed'), json<number>(), { partitions: 1 });
       const bus = kit.bus('shop');
       const replies: number[] = [];

@@ -73,7 +73,7 @@ export function describeOtherProducers(kit: Kit): void {
     if (!kit.tested.features.partitionedBroadcast) return;
 
     it('are not assumed among requests, which have no ce_id', async () => {
-      const echo = call(kit.name('echo'), { request: json<number>(), reply: json<number>() });
+      const echo = call(kit.name('echo'), { request: json<number>(), reply: json<number>(), ...kit.callOptions });
       const store = new MemoryDedupeStore(nodeClock);
       const bus = kit.bus('shop', { interceptors: [idempotent({ ttlMs: 600_000, store })] });
       bus.respond(echo, (number) => number);

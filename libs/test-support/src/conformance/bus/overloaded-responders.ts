@@ -8,7 +8,7 @@ import { type Kit, WAIT_MS } from '../kit.js';
 export function describeOverloadedResponders(kit: Kit): void {
   describe('an overloaded responder', () => {
     it("suggests a concurrency when its callers' timeouts abort its runs", async () => {
-      const contract = call(kit.name('orders'), { request: json<boolean>(), reply: json<null>() });
+      const contract = call(kit.name('orders'), { request: json<boolean>(), reply: json<null>(), ...kit.callOptions });
       const logger = new RecordingLogger();
       const [orders, gateway] = [kit.bus('orders', { logger }), kit.bus('gateway')];
       const handler = orders.respond(contract, async (hangs, { signal }) => {

@@ -17,6 +17,7 @@ export function describeBusReplies(kit: Kit): void {
       errors: [NoFunds],
       broadcast,
       ...(broadcast && { partitions: 1 }),
+      ...kit.callOptions,
     });
 
   describe('replies', () => {
@@ -48,6 +49,7 @@ export function describeBusReplies(kit: Kit): void {
         request: json<number>(),
         item: json<number>(),
         timeoutMs: 20_000,
+        ...kit.callOptions,
       });
       const bus = kit.bus('caller', IMPATIENT);
       await bus.start();

@@ -11,7 +11,13 @@ interface Sum {
 
 export function describeBusRequests(kit: Kit): void {
   const add = (timeoutMs = 10_000) =>
-    call(kit.name('sum.add'), { request: json<Sum>(), reply: json<number>(), timeoutMs, partitions: 4 });
+    call(kit.name('sum.add'), {
+      request: json<Sum>(),
+      reply: json<number>(),
+      timeoutMs,
+      partitions: 4,
+      ...kit.callOptions,
+    });
   const pair = (service = 'calculator'): [Bus, Bus] => [kit.bus('front'), kit.bus(service)];
 
   describe('requests', () => {
@@ -97,7 +103,12 @@ export function describeBusRequests(kit: Kit): void {
 
     it('that cannot be decoded get an error reply', async () => {
       const sent = add();
-      const other = call(sent.name, { request: json<string>(), reply: json<number>(), partitions: 4 });
+      const other = call(sent.name, {
+        request: json<string>(),
+        reply: json<number>(),
+        partitions: 4,
+        ...kit.callOptions,
+      });
       const [client, server] = pair();
       const strict = {
         ...json<Sum>(),
@@ -110,7 +121,12 @@ export function describeBusRequests(kit: Kit): void {
     });
 
     it('whose reply is too large get an error reply', async () => {
-      const big = call(kit.name('big'), { request: json<number>(), reply: json<string>(), partitions: 1 });
+      const big = call(kit.name('big'), {
+        request: json<number>(),
+        reply: json<string>(),
+        partitions: 1,
+        ...kit.callOptions,
+      });
       const client = kit.bus('front');
       const server = kit.bus('back', { limits: { maxMessageBytes: 10_000 } });
       server.respond(big, (length) => 'x'.repeat(length));
@@ -237,7 +253,12 @@ export function describeBusRequests(kit: Kit): void {
 
     it('may be sent from handlers', async () => {
       const sum = add();
-      const twice = call(kit.name('twice'), { request: json<number>(), reply: json<number>(), partitions: 1 });
+      const twice = call(kit.name('twice'), {
+        request: json<number>(),
+        reply: json<number>(),
+        partitions: 1,
+        ...kit.callOptions,
+      });
       const [client, server] = pair();
       server.respond(sum, ({ left, right }) => left + right);
       server.respond(twice, async (value) => await server.request(sum, { left: value, right: value }));

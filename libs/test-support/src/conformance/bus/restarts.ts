@@ -85,6 +85,7 @@ export function describeRestarts(kit: Kit): void {
         reply: json<number>(),
         timeoutMs: 60_000,
         partitions: 4,
+        ...kit.callOptions,
       });
       const client = kit.bus('front');
       const responder = async (): Promise<Bus> => {
@@ -123,7 +124,12 @@ export function describeRestarts(kit: Kit): void {
     });
 
     it('may be callers, and a reply to a closed one does not disturb others with the same inbox', async () => {
-      const rpc = call(kit.name('ask'), { request: json<number>(), reply: json<number>(), partitions: 1 });
+      const rpc = call(kit.name('ask'), {
+        request: json<number>(),
+        reply: json<number>(),
+        partitions: 1,
+        ...kit.callOptions,
+      });
       const limits = { inboxPartitions: 1 };
       const service = kit.name('front');
       const [gone, staying, server] = [kit.bus(service, { limits }), kit.bus(service, { limits }), kit.bus('back')];

@@ -89,10 +89,10 @@ function describeSends(kit: Kit): void {
 function describeCalls(kit: Kit): void {
   it('is the request of each kind of call as it was', async () => {
     const [request, name, timeoutMs] = [json<Reminder>(), json<string>(), WAIT_MS];
-    const ask = call(kit.name('ask'), { request, reply: name, timeoutMs });
+    const ask = call(kit.name('ask'), { request, reply: name, timeoutMs, ...kit.callOptions });
     const poll = call(kit.name('poll'), { request, reply: name, timeoutMs, broadcast: true });
-    const list = call.stream(kit.name('list'), { request, item: name, timeoutMs });
-    const store = call.upload(kit.name('store'), { request, part: name, reply: name, timeoutMs });
+    const list = call.stream(kit.name('list'), { request, item: name, timeoutMs, ...kit.callOptions });
+    const store = call.upload(kit.name('store'), { request, part: name, reply: name, timeoutMs, ...kit.callOptions });
     const [responder, bus] = [kit.bus('mailer'), kit.bus('shop', PATIENT)];
     for (const each of [ask, poll]) responder.respond(each, ({ to }) => to.name);
     responder.respondStream(list, ({ to }) => [to.name]);

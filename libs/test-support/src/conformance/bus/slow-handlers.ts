@@ -21,7 +21,7 @@ export function describeSlowHandlers(kit: Kit): void {
     it('block no other handler of their process or topic', async () => {
       const placed = topic(kit.name('placed'), json<number>(), { partitions: 1 });
       const jobs = jobsOf();
-      const rpc = call(kit.name('ask'), { request: json<number>(), reply: json<number>() });
+      const rpc = call(kit.name('ask'), { request: json<number>(), reply: json<number>(), ...kit.callOptions });
       const bus = kit.bus('shop');
       const gate = new Gate();
       const seen: string[] = [];

@@ -22,7 +22,13 @@ const SILENCE_MS = 1_000;
 
 export function describeBusStreams(kit: Kit): void {
   const rows = (timeoutMs = 10_000) =>
-    call.stream(kit.name('rows'), { request: json<Range>(), item: json<number>(), timeoutMs, partitions: 4 });
+    call.stream(kit.name('rows'), {
+      request: json<Range>(),
+      item: json<number>(),
+      timeoutMs,
+      partitions: 4,
+      ...kit.callOptions,
+    });
 
   describe('streamed replies', () => {
     it('deliver every item once and in order', async () => {
@@ -62,7 +68,12 @@ export function describeBusStreams(kit: Kit): void {
     });
 
     it('carry large items', async () => {
-      const chunks = call.stream(kit.name('chunks'), { request: json<number>(), item: bytes(), partitions: 1 });
+      const chunks = call.stream(kit.name('chunks'), {
+        request: json<number>(),
+        item: bytes(),
+        partitions: 1,
+        ...kit.callOptions,
+      });
       const [client, server] = [kit.bus('front'), kit.bus('back')];
       server.respondStream(chunks, async function* (count) {
         for (let at = 0; at < count; at++) yield new Uint8Array(100_000).fill(at);

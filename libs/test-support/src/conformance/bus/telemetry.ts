@@ -9,8 +9,8 @@ export function describeTelemetry(kit: Kit): void {
     const single = { partitions: 1 };
     const Placed = topic(kit.name('placed'), text(), single);
     const Mail = queue(kit.name('mail'), text(), { ...single, retry: { attempts: 2, backoff: fixed(1) } });
-    const Price = call(kit.name('price'), { request: text(), reply: text(), ...single });
-    const Lines = call.stream(kit.name('lines'), { request: text(), item: text(), ...single });
+    const Price = call(kit.name('price'), { request: text(), reply: text(), ...single, ...kit.callOptions });
+    const Lines = call.stream(kit.name('lines'), { request: text(), item: text(), ...single, ...kit.callOptions });
     const seen: Message[] = [];
     const bus = kit.bus(kit.name('shop'), { limits: { inboxPartitions: 1 } });
     bus.subscribe(Placed, async (_, message) => {

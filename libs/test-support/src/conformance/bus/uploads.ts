@@ -21,6 +21,7 @@ export function describeBusUploads(kit: Kit): void {
       reply: json<string>(),
       timeoutMs,
       partitions: 4,
+      ...kit.callOptions,
     });
   const pair = () => [kit.bus('front'), kit.bus('back')] as const;
 
@@ -62,7 +63,12 @@ export function describeBusUploads(kit: Kit): void {
     });
 
     it('carry large parts', async () => {
-      const store = call.upload(kit.name('store'), { request: text(), part: bytes(), reply: json<number>() });
+      const store = call.upload(kit.name('store'), {
+        request: text(),
+        part: bytes(),
+        reply: json<number>(),
+        ...kit.callOptions,
+      });
       const [client, server] = pair();
       server.respondUpload(store, async (_, { parts }) => {
         let total = 0;
