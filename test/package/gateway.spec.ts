@@ -1,10 +1,8 @@
 // Follows docs/gateway.md in a project that `nest new` has generated.
-import { cpSync } from 'node:fs';
-import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { freePort, until } from '@trunkline/test-support';
-import { NEST_11, NEST_12 } from './getting-started-suite.js';
 import { Guide } from './guide.js';
+import { NEST_11, NEST_12, generateApp } from './nest-new.js';
 import { Project, type RunningProgram, tarball } from './project.js';
 
 const guide = new Guide('gateway.md');
@@ -32,11 +30,7 @@ describe.each([NEST_12, NEST_11])('a gateway and two services, with Nest CLI $cl
   beforeAll(async () => {
     [port, brokerPort] = [await freePort(), await freePort()];
     project = new Project(node, { PORT: String(port), BROKER: `127.0.0.1:${brokerPort}` });
-    project.write('package.json', '{}');
-    await project.run('npm', 'install', `@nestjs/cli@${cli}`);
-    await project.run('nest', 'new', 'gateway', '--package-manager=npm', '--skip-git', '--skip-install', ...flags);
-    cpSync(join(project.dir, 'gateway'), project.dir, { recursive: true });
-    project.delete('gateway');
+    await generateApp(project, { cli, flags }, { name: 'gateway' });
     await project.run('npm', 'install', tarball());
     await run('npm install');
     for (const command of guide.commands('npx nest generate app')) await sh(command);

@@ -1,21 +1,11 @@
-import { cpSync, existsSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { freePort } from '@trunkline/test-support';
 import { GETTING_STARTED, expectEndToEndTestsToPass } from './getting-started.js';
+import { type NestCli, generateApp } from './nest-new.js';
 import { type ObserveCollector, startObserveCollector } from './observe-collector.js';
-import { type NodeChoice, Project } from './project.js';
-
-export interface NestCli {
-  cli: string;
-  node: NodeChoice;
-  flags: readonly string[];
-  /** Whether its default project passes Observe's `instrument` to Nest. */
-  isInstrumented: boolean;
-}
-
-export const NEST_12: NestCli = { cli: '12.1.0', node: 'checkout', flags: ['--no-interactive'], isInstrumented: true };
-export const NEST_11: NestCli = { cli: '11.0.24', node: 'machine', flags: [], isInstrumented: false };
+import { Project } from './project.js';
 
 /** Its route returns the state of a job whose error passes a filter that only logs. */
 const FAILING_CONTROLLER = `
@@ -43,15 +33,6 @@ class FailingController {
   }
 }
 `;
-
-/** Runs `nest new`. The project needs the `env` of an Observe collector. */
-export async function generateApp(project: Project, { cli, flags }: NestCli): Promise<void> {
-  project.write('package.json', '{}');
-  await project.run('npm', 'install', `@nestjs/cli@${cli}`);
-  await project.run('nest', 'new', 'shop', '--package-manager=npm', '--skip-git', '--skip-install', ...flags);
-  cpSync(join(project.dir, 'shop'), project.dir, { recursive: true });
-  project.delete('shop');
-}
 
 /** Declares the tests of docs/getting-started.md. `install` adds Trunkline to the generated project. */
 export function gettingStartedTests(nest: NestCli, install: (project: Project) => Promise<unknown>): void {

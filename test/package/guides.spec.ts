@@ -1,10 +1,10 @@
 // Copies the first examples of the guides into the app of docs/getting-started.md.
 import { globSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { NEST_11, NEST_12, generateApp } from './getting-started-suite.js';
 import { GETTING_STARTED } from './getting-started.js';
 import { Guide } from './guide.js';
 import { hoversOf } from './hovers.js';
+import { NEST_11, NEST_12, generateApp } from './nest-new.js';
 import { type ObserveCollector, startObserveCollector } from './observe-collector.js';
 import { Project, tarball } from './project.js';
 

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { itUnless, startRedis, until } from '@trunkline/test-support';
 import { GETTING_STARTED, expectEndToEndTestsToPass } from './getting-started.js';
+import { generateApp } from './nest-new.js';
 import { type NodeChoice, Project, tarball } from './project.js';
 
 export interface NestApp {
@@ -77,15 +78,8 @@ export function describeNestApp(title: string, app: NestApp): void {
 }
 
 async function generate(project: Project, { cli, newFlags, platform, packages }: NestApp): Promise<void> {
-  project.write('package.json', '{}');
-  await project.run('npm', 'install', `@nestjs/cli@${cli}`);
-  await project.run('nest', 'new', 'shop', '--package-manager=npm', '--skip-git', '--skip-install', ...newFlags);
-  cpSync(join(project.dir, 'shop'), project.dir, { recursive: true });
-  project.delete('shop');
-
+  await generateApp(project, { cli, flags: newFlags }, { omittedTools: UNUSED_TOOLS });
   const manifest = JSON.parse(project.read('package.json'));
-  const tools = Object.entries(manifest.devDependencies).filter(([name]) => !UNUSED_TOOLS.test(name));
-  project.write('package.json', JSON.stringify({ ...manifest, devDependencies: Object.fromEntries(tools) }));
   await project.run('npm', 'install', tarball(), 'kafkajs@2', ...packages);
   for (const path of ['src', 'test']) {
     cpSync(join(project.dir, path), join(project.dir, GENERATED, path), { recursive: true });

@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { freePort } from '@trunkline/test-support';
-import { NEST_12 } from './getting-started-suite.js';
+import { NEST_12 } from './nest-new.js';
 import { Project } from './project.js';
 
 const cli = new Project(NEST_12.node);

@@ -5,7 +5,8 @@ import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { freePort } from '@trunkline/test-support';
-import { NEST_12, gettingStartedTests } from '../getting-started-suite.js';
+import { gettingStartedTests } from '../getting-started-suite.js';
+import { NEST_12 } from '../nest-new.js';
 import { Project, tarball } from '../project.js';
 import { LoopbackRegistry } from './loopback-registry.js';
 
