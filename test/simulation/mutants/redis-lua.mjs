@@ -2,6 +2,7 @@
 
 const MODEL = 'test/integration/engines/redis/job-store/redis-job-store-model.spec.ts';
 const DENSE_MODEL = 'test/integration/engines/redis/job-store/redis-job-store-dense-model.spec.ts';
+const BATCHES = 'test/integration/engines/redis/job-store/redis-job-store-batches.spec.ts';
 const PRESENCE = 'test/integration/engines/redis/job-store/redis-job-store-presence.spec.ts';
 
 const mutants = (foundBy, source, rows) =>
@@ -26,7 +27,6 @@ export const REDIS_LUA = [
     ['reports a released job as a first start', 'lib/claiming', 'job.starts > 1 or ', ''],
     ['gives back a purged job', 'lib/leases', 'if is_purged(job) then', 'if false then'],
     ['does not revoke the lease of a cancelled job', 'lib/transitions', '    revoke(job.token)', ''],
-    ['loses the results of a split span', 'lib/spans', 'extra = { result = results[from] }', ''],
     ['claims from an outdated index', 'scripts/claim', ' or has_changed_ready_jobs()', ''],
     ['claims from outdated tenants', 'scripts/claim', 'had_features or has_tenants_or_internal_jobs() or ', ''],
     ['starves lower priorities', 'lib/picking', 'if state.contested > 0 then', 'if true then'],
@@ -72,6 +72,9 @@ export const REDIS_LUA = [
     ['ends a set while its last member is replaced', 'features/sets', 'sets.growing == name or ', ''],
     ['runs the successor of a cancelled job', 'features/successors', 'job.state == states.CANCELLED', 'false'],
     ['stores repeated output twice', 'features/output', 'stored.count - before - index + 1', '1'],
+  ]),
+  ...mutants(BATCHES, 'a completed job keeps its result', [
+    ['loses the results of a split span', 'lib/spans', 'extra = { result = results[from] }', ''],
   ]),
   ...mutants(PRESENCE, 'a job moves only after its worker has had time to abort it', [
     ['ends leases during an outage', 'lib/advancing', 'if until_time > now then', 'if false then'],

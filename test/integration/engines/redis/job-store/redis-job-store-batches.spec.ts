@@ -1,10 +1,10 @@
 import { expect, it } from '@jest/globals';
 import type { ClaimedJob } from '@trunkline/bus/engine';
 import { JobMachine, jobOptionsOf } from '@trunkline/job-store';
-import { fromUtf8 } from '@trunkline/kernel';
+import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { SeededRandom } from '@trunkline/platform';
 import { describeUnless, whyLeftOut } from '@trunkline/test-support';
-import { NOW, complete, fixture, job, openQueue } from './redis-job-store-fixture.js';
+import { NOW, claim, complete, fixture, job, leaseOf, openQueue } from './redis-job-store-fixture.js';
 
 const TENANTS = 120;
 const JOBS = 10 * TENANTS;
@@ -41,6 +41,27 @@ describeUnless(whyLeftOut('redis-server'), 'large requests to the job store on R
       await complete(worker, ended);
       for (const { token } of ended) machine.settle({ kind: 'complete', token }, now);
     }
+  });
+
+  it('returns the own result of each job that was sent, claimed and completed with others', async () => {
+    const { engine, queue, join } = await openQueue(await fixture.server());
+    const worker = await join();
+    const results = ['first', undefined, 'third', 'last'];
+    const ids = results.map((_, at) => `job-${at}`);
+    await engine.publish(ids.map((id) => job('', { id })));
+    const jobs = await claim(worker);
+
+    await worker.settle(
+      jobs.map((each, at) => ({
+        kind: 'complete',
+        ...leaseOf(each),
+        ...(results[at] && { result: utf8(results[at]) }),
+      })),
+    );
+
+    const found = await Promise.all(ids.map((id) => queue.lookup(id)));
+    expect(found.map((each) => each?.state)).toEqual(ids.map(() => 'completed'));
+    expect(found.map((each) => each?.result && fromUtf8(each.result))).toEqual(results);
   });
 
   it('serves concurrent lookups with few scripts, each of which returns a limited size', async () => {
