@@ -20,7 +20,10 @@ export const NEST_11: NestCli = { cli: '11.0.24', node: 'machine', flags: [], is
  */
 const LINTERS = /lint/;
 
-/** Runs `nest new`, and installs nothing. The project of `NEST_12` needs the `env` of an Observe collector. */
+/**
+ * Runs `nest new`, and removes `omittedTools` from the project's dependencies, which the caller installs. The project
+ * of `NEST_12` needs the `env` of an Observe collector.
+ */
 export async function generateApp(
   project: Project,
   { cli, flags }: Pick<NestCli, 'cli' | 'flags'>,

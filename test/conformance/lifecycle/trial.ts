@@ -1,4 +1,4 @@
-import { setImmediate as nextTick, setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
 import { expect } from '@jest/globals';
 import type { BusEngine } from '@trunkline/bus/engine';
 import type { Clock } from '@trunkline/kernel';
@@ -81,7 +81,7 @@ export class Trial {
     const runsAtClose = [...runs];
     // A shutdown that has reached its deadline resolves in the same event-loop tick as its last steps. An immediate
     // check could see a timer that one of them is about to clear.
-    await nextTick();
+    await setImmediate();
     const isReleased = () => this.proxy.connections === 0 && timers.pending().length === 0;
     await until('the release', isReleased, RELEASE_MS).catch(() => {}); // The assertion names what is left.
     const stacks = timers.pending().map(({ stack }) => stack);

@@ -31,8 +31,11 @@ export function describeBusPausing(kit: Kit): void {
       expect(group.name).toBe(`${send.name}.workers`);
       await group.pause();
       await until('all are paused', () => workers.every((worker) => state(worker) === 'paused'), WAIT_MS);
-      await until('health is up', () => workers[0]?.bus.health().status === 'up', WAIT_MS);
-      expect(workers[0]?.bus.health().lanes).toMatchObject([{ reason: 'its group is paused in all processes' }]);
+      if (kit.tested.crashes) await until('health is up', () => workers[0]?.bus.health().status === 'up', WAIT_MS);
+      expect(workers[0]?.bus.health()).toMatchObject({
+        status: 'up',
+        lanes: [{ reason: 'its group is paused in all processes' }],
+      });
       expect(await group.isPaused()).toBe(true);
       await Promise.all([1, 2, 3, 4].map((job) => admin.enqueue(send, job, { key: String(job) })));
       await group.drain();

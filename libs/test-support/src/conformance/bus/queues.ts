@@ -248,8 +248,8 @@ export function describeBusQueues(kit: Kit): void {
       const handler = bus.work(send, ({ to }) => void seen.push(to));
       handler.pause();
       await bus.start();
-      await until('health is up', () => bus.health().status === 'up', WAIT_MS);
-      expect(bus.health().lanes).toMatchObject([{ state: 'paused' }]);
+      if (kit.tested.crashes) await until('health is up', () => bus.health().status === 'up', WAIT_MS);
+      expect(bus.health()).toMatchObject({ status: 'up', lanes: [{ state: 'paused' }] });
       await bus.enqueue(send, { to: 'a', number: 1 });
       await ticks(20);
       expect(seen).toEqual([]);

@@ -43,7 +43,7 @@ describeUnless(whyLeftOut('redis-server'), 'large requests to the job store on R
     }
   });
 
-  it('returns the own result of each job that was sent, claimed and completed with others', async () => {
+  it("returns each job's own result when jobs are sent, claimed and completed together", async () => {
     const { engine, queue, join } = await openQueue(await fixture.server());
     const worker = await join();
     const results = ['first', undefined, 'third', 'last'];
