@@ -22,7 +22,7 @@ jobs:
           fetch-depth: 0 # The upgrade tests build the releases from the history.
       - uses: actions/setup-node@v5
         with:
-          node-version: 20 # The oldest that is supported. The tests download their own.
+          node-version: 26
           cache: npm
       - run: bash .ci/run
 
@@ -30,18 +30,14 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        os: [macos-latest, windows-latest]
-        node: [24]
-        include:
-          - os: ubuntu-24.04
-            node: 26
+        os: [ubuntu-24.04, macos-latest, windows-latest]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 45
     steps:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
         with:
-          node-version: ${{ matrix.node }}
+          node-version: 26
           cache: npm
       - run: npm ci
       - run: node scripts/checks/npm-start.mjs

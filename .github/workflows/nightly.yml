@@ -18,7 +18,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
         with:
-          node-version: 24
+          node-version: 26
       - id: list
         shell: bash
         run: npm run --silent parts -- --list nightly | jq -r '"parts=\(map(.name))"' >>"$GITHUB_OUTPUT"
@@ -43,7 +43,7 @@ jobs:
           fetch-depth: 0 # The upgrade tests build the releases from the history.
       - uses: actions/setup-node@v5
         with:
-          node-version: 20 # The oldest that is supported. The tests download their own.
+          node-version: 26
           cache: npm
       - uses: mamba-org/setup-micromamba@v2
       - run: npm ci

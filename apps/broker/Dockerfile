@@ -1,6 +1,6 @@
 # Build from the root of the repository or of the installed package:
 # docker build -f apps/broker/Dockerfile -t trunkline-broker .
-FROM node:24-bookworm-slim AS build
+FROM node:26-bookworm-slim AS build
 WORKDIR /src
 COPY . .
 # Of the package's peer dependencies, the image needs only aws4fetch, for backups to S3.
@@ -8,7 +8,7 @@ RUN if [ -d libs ]; then npm ci && npm pack --pack-destination /tmp; \
   else tar -czf /tmp/trunkline-built.tgz --exclude node_modules -C / src; fi \
   && npm install --global --prefix /opt/trunkline --legacy-peer-deps /tmp/trunkline-*.tgz aws4fetch@1.0.20
 
-FROM node:24-bookworm-slim
+FROM node:26-bookworm-slim
 COPY --from=build /opt/trunkline /opt/trunkline
 COPY apps/broker/deploy/healthcheck.mjs /opt/trunkline/healthcheck.mjs
 # The path and the user id are those of the apache/kafka image, so its volume mounts and permissions apply.

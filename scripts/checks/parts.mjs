@@ -144,7 +144,6 @@ export const NIGHTLY = [
     name: 'wire-vectors',
     command: `npm run build && npm run wire:vectors -- ${VECTORS}`,
   },
-  { name: 'node-26', command: 'TRUNKLINE_TEST_NODE= TRUNKLINE_TEST_NODE_VERSION=26.15.1 npm test' },
   { name: 'lifecycle-sweep', ...lifecycle, specs: ['test/conformance/engines/lifecycle-sweep.*'] },
   { name: 'conformance-rest', ...conformance, specs: ['test/conformance/engines/**'] },
   { name: 'client', ...engines(...KAFKA, ...CLIENTS), specs: ['test/*/client/**'] },

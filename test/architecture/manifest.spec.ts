@@ -41,7 +41,3 @@ it('npm ci runs no install script of a dependency, so it downloads nothing outsi
   expect(Object.keys(root.allowScripts).filter((name) => root.allowScripts[name])).toEqual([]);
   expect(Object.keys(read('package-lock.json').packages)).not.toContain('node_modules/node');
 });
-
-it('npm scripts start the programs of test/ through scripts/node24.mjs', () => {
-  expect(Object.values<string>(root.scripts).filter((script) => script.includes('node test/'))).toEqual([]);
-});

@@ -8,13 +8,6 @@ import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { NodeDisk } from '@trunkline/platform';
 
 const APP = 'test/e2e/directory-lock-app.mjs';
-const KINDS = {
-  'with SQLite': (path: string) => [APP, path],
-  'without SQLite': (path: string) => ['--no-experimental-sqlite', APP, path],
-  'release 0.1.0': (path: string) => [APP, path, 'sqlite'],
-};
-type Kind = keyof typeof KINDS;
-const CURRENT: Kind[] = ['with SQLite', 'without SQLite'];
 
 /** Like a container, a process in its own namespaces shares nothing with the others but the volume. */
 const CONTAINER = ['unshare', '--map-root-user', '--net', '--pid', '--fork', '--kill-child', '--mount-proc'];
@@ -35,8 +28,8 @@ afterEach(async () => {
   rmSync(root, { recursive: true, force: true });
 });
 
-async function start(kind: Kind, prefix: readonly string[] = []) {
-  const [command, ...args] = [...prefix, process.execPath, ...KINDS[kind](path)];
+async function start(prefix: readonly string[] = []) {
+  const [command, ...args] = [...prefix, process.execPath, APP, path];
   const child = spawn(command!, args, { stdio: ['pipe', 'pipe', 'inherit'] });
   const closed = once(child, 'close');
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
@@ -53,8 +46,8 @@ async function start(kind: Kind, prefix: readonly string[] = []) {
   return contender;
 }
 
-async function expectExclusion(holderKind: Kind, rivalKind: Kind, prefix?: readonly string[]): Promise<void> {
-  const [holder, rival] = await Promise.all([start(holderKind), start(rivalKind, prefix)]);
+async function expectExclusion(prefix?: readonly string[]): Promise<void> {
+  const [holder, rival] = await Promise.all([start(), start(prefix)]);
   expect(await holder.send('lock')).toBe('ok');
   expect(await rival.send('lock')).toBe('ELOCKED');
   expect(await rival.send('lock')).toBe('ELOCKED');
@@ -62,33 +55,29 @@ async function expectExclusion(holderKind: Kind, rivalKind: Kind, prefix?: reado
   expect(await rival.send('lock')).toBe('ok');
 }
 
-const pairs = CURRENT.flatMap((holder) => CURRENT.map((rival): [Kind, Kind] => [holder, rival]));
-
 describe('the directory lock', () => {
-  it.each<[Kind, Kind]>([...pairs, ['with SQLite', 'release 0.1.0'], ['release 0.1.0', 'with SQLite']])(
-    'of a process %s excludes a process %s until it is killed',
-    (holder, rival) => expectExclusion(holder, rival),
-  );
+  const withContainers = hasContainers ? it : it.skip;
 
-  (process.platform === 'linux' ? it : it.skip)(
-    'of release 0.1.0 excludes a process without SQLite (needs Linux)',
-    () => expectExclusion('release 0.1.0', 'without SQLite'),
-  );
+  it('excludes another process until its holder is killed', () => expectExclusion());
 
-  (hasContainers ? it : it.skip).each(pairs)(
-    'of a process %s excludes a container %s (needs Linux namespaces and flock)',
-    async (holder, rival) => {
-      if (holder !== rival) {
-        const earlier = await start('without SQLite');
-        await earlier.send('lock');
-        await earlier.kill();
-      }
-      await expectExclusion(holder, rival, CONTAINER);
-    },
-  );
+  withContainers('excludes a container (needs Linux namespaces)', () => expectExclusion(CONTAINER));
+
+  withContainers('respects the flock of 0.9.0 on a Node without SQLite, and takes it (needs flock)', async () => {
+    const flock = ['flock', '--nonblock', '--no-fork', `${path}.flock`];
+    const [earlier, current] = await Promise.all([start([...CONTAINER, ...flock]), start()]);
+    expect(await current.send('lock')).toBe('ELOCKED');
+    await earlier.endInput();
+    expect(await current.send('lock')).toBe('ok');
+    expect(spawnSync('flock', [...flock.slice(1), 'true']).status).toBe(1);
+  });
+
+  it('names the flag that removes SQLite', async () => {
+    const contender = await start(['env', 'NODE_OPTIONS=--no-experimental-sqlite']);
+    expect(await contender.send('lock')).toBe(`cannot lock ${path}: start Node without --no-experimental-sqlite`);
+  });
 
   it('is granted to exactly one of several concurrent processes', async () => {
-    const contenders = await Promise.all([...CURRENT, ...CURRENT].map((kind) => start(kind)));
+    const contenders = await Promise.all(Array.from({ length: 4 }, () => start()));
     for (let round = 0; round < 20; round++) {
       const outcomes = await Promise.all(contenders.map((contender) => contender.send('lock')));
       expect(outcomes.map(String).toSorted()).toEqual(['ELOCKED', 'ELOCKED', 'ELOCKED', 'ok']);
@@ -96,14 +85,14 @@ describe('the directory lock', () => {
     }
   });
 
-  it.each(CURRENT)('does not keep a process %s alive', async (kind) => {
-    const holder = await start(kind);
+  it('does not keep a process alive', async () => {
+    const holder = await start();
     expect(await holder.send('lock')).toBe('ok');
     expect(await holder.endInput()).toEqual([0, null]);
   });
 
   it('covers every path to the directory, but not a copy of it', async () => {
-    await (await start('without SQLite')).send('lock');
+    await (await start()).send('lock');
     symlinkSync(join(path, '..'), join(root, 'link'));
     cpSync(join(path, '..'), join(root, 'copy'), { recursive: true });
     await expect(new NodeDisk().lock(join(root, 'link', '.lock'))).rejects.toMatchObject({ code: 'ELOCKED' });

@@ -40,7 +40,7 @@ export async function runProgram(program: Program, open: () => Promise<Environme
 
 /** Runs the program of a seed. If it breaks a promise, throws with the smallest program found that breaks the same one. */
 export async function checkSeed(seed: number, open: () => Promise<Environment>): Promise<void> {
-  const first = programOf(seed);
+  const first = await programOf(seed);
   let outcome = await runProgram(first, open);
   if (outcome.promise === undefined) return;
   const smallest = await shrink(first, SHRINK_MS, async (program) => {

@@ -1,16 +1,16 @@
 // The options that a program may use. To add one, add a row, and a check to `promises` if it promises something.
-import fc, { type Arbitrary } from 'fast-check';
+import * as fc from 'fast-check';
 
 /** The values of a table of options. Each may be absent. */
 export type ValuesOf<Table> = {
-  readonly [Name in keyof Table]?: Table[Name] extends Arbitrary<infer Value> ? NonNullable<Value> : never;
+  readonly [Name in keyof Table]?: Table[Name] extends fc.Arbitrary<infer Value> ? NonNullable<Value> : never;
 };
 
 /** The first value is the one that shrinking prefers. */
 const oneOf = fc.constantFrom;
 
 /** Undefined in all but `percent` of the cases. */
-export function sometimes<T>(percent: number, value: Arbitrary<T>): Arbitrary<T | undefined> {
+export function sometimes<T>(percent: number, value: fc.Arbitrary<T>): fc.Arbitrary<T | undefined> {
   const absent = { weight: 100 - percent, arbitrary: fc.constant(undefined) };
   return fc.oneof({ withCrossShrink: true }, absent, { weight: percent, arbitrary: value });
 }

@@ -1,4 +1,4 @@
-import fc, { type Arbitrary } from 'fast-check';
+import * as fc from 'fast-check';
 import {
   JOB_OPTIONS,
   type JobOptions,
@@ -24,23 +24,25 @@ const STEP_TYPES = Object.entries(STEPS) as [StepName, StepType<unknown>][];
 
 const step = fc.oneof(
   ...STEP_TYPES.map(([name, { weight, argument }]) => ({ weight, arbitrary: fc.tuple(fc.constant(name), argument) })),
-) as Arbitrary<Step>;
+) as fc.Arbitrary<Step>;
 
 /**
  * Each program uses about half of the steps and job options. With all of them, nearly every job would be cancelled,
  * replaced or expired, and the checks would have to excuse it.
  */
-function switchesFor<Name extends string>(names: readonly Name[]): Arbitrary<Record<Name, boolean>> {
-  return fc.record(Object.fromEntries(names.map((name) => [name, fc.boolean()]))) as Arbitrary<Record<Name, boolean>>;
+function switchesFor<Name extends string>(names: readonly Name[]): fc.Arbitrary<Record<Name, boolean>> {
+  return fc.record(Object.fromEntries(names.map((name) => [name, fc.boolean()]))) as fc.Arbitrary<
+    Record<Name, boolean>
+  >;
 }
 
-const programs: Arbitrary<Program> = fc
+const programs: fc.Arbitrary<Program> = fc
   .record({
     steps: fc.array(step, { minLength: 30, maxLength: 120, size: 'max' }),
     usesStep: switchesFor(STEP_TYPES.map(([name]) => name)),
     omitsOption: switchesFor(Object.keys(JOB_OPTIONS)),
-    queue: fc.record(QUEUE_OPTIONS) as Arbitrary<QueueOptions>,
-    worker: fc.record(WORKER_OPTIONS) as Arbitrary<WorkerOptions>,
+    queue: fc.record(QUEUE_OPTIONS) as fc.Arbitrary<QueueOptions>,
+    worker: fc.record(WORKER_OPTIONS) as fc.Arbitrary<WorkerOptions>,
   })
   .map(({ steps, usesStep, omitsOption, queue, worker }) => {
     const used = steps.filter(([name]) => STEPS[name].isBasic === true || usesStep[name]);
@@ -52,8 +54,9 @@ const programs: Arbitrary<Program> = fc
     });
   });
 
-export function programOf(seed: number): Program {
-  return fc.sample(programs, { seed, numRuns: 1, unbiased: true })[0]!;
+export async function programOf(seed: number): Promise<Program> {
+  const [program] = await fc.sample(fc.noBias(programs), { seed, numRuns: 1 });
+  return program!;
 }
 
 /** Removes the steps and options that the manual does not allow together. */

@@ -1,12 +1,12 @@
 // The steps of a program. To add one, add a row, and a check to `promises` if it promises something.
-import fc, { type Arbitrary } from 'fast-check';
+import * as fc from 'fast-check';
 import type { Execution } from './execution.js';
 import * as options from './options.js';
 
 export interface StepType<Argument> {
   /** Its frequency, relative to the other steps. */
   readonly weight: number;
-  readonly argument: Arbitrary<Argument>;
+  readonly argument: fc.Arbitrary<Argument>;
   /** Every program may use it. The others are turned off in half of the programs. */
   readonly isBasic?: boolean;
   readonly needsTracking?: boolean;
@@ -17,7 +17,7 @@ export interface StepType<Argument> {
 const step = <Argument>(type: StepType<Argument>): StepType<Argument> => type;
 
 const none = fc.constant(undefined);
-const job = fc.record(options.JOB_OPTIONS) as Arbitrary<options.JobOptions>;
+const job = fc.record(options.JOB_OPTIONS) as fc.Arbitrary<options.JobOptions>;
 const workerSlot = fc.nat(2);
 /** Selects a job by the number of later ones. */
 const recentJob = fc.nat(12);

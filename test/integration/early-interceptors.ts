@@ -171,7 +171,8 @@ function requestCases(system: System): void {
     }
 
     it('and keeps its slot', async () => {
-      await Promise.all([send(await start(), 'b'), method.expectAloneBefore('b')]);
+      const bus = await start();
+      await Promise.all([send(bus, 'b'), method.expectAloneBefore('b')]);
     });
 
     it('and lets a shutdown wait', async () => {

@@ -13,7 +13,7 @@ const BROKER_PACKAGES = ['commander', 'jose', 'node-forge', 'pino', 'prom-client
 /** Makes `require` load the CommonJS build, as Jest does. */
 const COMMONJS = '--no-experimental-require-module';
 
-const project = new Project('machine');
+const project = new Project();
 
 beforeAll(async () => {
   project.write('package.json', '{}');

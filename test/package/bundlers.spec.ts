@@ -54,9 +54,9 @@ const PROGRAM = `
   }
   main();`;
 
-const app = new Project('machine');
+const app = new Project();
 /** Has no node_modules. */
-const deployed = new Project('machine');
+const deployed = new Project();
 
 beforeAll(async () => {
   app.write('package.json', '{}');

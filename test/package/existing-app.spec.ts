@@ -5,9 +5,9 @@ import { type RedisServer, startRedis } from '@trunkline/test-support';
 import { build } from 'esbuild';
 import { Project, tarball } from './project.js';
 
-const app = new Project('machine');
+const app = new Project();
 /** Has no node_modules. */
-const deployed = new Project('machine');
+const deployed = new Project();
 
 beforeAll(async () => {
   const dependencies = { '@nestjs/common': '11', '@nestjs/core': '11' };

@@ -13,7 +13,7 @@ const RESPONSES = [...guide.text.matchAll(/^\| .+ \| (\d{3}) \| `(.+)` \|$/gm)].
 }));
 const count = (program: RunningProgram, text: string): number => program.output().split(text).length - 1;
 
-describe.each([NEST_12, NEST_11])('a gateway and two services, with Nest CLI $cli', ({ cli, node, flags }) => {
+describe.each([NEST_12, NEST_11])('a gateway and two services, with Nest CLI $cli', ({ cli, flags }) => {
   let project: Project;
   let port: number;
   let brokerPort: number;
@@ -29,7 +29,7 @@ describe.each([NEST_12, NEST_11])('a gateway and two services, with Nest CLI $cl
 
   beforeAll(async () => {
     [port, brokerPort] = [await freePort(), await freePort()];
-    project = new Project(node, { PORT: String(port), BROKER: `127.0.0.1:${brokerPort}` });
+    project = new Project({ PORT: String(port), BROKER: `127.0.0.1:${brokerPort}` });
     await generateApp(project, { cli, flags }, { name: 'gateway' });
     await project.run('npm', 'install', tarball());
     await run('npm install');

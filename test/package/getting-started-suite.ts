@@ -43,7 +43,7 @@ export function gettingStartedTests(nest: NestCli, install: (project: Project) =
   beforeAll(async () => {
     collector = await startObserveCollector();
     port = await freePort();
-    project = new Project(nest.node, { ...collector.env, PORT: String(port) });
+    project = new Project({ ...collector.env, PORT: String(port) });
     await generateApp(project, nest);
     await install(project);
     await GETTING_STARTED.writeFiles(project);

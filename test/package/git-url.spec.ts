@@ -5,8 +5,8 @@ import { pathToFileURL } from 'node:url';
 import { afterAll, expect, it } from '@jest/globals';
 import { Project, tarball } from './project.js';
 
-const repository = new Project('machine');
-const app = new Project('machine');
+const repository = new Project();
+const app = new Project();
 afterAll(() => Promise.all([repository.close(), app.close()]));
 
 /** Commits the working tree to a new repository, so that uncommitted changes are tested too, as in the tarball. */

@@ -25,7 +25,7 @@ describe.each([NEST_12, NEST_11])('the first examples of the guides, in the proj
 
   beforeAll(async () => {
     collector = await startObserveCollector();
-    project = new Project(nest.node, collector.env);
+    project = new Project(collector.env);
     await generateApp(project, nest);
     await project.run('npm', 'install', tarball(), ...LIBRARIES);
     await GETTING_STARTED.writeFiles(project);

@@ -27,7 +27,7 @@ const RETRIED = ['out of stock', 'exceeded timeoutMs'];
 
 describeUnless(whyLeftOut('postgresql'), 'an existing HTTP application', () => {
   let project: Project;
-  beforeAll(() => installShop((project = new Project('checkout'))));
+  beforeAll(() => installShop((project = new Project())));
   afterAll(() => project?.close());
 
   it("cleans up the inbox outside its caller's cls-hooked context", async () => {

@@ -23,7 +23,7 @@ const PRICES = Array.from({ length: 25 }, (_, index) => index + 1);
 
 type Watch = (url: string, product: string, show: (cents: number) => void) => { unsubscribe(): void; drop(): void };
 
-const project = new Project('checkout');
+const project = new Project();
 let clients: { watchWithSocketIo: Watch; watchWithGraphQl: Watch };
 beforeAll(async () => {
   await installRecipes(project, PACKAGES, [

@@ -2,8 +2,7 @@ import { expect, it } from '@jest/globals';
 import { describeNestApp } from './nest-app.js';
 import { Project, tarball } from './project.js';
 
-describeNestApp("Nest 10, CommonJS, Express 4, TypeScript 5 and Jest on the machine's Node", {
-  node: 'machine',
+describeNestApp('Nest 10, CommonJS, Express 4, TypeScript 5 and Jest', {
   cli: '10.4.9',
   newFlags: ['--strict'],
   platform: 'Express',
@@ -43,7 +42,7 @@ NestFactory.createApplicationContext(App, { logger: false }).then(async (app) =>
 it.each(['10.0.0', '10'])(
   'Nest %s stops the handlers before the first shutdown hook, and closes the bus after the last',
   async (version) => {
-    const project = new Project('machine');
+    const project = new Project();
     try {
       project.write('package.json', '{}');
       await project.run(

@@ -1,7 +1,6 @@
 import { describeNestApp } from './nest-app.js';
 
-describeNestApp("Nest 11, CommonJS, Express, TypeScript 5 and Jest on the machine's Node", {
-  node: 'machine',
+describeNestApp('Nest 11, CommonJS, Express, TypeScript 5 and Jest', {
   cli: '11.0.24',
   newFlags: ['--strict'],
   platform: 'Express',

@@ -1,7 +1,6 @@
 import { describeNestApp } from './nest-app.js';
 
-describeNestApp('Nest 12, ESM, Fastify, TypeScript 6 and Vitest on Node 24', {
-  node: 'checkout',
+describeNestApp('Nest 12, ESM, Fastify, TypeScript 6 and Vitest', {
   cli: '12.0.15',
   newFlags: ['--type=esm', '--no-observe', '--skip-skills', '--no-interactive'],
   platform: 'Fastify',

@@ -4,10 +4,9 @@ import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { itUnless, startRedis, until } from '@trunkline/test-support';
 import { GETTING_STARTED, expectEndToEndTestsToPass } from './getting-started.js';
 import { generateApp } from './nest-new.js';
-import { type NodeChoice, Project, tarball } from './project.js';
+import { Project, tarball } from './project.js';
 
 export interface NestApp {
-  readonly node: NodeChoice;
   /** The version of `@nestjs/cli` that generates the project. */
   readonly cli: string;
   readonly newFlags: readonly string[];
@@ -27,7 +26,7 @@ const GENERATED = 'node_modules/.generated';
 /** Generates a project with `nest new`, installs the tarball, and builds, runs and tests the shop in it. */
 export function describeNestApp(title: string, app: NestApp): void {
   describe(title, () => {
-    const project = new Project(app.node);
+    const project = new Project();
     beforeAll(() => generate(project, app));
     afterAll(() => project.close());
 

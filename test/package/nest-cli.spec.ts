@@ -5,8 +5,8 @@ import { freePort } from '@trunkline/test-support';
 import { NEST_12 } from './nest-new.js';
 import { Project } from './project.js';
 
-const cli = new Project(NEST_12.node);
-const checkout = new Project(NEST_12.node);
+const cli = new Project();
+const checkout = new Project();
 const nest = join(cli.dir, 'node_modules/.bin/nest');
 
 beforeAll(async () => {

@@ -1,18 +1,17 @@
 // Generates the project of a new user with Nest's CLI.
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
-import type { NodeChoice, Project } from './project.js';
+import type { Project } from './project.js';
 
 export interface NestCli {
   cli: string;
-  node: NodeChoice;
   flags: readonly string[];
   /** Whether its default project passes Observe's `instrument` to Nest. */
   isInstrumented: boolean;
 }
 
-export const NEST_12: NestCli = { cli: '12.1.0', node: 'checkout', flags: ['--no-interactive'], isInstrumented: true };
-export const NEST_11: NestCli = { cli: '11.0.24', node: 'machine', flags: [], isInstrumented: false };
+export const NEST_12: NestCli = { cli: '12.1.0', flags: ['--no-interactive'], isInstrumented: true };
+export const NEST_11: NestCli = { cli: '11.0.24', flags: [], isInstrumented: false };
 
 /**
  * No test runs the project's linters. Their newest versions can require a peer that the registry does not have yet,

@@ -70,7 +70,7 @@ describe.each<[number, (keyof typeof INSTRUMENTS)[]]>([
 
   beforeAll(async () => {
     collector = await startObserveCollector();
-    project = new Project('checkout', { ...collector.env, npm_config_prefer_offline: 'false' });
+    project = new Project({ ...collector.env, npm_config_prefer_offline: 'false' });
     project.write('package.json', '{ "type": "module" }');
     const nest = ['common', 'core', 'microservices', 'platform-express'].map((name) => `@nestjs/${name}@${major}`);
     const recipes = [

@@ -43,7 +43,7 @@ describeUnless(whyLeftOut('postgresql'), 'Prisma 8', () => {
   let project: Project;
   let server: PostgresServer;
   beforeAll(async () => {
-    project = new Project('checkout');
+    project = new Project();
     await installRecipes(project, ['@prisma/orm-postgres@8.0.1', 'pg@8', '@types/pg@8'], ['prisma-8.ts']);
     await compileRecipes(project);
     server = await startPostgres();

@@ -7,9 +7,6 @@ import { until } from '@trunkline/test-support';
 /** The PATH of the user's shell, without the directories that `npm run` puts before it. */
 const SHELL_PATH = (process.env['PATH'] ?? '').split(delimiter).filter((dir) => !dir.includes('node_modules'));
 
-/** `machine`: the Node of the user's shell. `checkout`: the Node that runs the tests. */
-export type NodeChoice = 'machine' | 'checkout';
-
 export interface RunningProgram {
   /** Waits for output that matches. */
   printed(pattern: RegExp): Promise<RegExpExecArray>;
@@ -23,15 +20,11 @@ export class Project {
   readonly #env: NodeJS.ProcessEnv;
   readonly #running = new Set<RunningProgram>();
 
-  constructor(node: NodeChoice, env: NodeJS.ProcessEnv = {}) {
+  constructor(env: NodeJS.ProcessEnv = {}) {
     const inherited = Object.entries(process.env).filter(
       ([name]) => !/^(npm_(?!config_(registry|userconfig|cache)$)|NODE_(OPTIONS|ENV)$|JEST_)/.test(name),
     );
-    const path = [
-      join(this.dir, 'node_modules/.bin'),
-      ...(node === 'checkout' ? [dirname(process.execPath)] : []),
-      ...SHELL_PATH,
-    ];
+    const path = [join(this.dir, 'node_modules/.bin'), dirname(process.execPath), ...SHELL_PATH];
     this.#env = {
       ...Object.fromEntries(inherited),
       PATH: path.join(delimiter),

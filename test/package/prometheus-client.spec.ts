@@ -21,8 +21,7 @@ const APP = `
     process.exit();
   }`;
 
-// The client needs Node 22 or newer.
-const project = new Project('checkout');
+const project = new Project();
 const run = async (code: string): Promise<unknown> => JSON.parse(await project.runScript('app.cjs', APP + code));
 
 beforeAll(async () => {

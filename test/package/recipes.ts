@@ -9,7 +9,7 @@ export async function installRecipes(
   files: readonly string[],
 ): Promise<void> {
   project.write('package.json', '{ "type": "module" }');
-  await project.run('npm', 'install', '--ignore-scripts', tarball(), 'typescript@6.0.3', '@types/node@24', ...packages);
+  await project.run('npm', 'install', '--ignore-scripts', tarball(), 'typescript@6.0.3', '@types/node@26', ...packages);
   for (const name of ['contracts.ts', ...files])
     project.write(`src/${name}`, readFileSync(new URL(`../examples/recipes/${name}`, import.meta.url), 'utf8'));
 }

@@ -38,7 +38,7 @@ interface Recipe extends Library {
 describeUnless(whyLeftOut('postgresql'), 'Prisma and Kysely', () => {
   let project: Project;
   beforeAll(async () => {
-    project = new Project('checkout');
+    project = new Project();
     await installRecipes(project, PACKAGES, [
       'prisma.ts',
       'prisma-outbox.ts',

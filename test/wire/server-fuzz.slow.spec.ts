@@ -6,7 +6,7 @@ import { type Logger, concatBytes, silentLogger } from '@trunkline/kernel';
 import { NodeNetwork } from '@trunkline/platform';
 import { APIS, ApiVersions, Metadata, Produce, encodeRequest, requestHeaderVersion } from '@trunkline/kafka-protocol';
 import { RawClient, type TestBroker, startTestBroker, until } from '@trunkline/test-support';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { batchOf } from './data-fixture.js';
 
 const SEED = Number(process.env['SEED'] ?? Math.floor(Math.random() * 2 ** 31));
@@ -144,7 +144,7 @@ describe('a listening broker under fuzzing', () => {
     expect(corpus.length).toBeGreaterThan(70);
     let round = 0;
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.tuple(stream, fc.nat()), { minLength: 8, maxLength: 8 }), async (streams) => {
+      fc.property(fc.array(fc.tuple(stream, fc.nat()), { minLength: 8, maxLength: 8 }), async (streams) => {
         const sent = streams.map(([bytes, cut]) => sendFuzz(port, bytes, cut));
         await Promise.all([...sent, runWitnessRound(round++)]);
         expect(errors).toEqual([]);

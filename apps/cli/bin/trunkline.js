@@ -5,16 +5,15 @@ import { existsSync } from 'node:fs';
 import module from 'node:module';
 
 const program = new URL('../../../dist/esm/cli.js', import.meta.url);
-const [major, minor] = process.versions.node.split('.').map(Number);
 
-if (major < 20 || (major === 20 && minor < 19)) {
-  process.stderr.write(`trunkline: Node ${process.versions.node} is not supported; use 20.19 or newer\n`);
+if (Number.parseInt(process.versions.node) < 26) {
+  process.stderr.write(`trunkline: Node ${process.versions.node} is not supported; use 26 or newer\n`);
   process.exitCode = 1;
 } else if (!existsSync(program)) {
   process.stderr.write('trunkline: the program is not built; run "npm run build" in the checkout\n');
   process.exitCode = 1;
 } else {
-  module.enableCompileCache?.(); // Keeps compiled code between starts, on Node 22 and newer.
+  module.enableCompileCache(); // Keeps compiled code between starts.
   const { main } = await import(program.href);
   await main();
 }

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { type Clock, ZERO_UUID } from '@trunkline/kernel';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { MemoryShardLog } from '../test/memory-shard-log.js';
 import { groupRecordCodec } from './group/group-record-codec.js';
 import type { GroupRecord } from './group/group-records.js';
@@ -93,7 +93,7 @@ describe('the log of a shard', () => {
   it('replays to the same state at every point of a snapshot, and is bounded by the live state', async () => {
     let snapshots = 0;
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         // Usually long enough to trigger a snapshot. The crash points of each run cover the shorter logs.
         fc.array(fc.array(anyRecord, { minLength: 1, maxLength: 4 }), { minLength: 8, maxLength: 60 }),
         async (appends) => {
@@ -118,8 +118,8 @@ describe('the log of a shard', () => {
     expect(snapshots).toBeGreaterThan(20);
   });
 
-  it('decodes every record to the value that was encoded', () => {
-    fc.assert(
+  it('decodes every record to the value that was encoded', async () => {
+    await fc.assert(
       fc.property(anyRecord, (record) =>
         expect(groupRecordCodec.decode(groupRecordCodec.encode(record))).toEqual(record),
       ),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { nodeId, type Decision, type Random } from '@trunkline/kernel';
 import type { Controller } from '../src/controller/controller.js';
 import { CONFIG_RESOURCE_TYPES, type MetadataRecord } from '../src/records.js';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { PeerFrame, RequestFrame, RouterFrame } from './frames.js';
 import { CALL_LIMITS } from './limits.js';
 import { QueueBudget } from './queue-budget.js';
@@ -256,7 +256,7 @@ describe('a router', () => {
     expect({ refusals: busy.caller.take(), queued: busy.router.stats.queued }).toEqual({ refusals: [], queued: 2 });
   });
 
-  it('delivers a request at most once, never after refusing it, within the slots, and leaks nothing', () => {
+  it('delivers a request at most once, never after refusing it, within the slots, and leaks nothing', async () => {
     const action = fc.tuple(fc.integer({ min: 0, max: 11 }), fc.nat(2), fc.nat(40));
     const run = (actions: [number, number, number][]): void => {
       const budget = new QueueBudget();
@@ -300,6 +300,6 @@ describe('a router', () => {
         bytes: 0,
       });
     };
-    fc.assert(fc.property(fc.array(action, { maxLength: 80, size: 'max' }), run), { seed: 1, numRuns: 300 });
+    await fc.assert(fc.property(fc.array(action, { maxLength: 80, size: 'max' }), run), { seed: 1, numRuns: 300 });
   });
 });

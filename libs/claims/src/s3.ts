@@ -150,19 +150,12 @@ class S3Store implements PayloadStore {
   async #request(path: string, init: RequestInit, signal?: AbortSignal, maxBytes?: number): Promise<S3Response> {
     const { AwsClient: Client } = await aws4fetch();
     signal?.throwIfAborted();
-    // In Node 20, `AbortSignal.any` leaks on a long-lived signal, and can let a timeout be garbage-collected.
-    const request = new AbortController();
-    const sources = [AbortSignal.timeout(this.#timeoutMs), signal];
-    const abort = (): void => request.abort(sources.find((source) => source?.aborted)?.reason);
-    for (const source of sources) source?.addEventListener('abort', abort);
-    try {
-      const { region = 'us-east-1' } = this.options;
-      const credentials = await this.#credentials(request.signal, signal);
-      const client = new Client({ ...credentials, service: 's3', region, retries: 0, cache: this.#signingKeys });
-      return await this.#withRetries(client, path, init, request.signal, maxBytes);
-    } finally {
-      for (const source of sources) source?.removeEventListener('abort', abort);
-    }
+    const timeout = AbortSignal.timeout(this.#timeoutMs);
+    const request = signal === undefined ? timeout : AbortSignal.any([timeout, signal]);
+    const { region = 'us-east-1' } = this.options;
+    const credentials = await this.#credentials(request, signal);
+    const client = new Client({ ...credentials, service: 's3', region, retries: 0, cache: this.#signingKeys });
+    return this.#withRetries(client, path, init, request, maxBytes);
   }
 
   /** The body is read inside the retry loop, because a connection can also be reset after the headers. */

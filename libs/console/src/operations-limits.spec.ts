@@ -79,7 +79,7 @@ it('reads the messages of many jobs at once without a warning about leaked liste
   });
   const messages = await Promise.all(ids.map((id) => inspector.storedMessage(id)));
   expect(messages.map((message) => message?.channel)).toEqual(ids.map(() => 'jobs'));
-  expect(listenersMax).toBeLessThanOrEqual(10); // Node 20 warns of more.
+  expect(listenersMax).toBeLessThanOrEqual(10); // Node's default limit of listeners.
 });
 
 it('agrees with the workers on the jobs after a snapshot has replaced the state log', async () => {

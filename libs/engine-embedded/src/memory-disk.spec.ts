@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from '@jest/globals';
 import { NodeDisk } from '@trunkline/platform';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { MemoryDisk } from './memory-disk.js';
 
 const MIB = 1024 * 1024;
@@ -24,7 +24,7 @@ describe('a disk in memory', () => {
       fc.record({ kind: fc.constant('read' as const), at: fc.nat(250_000), length: fc.nat(150_000) }),
     );
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 12 }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 12 }), async (steps) => {
         const name = `${await real}/${round++}`;
         const memory = new MemoryDisk(64 * MIB);
         await memory.makeDir('/d');

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import type { Progress } from '@trunkline/bus/engine';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { MAX_METADATA_LENGTH, decodeCrashRecord } from './crash-record.js';
 import { decodeProgress, withProgress } from './progress-codec.js';
 
@@ -54,7 +54,7 @@ const retry = fc.record({
   failures: fc.option(fc.record({ count: fc.nat(100), firstMs: fc.nat(86_400_000) }), { nil: undefined }),
 });
 
-it('always fits in the commit metadata, keeping a prefix of the ranges and retries', () => {
+it('always fits in the commit metadata, keeping a prefix of the ranges and retries', async () => {
   const known = fc.tuple(
     fc.nat(Number.MAX_SAFE_INTEGER - 200_000_000_000),
     fc.array(gap, { maxLength: 1_500 }),
@@ -78,7 +78,7 @@ it('always fits in the commit metadata, keeping a prefix of the ranges and retri
     expect(read.finished.length).toBeGreaterThanOrEqual(Math.min(finished.length, 500));
     expect(read.retries.length).toBeGreaterThanOrEqual(Math.min(retries.length, 40));
   };
-  fc.assert(fc.property(known, run), { numRuns: 200 });
+  await fc.assert(fc.property(known, run), { numRuns: 200 });
 });
 
 it('rounds a fractional due time up', () => {

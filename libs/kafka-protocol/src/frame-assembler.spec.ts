@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { concatBytes } from '@trunkline/kernel';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { FrameAssembler } from './frame-assembler.js';
 
 function framed(body: Uint8Array): Uint8Array {
@@ -24,7 +24,7 @@ function pushed(assembler: FrameAssembler, pieces: Iterable<Uint8Array>): Uint8A
 }
 
 describe('a frame assembler', () => {
-  it('finds the same frames however the bytes are split, merged and laid out in memory', () => {
+  it('finds the same frames however the bytes are split, merged and laid out in memory', async () => {
     const bodies = fc.array(
       fc.oneof(
         fc.uint8Array({ maxLength: 30 }),
@@ -32,7 +32,7 @@ describe('a frame assembler', () => {
       ),
       { maxLength: 12 },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(bodies, fc.array(fc.nat(6000)), fc.array(fc.boolean()), (wanted, cuts, copied) => {
         const stream = concatBytes([new Uint8Array(0), ...wanted.map(framed)]);
         const pieces: Uint8Array[] = [];

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { crc32c } from '@trunkline/platform';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { BatchBuilder, buildBatch, recordBytesMax, restamped } from './batch-builder.js';
 import { BatchSlab } from './batch-slab.js';
 import { BATCH_HEADER_BYTES, RecordBatch } from './record-batch.js';
@@ -18,11 +18,11 @@ describe('a builder', () => {
     expect(batch.checksumHolds(crc32c)).toBe(true);
   });
 
-  it('copies encoded records into the same batch as it builds from their fields', () => {
+  it('copies encoded records into the same batch as it builds from their fields', async () => {
     const field = fc.option(fc.uint8Array({ maxLength: 300, size: 'max' }));
     const headers = fc.array(fc.record({ key: fc.string(), value: field }), { maxLength: 3 });
     const record = fc.record({ key: field, value: field, headers, timestampMs: fc.nat(), isCopied: fc.boolean() });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(record, { minLength: 1, maxLength: 200, size: 'max' }), (records) => {
         const source = RecordBatch.parse(buildBatch(records, { crc32c }));
         const cursor = new RecordCursor(source, source.recordBytes(undefined));
@@ -49,12 +49,12 @@ describe('a builder', () => {
     expect(first).toEqual(before);
   });
 
-  it('never uses more than recordBytesMax for a record', () => {
+  it('never uses more than recordBytesMax for a record', async () => {
     const field = fc.option(fc.uint8Array({ maxLength: 300 }));
     const headers = fc.array(fc.record({ key: fc.string({ unit: 'grapheme', maxLength: 20 }), value: field }), {
       maxLength: 5,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(field, field, headers, fc.nat(), (key, value, given, timestampMs) => {
         const builder = new BatchBuilder({ crc32c });
         builder.append(null, null, [], 0);

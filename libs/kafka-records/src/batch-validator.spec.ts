@@ -224,8 +224,8 @@ const anyRecord = fc.record({
 });
 
 describe('any batch', () => {
-  it('round-trips in every codec', () => {
-    fc.assert(
+  it('round-trips in every codec', async () => {
+    await fc.assert(
       fc.property(
         fc.array(anyRecord, { minLength: 1, maxLength: 30 }),
         fc.constantFrom('none', 'gzip', 'snappy', 'lz4', 'zstd'),
@@ -243,8 +243,8 @@ describe('any batch', () => {
     );
   });
 
-  it('that was modified and re-checksummed is either rejected or fully readable', () => {
-    fc.assert(
+  it('that was modified and re-checksummed is either rejected or fully readable', async () => {
+    await fc.assert(
       fc.property(
         fc.array(anyRecord, { minLength: 1, maxLength: 5 }),
         fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 4 }),

@@ -1,12 +1,4 @@
-import {
-  ApiError,
-  type Compression,
-  COMPRESSION_TYPES,
-  type CompressionType,
-  type Crc32c,
-  asError,
-  systemCode,
-} from '@trunkline/kernel';
+import { ApiError, type Compression, COMPRESSION_TYPES, type CompressionType, type Crc32c } from '@trunkline/kernel';
 import { readInt32, writeInt32 } from './big-endian.js';
 import { type HeaderScreen, firstRejected } from './header-screen.js';
 import { ATTRIBUTES, BATCH, BATCH_HEADER_BYTES, LOG_OVERHEAD_BYTES, MAGIC, RecordBatch } from './record-batch.js';
@@ -213,7 +205,7 @@ function recompressed(
   { messageBytesMax }: ProduceRules,
   codecs: Compression,
 ): RecordBatch {
-  const packed = type === 'none' ? records : compressed(records, type, codecs);
+  const packed = type === 'none' ? records : codecs.compress(type, records);
   const bytes = new Uint8Array(BATCH_HEADER_BYTES + packed.byteLength);
   bytes.set(batch.bytes.subarray(0, BATCH_HEADER_BYTES));
   bytes.set(packed, BATCH_HEADER_BYTES);
@@ -227,16 +219,6 @@ function recompressed(
     );
   }
   return RecordBatch.parse(bytes);
-}
-
-function compressed(records: Uint8Array, type: Exclude<CompressionType, 'none'>, codecs: Compression): Uint8Array {
-  try {
-    return codecs.compress(type, records);
-  } catch (reason) {
-    if (systemCode(reason) !== 'CODEC_MISSING') throw reason;
-    const detail = `the broker cannot apply the topic's compression.type: ${asError(reason).message}`;
-    throw rejected('UNSUPPORTED_COMPRESSION_TYPE', detail);
-  }
 }
 
 function rejected(code: string, detail: string): BatchRefused {

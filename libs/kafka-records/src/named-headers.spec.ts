@@ -25,7 +25,7 @@ describe('headers by name', () => {
     expect([...read.get('a')!]).toEqual([1]);
   });
 
-  it('behave like a Map, before and after iteration', () => {
+  it('behave like a Map, before and after iteration', async () => {
     const property = fc.property(headers, fc.array(name), (written, others) => {
       const map = new Map(written.map((header) => [header.key, header.value ?? new Uint8Array()]));
       const read = named(written);
@@ -38,10 +38,10 @@ describe('headers by name', () => {
       };
       for (const inspect of [lookedUp, listed, lookedUp]) expect(inspect(read)).toEqual(inspect(map));
     });
-    fc.assert(property, { numRuns: 300 });
+    await fc.assert(property, { numRuns: 300 });
   });
 
-  it('are never reported as within a limit that they exceed', () => {
+  it('are never reported as within a limit that they exceed', async () => {
     const property = fc.property(headers, (written) => {
       const bytes = written.reduce((sum, header) => sum + header.key.length + (header.value?.length ?? 0), 0);
       const read = named(written);
@@ -49,6 +49,6 @@ describe('headers by name', () => {
       expect(read.areWithin(written.length - 1, Infinity)).toBe(false);
       expect(read.areWithin(Infinity, bytes - 1)).toBe(false);
     });
-    fc.assert(property);
+    await fc.assert(property);
   });
 });

@@ -5,7 +5,6 @@ import {
   type Crc32c,
   type Epoch,
   type Offset,
-  asError,
   systemCode,
 } from '@trunkline/kernel';
 import { readBigInt64, readInt16, readInt32, readInt64, readUint32, writeInt32, writeInt64 } from './big-endian.js';
@@ -182,7 +181,7 @@ export class RecordBatch {
 
   /**
    * Returns the encoded records, decompressed if necessary. Throws ApiError CORRUPT_MESSAGE if decompression fails,
-   * MESSAGE_TOO_LARGE if the result would exceed `bytesMax`, or UNSUPPORTED_COMPRESSION_TYPE if the codec is missing.
+   * MESSAGE_TOO_LARGE if the result would exceed `bytesMax`, or UNSUPPORTED_COMPRESSION_TYPE without `codecs`.
    */
   recordBytes(codecs: Compression | undefined, bytesMax: number = DECOMPRESSED_BYTES_MAX): Uint8Array {
     const stored = this.bytes.subarray(BATCH.records);
@@ -222,11 +221,7 @@ export class RecordBatch {
 
 function decompressionFailed(type: CompressionType, bytesMax: number, reason: unknown): ApiError {
   if (reason instanceof ApiError) return reason;
-  const code = systemCode(reason);
-  if (code === 'CODEC_MISSING') {
-    return new ApiError('UNSUPPORTED_COMPRESSION_TYPE', asError(reason).message, { cause: reason });
-  }
-  return code === 'TOO_LARGE'
+  return systemCode(reason) === 'TOO_LARGE'
     ? new ApiError('MESSAGE_TOO_LARGE', `a ${type} batch decompresses to more than ${bytesMax} bytes`, {
         cause: reason,
       })

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { utf8 } from '@trunkline/kernel';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type NewRecord, buildBatch } from './batch-builder.js';
 import { RecordBatch } from './record-batch.js';
 import { RecordCursor, headersAt } from './record-cursor.js';
@@ -30,8 +30,8 @@ describe('RecordCursor', () => {
     headers: fc.array(fc.record({ key: fc.string(), value: field }), { maxLength: 3 }),
   });
 
-  it('reads what RecordBatch reads', () => {
-    fc.assert(
+  it('reads what RecordBatch reads', async () => {
+    await fc.assert(
       fc.property(fc.array(record, { minLength: 1, maxLength: 20 }), fc.boolean(), (records, isAppendTime) => {
         const bytes = buildBatch(records, { crc32c, baseOffset: 70, ...(isAppendTime && { appendTimeMs: 12 }) });
         expect(read(bytes)).toEqual([...RecordBatch.parse(bytes).records()]);
@@ -39,9 +39,9 @@ describe('RecordCursor', () => {
     );
   });
 
-  it('seeks to records in any order, and continues from there', () => {
+  it('seeks to records in any order, and continues from there', async () => {
     const indexes = fc.array(fc.integer({ min: -1, max: 20 }));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(record, { minLength: 1, maxLength: 20 }), indexes, (records, order) => {
         const batch = RecordBatch.parse(buildBatch(records, { crc32c, baseOffset: 70 }));
         const expected = [...batch.records()];
@@ -81,12 +81,12 @@ describe('RecordCursor', () => {
     expect(() => read(bytes)).toThrow('bytes follow the last record');
   });
 
-  it('rejects corrupt bytes only with an ApiError', () => {
+  it('rejects corrupt bytes only with an ApiError', async () => {
     const bytes = buildBatch(
       [{ key: utf8('key'), value: utf8('value'), headers: [{ key: 'a', value: utf8('b') }] }, { value: utf8('c') }],
       { crc32c },
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 61, max: bytes.byteLength - 1 }), fc.integer({ min: 0, max: 255 }), (at, byte) => {
         const broken = bytes.slice();
         broken[at] = byte;

@@ -9,8 +9,7 @@ export type CompressionType = keyof typeof COMPRESSION_TYPES;
  * The port for compression.
  *
  * snappy uses xerial framing and lz4 the frame format, as Kafka clients do. Both methods throw on invalid input.
- * `decompress` throws an error with `code: 'TOO_LARGE'` before it buffers more than `bytesMax`. A codec that the
- * runtime lacks throws an error with `code: 'CODEC_MISSING'`, whose message says how to install it.
+ * `decompress` throws an error with `code: 'TOO_LARGE'` before it buffers more than `bytesMax`.
  */
 export interface Compression {
   compress(type: Exclude<CompressionType, 'none'>, bytes: Uint8Array): Uint8Array;

@@ -28,7 +28,7 @@ export * from './network/site-check.js';
 export * from './network/tls-mistakes.js';
 export * from './network/tls-network.js';
 export * from './testing/virtual-clock.js';
-export { CodecMissing, NotValid, TooLarge } from './compression/errors.js';
+export { NotValid, TooLarge } from './compression/errors.js';
 // A lazily loaded module imports this one too. Behind `export *`, esbuild would never initialize it.
 export { nodeScramHashes } from './node-hashes.js';
 export { LockHeld } from './lock/held-lock.js';

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from '@jest/globals';
 import { itUnless, kafkaMessages } from '@trunkline/test-support';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { crc32c, crc32cInJs } from './node-checksum.js';
 
 const vectors = kafkaMessages('vectors/crc32c.jsonl');
@@ -16,8 +16,8 @@ describe('crc32c', () => {
     expect(crc32cInJs(Buffer.from(text))).toBe(sum);
   });
 
-  it('is the same in JavaScript and in native code, for any length and alignment', () => {
-    fc.assert(
+  it('is the same in JavaScript and in native code, for any length and alignment', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 0, maxLength: 2000 }), fc.nat(7), (bytes, skip) => {
         const view = bytes.subarray(skip);
         expect(crc32c(view)).toBe(crc32cInJs(view));

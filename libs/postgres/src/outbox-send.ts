@@ -1,5 +1,4 @@
 import { type Bus, TrunklineError } from '@trunkline/bus';
-import { groupBy } from '@trunkline/kernel';
 import type { OutboxRow } from './outbox-row.js';
 
 /** What happened to one channel's rows of a batch. Rows that are neither sent nor rejected keep waiting. */
@@ -104,5 +103,5 @@ function isInvalidRecord({ code, cause }: TrunklineError): boolean {
 }
 
 function byChannel(rows: readonly OutboxRow[]): ReadonlyMap<string, readonly OutboxRow[]> {
-  return groupBy(rows, ({ message }) => message.channel);
+  return Map.groupBy(rows, ({ message }) => message.channel);
 }

@@ -1,5 +1,3 @@
-import { groupBy } from '@trunkline/kernel';
-
 /** One call of a handler. All times of a history are on one clock. */
 export interface LeasedRun {
   readonly value: number;
@@ -43,7 +41,7 @@ export interface LeaseAnomaly {
 
 /** A run is live from its start to its end, except in the blind periods of its worker. */
 export function findLeaseAnomalies({ runs, blindPeriods }: LeaseHistory): LeaseAnomaly[] {
-  const groups = [...groupBy(runs, ({ key, value }) => key ?? value).values()];
+  const groups = [...Map.groupBy(runs, ({ key, value }) => key ?? value).values()];
   return groups.flatMap((group) => [
     ...findOverlaps(group, blindPeriods),
     ...findOvertaking(group),
@@ -86,7 +84,7 @@ function findOverlaps(group: readonly LeasedRun[], periods: readonly BlindPeriod
 }
 
 function findOvertaking(group: readonly LeasedRun[]): LeaseAnomaly[] {
-  const jobs = [...groupBy(group, ({ value }) => value).values()].sort(([a], [b]) => a!.offset - b!.offset);
+  const jobs = [...Map.groupBy(group, ({ value }) => value).values()].sort(([a], [b]) => a!.offset - b!.offset);
   return jobs.slice(1).flatMap(([first], index) => {
     const previous = jobs[index]!;
     if (previous.some(({ finishedMs }) => finishedMs <= first!.startMs)) return [];

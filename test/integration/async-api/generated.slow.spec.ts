@@ -1,7 +1,7 @@
-import { describe, expect, it } from '@jest/globals';
+import { beforeAll, describe, expect, it } from '@jest/globals';
 import { Logger } from '@nestjs/common';
 import { Ajv } from 'ajv';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   type Codec,
   type Contract,
@@ -42,10 +42,11 @@ describe.each<[string, Family<unknown>]>([
   const wrapperNames = Object.keys(family.wrappers);
   const nesting = (maxLength: number) => fc.array(fc.constantFrom(...wrapperNames), { maxLength, size: 'max' });
   const exactField = fc.constantFrom(...Object.keys(family.exact));
-  const recipes: Recipe[] = [
-    ...fieldNames(family).map((field) => ({ field, wrappers: [] })),
-    ...fc.sample(fc.record({ field: fc.constantFrom(...fieldNames(family)), wrappers: nesting(4) }), settings),
-  ];
+  const recipes: Recipe[] = fieldNames(family).map((field) => ({ field, wrappers: [] }));
+  beforeAll(async () => {
+    const nested = fc.record({ field: fc.constantFrom(...fieldNames(family)), wrappers: nesting(4) });
+    recipes.push(...(await fc.sample(nested, settings)));
+  });
 
   it('give a document that the official parser accepts', async () => {
     const contracts = recipes.map((recipe, index) => topic(`events.${index}`, build(recipe)));
@@ -100,13 +101,13 @@ describe.each<[string, Family<unknown>]>([
     ['a topic', (codec) => topic('events', codec)],
     ['a queue', (codec) => queue('jobs', codec)],
     ['a response', (reply) => call('prices', { request: text(), reply })],
-  ])('have the same breaking changes at any depth of %s', (_kind, contractOf) => {
+  ])('have the same breaking changes at any depth of %s', async (_kind, contractOf) => {
     const isBreaking = (before: string | undefined, after: string | undefined, wrappers: string[]) => {
       const [older, newer] = [before, after].map((field) => documentOf(contractOf(build({ field, wrappers }))));
       return breakingChanges(older, newer).length > 0;
     };
     const field = fc.option(exactField, { nil: undefined });
-    fc.assert(
+    await fc.assert(
       fc.property(field, field, nesting(5), (before, after, wrappers) => {
         expect(isBreaking(before, after, wrappers)).toBe(isBreaking(before, after, []));
       }),

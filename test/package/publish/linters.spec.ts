@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { Project, tarball } from '../project.js';
 import { installTools } from './tools.js';
 
-const tools = new Project('checkout');
+const tools = new Project();
 beforeAll(() => installTools(tools));
 afterAll(() => tools.close());
 

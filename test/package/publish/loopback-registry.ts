@@ -10,7 +10,7 @@ const REDIRECTING_SETTING = /:registry$|^(https-)?proxy$/;
 
 /** A Verdaccio on loopback. It has no uplink, so it serves only what a test publishes. */
 export class LoopbackRegistry {
-  readonly #home = new Project('checkout');
+  readonly #home = new Project();
   #url = '';
 
   get url(): string {

@@ -12,7 +12,7 @@ import { LoopbackRegistry } from './loopback-registry.js';
 
 const { version } = JSON.parse(readFileSync('package.json', 'utf8'));
 const registry = new LoopbackRegistry();
-const scratch = new Project('checkout');
+const scratch = new Project();
 
 /** Stands for any other registry or proxy. */
 const decoy = createServer((request, response) => {

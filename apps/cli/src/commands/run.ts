@@ -31,7 +31,6 @@ export function lazyAction<Args extends readonly unknown[]>(
 ): (...args: [...Args, Command]) => Promise<void> {
   return async (...args) => {
     const command = args.at(-1) as Command;
-    // One after another: Jest on Node 22 cannot link concurrent imports that share modules.
     const { Session } = await import('../core/session.js');
     const { Shutdown } = await import('../core/shutdown.js');
     const { sessionFor } = await import('../core/server-choice.js');

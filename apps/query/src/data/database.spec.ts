@@ -1,4 +1,4 @@
-import { mkdirSync, mkdtempSync, copyFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, copyFileSync, rmSync, writeFileSync } from 'node:fs';
 import { homedir, tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
@@ -94,6 +94,7 @@ describe('the query database', () => {
   it.each([
     ['FROM range(2), unnest([1, 2]) AS u, GENERATE_SERIES(1, 2)', 8],
     ["SELECT 'FROM enable_logging()', 1e400, 1e308 * 1.0 AS enable_logging -- checkpoint()", 1],
+    ['WITH RECURSIVE n AS (SELECT 1 AS i UNION ALL SELECT i + 1 FROM n WHERE i < 3) FROM n UNION SELECT 4', 4],
     ['DESCRIBE orders', 7],
     ["PIVOT orders ON product IN ('anvil', 'bell') USING sum(amount) GROUP BY country", 7],
     ['WITH "in/out" AS (SELECT 1) FROM "in/out", memory.main.orders LIMIT 1', 1],
@@ -107,6 +108,7 @@ describe('the query database', () => {
   it.each([
     "FROM 'SPILL/rows.csv'",
     'FROM "SPILL/rows".csv',
+    'FROM "SPILL/rows".a.b.c.csv',
     "DESCRIBE 'SPILL/*.csv'",
     "SUMMARIZE 'SPILL/rows.csv'",
     "SELECT (FROM 'SPILL/rows.csv')",
@@ -121,6 +123,20 @@ describe('the query database', () => {
     expect((await errorOf(sql.replaceAll('SPILL', spill))).message).toMatch(/Cannot access file|computed path/);
   });
 
+  it.each([
+    "WITH x AS (COPY (SELECT 1) TO 'SPILL/written.csv') FROM x",
+    "SELECT (WITH x AS (COPY (SELECT 1) TO 'SPILL/written.csv') SELECT 1)",
+    'WITH x AS (DELETE FROM orders RETURNING *) FROM x',
+  ])('rejects the statement inside %s', async (sql) => {
+    expect((await errorOf(sql.replace('SPILL', spill))).message).toMatch(/only SELECT is allowed/);
+    expect(existsSync(join(spill, 'written.csv'))).toBe(false);
+  });
+
+  it('does not take a named argument for the path', async () => {
+    const sql = `FROM read_parquet(filename := '${join(dir, 'orders-200000-v2.parquet')}', '${spill}/rows.parquet')`;
+    expect((await errorOf(sql)).message).toMatch(/Cannot access file/);
+  });
+
   it('lets a query name the file of a table', async () => {
     const file = join(dir, 'orders-200000-v2.parquet');
     expect(await all(`FROM '${file}', parquet_schema(['${file}']) LIMIT 1`)).toHaveLength(1);
@@ -130,6 +146,7 @@ describe('the query database', () => {
     '"DIR/orders-200000-v2.parquet"',
     "ARRAY['DIR/orders-200000-v2.parquet']",
     "'DIR/orders-200000-v2.parquet'::VARCHAR",
+    "'DIR/orders-200000-v2.parquet'::text",
     "'DIR/' || 'orders-200000-v2.parquet'",
     "concat('DIR', '/', 'orders-200000-v2.parquet')",
     "'file://DIR/orders-200000-v2.parquet'",
@@ -169,7 +186,10 @@ describe('the query database', () => {
 
   it('reports a failure after the first rows', async () => {
     const error = await errorOf("SELECT if(i < 399000, 'row', error('late')) FROM range(400000) AS t(i)");
-    expect(error).toMatchObject({ code: 'QUERY_REFUSED', message: expect.stringMatching(/failed after \d+ rows/) });
+    expect(error).toMatchObject({
+      code: 'QUERY_REFUSED',
+      message: expect.stringContaining('Invalid Input Error: late'),
+    });
   });
 
   it('reports a cancellation while DuckDB searches for more rows', async () => {
@@ -186,8 +206,8 @@ describe('the query database', () => {
 
   const endless = 'SELECT count(*) FROM orders a, orders b WHERE a.amount < b.amount';
 
-  it('stops a query that exceeds its time limit', async () => {
-    expect((await errorOf(endless, never, 500)).code).toBe('QUERY_TIMED_OUT');
+  it.each([endless, 'SELECT sleep_ms(600_000)'])('stops %s at its time limit', async (sql) => {
+    expect((await errorOf(sql, never, 500)).code).toBe('QUERY_TIMED_OUT');
   });
 
   it('does not count the time that it waits for its reader', async () => {

@@ -5,7 +5,6 @@ import {
   type DuckDBResult,
   type Json,
   JsonDuckDBValueConverter,
-  ResultReturnType,
 } from '@duckdb/node-api';
 import type { QueryLimits } from '../config.js';
 import { type ColumnWarning, readWarnings, warningsFor } from './column-warnings.js';
@@ -70,6 +69,7 @@ export class QueryDatabase {
     const files = Object.values(tables).filter((file) => typeof file === 'string');
     await connection.run(`SET allowed_paths = [${files.map(sqlString).join(', ')}]`);
     await connection.run('SET enable_external_access = false');
+    await connection.run("SET allowed_configs = ['streaming_buffer_size']");
     await connection.run('SET lock_configuration = true');
     connection.closeSync();
     return new QueryDatabase(instance, limits, views, files);
@@ -84,9 +84,12 @@ export class QueryDatabase {
     const watchdog = new QueryWatchdog(connection, signal, timeoutMs);
     try {
       const { statement, warnings } = await this.#prepare(connection, sql);
+      // DuckDB returns no row until this buffer is full. The setting exists only for each connection.
+      await connection.run("SET streaming_buffer_size = '1MB'");
       watchdog.check();
       const result = await statement.stream();
-      const rows = rowsOf(result, connection, watchdog);
+      const first = await result.fetchChunk(); // A query that fails before its first rows fails before a response begins.
+      const rows = rowsOf(result, first, connection, watchdog);
       await rows.next();
       return { columns: columnsOf(result), warnings, rows };
     } catch (reason) {
@@ -108,11 +111,7 @@ export class QueryDatabase {
     }
     const statements = await connection.extractStatements(sql);
     if (statements.count !== 1) {
-      // DuckDB adds a statement that creates a type for the values of a PIVOT.
-      const message = /\bpivot(_wider)?\b/i.test(sql)
-        ? "send one SELECT statement, and list the values of each PIVOT, as in ON product IN ('anvil', 'bell')"
-        : `the query has ${statements.count} statements: send one SELECT statement`;
-      throw new QueryError('QUERY_REFUSED', message);
+      throw new QueryError('QUERY_REFUSED', `the query has ${statements.count} statements: send one SELECT statement`);
     }
     const nodes = await parseAllowed(connection, sql);
     assertOnlyTableFiles(nodes, this.files);
@@ -126,26 +125,21 @@ export class QueryDatabase {
   }
 }
 
-async function* rowsOf(result: DuckDBResult, connection: DuckDBConnection, watchdog: QueryWatchdog) {
+async function* rowsOf(
+  result: DuckDBResult,
+  first: DuckDBDataChunk | null,
+  connection: DuckDBConnection,
+  watchdog: QueryWatchdog,
+) {
   try {
     // `query` consumes this empty batch to start the generator. Otherwise `return()` would skip the `finally` block.
     yield [];
-    let rowCount = 0;
-    for (;;) {
-      const chunk = await result.fetchChunk();
-      if (chunk === null || chunk.rowCount === 0) break;
+    for (let chunk = first; chunk !== null && chunk.rowCount > 0; chunk = await result.fetchChunk()) {
       watchdog.check();
-      rowCount += chunk.rowCount;
       watchdog.pause(chunk.rowCount);
       yield rowsOfChunk(chunk);
       watchdog.resume();
       watchdog.check();
-    }
-    // A stream that fails or is interrupted ends like a complete one. The binding does not expose the error's text.
-    if (result.returnType === ResultReturnType.INVALID) {
-      throw new Error(
-        `the query failed after ${rowCount} rows; check it for invalid casts and overflows, or raise QUERY_MEMORY_MAX and QUERY_SPILL_MAX`,
-      );
     }
   } catch (reason) {
     throw watchdog.toQueryError(reason);

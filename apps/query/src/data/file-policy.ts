@@ -28,14 +28,16 @@ function pathsIn(node: SyntaxNode): string[] {
   const reader = functionName(node);
   if (FILE_READERS.includes(reader))
     return listItems(childrenOf(node)[0]).map((item) => constantText(item, SCANS.includes(reader)));
-  // For an unknown table name, DuckDB joins its catalog, schema and table with dots, and reads the result as a file
+  // For an unknown table name, DuckDB joins its parts with dots, and reads the result as a file
   // path if it has an extension.
-  const name = [node['catalog_name'], node['schema_name'], node['table_name']].filter(Boolean).join('.');
+  const name = qualifiedName(node).join('.');
   return /[/\\]/.test(name) && name.includes('.') ? [name] : [];
 }
 
 function listItems(argument: unknown): unknown[] {
-  const isList = functionName(argument) === 'list_value' || field(argument, 'type') === 'ARRAY_CONSTRUCTOR';
+  const isList =
+    (functionName(argument) === 'list_value' && isPlainCall(argument)) ||
+    field(argument, 'type') === 'ARRAY_CONSTRUCTOR';
   return isList ? childrenOf(argument) : [argument];
 }
 
@@ -44,19 +46,31 @@ function listItems(argument: unknown): unknown[] {
  * expression is rejected, because it could have a different value when the query runs.
  */
 function constantText(node: unknown, allowsName: boolean): string {
-  const value = field(field(node, 'value'), 'value');
-  if (field(node, 'class') === 'CONSTANT' && typeof value === 'string') return value;
+  const literal = field(node, 'literal');
+  if (field(literal, 'kind') === 'STRING') return String(field(literal, 'text'));
   const names = field(node, 'column_names');
   if (Array.isArray(names) && allowsName) return names.join('.');
-  if (field(field(node, 'cast_type'), 'id') === 'VARCHAR') return constantText(field(node, 'child'), false);
-  // In `path.concat('a')`, the first argument is parsed as a schema.
-  if (['||', 'concat'].includes(functionName(node)) && !field(node, 'schema')) {
+  const castType = String(field(field(node, 'type_expr'), 'type_name'));
+  if (/^(varchar|text|string)$/i.test(castType)) return constantText(field(node, 'child'), false);
+  if (['||', 'concat'].includes(functionName(node)) && isPlainCall(node)) {
     const parts = childrenOf(node).map((child) => constantText(child, false));
     return parts.join('');
   }
   throw new QueryError('QUERY_REFUSED', "a computed path is not allowed: use the table's name");
 }
 
+/** The positional arguments of a function, or the operands of an operator. */
 function childrenOf(node: unknown): unknown[] {
-  return (field(node, 'children') ?? []) as unknown[];
+  const args = field(node, 'arguments') as unknown[] | undefined;
+  if (args === undefined) return (field(node, 'children') ?? []) as unknown[];
+  return args.filter((argument) => !field(argument, 'name')).map((argument) => field(argument, 'expression'));
+}
+
+/** Whether `childrenOf` has every argument. It lacks named ones, and `path` in `path.concat('a')`, a part of the name. */
+function isPlainCall(node: unknown): boolean {
+  return qualifiedName(node).length === 1 && childrenOf(node).length === (field(node, 'arguments') as unknown[]).length;
+}
+
+function qualifiedName(node: unknown): string[] {
+  return (field(field(node, 'qualified_name'), 'path') ?? []) as string[];
 }

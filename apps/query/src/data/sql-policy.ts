@@ -31,6 +31,9 @@ const TABLE_FUNCTIONS: ReadonlySet<string> = new Set([
 /** Scalar functions that bind SQL from a string, or write to the instance's log. */
 const FORBIDDEN_FUNCTIONS: ReadonlySet<string> = new Set(['json_serialize_plan', 'write_log']);
 
+/** A `WITH` may also contain statements that write, such as `COPY`. Their nodes have other types. */
+const READING_NODES: readonly string[] = ['SELECT_NODE', 'SET_OPERATION_NODE', 'RECURSIVE_CTE_NODE'];
+
 /** DuckDB rewrites these to a SELECT, but has no syntax tree for them. */
 const READ_ONLY_PRAGMA = /^\s*PRAGMA\s+(version|show_tables(_expanded)?|(table_info|show)\s*\(\s*'?\w+'?\s*\))[\s;]*$/i;
 
@@ -45,10 +48,14 @@ export type SyntaxNode = Readonly<Record<string, unknown>>;
 export async function parseAllowed(connection: DuckDBConnection, sql: string): Promise<SyntaxNode[]> {
   if (READ_ONLY_PRAGMA.test(sql)) return [];
   const parsed = await connection.runAndReadAll('SELECT json_serialize_sql($1::VARCHAR)', [sql]);
-  const tree = parseTree(String(parsed.value(0, 0)));
+  const tree: unknown = JSON.parse(String(parsed.value(0, 0)));
   if (field(tree, 'error') !== false) {
     const keyword = /^\s*(?!WITH\b)([a-z]+)/i.exec(sql)?.[1]?.toUpperCase();
-    throw new QueryError('QUERY_REFUSED', `${keyword ?? 'this'} statement rejected: only SELECT is allowed`);
+    // DuckDB adds a statement that creates a type for the values of a PIVOT.
+    const message = /\bpivot(_wider)?\b/i.test(sql)
+      ? "send one SELECT statement, and list the values of each PIVOT, as in ON product IN ('anvil', 'bell')"
+      : `${keyword ?? 'this'} statement rejected: only SELECT is allowed`;
+    throw new QueryError('QUERY_REFUSED', message);
   }
   const nodes: SyntaxNode[] = [];
   const pending = [tree];
@@ -63,7 +70,11 @@ export async function parseAllowed(connection: DuckDBConnection, sql: string): P
 }
 
 function assertNodeAllowed(node: object): void {
-  if (field(node, 'type') === 'TABLE_FUNCTION') {
+  const type = field(node, 'type');
+  if (typeof type === 'string' && type.endsWith('_NODE') && !READING_NODES.includes(type)) {
+    throw new QueryError('QUERY_REFUSED', `${type.split('_')[0]} statement rejected: only SELECT is allowed`);
+  }
+  if (type === 'TABLE_FUNCTION') {
     const name = functionName(field(node, 'function'));
     if (TABLE_FUNCTIONS.has(name)) return;
     const allowed = [...TABLE_FUNCTIONS].join(', ');
@@ -71,11 +82,6 @@ function assertNodeAllowed(node: object): void {
   }
   const name = functionName(node);
   if (FORBIDDEN_FUNCTIONS.has(name)) throw new QueryError('QUERY_REFUSED', `function ${name} is not allowed`);
-}
-
-/** DuckDB writes a constant that overflows as a bare `Infinity`, which is not JSON. Only names matter here. */
-function parseTree(json: string): unknown {
-  return JSON.parse(json.replaceAll(/("value":)-?Infinity/g, '$1null'));
 }
 
 export function functionName(node: unknown): string {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { GroupSimulation } from '../../test/group-simulation.js';
 import { StoredGroups } from './stored-groups.js';
 import { groupRecordCodec } from './group-record-codec.js';
@@ -58,7 +58,7 @@ describe('a group under random faults', () => {
   it('never assigns a partition twice, never regresses, rejects fenced members and stabilises once faults stop', async () => {
     const progress = { assigned: 0, commits: 0 };
     await fc.assert(
-      fc.asyncProperty(fc.array(action, { minLength: 20, maxLength: 160 }), async (actions) => {
+      fc.property(fc.array(action, { minLength: 20, maxLength: 160 }), async (actions) => {
         const simulation = await new GroupSimulation().start();
         for (const each of actions) {
           await act(simulation, each);

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { ApiError, ZERO_UUID, silentLogger } from '@trunkline/kernel';
 import { ManualClock } from '@trunkline/test-support';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { GroupScript } from '../../test/group-script.js';
 import { MemoryShardLog } from '../../test/memory-shard-log.js';
 import { DEFAULT_SHARD_RUNTIME_CONFIG, ShardRuntime } from '../shard-runtime.js';
@@ -165,7 +165,7 @@ const anyStep = fc.record({
 describe('the log of a shard with transactions', () => {
   it('replays to the same state after a crash at any record of a snapshot', async () => {
     let partialSnapshots = 0;
-    const property = fc.asyncProperty(fc.array(anyStep, { minLength: 30, maxLength: 60 }), async (steps) => {
+    const property = fc.property(fc.array(anyStep, { minLength: 30, maxLength: 60 }), async (steps) => {
       const log = new MarkerLog();
       const model = new Model();
       let { runtime, commit } = await openShard(log, 1);

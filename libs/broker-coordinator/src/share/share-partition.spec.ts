@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { ApiError, type Uuid } from '@trunkline/kernel';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ACKNOWLEDGE_TYPE, parseAcknowledgements } from './acknowledgements.js';
 import { offsetOrderSelector } from './record-selector.js';
 import { SharePartition } from './share-partition.js';
@@ -328,7 +328,7 @@ class Comparison {
   }
 }
 
-it('agrees with a per-record model through failovers: no record is lost or locked twice', () => {
+it('agrees with a per-record model through failovers: no record is lost or locked twice', async () => {
   const number = (min: number, max: number) => fc.noBias(fc.integer({ min, max }));
   const step = fc.tuple(number(0, 19), number(0, 2), number(0, 40), number(1, 3));
   const property = fc.property(fc.array(step, { maxLength: 200, size: 'max' }), (steps) => {
@@ -342,7 +342,7 @@ it('agrees with a per-record model through failovers: no record is lost or locke
     expect(comparison.writes.at(-1)).toMatchObject({ startOffset, deliveryCompleteCount });
     expect(startOffset + deliveryCompleteCount).toBe(comparison.model.filter(({ isDone }) => isDone).length);
   });
-  fc.assert(property, {
+  await fc.assert(property, {
     seed: Number(process.env['SHARE_SEED'] ?? 1),
     numRuns: Number(process.env['SHARE_RUNS'] ?? 60),
   });

@@ -65,10 +65,10 @@ export class BatchSource {
 
 /**
  * Frees the buffer of a read from a file. A cleaning creates so little other garbage that the collector would let tens
- * of megabytes of them accumulate. Node 20 has no `transfer`, and waits for the collector.
+ * of megabytes of them accumulate.
  */
-function release({ buffer }: { readonly buffer: { byteLength: number; transfer?(length: number): unknown } }): void {
-  if (buffer.byteLength >= RELEASED_BYTES_MIN) buffer.transfer?.(0);
+function release({ buffer }: Uint8Array): void {
+  if ('transfer' in buffer && buffer.byteLength >= RELEASED_BYTES_MIN) buffer.transfer(0);
 }
 
 /** The aborted transactions of a range of offsets, for batches that are looked up in ascending order. */

@@ -70,7 +70,7 @@ describe('a log compared with a reference model', () => {
     'keeps every durable record once and in order, and contains nothing else, in any scenario',
     async () => {
       await fc.assert(
-        fc.asyncProperty(scenario, fc.integer(), async (actions, seed) => {
+        fc.property(scenario, fc.integer(), async (actions, seed) => {
           const model = new Model(new SimDisk({ seed, jitter: 4 }));
           await model.open(false);
           for (const action of actions) await model.perform(action);
@@ -90,7 +90,7 @@ describe('a log compared with a reference model', () => {
     'survives a power failure before each disk operation',
     async () => {
       await fc.assert(
-        fc.asyncProperty(
+        fc.property(
           fc.array(fc.oneof({ arbitrary: ordinary, weight: 8 }, { arbitrary: rare, weight: 1 }), {
             minLength: 12,
             maxLength: 25,

@@ -31,7 +31,7 @@ async function logWith(
 describe('a lookup by time', () => {
   it('finds the same record as a linear scan, also inside compressed batches', async () => {
     await fc.assert(
-      fc.asyncProperty(batches, fc.nat(100), async (sent, startPercent) => {
+      fc.property(batches, fc.nat(100), async (sent, startPercent) => {
         const log = await logWith(sent);
         const all = sent.flatMap(({ times: stamps }) => stamps);
         const start = Math.floor((all.length * startPercent) / 200);

@@ -1,4 +1,4 @@
-import { groupBy, invariant } from '@trunkline/kernel';
+import { invariant } from '@trunkline/kernel';
 import { PersistentMap } from '../image/persistent-map.js';
 import { ACL_PATTERN_TYPES, ACL_WILDCARD, type AclRecord, type RemoveAclRecord, patternKey } from './acl.js';
 
@@ -94,7 +94,7 @@ function ofPrincipals(acls: readonly AclRecord[], principals: readonly string[])
 }
 
 function indexByPrincipal(acls: readonly AclRecord[]): ReadonlyMap<string, readonly AclRecord[]> {
-  const index = groupBy(acls, ({ principal }) => principal);
+  const index = Map.groupBy(acls, ({ principal }) => principal);
   byPrincipal.set(acls, index);
   return index;
 }

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { ApiError, offset } from '@trunkline/kernel';
 import { SimRandom } from '@trunkline/test-support';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ControllerFixture, SwappableRandom, staticConfig } from '../../test/fixture.js';
 import { plain } from '../../test/plain.js';
 import { operation, type Operation } from '../../test/operations.js';
@@ -37,8 +37,8 @@ function imageOf(records: Iterable<MetadataRecord>): LoadedImage {
 }
 
 describe('metadata', () => {
-  it('is the same whether its records are replayed per decision, all at once or from a snapshot', () => {
-    fc.assert(
+  it('is the same whether its records are replayed per decision, all at once or from a snapshot', async () => {
+    await fc.assert(
       fc.property(operations, (applied) => {
         const { image, records } = simulate(applied);
         expect(plain(imageOf(records))).toEqual(plain(image));
@@ -47,8 +47,8 @@ describe('metadata', () => {
     );
   });
 
-  it('survives encoding and decoding of its records', () => {
-    fc.assert(
+  it('survives encoding and decoding of its records', async () => {
+    await fc.assert(
       fc.property(operations, (applied) => {
         const { records } = simulate(applied);
         expect(records.map((record) => decodeRecord(encodeRecord(record)))).toEqual(records);
@@ -56,8 +56,8 @@ describe('metadata', () => {
     );
   });
 
-  it('lets a controller restored from a snapshot decide like one that replayed every record', () => {
-    fc.assert(
+  it('lets a controller restored from a snapshot decide like one that replayed every record', async () => {
+    await fc.assert(
       fc.property(operations, fc.array(operation, { minLength: 1, maxLength: 20, size: 'max' }), (past, future) => {
         const original = simulate(past);
         const random = new SwappableRandom(new SimRandom(7));
@@ -78,8 +78,8 @@ describe('metadata', () => {
     );
   });
 
-  it('reports every change in its deltas, and nothing else', () => {
-    fc.assert(
+  it('reports every change in its deltas, and nothing else', async () => {
+    await fc.assert(
       fc.property(operations, (applied) => {
         const fixture = new ControllerFixture(1, statics).withBrokers(1, 2);
         const known = new Follower(imageOf(fixture.records));

@@ -2,7 +2,6 @@ import {
   ApiError,
   type Clock,
   type Decision,
-  groupBy,
   type NodeId,
   type Random,
   type ReplicatedState,
@@ -464,7 +463,7 @@ function splitDuplicates<T>(
   requested: readonly T[],
   keyOf: (item: T) => string,
 ): { readonly unique: readonly T[]; readonly duplicates: readonly string[] } {
-  const groups = groupBy(requested, keyOf);
+  const groups = Map.groupBy(requested, keyOf);
   const unique = [...groups.values()].flatMap((group) => (group.length === 1 ? group : []));
   const duplicates = [...groups].flatMap(([key, { length }]) => (length > 1 ? [key] : []));
   return { unique, duplicates };

@@ -1,12 +1,12 @@
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { PersistentMap } from './persistent-map.js';
 
 const changes = fc.array(fc.tuple(fc.string({ maxLength: 2 }), fc.option(fc.integer(), { nil: undefined })));
 
 describe('PersistentMap', () => {
-  it('behaves like a Map, and leaves earlier versions unchanged', () => {
-    fc.assert(
+  it('behaves like a Map, and leaves earlier versions unchanged', async () => {
+    await fc.assert(
       fc.property(fc.array(changes), (rounds) => {
         const model = new Map<string, number>();
         let map = PersistentMap.empty<number>();

@@ -1,4 +1,4 @@
-import { ApiError, type Decision, groupBy, type Random, type ReplicatedState } from '@trunkline/kernel';
+import { ApiError, type Decision, type Random, type ReplicatedState } from '@trunkline/kernel';
 import type { ConfigsImage } from '../image/image.js';
 import type { MetadataRecord } from '../records.js';
 import { decoySecretRecord, scramDecoySecret } from './decoy-secret.js';
@@ -64,7 +64,7 @@ export class ScramControl implements ReplicatedState<MetadataRecord> {
       records.push(change);
       return undefined;
     };
-    const response = [...groupBy(changes, ({ name }) => name)].map(([user, own]) => ({ user, error: decide(own) }));
+    const response = [...Map.groupBy(changes, ({ name }) => name)].map(([user, own]) => ({ user, error: decide(own) }));
     return records.length === 0 ? { records, response } : this.withDecoySecret({ records, response });
   }
 

@@ -1,5 +1,5 @@
 import type { StoredOffset } from '@trunkline/broker-coordinator';
-import { ApiError, type NodeId, epoch, groupBy } from '@trunkline/kernel';
+import { ApiError, type NodeId, epoch } from '@trunkline/kernel';
 import { CONFIG_RESOURCE_TYPES, type MetadataManager, logLossesOf } from '@trunkline/broker-metadata';
 import { OffsetForLeaderEpoch } from '@trunkline/kafka-protocol';
 import type { Peers } from '../peers/peers.js';
@@ -70,7 +70,7 @@ export class OutdatedCommits {
   /** Asks the other leaders, if it must. Rejects with COORDINATOR_LOAD_IN_PROGRESS, which every client retries. */
   complete(): Promise<unknown> | undefined {
     if (this.#lookups.length === 0) return undefined;
-    const byLeader = groupBy(this.#lookups, ({ leader }) => leader);
+    const byLeader = Map.groupBy(this.#lookups, ({ leader }) => leader);
     return Promise.all([...byLeader].map(([leader, lookups]) => this.#lookUp(leader, lookups)));
   }
 

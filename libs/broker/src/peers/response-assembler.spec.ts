@@ -5,7 +5,7 @@ import { ResponseAssembler } from './response-assembler.js';
 const assembler = (): ResponseAssembler => new ResponseAssembler(300, (bytes) => new Uint8Array(bytes));
 
 describe('responses assembled from borrowed bytes', () => {
-  it('are complete however they are split, and keep no reference to the borrowed bytes', () => {
+  it('are complete however they are split, and keep no reference to the borrowed bytes', async () => {
     const frames = fc.array(fc.uint8Array({ maxLength: 300, size: 'max' }));
     const cuts = fc.array(fc.integer({ min: 1, max: 700 }), { minLength: 1 });
     const property = fc.property(frames, cuts, (sent, sizes) => {
@@ -19,7 +19,7 @@ describe('responses assembled from borrowed bytes', () => {
       }
       expect(came).toEqual(sent);
     });
-    fc.assert(property);
+    await fc.assert(property);
   });
 
   it('expose the unfilled part of a frame for reading in place', () => {

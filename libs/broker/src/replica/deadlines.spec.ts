@@ -78,9 +78,9 @@ describe('deadlines', () => {
     expect(seen).toEqual([1, 2]);
   });
 
-  it('each run exactly once, never early, at most 64 ms late, unless cancelled', () => {
+  it('each run exactly once, never early, at most 64 ms late, unless cancelled', async () => {
     const act = fc.record({ delayMs: fc.nat(5000), waitMs: fc.nat(300), cancel: fc.boolean() });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(act, { maxLength: 60 }), (acts) => {
         const clock = new ManualClock();
         const deadlines = new Deadlines(clock);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { invariant, type NodeId, nodeId, offset } from '@trunkline/kernel';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type IsrProposal, LeaderReplication } from './leader-replication.js';
 
 const [LEADER, ...FOLLOWERS] = [1, 2, 3, 4].map(nodeId) as [NodeId, ...NodeId[]];
@@ -122,8 +122,8 @@ class Model {
 }
 
 describe('the leader’s ISR and watermark logic', () => {
-  it('commits nothing that an electable replica lacks, whatever is delayed, lost or rejected', () => {
-    fc.assert(
+  it('commits nothing that an electable replica lacks, whatever is delayed, lost or rejected', async () => {
+    await fc.assert(
       fc.property(fc.array(event, { maxLength: 80 }), (events) => {
         const model = new Model();
         for (const each of events) model.play(each);

@@ -6,13 +6,13 @@ import * as fc from 'fast-check';
 import { UncommittedAppends } from './uncommitted.js';
 
 describe('appends above the watermark', () => {
-  it('complete once each in offset order, and count their bytes', () => {
+  it('complete once each in offset order, and count their bytes', async () => {
     const act = fc.oneof(
       fc.record({ kind: fc.constant('append' as const), records: fc.integer({ min: 1, max: 5 }), waits: fc.boolean() }),
       fc.record({ kind: fc.constant('duplicate' as const), of: fc.nat(50) }),
       fc.record({ kind: fc.constant('commit' as const), by: fc.nat(12) }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(act, { maxLength: 200 }), (acts) => {
         const uncommitted = new UncommittedAppends();
         const appends: { next: number; bytes: number }[] = [];

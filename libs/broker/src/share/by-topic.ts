@@ -1,4 +1,4 @@
-import { groupBy, type Uuid } from '@trunkline/kernel';
+import { type Uuid } from '@trunkline/kernel';
 
 /** Groups partitions by topic id, as the share APIs list them. Topics keep the order of their first partition. */
 export function byTopicId<Item, Wire>(
@@ -6,7 +6,7 @@ export function byTopicId<Item, Wire>(
   topicIdOf: (item: Item) => Uuid,
   toWire: (item: Item) => Wire,
 ): { readonly topicId: Uuid; readonly partitions: Wire[] }[] {
-  return Array.from(groupBy(items, topicIdOf), ([topicId, own]) => ({
+  return Array.from(Map.groupBy(items, topicIdOf), ([topicId, own]) => ({
     topicId,
     partitions: own.map((item) => toWire(item)),
   }));

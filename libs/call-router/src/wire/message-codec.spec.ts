@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { fromUtf8, utf8, utf8WithHeadroom } from '@trunkline/kernel';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { MessageEncoder, decodeMessage, withAttempt } from './message-codec.js';
 
 const OPTIONS = { seed: 1, numRuns: 500 };
@@ -23,22 +23,22 @@ const message = fc.record({
   headers: fc.array(fc.tuple(name, fc.uint8Array())).map((entries) => new Map(entries)),
 });
 
-it('decodes what it encoded, and tells an empty key from none', () => {
+it('decodes what it encoded, and tells an empty key from none', async () => {
   const encoder = new MessageEncoder();
   const property = fc.property(message, ({ key, value, headers }) => {
     const body = encoder.encode({ ...(key !== null && { key }), value, headers });
     expect(decodeMessage(withAttempt(body, 2))).toEqual({ attempt: 2, key, value, headers });
     expect(decodeMessage(body)?.attempt).toBe(1);
   });
-  fc.assert(property, OPTIONS);
+  await fc.assert(property, OPTIONS);
 });
 
-it('rejects a body that ends within its key or headers, although its buffer continues', () => {
+it('rejects a body that ends within its key or headers, although its buffer continues', async () => {
   const property = fc.property(message, fc.nat(), ({ key, headers }, cut) => {
     const body = new MessageEncoder().encode({ ...(key !== null && { key }), value: null, headers });
     expect(decodeMessage(body.subarray(0, cut % body.length))).toBeUndefined();
   });
-  fc.assert(property, OPTIONS);
+  await fc.assert(property, OPTIONS);
 });
 
 it('keeps the bytes that other releases read', () => {

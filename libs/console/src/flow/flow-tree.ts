@@ -1,5 +1,5 @@
 import { positionOf } from '@trunkline/bus/internal';
-import { baseOf, groupBy } from '@trunkline/kernel';
+import { baseOf } from '@trunkline/kernel';
 import type { FlowNode, FlowStep } from './api-types.js';
 import type { FlowRecord } from './flow-record.js';
 import type { LinkedStep } from './journal-steps.js';
@@ -25,10 +25,10 @@ export function buildTree(records: readonly FlowRecord[], linked: readonly Linke
       left.message.timestampMs - right.message.timestampMs ||
       BY_COUNTER.compare(positionOf(left.message), positionOf(right.message)),
   );
-  const copies = groupBy(byTime, ({ id }) => id);
-  const steps = groupBy(linked, ({ id }) => id);
+  const copies = Map.groupBy(byTime, ({ id }) => id);
+  const steps = Map.groupBy(linked, ({ id }) => id);
   const nodes = inSendingOrder([...copies.keys()]).map((id) => nodeOf(id, copies.get(id)!, steps.get(id) ?? []));
-  const effects = groupBy(nodes, ({ causeId }) => causeId ?? '');
+  const effects = Map.groupBy(nodes, ({ causeId }) => causeId ?? '');
   const ordered = new Map<string, FlowNode>();
   const visit = (node: FlowNode, depth: number): void => {
     if (ordered.has(node.id)) return;
@@ -47,7 +47,7 @@ export function buildTree(records: readonly FlowRecord[], linked: readonly Linke
  */
 function inSendingOrder(byTime: readonly string[]): string[] {
   const busOf = (id: string): string => id.replace(/\.\d+$/, '');
-  const byBus = groupBy(byTime.toSorted(BY_COUNTER.compare), busOf);
+  const byBus = Map.groupBy(byTime.toSorted(BY_COUNTER.compare), busOf);
   return byTime.map((id) => byBus.get(busOf(id))!.shift()!);
 }
 

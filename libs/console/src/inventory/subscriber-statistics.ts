@@ -1,5 +1,5 @@
 import { sharedChannels } from '@trunkline/bus/engine';
-import { baseOf, groupBy, respondersGroup } from '@trunkline/kernel';
+import { baseOf, respondersGroup } from '@trunkline/kernel';
 import type { GroupView } from '../cluster/api-types.js';
 import type { ConsoleContext } from '../core/context.js';
 import type { ChannelRange } from '../scan/window-reader.js';
@@ -45,7 +45,7 @@ export class SubscriberStatistics {
       !queues.has(baseOf(channel, 'high')) &&
       (announced.has(group) || (group.startsWith(`${channel}.`) && group !== respondersGroup(channel)));
     const ranges = [...state.groups.values()].flatMap((group) => unfinished(state, group)).filter(isSubscriber);
-    const partitions = [...groupBy(ranges, ({ channel, partition }) => `${channel}/${partition}`).values()];
+    const partitions = [...Map.groupBy(ranges, ({ channel, partition }) => `${channel}/${partition}`).values()];
     const times = new Map<GroupRange, number | undefined>();
     const load = async (_: unknown, nth: number): Promise<void> => {
       const own = partitions.flatMap((groups) => groups[nth] ?? []);

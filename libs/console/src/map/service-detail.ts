@@ -1,4 +1,3 @@
-import { groupBy } from '@trunkline/kernel';
 import { HttpError } from '../core/route.js';
 import { sum } from '../inventory/source.js';
 import { type KnownHandler, type KnownProcess, type ServiceDirectory, totalRate } from '../services/directory.js';
@@ -19,7 +18,7 @@ export function serviceDetail(directory: ServiceDirectory, name: string, nowMs: 
   return {
     name,
     instances: [...live.sort((left, right) => (left.instance < right.instance ? -1 : 1)), ...departed.reverse()],
-    handlers: [...groupBy(handlers, ({ series }) => series).values()]
+    handlers: [...Map.groupBy(handlers, ({ series }) => series).values()]
       .map(handlerOf)
       .sort((left, right) => (left.name < right.name ? -1 : 1)),
   };

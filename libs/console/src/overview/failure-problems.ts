@@ -1,5 +1,4 @@
 import type { AnnouncedHandler } from '@trunkline/bus/engine';
-import { groupBy } from '@trunkline/kernel';
 import { sum } from '../inventory/source.js';
 import { type CatalogEntry, consumerCount } from '../sampling/catalog.js';
 import type { Sample } from '../sampling/sample.js';
@@ -47,7 +46,7 @@ const UNITS: Readonly<Record<AnnouncedHandler['kind'], Unit>> = {
 export function failureProblems(sample: Sample): readonly Problem[] {
   const problems: Problem[] = [];
   const explained = new Set<string>();
-  for (const instances of groupBy(sample.directory.handlers(), ({ series }) => series).values()) {
+  for (const instances of Map.groupBy(sample.directory.handlers(), ({ series }) => series).values()) {
     const found = handlerProblems(sample, instances);
     if (found.some(({ kind }) => kind === 'handler-failing')) explained.add(instances[0]!.handler.channel);
     problems.push(...found);

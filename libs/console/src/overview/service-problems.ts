@@ -1,5 +1,4 @@
 import { DRAINING_TEXT, MISSED_NOTICE } from '@trunkline/bus/internal';
-import { groupBy } from '@trunkline/kernel';
 import { sum } from '../inventory/source.js';
 import type { Sample } from '../sampling/sample.js';
 import { type KnownHandler, type KnownProcess, instanceCount } from '../services/directory.js';
@@ -16,12 +15,12 @@ const OUTBOX_STALLED_MS = 30_000;
 export function serviceProblems({ directory, takenAtMs, subscribers }: Sample): readonly Problem[] {
   // While the console cannot read announcements, every process looks silent.
   if (directory.status().state !== 'following') return [];
-  const handlers = [...groupBy(directory.handlers(), ({ series }) => series).values()];
+  const handlers = [...Map.groupBy(directory.handlers(), ({ series }) => series).values()];
   const explained = new Set(handlers.flat().flatMap(({ state, instance }) => (state === 'failed' ? instance : [])));
   const services = recentServices(directory, takenAtMs);
   return [
     ...handlers.flatMap((instances) => handlerProblem(instances, subscribers?.pausedGroups)),
-    ...[...groupBy(handlers.flat(), ({ handler }) => handler.group).values()].flatMap(kindsProblem),
+    ...[...Map.groupBy(handlers.flat(), ({ handler }) => handler.group).values()].flatMap(kindsProblem),
     ...services.flatMap((each) => serviceProblem(each, explained, takenAtMs)),
     ...services.flatMap(outboxProblem),
     ...missedProblems([...directory.departed(), ...directory.processes()]),
@@ -117,20 +116,22 @@ function missedProblems(processes: readonly KnownProcess[]): readonly Problem[] 
   const losses = processes.flatMap(({ announcement: { service, handlers } }) =>
     handlers.filter(({ notice = '' }) => MISSED_NOTICE.pattern.test(notice)).map((handler) => ({ service, handler })),
   );
-  return [...groupBy(losses, ({ service, handler }) => handlerSeries(service, handler))].map(([series, instances]) => {
-    const { service, handler } = instances[0]!;
-    const missed = sum(instances.map((each) => each.handler.missed ?? 0));
-    return {
-      id: `missed ${series}`,
-      kind: 'messages-missed',
-      severity: 'critical',
-      subject: handlerSubject(handler),
-      service,
-      title: `The handler "${handler.name}" of ${service} has missed ${counted(missed, 'message')}`,
-      detail: 'They were deleted before it read them, or its position was lost. Its log names the offsets.',
-      action: inspect(service),
-    };
-  });
+  return [...Map.groupBy(losses, ({ service, handler }) => handlerSeries(service, handler))].map(
+    ([series, instances]) => {
+      const { service, handler } = instances[0]!;
+      const missed = sum(instances.map((each) => each.handler.missed ?? 0));
+      return {
+        id: `missed ${series}`,
+        kind: 'messages-missed',
+        severity: 'critical',
+        subject: handlerSubject(handler),
+        service,
+        title: `The handler "${handler.name}" of ${service} has missed ${counted(missed, 'message')}`,
+        detail: 'They were deleted before it read them, or its position was lost. Its log names the offsets.',
+        action: inspect(service),
+      };
+    },
+  );
 }
 
 function inspect(service: string): Problem['action'] {

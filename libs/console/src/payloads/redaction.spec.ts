@@ -1,18 +1,18 @@
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { bytes, json, queue, topic } from '@trunkline/bus';
 import { until } from '@trunkline/test-support';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type TestConsole, startTestConsole } from '../../test/console-client.js';
 import { Redaction } from './redaction.js';
 
 const redaction = Redaction.of(['password', 'api_key'])!;
 
-it('replaces any value of a named field, and nothing else', () => {
+it('replaces any value of a named field, and nothing else', async () => {
   const property = fc.property(fc.jsonValue(), fc.jsonValue(), fc.nat(2), (secret, other, indent) => {
     const textOf = (value: unknown) => JSON.stringify([{ apiKey: value, other }, 'password'], null, indent);
     expect(redaction.json(textOf(secret))).toBe(textOf('[redacted]'));
   });
-  fc.assert(property, { seed: 1 });
+  await fc.assert(property, { seed: 1 });
 });
 
 it('finds an escaped name, wherever the text is cut', () => {

@@ -1,4 +1,3 @@
-import { groupBy } from '@trunkline/kernel';
 import { ErrorPattern, errorGroupId } from '../dead-letters/error-pattern.js';
 import type { JobStateName, JobView } from './api-types.js';
 import type { BulkAction, JobDryRun, JobTarget, Share } from './bulk-api-types.js';
@@ -107,5 +106,5 @@ function inOrder(oldestFirst: readonly JobView[], action: BulkAction): readonly 
 }
 
 function largestGroups<T>(items: readonly T[], keyOf: (item: T) => string): readonly (readonly T[])[] {
-  return [...groupBy(items, keyOf).values()].sort((a, b) => b.length - a.length).slice(0, SHARES_SHOWN);
+  return [...Map.groupBy(items, keyOf).values()].sort((a, b) => b.length - a.length).slice(0, SHARES_SHOWN);
 }

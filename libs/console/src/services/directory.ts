@@ -1,6 +1,6 @@
 import type { AnnouncedContract, AnnouncedHandler, AnnouncedSend, Announcement } from '@trunkline/bus/engine';
 import { parseAnnouncement, readCount } from '@trunkline/bus/internal';
-import { asError, groupBy, sleep } from '@trunkline/kernel';
+import { asError, sleep } from '@trunkline/kernel';
 import { DayHistory } from '../history/day-history.js';
 import { AnnouncementReader, type ReaderContext } from './announcement-reader.js';
 import type { DirectoryStatus, HandlerState, Rate } from './api-types.js';
@@ -104,7 +104,7 @@ export class ServiceDirectory {
     this.#prune();
     if (this.#contracts !== undefined) return this.#contracts;
     const all = [...this.#records.values()].flatMap(({ contracts }) => contracts);
-    const byName = [...groupBy(all, ({ name }) => name)];
+    const byName = [...Map.groupBy(all, ({ name }) => name)];
     return (this.#contracts = new Map(byName.map(([name, definitions]) => [name, mergedContract(definitions)])));
   }
 

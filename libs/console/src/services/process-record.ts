@@ -6,7 +6,6 @@ import type {
   Announcement,
 } from '@trunkline/bus/engine';
 import { silenceLimitMs } from '@trunkline/bus/internal';
-import { groupBy } from '@trunkline/kernel';
 import type { DayHistory, Subject } from '../history/day-history.js';
 import type { Rate } from './api-types.js';
 import { type OutcomeCounts, OutcomeSum } from './outcomes.js';
@@ -144,8 +143,8 @@ export class ProcessRecord {
     const counts = new Map<string, OutcomeCounts>();
     const subjects = subjectsOf(next);
     const record = (target: RateHistory, read: (announcement: Announcement) => readonly Reading[]): void => {
-      const before = groupBy(previous === undefined ? [] : read(previous), ({ series }) => series);
-      for (const [series, readings] of groupBy(read(next), ({ series }) => series)) {
+      const before = Map.groupBy(previous === undefined ? [] : read(previous), ({ series }) => series);
+      for (const [series, readings] of Map.groupBy(read(next), ({ series }) => series)) {
         const increase = new OutcomeSum();
         for (const [index, { outcomes }] of readings.entries())
           increase.add(OutcomeSum.between(before.get(series)?.[index]?.outcomes, outcomes));

@@ -1,4 +1,3 @@
-import { groupBy } from '@trunkline/kernel';
 import type { KnownProcess, ServiceDirectory } from './directory.js';
 
 /** How long a process that has stopped or gone silent is still shown. */
@@ -16,8 +15,8 @@ export interface KnownService {
 /** The services that are running or have recently stopped, sorted by name. */
 export function recentServices(directory: ServiceDirectory, nowMs: number): readonly KnownService[] {
   const serviceOf = ({ announcement }: KnownProcess): string => announcement.service;
-  const live = groupBy(directory.processes(), serviceOf);
-  const departed = groupBy(
+  const live = Map.groupBy(directory.processes(), serviceOf);
+  const departed = Map.groupBy(
     directory.departed().filter(({ seenAtMs }) => nowMs - seenAtMs < DEPARTED_SHOWN_MS),
     serviceOf,
   );

@@ -1,4 +1,3 @@
-import { groupBy } from '@trunkline/kernel';
 import {
   AlterConfigs,
   type Decoded,
@@ -231,7 +230,7 @@ function fromWire(resource: { resourceType: number; resourceName: string }): Con
 
 /** Only a broker itself can describe or change its own configs and loggers. */
 function toOwners(keys: readonly ConfigResource[]): readonly Destination<ConfigResource>[] {
-  return [...groupBy(keys, ownerOf)].map(([nodeId, of]) => {
+  return [...Map.groupBy(keys, ownerOf)].map(([nodeId, of]) => {
     const target: Target = nodeId === undefined ? ANY_BROKER : { kind: 'node', nodeId };
     return { target, keys: of };
   });

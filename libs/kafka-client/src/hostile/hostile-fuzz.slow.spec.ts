@@ -23,7 +23,7 @@ import {
   encodeResponse,
 } from '@trunkline/kafka-protocol';
 import { buildBatch } from '@trunkline/kafka-records';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { HostileHarness, NO_LEAKS, TOPIC_ID } from '../../test/hostile-harness.js';
 import { Consumer } from '../consumer/consumer.js';
 import { GroupMember } from '../group/group-member.js';
@@ -238,7 +238,7 @@ describe('every component of the client', () => {
 
   it('survives randomly mutated responses, in time and without a busy loop', async () => {
     const seed = Number(process.env['SEED'] ?? Date.now() % 2 ** 31);
-    const property = fc.asyncProperty(mutations, fc.integer({ min: 1, max: 6 }), fc.boolean(), survives);
+    const property = fc.property(mutations, fc.integer({ min: 1, max: 6 }), fc.boolean(), survives);
     await fc.assert(property, { seed, numRuns: Number(process.env['RUNS'] ?? RUNS), endOnFailure: true });
   }, 120_000);
 });

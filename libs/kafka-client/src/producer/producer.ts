@@ -3,7 +3,6 @@ import { InitProducerId, Produce } from '@trunkline/kafka-protocol';
 import { BatchSlab } from '@trunkline/kafka-records';
 import type { Cluster } from '../cluster/cluster.js';
 import { KafkaError } from '../error.js';
-import { requireCodec } from './require-codec.js';
 import type { ClientObserver } from '../observer.js';
 import type { TopicPartition } from '../topic-partition.js';
 import { batchResponsesOf } from './produce-response.js';
@@ -55,7 +54,7 @@ export class Producer {
   #closed: Promise<void> | undefined;
   readonly #closing = new AbortController();
 
-  /** Throws KafkaError MISUSE for invalid options, and UNSUPPORTED_COMPRESSION_TYPE for a codec that the runtime lacks. */
+  /** Throws KafkaError MISUSE for invalid options. */
   constructor(
     private readonly cluster: Cluster,
     options: ProducerOptions = {},
@@ -63,7 +62,10 @@ export class Producer {
   ) {
     const settings = producerSettings(options);
     const { ports } = cluster;
-    requireCodec(settings.compression, ports.compression);
+    if (settings.compression !== 'none' && ports.compression === undefined) {
+      const problem = `compression ${settings.compression} needs the compression port`;
+      throw new KafkaError('MISUSE', problem, { about: 'producer options' });
+    }
     this.settings = settings;
     this.#clock = new PausableClock(ports.clock);
     const clock = { nowMs: () => ports.clock.nowMs(), monotonicMs: () => this.#nowMs() };

@@ -1,4 +1,4 @@
-import { groupBy, type Uuid } from '@trunkline/kernel';
+import { type Uuid } from '@trunkline/kernel';
 import type { Encodable, ShareAcknowledge, ShareFetch } from '@trunkline/kafka-protocol';
 import type { KafkaError } from '../error.js';
 import { type AcknowledgementBatch, Acknowledgements, isRenewal } from './acknowledgements.js';
@@ -227,5 +227,5 @@ function topicsOf(named: ReadonlySet<SharePartition>, sent: Sent): ShareAcknowle
 }
 
 function byTopic(partitions: ReadonlySet<SharePartition>): [Uuid, SharePartition[]][] {
-  return [...groupBy(partitions, ({ topicId }) => topicId)];
+  return [...Map.groupBy(partitions, ({ topicId }) => topicId)];
 }

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { describe, expect, it } from '@jest/globals';
 import { ApiError, type Uuid, ZERO_UUID, concatBytes } from '@trunkline/kernel';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type AnyMessage, decodeBody, encodeBody } from '../api.js';
 import { APIS } from '../apis.js';
 import { ConsumerProtocolAssignment, ConsumerProtocolSubscription } from '../messages/group-blobs.js';
@@ -112,28 +112,28 @@ function mutated(bytes: Uint8Array, { kind, at, byte }: { kind: string; at: numb
   return copy;
 }
 
-function check<T>(values: fc.Arbitrary<T>, holds: (value: T) => void, numRuns = RUNS): void {
-  fc.assert(fc.property(values, holds), { seed: SEED, numRuns });
+function check<T>(values: fc.Arbitrary<T>, holds: (value: T) => void, numRuns = RUNS): Promise<void> {
+  return fc.assert(fc.property(values, holds), { seed: SEED, numRuns });
 }
 
 describe('codec under fuzz', () => {
-  it('reads what it wrote', () => {
-    check(anyValue, ({ message, version, value }) => {
+  it('reads what it wrote', async () => {
+    await check(anyValue, ({ message, version, value }) => {
       const again = decodeBody(message, version, encoded({ message, version, value }));
       if (!isDeepStrictEqual(again, value)) expect(again).toEqual(value);
     });
   });
 
-  it('reads random bytes, or rejects them as malformed', () => {
+  it('reads random bytes, or rejects them as malformed', async () => {
     const inputs = fc.tuple(anyVersion, fc.oneof(fc.uint8Array({ maxLength: 64 }), fc.uint8Array({ maxLength: 2000 })));
-    check(inputs, ([{ message, version }, bytes]) => {
+    await check(inputs, ([{ message, version }, bytes]) => {
       read(message, version, bytes);
     });
   });
 
-  it('rejects mutated bodies as malformed, or reads a value that round-trips', () => {
+  it('rejects mutated bodies as malformed, or reads a value that round-trips', async () => {
     const inputs = fc.tuple(anyValue, fc.array(mutation, { minLength: 1, maxLength: 4 }));
-    check(inputs, ([given, mutations]) => {
+    await check(inputs, ([given, mutations]) => {
       const { message, version } = given;
       const bytes = mutations.reduce(mutated, encoded(given));
       const value = read(message, version, bytes);
@@ -143,13 +143,13 @@ describe('codec under fuzz', () => {
     });
   });
 
-  it('reads or rejects random request headers', () => {
+  it('reads or rejects random request headers', async () => {
     const started = fc.tuple(
       fc.integer({ min: 0, max: 92 }),
       fc.integer({ min: 0, max: 20 }),
       fc.uint8Array({ maxLength: 60 }),
     );
-    check(started, ([key, version, rest]) => {
+    await check(started, ([key, version, rest]) => {
       try {
         decodeRequestHeader(concatBytes([Uint8Array.of(0, key, 0, version), rest]));
       } catch (reason) {

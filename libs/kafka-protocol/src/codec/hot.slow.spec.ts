@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { type Uuid, concatBytes } from '@trunkline/kernel';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { type AnyMessage } from '../api.js';
 import { MALFORMED } from '../malformed.js';
 import { Fetch } from '../messages/01-fetch.js';
@@ -191,7 +191,7 @@ describe.each([
 ] as const)('a specialized codec', (message: AnyMessage, values: fc.Arbitrary<unknown>) => {
   const version = fc.integer({ min: message.versions[0], max: message.versions[1] });
 
-  it(`matches the schema of ${message.name} in both directions, also for corrupt bytes`, () => {
+  it(`matches the schema of ${message.name} in both directions, also for corrupt bytes`, async () => {
     const property = fc.property(version, values, damage, (asVersion, value, hit) => {
       const encoded = writtenAlike(message, asVersion, value);
       if (encoded === undefined) return;
@@ -203,6 +203,6 @@ describe.each([
       broken[position] = hit.byte;
       readAlike(message, asVersion, broken);
     });
-    fc.assert(property, { seed: SEED, numRuns: 2_000 });
+    await fc.assert(property, { seed: SEED, numRuns: 2_000 });
   });
 });

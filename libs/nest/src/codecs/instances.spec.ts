@@ -3,7 +3,7 @@ import { inspect } from 'node:util';
 import { describe, expect, it, jest } from '@jest/globals';
 import { Exclude, Expose, Transform, Type, plainToInstance } from 'class-transformer';
 import { IsObject, IsString, ValidateNested } from 'class-validator';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { dto } from './dto.js';
 import { toInstance } from './instances.js';
 
@@ -92,7 +92,7 @@ describe('a @Transform', () => {
   });
 });
 
-it('creates the same instances as plainToInstance', () => {
+it('creates the same instances as plainToInstance', async () => {
   const logged = (label: string, options = {}) =>
     Transform(({ value, key, obj, type }) => [label, value, key, obj.a, type], options);
   class Cat {
@@ -155,7 +155,7 @@ it('creates the same instances as plainToInstance', () => {
     ),
   }));
   const describeValue = (value: unknown) => inspect(value, { depth: null, sorted: true });
-  fc.assert(
+  await fc.assert(
     fc.property(root, (json) => {
       const parse = () => JSON.parse(JSON.stringify(json));
       expect(describeValue(toInstance(Root, parse()))).toBe(describeValue(plainToInstance(Root, parse())));

@@ -6,7 +6,7 @@ import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals
 import { memory } from '@trunkline/engine-memory';
 import { Exclude, Expose, Transform, Type, plainToInstance } from 'class-transformer';
 import { Allow, IsDate, IsOptional, IsString, ValidateIf, ValidateNested } from 'class-validator';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Bus, Respond, Subscribe, TrunklineModule, Work, call, dto, json, queue, topic } from '../index.js';
 import { createTestBus } from '../testing/index.js';
 
@@ -219,7 +219,7 @@ describe('generated classes', () => {
   };
 
   it.each(Object.keys(SENDERS))('deliver each value of %s, or fail and name a property', async (sender) => {
-    const property = fc.asyncProperty(shapes, fc.boolean(), async (fields, hasPipe) => {
+    const property = fc.property(shapes, fc.boolean(), async (fields, hasPipe) => {
       const { type, body, expected, lost } = classOf(fields);
       const payload = await SENDERS[sender]!(type, JSON.parse(JSON.stringify(body)));
       const pipes = hasPipe ? [new ValidationPipe({ transform: true, whitelist: true })] : [];

@@ -22,12 +22,3 @@ export class NotValid extends Error {
     this.name = 'NotValid';
   }
 }
-
-/** This runtime lacks a codec. `code` is part of the `Compression` port's contract. */
-export class CodecMissing extends Error {
-  readonly code = 'CODEC_MISSING';
-  constructor(codec: string, remedy: string, options?: ErrorOptions) {
-    super(`${codec} is not available: ${remedy}`, options);
-    this.name = 'CodecMissing';
-  }
-}

@@ -3,7 +3,7 @@ import zlib from 'node:zlib';
 import { describe, expect, it } from '@jest/globals';
 import { kafkaMessages } from '@trunkline/test-support';
 import { COMPRESSION_TYPES, type CompressionType } from '@trunkline/kernel';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { lz4Compress, lz4Decompress, loadLz4Frames } from './lz4-frame.js';
 import { compression } from './node-compression.js';
 import { loadSnappyBlocks, snappyBlocksInJs, snappyCompress, snappyDecompress } from './xerial-snappy.js';
@@ -23,8 +23,8 @@ const samples = fc.oneof(
 );
 
 describe.each(CODECS)('%s', (type) => {
-  it('round-trips any input', () => {
-    fc.assert(
+  it('round-trips any input', async () => {
+    await fc.assert(
       fc.property(samples, (bytes) => {
         const packed = compression.compress(type, bytes);
         expect(equal(compression.decompress(type, packed, bytes.length), bytes)).toBe(true);
@@ -70,8 +70,8 @@ describe.each(CODECS)('%s', (type) => {
     );
   });
 
-  it('throws only Errors for arbitrary input, and never exceeds the limit', () => {
-    fc.assert(
+  it('throws only Errors for arbitrary input, and never exceeds the limit', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), fc.nat(60), fc.nat(255), (bytes, at, byte) => {
         const packed = Uint8Array.from(compression.compress(type, bytes));
         if (at < packed.length) packed[at] = byte;
@@ -113,10 +113,10 @@ describe('Kafka compatibility', () => {
 });
 
 describe('without the native packages', () => {
-  it('the JavaScript and native codecs can read output from each other', () => {
+  it('the JavaScript and native codecs can read output from each other', async () => {
     const snappy = loadSnappyBlocks();
     const lz4 = loadLz4Frames();
-    fc.assert(
+    await fc.assert(
       fc.property(samples, (bytes) => {
         const max = bytes.length;
         expect(equal(snappyDecompress(snappyBlocksInJs, snappyCompress(snappy, bytes), max), bytes)).toBe(true);

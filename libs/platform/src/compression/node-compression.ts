@@ -1,6 +1,6 @@
 import { type Compression, type CompressionType, asError, systemCode } from '@trunkline/kernel';
 import { loadLz4Frames, lz4Compress, lz4Decompress } from './lz4-frame.js';
-import { CodecMissing, NotValid, TooLarge } from './errors.js';
+import { NotValid, TooLarge } from './errors.js';
 import { loadSnappyBlocks, snappyCompress, snappyDecompress } from './xerial-snappy.js';
 
 type Codec = {
@@ -21,11 +21,6 @@ function loadGzip(): Codec {
 
 function loadZstd(): Codec {
   const zlib = process.getBuiltinModule('node:zlib');
-  if (typeof zlib.zstdCompressSync !== 'function') {
-    const { node } = process.versions;
-    const needed = node.startsWith('23.') ? '23.8' : '22.15';
-    throw new CodecMissing('zstd', `it needs Node ${needed} or newer, and this is Node ${node}`);
-  }
   const params = { [zlib.constants.ZSTD_c_compressionLevel]: ZSTD_LEVEL };
   return {
     compress: (bytes) => zlib.zstdCompressSync(bytes, { params }),
@@ -75,7 +70,7 @@ export const compression: Compression = {
     try {
       return codec(type).decompress(bytes, Math.max(1, bytesMax));
     } catch (error) {
-      if (error instanceof TooLarge || error instanceof NotValid || error instanceof CodecMissing) throw error;
+      if (error instanceof TooLarge || error instanceof NotValid) throw error;
       if (systemCode(error) === 'ERR_BUFFER_TOO_LARGE') throw new TooLarge(type, bytesMax);
       throw new NotValid(type, asError(error).message);
     }

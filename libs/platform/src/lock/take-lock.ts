@@ -1,16 +1,16 @@
 import { accessSync, constants, existsSync, realpathSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { asError, systemCode } from '@trunkline/kernel';
+import { systemCode } from '@trunkline/kernel';
 import { flockOnOpen, flockWithCommand, HAS_FLOCK_ON_OPEN } from './flock.js';
 import { type HeldLock, LockHeld } from './held-lock.js';
 import { HAS_SOCKET_NAMESPACE, socketLock } from './socket-lock.js';
-import { hasRecordLock, loadSqlite, sqliteLock } from './sqlite-lock.js';
+import { sqliteLock } from './sqlite-lock.js';
 
 /**
  * Takes an exclusive lock on the file `path`, creating the file if it is missing. Rejects with {@link LockHeld} if the
  * lock is taken.
  *
- * Node has no file locking API, and no substitute works on every version and system, so several are combined. The
+ * Node has no file locking API, and no substitute works on every system and across containers, so several are combined. The
  * kernel releases each of them when the process exits. All processes take them in the same order, so exactly one of
  * several concurrent attempts succeeds.
  */
@@ -39,7 +39,6 @@ export function flockFileOf(file: string): string {
 }
 
 async function* locksOn(file: string): AsyncGenerator<HeldLock> {
-  const sqlite = loadSqlite();
   const flockFile = flockFileOf(file);
 
   try {
@@ -47,24 +46,18 @@ async function* locksOn(file: string): AsyncGenerator<HeldLock> {
   } catch (error) {
     // Where a sandbox forbids sockets, or the file system has no flock, SQLite's lock is enough to run.
     if (error instanceof LockHeld) throw error;
-    if (sqlite === undefined) {
-      const message = `cannot lock ${file}: ${asError(error).message}; Node 22.13 or newer has another way to lock it`;
-      throw new Error(message, { cause: error });
-    }
   }
 
-  if (sqlite !== undefined) yield sqliteLock(sqlite, file);
-  else if (hasRecordLock(file)) throw new LockHeld(file);
+  yield sqliteLock(file);
 
-  // A socket is not visible from another container, but a flock is. It costs a child process, so a Node that has
-  // SQLite takes it only in a directory that a Node without SQLite has used.
-  if (process.platform === 'linux' && (sqlite === undefined || existsSync(flockFile))) {
+  // Release 0.9.0 on a Node without SQLite holds only this flock against other containers, and creates its file.
+  if (process.platform === 'linux' && existsSync(flockFile)) {
     const lock = await flockWithCommand(flockFile);
     if (lock !== undefined) yield lock;
   }
 }
 
-/** The lock that every supported Node version can take. */
+/** A lock that survives when other code in this process opens and closes the file, unlike SQLite's. */
 async function portableLock(file: string, flockFile: string): Promise<HeldLock> {
   if (HAS_SOCKET_NAMESPACE) return socketLock(file);
   if (HAS_FLOCK_ON_OPEN) return flockOnOpen(flockFile);

@@ -39,7 +39,7 @@ export function connectTls(
       const link = new NodeLink(secure, where, transport);
       resolve(link);
       // Reading must not start until the caller has handled this promise and opened the link.
-      setImmediate(() => secure.on('data', (bytes) => link.received(bytes)));
+      setImmediate(() => secure.on('data', (bytes: Buffer) => link.received(bytes)));
     };
     transport.on('error', failed).once('connect', () => {
       transport.setNoDelay(true);

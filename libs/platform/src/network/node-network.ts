@@ -91,7 +91,7 @@ function acceptSocket(accepted: net.Socket, slab: Slab | undefined, accept: (lin
   link = opened;
   accept(opened);
   if (adopted === undefined) {
-    socket.on('data', (bytes) => opened.received(bytes));
+    socket.on('data', (bytes: Buffer) => opened.received(bytes));
     socket.resume();
   } else socket.read(0);
 }

@@ -10,7 +10,7 @@ const storage = new AsyncLocalStorage<unknown>();
 /** The async context in which this file was loaded, before the application has entered any `AsyncLocalStorage`. */
 const ROOT = new AsyncResource('Trunkline');
 
-/** Raise it together with the version of the part `node-26` in scripts/checks/parts.mjs. */
+/** Raise it once `npm test` passes on a newer Node. */
 const NEWEST_TESTED_MAJOR = 26;
 
 export const nodeRuntime: Runtime = {
@@ -41,7 +41,7 @@ export const nodeRuntime: Runtime = {
  * up, which may be that of a sender or of the previous message.
  */
 export function withIsolatedContext<Input, Output>(run: (input: Input) => Output): (input: Input) => Output {
-  // Before Node 24, `enterWith` writes to the current resource, so calls cannot share one.
+  // With `--no-async-context-frame`, `enterWith` writes to the current resource, so calls cannot share one.
   const inOwnScope = (input: Input): Output =>
     new AsyncResource('TrunklineDelivery').runInAsyncScope(run, undefined, input);
   return (input) => ROOT.runInAsyncScope(inEmptyNamespaces<Input, Output>, undefined, inOwnScope, input);

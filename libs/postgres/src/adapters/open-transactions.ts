@@ -12,7 +12,8 @@ const storage = new AsyncLocalStorage<readonly OpenTransaction[]>();
 /** Set only while the code that has awaited a transaction's start resumes. */
 let enterResumed: (() => void) | undefined;
 
-// Before Node 24, the requests on a kept-alive connection share one context, so each would inherit what another entered.
+// With `--no-async-context-frame`, the requests on a kept-alive connection share one context, so each would inherit
+// what another entered.
 subscribe('http.server.request.start', () => {
   if (entered().length > 0) storage.enterWith([]);
 });
@@ -38,7 +39,7 @@ export function enterTransaction(transaction: OpenTransaction): void {
  * would also affect whatever the same tick starts next, such as a sibling in `Promise.all` or another socket's message.
  *
  * The reactions to a promise are consecutive microtasks, so a hook that is enabled only around them sees no other code.
- * Before Node 24, the hook runs before each reaction. From Node 24, it runs when a reaction creates a promise or timer.
+ * It runs when a reaction creates a promise or timer, or before each reaction with `--no-async-context-frame`.
  */
 export function enterWhenResumed<T>(transaction: OpenTransaction, start: () => Promise<T>): Promise<T> {
   const enter = (): void => enterTransaction(transaction);

@@ -46,7 +46,7 @@ export class RawClient {
     readonly clientId: string | null,
   ) {
     this.#socket = socket;
-    socket.on('data', (bytes) => this.#receive(bytes));
+    socket.on('data', (bytes: Buffer) => this.#receive(bytes));
     socket.on('error', (reason) => this.#end(new ConnectionEnded(reason.message)));
     this.closed = new Promise((resolve) => {
       socket.on('close', () => {

@@ -40,8 +40,8 @@ describeUnless(whyLeftOut('postgresql'), 'typeOrmOutbox', () => {
   testQueryRunners(shop, () => shop.library.db);
 
   it.each([
-    ['Node 24', []],
-    ['earlier versions', ['--no-async-context-frame']],
+    ["Node's default", []],
+    ['async hooks', ['--no-async-context-frame']],
   ])('accepts the next request on a kept-alive connection, with the async context of %s', async (_, flags) => {
     const app = 'test/integration/engines/postgres/kept-alive-app.mjs';
     const { stdout } = await promisify(execFile)(process.execPath, [...flags, app, database.url()]);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Move, PlannedMove } from '../moves.js';
 import { planBalance, planEvacuation } from './planner.js';
 
@@ -39,7 +39,7 @@ function clusters(rack: fc.Arbitrary<string | undefined>, factor?: number) {
 const withRacks = clusters(fc.constantFrom('x', 'y', 'z', undefined));
 
 describe('planBalance', () => {
-  it('raises but never lowers the number of replicas, uses every rack that it can, and then has nothing to do', () => {
+  it('raises but never lowers the number of replicas, uses every rack that it can, and then has nothing to do', async () => {
     const property = fc.property(withRacks, ({ nodes, partitions }) => {
       const after = applied(partitions, planBalance(partitions, nodes));
       const racks = new Set(nodes.map(({ rack }) => rack)).size;
@@ -53,20 +53,20 @@ describe('planBalance', () => {
       }
       expect(planBalance(after, nodes)).toEqual([]);
     });
-    fc.assert(property, RUNS);
+    await fc.assert(property, RUNS);
   });
 
-  it('levels the replicas within each rack', () => {
+  it('levels the replicas within each rack', async () => {
     const property = fc.property(withRacks, ({ nodes, partitions }) => {
       const counts = replicaCounts(applied(partitions, planBalance(partitions, nodes)), nodes.length);
       for (const { rack } of nodes) {
         expect(spread(counts.filter((_, id) => nodes[id]!.rack === rack))).toBeLessThanOrEqual(1);
       }
     });
-    fc.assert(property, RUNS);
+    await fc.assert(property, RUNS);
   });
 
-  it.each([1, 2, 3])('levels replicas and leaders at factor %d, with at most one spare copy a node', (factor) => {
+  it.each([1, 2, 3])('levels replicas and leaders at factor %d, with at most one spare copy a node', async (factor) => {
     const property = fc.property(clusters(fc.constant(undefined), factor), ({ nodes, partitions }) => {
       const moves = planBalance(partitions, nodes);
       expect(spread(leaderCounts(applied(partitions, moves), nodes.length))).toBeLessThanOrEqual(1);
@@ -74,7 +74,7 @@ describe('planBalance', () => {
       const excess = replicaCounts(partitions, nodes.length).reduce((sum, held) => sum + Math.max(0, held - share), 0);
       expect(copies(moves)).toBeLessThanOrEqual(excess + nodes.length);
     });
-    fc.assert(property, RUNS);
+    await fc.assert(property, RUNS);
   });
 
   it('gives a new node its share of every topic, and copies nothing else', () => {
@@ -101,7 +101,7 @@ describe('planBalance', () => {
 });
 
 describe('planEvacuation', () => {
-  it('replaces exactly the replicas of that node, or fails if a partition has nowhere to go', () => {
+  it('replaces exactly the replicas of that node, or fails if a partition has nowhere to go', async () => {
     const property = fc.property(withRacks, ({ nodes, partitions }) => {
       const plan = () => planEvacuation(0, partitions, nodes);
       if (partitions.some(({ replicas }) => replicas.length === nodes.length)) return expect(plan).toThrow('add a');
@@ -112,7 +112,7 @@ describe('planEvacuation', () => {
       });
       expect(after.map(({ replicas }) => new Set(replicas).size)).toEqual(partitions.map((p) => p.replicas.length));
     });
-    fc.assert(property, RUNS);
+    await fc.assert(property, RUNS);
   });
 
   it('prefers another rack to a smaller load', () => {

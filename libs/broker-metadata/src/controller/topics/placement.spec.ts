@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { groupBy, ZERO_UUID, type NodeId } from '@trunkline/kernel';
+import { ZERO_UUID, type NodeId } from '@trunkline/kernel';
 import { SimRandom } from '@trunkline/test-support';
 import type { BrokerImage } from '../../image/image.js';
 import { Load, placeReplicas } from './placement.js';
@@ -23,7 +23,7 @@ function placed(brokers: readonly BrokerImage[], partitionCount: number, replica
 }
 
 function counts(ids: Iterable<number | undefined>): Readonly<Record<string, number>> {
-  return Object.fromEntries([...groupBy(ids, String)].map(([id, places]) => [id, places.length]));
+  return Object.fromEntries([...Map.groupBy(ids, String)].map(([id, places]) => [id, places.length]));
 }
 
 describe('the placement of replicas', () => {

@@ -1,4 +1,4 @@
-import { ApiError, type Clock, groupBy } from '@trunkline/kernel';
+import { ApiError, type Clock } from '@trunkline/kernel';
 import type { ElectLeaders as Election, ElectionOutcome, MetadataManager } from '@trunkline/broker-metadata';
 import { ElectLeaders, type ElectLeadersRequest, type ResponseOf, errorCode } from '@trunkline/kafka-protocol';
 import type { ActiveController } from '../../node/active-controller.js';
@@ -55,7 +55,7 @@ export const electLeaders = handler<typeof ElectLeaders, Dependencies>({
 });
 
 function grouped(outcomes: readonly ElectionOutcome[]): readonly TopicResult[] {
-  return [...groupBy(outcomes, ({ topic }) => topic)].map(([topic, ofTopic]) => ({
+  return [...Map.groupBy(outcomes, ({ topic }) => topic)].map(([topic, ofTopic]) => ({
     topic,
     partitionResult: ofTopic.map(({ partitionIndex, error }) => ({
       partitionId: partitionIndex,

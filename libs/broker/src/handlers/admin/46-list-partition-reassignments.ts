@@ -1,4 +1,3 @@
-import { groupBy } from '@trunkline/kernel';
 import { listReassignments, type MetadataManager } from '@trunkline/broker-metadata';
 import { ListPartitionReassignments } from '@trunkline/kafka-protocol';
 import { handler } from '../../server/handler.js';
@@ -18,7 +17,7 @@ export const listPartitionReassignments = handler<typeof ListPartitionReassignme
   handle: ({ topics }, { metadata }) => {
     requireAtMost(topics?.reduce((sum, { partitionIndexes }) => sum + partitionIndexes.length, 0) ?? 0, DESCRIBED_MAX);
     const request = topics?.map(({ name, partitionIndexes }) => ({ topic: name, partitions: partitionIndexes }));
-    const byTopic = groupBy(listReassignments(metadata.image.topics, request), ({ topic }) => topic);
+    const byTopic = Map.groupBy(listReassignments(metadata.image.topics, request), ({ topic }) => topic);
     const response = [...byTopic].map(([name, ongoing]) => ({
       name,
       partitions: ongoing.map(({ partition: { index, replicas, addingReplicas, removingReplicas } }) => ({

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ByteRate } from './byte-rate.js';
 
 const WINDOWS = { windowMs: 1000, count: 11 };
@@ -41,9 +41,9 @@ describe('a rate over windows', () => {
     expect(rate.restMs(0, 1)).toBe(10_999);
   });
 
-  it('holds for a caller that obeys the delay, which is no longer than needed', () => {
+  it('holds for a caller that obeys the delay, which is no longer than needed', async () => {
     const moves = fc.array(fc.integer({ min: 1, max: 3000 }), { minLength: 20, maxLength: 200 });
-    fc.assert(
+    await fc.assert(
       fc.property(moves, fc.integer({ min: 500, max: 5000 }), (sizes, perSecond) => {
         const rate = new ByteRate(WINDOWS);
         let [nowMs, total] = [0, 0];

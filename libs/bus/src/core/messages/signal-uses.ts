@@ -2,7 +2,7 @@
 
 /** Reports each later use of a signal that has been aborted. */
 export function watchUses(signal: AbortSignal, onUse: () => void): void {
-  // From Node 26, `AbortSignal.any` reads the state under this symbol instead of calling the getters.
+  // `AbortSignal.any` reads the state under this symbol instead of calling the getters.
   const state = Object.getOwnPropertySymbols(signal).filter(({ description }) => description === 'kAborted');
   for (const key of ['aborted', 'reason', 'addEventListener', ...state]) {
     const value: unknown = Reflect.get(signal, key);

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { utf8 } from '@trunkline/kernel';
 import { ManualClock } from '@trunkline/test-support';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Delivery } from '../../core/engine.js';
 import { type AssignedPartition, type DispatcherOptions, PartitionDispatcher } from './dispatcher.js';
 import type { Progress } from './progress.js';
@@ -209,27 +209,22 @@ describe('a partition that is handed over', () => {
     const action = fc.constantFrom('move', 'move', 'keep', 'pause', 'resume', 100, 1_000, 3_000);
     const steps = fc.array(fc.oneof(publish, publish, action), { minLength: 20, maxLength: 60 });
     const orders = fc.constantFrom('key', 'key', 'partition');
-    const property = fc.asyncProperty(
-      steps,
-      orders,
-      fc.integer({ min: 1, max: 4 }),
-      async (all, order, concurrency) => {
-        const group = new Group({ order, concurrency, lookAheadMax: 6 });
-        for (const step of all) {
-          if (typeof step === 'object') group.publish(step.key, step.ms);
-          else if (typeof step === 'number') await group.pass(step);
-          else if (step === 'move') group.move();
-          else if (step === 'keep') group.dispatcher.keep(group.partition);
-          else group.dispatcher[step]();
-        }
-        const { owner } = group;
-        group.dispatcher.resume();
-        group.move();
-        await group.pass(group.log.reduce((sum, { durationMs }) => sum + durationMs + STEP_MS, 1_000));
-        expect(group.owner).toBe(owner + 1);
-        group.expectEachOnceInOrder();
-      },
-    );
+    const property = fc.property(steps, orders, fc.integer({ min: 1, max: 4 }), async (all, order, concurrency) => {
+      const group = new Group({ order, concurrency, lookAheadMax: 6 });
+      for (const step of all) {
+        if (typeof step === 'object') group.publish(step.key, step.ms);
+        else if (typeof step === 'number') await group.pass(step);
+        else if (step === 'move') group.move();
+        else if (step === 'keep') group.dispatcher.keep(group.partition);
+        else group.dispatcher[step]();
+      }
+      const { owner } = group;
+      group.dispatcher.resume();
+      group.move();
+      await group.pass(group.log.reduce((sum, { durationMs }) => sum + durationMs + STEP_MS, 1_000));
+      expect(group.owner).toBe(owner + 1);
+      group.expectEachOnceInOrder();
+    });
     await fc.assert(property, { numRuns: Number(process.env['MODEL_RUNS'] ?? 40) });
   });
 });

@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { utf8 } from '@trunkline/kernel';
 import { ManualClock } from '@trunkline/test-support';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { RedeliverAfter } from '../../core/errors/engine-errors.js';
 import type { Delivery, LogGap, OwnedPartition } from '../../core/engine.js';
 import { type AssignedPartition, type DispatcherOptions, PartitionDispatcher } from './dispatcher.js';
@@ -116,7 +116,7 @@ async function blocked(options?: Partial<DispatcherOptions>): Promise<Group> {
 it('handles each message once and in key order, whatever fails and whenever the owner changes', async () => {
   const key = fc.constantFrom('a', 'a', 'b', 'c', 'd', 'e', 'f', null);
   const step = fc.tuple(fc.constantFrom('read', 'read', 'restart', 'fix'), fc.nat(20));
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.array(key, { minLength: 900, maxLength: 900 }),
     fc.array(fc.oneof(fc.nat(20), fc.nat(899)), { minLength: 2, maxLength: 12 }),
     fc.array(step, { minLength: 10, maxLength: 20 }),

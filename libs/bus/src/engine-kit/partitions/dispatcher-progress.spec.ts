@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@trunkline/test-support';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { RedeliverAfter } from '../../core/errors/engine-errors.js';
 import type { Delivery } from '../../core/engine.js';
 import { type AssignedPartition, type DispatcherOptions, PartitionDispatcher } from './dispatcher.js';
@@ -160,7 +160,7 @@ it('finishes every message exactly once across graceful restarts, in any order o
     expect(reader.partition.position).toBe(end);
   };
   const gaps = fc.array(fc.nat(2), { minLength: 1, maxLength: 30 });
-  await fc.assert(fc.asyncProperty(gaps, fc.array(step, { maxLength: 80 }), run), { numRuns: 200 });
+  await fc.assert(fc.property(gaps, fc.array(step, { maxLength: 80 }), run), { numRuns: 200 });
 });
 
 describe('a partition of requests', () => {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { ManualClock } from '@trunkline/test-support';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { RedeliverAfter } from '../../core/errors/engine-errors.js';
 import type { Delivery } from '../../core/engine.js';
 import { type AssignedPartition, type DispatcherOptions, PartitionDispatcher } from './dispatcher.js';
@@ -391,7 +391,7 @@ describe('a partition dispatcher under random operations', () => {
         expect(partitions[index]?.position).toBe(next[index]);
       }
     };
-    const runs = fc.asyncProperty(fc.array(step, { maxLength: 60 }), fc.integer({ min: 1, max: 6 }), run);
+    const runs = fc.property(fc.array(step, { maxLength: 60 }), fc.integer({ min: 1, max: 6 }), run);
     await fc.assert(runs, { numRuns: 150 }); // fast-check prints the seed and the path of a failure
   });
 });

@@ -1,4 +1,3 @@
-import { groupBy } from '@trunkline/kernel';
 import { AlterReplicaLogDirs, type Decoded, DescribeLogDirs } from '@trunkline/kafka-protocol';
 import { KafkaError } from '../../error.js';
 import type { TopicPartition } from '../../topic-partition.js';
@@ -78,7 +77,7 @@ export function alterReplicaLogDirs(
     keys: moves.map(({ topic, partition, nodeId }) => ({ topic, partition, nodeId })),
     route: toNodes(({ nodeId }) => nodeId),
     request: async ({ target, keys }, tracker) => {
-      const dirs = [...groupBy(keys, pathOf)].map(([path, replicas]) => ({
+      const dirs = [...Map.groupBy(keys, pathOf)].map(([path, replicas]) => ({
         path,
         topics: byTopic(replicas).map(({ topic, partitions }) => ({
           name: topic,

@@ -1,4 +1,3 @@
-import { groupBy } from '@trunkline/kernel';
 import type { TopicPartition } from '../../topic-partition.js';
 import type { KeyKind } from './outcome.js';
 
@@ -30,7 +29,7 @@ export const REPLICA: KeyKind<TopicPartitionReplica> = {
 
 /** Groups partitions by topic, as requests require, in order of first appearance. */
 export function byTopic<P extends TopicPartition>(partitions: readonly P[]): { topic: string; partitions: P[] }[] {
-  return [...groupBy(partitions, ({ topic }) => topic)].map(([topic, of]) => ({ topic, partitions: of }));
+  return [...Map.groupBy(partitions, ({ topic }) => topic)].map(([topic, of]) => ({ topic, partitions: of }));
 }
 
 /** Builds a lookup from each given key to its value. It must not be called with other keys. */

@@ -1,4 +1,3 @@
-import { groupBy } from '@trunkline/kernel';
 import { FindCoordinator, Metadata } from '@trunkline/kafka-protocol';
 import type { CoordinatorType, Target } from '../../cluster/cluster.js';
 import { KafkaError } from '../../error.js';
@@ -88,7 +87,7 @@ async function findLeaders<Key extends TopicPartition>(
 export function toCoordinators<Key>(call: AdminCall, type: CoordinatorType, keyOf: (key: Key) => string): Route<Key> {
   return async (keys, tracker) => {
     const nodeOf = new Map<Key, number>();
-    const byName = groupBy(keys, keyOf);
+    const byName = Map.groupBy(keys, keyOf);
     const names = [...byName.keys()];
     const chunk = call.scope.settings.maxItemsPerRequest;
     for (let from = 0; from < names.length; from += chunk) {
@@ -154,5 +153,5 @@ export async function liveBrokers(call: AdminCall): Promise<readonly number[]> {
 }
 
 function toEachNode<Key>(keys: readonly Key[], nodeOf: (key: Key) => number): readonly Destination<Key>[] {
-  return [...groupBy(keys, nodeOf)].map(([nodeId, of]) => ({ target: { kind: 'node', nodeId }, keys: of }));
+  return [...Map.groupBy(keys, nodeOf)].map(([nodeId, of]) => ({ target: { kind: 'node', nodeId }, keys: of }));
 }

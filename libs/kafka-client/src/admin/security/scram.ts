@@ -1,4 +1,4 @@
-import { groupBy, utf8 } from '@trunkline/kernel';
+import { utf8 } from '@trunkline/kernel';
 import { AlterUserScramCredentials, DescribeUserScramCredentials } from '@trunkline/kafka-protocol';
 import { KafkaError } from '../../error.js';
 import { type CallOptions, requireInteger } from '../admin-options.js';
@@ -98,8 +98,8 @@ export class AdminScram {
     }[] = [];
     for (const upsertion of set) salted.push(await this.#salted(upsertion));
     const deletions = remove.map(({ user, mechanism }) => ({ name: user, mechanism: MECHANISMS.codeOf(mechanism) }));
-    const upsertionsOf = groupBy(salted, ({ name }) => name);
-    const deletionsOf = groupBy(deletions, ({ name }) => name);
+    const upsertionsOf = Map.groupBy(salted, ({ name }) => name);
+    const deletionsOf = Map.groupBy(deletions, ({ name }) => name);
     return execute<string, void>(call, {
       kind: USER,
       keys: [...new Set([...upsertionsOf.keys(), ...deletionsOf.keys()])],

@@ -1,4 +1,3 @@
-import { groupBy } from '@trunkline/kernel';
 import { type Decoded, ListOffsets, OffsetForLeaderEpoch } from '@trunkline/kafka-protocol';
 import type { IsolationLevel } from '../../consumer/fetcher-options.js';
 import { KafkaError } from '../../error.js';
@@ -83,7 +82,7 @@ export class AdminOffsets {
       retriedCodes: RETRIED_CODES,
       route: async (keys, tracker) =>
         (await leaders(keys, tracker)).flatMap(({ target, keys: of }) =>
-          [...groupBy(of, (key) => wantedOf(key).versionMin).values()].map((alike) => ({ target, keys: alike })),
+          [...Map.groupBy(of, (key) => wantedOf(key).versionMin).values()].map((alike) => ({ target, keys: alike })),
         ),
       request: async ({ target, keys }, tracker) => {
         const versionMin = Math.max(wantedOf(keys[0]!).versionMin, committed ? WITH_ISOLATION : 1);

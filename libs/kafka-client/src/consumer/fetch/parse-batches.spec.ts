@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { type Compression, concatBytes, utf8 } from '@trunkline/kernel';
 import { buildBatch, buildEndTransactionMarker } from '@trunkline/kafka-records';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { batchAt } from '../../../test/fetch-script.js';
 import { KafkaError } from '../../error.js';
 import { FetchError } from '../fetch-error.js';
@@ -88,10 +88,10 @@ describe('parseBatches', () => {
     expect(() => reader.next()).toThrow(FetchError);
   });
 
-  it('throws only KafkaErrors for arbitrary bytes', () => {
+  it('throws only KafkaErrors for arbitrary bytes', async () => {
     const bytes = concatBytes([at(0, 2, { producerId: 7n, isTransactional: true }), at(2, 2)]);
     const change = fc.tuple(fc.integer({ min: 0, max: bytes.byteLength - 1 }), fc.integer({ min: 0, max: 255 }));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(change, { minLength: 1, maxLength: 4 }), (changes) => {
         const broken = bytes.slice();
         for (const [index, byte] of changes) broken[index] = byte;

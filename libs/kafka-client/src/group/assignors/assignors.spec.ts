@@ -7,7 +7,7 @@ import {
   encodeSubscription,
 } from '@trunkline/kafka-protocol';
 import { concatBytes } from '@trunkline/kernel';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Assignor, GroupAssignment, GroupPeer } from './assignor.js';
 import { rangeAssignor } from './range-assignor.js';
 import { roundRobinAssignor } from './round-robin-assignor.js';
@@ -88,8 +88,8 @@ function namesOf(partitions: readonly TopicPartition[]): string {
 }
 
 describe.each([rangeAssignor, roundRobinAssignor, stickyAssignor, cooperativeStickyAssignor])('$name', (assignor) => {
-  it('assigns every subscribed partition to exactly one subscriber', () => {
-    fc.assert(
+  it('assigns every subscribed partition to exactly one subscriber', async () => {
+    await fc.assert(
       fc.property(groups, ({ topics, partitionsOf, peers }) => {
         const assignment = assignor.assign(peers, partitionsOf);
         const given: string[] = [];
@@ -106,8 +106,8 @@ describe.each([rangeAssignor, roundRobinAssignor, stickyAssignor, cooperativeSti
     );
   });
 
-  it('is independent of the join order', () => {
-    fc.assert(
+  it('is independent of the join order', async () => {
+    await fc.assert(
       fc.property(groups, ({ partitionsOf, peers }) => {
         expect(format(assignor.assign(peers.toReversed(), partitionsOf))).toEqual(
           format(assignor.assign(peers, partitionsOf)),
@@ -122,8 +122,8 @@ describe.each([rangeAssignor, roundRobinAssignor, stickyAssignor, cooperativeSti
 });
 
 describe.each([roundRobinAssignor, stickyAssignor, cooperativeStickyAssignor])('$name', (assignor) => {
-  it('balances within one partition if all subscriptions are equal', () => {
-    fc.assert(
+  it('balances within one partition if all subscriptions are equal', async () => {
+    await fc.assert(
       fc.property(equalGroups, ({ partitionsOf, peers }) => {
         const each = loads(assignor.assign(peers, partitionsOf));
         expect(Math.max(...each) - Math.min(...each)).toBeLessThanOrEqual(1);
@@ -214,8 +214,8 @@ describe('sticky', () => {
     expect(wider).toEqual([4, 4, 4]);
   });
 
-  it('moves nothing when nothing has changed', () => {
-    fc.assert(
+  it('moves nothing when nothing has changed', async () => {
+    await fc.assert(
       fc.property(groups, ({ partitionsOf, peers }) => {
         const settled = settle(cooperativeStickyAssignor, peers, partitionsOf);
         const again = cooperativeStickyAssignor.assign(settled, partitionsOf);
@@ -224,8 +224,8 @@ describe('sticky', () => {
     );
   });
 
-  it('moves only what a new member needs', () => {
-    fc.assert(
+  it('moves only what a new member needs', async () => {
+    await fc.assert(
       fc.property(equalGroups, ({ topics, partitionsOf, peers }) => {
         const settled = settle(cooperativeStickyAssignor, peers, partitionsOf);
         const total = settled.reduce((sum, { owned }) => sum + owned.length, 0);
@@ -242,8 +242,8 @@ describe('sticky', () => {
     );
   });
 
-  it("gives a departed member's partitions to the least loaded members and moves nothing else", () => {
-    fc.assert(
+  it("gives a departed member's partitions to the least loaded members and moves nothing else", async () => {
+    await fc.assert(
       fc.property(equalGroups, ({ partitionsOf, peers }) => {
         const settled = settle(cooperativeStickyAssignor, peers, partitionsOf);
         const rest = settled.slice(1);
@@ -285,8 +285,8 @@ describe('sticky', () => {
 });
 
 describe('cooperative-sticky', () => {
-  it('never assigns a partition that another member still owns', () => {
-    fc.assert(
+  it('never assigns a partition that another member still owns', async () => {
+    await fc.assert(
       fc.property(groups, fc.nat(), ({ partitionsOf, peers }, salt) => {
         const settled = settle(cooperativeStickyAssignor, peers, partitionsOf);
         // Any member may join or leave.

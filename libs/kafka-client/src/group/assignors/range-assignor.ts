@@ -1,4 +1,3 @@
-import { groupBy } from '@trunkline/kernel';
 import type { TopicPartition } from '../../topic-partition.js';
 import { type Assignor, type GroupPeer, inOrder, topicsOf } from './assignor.js';
 import { type IsRackLocal, rackLocality, noRacks, racksMatter } from './racks.js';
@@ -31,7 +30,7 @@ export const rangeAssignor: Assignor = {
 
 /** Topics with the same subscribers and partition count are assigned together, so that they stay co-partitioned. */
 function assignLocal(shares: readonly TopicAssignment[], isLocal: IsRackLocal): void {
-  const alike = groupBy(shares, ({ count, subscribers }) =>
+  const alike = Map.groupBy(shares, ({ count, subscribers }) =>
     JSON.stringify([count, ...subscribers.map(({ memberId }) => memberId)]),
   );
   for (const together of alike.values()) {
