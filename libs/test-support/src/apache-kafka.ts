@@ -60,7 +60,7 @@ export function newClusterId(): string {
 }
 
 /**
- * Starts one Apache Kafka node (KRaft). Needs Java 17.
+ * Starts one Apache Kafka node (KRaft). Needs Java 25.
  *
  * Automatic topic creation is off. Rejects with the missing prerequisite, or with the tail of the node's log.
  */
@@ -160,7 +160,7 @@ class Node implements ApacheKafka {
       [...QUICK_JAVA, '-cp', this.#classpath, 'kafka.tools.StorageTool', ...args],
       { encoding: 'utf8' },
     );
-    if (error !== undefined) throw new Error('Apache Kafka needs Java 17 (`java` on the path)', { cause: error });
+    if (error !== undefined) throw new Error('Apache Kafka needs Java 25 (`java` on the path)', { cause: error });
     if (status !== 0) throw new Error(`Apache Kafka's storage tool failed: ${stdout}${stderr}`);
   }
 
