@@ -34,14 +34,13 @@ const TYPES = `550403 550406 550407 550408 550409 55040a 55040b 0992268993f22c64
   2a864886f70d010901 550405 55040c 550404 883701 6983f09da7ebcfdee0c7a1a7b2c0948cc8f9d776`.split(/\s+/);
 const CHARACTERS = Array.from('abC1  ,=+<>#;"\\/\r\n\t\0\u007féß中😀');
 
-function attribute(hasLegacyStrings: boolean): Buffer {
+function attribute(): Buffer {
   const text = several(6, () => pick(CHARACTERS)).join('');
   const value = pick([
     der(12, Buffer.from(text)),
     der(pick([18, 19, 22, 26]), Buffer.from(text.replace(/[^\0-\x7f]/gu, ''))),
-    ...(hasLegacyStrings
-      ? [der(20, Buffer.from(text, 'latin1')), der(30, Buffer.from(text.replaceAll('😀', ''), 'utf16le').swap16())]
-      : []),
+    der(20, Buffer.from(text, 'latin1')),
+    der(30, Buffer.from(text.replaceAll('😀', ''), 'utf16le').swap16()),
     der(28, Buffer.of(0, 0, 0, 65)),
   ]);
   return der(0x30, der(6, Buffer.from(pick(TYPES), 'hex')), value);
@@ -70,10 +69,8 @@ function rule(): string {
 
 describeUnless(skipReason, 'principals of Apache Kafka 4.3.1 and our broker', () => {
   it('spell subjects identically', () => {
-    // Java 17 garbles BMPString and TeletexString values. Our broker follows the later versions, which decode them.
-    const hasLegacyStrings = javaResults(['300d310b300906035504031e020061'])[0] === '=CN=a';
     const names = Array.from({ length: 5_000 }, () =>
-      der(0x30, ...several(3, () => der(0x31, ...several(2, () => attribute(hasLegacyStrings))))),
+      der(0x30, ...several(3, () => der(0x31, ...several(2, attribute)))),
     );
     const theirs = javaResults(names.map((name) => name.toString('hex')));
     const otherFields = Array.from({ length: 4 }, () => der(0x30));
