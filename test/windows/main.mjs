@@ -1,14 +1,15 @@
 // `npm run test:windows`: builds a CRLF checkout with Node for Windows under Wine, installs its tarball, and runs Jest's
 // project `windows` there. TRUNKLINE_WINE_PREFIX names a directory that is kept for later runs.
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join, resolve } from 'node:path';
 import { copyCheckout, toCrlf } from './checkout.mjs';
-import { NPM_CLI, Wine } from './wine.mjs';
+import { NPM_CLI, Wine, whyWineUnusable } from './wine.mjs';
 
-if (['wine', 'ld'].some((program) => spawnSync(program, ['--version']).status !== 0)) {
-  console.error('test:windows needs Wine on x64 Linux: apt-get install --no-install-recommends wine wine64 binutils');
+const reason = whyWineUnusable();
+if (reason !== undefined) {
+  console.error(reason);
   process.exit(1);
 }
 const kept = process.env.TRUNKLINE_WINE_PREFIX;

@@ -1,4 +1,4 @@
-// On Windows, npm links each workspace into node_modules with a junction, which Node resolves. Wine 8 has no junctions,
+// On Windows, npm links each workspace into node_modules with a junction, which Node resolves. Wine has no junctions,
 // and shows a Unix link as a directory. A module then loads under two paths: through the link `trunkline`, the samples
 // would get a second Nest from node_modules/trunkline/node_modules. A package that re-exports the workspace has the
 // effect of a junction.
