@@ -154,15 +154,19 @@ describe.each(['slab', 'data'] as const)('a link that receives by %s', (receive)
   it('applies backpressure while paused, and continues after resume', async () => {
     const [client, server] = await pair(network);
     server.link.pause();
-    const bytes = pattern(16 * 1024 * 1024);
-    client.link.write([bytes]);
+    const half = 16 * 1024 * 1024;
+    const bytes = pattern(2 * half);
+    // A socket under Wine accepts one write of any size, so only the second write is certain to be pending.
+    client.link.write([bytes.subarray(0, half)]);
     await tick();
-    const wasPending = client.link.pendingBytes;
-    expect(wasPending).toBeGreaterThan(0);
-    expect(client.drains).toBe(0);
+    const earlierDrains = client.link.pendingBytes === 0 ? client.drains : 0;
+    client.link.write([bytes.subarray(half)]);
+    await tick();
+    expect(client.link.pendingBytes).toBeGreaterThanOrEqual(half);
+    expect(client.drains).toBe(earlierDrains);
     server.link.resume();
     await server.until(() => server.bytes === bytes.length);
-    await client.until(() => client.drains === 1);
+    await client.until(() => client.drains === earlierDrains + 1);
     expect(client.link.pendingBytes).toBe(0);
     expect(hash(server.received)).toBe(hash(bytes));
   });
