@@ -1,9 +1,12 @@
 import { type FailureScope, scopeOf } from './smtp-replies.js';
 
+/** What a server replies to an address with invalid syntax (RFC 5321, section 4.2.3). */
+const BAD_ADDRESS_CODE = 553;
+
 /** The SMTP server rejected an e-mail or did not reply. */
 export class SmtpError extends Error {
   constructor(
-    /** The server's reply code; 0 if it sent none. */
+    /** The server's reply code. Without a reply it is 0, or 553 for an invalid recipient. */
     readonly replyCode: number,
     readonly scope: FailureScope,
     message: string,
@@ -37,6 +40,12 @@ export function toSmtpError(cause: SmtpFailure, server: string, from: string): S
   }
   if (responseCode !== undefined) {
     return new SmtpError(responseCode, scopeOf(responseCode, response, commandOf(cause), from), response, { cause });
+  }
+  if (code === 'EENVELOPE') {
+    // Nodemailer refuses some addresses before it asks the server.
+    return message.startsWith('Invalid sender')
+      ? new SmtpError(0, 'account', `${message}: write EMAIL_FROM as Name <name@example.com>`, { cause })
+      : new SmtpError(BAD_ADDRESS_CODE, 'message', message, { cause });
   }
   if (code === 'EAUTH') return new SmtpError(0, 'account', `cannot log in to ${where}: ${message}`, { cause });
   // A port that expects TLS from the start sends no greeting in plain text.

@@ -43,6 +43,20 @@ it.each([
   expect(server.sessions).toMatchObject([{ secure, hostNameAppearsAs: 'shop.example.com' }]);
 });
 
+it.each(['a\u200bb@a.example', '"a<b>"@a.example'])(
+  'fails only the e-mail to %j, which nodemailer refuses',
+  async (to) => {
+    await start({});
+    await expect(send(to)).rejects.toMatchObject({ scope: 'message', isPermanent: true });
+  },
+);
+
+it('names EMAIL_FROM, and fails no e-mail, if nodemailer refuses the sender', async () => {
+  await start({});
+  const error = await pool.send({ from: '"Shop <shop@example.com>"', to: 'ada@a.example' }).catch((reason) => reason);
+  expect(error).toMatchObject({ scope: 'account', isPermanent: false, message: expect.stringContaining('EMAIL_FROM') });
+});
+
 it('logs in with a percent-encoded password', async () => {
   const logins: unknown[] = [];
   await start(
