@@ -95,6 +95,8 @@ describe('the query database', () => {
     ['FROM range(2), unnest([1, 2]) AS u, GENERATE_SERIES(1, 2)', 8],
     ["SELECT 'FROM enable_logging()', 1e400, 1e308 * 1.0 AS enable_logging -- checkpoint()", 1],
     ['WITH RECURSIVE n AS (SELECT 1 AS i UNION ALL SELECT i + 1 FROM n WHERE i < 3) FROM n UNION SELECT 4', 4],
+    ['SELECT list_transform([1, 2], x -> x + 1)', 1],
+    ['FROM range(2) WHERE 1 % range IS NULL', 1],
     ['DESCRIBE orders', 7],
     ["PIVOT orders ON product IN ('anvil', 'bell') USING sum(amount) GROUP BY country", 7],
     ['WITH "in/out" AS (SELECT 1) FROM "in/out", memory.main.orders LIMIT 1', 1],

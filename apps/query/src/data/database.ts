@@ -69,6 +69,10 @@ export class QueryDatabase {
     const files = Object.values(tables).filter((file) => typeof file === 'string');
     await connection.run(`SET allowed_paths = [${files.map(sqlString).join(', ')}]`);
     await connection.run('SET enable_external_access = false');
+    // By default DuckDB rejects `x -> x + 1` and `n % 0`, and advises a SET that a query cannot run.
+    await connection.run(
+      "SET GLOBAL lambda_syntax = 'ENABLE_SINGLE_ARROW'; SET GLOBAL error_on_division_by_zero = false",
+    );
     await connection.run("SET allowed_configs = ['streaming_buffer_size']");
     await connection.run('SET lock_configuration = true');
     connection.closeSync();
