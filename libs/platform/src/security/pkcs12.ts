@@ -19,8 +19,12 @@ const ITERATIONS_MAX = 5_000_000;
 
 /** The type declarations of the library lack its password-based ciphers. */
 const { pbe } = forge.pki as unknown as {
-  pbe: { getCipher(algorithm: string, parameters: Asn1, password: string): forge.cipher.BlockCipher };
+  pbe: {
+    maxIterations: number;
+    getCipher(algorithm: string, parameters: Asn1, password: string): forge.cipher.BlockCipher;
+  };
 };
+pbe.maxIterations = ITERATIONS_MAX;
 
 /** What to read from a store: a keystore's keys with the passwords to try, or the certificates that a truststore trusts. */
 export type StoreUse = { readonly keyPasswords: readonly string[] } | 'trust';
