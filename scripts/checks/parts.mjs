@@ -191,7 +191,7 @@ export const NIGHTLY = [
   },
   { name: 'streams', project: 'streams', command: withKafka('npm run test:streams'), programs: [...KAFKA, 'javac'] },
   { name: 'platforms', project: 'platforms', command: 'npm run test:platforms', programs: ['kcat'] },
-  { name: 'windows', project: 'windows', command: 'npm run test:windows', programs: ['wine', 'ld'] },
+  { name: 'windows', project: 'windows', command: 'npm run test:windows', programs: ['wine'] },
   { name: 'mutants', command: 'npm run test:mutants', programs: ['redis-server'], timeoutMinutes: 120 },
 ];
 

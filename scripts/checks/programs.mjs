@@ -10,13 +10,21 @@ import { postgresFolder } from '../../libs/test-support/src/postgres-folder.ts';
  * @property {string} [apt] Its Debian packages.
  * @property {string} [debconf] A line for `debconf-set-selections`, which replaces a default of the package.
  * @property {string} [conda] Its package on conda-forge, if Debian 12 has none.
+ * @property {number} [version] The major version of that package. Default: the latest.
  * @property {() => boolean} [isInstalled] Default: whether its name is on the PATH.
  */
 
 const CONDA_FOLDER = join(homedir(), '.cache/trunkline/programs');
+const JAVA_VERSION = 25;
 
 /** @type {(command: string, ...args: string[]) => boolean} */
 const succeeds = (command, ...args) => spawnSync(command, args, { stdio: 'ignore' }).status === 0;
+
+/** @type {(command: string) => boolean} */
+function hasJava(command) {
+  const { stdout } = spawnSync(command, ['--version'], { encoding: 'utf8' });
+  return Number(/\d+/.exec(stdout ?? '')?.[0]) >= JAVA_VERSION;
+}
 
 /** @type {Record<string, Program>} */
 const PROGRAMS = {
@@ -25,11 +33,9 @@ const PROGRAMS = {
   curl: { apt: 'curl' },
   go: { conda: 'go-nocgo' },
   ip: { apt: 'iproute2' },
-  // macOS has these two commands even without Java.
-  java: { apt: 'default-jre-headless', isInstalled: () => succeeds('java', '-version') },
-  javac: { apt: 'default-jdk-headless', isInstalled: () => succeeds('javac', '-version') },
+  java: { conda: 'openjdk', version: JAVA_VERSION, isInstalled: () => hasJava('java') },
+  javac: { conda: 'openjdk', version: JAVA_VERSION, isInstalled: () => hasJava('javac') },
   kcat: { apt: 'kcat' },
-  ld: { apt: 'binutils' },
   luacheck: { apt: 'lua-check' },
   'mkfs.xfs': { apt: 'xfsprogs' },
   mvn: { apt: 'maven' },
@@ -57,13 +63,13 @@ const PROGRAMS = {
 };
 
 /**
- * Adds the folders that `install` fills. RabbitMQ's comes first, because its wrapper in /usr/sbin needs root.
+ * Adds the folders that `install` fills. They precede the system's older Java, and RabbitMQ's wrapper, which needs root.
  *
  * @returns {void}
  */
 export function extendPath() {
   const folders = Object.values(PROGRAMS).flatMap(({ conda }) => (conda ? [join(CONDA_FOLDER, conda, 'bin')] : []));
-  process.env.PATH = ['/usr/lib/rabbitmq/bin', process.env.PATH, '/usr/sbin', ...folders].join(delimiter);
+  process.env.PATH = ['/usr/lib/rabbitmq/bin', ...folders, process.env.PATH, '/usr/sbin'].join(delimiter);
 }
 
 /** @type {(name: string) => boolean} */
@@ -96,8 +102,9 @@ export function install(names) {
     run(...aptGet, '-qq', 'update');
     run(...aptGet, '-qq', '-o', 'DPkg::Lock::Timeout=300', 'install', '--no-install-recommends', ...packages);
   }
-  for (const { conda } of missing) {
-    if (conda) run('micromamba', 'create', '-y', '-q', '-p', join(CONDA_FOLDER, conda), '-c', 'conda-forge', conda);
+  for (const [conda, [{ version }]] of Map.groupBy(missing, ({ conda }) => conda)) {
+    const spec = version ? `${conda}=${version}` : conda;
+    if (conda) run('micromamba', 'create', '-y', '-q', '-p', join(CONDA_FOLDER, conda), '-c', 'conda-forge', spec);
   }
 }
 
