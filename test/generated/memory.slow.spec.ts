@@ -6,6 +6,6 @@ import { programOf } from './program.js';
 it.each(seeds(120))("program %i keeps the manual's promises", (seed) => checkSeed(seed, inVirtualTime), 120_000);
 
 it('a program takes the same course each time', async () => {
-  for (const program of [1, 2, 3, 4, 5].map(programOf))
+  for (const program of await Promise.all([1, 2, 3, 4, 5].map(programOf)))
     expect(await runProgram(program, inVirtualTime)).toEqual(await runProgram(program, inVirtualTime));
 });
