@@ -28,8 +28,8 @@ function pathsIn(node: SyntaxNode): string[] {
   const reader = functionName(node);
   if (FILE_READERS.includes(reader))
     return listItems(childrenOf(node)[0]).map((item) => constantText(item, SCANS.includes(reader)));
-  // For an unknown table name, DuckDB joins its parts with dots, and reads the result as a file
-  // path if it has an extension.
+  // For an unknown table name, DuckDB joins its parts with dots, and reads the result as a file path if it has an
+  // extension.
   const name = qualifiedName(node).join('.');
   return /[/\\]/.test(name) && name.includes('.') ? [name] : [];
 }

@@ -51,7 +51,7 @@ export async function parseAllowed(connection: DuckDBConnection, sql: string): P
   const tree: unknown = JSON.parse(String(parsed.value(0, 0)));
   if (field(tree, 'error') !== false) {
     const keyword = /^\s*(?!WITH\b)([a-z]+)/i.exec(sql)?.[1]?.toUpperCase();
-    // DuckDB adds a statement that creates a type for the values of a PIVOT.
+    // A PIVOT that does not list its values is no plain SELECT, because DuckDB creates a type for them.
     const message = /\bpivot(_wider)?\b/i.test(sql)
       ? "send one SELECT statement, and list the values of each PIVOT, as in ON product IN ('anvil', 'bell')"
       : `${keyword ?? 'this'} statement rejected: only SELECT is allowed`;

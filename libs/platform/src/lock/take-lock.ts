@@ -10,8 +10,8 @@ import { sqliteLock } from './sqlite-lock.js';
  * Takes an exclusive lock on the file `path`, creating the file if it is missing. Rejects with {@link LockHeld} if the
  * lock is taken.
  *
- * Node has no file locking API, and no substitute works on every system and across containers, so several are combined. The
- * kernel releases each of them when the process exits. All processes take them in the same order, so exactly one of
+ * Node has no file locking API, and no substitute works on every system and across containers, so several are combined.
+ * The kernel releases each of them when the process exits. All processes take them in the same order, so exactly one of
  * several concurrent attempts succeeds.
  */
 export async function takeLock(path: string): Promise<HeldLock> {
