@@ -1,4 +1,5 @@
-import type { ExcludeMetadata, ExposeMetadata, TransformMetadata } from 'class-transformer';
+import type { ExcludeMetadata, ExposeMetadata, TransformMetadata, TypeMetadata } from 'class-transformer';
+import type { Fields } from './fields.js';
 import { transformerMetadata } from './transformer-metadata.js';
 
 const known = new WeakMap<object, DecodingRules>();
@@ -16,15 +17,18 @@ export class DecodingRules {
   readonly #readsOnlyExposed: boolean;
   readonly #properties = new Map<string, string>();
   readonly #transforms = new Map<string, TransformMetadata[]>();
+  readonly #types: ReadonlyMap<string, TypeMetadata | undefined>;
+  /** The members of the class's own prototype that have no setter. */
+  readonly #readOnly: ReadonlySet<string>;
 
   /** The result is cached, so call this only for a message: a static field can use a class before it is decorated. */
-  static of(type: object): DecodingRules {
+  static of(type: Function): DecodingRules {
     let rules = known.get(type);
     if (rules === undefined) known.set(type, (rules = new DecodingRules(type)));
     return rules;
   }
 
-  private constructor(type: object) {
+  private constructor(type: Function) {
     const metadata = transformerMetadata();
     this.#type = type;
     this.#readsOnlyExposed = metadata.excludesAll(type);
@@ -50,6 +54,28 @@ export class DecodingRules {
     const functions = [...transforms.map((each) => each.transformFn), ...types.map((each) => each.typeFunction)];
     this.mayReadAnyField = functions.some((each) => each !== undefined && mayTakeObject(each));
     this.discriminators = types.flatMap(({ options }) => options?.discriminator?.property ?? []);
+    this.#types = new Map(
+      types.map(({ propertyName }) => [propertyName, metadata.findTypeMetadata(type, propertyName)]),
+    );
+
+    const members = Object.entries(Object.getOwnPropertyDescriptors(type.prototype ?? {}));
+    const readOnly = members.filter(([, member]) => member.set === undefined).map(([name]) => name);
+    this.#readOnly = new Set(['__proto__', 'constructor', ...readOnly]);
+  }
+
+  /** The keys to read from an object. */
+  keysOf(fields: object): Iterable<string> {
+    return this.exposedKeys.length === 0 ? Object.keys(fields) : new Set([...Object.keys(fields), ...this.exposedKeys]);
+  }
+
+  /** A payload must not replace the prototype, the constructor or a method: validation depends on them. */
+  isAssignable(instance: Fields, property: string): boolean {
+    return !this.#readOnly.has(property) && typeof instance[property] !== 'function';
+  }
+
+  /** The `@Type` of a property. */
+  typeOf(property: string): TypeMetadata | undefined {
+    return this.#types.get(property);
   }
 
   /** Whether a key is assigned to the instance. */

@@ -56,7 +56,8 @@ function omitted(value: unknown, decoding: Decoding, ancestors: readonly object[
 function isOmitted(decoding: Decoding, object: Fields, key: string, field: unknown): boolean {
   const { type, isDoubtful = false, isStored = false } = decoding;
   const metadata = transformerMetadata();
-  const classes = metadata.hasExclusions ? [type, Reflect.getPrototypeOf(object)?.constructor ?? type] : [];
+  if (!metadata.hasExclusions && validationsOf(type).has(key)) return false;
+  const classes = [type, Reflect.getPrototypeOf(object)?.constructor ?? type];
   if (!classes.some((each) => metadata.isExcluded(each, key))) {
     // A declared field is sent even if it is dropped, so that the receiver reports its loss.
     if (isDoubtful || validationsOf(type).has(key)) return false;
@@ -101,7 +102,7 @@ function nested(parent: Decoding, fields: Fields, key: string, path: readonly ob
   const metadata = transformerMetadata();
   const rules = DecodingRules.of(parent.type);
   const property = rules.propertyOf(key);
-  const declared = metadata.findTypeMetadata(parent.type, property);
+  const declared = rules.typeOf(property);
   if (declared === undefined) return field;
   const isValidated =
     parent.isValidated && isAlwaysNested(parent.type, property) && rules.transformsOf(property).length === 0;

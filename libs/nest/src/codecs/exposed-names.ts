@@ -28,7 +28,7 @@ export class ExposedNames {
 
   /** Renames received JSON, which may still use the property names. An exposed name takes precedence. */
   forDecoding(type: Function, json: unknown): unknown {
-    return this.#renamed(type, json, undefined, []);
+    return this.#storage.hasExposures ? this.#renamed(type, json, undefined, []) : json;
   }
 
   #renamed(

@@ -9,7 +9,6 @@ import { DecodingRules } from './decoding-rules.js';
 import { type Fields, isObject } from './fields.js';
 import { rejectLoss } from './lost-values.js';
 import { validationsOf } from './plain-classes.js';
-import { transformerMetadata } from './transformer-metadata.js';
 
 /** `@Type` converts a value to these, instead of copying its fields. */
 const SCALARS: ReadonlySet<unknown> = new Set([String, Number, Boolean, Date, Buffer]);
@@ -54,21 +53,20 @@ function converted(type: Function | undefined, value: unknown, conversion: Conve
 }
 
 function instanceOf(type: Function, fields: Fields, form: Form): object {
-  const metadata = transformerMetadata();
   const rules = DecodingRules.of(type);
   const instance: Record<string, unknown> = Reflect.construct(type, []);
   // A default does not pass through its property's transform. In an upgraded payload it would.
   if (form === 'sent')
     for (const name of Object.keys(instance)) if (rules.transformsOf(name).length > 0) delete instance[name];
-  for (const key of new Set([...Object.keys(fields), ...rules.exposedKeys])) {
+  for (const key of rules.keysOf(fields)) {
     const property = rules.propertyOf(key);
-    if (!isAssignable(instance, property)) continue;
+    if (!rules.isAssignable(instance, property)) continue;
     if (form === 'received' && !rules.reads(key)) {
       if (fields[key] !== undefined && !rules.reads(rules.keyOf(property)))
         rejectLoss({ type, name: property }, 'unexposed');
       continue;
     }
-    const nested = metadata.findTypeMetadata(type, property);
+    const nested = rules.typeOf(property);
     const untyped = (field: unknown): unknown => (isObject(field) ? untypedValue(type, property, field) : field);
     let value =
       nested === undefined ? untyped(fields[key]) : nestedValue(nested, instance, fields, key, { form, untyped });
@@ -102,13 +100,6 @@ function copied(value: unknown, omittedKeys: readonly string[]): unknown {
   if (!isObject(value)) return value;
   const entries = Object.entries(value).filter(([key]) => !omittedKeys.includes(key));
   return Object.fromEntries(entries.map(([key, field]) => [key, copied(field, omittedKeys)]));
-}
-
-/** A payload must not replace the prototype, the constructor or a method: validation depends on them. */
-function isAssignable(instance: Record<string, unknown>, property: string): boolean {
-  if (property === '__proto__' || property === 'constructor') return false;
-  const declared = Object.getOwnPropertyDescriptor(instance.constructor.prototype, property);
-  return (declared === undefined || declared.set !== undefined) && typeof instance[property] !== 'function';
 }
 
 /** The value of a property that has a `@Type`. */

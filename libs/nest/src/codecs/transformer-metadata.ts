@@ -34,6 +34,11 @@ export class TransformerMetadata {
     return this.#excluded.size > 0;
   }
 
+  /** Whether any class of the application uses `@Expose()`. */
+  get hasExposures(): boolean {
+    return this.#exposed.size > 0;
+  }
+
   /**
    * Returns a test of whether `plainToInstance` would alter a decoded instance, for example by repeating a `@Transform`.
    * Undefined if it would alter no instance of the class.
