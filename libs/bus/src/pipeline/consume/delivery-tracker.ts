@@ -32,10 +32,10 @@ export interface DeliveryTracker {
   /** Whether the next run of a job must begin in its store, which applies its tenant's limits and labels its output. */
   needsNewLease?(delivery: Delivery): boolean;
   /** Records a failed attempt that will be retried after `delayMs`. Never rejects. */
-  retrying(delivery: Delivery, reason: unknown, maxAttempts: number, delayMs: number): Promise<void>;
+  markRetrying(delivery: Delivery, reason: unknown, maxAttempts: number, delayMs: number): Promise<void>;
   /** The store's time, which decides whether a job has expired. Never rejects. Default: the time of this process. */
   nowMs?(): number | Promise<number>;
-  expired(delivery: Delivery): Promise<void>;
-  /** Called after the dead letter is written. */
-  failed(delivery: Delivery, reason: unknown, maxAttempts: number): Promise<void>;
+  markExpired(delivery: Delivery): Promise<void>;
+  /** Called after the dead letter is written. The message is then acknowledged, as after a success. */
+  markFailed(delivery: Delivery, reason: unknown, maxAttempts: number): Promise<void>;
 }

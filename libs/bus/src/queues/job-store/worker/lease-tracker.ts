@@ -37,7 +37,10 @@ export interface QueueWorker extends Pick<BusContext, 'clock' | 'logger'> {
   readonly slowed: SlowedTenants;
 }
 
-/** Notes the outcome of each delivery on its lease. The settlement stores it, so tracking needs no write of its own. */
+/**
+ * Marks the outcome of each delivery on its {@link LeasedJob}, in memory only. When the delivery has ended,
+ * `jobSettlement` builds the request that stores the mark, so tracking needs no write of its own.
+ */
 export class LeaseTracker implements DeliveryTracker {
   readonly #tracked: AnyTrackedQueue | undefined;
   readonly #invalid: InvalidValues;
@@ -124,7 +127,7 @@ export class LeaseTracker implements DeliveryTracker {
     return delivery.headers.has(JOB_HEADER.tenant) || LeasedJob.of(delivery).emitted > 0;
   }
 
-  retrying(delivery: Delivery, reason: unknown, maxAttempts: number): Promise<void> {
+  markRetrying(delivery: Delivery, reason: unknown, maxAttempts: number): Promise<void> {
     this.#noteError(LeasedJob.of(delivery), reason, maxAttempts);
     return DONE;
   }
@@ -134,12 +137,12 @@ export class LeaseTracker implements DeliveryTracker {
     return storeClock.sync()?.then(() => storeClock.nowMs()) ?? storeClock.nowMs();
   }
 
-  expired(delivery: Delivery): Promise<void> {
+  markExpired(delivery: Delivery): Promise<void> {
     Object.assign(LeasedJob.of(delivery), { outcome: 'fail', error: EXPIRED, errorDetails: undefined });
     return DONE;
   }
 
-  failed(delivery: Delivery, reason: unknown, maxAttempts: number): Promise<void> {
+  markFailed(delivery: Delivery, reason: unknown, maxAttempts: number): Promise<void> {
     const job = LeasedJob.of(delivery);
     job.outcome = 'fail';
     this.#noteError(job, reason, maxAttempts);

@@ -107,7 +107,10 @@ export class LeasedJob implements Lease, LeaseReference {
   }
 }
 
-/** The dispatcher decides how a lease ends, and the job supplies the outcome. */
+/**
+ * The dispatcher decides how a lease ends. It accepts every acknowledged message, also a dead-lettered or expired one,
+ * so the mark that `LeaseTracker` has left on the job distinguishes `fail` from `complete`.
+ */
 export function jobSettlement(settlement: Settlement<LeasedJob>): JobSettlement & LeaseReference {
   const { partition, token, outcome, result, error, errorDetails, hasStarted } = settlement.lease;
   switch (settlement.kind) {

@@ -208,7 +208,7 @@ export class JobTracker implements DeliveryTracker {
     return !table.isActive(id, enqueueId) && !(hasSeenLoss && table.get(id) === undefined);
   }
 
-  async retrying(delivery: Delivery, reason: unknown, maxAttempts: number, delayMs: number): Promise<void> {
+  async markRetrying(delivery: Delivery, reason: unknown, maxAttempts: number, delayMs: number): Promise<void> {
     const owner = this.#failedOwners.get(delivery);
     if (owner === undefined) return;
     const { id, enqueueId } = this.#referenceOf(delivery);
@@ -221,11 +221,11 @@ export class JobTracker implements DeliveryTracker {
     }
   }
 
-  expired(delivery: Delivery): Promise<void> {
+  markExpired(delivery: Delivery): Promise<void> {
     return this.#fail(delivery, EXPIRED, {});
   }
 
-  async failed(delivery: Delivery, reason: unknown, maxAttempts: number): Promise<void> {
+  async markFailed(delivery: Delivery, reason: unknown, maxAttempts: number): Promise<void> {
     const { id, enqueueId } = this.#referenceOf(delivery);
     const hasStack = await storeStack(this.writer, id, enqueueId, reason);
     await this.#fail(delivery, jobError(reason), { maxAttempts, hasStack });
