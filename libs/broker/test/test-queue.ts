@@ -1,4 +1,11 @@
-import { JOB_HEADER, type JobClaim, type JobHistory, type JobSettlement, type Now } from '@trunkline/job-store';
+import {
+  JOB_HEADER,
+  type JobClaim,
+  type JobHistory,
+  type JobSettlement,
+  type Now,
+  PURGEABLE_STATES,
+} from '@trunkline/job-store';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { compression, crc32c } from '@trunkline/platform';
 import { CreateTopics, DeleteRecords, errorName, IncrementalAlterConfigs, Produce } from '@trunkline/kafka-protocol';
@@ -199,7 +206,8 @@ function check<T extends { readonly errorCode: number; readonly errorMessage?: s
 
 export function purge(partition: JobPartition, includesDelayed: boolean): Promise<number> {
   const { endOffset } = partition.partition.log;
-  return partition.inSlices((jobs, now, countMax) => jobs.purge({ includesDelayed }, now, countMax, endOffset));
+  const states = PURGEABLE_STATES.filter((state) => state !== 'delayed' || includesDelayed);
+  return partition.inSlices((jobs, now, countMax) => jobs.purge({ states }, now, countMax, endOffset));
 }
 
 export function jobsOf(count: number, job: (index: number) => TestJob): TestJob[] {

@@ -125,11 +125,7 @@ it.each([
   expect(payloads()).toEqual(new Set());
 });
 
-it.each<[string, PayloadStore]>([
-  ['that supports after', store],
-  ['that ignores after', { ...store, list: (limit) => store.list(limit) }],
-])('removes several pages of payloads from a store %s', async (_, used) => {
-  claims = claimsOn(used);
+it('removes several pages of payloads', async () => {
   const keys = await Promise.all(Array.from({ length: 2_500 }, () => put()));
   const events = await Promise.all(keys.map(async () => (await claims.put(utf8('event'))).key));
   const waiting = keys.toSorted().slice(0, 1_200);
@@ -138,9 +134,9 @@ it.each<[string, PayloadStore]>([
   expect(payloads()).toEqual(new Set([...waiting, ...events]));
 });
 
-it('reports a store that ignores after and has a maximum page size', async () => {
-  claims = claimsOn({ ...store, list: (limit) => store.list(Math.min(limit, 1_000)) });
-  await Promise.all([put(), ...Array.from({ length: 1_500 }, () => claims.put(utf8('event')))]);
+it('reports a store that ignores after', async () => {
+  claims = claimsOn({ ...store, list: (limit) => store.list(limit) });
+  await Promise.all([put(), claims.put(utf8('event'))]);
   await expect(cleanUpOn(14)).rejects.toThrow('must implement the argument `after`');
 });
 

@@ -123,16 +123,12 @@ function remainingMs(startMs: number | undefined, durationMs: number, nowMs: num
   return startMs === undefined || Math.abs(nowMs - startMs) >= durationMs ? 0 : startMs + durationMs - nowMs;
 }
 
-/** A custom store may ignore `after`. Such a store gets a larger limit until its page reaches further. */
 async function* keysAfter(store: PayloadStore, start: string, signal: AbortSignal): AsyncGenerator<string> {
-  for (let after = start, limit = PAGE_SIZE; ;) {
-    const page = await store.list(limit, after, signal);
-    const keys = page.filter((key) => key > after);
-    yield* keys;
-    const mayBeCapped = after === start && keys.length === 0 && page.length >= PAGE_SIZE;
-    if (page.length < limit && mayBeCapped) throw new Error('the store must implement the argument `after` of `list`');
-    if (page.length < limit) return;
-    if (keys.length < page.length) limit *= 2;
-    after = keys.at(-1) ?? after;
+  for (let after = start; ;) {
+    const page = await store.list(PAGE_SIZE, after, signal);
+    if (page.some((key) => key <= after)) throw new Error('the store must implement the argument `after` of `list`');
+    yield* page;
+    if (page.length < PAGE_SIZE) return;
+    after = page.at(-1)!;
   }
 }

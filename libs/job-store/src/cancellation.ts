@@ -1,8 +1,8 @@
-import { JOB_STATES, PURGEABLE_STATES, type PurgeableState } from './job-states.js';
+import { JOB_STATES } from './job-states.js';
 import { applyRetention } from './retention.js';
 import { CANCELLED, FREE, WAITING, isFinished, reportedState } from './table/rows.js';
 import type { Transitions } from './transitions.js';
-import type { JobPurge, StatePurge } from './types.js';
+import type { JobPurge } from './types.js';
 
 /** The part of a purge that one call does. */
 export interface PurgeSlice {
@@ -10,21 +10,10 @@ export interface PurgeSlice {
   readonly endOffset: number;
 }
 
-export function statesToPurge(purge: JobPurge | StatePurge): readonly PurgeableState[] {
-  return PURGEABLE_STATES.filter((state) =>
-    'states' in purge ? purge.states.includes(state) : state !== 'delayed' || purge.includesDelayed,
-  );
-}
-
-export function purgeJobs(
-  transitions: Transitions,
-  purge: JobPurge | StatePurge,
-  nowMs: number,
-  slice: PurgeSlice,
-): number {
+export function purgeJobs(transitions: Transitions, purge: JobPurge, nowMs: number, slice: PurgeSlice): number {
   const { rows, counters, changes, tenants, leases } = transitions.table;
   const tenant = purge.tenant === undefined ? undefined : tenants.find(purge.tenant)?.number;
-  const states = statesToPurge(purge).map((state) => JOB_STATES.indexOf(state));
+  const states = purge.states.map((state) => JOB_STATES.indexOf(state));
   // A job that was leased ahead counts as waiting if it returns without a start.
   if (states.includes(WAITING) && purge.tenant === undefined) {
     if (counters.purgedToken < counters.lastToken) changes.countersChanged();

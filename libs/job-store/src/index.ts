@@ -1,5 +1,4 @@
 export { isInternalId } from './admission.js';
-export { statesToPurge } from './cancellation.js';
 export * from './carried-headers.js';
 export type { MachineLease } from './claim.js';
 export * from './job-headers.js';

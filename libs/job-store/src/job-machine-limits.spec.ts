@@ -59,7 +59,7 @@ describe('tenants', () => {
     machine.setTenantDefaults({ rate: { count: 1, perMs: 1_050 } }, at(0));
     for (let count = 0; count < 40_000; count++) add(machine, { tenant: 'a' });
     machine.settle({ kind: 'complete', token: claim(machine)[0]!.token }, at(0));
-    machine.purge({ includesDelayed: true }, at(0));
+    machine.purge({ states: ['delayed', 'waiting', 'retrying'] }, at(0));
     machine.advance(at(0));
     add(machine, { tenant: 'a' });
     expect([claim(machine, {}, at(999)).length, claim(machine, {}, at(1_000)).length]).toEqual([0, 1]);

@@ -237,12 +237,9 @@ class Run {
 
   rare() {
     const { machine, model, now, nowMs } = this;
-    const [token, id, includesDelayed] = [this.token(), this.pick(...this.ids), this.pick(true, false)];
+    const [token, id] = [this.token(), this.pick(...this.ids)];
     const states = PURGEABLE_STATES.filter(() => this.pick(true, false));
-    const purge = {
-      ...(this.pick(true, false) ? { includesDelayed } : { states }),
-      tenant: this.pick(undefined, '', ...this.tenants),
-    };
+    const purge = { states, tenant: this.pick(undefined, '', ...this.tenants) };
     const cleaning = {
       state: this.pick('completed', 'failed', 'cancelled') as 'failed',
       olderThanMs: this.pick(0, 30),

@@ -74,7 +74,7 @@ describe('JobMachine', () => {
     machine.takeChanges();
     const snapshot = machine.snapshot();
     const journal = [snapshot.next().value!];
-    expect(machine.purge({ includesDelayed: false }, at(0))).toBe(39_900);
+    expect(machine.purge({ states: ['waiting', 'retrying'] }, at(0))).toBe(39_900);
     journal.push(...machine.takeChanges());
     machine.advance(at(0));
     journal.push(...snapshot);

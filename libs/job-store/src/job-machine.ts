@@ -32,7 +32,7 @@ import { checkSetName, checkTenantChange, checkTenantDefaults } from './tenant-s
 import type { TenantChange, TenantDefaults } from './tenant-types.js';
 import { type JobListener, type MachineSettlement, Transitions } from './transitions.js';
 import type { JobChange, JobClaim, JobCleaning, JobPurge, JobRenewal, JobRetention } from './types.js';
-import type { FinishedJobChange, JobScope, LeasedState, NewJob, Now, StatePurge } from './types.js';
+import type { FinishedJobChange, LeasedState, NewJob, Now } from './types.js';
 import type { JobSighting, JobUpdates } from './watch-types.js';
 import { Observers } from './watch/observers.js';
 import type { MachineReport } from './watch/reports.js';
@@ -270,7 +270,7 @@ export class JobMachine extends MachineView {
    * Cancels jobs that wait to run, and returns their number. With `countMax` a host can purge in slices, and with
    * `endOffset` spare the jobs that arrive meanwhile.
    */
-  purge(purge: JobPurge | StatePurge, now: Now, countMax = Infinity, endOffset = Infinity): number {
+  purge(purge: JobPurge, now: Now, countMax = Infinity, endOffset = Infinity): number {
     return purgeJobs(this.#transitions, purge, now.wallMs, { countMax, endOffset });
   }
 
@@ -283,7 +283,7 @@ export class JobMachine extends MachineView {
   }
 
   /** Removes finished jobs, and returns their number. With `countMax` a host can do that in slices. */
-  clean(cleaning: JobCleaning & JobScope, now: Now, countMax = Infinity): number {
+  clean(cleaning: JobCleaning, now: Now, countMax = Infinity): number {
     return cleanJobs(this.#transitions, cleaning, now.wallMs, countMax);
   }
 

@@ -5,7 +5,7 @@ import { isVisible, scopeTest, statesOf } from './queries.js';
 import { BLOCK_SLOTS, INTERNAL_CLASS } from './table/block-bounds.js';
 import type { JobTable } from './table/job-table.js';
 import { FREE, NONE, reportedState } from './table/rows.js';
-import type { JobQuery, MultiStateQuery } from './types.js';
+import type { JobQuery } from './types.js';
 
 interface Ordering {
   readonly includes: (slot: number) => boolean;
@@ -18,7 +18,7 @@ interface Ordering {
  * The slots of the first jobs that a query selects, at most `wanted`. It scans the blocks in the order of their first
  * jobs, until no further block can have one of them.
  */
-export function listSlots(table: JobTable, query: MultiStateQuery, wanted: number): number[] {
+export function listSlots(table: JobTable, query: JobQuery, wanted: number): number[] {
   const { rows } = table;
   const states = statesOf(query);
   const isListed = JOB_STATES.map((state) => states.includes(state));

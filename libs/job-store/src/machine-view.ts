@@ -9,7 +9,7 @@ import type { NamePage } from './table/name-order.js';
 import { RecentSlots } from './table/recent-slots.js';
 import { FREE, NONE } from './table/rows.js';
 import type { NameQuery, TenantInfo } from './tenant-types.js';
-import type { JobAdmission, JobScope, JobStats, KeyTimes, MultiStateQuery, Now } from './types.js';
+import type { JobAdmission, JobScope, JobStats, KeyTimes, JobQuery, Now } from './types.js';
 
 /** The operations of a `JobMachine` that change nothing. */
 export class MachineView {
@@ -90,7 +90,7 @@ export class MachineView {
     return this.table.expiries.havePassed(1, now.wallMs);
   }
 
-  list(query: MultiStateQuery): MachinePage {
+  list(query: JobQuery): MachinePage {
     const skip = Math.min(query.skip ?? 0, STEPS_MAX);
     const end = skip + Math.min(query.limit, JOB_LIMITS.pageSizeMax);
     const slots = listSlots(this.table, query, end + 1);

@@ -5,7 +5,7 @@ import { type Notes, isInMemory } from './offload/notes.js';
 import { hashKey } from './table/hashes.js';
 import type { JobTable } from './table/job-table.js';
 import { Details, FREE, NONE, PARKED, RETRYING, isFinished, reportedState } from './table/rows.js';
-import type { JobInfo, JobScope, JobStats, KeyTimes, MultiStateQuery } from './types.js';
+import type { JobInfo, JobScope, JobStats, KeyTimes, JobQuery } from './types.js';
 
 /** A job, with what only the machine's host can resolve. */
 export interface MachineJob extends JobInfo {
@@ -116,6 +116,6 @@ export function keyTimes({ rows, keys, tenants }: JobTable, key: Uint8Array): Ke
 }
 
 /** The states that a query selects. */
-export function statesOf({ state, states }: Pick<MultiStateQuery, 'state' | 'states'>): readonly JobState[] {
+export function statesOf({ state, states }: Pick<JobQuery, 'state' | 'states'>): readonly JobState[] {
   return JOB_STATES.filter((each) => states?.includes(each) ?? (state === undefined || state === each));
 }

@@ -4,7 +4,7 @@ import { scopeTest } from './queries.js';
 import type { JobTable } from './table/job-table.js';
 import { NONE, isFinished } from './table/rows.js';
 import type { Transitions } from './transitions.js';
-import type { JobCleaning, JobRetention, JobScope } from './types.js';
+import type { JobCleaning, JobRetention } from './types.js';
 
 export function setRetention(table: JobTable, retention: JobRetention): void {
   const { keepFinishedMs, keepFinishedCount, failed, keepsPayloads = false } = retention;
@@ -57,12 +57,7 @@ export function evictJobs(transitions: Transitions, eviction: Eviction, nowMs: n
   return count;
 }
 
-export function cleanJobs(
-  transitions: Transitions,
-  cleaning: JobCleaning & JobScope,
-  nowMs: number,
-  countMax: number,
-): number {
+export function cleanJobs(transitions: Transitions, cleaning: JobCleaning, nowMs: number, countMax: number): number {
   const { rows } = transitions.table;
   const state = JOB_STATES.indexOf(cleaning.state);
   const isOld = (slot: number): boolean => (rows.details.peek(slot)?.finishedAtMs ?? 0) + cleaning.olderThanMs <= nowMs;

@@ -280,6 +280,8 @@ export interface JobQuery extends JobScope {
   /** `id` lists only tracked jobs, by the UTF-8 bytes of their ids. The others list all jobs by offset. */
   readonly order: 'id' | 'oldest' | 'newest';
   readonly state?: JobState | undefined;
+  /** Takes the place of `state`. */
+  readonly states?: readonly JobState[] | undefined;
   /** Only with the order `id`: the start of the ids. */
   readonly prefix?: string | undefined;
   /** At most `JOB_LIMITS.pageSizeMax`. */
@@ -292,14 +294,9 @@ export interface JobQuery extends JobScope {
   readonly withStacks?: boolean | undefined;
 }
 
-export interface MultiStateQuery extends JobQuery {
-  /** Takes the place of `state`. */
-  readonly states?: readonly JobState[] | undefined;
-}
-
 /**
  * - `cancel` finishes an unfinished job.
- * - `runNow` makes a `delayed` job available. In a store with `admin`, it also ends the backoff of a `retrying` one.
+ * - `runNow` makes a `delayed` job available, and ends the backoff of a `retrying` one.
  * - `retry` enqueues a `failed` job again, with all its attempts.
  */
 export type JobChange = 'cancel' | 'runNow' | 'retry';
@@ -309,19 +306,14 @@ export type FinishedJobChange = 'retry' | 'remove';
 
 /** Which unfinished jobs to cancel. Internal jobs never are. */
 export interface JobPurge {
-  /** Includes successors. */
-  readonly includesDelayed: boolean;
+  /** A successor counts as `delayed`, and is also cancelled with the job that it follows. */
+  readonly states: readonly PurgeableState[];
   /** Only the jobs of this tenant. */
   readonly tenant?: string | undefined;
 }
 
-/** Like `JobPurge`, for any choice of states. A successor is also cancelled with the job that it follows. */
-export interface StatePurge extends Pick<JobPurge, 'tenant'> {
-  readonly states: readonly PurgeableState[];
-}
-
 /** Which finished jobs to remove. */
-export interface JobCleaning {
+export interface JobCleaning extends JobScope {
   readonly state: 'completed' | 'failed' | 'cancelled';
   /** Since they finished, by the store's clock. */
   readonly olderThanMs: number;

@@ -1,6 +1,6 @@
 import { DEFAULT_JOB_RETENTION, INTERNAL_ID_PREFIX, JOB_STATES } from '../src/index.js';
 import type { JobAdmission, JobChange, JobClaim, JobCleaning, JobPurge, JobRetention, JobState } from '../src/index.js';
-import type { JobScope, MachineSettlement, NewJob, StatePurge } from '../src/index.js';
+import type { JobScope, MachineSettlement, NewJob } from '../src/index.js';
 import {
   type ModelJob,
   countIn,
@@ -215,12 +215,11 @@ export class QueueModel {
     return true;
   }
 
-  purge({ tenant, ...purge }: JobPurge | StatePurge, nowMs: number): number {
+  purge({ tenant, states }: JobPurge, nowMs: number): number {
     const jobs = this.jobs.filter((job) => !job.isInternal && job.tenant === (tenant ?? job.tenant));
-    const states = 'states' in purge ? [...purge.states] : ['waiting', 'retrying', purge.includesDelayed && 'delayed'];
     for (const { lease } of jobs) if (lease !== undefined && states.includes('waiting')) lease.isPurged = true;
     return this.#cancelAll(
-      jobs.filter((job) => states.includes(stateOf(job))),
+      jobs.filter((job) => states.some((state) => state === stateOf(job))),
       nowMs,
     );
   }
@@ -231,7 +230,7 @@ export class QueueModel {
     return this.#cancelAll(this.sets.members(name), nowMs);
   }
 
-  clean({ state, olderThanMs, ...scope }: JobCleaning & JobScope, nowMs: number): number {
+  clean({ state, olderThanMs, ...scope }: JobCleaning, nowMs: number): number {
     const jobs = this.#listed.filter((job) => job.state === state && job.finishedMs + olderThanMs <= nowMs);
     return this.#remove(jobs.filter((job) => isInScope(job, scope)));
   }

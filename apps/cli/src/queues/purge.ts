@@ -38,7 +38,7 @@ export async function purge(session: Session, name: string): Promise<void> {
   let discarded: number;
   if (stored !== undefined) {
     await confirm();
-    discarded = await stored.purge({ includesDelayed: false });
+    discarded = await stored.purge({ states: ['waiting', 'retrying'] });
   } else if (redis === undefined) {
     const admin = await session.admin();
     const type = await workerGroupType(admin, name, group);

@@ -1,4 +1,4 @@
-import { JOB_LIMITS, JOB_STATES, type MultiStateQuery } from '@trunkline/job-store';
+import { JOB_LIMITS, JOB_STATES, type JobQuery } from '@trunkline/job-store';
 import { ApiError } from '@trunkline/kernel';
 import { type DecodedJobCall, JOB_ORDERS } from '@trunkline/kafka-protocol';
 import type { HostedJob } from '../jobs/job-partition.js';
@@ -42,7 +42,7 @@ export function readRecord(call: JobCall, queue: QueueEndpoint, { offset }: Body
 export function listJobs(call: JobCall, queue: QueueEndpoint, body: Body<'list' | 'listStates'>): Promise<CallResult> {
   const order = JOB_ORDERS[body.order]!;
   const after = order === 'id' ? (body.afterId ?? undefined) : body.afterOffset < 0 ? undefined : body.afterOffset;
-  const query: MultiStateQuery = {
+  const query: JobQuery = {
     order,
     ...('states' in body
       ? { states: body.states.map((code) => JOB_STATES[code]!) }

@@ -1,4 +1,11 @@
-import { JOB_STATES, type JobCleaning, type JobSettlement, type Now, type PurgeableState } from '@trunkline/job-store';
+import {
+  JOB_STATES,
+  type JobCleaning,
+  type JobSettlement,
+  type Now,
+  PURGEABLE_STATES,
+  type PurgeableState,
+} from '@trunkline/job-store';
 import { fromUtf8 } from '@trunkline/kernel';
 import {
   type DecodedJobCall,
@@ -24,24 +31,8 @@ const RESULT_OVERHEAD_BYTES = 128;
 
 type Operation = (jobs: JobOperations, now: Now) => CallResult;
 
-/** Runs the operation of a validated call. Unless it has to wait, the machine runs before this returns. Never throws. */
-export function runOperation(call: JobCall, queue: QueueEndpoint): Promise<CallResult> {
-  const {
-    changeFinished,
-    listStates,
-    countScope,
-    cleanScope,
-    purgeStates,
-    skipBacklog: skip,
-    disownDrained: disown,
-  } = call.body;
-  const running = dispatch(call, queue);
-  if ((changeFinished ?? listStates ?? countScope ?? cleanScope ?? purgeStates ?? skip ?? disown) === null)
-    return running;
-  return running.then((result) => ({ ...result, isAdmin: true }));
-}
-
-async function dispatch(call: JobCall, queue: QueueEndpoint): Promise<CallResult> {
+/** Runs the operation of a validated call. Unless it has to wait, the machine runs before this returns. */
+export async function runOperation(call: JobCall, queue: QueueEndpoint): Promise<CallResult> {
   const { body } = call;
   const { join, claim, lookup, read, list, tenants, sets, updates, disown } = body;
   if (claim !== null) return await claimJobs(call, queue, claim);
@@ -74,11 +65,11 @@ function changeInSlices({ body }: JobCall, queue: QueueEndpoint): Promise<number
   const purge = body.purge ?? body.purgeStates;
   const clean = body.clean ?? cleanScope;
   if (purge !== null) {
-    const tenant = purge.tenant ?? undefined;
-    const options =
+    const states =
       'states' in purge
-        ? { states: purge.states.map((state) => JOB_STATES[state] as PurgeableState), tenant }
-        : { includesDelayed: purge.includesDelayed, tenant };
+        ? purge.states.map((state) => JOB_STATES[state] as PurgeableState)
+        : PURGEABLE_STATES.filter((state) => state !== 'delayed' || purge.includesDelayed);
+    const options = { states, tenant: purge.tenant ?? undefined };
     const { endOffset } = queue.jobs.partition.log;
     return queue.onceInSlices(purge.attemptId, (jobs, now, countMax) => jobs.purge(options, now, countMax, endOffset));
   }

@@ -22,6 +22,6 @@ async function backlogEnd(queue: QueueEndpoint): Promise<number> {
 async function cancelBacklog(queue: QueueEndpoint, endOffset: number): Promise<number> {
   if (!(await queue.jobs.run((jobs) => jobs.touch())) || endOffset === 0) return 0;
   return await queue.jobs.inSlices((jobs, now, countMax) =>
-    jobs.purge({ includesDelayed: false }, now, countMax, endOffset),
+    jobs.purge({ states: ['waiting', 'retrying'] }, now, countMax, endOffset),
   );
 }

@@ -53,7 +53,12 @@ export function featureRoutes(context: ConsoleContext, { queues, inventory, deco
     action('tenant/resume', false, (request) => changeTenant(request, { isPaused: false, holdMs: null })),
     action('tenant/limits', true, (request) => changeTenant(request, limitsIn(request.inputs))),
     action('tenant/purge', true, async ({ stored, inputs }) => {
-      return { cancelled: await stored.purge({ includesDelayed: true, tenant: requireJobName(inputs, 'tenant') }) };
+      return {
+        cancelled: await stored.purge({
+          states: ['delayed', 'waiting', 'retrying'],
+          tenant: requireJobName(inputs, 'tenant'),
+        }),
+      };
     }),
     query('sets', ({ stored, inputs }) => searchNames(stored.sets, pageIn(inputs), inputs.optionalText('q'))),
     action('set/cancel', true, cancelSet),

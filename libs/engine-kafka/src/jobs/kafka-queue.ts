@@ -34,7 +34,6 @@ import {
   type JobUpdates,
   JOB_LIMITS,
   type JobUpdate,
-  type StatePurge,
 } from '@trunkline/job-store';
 import type { Random } from '@trunkline/kernel';
 import { KafkaWorker } from './kafka-worker.js';
@@ -61,10 +60,7 @@ export class KafkaQueue implements EngineQueue {
           : undefined;
       return (await this.#find(apply).catch(rethrow)) === true;
     },
-    list: (query) => this.list(query),
     counts: async (scope) => sumJobCounts(await this.#onAll((partition) => partition.counts(scope))),
-    clean: (cleaning) => this.clean(cleaning),
-    purge: (purge) => this.purge(purge),
   };
   readonly #first: JobPartitionClient;
 
@@ -153,7 +149,7 @@ export class KafkaQueue implements EngineQueue {
     return { ...all[0]!, counts, oldestWaitingMs };
   }
 
-  time(): Promise<number | undefined> {
+  time(): Promise<number> {
     return this.#first.time().catch(rethrow);
   }
 
@@ -161,7 +157,7 @@ export class KafkaQueue implements EngineQueue {
     return (await this.#find((partition) => partition.change(id, change)).catch(rethrow)) === true;
   }
 
-  purge(options: JobPurge | StatePurge): Promise<number> {
+  purge(options: JobPurge): Promise<number> {
     return this.#sum((partition) => partition.purge(options));
   }
 

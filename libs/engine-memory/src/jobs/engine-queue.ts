@@ -16,7 +16,6 @@ import type {
   JobQuery,
   JobSighting,
   JobUpdates,
-  StatePurge,
 } from '@trunkline/job-store';
 import type { MachineReport, Now } from '@trunkline/job-store';
 import type { Clock, Timer } from '@trunkline/kernel';
@@ -62,10 +61,7 @@ export class MemoryEngineQueue implements EngineQueue {
         if (record?.partition !== at.partition || record.offset !== at.offset) return false;
         return machine.change(id, change, now, job!.offset);
       }),
-    list: (query) => this.list(query),
     counts: async (scope) => this.#machine().counts(scope),
-    clean: (cleaning) => this.clean(cleaning),
-    purge: (purge) => this.purge(purge),
   };
 
   constructor(
@@ -142,7 +138,7 @@ export class MemoryEngineQueue implements EngineQueue {
     return this.#change((machine, now) => machine.change(id, change, now));
   }
 
-  async purge(purge: JobPurge | StatePurge): Promise<number> {
+  async purge(purge: JobPurge): Promise<number> {
     return this.#change((machine, now) => machine.purge(purge, now));
   }
 

@@ -40,7 +40,7 @@ export class MemoryJobStore implements JobStore {
     const machine = queue.machineAt(now);
     if (!machine.touch() || queue.members.size > 0) return 0;
     queue.changed();
-    return machine.purge({ includesDelayed: false }, now);
+    return machine.purge({ states: ['waiting', 'retrying'] }, now);
   }
 
   async close(): Promise<void> {

@@ -1,13 +1,5 @@
 import { type StoredJob, type StoredPage, sumJobCounts } from '@trunkline/bus/engine';
-import {
-  JOB_LIMITS,
-  JOB_STATES,
-  type JobQuery,
-  type JobScope,
-  type JobStats,
-  type MultiStateQuery,
-  statesOf,
-} from '@trunkline/job-store';
+import { JOB_LIMITS, JOB_STATES, type JobQuery, type JobScope, type JobStats, statesOf } from '@trunkline/job-store';
 import type { Packable } from '../message-pack.js';
 import { integerOf, scopeArguments } from './arguments.js';
 import type { JobPartition } from './job-partition.js';
@@ -23,7 +15,7 @@ interface Scan {
   readonly skipped: number;
 }
 
-export async function listJobs(partition: JobPartition, query: MultiStateQuery): Promise<StoredPage> {
+export async function listJobs(partition: JobPartition, query: JobQuery): Promise<StoredPage> {
   const limit = Math.min(integerOf(query.limit), JOB_LIMITS.pageSizeMax);
   const isSorted = query.order === 'id' && !query.prefix && (await hasRareState(partition, query));
   const { jobs, skipped } = await (isSorted ? sortById(partition, query) : scan(partition, query, limit + 1));
@@ -43,7 +35,7 @@ export async function countJobs(partition: JobPartition, scope: JobScope): Promi
   return sumJobCounts(steps);
 }
 
-async function hasRareState(partition: JobPartition, query: MultiStateQuery): Promise<boolean> {
+async function hasRareState(partition: JobPartition, query: JobQuery): Promise<boolean> {
   const states = statesOf(query);
   if (states.length === JOB_STATES.length) return false;
   const { counts } = await partitionStats(partition);
@@ -52,7 +44,7 @@ async function hasRareState(partition: JobPartition, query: MultiStateQuery): Pr
   return listed <= Math.min(RARE_STATE_JOBS, RARE_STATE_SHARE * total);
 }
 
-async function sortById(partition: JobPartition, query: MultiStateQuery): Promise<Scan> {
+async function sortById(partition: JobPartition, query: JobQuery): Promise<Scan> {
   const after = Buffer.from(String(query.after ?? ''));
   const { jobs } = await scan(partition, { ...query, order: 'oldest', after: undefined, skip: 0 }, 2 * RARE_STATE_JOBS);
   const sorted = jobs
@@ -64,7 +56,7 @@ async function sortById(partition: JobPartition, query: MultiStateQuery): Promis
   return { jobs: sorted.slice(skipped), skipped };
 }
 
-async function scan(partition: JobPartition, query: MultiStateQuery, limit: number): Promise<Scan> {
+async function scan(partition: JobPartition, query: JobQuery, limit: number): Promise<Scan> {
   const { order, prefix = '', skip = 0, withStacks = false } = query;
   const states = Uint8Array.from(statesOf(query), (state) => JOB_STATES.indexOf(state) + 1);
   const filter = [order, states, ...scopeArguments(query), prefix, Number(withStacks)];

@@ -22,11 +22,8 @@ import {
   type JobCleaning,
   type JobPurge,
   type JobQuery,
-  type JobScope,
   type JobSighting,
   type JobUpdates,
-  type StatePurge,
-  statesToPurge,
 } from '@trunkline/job-store';
 import { partitionOfKey } from '../partitioning.js';
 import { integerOf, scopeArguments, sightingArguments } from './arguments.js';
@@ -68,10 +65,7 @@ export class RedisQueue implements EngineQueue {
       const partition = at === undefined ? await this.#partitionOf(id) : this.partitions.all[at.partition];
       return partition !== undefined && (await this.#change(partition, id, change, at?.offset));
     },
-    list: (query) => this.list(query),
     counts: async (scope) => sumJobCounts(await Promise.all(this.partitions.all.map((each) => countJobs(each, scope)))),
-    clean: (cleaning) => this.clean(cleaning),
-    purge: (purge) => this.purge(purge),
   };
   readonly #workers = new Set<RedisJobWorker>();
   readonly #monitor: QueueMonitor;
@@ -164,7 +158,7 @@ export class RedisQueue implements EngineQueue {
     return await this.#change(await this.#partitionOf(id), id, change);
   }
 
-  purge(options: JobPurge | StatePurge): Promise<number> {
+  purge(options: JobPurge): Promise<number> {
     return this.#removeFromAll((partition) => purgePartition(partition, options));
   }
 
@@ -248,15 +242,12 @@ export class RedisQueue implements EngineQueue {
   }
 }
 
-function purgePartition(partition: JobPartition, purge: JobPurge | StatePurge): Promise<number> {
-  const states = Uint8Array.from(statesToPurge(purge), (state) => JOB_STATES.indexOf(state) + 1);
+function purgePartition(partition: JobPartition, purge: JobPurge): Promise<number> {
+  const states = Uint8Array.from(purge.states, (state) => JOB_STATES.indexOf(state) + 1);
   return partition.removeInSteps('purge', [states, purge.tenant ?? 0]);
 }
 
-function cleanPartition(
-  partition: JobPartition,
-  { state, olderThanMs, ...scope }: JobCleaning & JobScope,
-): Promise<number> {
+function cleanPartition(partition: JobPartition, { state, olderThanMs, ...scope }: JobCleaning): Promise<number> {
   return partition.removeInSteps('clean', [
     JOB_STATES.indexOf(state) + 1,
     integerOf(olderThanMs),

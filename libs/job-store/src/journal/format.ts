@@ -6,16 +6,13 @@ import { EntryReader, EntryWriter, InvalidJournal } from './entry-bytes.js';
 
 /*
  * An entry is: VERSION, its flags, the counters, any number of items, and END. An item is JOB with an offset and the
- * whole image of that job, REMOVED with an offset, or one of those in `side-items.ts`. After END, where a broker
- * from before format version 9 stops reading, come the offset and `baseKey` of each of its jobs that has one.
+ * whole image of that job, REMOVED with an offset, or one of those in `side-items.ts`. After END come the
+ * offset and `baseKey` of each of its jobs that has one.
  *
  * The changes of one flush are atomic. They may take several entries, and apply only once the last has been read.
  */
 export const VERSION = 1;
-/**
- * Takes the place of `VERSION` once a value has been offloaded, so that a reader of `VERSION` alone rejects the
- * journal.
- */
+/** Stored journals may have this in place of `VERSION`. The layout is the same. */
 export const OFFLOADED_VERSION = 2;
 export const FLAG = { isFirst: 1, isLast: 2 } as const;
 export const ITEM = {

@@ -1,7 +1,7 @@
 import type { JobTable } from '../table/job-table.js';
 import { FREE } from '../table/rows.js';
 import { EntryWriter } from './entry-bytes.js';
-import { COUNTER_NAMES, FLAG, ITEM, OFFLOADED_VERSION, VERSION, writeImage } from './format.js';
+import { COUNTER_NAMES, FLAG, ITEM, VERSION, writeImage } from './format.js';
 import { writeSideChanges, writeSideItems } from './side-items.js';
 
 /** An entry takes no further job once it has this size. */
@@ -77,8 +77,8 @@ function writeJob(writer: EntryWriter, table: JobTable, slot: number): void {
   if (table.rows.baseKey[slot] !== 0) writer.trailer.push(table.rows.offset[slot]!, table.rows.baseKey[slot]!);
 }
 
-function startEntry(writer: EntryWriter, { counters, hasOffloaded }: JobTable): EntryWriter {
-  writer.number(hasOffloaded ? OFFLOADED_VERSION : VERSION);
+function startEntry(writer: EntryWriter, { counters }: JobTable): EntryWriter {
+  writer.number(VERSION);
   writer.number(0);
   for (const name of COUNTER_NAMES) writer.number(counters[name]);
   return writer;

@@ -30,8 +30,7 @@ export class TableLoader {
   apply(entry: Uint8Array): void {
     const reader = new EntryReader(entry);
     const version = reader.number();
-    if (version === OFFLOADED_VERSION) this.#table.hasOffloaded = true;
-    else if (version !== VERSION)
+    if (version !== VERSION && version !== OFFLOADED_VERSION)
       throw new InvalidJournal(`the journal has an entry of the unknown version ${version}`);
     const flags = reader.number();
     // A flush that lost its end in a crash or a leader change was never acknowledged.

@@ -65,7 +65,6 @@ export class Sweep {
 
   readonly #store: StoreValue = (value) => {
     this.#cost += COST.value + value.length;
-    this.table.hasOffloaded = true;
     return this.store!(value);
   };
 

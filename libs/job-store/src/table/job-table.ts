@@ -97,8 +97,6 @@ export class JobTable {
   internalCount = 0;
   /** By state code, without internal jobs. A finished job counts while it is in a heap. */
   readonly counts = JOB_STATES.map(() => 0);
-  /** A value has been offloaded, so a broker from before format version 11 would misread the journal. */
-  hasOffloaded = false;
   /** Packed details may have text that can be offloaded. */
   hasPackedText = false;
 

@@ -14,10 +14,9 @@ import {
   type JobStats,
   type JobUpdates,
   type LeasedState,
-  type MultiStateQuery,
+  type JobQuery,
   type OutputAdmission,
   statesOf,
-  type StatePurge,
 } from '@trunkline/job-store';
 import { type Uuid, utf8 } from '@trunkline/kernel';
 import {
@@ -42,6 +41,7 @@ import {
   jobOf,
   nameOfCode,
   recordOf,
+  requireStats,
   statsOf,
   updatesOf,
 } from './job-results.js';
@@ -117,7 +117,7 @@ export class JobPartitionClient implements TopicPartition {
 
   async keyTimes(keys: readonly Uint8Array[]): Promise<readonly KeyTimes[]> {
     const sizeBytes = keys.reduce((sum, { length }) => sum + TOKEN_BYTES + length, 0);
-    return (await this.#request({ stats: { keys } }, { sizeBytes })).stats?.keyTimes ?? [];
+    return requireStats(await this.#request({ stats: { keys } }, { sizeBytes })).keyTimes;
   }
 
   async record(offset: number): Promise<ReceivedJobRecord | undefined> {
@@ -125,10 +125,11 @@ export class JobPartitionClient implements TopicPartition {
     return recordOf(await this.#request({ read: { offset } }), offset, this, this.client.cluster.ports.crc32c);
   }
 
-  async list(query: MultiStateQuery): Promise<{ jobs: readonly ReceivedJob[]; hasMore: boolean; skipped?: number }> {
-    const { state, after } = query;
+  async list(query: JobQuery): Promise<{ jobs: readonly ReceivedJob[]; hasMore: boolean; skipped?: number }> {
+    const { after } = query;
     if (typeof after === 'string') requireFit('after', after, JOB_LIMITS.idBytesMax);
-    const page = {
+    const listStates = {
+      states: statesOf(query).map((state) => JOB_STATES.indexOf(state)),
       order: JOB_ORDERS.indexOf(query.order),
       ...scopeOf(query),
       prefix: optionalText('prefix', query.prefix, JOB_LIMITS.idBytesMax),
@@ -138,11 +139,7 @@ export class JobPartitionClient implements TopicPartition {
       withStacks: query.withStacks === true,
       skip: query.skip ?? 0,
     };
-    const { jobs, value, skipped } = await (query.states === undefined
-      ? this.#request({ list: { ...page, state: state === undefined ? -1 : JOB_STATES.indexOf(state) } })
-      : this.#request({
-          listStates: { ...page, states: statesOf(query).map((each) => JOB_STATES.indexOf(each)) },
-        }));
+    const { jobs, value, skipped } = await this.#request({ listStates });
     return { jobs: jobs.map(jobOf), hasMore: value === 1, ...(skipped > 0 && { skipped }) };
   }
 
@@ -151,8 +148,8 @@ export class JobPartitionClient implements TopicPartition {
   }
 
   /** The time of the partition's leader. */
-  async time(): Promise<number | undefined> {
-    return (await this.#request({ stats: {} })).stats?.nowMs || undefined;
+  async time(): Promise<number> {
+    return requireStats(await this.#request({ stats: {} })).nowMs;
   }
 
   /** Resolves with undefined if the id is unknown. */
@@ -180,21 +177,18 @@ export class JobPartitionClient implements TopicPartition {
     return countsOf((await this.#request({ countScope: scopeOf(scope) })).counts);
   }
 
-  async purge(purge: JobPurge | StatePurge): Promise<number> {
-    const common = {
+  async purge({ states, tenant }: JobPurge): Promise<number> {
+    const purgeStates = {
       attemptId: this.#newId(),
-      tenant: optionalText('tenant', purge.tenant, JOB_LIMITS.tenantBytesMax),
+      states: states.map((state) => JOB_STATES.indexOf(state)),
+      tenant: optionalText('tenant', tenant, JOB_LIMITS.tenantBytesMax),
     };
-    if (!('states' in purge))
-      return (await this.#request({ purge: { ...common, includesDelayed: purge.includesDelayed } })).value;
-    const states = purge.states.map((state) => JOB_STATES.indexOf(state));
-    return (await this.#request({ purgeStates: { ...common, states } })).value;
+    return (await this.#request({ purgeStates })).value;
   }
 
-  async clean({ state, olderThanMs, ...scope }: JobCleaning & JobScope): Promise<number> {
-    const clean = { attemptId: this.#newId(), state: JOB_STATES.indexOf(state), olderThanMs };
-    if ((scope.kind ?? scope.tenant ?? scope.set) === undefined) return (await this.#request({ clean })).value;
-    return (await this.#request({ cleanScope: { ...clean, ...scopeOf(scope) } })).value;
+  async clean({ state, olderThanMs, ...scope }: JobCleaning): Promise<number> {
+    const cleanScope = { attemptId: this.#newId(), state: JOB_STATES.indexOf(state), olderThanMs, ...scopeOf(scope) };
+    return (await this.#request({ cleanScope })).value;
   }
 
   async disown(): Promise<boolean> {

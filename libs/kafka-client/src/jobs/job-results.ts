@@ -113,9 +113,13 @@ export function updatesOf({ updates }: DecodedJobResult): JobUpdates {
   return { updates: items, cursor: updates.cursor, hasGap: updates.hasGap };
 }
 
-export function statsOf({ stats }: DecodedJobResult): JobStats & { readonly workers: number } {
+export function requireStats({ stats }: DecodedJobResult): NonNullable<DecodedJobResult['stats']> {
   if (stats === null) throw new KafkaError('PROTOCOL_VIOLATION', 'the result has no stats');
-  const { counts, oldestWaitingMs, workers, internalWaiting } = stats;
+  return stats;
+}
+
+export function statsOf(result: DecodedJobResult): JobStats & { readonly workers: number } {
+  const { counts, oldestWaitingMs, workers, internalWaiting } = requireStats(result);
   return { counts: countsOf(counts), oldestWaitingMs, workers, ...(internalWaiting > 0 && { internalWaiting }) };
 }
 

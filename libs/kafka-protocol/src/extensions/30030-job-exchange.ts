@@ -74,11 +74,10 @@ const page = {
   afterId: nullable(string),
   afterOffset: float64,
   withStacks: tagged(0, bool),
-  /** The most jobs to pass over before the page. The result's `skipped` is 0 from a broker that ignores this field. */
+  /** The most jobs to pass over before the page. */
   skip: tagged(1, float64),
 };
 
-/** A client of 0.9.0 rejects the result of one of these operations unless it has `isAdmin`. */
 const adminOperations = {
   /** Like `change`, with one of `FINISHED_JOB_CHANGES`. With `ifFailedAt`, only for a failed job at that offset. */
   changeFinished: tagged(0, optional(struct({ attemptId: uuid, id: string, kind: int8, ifFailedAt: optionalNumber }))),
@@ -332,8 +331,7 @@ const result = struct({
   sets: withDefault(array(set), []),
   outputs: withDefault(array(struct({ attempt: float64, value: bytes })), []),
   updates: optional(struct({ items: array(update), cursor: string, hasGap: bool })),
-  /** The call had one of `adminOperations`, and the broker has run it. */
-  isAdmin: tagged(0, bool),
+  // Tag 0 is retired.
   /** By state. */
   counts: tagged(1, array(float64)),
   /**

@@ -162,7 +162,7 @@ describe('a queue with several partitions', () => {
     }).toEqual({ id: '012345678', oldest: '036147258', newest: '852741630' });
     expect(await queue.change('4', 'cancel')).toBe(true);
     expect((await queue.stats()).counts).toMatchObject({ waiting: 8, cancelled: 1 });
-    expect(await queue.purge({ includesDelayed: true })).toBe(8);
+    expect(await queue.purge({ states: ['delayed', 'waiting', 'retrying'] })).toBe(8);
   });
 
   it('runs them beside a backlog in the first, and never exceeds the demand', async () => {

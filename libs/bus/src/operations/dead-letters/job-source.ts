@@ -24,7 +24,7 @@ export interface KnownJob {
 export interface JobSource {
   find(id: string): Promise<KnownJob | undefined>;
   /** The time by which the store judges a job's age. Default: that of this process. */
-  time?(): Promise<number | undefined>;
+  time?(): Promise<number>;
   /** The ids of the failed jobs, oldest first. */
   failedIds(filter: JobScope): Promise<readonly string[]>;
   /** Adds a job, and resolves with the reason if it was not admitted. */

@@ -35,7 +35,7 @@ export class StoredJobSource implements JobSource {
     };
   }
 
-  async time(): Promise<number | undefined> {
+  async time(): Promise<number> {
     return await this.store.open.stored.time();
   }
 

@@ -1,4 +1,4 @@
-import { JOB_LIMITS, JOB_STATES, type JobState, type MultiStateQuery, statesOf } from '@trunkline/job-store';
+import { JOB_LIMITS, type JobQuery, type JobState } from '@trunkline/job-store';
 import type { DecoderSettings } from '../../core/contracts/decoding.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import type { EngineQueue } from '../../core/port/job-store.js';
@@ -52,28 +52,16 @@ export async function countStoredJobs(stored: EngineQueue, filter: JobFilter): P
  * A page that starts `offset` jobs later. The store skips those in steps, each of which returns one job as the cursor
  * for the next. If a store skips none, they are read in pages instead.
  */
-export async function listJobsFrom(
-  stored: EngineQueue,
-  query: MultiStateQuery,
-  offset = 0,
-): ReturnType<EngineQueue['list']> {
+export async function listJobsFrom(stored: EngineQueue, query: JobQuery, offset = 0): ReturnType<EngineQueue['list']> {
   let { after } = query;
   for (let left = offset, limit = 1; left > 0;) {
     const step = { ...query, after, limit, skip: left - limit, withStacks: false };
-    const { jobs, hasMore, skipped = 0 } = await listPage(stored, step);
+    const { jobs, hasMore, skipped = 0 } = await stored.list(step);
     const last = jobs.at(-1);
     if (!hasMore || last === undefined) return { jobs: [], hasMore: false };
     after = query.order === 'id' ? last.id : last.offset;
     left -= skipped + jobs.length;
     limit = skipped > 0 ? 1 : Math.min(left, JOB_LIMITS.pageSizeMax);
   }
-  return await listPage(stored, { ...query, after });
-}
-
-function listPage(stored: EngineQueue, query: MultiStateQuery): ReturnType<EngineQueue['list']> {
-  const { state: _state, states: _states, ...page } = query;
-  const states = statesOf(query);
-  if (states.length === JOB_STATES.length) return stored.list(page);
-  if (states.length === 1) return stored.list({ ...page, state: states[0] });
-  return stored.admin.list({ ...page, states });
+  return await stored.list({ ...query, after });
 }

@@ -1,4 +1,4 @@
-import { JOB_LIMITS, type PurgeableState } from '@trunkline/job-store';
+import { JOB_LIMITS } from '@trunkline/job-store';
 import type { DeliverySource } from '../../pipeline/consume/delivery-source.js';
 import type { BusContext } from '../../core/context.js';
 import { isTracked } from '../../core/contracts/contract.js';
@@ -9,7 +9,7 @@ import type { Backlog } from '../../core/monitoring/metrics.js';
 import type { EnqueueOptions, TrackedEnqueueOptions } from '../../core/options/send-options.js';
 import { CallOrder } from '../tracked/call-order.js';
 import type { FailureRecords } from '../tracked/failure-records.js';
-import { filterField, purgedStates, scopeOf } from '../tracked/job-filters.js';
+import { purgedStates, scopeOf } from '../tracked/job-filters.js';
 import { dropsJobsSoon, retentionOf } from '../tracked/job-retention.js';
 import type { AnyTrackedQueue, EnqueuedJob } from '../tracked/job-types.js';
 import { PendingMembers } from '../pending-members.js';
@@ -138,12 +138,8 @@ export class JobStoreAdapter implements JobStoreBackend {
     return {
       counts: (filter = {}) => countStoredJobs(stored, filter),
       list: (options = {}) => listStoredJobs(this.#deps, queue, options),
-      purge: (options = {}) => purgeStates(stored, purgedStates(options)),
-      clean: async (options) => {
-        const { state, olderThanMs = 0 } = options;
-        if (filterField(options) === undefined) return await stored.clean({ state, olderThanMs });
-        return await stored.admin.clean({ state, olderThanMs, ...scopeOf(options) });
-      },
+      purge: (options = {}) => stored.purge({ states: purgedStates(options) }),
+      clean: ({ state, olderThanMs = 0, ...filter }) => stored.clean({ state, olderThanMs, ...scopeOf(filter) }),
     };
   }
 
@@ -246,10 +242,4 @@ export class JobStoreAdapter implements JobStoreBackend {
       return isAdded;
     });
   }
-}
-
-async function purgeStates(stored: EngineQueue, states: readonly PurgeableState[]): Promise<number> {
-  if (states.includes('waiting') && states.includes('retrying'))
-    return await stored.purge({ includesDelayed: states.includes('delayed') });
-  return await stored.admin.purge({ states });
 }

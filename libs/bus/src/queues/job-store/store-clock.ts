@@ -54,7 +54,6 @@ export class StoreClock implements Clock {
     try {
       const serverMs = await this.stored.time();
       this.#measured = { wallMs: this.local.nowMs(), monotonicMs: this.local.monotonicMs() };
-      if (serverMs === undefined) return;
       // The server has read its clock at some point during the request, which bounds the offset.
       const leastMs = serverMs - this.#measured.wallMs;
       const mostMs = leastMs + this.#measured.monotonicMs - sentMs;

@@ -44,7 +44,7 @@ export class StoredTenant implements TenantHandle {
   }
 
   purge(): Promise<number> {
-    return this.#use(({ stored }) => stored.purge({ includesDelayed: true, tenant: this.name }));
+    return this.#use(({ stored }) => stored.purge({ states: ['delayed', 'waiting', 'retrying'], tenant: this.name }));
   }
 
   async status(): Promise<TenantStatus | undefined> {

@@ -14,7 +14,7 @@ export function describeInternalJobs(kit: Kit): void {
     await queue.send('plain');
     expect(await queue.counts()).toEqual({ ...NO_JOBS, waiting: 1 });
     expect(valuesOf(await worker.claim())).toEqual(['plain']);
-    expect(await queue.port.purge({ includesDelayed: true })).toBe(0);
+    expect(await queue.port.purge({ states: ['delayed', 'waiting', 'retrying'] })).toBe(0);
     expect((await queue.port.list({ order: 'id', limit: 10 })).jobs).toEqual([]);
     expect((await queue.port.list({ order: 'oldest', limit: 10 })).jobs).toHaveLength(1);
     await queue.send('urgent', { priority: 1 });

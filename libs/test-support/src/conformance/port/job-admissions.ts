@@ -71,7 +71,7 @@ export function describeJobAdmissions(kit: Kit): void {
       const worker = await queue.join();
       await queue.send('k:purged', { id: 'a' });
       const leased = await worker.claimOne();
-      expect(await queue.port.purge({ includesDelayed: true })).toBe(0);
+      expect(await queue.port.purge({ states: ['delayed', 'waiting', 'retrying'] })).toBe(0);
       await queue.send('k:successor', { id: 'a', ifExists: 'after' });
       if (how === 'marked') expect(await worker.port.mark(leaseOf(leased), 'waiting')).toBe(false);
       await worker.settle(leased, { kind: 'release', hasStarted: false });

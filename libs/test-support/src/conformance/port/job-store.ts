@@ -239,7 +239,7 @@ function describeScheduling(kit: Kit): void {
     expect(jobs).toMatchObject([{ id: 'c:1' }, { id: 'a:1', attempt: 1, crashes: 1 }]);
     const { jobs: waiting } = await queue.port.list({ order: 'id', limit: 9, state: 'waiting' });
     expect(waiting).toMatchObject([{ id: 'a:2' }, { id: 'b:1', state: 'waiting', starts: 0 }]);
-    expect(await queue.port.purge({ includesDelayed: false })).toBe(2);
+    expect(await queue.port.purge({ states: ['waiting', 'retrying'] })).toBe(2);
   });
 
   it('leases the jobs of one key together if the claim ignores keys', async () => {
@@ -316,8 +316,8 @@ function describeChanges(kit: Kit): void {
     expect(valuesOf(await claimed)).toEqual(['early']);
     await queue.send('tracked', { id: 'waiting' });
     await queue.send('untracked');
-    expect(await queue.port.purge({ includesDelayed: false })).toBe(2);
-    expect(await queue.port.purge({ includesDelayed: true })).toBe(1);
+    expect(await queue.port.purge({ states: ['waiting', 'retrying'] })).toBe(2);
+    expect(await queue.port.purge({ states: ['delayed', 'waiting', 'retrying'] })).toBe(1);
     expect((await queue.port.stats()).counts).toEqual({ ...NO_JOBS, running: 1, cancelled: 2 });
   });
 
@@ -329,7 +329,7 @@ function describeChanges(kit: Kit): void {
     expect(await worker.port.mark(marked!, 'waiting')).toBe(true);
     expect(await queue.port.lookup('marked')).toMatchObject({ state: 'waiting', starts: 0 });
     expect(await worker.port.renew([marked!])).toEqual({ lost: [], revoked: [] });
-    expect(await queue.port.purge({ includesDelayed: false })).toBe(1);
+    expect(await queue.port.purge({ states: ['waiting', 'retrying'] })).toBe(1);
     expect(await worker.port.mark(marked!, 'running')).toBe(false);
     expect(await worker.port.mark(late!, 'waiting')).toBe(false);
     await worker.port.settle([

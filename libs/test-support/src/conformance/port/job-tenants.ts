@@ -132,7 +132,7 @@ function describeAdministration(kit: Kit): void {
     const leased = await worker.claim({ count: 2 });
     const { jobs } = await queue.port.list({ order: 'oldest', tenant: TENANT, limit: 10 });
     expect(jobs).toMatchObject(jobsOf(TENANT, 3));
-    expect(await queue.port.purge({ includesDelayed: false, tenant: TENANT })).toBe(2);
+    expect(await queue.port.purge({ states: ['waiting', 'retrying'], tenant: TENANT })).toBe(2);
     for (const job of leased) await worker.settle(job, { kind: 'release', hasStarted: false });
     expect(await queue.counts()).toEqual({ ...NO_JOBS, waiting: 2, cancelled: 3 });
     expect(await queue.port.tenants.get(TENANT)).toBeUndefined();

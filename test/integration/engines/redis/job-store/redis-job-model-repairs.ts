@@ -80,13 +80,13 @@ export function repairOperations(context: RepairContext, retention: JobRetention
       const query = { ...scope(), order: oneOf(['id', 'newest'] as const), limit: 50, states, withStacks: true };
       const summary = (job: Parameters<typeof info>[0]) => ({ ...info(job), result: undefined, stack: job.stack });
       return [
-        [await admin.counts(query), (await admin.list(query)).jobs.map(summary)],
+        [await admin.counts(query), (await queue.list(query)).jobs.map(summary)],
         [machine.counts(query), machine.list(query).jobs.map(summary)],
       ];
     },
     async cleanScope() {
       const cleaning = { ...scope(), state: oneOf(['completed', 'failed', 'cancelled'] as const), olderThanMs: 0 };
-      return [await admin.clean(cleaning), machine.clean(cleaning, now())];
+      return [await queue.clean(cleaning), machine.clean(cleaning, now())];
     },
     async keepPayloads() {
       const changed = { ...retention, keepsPayloads: chance(0.8) };

@@ -52,7 +52,7 @@ describeUnless(whyLeftOut('redis-server'), 'the job store on Redis', () => {
     await complete(worker, jobs);
     expect(await finished).toMatchObject({ state: 'completed', progress: '50' });
     expect(await queue.change(ids[2]!, 'cancel')).toBe(true);
-    expect(await queue.purge({ includesDelayed: true })).toBe(97);
+    expect(await queue.purge({ states: ['delayed', 'waiting', 'retrying'] })).toBe(97);
 
     await sender.engine.publish([job('one more')]);
     expect(await drain(worker)).toEqual(['one more']);
@@ -70,7 +70,7 @@ describeUnless(whyLeftOut('redis-server'), 'the job store on Redis', () => {
       await engine.publish(ids.map((id, index) => job('x'.repeat(200), { id }, index % 4 === 0 ? id : undefined)));
       await engine.publish(ids.slice(0, 300).map((id) => job('x'.repeat(200), { id, ifExists: 'replace' })));
       await complete(worker, await claim(worker));
-      expect(await queue.purge({ includesDelayed: false })).toBe(1_000);
+      expect(await queue.purge({ states: ['waiting', 'retrying'] })).toBe(1_000);
     }
     const keys = server.cli('keys', keyOf('*')).trim().split('\n');
     const bytes = keys.reduce((sum, key) => sum + Number(server.cli('memory', 'usage', key, 'samples', '0')), 0);
@@ -95,7 +95,7 @@ describeUnless(whyLeftOut('redis-server'), 'the job store on Redis', () => {
     const { engine, queue, join } = await openQueue(server);
     const worker = await join();
     const expires = async () => {
-      await queue.purge({ includesDelayed: false }); // It trims.
+      await queue.purge({ states: ['waiting', 'retrying'] }); // It trims.
       return Number(server.cli('pttl', keyOf('log'))) > 0;
     };
     await engine.publish([job('a', { id: 'a' })]);
@@ -222,7 +222,7 @@ describeUnless(whyLeftOut('redis-server'), 'the job store on Redis', () => {
       expect(valuesOf(jobs)).toEqual([value]);
       await complete(worker, jobs);
     }
-    await queue.purge({ includesDelayed: false }); // It trims.
+    await queue.purge({ states: ['waiting', 'retrying'] }); // It trims.
     expect(server.cli('xlen', keyOf('log')).trim()).toBe('0');
   });
 

@@ -277,12 +277,9 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
     },
     async purge() {
       const tenant = hasFeatures && chance(0.7) ? oneOf([...TENANTS, '']) : undefined;
-      if (hasRepairs) {
-        const purge = { states: PURGEABLE_STATES.filter(() => chance(0.5)), tenant };
-        return [await queue.admin.purge(purge), machine.purge(purge, now())];
-      }
-      const options = { includesDelayed: chance(0.5), tenant };
-      return [await queue.purge(options), machine.purge(options, now())];
+      const share = hasRepairs ? 0.5 : 1;
+      const purge = { states: PURGEABLE_STATES.filter((state) => chance(state === 'delayed' ? 0.5 : share)), tenant };
+      return [await queue.purge(purge), machine.purge(purge, now())];
     },
     async clean() {
       const cleaning = { state: oneOf(['completed', 'failed', 'cancelled'] as const), olderThanMs: oneOf([0, 1_000]) };
@@ -374,7 +371,7 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
 
   // Once every job has ended and is forgotten, nothing of it may be left in Redis.
   timeMs += leaseMs + 2 * (timeMs - START_MS);
-  await queue.purge({ includesDelayed: true });
+  await queue.purge({ states: ['delayed', 'waiting', 'retrying'] });
   for (const id of INTERNAL_IDS) await queue.change(id, 'cancel');
   if (hasFeatures) await removeSettings(queue);
   timeMs += retention.keepFinishedMs + JOB_LIMITS.idleSetMs;
