@@ -12,7 +12,7 @@ import {
   type SubscriptionStatus,
   historyOffset,
 } from '@trunkline/bus/engine';
-import { soon } from '@trunkline/kernel';
+import { soon, withConditions } from '@trunkline/kernel';
 import { type MemoryGroup, type Member } from './group.js';
 import type { MemorySettings } from './options.js';
 import type { MemoryPartition } from './partition.js';
@@ -73,8 +73,7 @@ export class MemorySubscription implements Subscription, Member {
   status(): SubscriptionStatus {
     const assigned = [...this.#states.keys()].map(({ channel, index }) => `${channel}/${index}`);
     const { inFlight, stalledMs, failure, notice } = this.#dispatcher;
-    if (failure !== undefined) return { state: 'failed', reason: failure, inFlight, stalledMs, assigned };
-    return { state: this.#state, ...(notice !== undefined && { notice }), inFlight, stalledMs, assigned };
+    return withConditions({ state: this.#state, inFlight, stalledMs, assigned }, failure, notice);
   }
 
   pause(): void {

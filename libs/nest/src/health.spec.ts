@@ -134,3 +134,14 @@ it('allows subscribers five minutes by default, and workers unlimited time', asy
   await until('the next ones run', () => reports.running.length === 2);
   for (const release of reports.running) release(); // The clock is virtual, so closing would wait for them indefinitely.
 });
+
+it("names the bus's own problems beside those of its handlers", async () => {
+  await start();
+  const healthy = app.get(Bus).health();
+  const lanes = [{ ...healthy.lanes[0]!, state: 'failed' as const, reason: 'its breaker is open' }];
+  const health = { ...healthy, status: 'down' as const, lanes, reason: 'the server is full', outboxWaitingMs: 400_000 };
+  const indicator = app.get(TrunklineHealthIndicator);
+  indicator.watch({ health: () => health });
+  const { message } = (await indicator.check('bus'))['bus.2']!;
+  expect(message).toMatch(/is failed: its breaker is open, the server is full, the outbox is stalled/);
+});

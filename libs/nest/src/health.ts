@@ -118,12 +118,11 @@ export function problemOf(
       `${handler.name} is stalled: an unfinished message has blocked others for ${Math.round(handler.stalledMs)} ms`,
     );
   }
-  if (problems.length > 0) return problems.join(', ');
-  if (status === 'up') {
-    const limitMs = typeof stalledAfterMs === 'number' ? stalledAfterMs : STALLED_AFTER_MS;
-    if (outboxWaitingMs <= limitMs) return undefined;
-    return `the outbox is stalled: its relay has not advanced past its oldest row for ${Math.round(outboxWaitingMs)} ms`;
-  }
-  if (inbox?.reason !== undefined) return `the inbox is ${inbox.state}: ${inbox.reason}`;
-  return state === 'running' && busReason !== undefined ? busReason : `the bus is ${state}`;
+  if (inbox?.reason !== undefined) problems.push(`the inbox is ${inbox.state}: ${inbox.reason}`);
+  if (state === 'running' && busReason !== undefined) problems.push(busReason);
+  if (outboxWaitingMs > (typeof stalledAfterMs === 'number' ? stalledAfterMs : STALLED_AFTER_MS))
+    problems.push(
+      `the outbox is stalled: its relay has not advanced past its oldest row for ${Math.round(outboxWaitingMs)} ms`,
+    );
+  return problems.join(', ') || (status === 'up' ? undefined : `the bus is ${state}`);
 }

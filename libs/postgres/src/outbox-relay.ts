@@ -1,6 +1,6 @@
 import type { Bus } from '@trunkline/bus';
 import type { EngineRole } from '@trunkline/bus/engine';
-import { type Clock, ExponentialBackoff, type Logger } from '@trunkline/kernel';
+import { type Clock, ExponentialBackoff, type Logger, joinConditions } from '@trunkline/kernel';
 import { untraced } from '@trunkline/platform';
 import { DatabaseClock } from './database-clock.js';
 import { driverError } from './database-errors.js';
@@ -163,9 +163,12 @@ export class OutboxRelay {
     const { stalled } = this.deps.bus.prepared;
     const outbox = `outbox ${this.deps.table.name}`;
     const { names, firstError } = this.#held;
-    if (this.#databaseError !== undefined) stalled.set(this, `${outbox} cannot be relayed: ${this.#databaseError}`);
-    else if (firstError !== undefined) stalled.set(this, `${outbox} cannot send to ${names.join(', ')}: ${firstError}`);
-    else if (this.#stranded.error !== undefined) stalled.set(this, `${outbox}: ${this.#stranded.error}`);
+    const problem = joinConditions(
+      this.#databaseError && `${outbox} cannot be relayed: ${this.#databaseError}`,
+      firstError && `${outbox} cannot send to ${names.join(', ')}: ${firstError}`,
+      this.#stranded.error && `${outbox}: ${this.#stranded.error}`,
+    );
+    if (problem !== undefined) stalled.set(this, problem);
     else stalled.delete(this);
   }
 

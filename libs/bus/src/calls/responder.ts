@@ -101,7 +101,6 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
         mode: isBroadcastCall(call) ? { kind: 'broadcast' } : { kind: 'group', group },
         order: 'none',
         concurrency,
-        notice: () => this.#lateRuns.notice,
         from: 'earliest',
         route: isBroadcastCall(call) ? undefined : deps.routes.subscription,
         isExclusive: call.partitions === 1,
@@ -113,7 +112,8 @@ export class Responder<Req, Rep, ReqIn, RepIn> {
       skippingOthers(call, (delivery) => this.#deliver(delivery)),
       streams && (() => streams.settled()),
     );
-    this.consumer.report.blockers.watch(timeout?.problem);
+    this.consumer.report.watch('problem', timeout?.problem);
+    this.consumer.report.watch('notice', () => this.#lateRuns.notice);
   }
 
   async #deliver(delivery: Delivery): Promise<void> {

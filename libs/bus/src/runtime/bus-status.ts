@@ -1,3 +1,4 @@
+import { joinConditions } from '@trunkline/kernel';
 import type { Requests } from '../calls/requests.js';
 import type { Components } from './components.js';
 import type { GroupPauses } from '../pipeline/consume/group-pauses.js';
@@ -11,12 +12,9 @@ import type { Declarations } from '../operations/plan/declarations.js';
 import type { JobAccess } from '../queues/tracked/job-access.js';
 import type { Streams } from '../calls/streams/streams.js';
 import type { Subscriptions } from '../topics/subscriptions.js';
-import type { Inbox } from '../calls/inbox.js';
-import { codecProblem } from '../core/contracts/contract-codecs.js';
-import type { EngineRole, SubscriptionStatus } from '../core/engine.js';
+import { codecProblems } from '../core/contracts/contract-codecs.js';
+import type { EngineRole } from '../core/engine.js';
 import { ENGINE_ROLES, describeRole } from '../core/engine-roles.js';
-
-type Counts = Pick<BusHealth, 'pendingRequests' | 'openStreams' | 'lateReplies'>;
 
 interface StatusSources {
   readonly consumers: HandlerRegistry['consumers'];
@@ -42,29 +40,49 @@ export class BusStatus {
     return [...this.components.channels.contracts, ...this.sources.subscriptions.matchedTopics];
   }
 
+  /** The bus is `up` when it is running, has no problem, and each of its readers is consuming or deliberately paused. */
   health(): BusHealth {
-    const notices = this.sources.checks.flatMap((check) => check.notices);
-    const ages = Array.from(this.components.prepared.oldestRows, ({ ageMs }) => ageMs);
-    const outbox = ages.length > 0 && { outboxWaitingMs: Math.max(...ages) };
-    return { ...this.#health(), ...(notices.length > 0 && { notices }), ...outbox };
+    const { engine, fullChannels, inbox: replies, streamSlots, prepared } = this.components;
+    const { consumers, requests, streams, checks } = this.sources;
+    const { state } = this.lifecycle;
+    const isRunning = state === 'running';
+    const lanes = Array.from(consumers.values(), (consumer) => consumer.health());
+    const inbox = replies.isOpened ? { ...replies.status(), partition: replies.partition } : undefined;
+    const whyFull = isRunning ? (fullChannels.problem ?? engine.capabilities.whyFull?.()) : undefined;
+    const problem = joinConditions(
+      whyFull,
+      this.#internalProblems(),
+      [...prepared.stalled.values()],
+      isRunning ? [engine.capabilities.whyUnreachable?.(), ...codecProblems(this.contracts)] : undefined,
+    );
+    const isUp = isRunning && problem === undefined && ![...lanes, inbox].some(isInactive);
+    // Until the start has finished, the other problems only repeat its reason.
+    const reason = this.lifecycle.reason ?? problem;
+    const notices = checks.flatMap((check) => check.notices);
+    const ages = Array.from(prepared.oldestRows, ({ ageMs }) => ageMs);
+    const health: BusHealth = {
+      status: isUp ? 'up' : 'down',
+      state,
+      lanes,
+      ...(inbox !== undefined && { inbox }),
+      ...(reason !== undefined && { reason }),
+      ...(whyFull !== undefined && { isServerFull: true }),
+      pendingRequests: requests.pending,
+      openStreams: streams.open + streamSlots.inUse,
+      lateReplies: replies.late,
+      ...(notices.length > 0 && { notices }),
+      ...(ages.length > 0 && { outboxWaitingMs: Math.max(...ages) }),
+    };
+    return this.lifecycle.reason === undefined ? this.#withFailedServers(health) : health;
   }
 
-  #health(): BusHealth {
-    const { cancellations, delays, logStore, leftovers, inbox, routes, streamSlots, prepared } = this.components;
-    const { consumers, requests, streams, pauses, subscriptions } = this.sources;
-    const { state, reason } = this.lifecycle;
-    const openStreams = streams.open + streamSlots.inUse;
-    const counts = { pendingRequests: requests.pending, openStreams, lateReplies: inbox.late };
-    const internal = [cancellations, routes, pauses, delays, logStore.tracked, leftovers, subscriptions.discovery];
-    const health = healthOf(state, [...consumers.values()], internal, inbox, counts, prepared.stalled);
-    if (reason !== undefined) return { ...health, reason };
-    const { engine, fullChannels } = this.components;
-    const whyFull = state === 'running' ? (fullChannels.problem ?? engine.capabilities.whyFull?.()) : undefined;
-    if (whyFull !== undefined) return { ...health, status: 'down', reason: whyFull, isServerFull: true };
-    const detailed = this.#withFailedServers(health);
-    if (state !== 'running') return detailed;
-    const problem = engine.capabilities.whyUnreachable?.() ?? codecProblem(this.contracts);
-    return problem === undefined ? detailed : { reason: problem, ...detailed, status: 'down' };
+  #internalProblems(): string[] {
+    const { cancellations, delays, logStore, leftovers, routes } = this.components;
+    const { pauses, subscriptions } = this.sources;
+    return [cancellations, routes, pauses, delays, logStore.tracked, leftovers, subscriptions.discovery]
+      .map((component) => component.status())
+      .filter(isInactive)
+      .map(({ state, reason }) => `the bus's internal subscriptions are ${state}: ${reason ?? 'no reason known'}`);
   }
 
   /** Names each server of a combined engine on which something has failed. */
@@ -88,8 +106,7 @@ export class BusStatus {
       const failed = handler ?? internal[role].find(isFailed);
       return failed ? `${handler?.name ?? 'an internal subscription'} has failed ${on(role, failed.reason)}` : [];
     });
-    if (reasons.length === 0) return health;
-    return { ...health, lanes, reason: [...reasons, ...this.components.prepared.stalled.values()].join('; ') };
+    return reasons.length === 0 ? health : { ...health, lanes, reason: joinConditions(reasons, health.reason)! };
   }
 
   metrics(): BusMetrics {
@@ -107,31 +124,10 @@ export class BusStatus {
   }
 }
 
-/** The bus is `up` when it is running and each of its components is either consuming or deliberately paused. */
-function healthOf(
-  state: BusHealth['state'],
-  handlers: readonly { health(): HandlerHealth }[],
-  internal: readonly { status(): Pick<SubscriptionStatus, 'state' | 'reason'> }[],
-  replyInbox: Inbox,
-  counts: Counts,
-  stalledRelays: ReadonlyMap<object, string>,
-): BusHealth {
-  const lanes = handlers.map((handler) => handler.health());
-  const inbox = replyInbox.isOpened ? { ...replyInbox.status(), partition: replyInbox.partition } : undefined;
-  const inactive = internal.map((component) => component.status()).find(isInactive);
-  const [stalled] = stalledRelays.values();
-  const reason = inactive
-    ? `the bus's internal subscriptions are ${inactive.state}: ${inactive.reason ?? 'no reason known'}`
-    : stalled;
-  const isStuck = reason !== undefined || lanes.some(isInactive) || (inbox !== undefined && isInactive(inbox));
-  const details = { ...(inbox !== undefined && { inbox }), ...(reason !== undefined && { reason }) };
-  return { status: state === 'running' && !isStuck ? 'up' : 'down', state, lanes, ...details, ...counts };
-}
-
 function isFailed(status: Pick<HandlerHealth, 'state'> | undefined): boolean {
   return status?.state === 'failed';
 }
 
-function isInactive({ state }: Pick<HandlerHealth, 'state'>): boolean {
-  return state !== 'running' && state !== 'paused';
+function isInactive(status: Pick<HandlerHealth, 'state'> | undefined): boolean {
+  return status !== undefined && status.state !== 'running' && status.state !== 'paused';
 }

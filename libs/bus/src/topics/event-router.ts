@@ -63,22 +63,20 @@ export class EventRouter {
       : waiting.then(() => route.deliver(delivery, consumer));
   }
 
-  health(): Pick<HandlerHealth, 'eventKinds' | 'skippedKinds' | 'notice'> {
-    const notice = this.held?.notice ?? this.skipped?.notice;
+  health(): Pick<HandlerHealth, 'eventKinds' | 'skippedKinds'> {
     const { kinds } = this.registered;
     return {
-      ...(notice !== undefined && { notice }),
       ...(kinds.some((kind) => kind !== '') && { eventKinds: kinds }),
       ...(this.#skipped.size > 0 && { skippedKinds: Object.fromEntries(this.#skipped) }),
     };
   }
 
-  readonly problem = (): string | undefined => {
+  get problem(): string | undefined {
     const [kind] = this.#awaited;
-    if (kind === undefined || this.#routes.has('')) return this.held?.problem ?? this.skipped?.problem;
+    if (kind === undefined || this.#routes.has('')) return undefined;
     const handler = kind === '' ? 'the topic itself' : `the kind ${JSON.stringify(kind)}`;
     return `events wait for the handler of ${handler}, which was closed; subscribe again, or close the group's other handlers`;
-  };
+  }
 
   async #unhandled(kind: string, delivery: Delivery, consumer: HandlerConsumer): Promise<void> {
     if (this.registered.expects(kind)) {

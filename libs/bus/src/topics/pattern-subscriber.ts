@@ -1,4 +1,4 @@
-import { type Logger, asError } from '@trunkline/kernel';
+import { type Logger, asError, joinConditions, withConditions } from '@trunkline/kernel';
 import type { HandlerConsumer } from '../pipeline/consume/handler-consumer.js';
 import type { Topic } from '../core/contracts/contract.js';
 import { hasCallers, isMixed } from '../core/contracts/mixed-channels.js';
@@ -72,7 +72,7 @@ export class PatternSubscriber extends SubscriberSet {
     this.#closeObsolete(matching);
     for (const name of this.#yielded) if (!matching.has(name)) this.#yielded.delete(name);
     const missing = [...matching].filter((name) => !this.members.has(name) && !this.#yielded.has(name));
-    this.report(missing.map((name) => this.#subscribe(name)).find((problem) => problem !== undefined));
+    this.report(joinConditions(missing.map((name) => this.#subscribe(name))));
     this.#settle();
   }
 
@@ -98,11 +98,9 @@ export class PatternSubscriber extends SubscriberSet {
   }
 
   override health(): HandlerHealth {
-    const health = super.health();
-    if (this.isClosed) return health;
-    if (this.problem !== undefined) return { ...health, state: 'failed', reason: this.problem };
-    if (this.initial?.problem !== undefined) return { ...health, notice: this.initial.problem };
-    return this.#hasListing && this.members.size === 0 ? { ...health, notice: 'no topic matches' } : health;
+    if (this.isClosed) return super.health();
+    const unmatched = this.#hasListing && this.members.size === 0 ? 'no topic matches' : undefined;
+    return withConditions(super.health(), this.problem, [this.initial?.problem, unmatched]);
   }
 
   protected override stateWithoutMembers(): HandlerHealth['state'] {

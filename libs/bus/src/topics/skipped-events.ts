@@ -1,4 +1,4 @@
-import type { Timer } from '@trunkline/kernel';
+import { type Timer, joinConditions } from '@trunkline/kernel';
 import type { BusContext } from '../core/context.js';
 import type { Topic } from '../core/contracts/contract.js';
 import { eventKindsOf } from '../core/contracts/event-kinds.js';
@@ -104,11 +104,12 @@ export class SkippedEvents {
     const owned = this.#owned;
     const stuck = owned.find(({ isStuck }) => isStuck);
     const { channel } = this.deps.shared.checkpoints;
-    if (stuck) return `skipped events cannot be tracked in ${channel}: ${stuck.failure?.message ?? 'no response'}`;
     const failure = owned.find(({ redriveFailure }) => redriveFailure !== undefined)?.redriveFailure;
-    if (failure !== undefined) return `skipped events cannot be copied to their new handler: ${failure}`;
-    const [kind] = owned.flatMap(({ undecided }) => undecided);
-    return kind === undefined ? undefined : choiceFor(kind);
+    return joinConditions(
+      stuck && `skipped events cannot be tracked in ${channel}: ${stuck.failure?.message ?? 'no response'}`,
+      failure && `skipped events cannot be copied to their new handler: ${failure}`,
+      owned.flatMap(({ undecided }) => undecided.map(choiceFor)),
+    );
   }
 
   close(): void {

@@ -1,9 +1,13 @@
+import { joinConditions } from '@trunkline/kernel';
 import type { HandlerConsumer } from '../pipeline/consume/handler-consumer.js';
 import type { RegisteredHandler } from '../core/options/handler-options.js';
 import type { HandlerHealth } from '../core/monitoring/health.js';
 
 /** The first of these states that a member has is the state of the set. */
 const STATE_PRECEDENCE = ['failed', 'starting', 'waiting', 'running', 'paused'] as const;
+
+/** The numeric fields of a handler's health. */
+type Count = keyof { [K in keyof HandlerHealth as HandlerHealth[K] extends number | undefined ? K : never]: K };
 
 /** Controls the subscribers of one handler, one for each of its topics. */
 export class SubscriberSet implements RegisteredHandler {
@@ -65,25 +69,17 @@ export class SubscriberSet implements RegisteredHandler {
   health(): HandlerHealth {
     const all = [...this.members.values()].map((member) => member.health());
     const worst = STATE_PRECEDENCE.map((state) => all.find((each) => each.state === state)).find(Boolean);
-    const noticed = all.find(({ notice }) => notice !== undefined);
-    const sum = (
-      count:
-        | 'inFlight'
-        | 'handled'
-        | 'retried'
-        | 'repeated'
-        | 'deadLettered'
-        | 'expired'
-        | 'duplicates'
-        | 'missed'
-        | 'expiredDeadLetters',
-    ): number => all.reduce((total, each) => total + (each[count] ?? 0), 0);
+    const listed = (field: 'reason' | 'notice'): string | undefined =>
+      joinConditions(all.map((each) => each[field] && `${each.channel}: ${each[field]}`));
+    const reason = worst?.state === 'running' ? undefined : listed('reason');
+    const notice = listed('notice');
+    const sum = (count: Count): number => all.reduce((total, each) => total + (each[count] ?? 0), 0);
     return {
       name: this.name,
       channel: this.topics,
       state: this.#isClosed ? 'closed' : (worst?.state ?? this.stateWithoutMembers()),
-      ...(worst?.reason !== undefined && { reason: `${worst.channel}: ${worst.reason}` }),
-      ...(noticed?.notice !== undefined && { notice: `${noticed.channel}: ${noticed.notice}` }),
+      ...(reason !== undefined && { reason }),
+      ...(notice !== undefined && { notice }),
       ...(worst?.breaker !== undefined && { breaker: worst.breaker }),
       inFlight: sum('inFlight'),
       stalledMs: Math.max(0, ...all.map(({ stalledMs }) => stalledMs)),

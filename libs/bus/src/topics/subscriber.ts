@@ -113,7 +113,8 @@ export class Subscriber {
     if (first.checkGroup !== undefined) this.consumer.checkGroupWith(first.checkGroup);
     else if (!first.options.from && !broadcast)
       this.consumer.checkGroupWith(newGroupCheck(deps, `subscribe ${topic.name}`, [groupChannel(deps, topic, group)]));
-    this.consumer.report.blockers.watch(router.problem);
+    this.consumer.report.watch('problem', () => [router.problem, held?.problem, skipped?.problem]);
+    this.consumer.report.watch('notice', () => [held?.notice, skipped?.notice]);
     this.consumer.onClose(() => [held, skipped].forEach((each) => each?.close()));
     let left = Promise.resolve();
     this.consumer.onSubscribed(({ ended }) => (left = ended));

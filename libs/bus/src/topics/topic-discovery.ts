@@ -1,4 +1,4 @@
-import { type Timer, asError, channelFor, hasRole } from '@trunkline/kernel';
+import { type Timer, asError, channelFor, hasRole, withConditions } from '@trunkline/kernel';
 import { type Channels } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
 import { isMixed } from '../core/contracts/mixed-channels.js';
@@ -49,10 +49,8 @@ export class TopicDiscovery {
   }
 
   status(): Pick<SubscriptionStatus, 'state' | 'reason'> {
-    const failed = this.subscribers.find(({ problem }) => problem !== undefined);
-    return failed === undefined
-      ? { state: 'running' }
-      : { state: 'failed', reason: `${failed.name}: ${failed.problem}` };
+    const problems = this.subscribers.map(({ name, problem }) => problem && `${name}: ${problem}`);
+    return withConditions({ state: 'running' }, problems);
   }
 
   #refreshInBackground(): void {

@@ -13,7 +13,14 @@ import {
   type TypedGroup,
   groupPositions,
 } from '@trunkline/kafka-client';
-import { type Timer, channelFor, forwardersGroup, queueOfWorkers, workersGroup } from '@trunkline/kernel';
+import {
+  type Timer,
+  channelFor,
+  forwardersGroup,
+  joinConditions,
+  queueOfWorkers,
+  workersGroup,
+} from '@trunkline/kernel';
 import { asTrunklineError } from '../errors.js';
 import { groupTypeOf } from '../leases/group-type.js';
 import { offsetRanges } from '../offset-ranges.js';
@@ -75,7 +82,7 @@ export class JobRetention {
   /** Why the finished jobs of a queue's channels, or of their delay logs, are not being deleted. */
   notice(channels: readonly string[]): string | undefined {
     const groups = [workersGroup(channels[0]!), ...channels.map((each) => forwardersGroup(channelFor(each, 'delays')))];
-    return groups.map((group) => this.#logs.get(group)?.notice).find((notice) => notice !== undefined);
+    return joinConditions(groups.map((group) => this.#logs.get(group)?.notice));
   }
 
   /** Opens a group's subscription. For a worker, it first rejects if the brokers would not keep the jobs. */

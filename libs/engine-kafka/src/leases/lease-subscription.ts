@@ -7,6 +7,7 @@ import {
   unlessAborted,
 } from '@trunkline/bus/engine';
 import { type TopicImage, nameOfPartition } from '@trunkline/kafka-client';
+import { withConditions } from '@trunkline/kernel';
 import { asTrunklineError } from '../errors.js';
 import { awaitReady } from '../readiness.js';
 import type { SharedState } from '../subscription.js';
@@ -73,14 +74,8 @@ export class LeaseSubscription implements Subscription {
     const status = this.#dispatcher.status(assigned);
     if (status.state === 'closed') return status;
     const stalledMs = Math.max(status.stalledMs ?? 0, this.#member.stalledMs);
-    const reason = missingTopicError(cluster, options.channels) ?? this.#member.lastError;
-    const notice = status.notice ?? this.spec.shared.deletionNotice(options.channels);
-    return {
-      ...status,
-      stalledMs,
-      ...(notice !== undefined && { notice }),
-      ...(reason !== undefined && { state: 'failed', reason }),
-    };
+    const problems = [missingTopicError(cluster, options.channels), this.#member.lastError];
+    return withConditions({ ...status, stalledMs }, problems, this.spec.shared.deletionNotice(options.channels));
   }
 
   pause(): void {

@@ -1,4 +1,5 @@
 import { MessageEncoder, type RouterFrame } from '@trunkline/call-router';
+import { withConditions } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import type {
   CallLink,
@@ -105,12 +106,9 @@ export class CallRoutes {
   };
 
   status(): Pick<SubscriptionStatus, 'state' | 'reason'> {
-    for (const { connection, responder } of this.#calls.values()) {
-      // If the call has a responder here, that handler's own status reports the outage.
-      const reason = responder === undefined ? connection.problem : undefined;
-      if (reason !== undefined) return { state: 'failed', reason };
-    }
-    return { state: 'running' };
+    // If the call has a responder here, that handler's own status reports the outage.
+    const problems = Array.from(this.#calls.values(), (call) => (call.responder ? undefined : call.connection.problem));
+    return withConditions({ state: 'running' }, problems);
   }
 
   async close(): Promise<void> {

@@ -5,7 +5,7 @@ import {
   type ProbeFrame,
   decodeMessage,
 } from '@trunkline/call-router';
-import { sleep } from '@trunkline/kernel';
+import { sleep, withConditions } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import type { Deliver, Delivery, Subscription, SubscriptionOptions, SubscriptionStatus } from '../../core/engine.js';
 import { HEADER } from '../../core/messages/headers.js';
@@ -136,8 +136,7 @@ export class RoutedSubscription implements Subscription {
     const inFlight =
       this.#lock === undefined ? channel.inFlight + this.#runs.size : Math.max(channel.inFlight, this.#runs.size);
     const status = { ...channel, inFlight, stalledMs: Math.max(channel.stalledMs ?? 0, this.#stalledMs) };
-    const reason = status.state === 'failed' || status.state === 'closed' ? undefined : this.attachment.problem;
-    return reason === undefined ? status : { ...status, state: 'failed', reason };
+    return withConditions(status, this.attachment.problem);
   }
 
   pause(): void {

@@ -107,7 +107,7 @@ class StreamResponder {
       () => this.#settle(),
     );
     this.#timeout = HandlerTimeout.of(this.consumer.name, options.timeoutMs, deps.clock, observer);
-    this.consumer.report.blockers.watch(this.#timeout?.problem);
+    this.consumer.report.watch('problem', this.#timeout?.problem);
   }
 
   async #deliver(delivery: Delivery): Promise<void> {

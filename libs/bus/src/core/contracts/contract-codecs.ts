@@ -32,13 +32,10 @@ export function checkCodecs(contract: Contract): void {
   }
 }
 
-/** The first problem that a codec of these contracts reports. */
-export function codecProblem(contracts: readonly Contract[]): string | undefined {
-  for (const contract of contracts.flatMap((each) => [each, ...definedKinds(each).values()])) {
-    for (const codec of [...senderCodecs(contract), ...handlerCodecs(contract)]) {
-      const problem = codec.problem?.();
-      if (problem !== undefined) return problem;
-    }
-  }
-  return undefined;
+/** The problems that the codecs of these contracts report. */
+export function codecProblems(contracts: readonly Contract[]): (string | undefined)[] {
+  return contracts
+    .flatMap((each) => [each, ...definedKinds(each).values()])
+    .flatMap((contract) => [...senderCodecs(contract), ...handlerCodecs(contract)])
+    .map((codec) => codec.problem?.());
 }

@@ -16,9 +16,9 @@ export interface HandlerHealth {
    * while its external topic is missing.
    */
   readonly state: 'waiting' | 'starting' | 'running' | 'paused' | 'failed' | 'closed';
-  /** Why the handler is not running. */
+  /** Why the handler is not running. Several reasons are separated by semicolons. */
   readonly reason?: string;
-  /** A problem that is not a failure: for example, this worker is idle because workers outnumber partitions. */
+  /** Problems that are not failures, separated by semicolons: for example, this worker is idle because workers outnumber partitions. */
   readonly notice?: string;
   /** The number of messages that have been delivered to the handler and are not finished. */
   readonly inFlight: number;

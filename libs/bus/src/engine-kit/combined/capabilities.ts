@@ -1,4 +1,4 @@
-import { respondersGroup } from '@trunkline/kernel';
+import { joinConditions, respondersGroup } from '@trunkline/kernel';
 import type { EngineCapabilities, EngineCombination, ListedChannel } from '../../core/engine.js';
 import { ENGINE_ROLES, describeRole } from '../../core/engine-roles.js';
 import type { JobStore } from '../../core/port/job-store.js';
@@ -40,8 +40,8 @@ export function combinedCapabilities(combination: EngineCombination, roles: Chan
       topics.shutdownStarted?.();
       rest.shutdownStarted?.();
     },
-    whyFull: () => problems('whyFull')[0],
-    whyUnreachable: () => problems('whyUnreachable').join('; ') || undefined,
+    whyFull: () => joinConditions(problems('whyFull')),
+    whyUnreachable: () => joinConditions(problems('whyUnreachable')),
     admin: combinedAdmin(combination),
   };
 }

@@ -70,8 +70,6 @@ export interface ConsumerSpec {
   readonly isTable?: boolean;
   /** For a table: the error that makes the table unusable, if there is one. */
   readonly problem?: () => Error | undefined;
-  /** For a responder: the notice for health while it is overloaded. */
-  readonly notice?: () => string | undefined;
   /** Called when a channel was deleted and created again. */
   readonly recreated?: (channel: string) => void;
   /** For a transactional handler: called with the group's committed offset when a partition is assigned. */

@@ -1,4 +1,4 @@
-import { type Timer, backoffDelayMs, sleep, soon } from '@trunkline/kernel';
+import { type Timer, backoffDelayMs, joinConditions, sleep, soon } from '@trunkline/kernel';
 import type { ChannelSpec, OwnedPartition } from '../../core/engine.js';
 import { errorMessage } from '../../core/errors/thrown-value.js';
 import { redriveSpec } from './records.js';
@@ -55,10 +55,11 @@ export class GroupRedrives {
   /** For health: why redriven events cannot run. */
   readonly problem = (): string | undefined => {
     const stuck = [...this.#inserted.values()].find((each) => each.problem !== undefined && each.partition.isOwned);
-    const cause = this.#failure ?? this.#log?.problem ?? stuck?.problem;
+    const cause = joinConditions(this.#failure, this.#log?.problem, stuck?.problem);
     if (cause === undefined) return this.#stall;
     const advice = /AUTHORIZATION|NOPERM/.test(cause) ? '; allow this service Read and Write on it' : '';
-    return `redriven events are waiting, because ${this.spec.channel} cannot be used: ${cause}${advice}`;
+    const waiting = `redriven events are waiting, because ${this.spec.channel} cannot be used: ${cause}${advice}`;
+    return joinConditions(waiting, this.#stall);
   };
 
   /** The group has a redrive channel. The notice `isNew` if it was written while this subscriber existed. */

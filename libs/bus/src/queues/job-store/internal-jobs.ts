@@ -1,5 +1,5 @@
 import { INTERNAL_ID_PREFIX, type JobSettlement } from '@trunkline/job-store';
-import { type Clock, type Timer, backoffDelayMs, sleep, soon } from '@trunkline/kernel';
+import { type Clock, type Timer, backoffDelayMs, joinConditions, sleep, soon } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import type { ClaimedJob, JobWorker, LeaseReference } from '../../core/port/job-store.js';
 import { errorMessage } from '../../core/errors/thrown-value.js';
@@ -51,7 +51,7 @@ export class InternalJobs {
   /** For health. */
   get problem(): string | undefined {
     const isRecent = this.#failure !== undefined && this.deps.clock.monotonicMs() < this.#failure.untilMs;
-    return this.#settleFailure ?? (isRecent ? this.#failure?.reason : undefined);
+    return joinConditions(this.#settleFailure, isRecent ? this.#failure?.reason : undefined);
   }
 
   /** Starts the internal jobs of a claim, and returns the others. */

@@ -141,7 +141,7 @@ export class Workers {
     checked.catch((reason: unknown) => {
       if (!(reason instanceof TrunklineError && reason.code === 'UNSUPPORTED')) return;
       this.deps.logger.error(`${consumer.name}: failed to start consuming`, { error: String(reason) });
-      consumer.report.blockers.watch(() => (kinds.names.includes(contract.kindName) ? reason.message : undefined));
+      consumer.report.watch('problem', () => (kinds.names.includes(contract.kindName) ? reason.message : undefined));
     });
     return checked;
   }

@@ -1,4 +1,5 @@
-import type { Clock } from '@trunkline/kernel';
+import { type Clock, joinConditions } from '@trunkline/kernel';
+import type { SubscriptionStatus } from '../../../core/engine.js';
 
 /**
  * A blocker is dropped if it is not reported again within this time, which is longer than a backoff and the next
@@ -48,20 +49,22 @@ export class Blockers {
     this.#blockers.delete(id);
   }
 
-  /**
-   * Adds a source of problems that do not belong to a partition. The source returns undefined while there is no
-   * problem.
-   */
+  /** Adds a source of problems that do not belong to a partition. */
   watch(source: (() => string | undefined) | undefined): void {
     if (source !== undefined) this.#sources.push(source);
   }
 
-  /** The reason of the oldest blocker. Blockers of partitions that are no longer `assigned` are dropped. */
-  reason(assigned: readonly string[]): string | undefined {
+  /** The blockers' reasons, oldest first. Blockers of partitions that are no longer `assigned` are dropped. */
+  reason({ state, assigned }: SubscriptionStatus): string | undefined {
+    // A reason may name its message's position. Blockers that differ only in that are shown as the oldest of them.
+    const byCause = new Map<string, string>();
     for (const [id, { reason, partition, staleAtMs }] of this.#blockers) {
-      if (assigned.includes(partition) && this.clock.monotonicMs() < staleAtMs) return reason;
-      this.#blockers.delete(id);
+      const cause = reason.replace(id, '');
+      // A subscription that has failed may list no partitions until it recovers.
+      const isRevoked = state !== 'failed' && !assigned.includes(partition);
+      if (isRevoked || this.clock.monotonicMs() >= staleAtMs) this.#blockers.delete(id);
+      else if (!byCause.has(cause)) byCause.set(cause, reason);
     }
-    return this.#sources.map((source) => source()).find((reason) => reason !== undefined);
+    return joinConditions([...byCause.values(), ...this.#sources.map((source) => source())]);
   }
 }

@@ -1,3 +1,4 @@
+import { joinConditions, type ConditionTexts } from '@trunkline/kernel';
 import type { BusContext } from '../../../core/context.js';
 import type { SubscriptionStatus } from '../../../core/engine.js';
 import { isRejection } from '../../../core/errors/error-response.js';
@@ -29,6 +30,9 @@ interface ReportedConsumer {
   readonly isClosed: boolean;
 }
 
+/** A `problem` makes a handler `failed`, and a `notice` does not. */
+type ConditionLevel = 'problem' | 'notice';
+
 /** Records what happens to the messages of one consumer, and computes its health and metrics. */
 export class ConsumerReport {
   /** The counts since the process started. */
@@ -45,6 +49,7 @@ export class ConsumerReport {
   readonly hungRuns: HungRuns;
   /** Only the consumer of a schedule has this. */
   readonly skippedRuns: SkippedRuns | undefined;
+  readonly #conditions: { readonly level: ConditionLevel; readonly read: () => ConditionTexts }[] = [];
   #rejected = 0;
 
   constructor(
@@ -60,7 +65,13 @@ export class ConsumerReport {
     this.blockers = new Blockers(clock);
     this.hungRuns = new HungRuns(clock, spec, consumer.running, this.failureLog);
     this.skippedRuns = spec.recurrence && new SkippedRuns(deps, spec.name);
-    this.blockers.watch(this.hungRuns.problem);
+    this.watch('problem', () => this.hungRuns.problem);
+    this.watch('notice', () => [this.skippedRuns?.notice, this.hungRuns.notice, ...this.losses.notices]);
+  }
+
+  /** Adds a source to the handler's conditions. Health reads every source each time, and lists all that hold. */
+  watch(level: ConditionLevel, read: (() => ConditionTexts) | undefined): void {
+    if (read !== undefined) this.#conditions.push({ level, read });
   }
 
   /** Records the end of a responder's attempt in the metrics and the journal. `reason` is its error. */
@@ -73,10 +84,15 @@ export class ConsumerReport {
   health(): HandlerHealth {
     const { name, spec, status } = this.consumer;
     const { channel, mode, breaker } = spec;
-    const notice = this.#limitsNotice(status) ?? spec.notice?.() ?? status?.notice ?? this.hungRuns.notice;
+    const notice = joinConditions(
+      spec.limits?.notice,
+      this.#resizeNotice(status),
+      status?.notice,
+      this.#read('notice'),
+    );
     const limits = spec.limits?.stored ?? {};
     const jobKinds = spec.source?.kinds?.names ?? [];
-    return this.losses.addTo({
+    return {
       name,
       channel,
       ...(mode.kind === 'group' && { group: mode.group }),
@@ -94,7 +110,8 @@ export class ConsumerReport {
       ...(this.#rejected > 0 && { rejected: this.#rejected }),
       ...this.skippedRuns?.health(),
       ...spec.eventKinds?.health(),
-    });
+      ...this.losses.health(),
+    };
   }
 
   metrics(): HandlerMetrics {
@@ -104,12 +121,22 @@ export class ConsumerReport {
     return { health: this.health(), outcomes: outcomes.total, kindOutcomes: outcomes.kinds, cancelled, lag };
   }
 
+  #read(level: ConditionLevel): (string | undefined)[] {
+    return this.#conditions.flatMap((condition) => (condition.level === level ? condition.read() : []));
+  }
+
   #state(status: SubscriptionStatus | undefined): Pick<HandlerHealth, 'state' | 'reason'> {
     const { spec, start, pauses, isClosed } = this.consumer;
-    const blocked = status?.state === 'running' ? this.blockers.reason(status.assigned) : undefined;
-    const tripped = pauses.isPausedByUser || status?.state === 'failed' ? undefined : spec.breaker?.problem;
     const isDeferred = start.state === 'deferred';
-    const failure = (isDeferred ? undefined : (start.error ?? spec.problem?.()))?.message ?? blocked ?? tripped;
+    const tripped = pauses.isPausedByUser ? undefined : joinConditions(spec.breaker?.problems);
+    // A handler that is still starting, or that someone has paused, is not expected to make progress.
+    const shouldRun = status?.state === 'running' || status?.state === 'failed' || tripped !== undefined;
+    const failure = joinConditions(
+      isDeferred ? undefined : [start.error?.message, spec.problem?.()?.message],
+      status?.state === 'failed' ? status.reason : undefined,
+      status && shouldRun ? [this.blockers.reason(status), ...this.#read('problem')] : undefined,
+      tripped,
+    );
     const isWaiting = pauses.has('held') || isDeferred || start.state === 'new';
     const current = isWaiting ? 'waiting' : (status?.state ?? 'starting');
     const state = isClosed ? 'closed' : failure !== undefined ? 'failed' : current;
@@ -118,10 +145,10 @@ export class ConsumerReport {
     return { state, ...(reason !== undefined && { reason }) };
   }
 
-  #limitsNotice(status: SubscriptionStatus | undefined): string | undefined {
+  #resizeNotice(status: SubscriptionStatus | undefined): string | undefined {
     const { spec, concurrency } = this.consumer;
     if (status === undefined || spec.limits === undefined || concurrency === spec.limits.capacity.concurrency)
-      return spec.limits?.notice;
+      return undefined;
     return `the ${this.deps.engine.name} engine applies the group's new concurrency only after a restart`;
   }
 }

@@ -84,20 +84,17 @@ export class HandlerLosses {
     );
   }
 
-  /** Adds the losses to the rest of the handler's health. */
-  addTo(health: HandlerHealth): HandlerHealth {
-    const [missed, expiredDeadLetters] = [this.#missed, this.#expiredLetters];
-    if (missed === 0 && expiredDeadLetters === 0) return health;
+  get notices(): (string | undefined)[] {
     const sinceMs = this.deps.clock.monotonicMs() - NOTICE_MS;
-    const notices = health.notice === undefined ? [] : [health.notice];
-    if (this.#missedAtMs > sinceMs) notices.push(MISSED_NOTICE.text(missed));
-    if (this.#expiredAtMs > sinceMs) notices.push(`${counted(expiredDeadLetters, 'dead letter')} expired unresolved`);
-    return {
-      ...health,
-      ...(missed > 0 && { missed }),
-      ...(expiredDeadLetters > 0 && { expiredDeadLetters }),
-      ...(notices.length > 0 && { notice: notices.join('; ') }),
-    };
+    return [
+      this.#missedAtMs > sinceMs ? MISSED_NOTICE.text(this.#missed) : undefined,
+      this.#expiredAtMs > sinceMs ? `${counted(this.#expiredLetters, 'dead letter')} expired unresolved` : undefined,
+    ];
+  }
+
+  health(): Pick<HandlerHealth, 'missed' | 'expiredDeadLetters'> {
+    const [missed, expiredDeadLetters] = [this.#missed, this.#expiredLetters];
+    return { ...(missed > 0 && { missed }), ...(expiredDeadLetters > 0 && { expiredDeadLetters }) };
   }
 
   #addMissed(count: number): void {

@@ -52,12 +52,12 @@ export class HungRuns {
   }
 
   /** For health: describes the oldest run that outlasts its interceptors. */
-  readonly problem = (): string | undefined => {
+  get problem(): string | undefined {
     const [oldest] = this.#outlasting;
     if (oldest === undefined || this.clock.monotonicMs() < oldest[1].overdueMs) return undefined;
     const [{ delivery }, run] = oldest;
     return `the handler of ${positionOf(delivery)} outlasted its interceptors' timeout and is still running; ${remedyFor(run)}`;
-  };
+  }
 
   /** Call when a run starts. */
   watch(message: DeliveredMessage): void {

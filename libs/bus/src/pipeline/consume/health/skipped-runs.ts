@@ -15,6 +15,12 @@ export class SkippedRuns {
     private readonly handlerName: string,
   ) {}
 
+  get notice(): string | undefined {
+    if (this.#current === undefined) return undefined;
+    const { count } = this.#current;
+    return `a run is still in progress, so ${count} scheduled ${count === 1 ? 'time was' : 'times were'} skipped`;
+  }
+
   /** For health: describes a run that is hung. */
   readonly problem = (): string | undefined => {
     if (this.#current === undefined) return undefined;
@@ -41,13 +47,8 @@ export class SkippedRuns {
   }
 
   /** The schedule's part of its health. A run counts as stalled from the first skip that it causes. */
-  health(): Pick<HandlerHealth, 'skipped'> & Partial<Pick<HandlerHealth, 'notice' | 'stalledMs'>> {
-    if (this.#current === undefined) return { skipped: this.#total };
-    const { count, sinceMs } = this.#current;
-    return {
-      skipped: this.#total,
-      notice: `a run is still in progress, so ${count} scheduled ${count === 1 ? 'time was' : 'times were'} skipped`,
-      stalledMs: Math.round(this.deps.clock.monotonicMs() - sinceMs),
-    };
+  health(): Pick<HandlerHealth, 'skipped'> & Partial<Pick<HandlerHealth, 'stalledMs'>> {
+    const stall = this.#current && { stalledMs: Math.round(this.deps.clock.monotonicMs() - this.#current.sinceMs) };
+    return { skipped: this.#total, ...stall };
   }
 }

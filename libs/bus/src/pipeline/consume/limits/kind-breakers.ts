@@ -30,11 +30,10 @@ export class KindBreakers {
     return (['open', 'half-open'] as const).find((state) => states.includes(state)) ?? 'closed';
   }
 
-  get problem(): string | undefined {
-    for (const [kind, { problem }] of this.#byKind) {
-      if (problem !== undefined) return kind === '' ? problem : `kind "${kind}": ${problem}`;
-    }
-    return undefined;
+  get problems(): (string | undefined)[] {
+    return Array.from(this.#byKind, ([kind, { problem }]) =>
+      kind && problem ? `kind "${kind}": ${problem}` : problem,
+    );
   }
 
   /** Returns the breaker of a kind, which it creates if necessary. */

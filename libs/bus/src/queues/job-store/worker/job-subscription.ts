@@ -1,4 +1,5 @@
 import type { JobRetention } from '@trunkline/job-store';
+import { withConditions } from '@trunkline/kernel';
 import type { BusContext } from '../../../core/context.js';
 import type {
   Deliver,
@@ -167,12 +168,9 @@ class JobSubscription implements Subscription {
 
   status(): SubscriptionStatus {
     const status = this.#dispatcher.status([...this.leases.partitions].map((each) => `${this.deps.channel}/${each}`));
-    const reason = this.#internal?.problem ?? this.deps.tenants?.problem;
-    if (reason !== undefined && status.state === 'running') return { ...status, state: 'failed', reason };
     const { notice, problem } = (this.#closed === undefined && this.#unhandled?.read(status.state)) || {};
-    if (problem !== undefined && status.state === 'running') return { ...status, state: 'failed', reason: problem };
-    const notices = [status.notice, notice, this.worker.notice].filter((each) => each !== undefined);
-    return notices.length === 0 ? status : { ...status, notice: notices.join('; ') };
+    const problems = [this.#internal?.problem, this.deps.tenants?.problem, problem];
+    return withConditions(status, status.state === 'paused' ? [] : problems, [notice, this.worker.notice]);
   }
 
   pause(): void {

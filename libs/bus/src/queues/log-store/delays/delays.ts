@@ -1,4 +1,4 @@
-import { channelFor, utf8 } from '@trunkline/kernel';
+import { channelFor, utf8, withConditions } from '@trunkline/kernel';
 import type { OutgoingMessage, SubscriptionStatus } from '../../../core/engine.js';
 import { TrunklineError } from '../../../core/errors/error.js';
 import { HEADER } from '../../../core/messages/headers.js';
@@ -75,10 +75,8 @@ export class Delays {
   }
 
   status(): Pick<SubscriptionStatus, 'state' | 'reason'> {
-    for (const { failure } of this.#subscriptions.values()) {
-      if (failure !== undefined) return { state: 'failed', reason: failure };
-    }
-    return { state: 'running' };
+    const problems = Array.from(this.#subscriptions.values(), ({ failure }) => failure);
+    return withConditions({ state: 'running' }, problems);
   }
 
   async close(deadlineMs: number): Promise<void> {

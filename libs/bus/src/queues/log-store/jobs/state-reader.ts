@@ -1,4 +1,4 @@
-import { type Timer, channelFor, fromUtf8 } from '@trunkline/kernel';
+import { type Timer, channelFor, fromUtf8, joinConditions } from '@trunkline/kernel';
 import type { Delivery, Subscription } from '../../../core/engine.js';
 import { TrunklineError } from '../../../core/errors/error.js';
 import { errorMessage } from '../../../core/errors/thrown-value.js';
@@ -82,10 +82,12 @@ export class StateReader {
     const status = this.#subscription?.status();
     const [oldest] = this.#readBacks.values();
     const isStalled = oldest !== undefined && this.deps.clock.monotonicMs() - oldest.sinceMs > STALLED_AFTER_MS;
-    const problem =
-      (status?.state === 'failed' ? (status.reason ?? 'it cannot be read') : undefined) ??
-      this.#loadFailure ??
-      (isStalled ? `a write has been pending for more than ${STALLED_AFTER_MS} ms` : this.#snapshotFailure);
+    const problem = joinConditions(
+      status?.state === 'failed' ? (status.reason ?? 'it cannot be read') : undefined,
+      this.#loadFailure,
+      isStalled ? `a write has been pending for more than ${STALLED_AFTER_MS} ms` : undefined,
+      this.#snapshotFailure,
+    );
     return problem === undefined ? undefined : `${this.writer.channel}: ${problem}`;
   }
 
