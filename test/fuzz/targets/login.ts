@@ -1,7 +1,7 @@
 import { ok } from 'node:assert';
 import { setImmediate as nextTick } from 'node:timers/promises';
 import { HANDLERS, servedVersions } from '@trunkline/broker';
-import { fromUtf8, toBase64, utf8 } from '@trunkline/kernel';
+import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { loadNodeSecurity } from '@trunkline/platform';
 import * as apis from '@trunkline/kafka-protocol';
 import { TestTokenIssuer } from '../../../libs/test-support/src/servers/test-token-issuer.js';
@@ -84,7 +84,7 @@ class Login {
       this.knowsSecret ? saltedPassword : utf8('guess'),
     );
     const signature = HASHES.hmac('sha256', storedKey, utf8(`${bare},${challenge},${unsigned}`));
-    await this.#step(`${unsigned},p=${toBase64(apis.scramMask(clientKey, signature))}`);
+    await this.#step(`${unsigned},p=${apis.scramMask(clientKey, signature).toBase64()}`);
   }
 
   /** Sends a SASL message, and returns the challenge of the response if it has one. */
