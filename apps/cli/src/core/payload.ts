@@ -15,7 +15,7 @@ export function textOf(bytes: Uint8Array): string | undefined {
 /** Returns UTF-8 as text, other bytes as `base64:...`, and null as null. */
 export function payloadText(bytes: Uint8Array | null): string | null {
   if (bytes === null) return null;
-  return textOf(bytes) ?? `base64:${Buffer.from(bytes).toString('base64')}`;
+  return textOf(bytes) ?? `base64:${bytes.toBase64()}`;
 }
 
 /** Header names and values, in order. */

@@ -38,7 +38,7 @@ function rightsTable(acls: readonly PlannedAcl[]): TableView {
   const byResource = new Map<string, PlannedAcl[]>();
   for (const acl of acls) {
     const key = `${acl.resourceType} ${acl.resourceName} ${acl.patternType}`;
-    byResource.set(key, [...(byResource.get(key) ?? []), acl]);
+    byResource.getOrInsert(key, []).push(acl);
   }
   const rows = [...byResource.values()].map((rights) => {
     const { resourceType, resourceName, patternType } = rights[0]!;

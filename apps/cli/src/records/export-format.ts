@@ -56,7 +56,7 @@ export function importRecord(record: unknown): ImportedRecord {
 }
 
 function exportBytes(bytes: Uint8Array | null): ExportedBytes {
-  return bytes === null ? null : (textOf(bytes) ?? { base64: Buffer.from(bytes).toString('base64') });
+  return bytes === null ? null : (textOf(bytes) ?? { base64: bytes.toBase64() });
 }
 
 function importBytes(value: unknown, field: string): Uint8Array | null {

@@ -28,8 +28,7 @@ export class Tally {
   }
 
   add(topic: string, nodeId: number, by = 1): void {
-    const ofTopic = this.#byTopic.get(topic) ?? new Map<number, number>();
-    this.#byTopic.set(topic, ofTopic.set(nodeId, this.inTopic(topic, nodeId) + by));
+    this.#byTopic.getOrInsert(topic, new Map()).set(nodeId, this.inTopic(topic, nodeId) + by);
     this.#total.set(nodeId, this.of(nodeId) + by);
   }
 
