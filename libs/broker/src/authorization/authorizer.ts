@@ -71,7 +71,7 @@ export class Authorizer {
     if (known !== undefined) return known;
     const host = addressText(addressBytes(clientHost));
     const decisions: Decisions = { principal, host, operations: {}, writesSomeTopic: undefined };
-    this.#cache.set(principal, (this.#cache.get(principal) ?? new Map<string, Decisions>()).set(clientHost, decisions));
+    this.#cache.getOrInsert(principal, new Map()).set(clientHost, decisions);
     this.#cacheBytes += SUBJECT_BYTES + 2 * principal.length;
     return decisions;
   }

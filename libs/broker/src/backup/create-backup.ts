@@ -183,9 +183,7 @@ class BackupRun {
   }
 
   #copyOf(log: LogRange): LogCopy {
-    const copy = this.#copies.get(keyOf(log)) ?? new LogCopy([], 0);
-    this.#copies.set(keyOf(log), copy);
-    return copy;
+    return this.#copies.getOrInsertComputed(keyOf(log), () => new LogCopy([], 0));
   }
 }
 

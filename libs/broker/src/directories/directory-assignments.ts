@@ -132,10 +132,7 @@ export function directoriesOf(
 ): PeerRequest<typeof AssignReplicasToDirs>['directories'] {
   const directories = new Map<Uuid, Map<Uuid, { partitionIndex: number }[]>>();
   for (const { directory, topicId, partitionIndex } of assignments) {
-    const topics = directories.get(directory) ?? new Map<Uuid, { partitionIndex: number }[]>();
-    const partitions = topics.get(topicId) ?? [];
-    partitions.push({ partitionIndex });
-    directories.set(directory, topics.set(topicId, partitions));
+    directories.getOrInsert(directory, new Map()).getOrInsert(topicId, []).push({ partitionIndex });
   }
   return [...directories].map(([id, topics]) => ({
     id,

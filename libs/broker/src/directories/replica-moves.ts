@@ -61,8 +61,7 @@ export class ReplicaMoves {
     const copy = await to.logs.openFuture(replica.identity, replica.log.current.config);
     const move: Move = { replica, to, copy, isStopped: false, hasStarted: false, done: Promise.resolve() };
     this.#moves.set(replica, move);
-    const queue = this.#queues.get(to) ?? new SerialQueue(`moves to ${to.path}`, WAITING_MAX);
-    this.#queues.set(to, queue);
+    const queue = this.#queues.getOrInsertComputed(to, () => new SerialQueue(`moves to ${to.path}`, WAITING_MAX));
     void queue.run(async () => {
       if (move.isStopped) return;
       move.hasStarted = true;

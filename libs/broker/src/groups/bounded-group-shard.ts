@@ -241,9 +241,11 @@ export class BoundedGroupShard extends GroupShard {
   }
 
   #chargeOf(groupId: string): GroupCharge {
-    const charge = this.#charges.get(groupId) ?? { recordBytes: 0, storedMemberBytes: 0, members: new Map() };
-    this.#charges.set(groupId, charge);
-    return charge;
+    return this.#charges.getOrInsertComputed(groupId, () => ({
+      recordBytes: 0,
+      storedMemberBytes: 0,
+      members: new Map(),
+    }));
   }
 
   #dropIfEmpty(groupId: string, { recordBytes, members }: GroupCharge): void {

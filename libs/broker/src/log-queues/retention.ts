@@ -63,7 +63,7 @@ export class LogQueueRetention {
       const { config, log, topicId } = partition;
       if (config.keepsUnfinished !== true || partition.ended !== undefined || log.endOffset === log.startOffset)
         continue;
-      if (byTopic.get(topicId)?.push(partition) === undefined) byTopic.set(topicId, [partition]);
+      byTopic.getOrInsert(topicId, []).push(partition);
     }
     for (const partitions of byTopic.values()) {
       if (this.#isClosed) return;

@@ -26,7 +26,7 @@ export async function surveyReplicaLogs(image: MetadataImage, peers: Peers): Pro
       const { brokerEpoch, logs } = await peers.request(brokerId, DescribeReplicaLogs, { partitions }, TIMING);
       for (const { topicId, partition, ...log } of logs) {
         const key = `${topicId} ${partition}`;
-        found.set(key, [...(found.get(key) ?? []), { ...log, brokerId, brokerEpoch }]);
+        found.getOrInsert(key, []).push({ ...log, brokerId, brokerEpoch });
       }
     }
   });

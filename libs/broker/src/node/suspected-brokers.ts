@@ -77,8 +77,7 @@ export class SuspectedBrokers {
       this.#cooldownEndsMs.set(id, clock.monotonicMs() + COOLDOWN_MS);
       this.#end(id);
     });
-    let end!: () => void;
-    const ended = new Promise<void>((resolve) => (end = resolve));
+    const { promise: ended, resolve: end } = Promise.withResolvers<void>();
     const suspicion = { brokerEpoch: broker.epoch, ended, end, expiry };
     this.#suspicions.set(id, suspicion);
     this.#ping(id, suspicion);

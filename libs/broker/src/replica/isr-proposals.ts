@@ -108,9 +108,8 @@ function topicsOf(sent: ReadonlyMap<IsrProposer, IsrProposal>) {
   const topics = new Map<Uuid, { topicId: Uuid; partitions: ReturnType<typeof partitionOf>[] }>();
   for (const [partition, proposal] of sent) {
     const { topicId } = partition;
-    const topic = topics.get(topicId) ?? { topicId, partitions: [] };
+    const topic = topics.getOrInsert(topicId, { topicId, partitions: [] });
     topic.partitions.push(partitionOf(partition.index, proposal));
-    topics.set(topicId, topic);
   }
   return [...topics.values()];
 }

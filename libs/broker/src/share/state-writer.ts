@@ -19,14 +19,7 @@ export interface StateWriterOptions<Changes> {
 }
 
 /** Everyone who waits for the same write. */
-class PendingWrite {
-  readonly done: Promise<ApiError | undefined>;
-  settle!: (error?: ApiError) => void;
-
-  constructor() {
-    this.done = new Promise((resolve) => (this.settle = resolve));
-  }
-}
+type PendingWrite = PromiseWithResolvers<ApiError | undefined>;
 
 /**
  * Stores the changes of one share partition. One write is in flight, and all changes made meanwhile share the next.
@@ -53,12 +46,12 @@ export class StateWriter<Changes = ShareProgress> {
   flush(): Promise<ApiError | undefined> {
     const { closed } = this.options;
     if (closed.aborted) return Promise.resolve(closed.reason as ApiError);
-    this.#next ??= new PendingWrite();
+    this.#next ??= Promise.withResolvers();
     if (!this.#isRunning) {
       this.#isRunning = true;
       soon(() => void this.#run());
     }
-    return this.#next.done;
+    return this.#next.promise;
   }
 
   async #run(): Promise<void> {
@@ -69,7 +62,7 @@ export class StateWriter<Changes = ShareProgress> {
       this.#next = undefined;
       await this.#store(takeChanges());
       if (closed.aborted) return;
-      pending.settle();
+      pending.resolve(undefined);
       const hasMore = this.#next !== undefined;
       this.#isRunning = hasMore;
       onAttempt(undefined);
@@ -91,7 +84,7 @@ export class StateWriter<Changes = ShareProgress> {
         onAttempt(reason);
         if (clock.monotonicMs() - startedMs >= ACKNOWLEDGE_WAIT_MS) {
           this.#fail(new ApiError('COORDINATOR_NOT_AVAILABLE', `the state is not stored yet: ${reason.message}`));
-          this.#next &&= new PendingWrite();
+          this.#next &&= Promise.withResolvers();
         }
         await sleep(clock, backoff.next(), closed);
       }
@@ -99,7 +92,7 @@ export class StateWriter<Changes = ShareProgress> {
   }
 
   #fail(error: ApiError): void {
-    this.#inFlight?.settle(error);
-    this.#next?.settle(error);
+    this.#inFlight?.resolve(error);
+    this.#next?.resolve(error);
   }
 }

@@ -62,7 +62,7 @@ export class MarkerSender {
       if (leader === undefined) continue;
       if (leader === nodeId) writes.push(this.#writeLocal(marker, target, failures));
       else if (leader < 0) failures.push({ ...target, reason: 'the partition has no leader' });
-      else if (byLeader.get(leader)?.push(target) === undefined) byLeader.set(leader, [target]);
+      else byLeader.getOrInsert(leader, []).push(target);
     }
     for (const [leader, led] of byLeader) {
       for (let at = 0; at < led.length; at += TARGETS_PER_WRITE_MAX) {

@@ -47,12 +47,10 @@ export class PeerBatcher<Item, Result> {
   }
 
   #node(nodeId: NodeId): NodeQueue<Item, Result> {
-    let node = this.#nodes.get(nodeId);
-    if (node === undefined) {
-      const idleConnections = Array.from({ length: CONNECTIONS_MAX }, (_, index) => `${this.name}-${index}`);
-      this.#nodes.set(nodeId, (node = { queued: [], idleConnections }));
-    }
-    return node;
+    return this.#nodes.getOrInsertComputed(nodeId, () => ({
+      queued: [],
+      idleConnections: Array.from({ length: CONNECTIONS_MAX }, (_, index) => `${this.name}-${index}`),
+    }));
   }
 
   #flush(nodeId: NodeId, node: NodeQueue<Item, Result>): void {

@@ -67,8 +67,7 @@ function describe(resource: ResourceRequest, describing: Describing): ResourceRe
   const { components, budget } = describing;
   const build = (): Configs => {
     const key = configsKey(resource, components);
-    const all = describing.configs.get(key) ?? configsOf(resource, describing);
-    describing.configs.set(key, all);
+    const all = describing.configs.getOrInsertComputed(key, () => configsOf(resource, describing));
     const wanted = new Set(configurationKeys);
     return wanted.size === 0 ? all : all.filter(({ name }) => wanted.has(name));
   };

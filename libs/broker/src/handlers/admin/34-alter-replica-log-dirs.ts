@@ -24,8 +24,7 @@ export const alterReplicaLogDirs = handler<typeof AlterReplicaLogDirs, Dependenc
     const byTopic = new Map<string, { partitionIndex: number; errorCode: number }[]>();
     for (const { path, topics } of dirs) {
       for (const { name, partitions } of topics) {
-        const results = byTopic.get(name) ?? [];
-        byTopic.set(name, results);
+        const results = byTopic.getOrInsert(name, []);
         for (const index of partitions) {
           results.push({ partitionIndex: index, errorCode: errorCode(await move(components, path, name, index)) });
         }

@@ -70,9 +70,7 @@ function topicsIn(
   for (const log of logs) {
     const { topic, partition } = log.identity;
     if (wanted !== null && wanted.get(topic)?.has(partition) !== true) continue;
-    const partitions = byTopic.get(topic) ?? [];
-    partitions.push(partitionOf(directories, log));
-    byTopic.set(topic, partitions);
+    byTopic.getOrInsert(topic, []).push(partitionOf(directories, log));
   }
   return [...byTopic].map(([name, partitions]) => ({
     name,

@@ -13,9 +13,7 @@ const cache = new WeakMap<BrokerConfig, StaticBrokerConfig>();
  * cached.
  */
 export function ownConfig({ config, metadata }: Dependencies): StaticBrokerConfig {
-  const known = cache.get(config);
-  if (known !== undefined) return known;
-  const created = withBrokerFacts(config.statics, metadata.image.brokers.get(config.nodeId));
-  cache.set(config, created);
-  return created;
+  return cache.getOrInsertComputed(config, () =>
+    withBrokerFacts(config.statics, metadata.image.brokers.get(config.nodeId)),
+  );
 }

@@ -82,8 +82,7 @@ export function screen<Item>(
     if (error === undefined) screened?.allowed.push(item);
     else {
       screened ??= { allowed: items.slice(0, at), denied: new Map() };
-      if (!screened.denied.has(error)) screened.denied.set(error, []);
-      screened.denied.get(error)!.push(item);
+      screened.denied.getOrInsert(error, []).push(item);
     }
   }
   return screened;

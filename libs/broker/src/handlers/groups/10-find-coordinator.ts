@@ -43,10 +43,9 @@ export const findCoordinator = handler<typeof FindCoordinator, Dependencies>({
       throw new ApiError('INVALID_REQUEST', `share coordinators need version ${SHARE_SINCE}`);
     }
     if (apiVersion < BATCH_SINCE) return single(await find(request.key, request.keyType, components, listenerName));
-    const coordinators: Coordinator[] = [];
-    for (const key of request.coordinatorKeys) {
-      coordinators.push(await find(key, request.keyType, components, listenerName));
-    }
+    const coordinators = await Array.fromAsync(request.coordinatorKeys, (key) =>
+      find(key, request.keyType, components, listenerName),
+    );
     return { coordinators };
   },
   failed: (request, error, { apiVersion }) => {

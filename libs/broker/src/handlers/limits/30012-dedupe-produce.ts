@@ -32,7 +32,7 @@ export const dedupeProduce = handler<typeof DedupeProduce, Dependencies>({
     const partition = validatedPartition(request, components);
     const { leaderEpoch } = partition;
     const watcher = { moved: (): void => {} };
-    const { promise: timedOut, reject } = rejectable();
+    const { promise: timedOut, reject } = Promise.withResolvers<never>();
     const timer = clock.after(Math.min(Math.max(1, request.timeoutMs), TIMEOUT_MS_MAX), () =>
       reject(new ApiError('REQUEST_TIMED_OUT', `${partition.name} is still loading its dedupe ids or replicating`)),
     );
@@ -83,10 +83,4 @@ function validatedPartition(request: DedupeProduceRequest, { replicas }: Depende
     throw new ApiError('POLICY_VIOLATION', `${why}; raise the retention or lower dedupeMs`);
   }
   return partition;
-}
-
-function rejectable(): { readonly promise: Promise<never>; readonly reject: (error: Error) => void } {
-  let reject: (error: Error) => void = () => {};
-  const promise = new Promise<never>((_resolve, fail) => (reject = fail));
-  return { promise, reject };
 }

@@ -84,9 +84,7 @@ function topicsOf(requests: readonly FollowerFetchRequest[]): TopicRequests[] {
   const topics = new Map<Uuid, TopicRequests>();
   for (const params of requests) {
     const { topicId } = params;
-    const topic = topics.get(topicId) ?? { topicId, partitions: [] };
-    topic.partitions.push(params);
-    topics.set(topicId, topic);
+    topics.getOrInsert(topicId, { topicId, partitions: [] }).partitions.push(params);
   }
   return [...topics.values()];
 }

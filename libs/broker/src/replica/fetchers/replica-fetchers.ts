@@ -43,8 +43,6 @@ export class ReplicaFetchers {
     const name = `${isBehind ? 'behind' : 'replica'}-${fetcher}`;
     const key = `${leaderId} ${name}`;
     const selection = { areBehind: isBehind, handOver: (followed: FollowedPartition) => this.#follow(followed) };
-    const loop = this.#loops.get(key) ?? new FetchLoop(leaderId, name, this.context, selection);
-    this.#loops.set(key, loop);
-    return loop;
+    return this.#loops.getOrInsertComputed(key, () => new FetchLoop(leaderId, name, this.context, selection));
   }
 }

@@ -30,13 +30,18 @@ export class RepairSources {
   /** Whether another in-sync replica can serve every committed record. False for a while after a search has failed. */
   async hasHealthyReplica(partition: Partition): Promise<boolean> {
     const { nodeId, peers, clock, logger } = this.options;
-    const search = this.#searches.get(partition) ?? { verifications: new Map(), retryAtMs: -Infinity, isLogged: false };
-    this.#searches.set(partition, search);
+    const search = this.#searches.getOrInsertComputed(partition, () => ({
+      verifications: new Map(),
+      retryAtMs: -Infinity,
+      isLogged: false,
+    }));
     if (clock.monotonicMs() < search.retryAtMs) return false;
     const failures: string[] = [];
     for (const other of partition.isr.filter((id) => id !== nodeId)) {
-      const verification: Verification = search.verifications.get(other) ?? { nodeId: other, nextOffset: offset(0) };
-      search.verifications.set(other, verification);
+      const verification = search.verifications.getOrInsertComputed(other, () => ({
+        nodeId: other,
+        nextOffset: offset(0),
+      }));
       try {
         await verifyReplica(peers, partition, verification);
         return true;

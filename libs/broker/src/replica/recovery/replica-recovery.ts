@@ -144,13 +144,12 @@ export class ReplicaRecovery {
     const { directories } = this.options;
     const own = directories.logsOf(identity);
     for (const logs of own === undefined ? directories.online.map((each) => each.logs) : [own]) {
-      const probe =
-        probes.get(logs) ??
+      const probe = probes.getOrInsertComputed(logs, () =>
         logs.probeWrites().then(
           () => true,
           () => false,
-        );
-      probes.set(logs, probe);
+        ),
+      );
       if (!(await probe)) return false;
     }
     return true;

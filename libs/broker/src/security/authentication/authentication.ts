@@ -21,14 +21,12 @@ export interface AuthenticationOptions {
 export class Authentication implements BrokerAuthentication {
   readonly #options: AuthenticationOptions;
   readonly #parts: Parameters<SaslContext['own']>[0][] = [];
-  readonly #metadata: Promise<MetadataManager>;
-  #provideMetadata: (metadata: MetadataManager) => void = () => {};
+  readonly #metadata = Promise.withResolvers<MetadataManager>();
   #loaded: MetadataManager | undefined;
   #secured: SecuredListeners | undefined;
 
   constructor(options: AuthenticationOptions) {
     this.#options = options;
-    this.#metadata = new Promise((resolve) => (this.#provideMetadata = resolve));
   }
 
   /** Loads keys and users. Rejects with a {@link StartFault}. */
@@ -44,7 +42,7 @@ export class Authentication implements BrokerAuthentication {
       clock,
       random,
       logger,
-      storedCredential: async (user, { code }) => (await this.#metadata).image.scram?.get(user)?.get(code),
+      storedCredential: async (user, { code }) => (await this.#metadata.promise).image.scram?.get(user)?.get(code),
       loadedImage: () => this.#loaded?.image,
       own: (part) => void this.#parts.push(part),
     });
@@ -66,7 +64,7 @@ export class Authentication implements BrokerAuthentication {
   /** Starts to look up SCRAM users. Until then their logins wait, because clients do not retry a rejected one. */
   useCredentialsOf(metadata: MetadataManager): void {
     this.#loaded = metadata;
-    this.#provideMetadata(metadata);
+    this.#metadata.resolve(metadata);
   }
 
   problems(): readonly string[] {

@@ -1,4 +1,4 @@
-import { type Random, type Security, fromBase64, fromUtf8, toBase64, utf8 } from '@trunkline/kernel';
+import { type Random, type Security, fromBase64, fromUtf8, utf8 } from '@trunkline/kernel';
 import {
   SCRAM_ITERATIONS_MAX,
   SCRAM_ITERATIONS_MIN,
@@ -55,8 +55,8 @@ function scramExchange(
     const withoutProof = `c=biws,r=${nonce}`;
     const signed = utf8(`${bare},${serverFirst},${withoutProof}`);
     const proof = scramMask(keys.clientKey, security.hmac(algorithm, keys.storedKey, signed));
-    const serverFinal = await send(utf8(`${withoutProof},p=${toBase64(proof)}`));
-    const expected = utf8(`v=${toBase64(security.hmac(algorithm, keys.serverKey, signed))}`);
+    const serverFinal = await send(utf8(`${withoutProof},p=${proof.toBase64()}`));
+    const expected = utf8(`v=${security.hmac(algorithm, keys.serverKey, signed).toBase64()}`);
     if (!security.equal(serverFinal, expected)) throw new Error('it could not prove that it knows the password');
   };
 }

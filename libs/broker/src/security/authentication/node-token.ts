@@ -1,4 +1,4 @@
-import { asError, toBase64, utf8 } from '@trunkline/kernel';
+import { asError, utf8 } from '@trunkline/kernel';
 import type { ListenerSettings } from '../listener-settings.js';
 import type { SecurityContext } from '../tls/listener-tls.js';
 import { providerTlsSettings } from '../tls/tls-settings.js';
@@ -28,7 +28,7 @@ export function tokenSource(
   const scope = jaas.get('scope') ?? settings.text('sasl.oauthbearer.scope');
   const post = {
     form: `grant_type=client_credentials${scope === undefined ? '' : `&scope=${encodeURIComponent(scope)}`}`,
-    authorization: `Basic ${toBase64(utf8(`${id}:${secret}`))}`,
+    authorization: `Basic ${utf8(`${id}:${secret}`).toBase64()}`,
   };
   const tls = providerTlsSettings(settings, jaas);
   let token: Promise<string> | undefined;

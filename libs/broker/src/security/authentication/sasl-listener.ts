@@ -1,4 +1,4 @@
-import { type Random, toBase64 } from '@trunkline/kernel';
+import type { Random } from '@trunkline/kernel';
 import {
   type MetadataImage,
   SCRAM_MECHANISMS,
@@ -99,7 +99,7 @@ function ownCredential(
   let latest: { readonly key: string; readonly credential: Promise<ScramCredential> } | undefined;
   return (user) => {
     const challenge = decoys.of(user);
-    const key = `${challenge.iterations} ${toBase64(challenge.salt)}`;
+    const key = `${challenge.iterations} ${challenge.salt.toBase64()}`;
     if (latest?.key !== key)
       latest = { key, credential: deriveScramCredential(mechanism, { password, ...challenge }, security, random) };
     return latest.credential;

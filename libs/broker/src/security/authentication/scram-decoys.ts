@@ -1,4 +1,4 @@
-import { type Hashes, type Random, toBase64, toBase64Url, utf8 } from '@trunkline/kernel';
+import { type Hashes, type Random, toBase64Url, utf8 } from '@trunkline/kernel';
 import {
   type MetadataImage,
   SCRAM_ITERATIONS_MIN,
@@ -51,7 +51,7 @@ export class ScramDecoys {
     const draw = (label: string): Uint8Array =>
       this.hashes.hmac('sha512', secret, utf8(`${this.mechanism.name},${label},${user}`));
     // The shape with the highest draw wins, so a new shape changes only the decoys that it takes over.
-    const ranked = Array.from(this.#shapesOf(image?.scram), ([key, shape]) => ({ rank: toBase64(draw(key)), shape }));
+    const ranked = Array.from(this.#shapesOf(image?.scram), ([key, shape]) => ({ rank: draw(key).toBase64(), shape }));
     const { shape } = ranked.reduce((best, one) => (one.rank > best.rank ? one : best));
     const blocks = Array.from({ length: Math.ceil((shape.length + 1) / 64) }, (_, block) => [...draw(`salt ${block}`)]);
     return { salt: saltOf(shape, Uint8Array.from(blocks.flat())), iterations: shape.iterations };
@@ -88,7 +88,7 @@ function shapeOf({ salt, iterations }: ScramChallenge): Shape {
 function saltOf({ style, length }: Shape, bytes: Uint8Array): Uint8Array {
   if (style === 'binary') return bytes.subarray(0, length);
   if (style === 'format') return utf8((uuidOf(bytes.slice(0, 16)) + uuidOf(bytes.slice(16, 32))).slice(0, length));
-  const hex = Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
+  const hex = bytes.toHex();
   if (style === 'java') return utf8(BigInt.asUintN(JAVA_SALT_BITS, BigInt(`0x${hex}`)).toString(36));
   return utf8((style === 'hex' ? hex : toBase64Url(bytes)).slice(0, length));
 }

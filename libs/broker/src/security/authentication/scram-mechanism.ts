@@ -1,4 +1,4 @@
-import { type Random, type Security, fromBase64, fromUtf8, printable, toBase64, utf8 } from '@trunkline/kernel';
+import { type Random, type Security, fromBase64, fromUtf8, printable, utf8 } from '@trunkline/kernel';
 import { type ScramCredential, type ScramMechanism } from '@trunkline/broker-metadata';
 import { scramMask } from '@trunkline/kafka-protocol';
 import {
@@ -64,11 +64,11 @@ async function respondToFirst(
   const decoy = { ...decoys.of(user), storedKey: security.hash(algorithm, utf8(random.uuid())) };
   const { salt, iterations, storedKey } = credential ?? decoy;
   const nonce = `${clientNonce}${random.uuid()}${random.uuid()}`;
-  const serverFirst = `r=${nonce},s=${toBase64(salt)},i=${iterations}`;
+  const serverFirst = `r=${nonce},s=${salt.toBase64()},i=${iterations}`;
   const finish: SaslExchange = async (bytes) => {
     const final = CLIENT_FINAL.exec(fromUtf8(bytes))?.groups ?? {};
     const proof = fromBase64(final['proof'] ?? '');
-    if (proof?.byteLength !== storedKey.byteLength || final['binding'] !== toBase64(utf8(header))) {
+    if (proof?.byteLength !== storedKey.byteLength || final['binding'] !== utf8(header).toBase64()) {
       throw new LoginFailed('the final message is not valid SCRAM');
     }
     // librdkafka before 2.6.1 repeats its own nonce in front.
@@ -84,7 +84,7 @@ async function respondToFirst(
     const current = await credentialOf(user);
     if (!isStatic(user) && (current === undefined || !security.equal(current.storedKey, storedKey)))
       throw new LoginFailed(`the password of ${printable(user)} has changed`);
-    const response = utf8(`v=${toBase64(security.hmac(algorithm, credential.serverKey, signed))}`);
+    const response = utf8(`v=${security.hmac(algorithm, credential.serverKey, signed).toBase64()}`);
     return { response, user, isRemoved: () => !isStatic(user) && isRemoved(user) };
   };
   return [utf8(serverFirst), finish];
