@@ -21,8 +21,7 @@ export class MemberTimers {
   }
 
   set(memberId: string, kind: TimerKind, atMs: number): void {
-    const deadlines = this.#deadlines.get(memberId) ?? new Map<TimerKind, number>();
-    this.#deadlines.set(memberId, deadlines.set(kind, atMs));
+    this.#deadlines.getOrInsert(memberId, new Map()).set(kind, atMs);
     this.#wakeMs = Math.min(this.#wakeMs, atMs);
   }
 

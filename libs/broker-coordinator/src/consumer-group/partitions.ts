@@ -28,10 +28,7 @@ export function partitionCount(all: AnyPartitions): number {
 }
 
 export function somePartition(all: AnyPartitions, test: (topicId: Uuid, partition: number) => boolean): boolean {
-  for (const [topicId, partitions] of all) {
-    for (const partition of partitions.keys()) if (test(topicId, partition)) return true;
-  }
-  return false;
+  return all.entries().some(([topicId, partitions]) => partitions.keys().some((index) => test(topicId, index)));
 }
 
 export function isSubset(part: AnyPartitions, all: AnyPartitions): boolean {
@@ -43,15 +40,11 @@ export function samePartitions(left: AnyPartitions, right: AnyPartitions): boole
 }
 
 export function addPartition(all: Map<Uuid, Set<number>>, topicId: Uuid, partition: number): void {
-  const partitions = all.get(topicId);
-  if (partitions === undefined) all.set(topicId, new Set([partition]));
-  else partitions.add(partition);
+  all.getOrInsert(topicId, new Set()).add(partition);
 }
 
 export function addOwned(all: Map<Uuid, Map<number, number>>, topicId: Uuid, partition: number, epoch: number): void {
-  const partitions = all.get(topicId);
-  if (partitions === undefined) all.set(topicId, new Map([[partition, epoch]]));
-  else partitions.set(partition, epoch);
+  all.getOrInsert(topicId, new Map()).set(partition, epoch);
 }
 
 /** Marks all partitions as assigned in `epoch`. */

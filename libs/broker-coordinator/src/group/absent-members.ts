@@ -45,9 +45,8 @@ function reservedPartitions(
   const assigned = assignment.byteLength === 0 ? [] : decodeAssignment(assignment).assignedPartitions;
   const byTopic = new Map<string, Set<number>>();
   for (const { topic, partitions } of [...decodeSubscription(subscription).ownedPartitions, ...assigned]) {
-    const reserved = byTopic.get(topic) ?? new Set();
+    const reserved = byTopic.getOrInsert(topic, new Set());
     for (const partition of partitions) reserved.add(partition);
-    byTopic.set(topic, reserved);
   }
   return [...byTopic].map(([topic, partitions]) => ({ topic, partitions: [...partitions] }));
 }

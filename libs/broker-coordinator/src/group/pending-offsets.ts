@@ -79,15 +79,11 @@ export class PendingOffsets {
     );
     if (earlier !== undefined && record.source === 'snapshot') return;
     if (earlier !== undefined) this.#remove(earlier);
-    const transaction = ensure(this.#transactions, producer.producerId, () => ({
-      producer,
-      offsets: new Set<PendingOffset>(),
-    }));
+    const transaction = this.#transactions.getOrInsert(producer.producerId, { producer, offsets: new Set() });
     transaction.producer = producer; // A snapshot must use the latest epoch, or the log would fence it.
     const pending = { groupId, topic, partition, value, transaction, superseded: false };
-    const group = ensure(this.#groups, groupId, () => ({ topics: new Map(), count: 0 }));
-    const partitions = ensure(group.topics, topic, () => new Map());
-    ensure(partitions, partition, () => []).push(pending);
+    const group = this.#groups.getOrInsert(groupId, { topics: new Map(), count: 0 });
+    group.topics.getOrInsert(topic, new Map()).getOrInsert(partition, []).push(pending);
     group.count += 1;
     transaction.offsets.add(pending);
     this.#all.add(pending);
@@ -158,10 +154,4 @@ export type PendingOffsetsView = Pick<
 
 function textLengthOf({ groupId, topic, value }: PendingOffset): number {
   return groupId.length + topic.length + value.metadata.length;
-}
-
-function ensure<Key, Value>(map: Map<Key, Value>, key: Key, create: () => NoInfer<Value>): Value {
-  let value = map.get(key);
-  if (value === undefined) map.set(key, (value = create()));
-  return value;
 }

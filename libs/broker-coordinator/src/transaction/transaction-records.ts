@@ -58,7 +58,7 @@ export function transactionPartitions(
 ): TransactionPartitions {
   const partitions = new Map<string, Set<number>>();
   for (const [topic, indexes] of topics) {
-    for (const index of indexes) partitions.set(topic, (partitions.get(topic) ?? new Set<number>()).add(index));
+    for (const index of indexes) partitions.getOrInsert(topic, new Set()).add(index);
   }
   return partitions.size === 0 ? NO_PARTITIONS : partitions;
 }

@@ -38,12 +38,10 @@ function poolsOf(members: readonly AssignedMember[], topics: readonly Subscribed
   const pools = new Map<string, TopicPool>();
   for (const { topic, subscribers } of topics) {
     const key = subscribers.length === members.length ? 'all' : subscribers.join();
-    let pool = pools.get(key);
-    if (pool === undefined) {
+    const pool = pools.getOrInsertComputed(key, () => {
       const { length } = subscribers;
-      pool = { size: 0, subscribers, previous: new Int32Array(length), shares: new Int32Array(length), topics: [] };
-      pools.set(key, pool);
-    }
+      return { size: 0, subscribers, previous: new Int32Array(length), shares: new Int32Array(length), topics: [] };
+    });
     const owners = new Int32Array(topic.partitions.length).fill(UNOWNED);
     for (let at = 0; at < subscribers.length; at++) {
       const previous = members[subscribers[at]!]!.previous.get(topic.id);

@@ -82,8 +82,7 @@ export class ShareGroup {
 
   apply(record: ShareGroupRecord): void {
     this.#bytes += this.growthOf(record);
-    const records = this.#records.get(record.kind) ?? new Map<string, ShareGroupRecord>();
-    this.#records.set(record.kind, records);
+    const records = this.#records.getOrInsert(record.kind, new Map());
     this.#recordCount -= records.size;
     if (record.value === null) records.delete(record.memberId);
     else records.set(record.memberId, record);
