@@ -78,9 +78,7 @@ class AbortedRanges {
 
   constructor(ascending: readonly AbortedTransaction[]) {
     for (const transaction of ascending.toReversed()) {
-      const known = this.#byProducer.get(transaction.producerId);
-      if (known === undefined) this.#byProducer.set(transaction.producerId, [transaction]);
-      else known.push(transaction);
+      this.#byProducer.getOrInsert(transaction.producerId, []).push(transaction);
     }
   }
 

@@ -133,9 +133,7 @@ export class LogManager {
 
   /** Whether a log has failed for a reason other than a shortage or damage, so that the disk cannot be trusted. */
   get hasFailed(): boolean {
-    for (const { failed } of this.#logs.values())
-      if (failed !== undefined && logFaultOf(failed) === undefined) return true;
-    return false;
+    return this.#logs.values().some(({ failed }) => failed !== undefined && logFaultOf(failed) === undefined);
   }
 
   /** Whether a log was left by a process that did not shut down cleanly. */
