@@ -62,8 +62,7 @@ export class AclsImage implements Iterable<AclRecord> {
       invariant(acl !== undefined, 'an ACL exists before it is deleted');
       ids.set(acl.id, isCreation ? acl : undefined);
       const key = patternKey(acl.resourceType, acl.patternType, acl.resourceName);
-      const ofPattern = patterns.get(key) ?? { added: [], removed: new Set() };
-      patterns.set(key, ofPattern);
+      const ofPattern = patterns.getOrInsertComputed(key, () => ({ added: [], removed: new Set() }));
       if (isCreation) ofPattern.added.push(acl);
       else ofPattern.removed.add(acl);
       if (acl.patternType !== ACL_PATTERN_TYPES.prefixed) continue;

@@ -152,8 +152,7 @@ function cached(
   definitions: ConfigDefinitions,
   create: (definition: ConfigDefinition) => ConfigEntry,
 ): readonly ConfigEntry[] {
-  const tables = cache.get(configs) ?? new Map<ConfigDefinitions, CachedEntries>();
-  cache.set(configs, tables);
+  const tables = cache.getOrInsert(configs, new Map());
   const known = tables.get(definitions);
   if (known?.statics === statics) return known.entries;
   const entries = [...definitions.values()].map(create);

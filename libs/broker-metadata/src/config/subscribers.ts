@@ -6,8 +6,7 @@ const indexes = new WeakMap<TopicsImage, ReadonlyMap<string, readonly string[]>>
 
 /** The groups of the bus that may subscribe to a topic. A subscriber is recognized by its dead-letter topic. */
 export function subscribersOf({ topics }: Pick<MetadataImage, 'topics'>, topic: string): readonly string[] {
-  if (!indexes.has(topics)) indexes.set(topics, buildIndex(topics));
-  return indexes.get(topics)!.get(topic) ?? [];
+  return indexes.getOrInsertComputed(topics, buildIndex).get(topic) ?? [];
 }
 
 /**
@@ -23,10 +22,7 @@ export function subscribedTopicsOf(deadLetters: string): readonly string[] {
 function buildIndex(topics: TopicsImage): ReadonlyMap<string, readonly string[]> {
   const index = new Map<string, string[]>();
   for (const { name } of topics) {
-    for (const topic of subscribedTopicsOf(name)) {
-      if (!index.has(topic)) index.set(topic, []);
-      index.get(topic)!.push(baseOf(name, 'dead'));
-    }
+    for (const topic of subscribedTopicsOf(name)) index.getOrInsert(topic, []).push(baseOf(name, 'dead'));
   }
   return index;
 }

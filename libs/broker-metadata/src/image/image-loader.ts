@@ -223,10 +223,12 @@ class Draft {
 
   #setConfig({ resourceType, resourceName, name, value }: ConfigRecord): void {
     const key = configKey(resourceType, resourceName);
-    const draft = this.#configs.get(key) ?? new Map(this.#before.configs.of(resourceType, resourceName));
+    const draft = this.#configs.getOrInsertComputed(
+      key,
+      () => new Map(this.#before.configs.of(resourceType, resourceName)),
+    );
     if (value === null) draft.delete(name);
     else draft.set(name, value);
-    this.#configs.set(key, draft);
   }
 
   #writableBrokers(): Map<NodeId, BrokerImage> {

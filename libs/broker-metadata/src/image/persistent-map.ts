@@ -31,8 +31,7 @@ export class PersistentMap<Value> implements Iterable<readonly [string, Value]> 
     let size = this.size;
     for (const [key, value] of changes) {
       const index = this.#bucketOf(key);
-      const bucket = copied.get(index) ?? new Map(buckets[index]);
-      copied.set(index, bucket);
+      const bucket = copied.getOrInsertComputed(index, () => new Map(buckets[index]));
       buckets[index] = bucket;
       size -= bucket.size;
       if (value === undefined) bucket.delete(key);

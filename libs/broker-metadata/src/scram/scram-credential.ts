@@ -48,10 +48,9 @@ export function applyScram(before: ScramImage | undefined, records: readonly Scr
   if (records.length === 0) return before;
   const changed = new Map<string, Map<number, ScramCredentialRecord>>();
   for (const record of records) {
-    const credentials = changed.get(record.name) ?? new Map(before?.get(record.name));
+    const credentials = changed.getOrInsertComputed(record.name, () => new Map(before?.get(record.name)));
     if (record.kind === 'scram-credential') credentials.set(record.mechanism, record);
     else credentials.delete(record.mechanism);
-    changed.set(record.name, credentials);
   }
   const users: ScramImage = before ?? PersistentMap.empty();
   return users.changed(

@@ -115,26 +115,24 @@ export class PartitionChangeSet {
   }
 
   #rulesOf(topic: TopicImage): TopicRules {
-    const known = this.#rules.get(topic.id);
-    if (known !== undefined) return known;
-    const { brokers, configs, statics } = this.state;
-    const text = (name: string): string => topicConfigText(configs, statics, topic.name, name) ?? '';
-    const rules: TopicRules = {
-      minIsr: Number(text('min.insync.replicas')),
-      comparesLogs: true,
-      isUncleanAllowed: text('unclean.leader.election.enable').trim().toLowerCase() === 'true',
-      isActive: (id) => {
-        if (this.pending.going?.has(id) === true) return false;
-        return brokers.isActive(id) || this.pending.coming === id;
-      },
-      hasDirectory: (id, directory) => {
-        const broker = brokers.get(id);
-        return broker !== undefined && hasDirectory(broker, directory);
-      },
-      directoryOfNew: (id) => directoryOfNew(brokers.get(id)),
-    };
-    this.#rules.set(topic.id, rules);
-    return rules;
+    return this.#rules.getOrInsertComputed(topic.id, () => {
+      const { brokers, configs, statics } = this.state;
+      const text = (name: string): string => topicConfigText(configs, statics, topic.name, name) ?? '';
+      return {
+        minIsr: Number(text('min.insync.replicas')),
+        comparesLogs: true,
+        isUncleanAllowed: text('unclean.leader.election.enable').trim().toLowerCase() === 'true',
+        isActive: (id) => {
+          if (this.pending.going?.has(id) === true) return false;
+          return brokers.isActive(id) || this.pending.coming === id;
+        },
+        hasDirectory: (id, directory) => {
+          const broker = brokers.get(id);
+          return broker !== undefined && hasDirectory(broker, directory);
+        },
+        directoryOfNew: (id) => directoryOfNew(brokers.get(id)),
+      };
+    });
   }
 }
 

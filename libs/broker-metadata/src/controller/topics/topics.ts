@@ -102,7 +102,7 @@ export class Topics implements ReplicatedState<MetadataRecord> {
     this.#byId.set(id, { name, id, partitions: [] });
     this.#idByName.set(name, id);
     const key = similarityKey(name);
-    this.#namesByKey.set(key, (this.#namesByKey.get(key) ?? new Set()).add(name));
+    this.#namesByKey.getOrInsert(key, new Set()).add(name);
   }
 
   #remove({ id, name, partitions }: TopicState): void {
