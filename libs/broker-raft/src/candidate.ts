@@ -120,9 +120,7 @@ export class Candidate extends RoleState {
   }
 
   #count(granted: boolean): number {
-    let count = 0;
-    for (const vote of this.#votes.values()) if (vote === granted) count += 1;
-    return count;
+    return [...this.#votes.values()].filter((vote) => vote === granted).length;
   }
 }
 
