@@ -1,4 +1,4 @@
-import { fromBase64, toBase64, utf8 } from '@trunkline/kernel';
+import { fromBase64, utf8 } from '@trunkline/kernel';
 import { typeName, wrongType } from '../options/input-types.js';
 import {
   type Codec,
@@ -88,7 +88,7 @@ function encodeData<In>(codec: Codec<unknown, In>, data: In): Attributes {
   const [bytes, datacontenttype] = [codec.encode(data), codec.contentType];
   if (isJsonType(datacontenttype)) return { datacontenttype, data: JSON_CODEC.decode(bytes) };
   if (datacontenttype.startsWith('text/')) return { datacontenttype, data: TEXT_CODEC.decode(bytes) };
-  return { datacontenttype, data: undefined, data_base64: toBase64(bytes) };
+  return { datacontenttype, data: undefined, data_base64: bytes.toBase64() };
 }
 
 function decodeData<T>(codec: Codec<T, never>, { data, datacontenttype }: Attributes, binary: unknown): T | Promise<T> {
