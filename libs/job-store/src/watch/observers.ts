@@ -30,7 +30,7 @@ export class Observers {
   constructor(private readonly epoch: string) {}
 
   watch(id: string, watch: Watch): () => void {
-    this.#watches.set(id, (this.#watches.get(id) ?? new Set<Watch>()).add(watch));
+    this.#watches.getOrInsert(id, new Set()).add(watch);
     return () => {
       // The watcher may only have lost its connection.
       if (this.#stop(id, watch) && watch.seen !== undefined) this.holds.renew(id, watch.seen.offset);
