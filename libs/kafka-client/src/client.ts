@@ -106,8 +106,7 @@ export class KafkaClient {
       }
     });
     if (closed.length > 0) {
-      let isOver: () => void = () => {};
-      const over = new Promise<void>((resolve) => (isOver = resolve));
+      const { promise: over, resolve: isOver } = Promise.withResolvers<void>();
       const timer = this.cluster.after(timeoutMs, isOver);
       await Promise.race([Promise.all(closed), over]);
       timer.cancel();

@@ -12,11 +12,7 @@ export function nameOfPartition({ topic, partition }: TopicPartition): string {
 /** Groups partition indexes by topic, preserving their order. */
 export function indexesByTopic(partitions: Iterable<TopicPartition>): Map<string, number[]> {
   const topics = new Map<string, number[]>();
-  for (const { topic, partition } of partitions) {
-    const indexes = topics.get(topic);
-    if (indexes === undefined) topics.set(topic, [partition]);
-    else indexes.push(partition);
-  }
+  for (const { topic, partition } of partitions) topics.getOrInsert(topic, []).push(partition);
   return topics;
 }
 
@@ -29,7 +25,5 @@ export function asTopicArray(partitions: Iterable<TopicPartition>): { topic: str
 export function fromTopicArray(
   topics: Iterable<{ readonly topic: string; readonly partitions: readonly number[] }>,
 ): TopicPartition[] {
-  const all: TopicPartition[] = [];
-  for (const { topic, partitions } of topics) for (const partition of partitions) all.push({ topic, partition });
-  return all;
+  return [...topics].flatMap(({ topic, partitions }) => partitions.map((partition) => ({ topic, partition })));
 }

@@ -275,9 +275,7 @@ export class Consumer implements AsyncIterable<FetchedRecord> {
     for (const { topic, partition, offset } of assignments) {
       if (typeof offset === 'number') positions.push({ topic, partition, offset });
       else if (offset !== undefined || this.#partitions.find({ topic, partition }) === undefined) {
-        const group = bySpec.get(offset);
-        if (group === undefined) bySpec.set(offset, [{ topic, partition }]);
-        else group.push({ topic, partition });
+        bySpec.getOrInsert(offset, []).push({ topic, partition });
       }
     }
     const found = await Promise.all(

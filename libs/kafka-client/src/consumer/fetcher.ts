@@ -368,9 +368,7 @@ export class Fetcher {
         currentLeaderEpoch: leaderEpoch,
         leaderEpoch: state.offsetEpoch,
       };
-      const rows = topics.get(state.topic);
-      if (rows === undefined) topics.set(state.topic, [row]);
-      else rows.push(row);
+      topics.getOrInsert(state.topic, []).push(row);
     }
     const body = { topics: [...topics].map(([topic, partitions]) => ({ topic, partitions })) };
     const timeoutMs = this.settings.requestTimeoutMs;

@@ -116,9 +116,7 @@ class OffsetSearch {
         lookup.lastError = new KafkaError(code, 'no leader is known', { about: nameOf(lookup) });
         continue;
       }
-      const group = byLeader.get(image.leader);
-      if (group === undefined) byLeader.set(image.leader, [{ lookup, image }]);
-      else group.push({ lookup, image });
+      byLeader.getOrInsert(image.leader, []).push({ lookup, image });
     }
     await Promise.all([...byLeader].map(([leader, group]) => this.#send(leader, group)));
   }
@@ -138,9 +136,7 @@ class OffsetSearch {
         currentLeaderEpoch: image.leaderEpoch,
         timestamp: this.timestamp,
       };
-      const rows = topics.get(lookup.topic);
-      if (rows === undefined) topics.set(lookup.topic, [row]);
-      else rows.push(row);
+      topics.getOrInsert(lookup.topic, []).push(row);
     }
     const leftMs = Math.ceil(this.#deadlineMs - this.cluster.ports.clock.monotonicMs());
     const timeoutMs = Math.max(1, Math.min(REQUEST_TIMEOUT_MS, leftMs));

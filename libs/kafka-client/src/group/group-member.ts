@@ -69,8 +69,7 @@ export class GroupMember {
   /** For each running revocation, the partitions not yet released. */
   readonly #leaving = new Set<Map<string, TopicPartition>>();
   #membership: (CommitMembership & { readonly generation: number }) | undefined;
-  #resolveReady: () => void = () => {};
-  #rejectReady: (error: KafkaError) => void = () => {};
+  readonly #readiness = Promise.withResolvers<void>();
   #callbackError: string | undefined;
   #isClosing = false;
   #closing: Promise<void> | undefined;
@@ -83,10 +82,7 @@ export class GroupMember {
     private readonly listener: GroupListener,
   ) {
     this.#settings = groupSettings(options);
-    this.ready = new Promise((resolve, reject) => {
-      this.#resolveReady = resolve;
-      this.#rejectReady = reject;
-    });
+    this.ready = this.#readiness.promise;
     this.ready.catch(() => {}); // Awaiting `ready` is optional.
     this.#topics = new GroupTopics(cluster, this.#settings, (reason) => this.#changed(reason));
     const owner: MembershipOwner = {
@@ -253,7 +249,7 @@ export class GroupMember {
     this.#commits.close();
     this.#committed.close();
     this.#topics.close();
-    this.#rejectReady(this.#closedError());
+    this.#readiness.reject(this.#closedError());
   }
 
   #assigned(partitions: readonly TopicPartition[], isRebalance: boolean): void {
@@ -264,7 +260,7 @@ export class GroupMember {
     if (!isRebalance) return;
     const { memberId, generation } = this.#machine.identity;
     this.cluster.observer.rebalanced?.(this.groupId, memberId, generation, this.#machine.held.length);
-    this.#resolveReady();
+    this.#readiness.resolve();
     void this.#call('onRound', () => this.listener.onRound?.());
   }
 
@@ -311,7 +307,7 @@ export class GroupMember {
   }
 
   #onEnded(error: KafkaError | undefined): void {
-    this.#rejectReady(error ?? this.#closedError());
+    this.#readiness.reject(error ?? this.#closedError());
     if (error !== undefined) {
       this.#commits.close();
       this.#topics.close();

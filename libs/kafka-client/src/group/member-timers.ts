@@ -22,9 +22,7 @@ export class MemberTimers {
   private constructor(private readonly cluster: Cluster) {}
 
   static of(cluster: Cluster): MemberTimers {
-    const timers = timersByCluster.get(cluster) ?? new MemberTimers(cluster);
-    timersByCluster.set(cluster, timers);
-    return timers;
+    return timersByCluster.getOrInsertComputed(cluster, () => new MemberTimers(cluster));
   }
 
   /** Wakes the member once, when its time is reached. */

@@ -186,9 +186,8 @@ export class TransactionManager {
   async #addPartitions(added: readonly { readonly topic: string; readonly partition: number }[]): Promise<void> {
     const topics = new Map<string, number[]>();
     for (const { topic, partition } of added) {
-      const partitions = topics.get(topic);
-      if (partitions === undefined) topics.set(topic, [partition]);
-      else if (!partitions.includes(partition)) partitions.push(partition);
+      const partitions = topics.getOrInsert(topic, []);
+      if (!partitions.includes(partition)) partitions.push(partition);
     }
     const { producerId, producerEpoch } = this.host.machine.identity!;
     this.state.isStarted = true;

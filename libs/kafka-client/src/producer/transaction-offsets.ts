@@ -31,8 +31,7 @@ type Partitions = Topics[number]['partitions'][number][];
 export function offsetTopics(offsets: readonly OffsetToCommit[]): Topics {
   const topics = new Map<string, Partitions>();
   for (const { topic, partition, offset, leaderEpoch = -1, metadata = null } of offsets) {
-    let partitions = topics.get(topic);
-    if (partitions === undefined) topics.set(topic, (partitions = []));
+    const partitions = topics.getOrInsert(topic, []);
     partitions.push({
       partitionIndex: partition,
       committedOffset: offset,

@@ -92,7 +92,7 @@ export class ShareSessions {
       const known = this.buffer.partition(topicId, topic, partition);
       read.add(known);
       if (leader < 0) this.events.invalidateLeader(known);
-      else wanted.set(leader, (wanted.get(leader) ?? new Set()).add(known));
+      else wanted.getOrInsert(leader, new Set()).add(known);
     }
     for (const nodeId of wanted.keys()) {
       if (!this.#sessions.has(nodeId) && !this.#closing) {

@@ -89,14 +89,7 @@ export class AdminScram {
   async alter(changes: ScramChanges, options: CallOptions = {}): Promise<Outcomes<string, void>> {
     const call = new AdminCall(this.#scope, options);
     const { set = [], remove = [] } = changes;
-    const salted: {
-      name: string;
-      mechanism: number;
-      iterations: number;
-      salt: Uint8Array;
-      saltedPassword: Uint8Array;
-    }[] = [];
-    for (const upsertion of set) salted.push(await this.#salted(upsertion));
+    const salted = await Array.fromAsync(set, (upsertion) => this.#salted(upsertion));
     const deletions = remove.map(({ user, mechanism }) => ({ name: user, mechanism: MECHANISMS.codeOf(mechanism) }));
     const upsertionsOf = Map.groupBy(salted, ({ name }) => name);
     const deletionsOf = Map.groupBy(deletions, ({ name }) => name);

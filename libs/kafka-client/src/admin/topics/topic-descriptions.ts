@@ -124,8 +124,7 @@ async function requestPages(
     }
     for (const topic of body.topics) {
       if (topic.name === null || !tracker.isOpen(topic.name)) continue;
-      const partitions = partitionsOf.get(topic.name) ?? [];
-      partitionsOf.set(topic.name, partitions);
+      const partitions = partitionsOf.getOrInsert(topic.name, []);
       partitions.push(...topic.partitions);
       // The page's last topic continues on the next page. All other topics are complete.
       if (topic.errorCode === 0 && topic.name === next?.topicName) continue;

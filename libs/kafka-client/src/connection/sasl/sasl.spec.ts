@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { fromBase64, toBase64, type Random, type Uuid, fromUtf8, silentLogger, utf8 } from '@trunkline/kernel';
+import { fromBase64, type Random, type Uuid, fromUtf8, silentLogger, utf8 } from '@trunkline/kernel';
 import { crc32c, nodeClock, nodeScramHashes } from '@trunkline/platform';
 import { ScriptedCluster } from '@trunkline/test-support';
 import type { ClientPorts } from '../../ports.js';
@@ -128,8 +128,7 @@ describe('base64', () => {
   it('round-trips bytes', () => {
     for (let length = 0; length < 70; length++) {
       const bytes = Uint8Array.from({ length }, (_, at) => (at * 37 + length) & 0xff);
-      expect(toBase64(bytes)).toBe(Buffer.from(bytes).toString('base64'));
-      expect(fromBase64(toBase64(bytes))).toEqual(bytes);
+      expect(fromBase64(Buffer.from(bytes).toString('base64'))).toEqual(bytes);
     }
   });
 

@@ -1,4 +1,4 @@
-import { bytesEqual, fromBase64, fromUtf8, toBase64, utf8 } from '@trunkline/kernel';
+import { bytesEqual, fromBase64, fromUtf8, utf8 } from '@trunkline/kernel';
 import { scramKeys, scramMask } from '@trunkline/kafka-protocol';
 import { KafkaError } from '../../error.js';
 import type { ClientPorts, ScramHashes } from '../../ports.js';
@@ -49,7 +49,7 @@ export function scramExchange(options: ScramOptions, ports: ClientPorts, about: 
       const signed = utf8(`${firstBare},${message},${withoutProof}`);
       const computed = await proof.make(salt, iterations, signed);
       signature = computed.signature;
-      return utf8(`${withoutProof},p=${toBase64(computed.proof)}`);
+      return utf8(`${withoutProof},p=${computed.proof.toBase64()}`);
     },
   };
 }

@@ -95,9 +95,7 @@ export class FetchMachine {
 
   add(topic: string, partition: number, offset: number, offsetEpoch: number, image: ClusterImage): void {
     const state = new PartitionState(topic, partition, offset, offsetEpoch);
-    let partitions = this.#topics.get(topic);
-    if (partitions === undefined) this.#topics.set(topic, (partitions = new Map()));
-    partitions.set(partition, state);
+    this.#topics.getOrInsert(topic, new Map()).set(partition, state);
     this.#count += 1;
     this.#brokers = image.brokers;
     this.#applyMetadata(state, image);
@@ -404,13 +402,10 @@ export class FetchMachine {
     if (state.owner?.nodeId === source) return;
     this.#leave(state);
     if (source < 0) return;
-    let node = this.#nodes.get(source);
-    if (node === undefined) {
-      this.#nodes.set(
-        source,
-        (node = new LeaderFetches(source, this.connectionPrefix, this.settings, this.dependencies)),
-      );
-    }
+    const node = this.#nodes.getOrInsertComputed(
+      source,
+      () => new LeaderFetches(source, this.connectionPrefix, this.settings, this.dependencies),
+    );
     node.states.add(state);
     state.owner = node;
   }

@@ -265,8 +265,7 @@ function topicsOf(changed: readonly PartitionFetchRequest[]): FetchTopic[] {
     { topic: string; topicId: PartitionFetchRequest['topicId']; partitions: FetchTopic['partitions'][number][] }
   >();
   for (const { topic, topicId, partition, offset, leaderEpoch, bytesMax } of changed) {
-    let group = topics.get(topic);
-    if (group === undefined) topics.set(topic, (group = { topic, topicId, partitions: [] }));
+    const group = topics.getOrInsert(topic, { topic, topicId, partitions: [] });
     group.partitions.push({
       partition,
       currentLeaderEpoch: leaderEpoch,

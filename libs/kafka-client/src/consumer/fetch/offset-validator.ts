@@ -220,10 +220,7 @@ export class OffsetValidator {
       lookups.push({ state, positionVersion });
       return;
     }
-    const positions = validations.get(leader);
-    const position = { state, positionVersion, leaderEpoch };
-    if (positions === undefined) validations.set(leader, [position]);
-    else positions.push(position);
+    validations.getOrInsert(leader, []).push({ state, positionVersion, leaderEpoch });
   }
 
   #leaderless(state: PartitionState, nowMs: number): void {

@@ -192,9 +192,7 @@ class AssignmentTable implements AssignmentView {
 
   #give(index: number, topic: string, partition: number): void {
     const held = this.#held[index]!;
-    const indexes = held.get(topic);
-    if (indexes === undefined) held.set(topic, [partition]);
-    else indexes.push(partition);
+    held.getOrInsert(topic, []).push(partition);
     this.#loads[index]! += 1;
   }
 }

@@ -49,9 +49,7 @@ function claimsOf(peers: readonly GroupPeer[]): Map<string, Set<string>> {
   for (const { memberId, owned } of peers) {
     for (const partition of owned) {
       const name = nameOfPartition(partition);
-      const claims = claimed.get(name);
-      if (claims === undefined) claimed.set(name, new Set([memberId]));
-      else claims.add(memberId);
+      claimed.getOrInsert(name, new Set()).add(memberId);
     }
   }
   return claimed;

@@ -50,9 +50,7 @@ export class HeartbeatBatcher {
   private constructor(private readonly cluster: Cluster) {}
 
   static of(cluster: Cluster): HeartbeatBatcher {
-    const batcher = batchers.get(cluster) ?? new HeartbeatBatcher(cluster);
-    batchers.set(cluster, batcher);
-    return batcher;
+    return batchers.getOrInsertComputed(cluster, () => new HeartbeatBatcher(cluster));
   }
 
   /**

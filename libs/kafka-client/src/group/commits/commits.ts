@@ -255,9 +255,7 @@ function groupedByTopic(offsets: readonly GroupOffset[]): ReadonlyMap<string, re
       committedLeaderEpoch: leaderEpoch,
       committedMetadata: metadata,
     };
-    const partitions = topics.get(topic);
-    if (partitions === undefined) topics.set(topic, [wire]);
-    else partitions.push(wire);
+    topics.getOrInsert(topic, []).push(wire);
   }
   return topics;
 }
