@@ -232,8 +232,7 @@ export class DescriptorPool {
 
   #index(file: PooledFile): void {
     if (this.descriptorsMax === Infinity) return;
-    for (const key of selfAndAncestors(file.path))
-      this.#byPath.set(key, (this.#byPath.get(key) ?? new Set()).add(file));
+    for (const key of selfAndAncestors(file.path)) this.#byPath.getOrInsert(key, new Set()).add(file);
   }
 
   #unindex(file: PooledFile): void {
