@@ -15,9 +15,7 @@ export class DecoderCache<T> {
   }
 
   load(id: number): Promise<Decoder<T>> {
-    let loading = this.#loading.get(id);
-    if (loading === undefined) this.#loading.set(id, (loading = this.#load(id)));
-    return loading;
+    return this.#loading.getOrInsertComputed(id, () => this.#load(id));
   }
 
   async #load(id: number): Promise<Decoder<T>> {
