@@ -7,9 +7,7 @@ const aligned = new WeakMap<Clock, Clock>();
  * early, and timers that are due together wake the process once. A wake-up costs an idle process more than its work does.
  */
 export function alignedClock(clock: Clock): Clock {
-  let variant = aligned.get(clock);
-  if (variant === undefined) aligned.set(clock, (variant = new AlignedClock(clock)));
-  return variant;
+  return aligned.getOrInsertComputed(clock, () => new AlignedClock(clock));
 }
 
 /** The callbacks that are due at one time. */

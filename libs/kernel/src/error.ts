@@ -25,11 +25,7 @@ export function systemCode(reason: unknown): string | undefined {
 
 /** Converts any thrown value to an Error, keeping its message. */
 export function asError(reason: unknown): Error {
-  return isError(reason) ? reason : new Error(String(reason));
-}
-
-function isError(reason: unknown): reason is Error {
-  return reason instanceof Error || Object.prototype.toString.call(reason) === '[object Error]';
+  return reason instanceof Error || Error.isError(reason) ? reason : new Error(String(reason));
 }
 
 /** A value that should be a number, for an error message. A string from the environment would otherwise look valid. */
