@@ -114,7 +114,7 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
   async #packAndSend(payload: ReqIn, headers: Map<string, Uint8Array>): Promise<void> {
     const { call, spec } = this;
     const { encoder, claimOrder } = this.deps;
-    claimOrder.checkCapacity(call.name);
+    claimOrder.waiting.check(call.name);
     const packed = encoder.pack(call.request, call.name, payload, headers);
     const send = (value: Uint8Array): Promise<void> => this.#sendRequest(value, headers);
     await claimOrder.after(call, spec.options.key, packed, send, isPromise(packed) ? 0 : packed.byteLength);

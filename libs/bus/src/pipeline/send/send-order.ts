@@ -6,7 +6,7 @@ import { TrunklineError } from '../../core/errors/error.js';
 import type { BusLimits } from '../../core/options/limits.js';
 import type { PendingOperations } from '../../core/lifetime/pending-operations.js';
 import type { SendOptions } from '../../core/options/send-options.js';
-import { IdleWaiter } from '../../core/waiting.js';
+import { SendLimit } from '../../core/send-limit.js';
 import { keyText } from '../../core/messages/key-text.js';
 
 /** An asynchronous step of the send path. */
@@ -32,24 +32,14 @@ interface Tail {
  */
 export class SendOrder {
   readonly #tails = new Map<string, Tail>();
-  #pending = 0;
-  #pendingBytes = 0;
-  readonly #empty = new IdleWaiter(() => this.isIdle);
+  /** Check it before starting the step. While it is idle, a send whose step was synchronous may skip {@link after}. */
+  readonly waiting: SendLimit;
 
   constructor(
-    private readonly limits: BusLimits,
+    limits: BusLimits,
     private readonly step: Step,
-  ) {}
-
-  /** Whether no send is waiting. A send whose step was synchronous may then skip {@link after}. */
-  get isIdle(): boolean {
-    return this.#pending === 0;
-  }
-
-  /** Throws `OVERLOADED` if no further send may wait. Call it before starting the step. */
-  checkCapacity(channel: string): void {
-    const { maxPendingSends } = this.limits;
-    if (this.#pending >= maxPendingSends) throw this.#overloaded(channel, `${maxPendingSends}`, 'maxPendingSends');
+  ) {
+    this.waiting = new SendLimit(limits, `waiting for ${step.name}`);
   }
 
   /**
@@ -63,18 +53,16 @@ export class SendOrder {
     proceed: (result: T) => Promise<R>,
     bytes = 0,
   ): Promise<R> {
-    if (this.isIdle && !isPromise(result)) return proceed(result);
+    if (this.waiting.isIdle && !isPromise(result)) return proceed(result);
     const queue = queueOf(contract, key ?? undefined);
     if (!isPromise(result) && (queue === undefined || !this.#tails.has(queue))) return proceed(result);
-    const { maxPendingSendBytes } = this.limits;
-    if (this.#pendingBytes + bytes > maxPendingSendBytes)
-      throw this.#overloaded(contract.name, `${maxPendingSendBytes} bytes of`, 'maxPendingSendBytes');
+    this.waiting.check(contract.name, bytes);
     return this.#sendInOrder(contract.name, queue, result, proceed, bytes);
   }
 
   /** Resolves when no send is waiting. */
   idle(): Promise<void> {
-    return this.#empty.wait();
+    return this.waiting.idle();
   }
 
   async #sendInOrder<T, R>(
@@ -97,8 +85,7 @@ export class SendOrder {
     const previous = queue === undefined ? undefined : this.#tails.get(queue);
     previous?.onFollowed();
     if (queue !== undefined) this.#tails.set(queue, { passed, onFollowed });
-    this.#pending += 1;
-    this.#pendingBytes += bytes;
+    this.waiting.add(bytes);
     let sending: Promise<R>;
     try {
       // A failed send waits for its predecessor too, or its successor could overtake that predecessor.
@@ -109,16 +96,9 @@ export class SendOrder {
       if (queue !== undefined && this.#tails.get(queue)?.passed === passed) this.#tails.delete(queue);
       timer?.cancel();
       finish();
-      this.#pending -= 1;
-      this.#pendingBytes -= bytes;
-      this.#empty.changed();
+      this.waiting.remove(bytes);
     }
     return await sending;
-  }
-
-  #overloaded(channel: string, amount: string, limit: keyof BusLimits): TrunklineError {
-    const detail = `${channel}: ${amount} sends are waiting for ${this.step.name} (limits.${limit})`;
-    return new TrunklineError('OVERLOADED', `${detail}; await earlier sends first`);
   }
 }
 

@@ -33,7 +33,7 @@ export class SendValidator {
 
   #send(contract: Contract, exchange: SendExchange, next: SendNext): Promise<unknown> {
     const { name } = contract;
-    this.#order.checkCapacity(name);
+    this.#order.waiting.check(name);
     const isTombstone = contract.kind === 'topic' && contract.tombstones && exchange.payload === null;
     const checked = isTombstone ? null : this.#checkSent(contract, exchange.payload);
     const rest = { ...exchange, payload: undefined }; // A waiting send must not keep the caller's object.

@@ -66,9 +66,9 @@ export class Sender {
       options,
       (exchange) => {
         const hasOwnHeadersOnly = exchange.headers.size === 0;
-        claimOrder.checkCapacity(contract.name);
+        claimOrder.waiting.check(contract.name);
         const built = builder.build(contract, exchange, options, onClaimed);
-        if (isPromise(built) || !claimOrder.isIdle) {
+        if (isPromise(built) || !claimOrder.waiting.isIdle) {
           const proceed = (prepared: PreparedMessage): Promise<unknown> => {
             flowIds.addTo(prepared.message, cause);
             return output(prepared);

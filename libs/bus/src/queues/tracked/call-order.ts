@@ -2,7 +2,7 @@ import { type Timer, soon } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import type { TrackedEnqueueOptions } from '../../core/options/send-options.js';
-import { IdleWaiter } from '../../core/waiting.js';
+import { SendLimit } from '../../core/send-limit.js';
 import { transactionOf } from '../../pipeline/send/sender.js';
 import type { EnqueuedJob } from './job-types.js';
 import { keyText } from '../../core/messages/key-text.js';
@@ -66,14 +66,14 @@ export class CallOrder {
    * many of those have started.
    */
   readonly #unrelated = { deferred: 0, started: 0 };
-  #pending = 0;
-  #pendingBytes = 0;
-  readonly #idle = new IdleWaiter(() => this.#pending === 0);
+  readonly #pending: SendLimit;
 
   constructor(
     private readonly deps: Pick<BusContext, 'clock' | 'limits'>,
     private readonly queue: string,
-  ) {}
+  ) {
+    this.#pending = new SendLimit(deps.limits, 'pending');
+  }
 
   /** Runs a call that needs no preparation. */
   run<T>(id: string, action: () => Promise<T>): Promise<T> {
@@ -128,7 +128,7 @@ export class CallOrder {
 
   /** Resolves when no prepared call is waiting or running. */
   idle(): Promise<void> {
-    return this.#idle.wait();
+    return this.#pending.idle();
   }
 
   async #prepared(call: JobCall, prepare: (inOrder: InOrder) => Promise<unknown>): Promise<unknown> {
@@ -161,14 +161,13 @@ export class CallOrder {
   }
 
   #submit(slot: Slot, action: Step['action'], bytes: number): Promise<unknown> {
-    const { maxPendingSends, maxPendingSendBytes } = this.deps.limits;
-    if (this.#pending >= maxPendingSends || (this.#pending > 0 && this.#pendingBytes + bytes > maxPendingSendBytes)) {
+    try {
+      this.#pending.check(this.queue, bytes);
+    } catch (reason) {
       this.#withdraw(slot);
-      const detail = 'too many sends are pending (limits.maxPendingSends, limits.maxPendingSendBytes)';
-      return Promise.reject(new TrunklineError('OVERLOADED', `${this.queue}: ${detail}; await earlier ones first`));
+      return Promise.reject(reason);
     }
-    this.#pending += 1;
-    this.#pendingBytes += bytes;
+    this.#pending.add(bytes);
     return new Promise((resolve, reject) => {
       const step: Step = (slot.step = { action, bytes, resolve, reject });
       const start = (): void => {
@@ -264,11 +263,7 @@ export class CallOrder {
 
   /** Returns the next call with its id. */
   #remove({ idNode, step }: Slot): Slot | undefined {
-    if (step !== undefined) {
-      this.#pending -= 1;
-      this.#pendingBytes -= step.bytes;
-      this.#idle.changed();
-    }
+    if (step !== undefined) this.#pending.remove(step.bytes);
     return idNode && this.#ids.remove(idNode);
   }
 }

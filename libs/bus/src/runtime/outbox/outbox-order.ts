@@ -1,9 +1,8 @@
 import type { BusContext } from '../../core/context.js';
 import { engineFor, roleOfContract } from '../../core/engine-roles.js';
-import { TrunklineError } from '../../core/errors/error.js';
 import type { TrackedEnqueueOptions } from '../../core/options/send-options.js';
 import type { AttachedOutbox, OrderScope } from '../../core/port/outbox.js';
-import { IdleWaiter } from '../../core/waiting.js';
+import { SendLimit } from '../../core/send-limit.js';
 import { checkKey } from '../../pipeline/send/send-checks.js';
 import { keyText } from '../../core/messages/key-text.js';
 
@@ -25,20 +24,21 @@ export class OutboxOrder {
   readonly #tails = new Map<string, Promise<void>>();
   /** By tag, when the direct sends that had to wait have been stored or have failed. */
   readonly #sends = new Map<string, Promise<void>>();
-  #waiting = 0;
-  readonly #idle = new IdleWaiter(() => this.isIdle);
+  readonly #waiting: SendLimit;
 
   constructor(
     private readonly deps: Pick<BusContext, 'engine' | 'limits'>,
     private readonly outbox: AttachedOutbox,
-  ) {}
+  ) {
+    this.#waiting = new SendLimit(deps.limits, 'waiting for the outbox');
+  }
 
   get isIdle(): boolean {
-    return this.#waiting === 0;
+    return this.#waiting.isIdle;
   }
 
   idle(): Promise<void> {
-    return this.#idle.wait();
+    return this.#waiting.idle();
   }
 
   /** Calls `proceed` synchronously if nothing of the scope is pending. Otherwise `check` may reject the call first. */
@@ -71,18 +71,15 @@ export class OutboxOrder {
   }
 
   async #wait<T>(scope: OrderScope, proceed: () => Promise<T>, check?: () => Promise<void>): Promise<T> {
-    const { engine, limits } = this.deps;
+    const { engine } = this.deps;
     const { contract, tags } = scope;
-    if (this.#waiting >= limits.maxPendingSends) {
-      const detail = `${this.#waiting} calls are waiting for the outbox (limits.maxPendingSends)`;
-      throw new TrunklineError('OVERLOADED', `${contract.name}: ${detail}; await earlier ones first`);
-    }
+    this.#waiting.check(contract.name);
     const { deliveryTimeoutMs = DELIVERY_TIMEOUT_MS } = engineFor(engine, roleOfContract(contract)).capabilities;
     const earlier = Promise.all(tags.flatMap((tag) => this.#tails.get(tag) ?? []));
     let finish = (): void => {};
     const tail = new Promise<void>((resolve) => (finish = resolve));
     for (const tag of tags) this.#tails.set(tag, tail);
-    this.#waiting += 1;
+    this.#waiting.add();
     let proceeding: Promise<T>;
     try {
       if (check !== undefined) await check();
@@ -94,8 +91,7 @@ export class OutboxOrder {
       void earlier.then(() => {
         for (const tag of tags) if (this.#tails.get(tag) === tail) this.#tails.delete(tag);
         finish();
-        this.#waiting -= 1;
-        this.#idle.changed();
+        this.#waiting.remove();
       });
     }
     return await proceeding;

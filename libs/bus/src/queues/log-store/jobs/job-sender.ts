@@ -5,7 +5,7 @@ import type { DeliveryTransaction, OutgoingMessage } from '../../../core/engine.
 import { TrunklineError } from '../../../core/errors/error.js';
 import { HEADER } from '../../../core/messages/headers.js';
 import { errorMessage } from '../../../core/errors/thrown-value.js';
-import { IdleWaiter } from '../../../core/waiting.js';
+import { SendLimit } from '../../../core/send-limit.js';
 import type { Delays } from '../delays/delays.js';
 import type { PreparedMessage } from '../../../pipeline/send/message-builder.js';
 import type { SendBatcher } from '../../../pipeline/send/send-batcher.js';
@@ -35,15 +35,15 @@ export class JobSender {
   #shared: SharedEnqueueId | undefined;
   /** The enqueue id of each job that an open transaction has enqueued. */
   readonly #uncommitted = new WeakMap<DeliveryTransaction, Map<string, string>>();
-  #pending = 0;
-  #pendingBytes = 0;
-  readonly #idle = new IdleWaiter(() => this.#pending === 0);
+  readonly #pending: SendLimit;
 
   constructor(
     private readonly deps: JobSenderDependencies,
     private readonly writer: StateWriter,
     private readonly keepsPayloads = false,
-  ) {}
+  ) {
+    this.#pending = new SendLimit(deps.limits, 'pending');
+  }
 
   /** Resolves with the job's enqueue id. */
   async send(
@@ -61,22 +61,14 @@ export class JobSender {
     const earlier = transaction && this.#uncommitted.get(transaction)?.get(id);
     if (earlier !== undefined && condition === 'skip') return earlier;
     const bytes = message.value?.byteLength ?? 0;
-    if (
-      this.#pending >= limits.maxPendingSends ||
-      (this.#pending > 0 && this.#pendingBytes + bytes > limits.maxPendingSendBytes)
-    ) {
-      const detail =
-        'too many sends are pending (limits.maxPendingSends, limits.maxPendingSendBytes); await earlier ones first';
-      throw new TrunklineError('OVERLOADED', `${writer.queue}: ${detail}`);
-    }
+    this.#pending.check(writer.queue, bytes);
     const { batch, enqueueId, header } = this.#enqueueIdFor(id);
     (message.headers as Map<string, Uint8Array>).set(HEADER.jobRun, header);
     checkHeaders(message, limits, dueAtMs !== undefined);
     const reserve = ['reserve', id, enqueueId, condition, dueAtMs ?? 0] as const;
     const maxAttempts = message.headers.has(HEADER.jobRetry) ? jobOptionsOf(message.headers).maxAttempts : undefined;
     batch.operations.push(maxAttempts === undefined ? reserve : [...reserve, maxAttempts]);
-    this.#pending += 1;
-    this.#pendingBytes += bytes;
+    this.#pending.add(bytes);
     try {
       await batch.stored;
       if (transaction !== undefined) return await this.#sendInTransaction(id, enqueueId, message, transaction);
@@ -91,9 +83,7 @@ export class JobSender {
       void this.#writeOrWarn('release', id, enqueueId);
       throw TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
     } finally {
-      this.#pending -= 1;
-      this.#pendingBytes -= bytes;
-      this.#idle.changed();
+      this.#pending.remove(bytes);
     }
   }
 
@@ -103,7 +93,7 @@ export class JobSender {
   }
 
   idle(): Promise<void> {
-    return this.#idle.wait();
+    return this.#pending.idle();
   }
 
   /** A reservation stays if the transaction's outcome is not a known commit: the message may exist nevertheless. */
