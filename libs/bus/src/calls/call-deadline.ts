@@ -11,6 +11,8 @@ export class CallDeadline {
   readonly startedMs: number;
   /** In milliseconds since the epoch, for the responder. */
   readonly atMs: number;
+  /** Set until the bus can send the request. That wait has its own limits, and its error names the cause. */
+  connecting: Promise<void> | undefined;
   #isSent = false;
   #failure: TrunklineError | undefined;
   #stopWatching: (() => void) | undefined;
@@ -39,9 +41,18 @@ export class CallDeadline {
     return new TrunklineError('TIMED_OUT', detail);
   }
 
+  /** Keeps the request from being sent until `connecting` has resolved. */
+  sendAfter(connecting: Promise<void> | undefined): this {
+    this.connecting = connecting;
+    // The call reports a rejection, unless it has failed earlier.
+    connecting?.then(() => (this.connecting = undefined)).catch(() => {});
+    return this;
+  }
+
   /** Settles like `step`, unless the call times out or is aborted before {@link sending}. */
   watch<T>(step: Promise<T>, advice?: string): Promise<T> {
     if (this.#isSent) return step;
+    if (this.connecting !== undefined) return Promise.race([step, this.connecting.then(() => this.watch(step))]);
     return new Promise((resolve, reject) => {
       const fail = (error: TrunklineError): void => reject((this.#failure = error));
       this.#stopWatching = this.#startWatching(() => this.notSentError(advice), fail);

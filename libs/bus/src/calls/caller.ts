@@ -16,7 +16,7 @@ import { CallDeadline } from './call-deadline.js';
 import { gather } from './gather.js';
 import { Requests } from './requests.js';
 
-/** Starts every kind of call: sets its deadline, waits until the bus can send, and passes it on. */
+/** Starts every kind of call: sets its deadline and its wait for the connection, and passes it on. */
 export class Caller {
   readonly requests: Requests;
   readonly streams: Streams;
@@ -29,15 +29,18 @@ export class Caller {
     this.streams = new Streams(deps);
   }
 
-  async request<Req, Rep, ReqIn, RepIn>(
+  /** It is not `async`, because it would then keep the caller's object until the reply arrives. */
+  request<Req, Rep, ReqIn, RepIn>(
     call: Call<Req, Rep, ReqIn, RepIn>,
     value: ReqIn,
     options: RequestOptions,
   ): Promise<Rep> {
-    const deadline = this.#deadline('request', call, options);
-    const connecting = this.beforeSend(call, deadline);
-    if (connecting !== undefined) await connecting;
-    return await this.requests.request(call, value, options, deadline);
+    try {
+      const deadline = this.#deadline('request', call, options);
+      return this.requests.request(call, value, options, deadline.sendAfter(this.beforeSend(call, deadline)));
+    } catch (reason) {
+      return Promise.reject(reason);
+    }
   }
 
   async gather<Req, Rep, ReqIn, RepIn>(
@@ -46,7 +49,7 @@ export class Caller {
     options: GatherOptions,
   ): Promise<Gathered<Rep>> {
     const deadline = this.#deadline('gather', call, options);
-    await this.beforeSend(call, deadline);
+    deadline.sendAfter(this.beforeSend(call, deadline));
     return await gather(this.deps, this.requests, call, value, options, deadline);
   }
 
@@ -57,9 +60,7 @@ export class Caller {
   ): AsyncIterableIterator<Item> {
     const deadline = this.#deadline('requestStream', call, options);
     this.deps.routes.records.check(call);
-    const connecting = this.beforeSend(call, deadline);
-    connecting?.catch(() => {}); // The first `next` reports it, and may come late or never.
-    return this.streams.read(call, value, options, deadline.timeoutMs, connecting);
+    return this.streams.read(call, value, options, deadline.sendAfter(this.beforeSend(call, deadline)));
   }
 
   async upload<Req, Part, Rep, ReqIn, PartIn, RepIn>(
@@ -71,7 +72,7 @@ export class Caller {
     deferStreamErrors(parts);
     const deadline = this.#deadline('upload', call, options);
     this.deps.routes.records.check(call);
-    await this.beforeSend(call, deadline);
+    deadline.sendAfter(this.beforeSend(call, deadline));
     return await this.streams.upload(call, value, parts, options, deadline);
   }
 

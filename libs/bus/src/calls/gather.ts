@@ -1,3 +1,4 @@
+import type { Timer } from '@trunkline/kernel';
 import type { BusContext } from '../core/context.js';
 import { type Call, isBroadcastCall } from '../core/contracts/contract.js';
 import { type DecoderSettings, decodePayload } from '../core/contracts/decoding.js';
@@ -49,15 +50,17 @@ export async function gather<Req, Rep, ReqIn, RepIn>(
   };
   const onAbort = (): void => fail(abortedError(call.name, signal));
   let isSent = false;
-  // An empty result means that no responder has replied, so an unsent request must not give one.
-  const timer = deps.clock.after(deadline.remainingMs, () =>
-    isSent || decoding.length > 0 ? end() : fail(deadline.notSentError()),
-  );
+  let timer: Timer | undefined;
   signal?.addEventListener('abort', onAbort, { once: true });
   let stop: (() => void) | undefined;
   try {
     const request = requests.broadcast(call, value, options, deadline, { receive, fail });
     stop = request.stop;
+    if (deadline.connecting !== undefined) await Promise.race([ended, request.sent, deadline.connecting]);
+    // An empty result means that no responder has replied, so an unsent request must not give one.
+    timer = deps.clock.after(deadline.remainingMs, () =>
+      isSent || decoding.length > 0 ? end() : fail(deadline.notSentError()),
+    );
     await Promise.race([ended, request.sent.then(() => ((isSent = true), ended))]);
     stop();
     if (error === undefined) {
@@ -67,7 +70,7 @@ export async function gather<Req, Rep, ReqIn, RepIn>(
     }
   } finally {
     stop?.();
-    timer.cancel();
+    timer?.cancel();
     signal?.removeEventListener('abort', onAbort);
   }
   if (error !== undefined) throw error;

@@ -27,9 +27,8 @@ export interface StreamCallerDependencies extends CallerDependencies {
   readonly validator: SendValidator | undefined;
 }
 
-/** The request and options of a stream. */
-export interface ReaderSpec<ReqIn> {
-  readonly value: ReqIn;
+/** The options of a stream. */
+export interface ReaderSpec {
   readonly options: StreamOptions;
   readonly timeoutMs: number;
   readonly creditItems: number;
@@ -73,12 +72,15 @@ export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIter
   #deadline: CallDeadline | undefined;
   /** Ends the wait for the steps that open the stream. */
   #interrupt: (() => void) | undefined;
+  /** Resolves when the built request may be sent, or the stream has ended. */
+  readonly #turn = Promise.withResolvers<void>();
+  #sending: Promise<unknown> | undefined;
   #hasReceivedFrame = false;
 
   constructor(
     private readonly deps: StreamCallerDependencies,
     readonly call: StreamCall<Req, Item, ReqIn, ItemIn>,
-    readonly spec: ReaderSpec<ReqIn>,
+    readonly spec: ReaderSpec,
     readonly events: StreamEvents,
   ) {
     this.#id = (spec.first && headerText(spec.first.headers, HEADER.correlationId)) ?? this.deps.uniqueId();
@@ -86,6 +88,17 @@ export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIter
     const opener = { published: () => events.published(this.#id), fail: (error: TrunklineError) => this.fail(error) };
     this.#request = new OpeningRequest(deps, call, this.#id, opener);
     this.#window = new CreditWindow(spec.creditItems);
+  }
+
+  /** Runs the send interceptors and encodes the request. The first `next` sends it, or reports the error. */
+  build(request: ReqIn): void {
+    const { deps, call, spec } = this;
+    const send = async (): Promise<unknown> =>
+      await deps.sendPipeline.run('requestStream', call, request, spec.options, ({ payload, headers }) =>
+        this.#sendRequest(deps.encoder.encode(call.request, call.name, payload as ReqIn, headers), headers),
+      );
+    this.#sending = send();
+    this.#sending.catch(() => {});
   }
 
   [Symbol.asyncIterator](): this {
@@ -133,7 +146,7 @@ export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIter
     const { call, spec } = this;
     const { signal } = spec.options;
     if (signal?.aborted === true) {
-      this.#state = 'ended';
+      this.#end(undefined);
       throw abortedError(call.name, signal);
     }
     this.events.opening();
@@ -144,34 +157,27 @@ export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIter
       this.#receive(spec.first);
       return this.#sendCredit();
     }
-    const deadline = this.#itemDeadline();
+    this.#itemDeadline(); // The wait for a connection counts towards the timeout of the first item.
     const interrupted = new Promise<void>((resolve) => (this.#interrupt = resolve));
     try {
       // The wait for a connection ends by this deadline, with an error that names the cause.
-      if (spec.connecting !== undefined) await Promise.race([spec.connecting, interrupted]);
+      if (spec.connecting !== undefined) await Promise.race([spec.connecting, this.#sending, interrupted]);
       if (this.#state !== 'open') return;
       this.#startTimeout();
-      const sending = this.deps.sendPipeline.run(
-        'requestStream',
-        call,
-        spec.value,
-        spec.options,
-        ({ payload, headers }) => {
-          const value = this.deps.encoder.encode(call.request, call.name, payload as ReqIn, headers);
-          return this.#sendRequest(value, headers, deadline);
-        },
-      );
-      await Promise.race([sending, interrupted]);
+      this.#turn.resolve();
+      await Promise.race([this.#sending, interrupted]);
     } catch (reason) {
       this.#stop(undefined);
       throw TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
     }
   }
 
-  async #sendRequest(value: Uint8Array, headers: Map<string, Uint8Array>, deadline: CallDeadline): Promise<void> {
+  async #sendRequest(value: Uint8Array, headers: Map<string, Uint8Array>): Promise<void> {
     const { call, spec } = this;
     const { inbox } = this.deps;
-    await setUpCall(this.deps, call, deadline);
+    await this.#turn.promise;
+    const deadline = this.#itemDeadline();
+    if (this.#state === 'open') await setUpCall(this.deps, call, deadline);
     if (this.#state !== 'open') return;
     headers.set(HEADER.correlationId, utf8(this.#id));
     headers.set(HEADER.replyTo, inbox.address);
@@ -298,6 +304,7 @@ export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIter
     if (this.#state === 'ended') return;
     this.#state = 'ended';
     this.#failure = failure;
+    this.#turn.resolve();
     this.#keepAlive?.cancel();
     this.#livenessTimer?.cancel();
     this.#timeout?.cancel();

@@ -42,8 +42,7 @@ export class Streams {
     call: StreamCall<Req, Item, ReqIn, ItemIn>,
     value: ReqIn,
     options: StreamOptions,
-    timeoutMs: number,
-    connecting: Promise<void> | undefined,
+    { timeoutMs, connecting }: CallDeadline,
   ): AsyncIterableIterator<Item> {
     const { limits } = this.deps;
     const creditItems = options.creditItems ?? limits.streamCreditItems;
@@ -56,9 +55,10 @@ export class Streams {
     const reader: StreamReader<Req, Item, ReqIn, ItemIn> = new StreamReader(
       this.deps,
       call,
-      { value, options, timeoutMs, creditItems, connecting },
+      { options, timeoutMs, creditItems, connecting },
       this.#events(call.name, () => reader),
     );
+    reader.build(value);
     return reader;
   }
 
@@ -69,7 +69,7 @@ export class Streams {
     const reader: StreamReader<unknown, unknown, never, never> = new StreamReader(
       this.deps,
       streamOfReplies(call),
-      { value: undefined as never, options, timeoutMs, creditItems, connecting: undefined, first },
+      { options, timeoutMs, creditItems, connecting: undefined, first },
       this.#events(call.name, () => reader),
     );
     return new StreamedReply(reader);

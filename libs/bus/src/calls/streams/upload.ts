@@ -80,10 +80,11 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
         spec.value,
         spec.options,
         async ({ payload, headers }) => {
-          spec.deadline.sending();
           this.#packAndSend(payload as ReqIn, headers).catch((reason: unknown) => {
             this.fail(TrunklineError.from(reason, 'ENGINE_UNAVAILABLE'));
           });
+          if (spec.deadline.connecting !== undefined) await this.#unlessFinished(spec.deadline.connecting);
+          spec.deadline.sending();
           const frame = await this.#exchange(source);
           if (headerText(frame.headers, HEADER.frame) === 'error') throw responseError(call.name, frame);
           return await spec.deadline.restarted().decoding(decodePayload(call.reply, frame, this.deps));
@@ -123,7 +124,8 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
   async #sendRequest(value: Uint8Array, headers: Map<string, Uint8Array>): Promise<void> {
     const { call, spec } = this;
     const { inbox } = this.deps;
-    await setUpCall(this.deps, call, spec.deadline);
+    if (spec.deadline.connecting !== undefined) await spec.deadline.connecting;
+    if (!this.#isFinished) await setUpCall(this.deps, call, spec.deadline);
     if (this.#isFinished) return;
     headers.set(HEADER.correlationId, utf8(this.#id));
     headers.set(HEADER.replyTo, inbox.address);
