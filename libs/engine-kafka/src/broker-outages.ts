@@ -1,6 +1,6 @@
 import type { OutageLog } from '@trunkline/bus/engine';
 import type { BrokerNode, ClientObserver, Cluster, KafkaError } from '@trunkline/kafka-client';
-import type { Timer } from '@trunkline/kernel';
+import { type Timer, joinConditions } from '@trunkline/kernel';
 import { asTrunklineError } from './errors.js';
 
 /** The delay after a probe has failed. Within a probe, the client retries with its own backoff. */
@@ -35,7 +35,7 @@ export class BrokerOutages {
     private readonly cluster: () => Cluster,
   ) {}
 
-  /** Names an unreachable broker if it leads a partition that the client uses, or if no other is reachable. */
+  /** Names the unreachable brokers that lead a partition which the client uses, or all if none is reachable. */
   get whyUnreachable(): string | undefined {
     const cluster = this.cluster();
     const { brokers, topics } = cluster.image;
@@ -44,11 +44,12 @@ export class BrokerOutages {
     );
     const isLeader = ({ nodeId }: BrokerNode): boolean =>
       [...topics.values()].some(({ partitions }) => partitions.some(({ leader }) => leader === nodeId));
-    const needed = unreachable.length === brokers.size ? unreachable[0] : unreachable.find(isLeader);
-    if (needed === undefined) return undefined;
-    const reason = this.#outages.get(needed.nodeId)?.reason ?? 'it neither responds nor accepts connections';
-    const name = nameOf(needed);
-    return `${name} is unreachable: ${reason.replace(`${name}: `, '')}`;
+    const needed = unreachable.length === brokers.size ? unreachable : unreachable.filter(isLeader);
+    const problems = needed.map((broker) => {
+      const reason = this.#outages.get(broker.nodeId)?.reason ?? 'it neither responds nor accepts connections';
+      return `${nameOf(broker)} is unreachable: ${reason.replace(`${nameOf(broker)}: `, '')}`;
+    });
+    return joinConditions(problems);
   }
 
   shutdownStarted(): void {

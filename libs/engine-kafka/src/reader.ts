@@ -18,7 +18,7 @@ import {
   type TopicPartition,
   nameOfPartition,
 } from '@trunkline/kafka-client';
-import { type Timer, asError, soon } from '@trunkline/kernel';
+import { type Timer, asError, joinConditions, soon } from '@trunkline/kernel';
 import { deliveryOf } from './delivery.js';
 import { excerptOf, withoutLargeBuffer } from './excerpt.js';
 import type { KafkaSettings } from './options.js';
@@ -130,12 +130,11 @@ export class PartitionReader {
   /** Why a partition cannot be read at the moment, if any cannot. */
   get lastError(): string | undefined {
     for (const state of this.#states.values()) {
-      if (state.lastError === undefined) continue;
       // An idle partition has no records that would clear its error.
-      if (!this.#fetcher.hasResponse(state.topic, state.partition)) return state.lastError;
-      state.lastError = undefined;
+      if (state.lastError && this.#fetcher.hasResponse(state.topic, state.partition)) state.lastError = undefined;
     }
-    return this.#fetcher.lastError?.message ?? this.#blockedError();
+    const errors = Array.from(this.#states.values(), ({ lastError }) => lastError);
+    return joinConditions(joinConditions(errors), this.#fetcher.lastError?.message, this.#blockedError());
   }
 
   has(partition: TopicPartition): boolean {

@@ -90,6 +90,16 @@ test('a sender is up once other brokers have taken over from a dead one, and sto
   });
 });
 
+test('a sender names each leader that it cannot reach', async (defer) => {
+  const { engine, cut, restore, sendToAll } = await startThreeBrokers(defer);
+  for (const nodeId of [2, 3]) cut(nodeId);
+  const sent = sendToAll();
+  const isNamed = (nodeId: number) => engine.capabilities.whyUnreachable?.()?.includes(`broker ${nodeId} at`) === true;
+  await waitFor('both brokers in the reason', () => isNamed(2) && isNamed(3));
+  restore();
+  await sent;
+});
+
 test('a sender is down while only it cannot reach a leader', async (defer) => {
   const { cut, restore, sendToAll, becomes } = await startThreeBrokers(defer);
   cut(2);
