@@ -1,6 +1,7 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { VirtualClock, nodeRandom } from '@trunkline/platform';
+import { RecordingLogger } from '@trunkline/test-support';
 import { Bus } from '../../../bus.js';
 import { text } from '../../../core/contracts/codec.js';
 import { queue } from '../../../core/contracts/contract.js';
@@ -22,7 +23,8 @@ function setUp() {
     permits: { update: (update: GlobalConcurrency) => (outage.isOn ? failure() : updatePermits(update)) },
     rates: { acquire: (rate: GlobalRate) => (outage.isOn ? failure() : acquire(rate)) },
   });
-  bus = new Bus({ service: 'shop', engine, clock, random: nodeRandom });
+  const logger = new RecordingLogger();
+  bus = new Bus({ service: 'shop', engine, clock, logger, random: nodeRandom });
   const permitsFree = () =>
     updatePermits({
       group: 'job.workers',
@@ -33,14 +35,14 @@ function setUp() {
       wanted: 1,
       leaseMs: 1,
     });
-  return { clock, outage, permitsFree };
+  return { clock, logger, outage, permitsFree };
 }
 
 describe('global limits', () => {
   it.each([{ globalConcurrency: 1 }, { rate: { count: 1, perMs: 10, global: true } }])(
     'hold jobs and show in health while the engine grants nothing: %j',
     async (options) => {
-      const { clock, outage } = setUp();
+      const { clock, logger, outage } = setUp();
       const worker = bus.work(Job, () => {}, options);
       await bus.start();
       outage.isOn = true;
@@ -51,6 +53,7 @@ describe('global limits', () => {
         reason: expect.stringContaining('no coordinator'),
         handled: 0,
       });
+      expect(logger.messages('warn')).toEqual([expect.stringContaining('cannot acquire')]);
       outage.isOn = false;
       await clock.pass(5_000);
       expect(worker.health()).toMatchObject({ state: 'running', handled: 1 });
