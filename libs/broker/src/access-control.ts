@@ -1,3 +1,4 @@
+import { isFirstTime } from '@trunkline/kernel';
 import type { BrokerComponents } from './components.js';
 import { ClientQuotas } from './quotas/client-quotas.js';
 import { AuditLog } from './authorization/audit-log.js';
@@ -17,10 +18,8 @@ export function createAccessControl({
   if (config.text('authorizer.class.name')) {
     return { quotas, authorizer: new Authorizer(config, metadata, new AuditLog(logger, clock)) };
   }
-  let hasWarned = false;
   const warnOfAcls = (): void => {
-    if (hasWarned || metadata.image.acls === undefined) return;
-    hasWarned = true;
+    if (metadata.image.acls === undefined || !isFirstTime(warnOfAcls)) return;
     logger.warn('the cluster has ACLs, but this node does not enforce them; set authorizer.class.name');
   };
   warnOfAcls();

@@ -1,6 +1,6 @@
 import type { ChannelSpec } from '@trunkline/bus/engine';
 import type { Admin } from '@trunkline/kafka-client';
-import type { Logger } from '@trunkline/kernel';
+import { type Logger, isFirstTime } from '@trunkline/kernel';
 import type { KafkaSettings } from './options.js';
 import { KAFKA_DEFAULT_RETENTION_MS, messageLifetimeMs } from './topic-configs.js';
 
@@ -9,8 +9,6 @@ const NAMES = ['retention.ms', 'segment.ms'];
 
 /** Applies `ChannelSpec.outlives` and `raisesRetention`. Its methods never reject: the config check reports a topic that cannot be described. */
 export class LinkedRetention {
-  readonly #warned = new Set<string>();
-
   constructor(
     private readonly admin: Admin,
     private readonly logger: Logger,
@@ -54,8 +52,7 @@ export class LinkedRetention {
       : undefined;
     if (changed?.get(topic)?.ok === true)
       return this.logger.info(`topic ${name} now has a longer retention: ${reason}`, topic.set);
-    if (this.#warned.has(name)) return;
-    this.#warned.add(name);
+    if (!isFirstTime(this, name)) return;
     this.logger.warn(`topic ${name} has retention.ms=${currentMs}: ${reason}; set it to ${value}`);
   }
 

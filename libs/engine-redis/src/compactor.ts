@@ -1,5 +1,5 @@
 import { TrunklineError } from '@trunkline/bus/engine';
-import type { Logger, Timer } from '@trunkline/kernel';
+import { type Logger, type Timer, isFirstTime } from '@trunkline/kernel';
 import type { ChannelConfig } from './channel-config.js';
 import type { Connection } from './connection/connection.js';
 import type { PartitionKeys } from './keys.js';
@@ -83,7 +83,6 @@ const MIN_INTERVAL_MS = 100;
 export class Compactor {
   /** By partition, the compaction that is running or scheduled. */
   readonly #active = new Map<string, Timer | undefined>();
-  #hasWarned = false;
   #isClosed = false;
 
   constructor(
@@ -126,9 +125,8 @@ export class Compactor {
     } catch (reason) {
       const { code, message } = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
       // Senders and subscriptions report an outage themselves.
-      if (code !== 'ENGINE_REFUSED' || this.#hasWarned) return -1;
-      this.#hasWarned = true;
-      this.logger.warn(`cannot compact ${log}, so it keeps growing: ${message}`);
+      if (code === 'ENGINE_REFUSED' && isFirstTime(this))
+        this.logger.warn(`cannot compact ${log}, so it keeps growing: ${message}`);
       return -1;
     }
   }

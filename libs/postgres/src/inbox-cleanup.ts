@@ -1,5 +1,5 @@
 import { AsyncResource } from 'node:async_hooks';
-import type { Clock, Logger } from '@trunkline/kernel';
+import { type Clock, type Logger, isFirstTime } from '@trunkline/kernel';
 import { inEmptyNamespaces, untraced } from '@trunkline/platform';
 import { driverError } from './database-errors.js';
 import { type Sql, type Transaction, rowsOf, tryLock } from './sql.js';
@@ -30,7 +30,6 @@ export class InboxCleanup {
   #pass: Promise<void> | undefined;
   #isClosed = false;
   #nextAtMs = 0;
-  #hasWarnedOfIndex = false;
 
   constructor(private readonly options: CleanupOptions) {}
 
@@ -102,13 +101,12 @@ export class InboxCleanup {
       });
     } catch (reason) {
       if (!isMissing) throw reason;
-      if (!this.#hasWarnedOfIndex) {
+      if (isFirstTime(this)) {
         logger.warn('the inbox has no index on handled_at, so cleanup scans the table; run the statement to add it', {
           statement: `CREATE INDEX CONCURRENTLY ON ${table} (handled_at)`,
           error: driverError(reason).message,
         });
       }
-      this.#hasWarnedOfIndex = true;
       return false;
     }
   }

@@ -1,4 +1,4 @@
-import { ApiError, type Logger } from '@trunkline/kernel';
+import { ApiError, type Logger, isFirstTime } from '@trunkline/kernel';
 import type { RaftRequest, RaftStatus } from '@trunkline/broker-raft';
 import { EPOCH_GAP } from './history-gaps.js';
 import { StartFault } from '../core/start-fault.js';
@@ -8,9 +8,6 @@ import { type DirectoryIdCheckOptions, describeControllers } from './wiped-disk.
 // voters, they can elect each other: a rival quorum with the same cluster id and none of the metadata.
 
 const ADVICE = 'if the other nodes are new, stop them, and format blank directories for them with --join';
-
-/** The replicas that have logged a rival, whose requests repeat many times a second. */
-const reported = new WeakSet<object>();
 
 /** Rejects with a {@link StartFault} if this node is its quorum's only voter while another configured voter leads. */
 export async function rejectRivalQuorum(options: DirectoryIdCheckOptions, status: RaftStatus): Promise<void> {
@@ -39,8 +36,8 @@ export function rejectRivalRequest(
   const isInGap = sender.hasLog && sender.epoch < EPOCH_GAP && status.epoch >= EPOCH_GAP;
   if (sender.epoch <= status.epoch && !isInGap) return;
   const why = `node ${sender.id} belongs to a separate quorum, and is ignored`;
-  if (!reported.has(quorum)) logger.error(`${why}; ${ADVICE}`);
-  reported.add(quorum);
+  // A rival's requests repeat many times a second.
+  if (isFirstTime(quorum, 'rival')) logger.error(`${why}; ${ADVICE}`);
   throw new ApiError('INCONSISTENT_CLUSTER_ID', why);
 }
 

@@ -1,4 +1,4 @@
-import { Deque, channelFor } from '@trunkline/kernel';
+import { Deque, channelFor, isFirstTime } from '@trunkline/kernel';
 import type { BusContext } from '../core/context.js';
 import type { Delivery } from '../core/engine.js';
 
@@ -20,7 +20,6 @@ export class CancelledRequests {
   readonly #oldestFirst = new Deque<Cancellation>();
   /** By control channel, the time of the newest forgotten cancellation. */
   readonly #forgottenMs = new Map<string, number>();
-  #hasWarned = false;
 
   constructor(private readonly deps: Pick<BusContext, 'clock' | 'logger'>) {}
 
@@ -38,10 +37,8 @@ export class CancelledRequests {
     if (this.#ids.has(id)) return true;
     if (this.#forgottenMs.size === 0) return false;
     if (timestampMs > (this.#forgottenMs.get(channelFor(channel, 'control')) ?? -Infinity)) return false;
-    if (!this.#hasWarned) {
+    if (isFirstTime(this))
       this.deps.logger.warn(`${channel}: dropping requests that precede the last ${CANCELLATIONS_MAX} cancellations`);
-    }
-    this.#hasWarned = true;
     return true;
   }
 

@@ -1,3 +1,4 @@
+import { isFirstWithin } from '@trunkline/kernel';
 import type { BusContext } from '../core/context.js';
 
 /** So many late runs in a row show an overload, and not a few slow requests. */
@@ -29,7 +30,6 @@ export class LateRuns {
    * the time that remains of its timeout.
    */
   #timeoutMs = 0;
-  #warnedMs = -Infinity;
 
   constructor(
     private readonly deps: Pick<BusContext, 'clock' | 'logger'>,
@@ -63,10 +63,7 @@ export class LateRuns {
     const facts = `${running} running, ${duration(runMs)} each, timeout ${duration(this.#timeoutMs)}`;
     const advice = `If they wait for a pool or another call, set \`concurrency\` to about ${advised}.`;
     this.notice = `runs end after their callers have given up (${facts}). ${advice}`;
-    const nowMs = this.deps.clock.monotonicMs();
-    if (nowMs - this.#warnedMs < WARN_EVERY_MS) return;
-    this.#warnedMs = nowMs;
-    this.deps.logger.warn(`${this.call}: ${this.notice}`);
+    if (isFirstWithin(this, this.deps.clock, WARN_EVERY_MS)) this.deps.logger.warn(`${this.call}: ${this.notice}`);
   }
 }
 

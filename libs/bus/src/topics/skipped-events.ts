@@ -1,4 +1,4 @@
-import { type Timer, joinConditions } from '@trunkline/kernel';
+import { type Timer, isFirstTime, joinConditions } from '@trunkline/kernel';
 import type { BusContext } from '../core/context.js';
 import type { Topic } from '../core/contracts/contract.js';
 import { eventKindsOf } from '../core/contracts/event-kinds.js';
@@ -39,7 +39,6 @@ export class SkippedEvents {
   readonly #partitions = new Map<number, SkippedPartition>();
   /** The age counts from the registration, so that a start that waits out an outage has the same outcome. */
   readonly #recentMs: number;
-  readonly #warnedKinds = new Set<string>();
   #timer: Timer | undefined;
   #isClosed = false;
   /** Why the latest skipped event is not in a stored range. */
@@ -155,10 +154,8 @@ export class SkippedEvents {
     else await partition.update(() => ranges, next.redriven);
     partition.wanted = wanted;
     partition.undecided = ranges.flatMap((range) => (kinds.expects(range.kind) && !isWanted(range) ? range.kind : []));
-    for (const kind of partition.undecided) {
-      if (!this.#warnedKinds.has(kind)) this.deps.logger.warn(`${kinds.group}: ${choiceFor(kind)}`);
-      this.#warnedKinds.add(kind);
-    }
+    for (const kind of partition.undecided)
+      if (isFirstTime(this, kind)) this.deps.logger.warn(`${kinds.group}: ${choiceFor(kind)}`);
     // A subscriber may not write the notice that announces a redrive channel, so the checkpoint takes its place.
     if (next.redriven.some((kind) => kinds.expects(kind))) redrives.open(false);
     if (wanted.length > 0) this.#checkLater();

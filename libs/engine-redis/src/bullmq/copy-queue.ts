@@ -1,4 +1,5 @@
 import { type BusEngine, type EngineQueue, TrunklineError } from '@trunkline/bus/engine';
+import { isFirstTime } from '@trunkline/kernel';
 import { type BullMqConnection, connectSource } from './connection.js';
 import { ImportLock } from './import-lock.js';
 import { ImportLog } from './import-log.js';
@@ -26,14 +27,12 @@ export interface CopyOptions {
 export async function copyBullMqQueue(options: CopyOptions): Promise<BullMqImportReport | undefined> {
   const client = await connectSource(options.from, options.timeoutMs, options.signal);
   const source = new BullMqSource(client, options.fromPrefix, options.fromQueue);
-  let hasWarned = false;
   const checkWorkers = async (): Promise<void> => {
     const workers = await source.workers();
     if (workers === 0) return;
     const problem = workersProblem(source, workers === undefined ? 'may have workers' : 'has connected workers');
     if (workers !== undefined && !options.plan.isDryRun) throw new TrunklineError('ENGINE_REFUSED', problem);
-    if (!hasWarned) options.warn(problem);
-    hasWarned = true;
+    if (isFirstTime(source)) options.warn(problem);
   };
   try {
     return await copyFrom(source, options, checkWorkers);

@@ -1,4 +1,4 @@
-import type { Logger } from '@trunkline/kernel';
+import { type Logger, isFirstTime } from '@trunkline/kernel';
 import type { Connection } from '../connection/connection.js';
 import { isPermissionError } from '../errors.js';
 import type { RedisSettings } from '../options.js';
@@ -26,7 +26,6 @@ export interface ScannedNames {
 export class ChannelIndex {
   readonly #pending = new Set<string>();
   #nextWrite: Promise<void> | undefined;
-  #hasLogged = false;
 
   constructor(
     private readonly connection: Connection,
@@ -82,8 +81,7 @@ export class ChannelIndex {
   }
 
   #logDenial(): void {
-    if (this.#hasLogged) return;
-    this.#hasLogged = true;
+    if (!isFirstTime(this)) return;
     const effect = 'so the console and the CLI may list its new channels up to an hour late';
     this.logger.info(`the Redis user may not write ${this.key}, ${effect}; add the ACL rule "~${this.key}"`);
   }

@@ -1,6 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { Logger } from '@nestjs/common';
 import type { Message } from '@trunkline/bus';
+import { isFirstTime } from '@trunkline/kernel';
 import { type HandlerMetadata, isStreamResponder } from '../decorators/handler-metadata.js';
 import type { RunHandler } from '../module/test-hooks.js';
 import { TracedStream, isIterable } from '../traces/traced-stream.js';
@@ -20,7 +21,6 @@ export class ProcessingHooks {
   readonly transportId: symbol = Symbol.for(CONTEXT_TYPE);
   #start: StartHook | undefined;
   #end: EndHook | undefined;
-  #hasWarned = false;
 
   setOnProcessingStartHook(hook: StartHook): void {
     this.#start = hook;
@@ -63,8 +63,7 @@ export class ProcessingHooks {
     try {
       await hook();
     } catch (reason) {
-      if (this.#hasWarned) return;
-      this.#hasWarned = true;
+      if (!isFirstTime(this)) return;
       new Logger('Trunkline').warn(`A processing hook failed, so traces of handlers may be missing: ${String(reason)}`);
     }
   }

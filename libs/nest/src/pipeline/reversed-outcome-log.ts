@@ -7,6 +7,7 @@ import {
 } from '@nestjs/common';
 import { isPromise } from '@trunkline/bus/engine';
 import { Observable, isObservable } from 'rxjs';
+import { isFirstTime } from '@trunkline/kernel';
 import { InterceptedRun, type Outcome, SUCCESS } from './intercepted-run.js';
 import { withOverrides } from './nest-internals.js';
 import { tapped } from './observables.js';
@@ -23,9 +24,6 @@ export function reportHandledError(message: object): void {
 
 /** Warns the first time that each global interceptor or filter turns a failure into a success, or the reverse. */
 export class ReversedOutcomeLog {
-  /** Class names, because a request-scoped enhancer has a new instance for each message. */
-  readonly #logged = new Set<string>();
-
   /** `isPreserved` selects the errors that reach the bus whatever an interceptor does. */
   constructor(
     private readonly contextType: string,
@@ -52,9 +50,8 @@ export class ReversedOutcomeLog {
   }
 
   #warn(kind: 'interceptor' | 'filter', name: string, label: string, { isFailure }: Outcome): void {
-    const key = `${kind} ${name} ${isFailure}`;
-    if (this.#logged.has(key)) return;
-    this.#logged.add(key);
+    // The key has the class's name, because a request-scoped enhancer has a new instance for each message.
+    if (!isFirstTime(this, `${kind} ${name} ${isFailure}`)) return;
     const change = isFailure
       ? `a success of ${label} into a failure, so its work may be repeated`
       : `a failure of ${label} into a success, so the message counts as handled`;

@@ -6,6 +6,7 @@ import {
 } from '@nestjs/microservices/listener-metadata-explorer.js';
 import { ListenersController } from '@nestjs/microservices/listeners-controller.js';
 import { TrunklineError } from '@trunkline/bus';
+import { isFirstTime } from '@trunkline/kernel';
 import { identityOf, markIdentity } from '../discovery/identity.js';
 import { transportName } from './replaces/replaced-transport.js';
 import { UNSUPPORTED_METHODS } from './replaces/rmq-channel.js';
@@ -30,7 +31,6 @@ interface Binder {
 const STRINGS_AND_COMMENTS = /(["'`])(?:\\.|[^\\])*?\1|\/\/[^\n]*|\/\*.*?\*\//gs;
 
 const applications = new WeakMap<object, ModulesContainer>();
-const reported = new WeakSet<ModulesContainer>();
 const awaitingContexts = new WeakMap<object, (contexts: RpcContexts) => void>();
 let isInstalled = false;
 
@@ -56,8 +56,7 @@ export function watchHandlerBinding(watched: object, onContexts: (contexts: RpcC
 /** A warning for each handler that is tagged with a transport which no server of the application has. Each is given once. */
 export function unboundHandlerWarnings(server: AnyServer): string[] {
   const modules = applications.get(identityOf(server));
-  if (modules === undefined || reported.has(modules)) return [];
-  reported.add(modules);
+  if (modules === undefined || !isFirstTime(modules, 'unbound handlers')) return [];
   const bound = new Set([server.transportId]);
   // Nest 10 and early Nest 11 do not list the other servers.
   const registry = modules.getRpcTargetRegistry?.<AnyServer>();

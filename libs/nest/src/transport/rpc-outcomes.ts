@@ -4,6 +4,7 @@ import { RpcExceptionsHandler } from '@nestjs/microservices/exceptions/rpc-excep
 import { Reject, RetryLater } from '@trunkline/bus';
 import { InnerSignal, watchRequest } from '@trunkline/bus/engine';
 import { Observable, isObservable, of, throwError } from 'rxjs';
+import { isFirstTime } from '@trunkline/kernel';
 import type { FilterChain } from '../pipeline/nest-internals.js';
 import { filtersOfOutcomes, isFailure, isTranslation, withFilters } from '../pipeline/outcome-filters.js';
 import { reportHandledError } from '../pipeline/reversed-outcome-log.js';
@@ -14,8 +15,6 @@ type Catch = (this: unknown, exception: unknown, host: ArgumentsHost, ...rest: n
 let isInstalled = false;
 /** Each with whether it has several handlers. */
 const events = new WeakMap<HandlerContext, boolean>();
-/** The topics for which a crashed filter has been logged. */
-const warned = new Set<string>();
 
 /** Marks a message that has no caller. Its error goes to the log and the dead letter, so Nest must not mask it. */
 export function markAsEvent(context: HandlerContext, isShared = false): void {
@@ -115,8 +114,7 @@ function runFilters(
 }
 
 function warnOfCrash(topic: string, thrown: unknown): void {
-  if (warned.has(topic)) return;
-  warned.add(topic);
+  if (!isFirstTime(warnOfCrash, topic)) return;
   new Logger('Trunkline').warn(
     `An exception filter of the handler for ${topic} failed, so the handler's own error is used: ${String(thrown)}. ` +
       'Check host.getType() in the filter',

@@ -1,6 +1,6 @@
 import { lchownSync, lstatSync, statSync } from 'node:fs';
 import { dirname, resolve, sep } from 'node:path';
-import { type Disk, type DiskFile, asError } from '@trunkline/kernel';
+import { type Disk, type DiskFile, asError, isFirstTime } from '@trunkline/kernel';
 import { flockFileOf } from '../lock/take-lock.js';
 import { NodeDisk } from './node-disk.js';
 
@@ -16,7 +16,6 @@ export function offlineDisk(dirs: readonly string[], warn: (message: string) => 
 class OwnerKeepingDisk extends NodeDisk {
   readonly #prefixes: readonly string[];
   readonly #warn: (message: string) => void;
-  #hasWarned = false;
 
   constructor(dirs: readonly string[], warn: (message: string) => void) {
     super();
@@ -76,8 +75,7 @@ class OwnerKeepingDisk extends NodeDisk {
     try {
       lchownSync(path, uid, gid);
     } catch (reason) {
-      if (this.#hasWarned) return;
-      this.#hasWarned = true;
+      if (!isFirstTime(this)) return;
       const advice = `before you start the broker, run "chown -R ${uid}:${gid}" on its data directory`;
       this.#warn(`cannot give new files the directory's owner (${asError(reason).message}); ${advice}`);
     }

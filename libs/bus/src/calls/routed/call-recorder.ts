@@ -1,5 +1,5 @@
 import { type DecodedMessage, decodeMessage } from '@trunkline/call-router';
-import { EMPTY_BYTES, type Timer, soon, utf8 } from '@trunkline/kernel';
+import { EMPTY_BYTES, type Timer, isFirstWithin, soon, utf8 } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import type { OutgoingMessage } from '../../core/engine.js';
 import { TrunklineError } from '../../core/errors/error.js';
@@ -66,7 +66,6 @@ export class CallRecorder {
   #waitingBytes = 0;
   #unacknowledgedBytes = 0;
   #timer: Timer | undefined;
-  #warnedAtMs = -Infinity;
   #hasReportedBudget = false;
   readonly #budget: CopyBudget;
   readonly #headersBudget: CopyBudget;
@@ -164,9 +163,7 @@ export class CallRecorder {
   }
 
   #warn(error: string): void {
-    const nowMs = this.deps.clock.monotonicMs();
-    if (nowMs < this.#warnedAtMs + WARNING_INTERVAL_MS) return;
-    this.#warnedAtMs = nowMs;
+    if (!isFirstWithin(this, this.deps.clock, WARNING_INTERVAL_MS)) return;
     this.deps.logger.warn('some requests or replies are missing from history; the calls are not affected', { error });
   }
 }

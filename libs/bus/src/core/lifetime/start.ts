@@ -1,4 +1,4 @@
-import { sleep } from '@trunkline/kernel';
+import { isFirstWithin, sleep } from '@trunkline/kernel';
 import { CodecUnavailable } from '../contracts/codec.js';
 import { UnknownVersion } from '../contracts/message-version.js';
 import type { BusContext } from '../context.js';
@@ -23,7 +23,6 @@ const RETRIED: ReadonlySet<ErrorCode> = new Set([
 export class StartPolicy {
   /** The error of the latest failed attempt in the background. */
   lastError: TrunklineError | undefined;
-  #loggedMs = -Infinity;
 
   constructor(
     readonly deps: Pick<BusContext, 'clock' | 'random' | 'logger' | 'engine'>,
@@ -39,8 +38,7 @@ export class StartPolicy {
   report(error: TrunklineError, attempt: number): void {
     const { clock, logger, engine } = this.deps;
     this.lastError = error;
-    if (this.waitMs(error) < Infinity || clock.monotonicMs() - this.#loggedMs < LOG_INTERVAL_MS) return;
-    this.#loggedMs = clock.monotonicMs();
+    if (this.waitMs(error) < Infinity || !isFirstWithin(this, clock, LOG_INTERVAL_MS)) return;
     if (error instanceof UnknownVersion) return logger.warn(`A table cannot load: ${error.message}`, { attempt });
     const subject = error instanceof CodecUnavailable ? "A codec's service" : `The ${engine.name} engine`;
     logger.warn(`${subject} is not available, retrying in the background: ${error.message}`, { attempt });

@@ -1,4 +1,4 @@
-import { baseOf } from '@trunkline/kernel';
+import { baseOf, isFirstTime } from '@trunkline/kernel';
 import type { ConsumerSpec } from '../../pipeline/consume/consumer-spec.js';
 import type { HandlerConsumer } from '../../pipeline/consume/handler-consumer.js';
 import type { KeptPositions } from '../../pipeline/consume/kept-positions.js';
@@ -35,7 +35,6 @@ export class LossMonitor {
   readonly #saves: PeriodicChecks;
   readonly #letterChecks: PeriodicChecks;
   readonly #lastSaves = new Set<Promise<unknown>>();
-  readonly #warned = new Set<string>();
 
   constructor(private readonly deps: Pick<BusContext, 'engine' | 'clock' | 'logger' | 'shared' | 'instance'>) {
     this.#store = new CheckpointStore(deps);
@@ -133,8 +132,7 @@ export class LossMonitor {
 
   /** The engine reports an outage itself. Any other failure is logged once. */
   #failed(subject: string, { retriable, message }: TrunklineError): void {
-    if (retriable || this.#warned.has(subject)) return;
-    this.#warned.add(subject);
+    if (retriable || !isFirstTime(this, subject)) return;
     this.deps.logger.warn(`cannot detect ${subject}; grant what "trunkline plan" lists, also as optional`, {
       error: message,
     });

@@ -1,4 +1,4 @@
-import { utf8 } from '@trunkline/kernel';
+import { isFirstTime, utf8 } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import type { ChannelSpec } from '../../core/engine.js';
 import { TrunklineError } from '../../core/errors/error.js';
@@ -20,7 +20,6 @@ export type WriterDependencies = Pick<BusContext, 'engine' | 'clock' | 'logger' 
 export class TelemetryWriter {
   readonly maxRecordBytes: number;
   #isEnsured = false;
-  #hasWarned = false;
   #wasLastStored = false;
   #isWriting = false;
   #isClosed = false;
@@ -84,8 +83,7 @@ export class TelemetryWriter {
     this.#wasLastStored = false;
     if (mayBeDeleted) return;
     this.#retryAtMs = this.deps.clock.monotonicMs() + REJECTED_RETRY_MS;
-    if (this.#hasWarned || this.option === undefined) return;
-    this.#hasWarned = true;
+    if (this.option === undefined || !isFirstTime(this)) return;
     const advice = `grant what "trunkline plan" lists as optional, or set ${this.option}: false`;
     const text = `cannot write to ${this.spec.channel}, which the bus can run without; ${advice}`;
     this.deps.logger.warn(text, { error: error.message });

@@ -1,5 +1,5 @@
 import { JOB_LIMITS } from '@trunkline/job-store';
-import type { Logger } from '@trunkline/kernel';
+import { type Logger, isFirstTime } from '@trunkline/kernel';
 import type { Contract } from '../../core/contracts/contract-types.js';
 import { inheritsResult, labelOf } from '../../core/contracts/job-kinds.js';
 import { checkJson } from '../../core/contracts/json-encoding.js';
@@ -9,8 +9,6 @@ import { errorMessage } from '../../core/errors/thrown-value.js';
 
 /** Decides about the progress and results that cannot be stored or read. It warns once of each problem. */
 export class InvalidValues {
-  readonly #reported = new Set<string>();
-
   constructor(private readonly logger: Logger | undefined) {}
 
   /** A job's progress as JSON. Undefined for a value that is not JSON or is too long, which is not worth failing for. */
@@ -49,8 +47,6 @@ export class InvalidValues {
   }
 
   #warn(subject: string, detail: string): void {
-    if (this.#reported.has(subject)) return;
-    this.#reported.add(subject);
-    this.logger?.warn(`${subject}: ${detail}`);
+    if (isFirstTime(this, subject)) this.logger?.warn(`${subject}: ${detail}`);
   }
 }
