@@ -43,19 +43,22 @@ const LEASE_MS = { min: 15_000, max: 3_600_000 };
 /** While messages wait, the interval between requests doubles from the first value to the second. */
 const POLL_MS = { first: 5, max: 100 };
 const RETRY_MS = 500;
+/** For this long after the engine has granted all that was wanted, a permit passes from one delivery to the next. */
+const REUSE_MS = 20;
 /** Runs are aborted this long before the grace period of their permits can end. */
 const ABORT_MARGIN_MS = 500;
 
 /**
- * Runs each delivery under a permit that is leased from the engine. A permit serves one delivery and is then given
- * back, so that a busy process cannot starve the others. A waiting message uses neither an attempt nor a slot.
+ * Runs each delivery under a permit that is leased from the engine. A permit is soon given back,
+ * so that a busy process cannot starve the others. A waiting message uses neither an attempt nor a slot.
  */
 export class ConcurrencyLimiter {
   /** Functions that redeliver a waiting message, in arrival order. */
   readonly #waiting = new Set<() => void>();
   #inUse = 0;
-  /** Granted permits that no delivery has taken yet. The next update gives them back. */
+  /** Permits that no delivery is using. The next update gives them back. */
   #spare = 0;
+  #reuseUntilMs = -Infinity;
   #sequence = 0;
   #pollMs = POLL_MS.first;
   #isUpdating = false;
@@ -98,13 +101,15 @@ export class ConcurrencyLimiter {
     } finally {
       this.#inUse -= 1;
       this.#pollMs = POLL_MS.first;
-      this.#updateSoon();
+      if (this.#mayReuse()) this.#reuse();
+      else this.#updateSoon();
     }
   }
 
   /** Acquires no more permits. Those in use are renewed until their deliveries end. */
   close(): void {
     this.#isClosed = true;
+    if (this.#spare > 0) void this.#update();
   }
 
   /**
@@ -112,15 +117,36 @@ export class ConcurrencyLimiter {
    * up.
    */
   refresh(): void {
-    if (this.#held() + this.#waiting.size > 0) void this.#update();
+    this.#reuseUntilMs = -Infinity;
+    if (this.#held() + this.#spare + this.#waiting.size > 0) void this.#update();
   }
 
   /** Call when the limit was removed. All waiting messages are then redelivered. */
   retire(): void {
     this.#isRetired = this.#isClosed = true;
-    const waiting = [...this.#waiting];
-    this.#waiting.clear();
-    for (const redeliver of waiting) redeliver();
+    this.#redeliver(this.#waiting.size);
+  }
+
+  /** Whether the permit of a delivery that has just ended may stay here. A handler that is still running needs it itself. */
+  #mayReuse(): boolean {
+    if (this.#isUpdating || this.#isClosed || this.#held() > this.#inUse) return false;
+    return this.options.clock.monotonicMs() < this.#reuseUntilMs;
+  }
+
+  /** The engine still counts the permit as held here. Unless a delivery takes it soon, an update gives it back. */
+  #reuse(): void {
+    this.#spare += 1;
+    if (this.#spare === 1) this.#updateIn(POLL_MS.first);
+    this.#redeliver(1);
+  }
+
+  /** Redelivers the messages that have waited longest. */
+  #redeliver(count: number): void {
+    for (const redeliver of this.#waiting) {
+      if (count-- === 0) break;
+      this.#waiting.delete(redeliver);
+      redeliver();
+    }
   }
 
   /**
@@ -196,7 +222,7 @@ export class ConcurrencyLimiter {
     };
     if (state.inUse > 0) this.#watchGracePeriod(sentMs);
     try {
-      this.#onGranted(await update({ holderId, limit, leaseMs, ...state }), sentMs + leaseMs);
+      this.#onGranted(await update({ holderId, limit, leaseMs, ...state }), state.wanted, sentMs + leaseMs);
       this.#renewedMs = sentMs;
     } catch (reason) {
       this.#onFailed(reason);
@@ -221,7 +247,7 @@ export class ConcurrencyLimiter {
     this.#leaseTimer = this.#graceTimer = undefined;
   }
 
-  #onGranted(granted: number, leaseEndMs: number): void {
+  #onGranted(granted: number, wanted: number, leaseEndMs: number): void {
     const { clock } = this.options;
     const remainingMs = leaseEndMs - clock.monotonicMs();
     this.#failure = undefined;
@@ -229,12 +255,10 @@ export class ConcurrencyLimiter {
     this.#leaseTimer = clock.after(Math.max(0, remainingMs), () => this.#onLeaseEnded(leaseEndMs));
     this.#pollMs = granted > 0 ? POLL_MS.first : Math.min(POLL_MS.max, this.#pollMs * 2);
     this.#spare = remainingMs > 0 ? granted : 0;
-    let count = this.#spare;
-    for (const redeliver of this.#waiting) {
-      if (count-- === 0) break;
-      this.#waiting.delete(redeliver);
-      redeliver();
-    }
+    // A smaller grant shows that the permits are scarce, so other processes may be waiting for them.
+    if (granted < wanted) this.#reuseUntilMs = -Infinity;
+    else if (this.#spare > 0) this.#reuseUntilMs = Math.min(leaseEndMs, clock.monotonicMs() + REUSE_MS);
+    this.#redeliver(this.#spare);
   }
 
   #onFailed(reason: unknown): void {
@@ -242,6 +266,7 @@ export class ConcurrencyLimiter {
     const failure = `cannot acquire or renew globalConcurrency permits: ${TrunklineError.from(reason, 'ENGINE_UNAVAILABLE').message}`;
     if (this.#failure === undefined && !this.#isClosed) logger.warn(`${handlerName}: ${failure}`);
     this.#failure = failure;
+    this.#reuseUntilMs = -Infinity;
   }
 
   #scheduleUpdate(): void {
