@@ -4,7 +4,7 @@ import { JobMachine, jobOptionsOf } from '@trunkline/job-store';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { SeededRandom } from '@trunkline/platform';
 import { describeUnless, whyLeftOut } from '@trunkline/test-support';
-import { NOW, claim, complete, fixture, job, leaseOf, openQueue } from './redis-job-store-fixture.js';
+import { NOW, claim, complete, drain, fixture, job, leaseOf, openQueue } from './redis-job-store-fixture.js';
 
 const TENANTS = 120;
 const JOBS = 10 * TENANTS;
@@ -41,6 +41,21 @@ describeUnless(whyLeftOut('redis-server'), 'large requests to the job store on R
       await complete(worker, ended);
       for (const { token } of ended) machine.settle({ kind: 'complete', token }, now);
     }
+  });
+
+  it('purges jobs that were sent together, except those that have run, and frees their keys', async () => {
+    const { engine, queue, join } = await openQueue(await fixture.server());
+    const worker = await join();
+    const ids = Array.from({ length: 200 }, (_, at) => `job-${at}`);
+    await engine.publish(ids.map((id) => job(id, { id }, id)));
+    await complete(worker, await claim(worker, 10));
+
+    expect(await queue.purge({ includesDelayed: false })).toBe(190);
+
+    const states = await Promise.all(ids.map(async (id) => (await queue.lookup(id))?.state));
+    expect(states).toEqual(ids.map((_, at) => (at < 10 ? 'completed' : 'cancelled')));
+    await engine.publish(ids.map((id) => job(`next-${id}`, {}, id)));
+    expect(await drain(worker)).toEqual(ids.map((id) => `next-${id}`));
   });
 
   it("returns each job's own result when jobs are sent, claimed and completed together", async () => {

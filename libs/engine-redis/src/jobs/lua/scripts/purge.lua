@@ -21,6 +21,16 @@ end
 
 local function matches(job) return job.seq <= last and (tenant == 0 or (records.extra_of(job).tenant or '') == tenant) end
 
+-- Replaces a waiting span with its single jobs, all of which this step must cancel. Splitting them off one by one would
+-- copy the rest of the span each time.
+local function dissolve(span)
+  for at = 1, records.size_of(span) do
+    local job = spans.slice(span, at, at)
+    if at > 1 then job.turn = 0 end -- The index lists only the first job of a span as ready.
+    records.jobs[job.seq] = job
+  end
+end
+
 return request.respond(function()
   -- A job that was leased ahead counts as waiting if it returns without a start.
   local count, includes_leased = 0, includes[states.WAITING]
@@ -29,7 +39,10 @@ return request.respond(function()
   if tenant ~= 0 and not features.tenants.start_purge(tenant, job_states, includes_leased) then return { 0, 0, last } end
   local from = reading.scan(job_states, first, false, function(seq)
     if seq > last then return true end
-    if not matches(spans.find_stored(seq)) then return false end
+    local stored = spans.find_stored(seq)
+    if not matches(stored) then return false end
+    local size = records.size_of(stored)
+    if size > 1 and stored.seq == seq and seq + size - 1 <= last then dissolve(stored) end
     local job = spans.get_job(seq)
     if includes[states.DELAYED] and features.successors.matches(job, matches) then count = count + 1 end
     transitions.finish(job, states.CANCELLED)
