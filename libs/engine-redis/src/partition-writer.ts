@@ -21,6 +21,10 @@ const MAX_BATCH_ARGUMENTS = 50_000;
 const MAX_PUSHED_BYTES = 65_536;
 /** The next batch of jobs need not wait for one up to this size. Under more load, waiting saves Redis scripts. */
 const MAX_PIPELINED_MESSAGES = 4;
+/** A send that has to wait for earlier batches misses the disk sync that it could have shared with them. */
+const MAX_BATCHES_IN_FLIGHT = 8;
+/** From the third on, the batches in flight start at least this far apart, so that fast senders still share scripts. */
+const BATCH_GAP_MS = 0.5;
 
 /** A message that Redis has not acknowledged yet. */
 export interface PendingMessage extends JobMessage {
@@ -45,13 +49,14 @@ interface Batch {
  * there is no linger. Batches are numbered and Redis accepts each number once, so resending after a lost response is
  * safe.
  *
- * At low rates, one more batch of jobs is pipelined. Redis accepts that attempt only if it has the previous batch.
+ * At low rates, further batches of jobs are pipelined. Redis accepts such an attempt only if it has the previous batch.
  */
 export class PartitionWriter {
   #waiting: PendingMessage[] = [];
   #batchNumber = 0;
+  #lastBatchMs = -Infinity;
   #isSending = false;
-  /** The batch that is being sent, and the one that is pipelined after it. */
+  /** The batch that is being sent, and those that are pipelined after it. */
   readonly #inFlight: Batch[] = [];
   /** The error of the latest attempt, while messages are pending. Those that expire unsent get it too. */
   #failure: TrunklineError | undefined;
@@ -80,7 +85,7 @@ export class PartitionWriter {
 
   send(pending: PendingMessage): void {
     this.#waiting.push(pending);
-    if (this.#isSending && this.#waiting.length === 1) queueMicrotask(() => this.#pipeline());
+    if (this.#isSending && this.#waiting.length <= MAX_PIPELINED_MESSAGES) queueMicrotask(() => this.#pipeline());
     if (this.#isSending) return;
     this.#isSending = true;
     queueMicrotask(() => void this.#sendAll()); // Batches the sends of one tick.
@@ -98,8 +103,11 @@ export class PartitionWriter {
   }
 
   #pipeline(): void {
-    if (this.#inFlight.length !== 1 || this.#failure !== undefined || !this.#config.isStored) return;
+    const { length } = this.#inFlight;
+    if (length === 0 || length >= MAX_BATCHES_IN_FLIGHT || this.#failure !== undefined) return;
+    if (!this.#config.isStored) return;
     if (!canPipeline(this.#inFlight[0]!.messages) || !canPipeline(this.#waiting)) return;
+    if (length > 1 && this.context.settings.clock.monotonicMs() - this.#lastBatchMs < BATCH_GAP_MS) return;
     if (this.#waiting[0]!.lastTryMs < this.stalls.activeMs()) return;
     const batch = this.#startBatch();
     // After a failure, the batch is sent again in its turn.
@@ -112,6 +120,7 @@ export class PartitionWriter {
   #startBatch(): Batch {
     const batch = { number: ++this.#batchNumber, messages: this.#takeMessages() };
     this.#inFlight.push(batch);
+    this.#lastBatchMs = this.context.settings.clock.monotonicMs();
     return batch;
   }
 
@@ -137,8 +146,8 @@ export class PartitionWriter {
     while (remaining.length > 0) {
       remaining = this.#dropExpired(remaining, this.#failure);
       if (remaining.length === 0) return;
-      // A retry may reach a new primary, which lacks the next batch too.
-      delete this.#inFlight[1]?.pipelined;
+      // A retry may reach a new primary, which lacks the later batches too.
+      for (let at = 1; at < this.#inFlight.length; at++) delete this.#inFlight[at]!.pipelined;
       try {
         await this.#append(number, remaining);
         return this.#stored(remaining);

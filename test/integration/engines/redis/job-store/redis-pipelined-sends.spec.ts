@@ -25,31 +25,34 @@ describeUnless(whyLeftOut('redis-server'), 'a job that is sent while an earlier 
     const { server, proxy, send, stored } = await start();
     const sends: Promise<void>[] = [];
     proxy.set('client', { to: { kind: 'pass' }, back: { kind: 'hold' } });
-    for (const value of ['a', 'b']) {
+    const values = numbered('job', 8);
+    for (const value of values) {
+      await sleep(2);
       sends.push(send(value));
       await until(`Redis has ${value}`, () => Number(server.cli('xlen', keyOf('log'))) > sends.length, 4_000);
     }
-    sends.push(send('c'));
+    sends.push(send('last'));
     if (fate === 'are lost') proxy.cut('client');
     proxy.heal();
     await Promise.all(sends);
-    expect(await stored()).toEqual(['a', 'b', 'c']);
+    expect(await stored()).toEqual([...values, 'last']);
   });
 
   it.each([
-    ['ENGINE_UNAVAILABLE', ['a', 'b']],
-    ['ENGINE_REFUSED', ['b']],
+    ['ENGINE_UNAVAILABLE', ['a', 'b', 'c', 'd']],
+    ['ENGINE_REFUSED', ['b', 'c', 'd']],
   ] as const)('does not overtake one that fails with %s', async (code, expected) => {
     const { send, stored } = await start();
     const firstAttempt = Promise.withResolvers<never>();
     const append = jest.spyOn(JobAppender.prototype, 'append').mockReturnValueOnce(firstAttempt.promise);
     const acknowledged: string[] = [];
     const sends: Promise<unknown>[] = [];
-    for (const value of ['a', 'b']) {
+    for (const value of ['a', 'b', 'c', 'd']) {
+      await sleep(2);
       sends.push(send(value).then(() => acknowledged.push(value)));
       await until(`${value} is sent`, () => append.mock.calls.length === sends.length, 4_000);
     }
-    await Promise.allSettled([append.mock.results[1]!.value]);
+    await Promise.allSettled(append.mock.results.slice(1).map(({ value }) => value));
     firstAttempt.reject(new TrunklineError(code, 'rejected'));
     await Promise.allSettled(sends);
     expect({ acknowledged, stored: await stored() }).toEqual({ acknowledged: expected, stored: expected });
