@@ -11,7 +11,7 @@ const APP = 'test/e2e/directory-lock-app.mjs';
 
 /** Like a container, a process in its own namespaces shares nothing with the others but the volume. */
 const CONTAINER = ['unshare', '--map-root-user', '--net', '--pid', '--fork', '--kill-child', '--mount-proc'];
-const hasContainers = spawnSync(CONTAINER[0]!, [...CONTAINER.slice(1), 'flock', '--help']).status === 0;
+const hasContainers = spawnSync(CONTAINER[0]!, [...CONTAINER.slice(1), 'true']).status === 0;
 
 let root: string;
 let path: string;
@@ -61,15 +61,6 @@ describe('the directory lock', () => {
   it('excludes another process until its holder is killed', () => expectExclusion());
 
   withContainers('excludes a container (needs Linux namespaces)', () => expectExclusion(CONTAINER));
-
-  withContainers('respects the flock of 0.9.0 on a Node without SQLite, and takes it (needs flock)', async () => {
-    const flock = ['flock', '--nonblock', '--no-fork', `${path}.flock`];
-    const [earlier, current] = await Promise.all([start([...CONTAINER, ...flock]), start()]);
-    expect(await current.send('lock')).toBe('ELOCKED');
-    await earlier.endInput();
-    expect(await current.send('lock')).toBe('ok');
-    expect(spawnSync('flock', [...flock.slice(1), 'true']).status).toBe(1);
-  });
 
   it('names the flag that removes SQLite', async () => {
     const contender = await start(['env', 'NODE_OPTIONS=--no-experimental-sqlite']);

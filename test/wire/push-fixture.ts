@@ -56,7 +56,7 @@ export class PushClient {
   }
 
   async open(windowBytes = 1_048_576): Promise<this> {
-    const { errorCode } = await this.send(OpenPush, 0, { windowBytes });
+    const { errorCode } = await this.send(OpenPush, 1, { windowBytes });
     if (errorCode !== 0) throw new Error(`OpenPush failed with error ${errorCode}`);
     return this;
   }

@@ -20,7 +20,7 @@ const SECURED = {
 const idleFramesOf = (client: PushClient) => client.framesOf(apis.IDLE_FRAME_ID).map(apis.decodeIdleFrame);
 
 async function subscribeUntilIdle(client: PushClient, topic: TestTopic, ids = [-1]): Promise<void> {
-  await client.send(apis.OpenPush, 0, { windowBytes: 1_048_576, acceptsIdleFrames: true });
+  await client.send(apis.OpenPush, 1, { windowBytes: 1_048_576, acceptsIdleFrames: true });
   for (const id of ids) client.subscribe(id, topic, WAIT);
   await until('one frame lists them all', () => idleFramesOf(client).some((idle) => idle!.length === ids.length));
 }
@@ -45,14 +45,6 @@ it('lists idle subscriptions in one frame instead of responding, and still pushe
   expect(counts()).toEqual(before);
   await produce(test, topic, batchOf(['a']));
   for (const id of [-1, -2]) await client.waitForValues(id, 1);
-});
-
-it('sends empty responses to a client that has not accepted idle frames', async () => {
-  const { test, connect } = await start();
-  const client = await connect().open();
-  client.subscribe(-1, await createTopic(test, 'orders'), WAIT);
-  await until('four responses', () => client.responsesOf(-1).length >= 4);
-  expect(idleFramesOf(client)).toEqual([]);
 });
 
 it('reports a change that brings no records to an idle subscription', async () => {

@@ -32,7 +32,7 @@ async function subscribedAsAlice() {
 
 it('closes a connection that sends OpenPush before its login', async () => {
   const client = (await start({ config: SECURED })).connect();
-  client.write(1, apis.OpenPush, 0, { windowBytes: 1 });
+  client.write(1, apis.OpenPush, 1, { windowBytes: 1 });
   await until('the connection is closed', () => client.isClosed);
   expect(client.frames).toEqual([]);
 });

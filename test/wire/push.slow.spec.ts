@@ -137,14 +137,14 @@ describe('push mode', () => {
     const keys = (await roundTrip(client)).apiKeys.map(({ apiKey }) => apiKey);
     expect(keys).toContain(apis.JobExchange.key);
     expect(keys).not.toContain(apis.OpenPush.key);
-    expect(errorsIn(await client.send(apis.OpenPush, 0, { windowBytes: 1 }))).toEqual(['UNSUPPORTED_VERSION']);
+    expect(errorsIn(await client.send(apis.OpenPush, 1, { windowBytes: 1 }))).toEqual(['UNSUPPORTED_VERSION']);
   });
 
   it('rejects an invalid window and a second OpenPush', async () => {
     const client = (await start()).connect();
-    expect(errorsIn(await client.send(apis.OpenPush, 0, { windowBytes: 0 }))).toEqual(['INVALID_REQUEST']);
+    expect(errorsIn(await client.send(apis.OpenPush, 1, { windowBytes: 0 }))).toEqual(['INVALID_REQUEST']);
     await client.open();
-    expect(errorsIn(await client.send(apis.OpenPush, 0, { windowBytes: 1 }))).toEqual(['INVALID_REQUEST']);
+    expect(errorsIn(await client.send(apis.OpenPush, 1, { windowBytes: 1 }))).toEqual(['INVALID_REQUEST']);
   });
 
   it('closes a connection that breaks its rules, and logs why', async () => {

@@ -206,7 +206,7 @@ it('survives mutated and truncated frames on a relay, and grants nothing through
   const frames = [
     ...login,
     requestFrame(apis.AcceptRelay, 0, { ...ACCEPT, principal: 'User:admin' }),
-    requestFrame(apis.OpenPush, 0, { windowBytes: 1_000 }),
+    requestFrame(apis.OpenPush, 1, { windowBytes: 1_000 }),
     requestFrame(apis.Produce, 9, { acks: 1, timeoutMs: 1_000, topicData }),
   ];
   const alice = await connect('alice', 2);

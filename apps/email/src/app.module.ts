@@ -35,7 +35,6 @@ import { NewsletterPreviews } from './mail/newsletter-previews.js';
 import { Newsletters } from './mail/newsletters.js';
 import { Notifications } from './mail/notifications.js';
 import { RecentNewsletters } from './mail/recent-newsletters.js';
-import { RetiredQueues } from './mail/retired-queues.js';
 import { Smtp } from './mail/smtp.js';
 import { SmtpPool } from './mail/smtp-pool.js';
 import { Templates } from './mail/templates.js';
@@ -98,7 +97,6 @@ export class AppModule implements NestModule {
         EmailQueue,
         Newsletters,
         NewsletterPreviews,
-        RetiredQueues,
         RecentNewsletters,
         Deferrals,
         LiveStatusReader,

@@ -88,7 +88,6 @@ import {
 import { concurrencyPermits, ratePermit } from './handlers/limits/30010-30011-permits.js';
 import { dedupeProduce } from './handlers/limits/30012-dedupe-produce.js';
 import { jobExchange } from './handlers/jobs/30030-job-exchange.js';
-import { earlierClients } from './handlers/jobs/30031-earlier-clients.js';
 import { queueMove } from './handlers/jobs/30032-queue-move.js';
 import { backupCut, backupRead } from './handlers/backup/30040-30041-backup.js';
 import { rejectingForeignNodes } from './recovery/foreign-nodes.js';
@@ -188,7 +187,6 @@ export const HANDLERS: readonly AnyHandler[] = withApiVersions(
     openPush,
     pushControl,
     jobExchange,
-    earlierClients,
     backupCut,
     backupRead,
     queueMove,

@@ -10,7 +10,6 @@ import {
 import { alignedClock } from '@trunkline/kernel';
 import { JOB_HEADER } from '@trunkline/job-store';
 import type { ChannelConfig } from './channel-config.js';
-import { CURRENT_MARK } from './connection/release-mark.js';
 import { dedupeArgument } from './dedupe-windows.js';
 import { FIXED_FIELDS, fieldsOf } from './delivery.js';
 import type { Evictor } from './evictor.js';
@@ -38,7 +37,7 @@ interface UnroutedMessage {
 /** Routes messages to partitions: to the requested one, by key, or round-robin. */
 export class Publisher {
   /** The scripts rely on this being twelve characters long. */
-  readonly #sender = CURRENT_MARK + randomBytes(8).toString('base64url');
+  readonly #sender = randomBytes(9).toString('base64url');
   readonly #writers = new Map<string, readonly PartitionWriter[]>();
   readonly #unrouted = new Map<string, UnroutedMessage[]>();
   readonly #rotations = new Map<string, KeylessRotation>();

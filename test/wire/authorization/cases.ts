@@ -156,7 +156,6 @@ export const CASES: readonly Case[] = [
   jobCall(undefined, ['Topic:Describe'], 'without an operation'),
   jobCall('watchQueue', ['Topic:Describe']),
   jobCall('stage', ['Topic:Describe']),
-  on(apis.EarlierClients, []),
   on(apis.OpenCalls, []),
   on(apis.QueueMove, NODE),
   on(apis.ReportImpairments, NODE),

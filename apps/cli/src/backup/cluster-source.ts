@@ -61,9 +61,6 @@ export class ClusterSource implements BackupSource {
       try {
         return await this.#attemptCut();
       } catch (reason) {
-        if (reason instanceof KafkaError && reason.is('UNSUPPORTED_BROKER')) {
-          throw new CliError('a node runs a release that cannot back up a cluster; upgrade every node first');
-        }
         if (!isTransient(reason)) throw reason;
         if (attempt >= ATTEMPTS_MIN && clock.monotonicMs() > deadlineMs) {
           throw new CliError(`cannot back up the cluster: ${reason.message}`, { cause: reason });
@@ -118,7 +115,7 @@ export class ClusterSource implements BackupSource {
     nodeIds: readonly number[],
     step: keyof typeof STEP_TIMEOUTS_MS,
   ): Promise<readonly PromiseSettledResult<CutResponse>[]> {
-    const options = { versionMin: 1, timeoutMs: STEP_TIMEOUTS_MS[step] ?? this.options.timeoutMs };
+    const options = { timeoutMs: STEP_TIMEOUTS_MS[step] ?? this.options.timeoutMs };
     return Promise.allSettled(
       nodeIds.map(async (nodeId) => {
         const body = { backupSessionId: this.#sessionIds.get(nodeId) ?? ZERO_UUID, step: BACKUP_CUT_STEPS[step] };

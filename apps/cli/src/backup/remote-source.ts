@@ -1,6 +1,6 @@
 import { type Cluster, KafkaError } from '@trunkline/kafka-client';
 import type { BackupSource } from '@trunkline/engine-embedded';
-import { BackupCut, BackupRead, errorName } from '@trunkline/kafka-protocol';
+import { BACKUP_CUT_STEPS, BackupCut, BackupRead, errorName } from '@trunkline/kafka-protocol';
 import { CliError } from '../core/errors.js';
 import { checked } from './checked.js';
 import { ClusterSource, type SourceOptions } from './cluster-source.js';
@@ -14,7 +14,7 @@ export function remoteSource(cluster: Cluster, limits: SourceOptions): BackupSou
     async cut(backupSessionId) {
       if (nodes !== undefined) return nodes.cut();
       const { body } = await cluster
-        .requestWithRetries(target, BackupCut, { backupSessionId }, options)
+        .requestWithRetries(target, BackupCut, { backupSessionId, step: BACKUP_CUT_STEPS.single }, options)
         .catch(explainUnsupported);
       // Only a single broker takes a cut in one request.
       if (errorName(body.errorCode) !== 'INVALID_REQUEST') return checked(body);
@@ -30,5 +30,5 @@ export function remoteSource(cluster: Cluster, limits: SourceOptions): BackupSou
 
 function explainUnsupported(reason: unknown): never {
   if (!(reason instanceof KafkaError) || reason.code !== 'UNSUPPORTED_BROKER') throw reason;
-  throw new CliError('this broker does not support backups: it is Apache Kafka, or an earlier Trunkline release');
+  throw new CliError('this broker does not support backups: it is not a Trunkline broker');
 }

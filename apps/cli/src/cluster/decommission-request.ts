@@ -33,16 +33,10 @@ export async function requestStep(
   }
 }
 
-async function send({ admin, session }: Operation, nodeId: number, step: Step): Promise<DecommissionStatus> {
-  const [{ cluster }, { leaderId }, { brokers }] = await Promise.all([
-    session.client(),
-    admin.cluster.describeQuorum(),
-    admin.cluster.describe(),
-  ]);
-  // If the controller is also a broker, it gets the request directly, so that no broker has to forward it.
-  const controller = brokers.find((broker) => broker.nodeId === leaderId);
+async function send({ session }: Operation, nodeId: number, step: Step): Promise<DecommissionStatus> {
+  const { cluster } = await session.client();
   const { body } = await cluster.request(
-    controller === undefined ? { kind: 'anyone' } : { kind: 'node', nodeId: controller.nodeId },
+    { kind: 'anyone' },
     DecommissionNode,
     { nodeId, step: DECOMMISSION_STEPS.indexOf(step) },
     { timeoutMs: REQUEST_TIMEOUT_MS, signal: session.signal },

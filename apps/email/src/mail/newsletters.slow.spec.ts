@@ -12,12 +12,11 @@ import { MailServer } from '../../test/mail-server.js';
 import { AppModule } from '../app.module.js';
 import { emailConfig } from '../config.js';
 import { QueryFinished, SendEmail } from '../contracts.js';
-import { SendEmailSchema, SuppressionReason } from '../gen/trunkline/email/v1/email_pb.js';
+import { SuppressionReason } from '../gen/trunkline/email/v1/email_pb.js';
 import { QueryFinishedSchema } from '../gen/trunkline/query/v1/query_pb.js';
 import { SuppressionList } from '../recipients/suppressions.js';
 import { LiveStatusReader } from './live-status.js';
 import { Newsletters } from './newsletters.js';
-import { ExpandNewsletter, RequestEmail } from './retired-queues.js';
 
 const PUBLIC = { EMAIL_PUBLIC_URL: 'https://news.example.com' };
 
@@ -27,7 +26,6 @@ let app: NestFastifyApplication;
 async function start(
   jobStore: boolean | ReturnType<typeof embedded>,
   environment = {},
-  isUpgraded = false,
   smtpOptions = '',
 ): Promise<void> {
   server = await MailServer.start();
@@ -37,7 +35,6 @@ async function start(
   const module = await bus.override(Test.createTestingModule({ imports: [AppModule.with(config)] })).compile();
   app = module.createNestApplication<NestFastifyApplication>(new FastifyAdapter());
   app.useGlobalPipes(new ValidationPipe({ transform: true, whitelist: true, forbidNonWhitelisted: true }));
-  if (isUpgraded) app.get(Bus).declare([RequestEmail]);
   await app.init();
 }
 afterEach(async () => {
@@ -246,19 +243,6 @@ describe('on the job store', () => {
     expect(recipients.map((to) => server.subjects(to))).toEqual([['Hi'], ['Hi']]);
   });
 
-  it('the e-mails in the retired queues are sent', async () => {
-    await start(true, {}, true);
-    const bus = app.get(Bus);
-    const email = { id: 'email-1', to: 'ada@a.example', subject: 'Hi', text: 'Hi.' };
-    await bus.enqueue(RequestEmail, create(SendEmailSchema, email));
-    const batch = { newsletter: { id: 'n-1', subject: 'Bells', text: 'Ding.' }, readers: [{ to: 'bob@a.example' }] };
-    const { id } = await bus.enqueue(ExpandNewsletter, { ...batch, hasSet: true });
-    expect(await bus.job(ExpandNewsletter, id).result()).toBe('queued');
-    const subjects = () => ['ada', 'bob'].flatMap((name) => server.subjects(`${name}@a.example`));
-    await until('both are sent', () => subjects().length === 2);
-    expect(subjects()).toEqual(['Hi', 'Bells']);
-  });
-
   it('two newsletters reach their readers although their ids and addresses join to the same text', async () => {
     await start(true);
     await newsletter(['de-info@a.example'], { id: 'news' });
@@ -307,11 +291,10 @@ describe('on the job store', () => {
 });
 
 it.each([
-  ['the job store', true, false],
-  ['the log-based store', false, false],
-  ['the queues of 0.3.0', true, true],
-])('with %s, a response counts the new e-mails, and warns of repeats', async (_, jobStore, isUpgraded) => {
-  await start(jobStore, PUBLIC, isUpgraded);
+  ['the job store', true],
+  ['the log-based store', false],
+])('with %s, a response counts the new e-mails, and warns of repeats', async (_, jobStore) => {
+  await start(jobStore, PUBLIC);
   expect((await newsletter(['ada@a.example', 'bob@a.example'])).json()).toEqual({ id: 'n-1', queued: 2, warnings: [] });
   expect((await newsletter(['ADA@a.example', 'bob@a.example', 'cy@a.example', 'cy@a.example'])).json()).toEqual({
     id: 'n-1',
@@ -360,7 +343,7 @@ it('leaves the failed e-mails of a cancelled newsletter out of a redrive', async
 });
 
 it('opens no more connections than maxConnections in SMTP_URL allows', async () => {
-  await start(true, { EMAIL_CONCURRENCY: '10' }, false, '?maxConnections=2');
+  await start(true, { EMAIL_CONCURRENCY: '10' }, '?maxConnections=2');
   await newsletter(Array.from({ length: 30 }, (_, index) => `reader@${index}.example`));
   await until('all are sent', () => server.mails.length === 30);
   expect(server.sessions.length).toBeLessThanOrEqual(2);

@@ -18,7 +18,7 @@ const CANCEL_POLL_MS = 50;
 export class NewsletterClosed extends Error {}
 
 /** The readers whose e-mails are queued together. */
-export interface NewsletterBatch {
+interface NewsletterBatch {
   readonly newsletter: Newsletter;
   readonly readers: readonly Reader[];
   /** False on the log-based store, which has neither sets nor tenants. */

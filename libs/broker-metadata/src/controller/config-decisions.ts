@@ -7,11 +7,10 @@ import { LOG_LOSSES_PREFIX } from '../config/log-losses.js';
 import { CLIENT_METRICS_CONFIG_DEFINITIONS, GROUP_CONFIG_DEFINITIONS } from '../config/other-configs.js';
 import { checkGroupConfigs, checkTopicConfigs } from '../config/related-configs.js';
 import { TOPIC_CONFIG_DEFINITIONS } from '../config/topic-configs.js';
-import { isUnusedBrokerConfig, unusedBrokerConfig } from '../config/unused-broker-configs.js';
+import { unusedBrokerConfig } from '../config/unused-broker-configs.js';
 import { configFault, listOf, parseValidInteger } from '../config/value.js';
 import type { ConfigMap, ConfigResource, ConfigsImage } from '../image/image.js';
-import { CONFIG_RESOURCE_TYPES, type ConfigRecord, type ConfigResourceType, type MetadataRecord } from '../records.js';
-import { ADMIN_FEATURE_RECORD } from './features.js';
+import { CONFIG_RESOURCE_TYPES, type ConfigRecord, type ConfigResourceType } from '../records.js';
 import { checkCordon } from './nodes/cordons.js';
 
 /** The maximum size of a config value, which is the limit of a Kafka string. */
@@ -72,13 +71,6 @@ export function decideConfigs(
   checkCordon(resource, after);
   checkRelatedConfigs(resource, after, configs, statics);
   return changedRecords(resource, before, after);
-}
-
-/** The feature level that must precede these changes, if they set a broker config that has no effect. */
-export function featureRecordsFor(changes: readonly ConfigRecord[]): readonly MetadataRecord[] {
-  const isUnused = ({ resourceType, name, value }: ConfigRecord): boolean =>
-    resourceType === CONFIG_RESOURCE_TYPES.broker && value !== null && isUnusedBrokerConfig(name);
-  return changes.some(isUnused) ? [ADMIN_FEATURE_RECORD] : [];
 }
 
 /** Returns the config definitions of a resource type. Throws INVALID_REQUEST for a type that has none. */

@@ -18,7 +18,7 @@ import type { BrokerRegistration, LivenessContext } from './nodes/broker-registr
 import { Brokers } from './nodes/brokers.js';
 import { isCordoned } from './nodes/cordons.js';
 import { DecommissionControl } from './nodes/decommission-control.js';
-import { MIN_ISR, decideConfigs, definitionsOf, featureRecordsFor, type ConfigAlteration } from './config-decisions.js';
+import { MIN_ISR, decideConfigs, definitionsOf, type ConfigAlteration } from './config-decisions.js';
 import { withBrokerFacts } from '../config/broker-facts.js';
 import type { StaticBrokerConfig } from '../config/effective.js';
 import { ConfigBudget } from './config-budget.js';
@@ -220,7 +220,7 @@ export class Controller implements ReplicatedState<MetadataRecord> {
         return { resource, error: asRejection(reason) };
       }
     });
-    const all = [...featureRecordsFor(records), ...records, ...this.#clearedElrs(records)];
+    const all = [...records, ...this.#clearedElrs(records)];
     return dropRecordsIfValidating({ records: all, response }, validation);
   }
 

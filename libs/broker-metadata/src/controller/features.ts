@@ -3,13 +3,6 @@ import { JOB_STORE_FEATURE } from '../config/job-queues.js';
 import type { FeatureRange, MetadataRecord } from '../records.js';
 
 /**
- * Level 1 is written with the first quota by IP address or broker config without effect. A node that does not support
- * this level would misread those records, so it cannot join.
- */
-export const ADMIN_FEATURE = 'trunkline.admin.version';
-export const ADMIN_FEATURE_RECORD: MetadataRecord = { kind: 'feature-level', name: ADMIN_FEATURE, featureLevel: 1 };
-
-/**
  * The features that this version supports, as ApiVersions reports them.
  *
  * `metadata.version` 30 is 4.3-IV0, whose record formats are written. `eligible.leader.replicas.version` 1 is KIP-966,
@@ -23,7 +16,8 @@ export const SUPPORTED_FEATURES: readonly FeatureRange[] = [
   { name: 'group.version', minSupportedVersion: 0, maxSupportedVersion: 1 },
   { name: 'share.version', minSupportedVersion: 0, maxSupportedVersion: 1 },
   { name: JOB_STORE_FEATURE, minSupportedVersion: 0, maxSupportedVersion: 2 },
-  { name: ADMIN_FEATURE, minSupportedVersion: 0, maxSupportedVersion: 1 },
+  // Stored metadata may have level 1, and a node must support every finalized level.
+  { name: 'trunkline.admin.version', minSupportedVersion: 0, maxSupportedVersion: 1 },
 ];
 
 /** The feature levels that every release supports. The first broker registration writes them. */

@@ -1,5 +1,4 @@
 import { ApiError, type Decision, type ReplicatedState, printable } from '@trunkline/kernel';
-import { ADMIN_FEATURE_RECORD } from '../controller/features.js';
 import { asRejection } from '../controller/topics/topic-control.js';
 import type { MetadataRecord } from '../records.js';
 import {
@@ -62,8 +61,7 @@ export class QuotaControl implements ReplicatedState<MetadataRecord> {
         return asRejection(reason);
       }
     });
-    const feature = records.some(({ key, remove }) => key === CONNECTION_RATE && !remove) ? [ADMIN_FEATURE_RECORD] : [];
-    return { records: validateOnly ? [] : [...feature, ...records], response };
+    return { records: validateOnly ? [] : records, response };
   }
 }
 

@@ -168,7 +168,7 @@ it.each([{ id: 'code' }, { maxWaiting: 1 }])(
   },
 );
 
-it('makes a successor wait for the journal only if an earlier release would discard it', async () => {
+it('confirms the successor of a running or retrying job without the journal', async () => {
   const node = await startTestBroker();
   stop = () => node.stop();
   const queue = new TestQueue(() => node);
@@ -183,5 +183,5 @@ it('makes a successor wait for the journal only if an earlier release would disc
   const [first] = await queue.claim();
   const whileRunning = await isConfirmed();
   await queue.settle({ kind: 'retry', token: first!.token, attempt: 2, delayMs: YEAR_MS });
-  expect({ whileRunning, whileRetrying: await isConfirmed() }).toEqual({ whileRunning: true, whileRetrying: false });
+  expect({ whileRunning, whileRetrying: await isConfirmed() }).toEqual({ whileRunning: true, whileRetrying: true });
 });

@@ -1,5 +1,5 @@
 import { type JobMachine, jobOptionsOf, type NewJob, type Now } from '@trunkline/job-store';
-import { ApiError, type Compression, type Offset, fromUtf8 } from '@trunkline/kernel';
+import { ApiError, type Compression, type Offset } from '@trunkline/kernel';
 import type { LogRead } from '@trunkline/broker-log';
 import { NamedHeaders, type RecordBatch, RecordCursor } from '@trunkline/kafka-records';
 import type { Partition } from '../replica/partition.js';
@@ -132,10 +132,7 @@ export class JobIndexer {
     };
     // A later leader would judge the expiry by the record's time, so the sender must wait for the journal.
     const dependsOnTime = (id ?? maxWaiting) !== undefined && this.machine.hasExpiredJobs(addedAt);
-    // A leader of 4f906778 would discard the successor of a job that is not running.
-    const holder = follows === true && id !== undefined ? this.machine.lookup(fromUtf8(id))?.state : undefined;
-    const dependsOnRelease = holder === 'retrying' || holder === 'waiting';
     const isAdded = this.machine.add(job, addedAt) && (set === undefined || this.machine.admission(offset) === 'added');
-    if (!isAdded || dependsOnTime || dependsOnRelease) this.lastUncertain = offset;
+    if (!isAdded || dependsOnTime) this.lastUncertain = offset;
   }
 }

@@ -16,9 +16,9 @@ export interface IdleRun {
 /** The push mode of a connection, as handlers see it. */
 export interface PushControls {
   readonly isOpen: boolean;
-  /** How long an {@link IdleRun} may wait. 0 if the client does not accept idle frames. */
+  /** How long an {@link IdleRun} may wait. */
   readonly idleWaitMs: number;
-  open(windowBytes: number, acceptsIdleFrames?: boolean): void;
+  open(windowBytes: number): void;
   /** Lists a subscription in idle frames until its current run responds. */
   addIdleRun(subscriptionId: number, run: IdleRun): void;
   addCredit(subscriptionId: number, bytes: number): void;

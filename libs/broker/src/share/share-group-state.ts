@@ -89,9 +89,9 @@ export class ShareGroupState {
    * Turns a share group into a classic group, in one write. The share state is deleted afterwards, so that no
    * interruption loses progress. State that cannot be deleted now goes with its topic.
    */
-  convertToClassic(groupId: string, conversion: Omit<ConversionStep, 'kind'>, keepsState: boolean): Promise<void> {
+  convertToClassic(groupId: string, offsets: ConversionStep['offsets'], keepsState: boolean): Promise<void> {
     return this.#serially(groupId, async () => {
-      const plan = await this.#step(groupId, { kind: 'convert-to-classic', ...conversion });
+      const plan = await this.#step(groupId, { kind: 'convert-to-classic', offsets });
       if (!keepsState) await this.#perform(groupId, plan, () => ({ kind: 'delete' }));
     });
   }

@@ -31,8 +31,6 @@ interface GroupState {
 interface JoiningWorker extends Pick<SubscriptionOptions, 'channels' | 'signal'> {
   /** Whether the worker could join as a share consumer. */
   readonly canShare: boolean;
-  /** How long a member that holds leases keeps running their jobs without a renewal. */
-  readonly graceMs: number;
 }
 
 type Commit = ShareStartOffset & { readonly metadata: string; readonly needsJournal: boolean };
@@ -52,7 +50,7 @@ export async function convertForWorker(
   cluster: Cluster,
   admin: Admin,
   groupId: string,
-  { channels, signal, canShare, graceMs }: JoiningWorker,
+  { channels, signal, canShare }: JoiningWorker,
 ): Promise<boolean> {
   const { clock } = cluster.ports;
   const startMs = clock.monotonicMs();
@@ -64,15 +62,12 @@ export async function convertForWorker(
       const { partitions, hasCommits } = await readGroup(cluster, admin, groupId, channels);
       const hasJournal = partitions.some((partition) => partition.hasJournal);
       if (!hasJournal && !hasCommits && (canShare || group.members.length > 0)) return false;
-      // No broker renews the leases in a lease journal, so after `graceMs` the members that held them have aborted
-      // their jobs.
-      await convert(admin, groupId, partitions, hasJournal && waitedMs > graceMs);
+      await convert(admin, groupId, partitions);
       return true;
     } catch (reason) {
       const isTransient =
         reason instanceof KafkaError && (reason.retriable || reason.is('NON_EMPTY_GROUP', 'GROUP_ID_NOT_FOUND'));
-      if (!isTransient || signal?.aborted === true || waitedMs > graceMs + READY_TIMEOUT_MS)
-        throw explain(groupId, reason);
+      if (!isTransient || signal?.aborted === true || waitedMs > READY_TIMEOUT_MS) throw explain(groupId, reason);
     }
     await sleep(clock, RETRY_MS);
   }
@@ -123,15 +118,10 @@ async function readGroup(
 }
 
 /** The broker changes the type and stores the commits in one write, so a worker that is killed leaves nothing half done. */
-async function convert(
-  admin: Admin,
-  groupId: string,
-  partitions: readonly PartitionState[],
-  removeMembers = false,
-): Promise<void> {
+async function convert(admin: Admin, groupId: string, partitions: readonly PartitionState[]): Promise<void> {
   const commits = partitions.filter(({ startOffset }) => startOffset >= 0).map(commitOf);
   const keepState = commits.some(({ needsJournal }) => needsJournal);
-  await admin.shareGroups.convertToClassic(groupId, commits, { keepState, removeMembers });
+  await admin.shareGroups.convertToClassic(groupId, commits, { keepState });
 }
 
 function commitOf(state: PartitionState): Commit {

@@ -77,7 +77,7 @@ async function openLeases(
   ]);
   if (!canShare && !canConvert) return undefined;
   const type = await groupTypeOf(cluster, admin, group, READY_TIMEOUT_MS);
-  const worker = { ...options, canShare, graceMs: settings.sessionTimeoutMs };
+  const worker = { ...options, canShare };
   if (type === 'share' && canConvert && (await convertForWorker(cluster, admin, group, worker))) return undefined;
   if (type === 'classic' || !canShare) return undefined;
   const topics = await currentTopics(cluster, options.channels);

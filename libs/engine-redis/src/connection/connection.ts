@@ -5,7 +5,6 @@ import type { Cluster, Redis } from 'ioredis';
 import { RETRY_BACKOFF, createClient } from './client.js';
 import { FailedPrimaries, addressOf } from './failed-primaries.js';
 import { watchHandshake } from './handshake.js';
-import { CONNECTION_MARK } from './release-mark.js';
 import type { ReplicaAcks } from './replica-acks.js';
 import { withSlotGuard } from './slot-guard.js';
 import { withTlsAdvice } from './tls.js';
@@ -51,7 +50,7 @@ export class Connection {
     private readonly replication?: Replication,
     private readonly acks?: ReplicaAcks,
   ) {
-    this.client = createClient(settings, `trunkline-${name}${CONNECTION_MARK}`);
+    this.client = createClient(settings, `trunkline-${name}`);
     this.client.on('ready', () => {
       if (isReady(this.client)) [this.#state, this.#lastError] = ['connected', undefined];
       this.#obstacle = undefined;

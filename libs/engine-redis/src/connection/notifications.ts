@@ -1,7 +1,6 @@
 import type { OutageLog } from '@trunkline/bus/engine';
 import { type Timer, alignedClock } from '@trunkline/kernel';
 import { Connection } from './connection.js';
-import { CURRENT_MARK } from './release-mark.js';
 import { isOutOfMemory } from '../errors.js';
 import type { RedisSettings } from '../options.js';
 
@@ -131,7 +130,7 @@ export class Notifications {
    * second one can overtake the handshake, which then fails in subscriber mode.
    */
   #send(command: 'subscribe' | 'unsubscribe', name: string): Promise<unknown> {
-    const send = (): Promise<unknown> => this.#connection.command(command, withMark(name));
+    const send = (): Promise<unknown> => this.#connection.command(command, [name]);
     if (!this.#connection.client.isCluster) return send();
     this.#lastCommand = this.#lastCommand.then(send, send);
     return this.#lastCommand;
@@ -143,7 +142,7 @@ export class Notifications {
       const names = [...this.#listeners.keys()];
       // Redis may have lost data, and a notification can arrive together with the reply. Readers must check first.
       this.#pollAll();
-      await this.#connection.command('subscribe', names.flatMap(withMark)).catch((reason: unknown) => {
+      await this.#connection.command('subscribe', names).catch((reason: unknown) => {
         if (isOutOfMemory(reason)) for (const name of names) this.#postpone(name);
       });
     }
@@ -162,9 +161,4 @@ export class Notifications {
       this.#tick();
     });
   }
-}
-
-/** The pub/sub channels that stand for one subscription. */
-function withMark(name: string): string[] {
-  return name.endsWith('}:log') ? [name, name + CURRENT_MARK] : [name];
 }

@@ -71,10 +71,6 @@ export class GroupReaders implements PartitionOwner {
     return undefined;
   }
 
-  get notice(): string | undefined {
-    return this.#membership.notice;
-  }
-
   async start(): Promise<void> {
     await this.#membership.start();
   }

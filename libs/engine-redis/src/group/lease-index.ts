@@ -94,8 +94,3 @@ return 1`);
 export async function convertLeaseIndex({ reads }: RedisContext, keys: PartitionKeys, group: string): Promise<boolean> {
   return (await reads.run(CONVERT_INDEX, leaseIndexKeys(keys, group), [group])) === 1;
 }
-
-/** Whether a member ID is that of a worker of 0.9.0 that leases jobs. Such a worker builds the index again if it is missing. */
-export function isLeasingMember(member: string): boolean {
-  return /^[0-9a-f]{24}-\d+$/.test(member);
-}

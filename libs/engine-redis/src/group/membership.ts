@@ -4,7 +4,6 @@ import { type Timer, asError, ExponentialBackoff, sleep, alignedClock } from '@t
 import { ROUTED_MARK } from '../calls/routed-members.js';
 import type { ChannelConfig } from '../channel-config.js';
 import { type Acquired, acquire } from './lease.js';
-import { isLeasingMember } from './lease-index.js';
 import type { BatchItem } from '../connection/batched-script.js';
 import { RETRY_BACKOFF } from '../connection/client.js';
 import type { RedisContext } from '../context.js';
@@ -104,11 +103,6 @@ export class Membership {
 
   get lastError(): string | undefined {
     return this.#lastError;
-  }
-
-  get notice(): string | undefined {
-    const isWaiting = [...this.#assignments.values()].some(({ members }) => [...members].some(isLeasingMember));
-    return isWaiting ? 'waiting for the workers of 0.9.0 that lease jobs to stop' : undefined;
   }
 
   /**
@@ -283,7 +277,7 @@ export class Membership {
     const members = (await listMembers(this.context, channel, this.options.group, this.member)).toSorted();
     const memberIndex = members.indexOf(this.member);
     const seed = fnv1a(Buffer.from(channel));
-    const share = members.some(isLeasingMember) ? 0 : shareOf(memberIndex, members.length, partitions, seed);
+    const share = shareOf(memberIndex, members.length, partitions, seed);
     const processes = members.map(processOf);
     const allowsRest = !processes.includes(undefined);
     const peers = processes.flatMap((id) => (id === undefined || id === process.id ? [] : id));

@@ -2,7 +2,6 @@ import { type Address, type Link, type Timer, afterPendingIo, asError } from '@t
 import {
   type AnyApi,
   ApiVersions,
-  CLIENT_SOFTWARE_VERSION,
   EXTENSION_SOFTWARE_NAME,
   OpenCalls,
   OpenPush,
@@ -308,7 +307,7 @@ export class BrokerConnection {
     let version = ApiVersions.versions[1];
     const { about } = this.#connection.identity;
     for (let attempt = 0; attempt < API_VERSIONS_TRIES; attempt++) {
-      const software = { clientSoftwareName: EXTENSION_SOFTWARE_NAME, clientSoftwareVersion: CLIENT_SOFTWARE_VERSION };
+      const software = { clientSoftwareName: EXTENSION_SOFTWARE_NAME, clientSoftwareVersion: 'unknown' };
       const { body } = await this.#sendHandshake(ApiVersions, version, software, deadlineMs);
       const next = afterApiVersions(version, body);
       if ('versions' in next) return next.versions;
@@ -337,7 +336,7 @@ export class BrokerConnection {
 
   /** If the broker declines, the connection stays plain. */
   async #openPush(deadlineMs: number): Promise<void> {
-    const version = this.versions.pick(OpenPush, 1, OpenPush.versions[1]);
+    const version = this.versions.pick(OpenPush, ...OpenPush.versions);
     if (version === undefined) return;
     const windowBytes = this.config.pushWindowBytes ?? CLIENT_DEFAULTS.pushWindowBytes;
     const { body } = await this.#sendHandshake(OpenPush, version, { windowBytes, acceptsIdleFrames: true }, deadlineMs);

@@ -4,7 +4,7 @@ import { bool, int16, int32, struct, tagged } from '../schema.js';
 const request = struct({
   /** The credit with which each subscription starts. */
   windowBytes: int32,
-  /** Whether the broker may send idle frames instead of empty responses. */
+  /** Always true. Only a broker of 0.10.0 reads it, and sends no idle frames without it. */
   acceptsIdleFrames: tagged(0, bool),
 });
 
@@ -17,11 +17,8 @@ const response = struct({
 /**
  * OpenPush (30020): switches the connection to push mode. From then on, a request with a negative correlation id starts
  * a subscription.
- *
- * Both versions have the same fields. The client needs version 1, which promises that the broker accepts subscriptions
- * to OffsetCommit. Those run once.
  */
-export const OpenPush = api({ key: 30020, name: 'OpenPush', versions: [0, 1], flexibleFrom: 0, request, response });
+export const OpenPush = api({ key: 30020, name: 'OpenPush', versions: [1, 1], flexibleFrom: 0, request, response });
 
 /** The size of the frame that ends a subscription. It holds only the subscription's id. */
 export const SUBSCRIPTION_END_BYTES = 4;

@@ -1,18 +1,5 @@
 import { api } from '../api.js';
-import {
-  array,
-  bytes,
-  float64,
-  ignorable,
-  int8,
-  int16,
-  int32,
-  nullable,
-  since,
-  string,
-  struct,
-  uuid,
-} from '../schema.js';
+import { array, bytes, float64, int8, int16, int32, nullable, string, struct, uuid, withDefault } from '../schema.js';
 
 const log = struct({
   topic: string,
@@ -22,7 +9,7 @@ const log = struct({
   endOffset: float64,
   sizeBytes: float64,
   segmentBytes: float64,
-  leaderEpoch: ignorable(since(1, int32)),
+  leaderEpoch: withDefault(int32, 0),
 });
 
 /** A single broker is cut in one request. A cluster's nodes each get the three others, one step at a time. */
@@ -36,9 +23,9 @@ export const BACKUP_CUT_STEPS = { single: 0, open: 1, hold: 2, release: 3 } as c
 export const BackupCut = api({
   key: 30040,
   name: 'BackupCut',
-  versions: [0, 1],
+  versions: [1, 1],
   flexibleFrom: 0,
-  request: struct({ backupSessionId: uuid, step: since(1, int8) }),
+  request: struct({ backupSessionId: uuid, step: int8 }),
   response: struct({
     errorCode: int16,
     errorMessage: nullable(string),
@@ -50,7 +37,7 @@ export const BackupCut = api({
     metadata: bytes,
     logs: array(log),
     /** The brokers that are not fenced. */
-    brokerIds: ignorable(since(1, array(int32))),
+    brokerIds: array(int32),
   }),
 });
 

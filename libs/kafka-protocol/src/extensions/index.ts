@@ -6,7 +6,6 @@ import { DedupeProduce } from './30012-dedupe-produce.js';
 import { OpenPush } from './30020-open-push.js';
 import { PushControl } from './30021-push-control.js';
 import { JobExchange } from './30030-job-exchange.js';
-import { EarlierClients } from './30031-earlier-clients.js';
 import { QueueMove } from './30032-queue-move.js';
 import { BackupCut, BackupRead } from './30040-30041-backup.js';
 import { ReportImpairments } from './30050-report-impairments.js';
@@ -24,7 +23,6 @@ export * from './30012-dedupe-produce.js';
 export * from './30020-open-push.js';
 export * from './30021-push-control.js';
 export * from './30030-job-exchange.js';
-export * from './30031-earlier-clients.js';
 export * from './30032-queue-move.js';
 export * from './30040-30041-backup.js';
 export * from './30050-report-impairments.js';
@@ -48,7 +46,6 @@ export const EXTENSION_APIS: readonly AnyApi[] = [
   OpenPush,
   PushControl,
   JobExchange,
-  EarlierClients,
   QueueMove,
   BackupCut,
   BackupRead,

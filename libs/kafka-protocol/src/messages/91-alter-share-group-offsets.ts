@@ -24,8 +24,6 @@ const request = struct({
   trunklineConvertTo: tagged(10_000, string),
   /** With `trunklineConvertTo`: the share state is not deleted, so that ReadShareProgress still returns it. */
   trunklineKeepState: tagged(10_001, bool),
-  /** With `trunklineConvertTo`: the group need not be empty. */
-  trunklineRemoveMembers: tagged(10_002, bool),
 });
 
 const response = struct({

@@ -8,7 +8,7 @@ import { type HeldLock, LockHeld } from './held-lock.js';
 /** Whether a local socket can have a name that is not a file: an abstract socket on Linux, a named pipe on Windows. */
 export const HAS_SOCKET_NAMESPACE: boolean = ['linux', 'android', 'win32'].includes(process.platform);
 
-/** Release 0.9.0 uses a name of the full length, which every Node version binds without padding. */
+/** The full length of an abstract socket's name. Every release must use the same name to exclude the others. */
 const ABSTRACT_NAME_BYTES = 108;
 
 /**

@@ -1,7 +1,7 @@
 import { accessSync, constants, existsSync, realpathSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { systemCode } from '@trunkline/kernel';
-import { flockOnOpen, flockWithCommand, HAS_FLOCK_ON_OPEN } from './flock.js';
+import { flockOnOpen, HAS_FLOCK_ON_OPEN } from './flock.js';
 import { type HeldLock, LockHeld } from './held-lock.js';
 import { HAS_SOCKET_NAMESPACE, socketLock } from './socket-lock.js';
 import { sqliteLock } from './sqlite-lock.js';
@@ -10,7 +10,7 @@ import { sqliteLock } from './sqlite-lock.js';
  * Takes an exclusive lock on the file `path`, creating the file if it is missing. Rejects with {@link LockHeld} if the
  * lock is taken.
  *
- * Node has no file locking API, and no substitute works on every system and across containers, so several are combined.
+ * Node has no file locking API, and no substitute works on every system and across containers, so two are combined.
  * The kernel releases each of them when the process exits. All processes take them in the same order, so exactly one of
  * several concurrent attempts succeeds.
  */
@@ -22,7 +22,13 @@ export async function takeLock(path: string): Promise<HeldLock> {
     for (const lock of held.splice(0).toReversed()) await lock.release();
   };
   try {
-    for await (const lock of locksOn(file)) held.push(lock);
+    try {
+      held.push(await portableLock(file));
+    } catch (error) {
+      // Where a sandbox forbids sockets, or the file system has no flock, SQLite's lock is enough to run.
+      if (error instanceof LockHeld) throw error;
+    }
+    held.push(sqliteLock(file));
   } catch (error) {
     await release();
     throw error instanceof LockHeld ? new LockHeld(path) : error;
@@ -38,29 +44,10 @@ export function flockFileOf(file: string): string {
   return `${file}.flock`;
 }
 
-async function* locksOn(file: string): AsyncGenerator<HeldLock> {
-  const flockFile = flockFileOf(file);
-
-  try {
-    yield await portableLock(file, flockFile);
-  } catch (error) {
-    // Where a sandbox forbids sockets, or the file system has no flock, SQLite's lock is enough to run.
-    if (error instanceof LockHeld) throw error;
-  }
-
-  yield sqliteLock(file);
-
-  // Release 0.9.0 on a Node without SQLite holds only this flock against other containers, and creates its file.
-  if (process.platform === 'linux' && existsSync(flockFile)) {
-    const lock = await flockWithCommand(flockFile);
-    if (lock !== undefined) yield lock;
-  }
-}
-
 /** A lock that survives when other code in this process opens and closes the file, unlike SQLite's. */
-async function portableLock(file: string, flockFile: string): Promise<HeldLock> {
+async function portableLock(file: string): Promise<HeldLock> {
   if (HAS_SOCKET_NAMESPACE) return socketLock(file);
-  if (HAS_FLOCK_ON_OPEN) return flockOnOpen(flockFile);
+  if (HAS_FLOCK_ON_OPEN) return flockOnOpen(flockFileOf(file));
   throw new Error(`file locks are not supported on ${process.platform}`);
 }
 

@@ -206,7 +206,7 @@ export class ShareGroups implements GroupType {
   #stateStep(context: DecisionContext, groupId: string, step: ShareStateStep | ConversionStep): ShareStatePlan {
     const group = step.kind === 'begin-reset' ? this.#findOrCreate(groupId) : this.#find(groupId);
     if (step.kind === 'convert-to-classic') {
-      if (!step.removesMembers) requireEmpty(group);
+      requireEmpty(group);
       const { initializingTopics, initializedTopics } = group.partitions;
       convertToClassic(context, group, step);
       this.#schedule(groupId, new MemberTimers());

@@ -41,8 +41,6 @@ export type ShareStateStep =
 export interface ConversionStep {
   readonly kind: 'convert-to-classic';
   readonly offsets: readonly ConvertedOffset[];
-  /** Converts a group that still has members. Otherwise the group must be empty. */
-  readonly removesMembers: boolean;
 }
 
 export interface ConvertedOffset {

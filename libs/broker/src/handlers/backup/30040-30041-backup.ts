@@ -17,6 +17,7 @@ const NO_CUT = {
   metadataEndOffset: -1,
   metadata: NO_BYTES,
   logs: [],
+  brokerIds: [],
 };
 
 /** BackupCut (30040), Trunkline's extension. The session ends with the connection that opened it. */

@@ -13,13 +13,13 @@ export const PUSH_SETTING = 'trunkline.push.enable';
 /** OpenPush (30020): switches the connection to push mode, once. */
 export const openPush = handler<typeof OpenPush, Dependencies>({
   api: OpenPush,
-  handle({ windowBytes, acceptsIdleFrames }, { config }, { push }) {
+  handle({ windowBytes }, { config }, { push }) {
     if (push === undefined || !config.flag(PUSH_SETTING)) {
       throw new ApiError('UNSUPPORTED_VERSION', `push mode is not available; see ${PUSH_SETTING}`);
     }
     if (push.isOpen) throw new ApiError('INVALID_REQUEST', 'the connection is already in push mode');
     if (windowBytes <= 0) throw new ApiError('INVALID_REQUEST', `the window must be positive, got ${windowBytes}`);
-    push.open(windowBytes, acceptsIdleFrames);
+    push.open(windowBytes);
     return { errorCode: 0, maxSubscriptions: SUBSCRIPTIONS_MAX };
   },
   failed: (_request, error) => ({ errorCode: errorCode(error.code), maxSubscriptions: 0 }),

@@ -26,16 +26,12 @@ const METADATA_LENGTH_MAX = 4_096;
 export const alterShareGroupOffsets = handler<typeof AlterShareGroupOffsets, Dependencies>({
   api: AlterShareGroupOffsets,
   elementHeapBytes: LARGE_ELEMENT_HEAP_BYTES,
-  async handle(
-    { groupId, topics, trunklineConvertTo, trunklineKeepState, trunklineRemoveMembers },
-    { metadata: { image }, shares },
-  ) {
+  async handle({ groupId, topics, trunklineConvertTo, trunklineKeepState }, { metadata: { image }, shares }) {
     requireShareGroups(image);
     requireGroupId(groupId);
     if (trunklineConvertTo !== '') {
       if (trunklineConvertTo !== 'classic') throw new ApiError('INVALID_REQUEST', 'a group can only become "classic"');
-      const conversion = { offsets: commitsOf(topics, image), removesMembers: trunklineRemoveMembers };
-      await shares.groupState.convertToClassic(groupId, conversion, trunklineKeepState);
+      await shares.groupState.convertToClassic(groupId, commitsOf(topics, image), trunklineKeepState);
       return { throttleTimeMs: 0, errorCode: 0, responses: [] };
     }
     const wanted = new Map<Uuid, { readonly topicName: string; readonly offsets: Map<number, number> }>();

@@ -55,7 +55,7 @@ export class PushSession implements PushControls {
   /** The estimated heap that the subscriptions hold between runs. */
   heapBytes = 0;
   #windowBytes = 0;
-  /** Set if the client accepts idle frames. */
+  /** Set once the session is open. */
   #idle: IdleReporter | undefined;
   readonly #subscriptions = new Map<number, Subscription>();
   /** The subscriptions that have credit and are not running, in the order in which they got there. */
@@ -80,12 +80,11 @@ export class PushSession implements PushControls {
 
   /** Only the credit for a response shows that the client is alive, so one is sent well within the idle timeout. */
   get idleWaitMs(): number {
-    return this.#idle === undefined ? 0 : Math.min(IDLE_WAIT_MS_MAX, Math.floor(this.host.limits.idleMsMax / 4));
+    return Math.min(IDLE_WAIT_MS_MAX, Math.floor(this.host.limits.idleMsMax / 4));
   }
 
-  open(windowBytes: number, acceptsIdleFrames = false): void {
+  open(windowBytes: number): void {
     this.#windowBytes = windowBytes;
-    if (!acceptsIdleFrames) return;
     this.#idle = new IdleReporter(this.host.clock, {
       mayRun: (id) => this.#mute === undefined && this.connection.mayRun(this.#subscriptions.get(id)!.frame),
       report: (ids) => {

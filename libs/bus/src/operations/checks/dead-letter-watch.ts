@@ -39,10 +39,8 @@ export class DeadLetterWatch {
   async check(): Promise<void> {
     const letters = await this.#rangeOf(this.#channels.letters.channel);
     if (letters === undefined) return;
-    // The channel may have been created with a retention of seven days. On Redis, each write by a process of 0.9.0 also
-    // shortens the stream's expiry again.
-    if (!this.#isRaised || letters.start < letters.end)
-      await this.deps.engine.ensure([{ ...this.#channels.letters, raisesRetention: true }]);
+    // The channel may have been created with a retention of seven days.
+    if (!this.#isRaised) await this.deps.engine.ensure([{ ...this.#channels.letters, raisesRetention: true }]);
     this.#isRaised = true;
     if (letters.start === 0) this.#last = { offset: 0 };
     const hasExpired = letters.start !== this.#last?.offset;

@@ -32,8 +32,6 @@ export interface ShareStartOffset extends TopicPartition {
 interface ConversionOptions extends CallOptions {
   /** The share state is not deleted, so that it can still be read. */
   readonly keepState?: boolean;
-  /** Converts a group that still has members. Otherwise the group must be empty. */
-  readonly removeMembers?: boolean;
 }
 
 /** Manages the start offsets of share groups (KIP-932). Requires Kafka 4.1. */
@@ -108,7 +106,7 @@ export class AdminShareGroups {
   async convertToClassic(
     groupId: string,
     offsets: readonly (ShareStartOffset & { readonly metadata?: string })[],
-    { keepState = false, removeMembers = false, ...options }: ConversionOptions = {},
+    { keepState = false, ...options }: ConversionOptions = {},
   ): Promise<void> {
     const call = new AdminCall(this.#scope, options);
     for (const { startOffset } of offsets) requireInteger(startOffset, 'startOffset', 0, Number.MAX_SAFE_INTEGER);
@@ -130,7 +128,6 @@ export class AdminShareGroups {
           topics,
           trunklineConvertTo: 'classic',
           trunklineKeepState: keepState,
-          trunklineRemoveMembers: removeMembers,
         });
         tracker.complete(groupId, body.errorCode, body.errorMessage, noValue);
       },

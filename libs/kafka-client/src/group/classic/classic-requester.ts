@@ -129,12 +129,7 @@ export class ClassicRequester {
     const isLatest = (): boolean => requestNumber === this.#requestCount && !this.#isClosed;
     let errorCode: number | undefined;
     while (errorCode === undefined && this.#hasGroupHeartbeat) {
-      try {
-        errorCode = await this.#shareHeartbeats(request, isLatest);
-      } catch (reason) {
-        if (!isUnsupported(reason)) throw reason;
-        this.#hasGroupHeartbeat = false; // The group has just moved to a coordinator without GroupHeartbeat.
-      }
+      errorCode = await this.#shareHeartbeats(request, isLatest);
       // The member has ended, or a join is using its connection. The state machine ignores the result.
       if (!isLatest() || (errorCode === undefined && !this.member.mayRepeat(this.#nowMs())))
         throw new KafkaError('ABORTED', 'the heartbeat was superseded');
@@ -174,21 +169,14 @@ export class ClassicRequester {
   async #sendHeartbeat(request: HeartbeatRequest): Promise<number> {
     const { generation, memberId, timeoutMs } = request;
     await this.#negotiate(timeoutMs);
-    const errorCode = this.#hasGroupHeartbeat ? await this.#sendGroupHeartbeat(request) : undefined;
-    if (errorCode !== undefined) return errorCode;
+    if (this.#hasGroupHeartbeat) return await this.#sendGroupHeartbeat(request);
     const body = { groupId: this.settings.groupId, generationId: generation, memberId, ...this.#instance };
     return (await this.#call(Heartbeat, body, timeoutMs, STATIC_SINCE.heartbeat)).body.errorCode;
   }
 
-  /** Resolves with undefined if the coordinator does not serve GroupHeartbeat. */
-  async #sendGroupHeartbeat(request: HeartbeatRequest): Promise<number | undefined> {
+  async #sendGroupHeartbeat(request: HeartbeatRequest): Promise<number> {
     const body = { timeoutMs: request.timeoutMs, members: [{ index: 0, ...this.#heartbeatOf(request) }] };
-    try {
-      return errorCodeAt((await this.#call(GroupHeartbeat, body, request.timeoutMs, 0)).body.results, 0);
-    } catch (reason) {
-      if (!isUnsupported(reason)) throw reason;
-      return undefined;
-    }
+    return errorCodeAt((await this.#call(GroupHeartbeat, body, request.timeoutMs, 0)).body.results, 0);
   }
 
   #heartbeatOf({ generation, memberId }: HeartbeatRequest): MemberHeartbeat {
@@ -196,7 +184,7 @@ export class ClassicRequester {
     return { groupId, generationId: generation, memberId, groupInstanceId, leaseMs: this.lease?.leaseMs ?? 0 };
   }
 
-  /** Support changes during a rolling upgrade. On an open connection, this check sends nothing. */
+  /** Apache Kafka lacks GroupHeartbeat. On an open connection, this check sends nothing. */
   async #negotiate(timeoutMs: number): Promise<void> {
     const nodeId = await this.#coordinator(timeoutMs);
     this.#hasOwnConnection = true;

@@ -6,7 +6,6 @@ import { CENTURY_MS } from '../../application.mjs';
 
 const Triple = call('triple', { request: json(), reply: json(), record: false, retentionMs: CENTURY_MS });
 const [STATE, INDEX] = ['tl:{triple}:router:state', 'tl:{triple}:router:index'];
-const HAS_OWN_TIME = `return cmsgpack.unpack(redis.call('HGET', KEYS[1], 'r')).own_now ~= nil`;
 
 export async function write(store) {
   const client = new Redis(store.url);
@@ -20,12 +19,11 @@ export async function write(store) {
 export async function read(store) {
   const client = new Redis(store.url);
   const waiting = await client.zlexcount(INDEX, '[d', '(e');
-  const hasOwnTime = (await client.eval(HAS_OWN_TIME, 1, STATE)) === 1;
   await client.quit();
   const { bus } = await store.startBus('shop', { announcements: false });
   const ran = [];
   await bus.respond(Triple, (number) => (ran.push(number), 3 * number), { concurrency: 1 }).ready();
-  return { waiting, hasOwnTime, reply: await bus.request(Triple, 4), ran };
+  return { waiting, reply: await bus.request(Triple, 4), ran };
 }
 
-export const expected = () => ({ waiting: 1, hasOwnTime: true, reply: 12, ran: [4] });
+export const expected = () => ({ waiting: 1, reply: 12, ran: [4] });

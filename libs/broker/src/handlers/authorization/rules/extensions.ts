@@ -7,7 +7,6 @@ import {
   DedupeProduce,
   DescribeDisks,
   DescribeReplicaLogs,
-  EarlierClients,
   JobExchange,
   OpenCalls,
   QueueMove,
@@ -37,7 +36,6 @@ export const EXTENSION_RULES: readonly Rule[] = [
   // The session judges each frame, and its responders again when the ACLs change.
   rule(OpenCalls, (request, call) => call.handle(request)),
   // Every sender and worker needs these two counts, and they have no right in common.
-  rule(EarlierClients, (request, call) => call.handle(request)),
   clusterAction(QueueMove),
   clusterAction(ReportImpairments),
   clusterAction(DescribeReplicaLogs),

@@ -10,7 +10,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file trunkline/email/v1/email.proto.
  */
 export const file_trunkline_email_v1_email: GenFile = /*@__PURE__*/
-  fileDesc("Ch50cnVua2xpbmUvZW1haWwvdjEvZW1haWwucHJvdG8SEnRydW5rbGluZS5lbWFpbC52MSKeAQoJU2VuZEVtYWlsEgoKAmlkGAEgASgJEgoKAnRvGAIgASgJEg8KB3N1YmplY3QYAyABKAkSDAoEdGV4dBgEIAEoCRIMCgRodG1sGAUgASgJEhcKD3Vuc3Vic2NyaWJlX3VybBgGIAEoCRIzCgthdHRhY2htZW50cxgHIAMoCzIeLnRydW5rbGluZS5lbWFpbC52MS5BdHRhY2htZW50Im8KCkF0dGFjaG1lbnQSDAoEbmFtZRgBIAEoCRIUCgxjb250ZW50X3R5cGUYAiABKAkSCwoDa2V5GAMgASgJEg0KBWJ5dGVzGAQgASgNEg4KBnNoYTI1NhgFIAEoCRIRCglpc19zaGFyZWQYBiABKAgiRAoSTmV3c2xldHRlckZpbmlzaGVkEgoKAmlkGAEgASgJEg8KB3N1YmplY3QYAiABKAkSEQoJcmVwb3J0X3RvGAMgASgJIksKCUVtYWlsU2VudBIKCgJpZBgBIAEoCRIKCgJ0bxgCIAEoCRISCgptZXNzYWdlX2lkGAMgASgJEhIKCnNlbnRfYXRfbXMYBCABKAMidwoLU3VwcHJlc3Npb24SDwoHYWRkcmVzcxgBIAEoCRI1CgZyZWFzb24YAiABKA4yJS50cnVua2xpbmUuZW1haWwudjEuU3VwcHJlc3Npb25SZWFzb24SDgoGZGV0YWlsGAMgASgJEhAKCHNpbmNlX21zGAQgASgDIogBCg1FbWFpbFByb2dyZXNzEgoKAmlkGAEgASgJEgoKAnRvGAIgASgJEg8KB3N1YmplY3QYAyABKAkSKwoEc3RlcBgEIAEoDjIdLnRydW5rbGluZS5lbWFpbC52MS5FbWFpbFN0ZXASDgoGZGV0YWlsGAUgASgJEg0KBWF0X21zGAYgASgDOgIYASp8ChFTdXBwcmVzc2lvblJlYXNvbhIiCh5TVVBQUkVTU0lPTl9SRUFTT05fVU5TUEVDSUZJRUQQABIjCh9TVVBQUkVTU0lPTl9SRUFTT05fVU5TVUJTQ1JJQkVEEAESHgoaU1VQUFJFU1NJT05fUkVBU09OX0JPVU5DRUQQAiqZAQoJRW1haWxTdGVwEhoKFkVNQUlMX1NURVBfVU5TUEVDSUZJRUQQABIVChFFTUFJTF9TVEVQX1FVRVVFRBABEhYKEkVNQUlMX1NURVBfUkVUUklFRBACEhMKD0VNQUlMX1NURVBfU0VOVBADEhMKD0VNQUlMX1NURVBfRElFRBAEEhcKE0VNQUlMX1NURVBfTEVGVF9PVVQQBWIGcHJvdG8z");
+  fileDesc("Ch50cnVua2xpbmUvZW1haWwvdjEvZW1haWwucHJvdG8SEnRydW5rbGluZS5lbWFpbC52MSKeAQoJU2VuZEVtYWlsEgoKAmlkGAEgASgJEgoKAnRvGAIgASgJEg8KB3N1YmplY3QYAyABKAkSDAoEdGV4dBgEIAEoCRIMCgRodG1sGAUgASgJEhcKD3Vuc3Vic2NyaWJlX3VybBgGIAEoCRIzCgthdHRhY2htZW50cxgHIAMoCzIeLnRydW5rbGluZS5lbWFpbC52MS5BdHRhY2htZW50Im8KCkF0dGFjaG1lbnQSDAoEbmFtZRgBIAEoCRIUCgxjb250ZW50X3R5cGUYAiABKAkSCwoDa2V5GAMgASgJEg0KBWJ5dGVzGAQgASgNEg4KBnNoYTI1NhgFIAEoCRIRCglpc19zaGFyZWQYBiABKAgiRAoSTmV3c2xldHRlckZpbmlzaGVkEgoKAmlkGAEgASgJEg8KB3N1YmplY3QYAiABKAkSEQoJcmVwb3J0X3RvGAMgASgJIksKCUVtYWlsU2VudBIKCgJpZBgBIAEoCRIKCgJ0bxgCIAEoCRISCgptZXNzYWdlX2lkGAMgASgJEhIKCnNlbnRfYXRfbXMYBCABKAMidwoLU3VwcHJlc3Npb24SDwoHYWRkcmVzcxgBIAEoCRI1CgZyZWFzb24YAiABKA4yJS50cnVua2xpbmUuZW1haWwudjEuU3VwcHJlc3Npb25SZWFzb24SDgoGZGV0YWlsGAMgASgJEhAKCHNpbmNlX21zGAQgASgDKnwKEVN1cHByZXNzaW9uUmVhc29uEiIKHlNVUFBSRVNTSU9OX1JFQVNPTl9VTlNQRUNJRklFRBAAEiMKH1NVUFBSRVNTSU9OX1JFQVNPTl9VTlNVQlNDUklCRUQQARIeChpTVVBQUkVTU0lPTl9SRUFTT05fQk9VTkNFRBACYgZwcm90bzM");
 
 /**
  * A job of the queue `email.send`: one e-mail to one recipient.
@@ -234,58 +234,6 @@ export const SuppressionSchema: GenMessage<Suppression> = /*@__PURE__*/
   messageDesc(file_trunkline_email_v1_email, 4);
 
 /**
- * The event `email.progress`, which only earlier releases publish.
- *
- * @generated from message trunkline.email.v1.EmailProgress
- * @deprecated
- */
-export type EmailProgress = Message<"trunkline.email.v1.EmailProgress"> & {
-  /**
-   * The id of the job.
-   *
-   * @generated from field: string id = 1;
-   */
-  id: string;
-
-  /**
-   * @generated from field: string to = 2;
-   */
-  to: string;
-
-  /**
-   * @generated from field: string subject = 3;
-   */
-  subject: string;
-
-  /**
-   * @generated from field: trunkline.email.v1.EmailStep step = 4;
-   */
-  step: EmailStep;
-
-  /**
-   * A human-readable reason for a retry, a failure or a skip.
-   *
-   * @generated from field: string detail = 5;
-   */
-  detail: string;
-
-  /**
-   * A Unix timestamp in milliseconds.
-   *
-   * @generated from field: int64 at_ms = 6;
-   */
-  atMs: bigint;
-};
-
-/**
- * Describes the message trunkline.email.v1.EmailProgress.
- * Use `create(EmailProgressSchema)` to create a new message.
- * @deprecated
- */
-export const EmailProgressSchema: GenMessage<EmailProgress> = /*@__PURE__*/
-  messageDesc(file_trunkline_email_v1_email, 5);
-
-/**
  * Why an address is suppressed.
  *
  * @generated from enum trunkline.email.v1.SuppressionReason
@@ -316,53 +264,4 @@ export enum SuppressionReason {
  */
 export const SuppressionReasonSchema: GenEnum<SuppressionReason> = /*@__PURE__*/
   enumDesc(file_trunkline_email_v1_email, 0);
-
-/**
- * A stage in the delivery of an e-mail, as the live page names it.
- *
- * @generated from enum trunkline.email.v1.EmailStep
- */
-export enum EmailStep {
-  /**
-   * @generated from enum value: EMAIL_STEP_UNSPECIFIED = 0;
-   */
-  UNSPECIFIED = 0,
-
-  /**
-   * @generated from enum value: EMAIL_STEP_QUEUED = 1;
-   */
-  QUEUED = 1,
-
-  /**
-   * The attempt failed and will be retried.
-   *
-   * @generated from enum value: EMAIL_STEP_RETRIED = 2;
-   */
-  RETRIED = 2,
-
-  /**
-   * @generated from enum value: EMAIL_STEP_SENT = 3;
-   */
-  SENT = 3,
-
-  /**
-   * The e-mail was dead-lettered.
-   *
-   * @generated from enum value: EMAIL_STEP_DIED = 4;
-   */
-  DIED = 4,
-
-  /**
-   * The e-mail was skipped because its recipient is suppressed.
-   *
-   * @generated from enum value: EMAIL_STEP_LEFT_OUT = 5;
-   */
-  LEFT_OUT = 5,
-}
-
-/**
- * Describes the enum trunkline.email.v1.EmailStep.
- */
-export const EmailStepSchema: GenEnum<EmailStep> = /*@__PURE__*/
-  enumDesc(file_trunkline_email_v1_email, 1);
 
