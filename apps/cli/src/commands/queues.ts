@@ -53,8 +53,8 @@ export function addQueues(program: Command): void {
     .action(lazyAction(async () => (await import('../queues/purge.js')).purge));
   queues
     .command('migrate <queue>')
-    .description('let the workers of a queue own partitions; they must be stopped')
-    .addOption(new Option('--to <sharing>', 'the new mode').choices(['partitions']).makeOptionMandatory())
+    .description('change the store of a drained queue or schedule; its workers and senders must be stopped')
+    .addOption(new Option('--to <store>', 'the new store').choices(['job-store', 'partitions']).makeOptionMandatory())
     .action(lazyAction(async () => (await import('../queues/migrate.js')).migrate));
   addImport(queues);
 }

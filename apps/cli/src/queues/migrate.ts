@@ -1,10 +1,10 @@
 import type { EngineQueue } from '@trunkline/bus/engine';
-import { unfinishedJobs } from '@trunkline/bus/internal';
-import { workersGroup } from '@trunkline/kernel';
+import { busInternals, unfinishedJobs } from '@trunkline/bus/internal';
+import { parseChannel, workersGroup } from '@trunkline/kernel';
 import { CliError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 import { requireTopic } from '../records/require-topic.js';
-import { channelsOf } from './channels.js';
+import { channelExists, channelsOf } from './channels.js';
 import { findStored, holdsSchedules } from './stored.js';
 
 const OBSTACLES = {
@@ -12,8 +12,30 @@ const OBSTACLES = {
   jobs: 'it has unfinished jobs, stored schedules or sealed sets; let its workers finish the jobs, delete the rest',
 };
 
-export async function migrate(session: Session, name: string): Promise<void> {
-  if (holdsSchedules(name)) throw new CliError(`${name} is a schedule, and only queues can be migrated`);
+interface MigrateOptions {
+  readonly to: 'job-store' | 'partitions';
+}
+
+export function migrate(session: Session, name: string, { to }: MigrateOptions): Promise<void> {
+  return to === 'job-store' ? toJobStore(session, name) : toPartitions(session, name);
+}
+
+async function toJobStore(session: Session, name: string): Promise<void> {
+  const { role, base } = parseChannel(name);
+  const isPriority = role === 'high' && (await channelExists(session, base));
+  if (isPriority || (role !== undefined && role !== 'high' && role !== 'schedule'))
+    throw new CliError(`${name} is not a queue, or a schedule's channel <service>.<name>.schedule`);
+  await requireTopic(session, name);
+  const outcome = await busInternals(await session.bus()).migrateToJobStore(name);
+  const text =
+    outcome === 'migrated'
+      ? `migrated ${name} to the job store; start its workers and senders again`
+      : `nothing to migrate: ${name} is in the job store`;
+  session.print.result({ queue: name, to: 'job-store', outcome }, () => text);
+}
+
+async function toPartitions(session: Session, name: string): Promise<void> {
+  if (holdsSchedules(name)) throw new CliError(`${name} is a schedule, and only queues can be migrated to partitions`);
   await requireTopic(session, name);
   const { admin } = (await session.engine()).capabilities;
   const stored = await findStored(session, name);

@@ -20,7 +20,8 @@ export async function requireStored(session: Session, name: string, feature: str
   const stored = await findStored(session, name);
   if (stored !== undefined) return stored;
   await requireTopic(session, name);
-  const cases = 'it is on Apache Kafka, its workers own partitions, or it has not moved yet';
+  const cases =
+    'it is on Apache Kafka, its workers own partitions, or it needs "trunkline queues migrate --to job-store"';
   throw new CliError(`${feature} needs a queue of the job store, and ${name} is not one: ${cases} (UNSUPPORTED)`);
 }
 

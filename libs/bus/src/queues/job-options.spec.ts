@@ -64,6 +64,6 @@ it('says how to move a log-based queue when it rejects a job with a kind', async
   const Owned = queue('owned', text(), { sharing: 'partitions' });
   await bus.start();
   await expect(bus.enqueue(Owned.jobKind('resize', text()), 'a')).rejects.toThrow(
-    /UNSUPPORTED.*a running worker moves its queue once that has drained/,
+    /UNSUPPORTED.*queues migrate <queue> --to job-store/,
   );
 });

@@ -7,7 +7,6 @@ import type { ScheduleHandler, ScheduledRun } from '../core/options/handler-opti
 import type { EngineQueue } from '../core/port/job-store.js';
 import type { Message } from '../core/messages/message.js';
 import type { Backlog } from '../core/monitoring/metrics.js';
-import type { QueueMoves } from '../core/port/queue-moves.js';
 import type { EnqueueOptions, TrackedEnqueueOptions } from '../core/options/send-options.js';
 import type { PreparedMessage } from '../pipeline/send/message-builder.js';
 import type { CallOrder } from './tracked/call-order.js';
@@ -23,10 +22,6 @@ export type AnyQueue = Queue<unknown, never>;
  * on the engine's `jobs` capability. The methods are called only while the engine is connected.
  */
 export interface QueueBackend {
-  /** Whether it was log-based when this process first used it, and this process would move it to the job store. */
-  readonly canMove?: boolean;
-  /** Called before a worker starts. It moves a log-based queue that no worker has read to the job store. */
-  moveIfUnread?(): Promise<void>;
   /** The channels that hold the queue's jobs. */
   channelsOf(queue: AnyQueue): readonly ChannelSpec[];
   /** Throws or rejects. */
@@ -35,10 +30,13 @@ export interface QueueBackend {
   job(queue: AnyTrackedQueue, id: string): JobOperations;
   jobs(queue: AnyTrackedQueue): JobsOperations;
   backlog(queue: AnyQueue): Promise<Backlog>;
-  /** `features` names what the worker uses of the job store. */
-  sourceOf(queue: AnyQueue, kinds?: HandledKinds, features?: () => readonly string[]): DeliverySource;
+  sourceOf(queue: AnyQueue, kinds?: HandledKinds): DeliverySource;
   schedule(schedule: ScheduleDefinition): ScheduleRunner;
+  /** Only the log-based store has this: whether jobs of the queue have stored output or checkpoints there. */
+  hasOutput?(queue: AnyTrackedQueue): Promise<boolean>;
 }
+
+export type ScheduleStore = Pick<QueueBackend, 'schedule'>;
 
 /** The kinds of job that a worker has handlers for. The empty name stands for the jobs without a kind. */
 export interface HandledKinds {
@@ -65,26 +63,6 @@ export interface JobStoreBackend extends QueueBackend {
   applyRetention(queue: AnyTrackedQueue): Promise<void>;
   /** Resolves when no send is pending. */
   idle(): Promise<void>;
-}
-
-/** A queue of the log-based store that follows its move to the server-side store. */
-export interface MovingBackend extends QueueBackend {
-  readonly queue: AnyQueue;
-  /** Defined once this process has seen the move. */
-  readonly moved: JobStoreBackend | undefined;
-  /** Whether an attempt to move it is in progress. */
-  isHeld(): Promise<boolean>;
-  /** Like `moved`, but up to date, and after a move that is in progress. */
-  settled(): Promise<JobStoreBackend | undefined>;
-  /** Resolves when no call waits for a move. */
-  idle(): Promise<void>;
-}
-
-export interface MovingStores {
-  /** `open` looks the queue up on the server-side store. */
-  create(moves: QueueMoves, queue: AnyQueue, open: () => Promise<JobStoreBackend | undefined>): MovingBackend;
-  /** For a plain channel without a known contract. It waits for a move that is in progress. */
-  hasMoved(moves: QueueMoves, channel: string): Promise<boolean>;
 }
 
 /** What sets, tenants, stored schedules and watches need of a queue of the server-side store. */
@@ -127,6 +105,4 @@ export interface ScheduleRunner {
   readonly source: DeliverySource;
   /** Resolves with whether the handler ran. */
   tick(run: ScheduledRun, message: Message): Promise<boolean>;
-  /** Another runner takes over. */
-  stop?(): void;
 }

@@ -87,7 +87,7 @@ export class QueueRouter implements StoredJobRouter {
     if (await capabilities.hasChannel(name).catch(() => true)) return;
     this.deps.logger.warn(
       `${name}: creating it as a topic with default settings, because this process does not know its contract; ` +
-        'if it is a queue, it is log-based until its workers move it',
+        'if it is a queue, it is log-based unless its first worker adopts it',
     );
   }
 }

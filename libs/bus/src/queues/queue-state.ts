@@ -1,4 +1,5 @@
-import type { JobStoreBackend, MovingBackend } from './queue-backend.js';
+import type { StageGate } from './stage-gate.js';
+import type { AnyQueue, JobStoreBackend } from './queue-backend.js';
 
 /** The store that this process has chosen for a queue. It is `undecided` again once that choice proves out of date. */
 export type StoreChoice =
@@ -17,8 +18,12 @@ export class QueueState {
   choice: StoreChoice = UNDECIDED;
   /** The lookups in flight. Each resolves with the queue's backend, if the job store owns the queue. */
   readonly lookups = new Map<Lookup, Promise<JobStoreBackend | undefined>>();
-  /** Follows a log-based queue to the job store. It outlasts the choice, because it may still have pending sends. */
-  moving: MovingBackend | undefined;
+  /** Reads whether the job store has taken the channel. */
+  gate: StageGate | undefined;
+  /** The contract with which this process has used the queue on the log-based store, if the job store could take it. */
+  loggedQueue: AnyQueue | undefined;
+  /** Whether the job store has taken this untracked queue, and no worker has completed the move yet. */
+  isImporting = false;
   /** Whether an operation has waited for the choice. A shutdown does not wait for a choice that only a start needs. */
   isAwaited = false;
   /** Whether the queue's workers in this process own partitions. */
@@ -37,14 +42,9 @@ export class QueueState {
     return this.choice.store === 'job-store' ? this.choice.backend : undefined;
   }
 
-  /** The backend on the job store, if that store was chosen or the queue has moved there since. */
-  get currentBackend(): JobStoreBackend | undefined {
-    return this.chosenBackend ?? this.moving?.moved;
-  }
-
   /** Whether it equals a new state, and so need not be kept. */
   get isEmpty(): boolean {
     const isUsed = this.isAwaited || this.needsLog || this.isStoredSchedule || this.recheckAtMs !== Infinity;
-    return !isUsed && !this.isDecided && this.moving === undefined && this.lookups.size === 0;
+    return !isUsed && !this.isDecided && this.gate === undefined && this.lookups.size === 0;
   }
 }

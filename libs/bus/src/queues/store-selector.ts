@@ -1,19 +1,31 @@
-import { channelFor } from '@trunkline/kernel';
+import { channelFor, sleep } from '@trunkline/kernel';
 import { channelsOf } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
+import { isTracked } from '../core/contracts/contract.js';
+import { migrateCommand } from '../core/contracts/job-kinds.js';
 import type { ChannelSpec } from '../core/engine.js';
-import { TrunklineError } from '../core/errors/error.js';
+import { TrunklineError, USE_COMBINED } from '../core/errors/error.js';
 import type { JobStore, EngineQueue } from '../core/port/job-store.js';
-import type { AnyQueue, MovingBackend, MovingStores, QueueBackend, JobStoreBackend } from './queue-backend.js';
+import type { QueueMoves } from '../core/port/queue-moves.js';
+import { IDLE_POLL_MS, StageGate, hasMoved } from './stage-gate.js';
+import { findTaken, takeIfUnread } from './take-queue.js';
+import type { AnyQueue, QueueBackend, JobStoreBackend, ScheduleStore } from './queue-backend.js';
+import type { AnyTrackedQueue } from './tracked/job-types.js';
 import type { PendingOperations } from '../core/lifetime/pending-operations.js';
 import type { SetUpWaits } from '../core/lifetime/set-up-waits.js';
 import { type Lookup, ON_LOG, QueueState, UNDECIDED } from './queue-state.js';
 
-export interface SelectorDependencies extends Pick<BusContext, 'engine' | 'groupService' | 'clock' | 'logger'> {
+export interface SelectorDependencies extends Pick<
+  BusContext,
+  'engine' | 'groupService' | 'clock' | 'logger' | 'uniqueId'
+> {
   readonly setUps: SetUpWaits;
   readonly sendSteps: PendingOperations;
-  readonly logStore: QueueBackend;
-  readonly movingStores: MovingStores;
+  readonly logStore: QueueBackend & { leave(queue: AnyQueue): Promise<void> };
+  /** Resolves when a queue whose move is unfinished has all its jobs in `store`. */
+  readonly awaitImport: (moves: QueueMoves, queue: AnyTrackedQueue, store: JobStoreBackend) => Promise<void>;
+  /** Continues a schedule in `store` after the latest tick in its own channel. */
+  readonly afterMigration: (store: JobStoreBackend, ticks: string) => Promise<ScheduleStore>;
   readonly serverStore: (channel: string, stored: EngineQueue) => JobStoreBackend;
 }
 
@@ -29,7 +41,7 @@ export interface FoundSchedule {
 
 /**
  * Chooses the store of each queue when it is first used. A queue is on the server-side store if the engine has one and
- * that store owns the queue's channel. Any other queue may move there later, unless its workers own partitions.
+ * that store owns the queue's channel. Only a command, or the first worker of an unread topic, changes that later.
  */
 export class StoreSelector {
   readonly #queues = new Map<string, QueueState>();
@@ -39,7 +51,21 @@ export class StoreSelector {
   /** Whether this queue, or the schedule with these ticks, is known to be on the server-side store. */
   isStored(name: string): boolean {
     const state = this.#queues.get(name);
-    return state !== undefined && (state.currentBackend !== undefined || state.isStoredSchedule);
+    return state !== undefined && (state.chosenBackend !== undefined || state.isStoredSchedule);
+  }
+
+  /** Whether the queue is known to be log-based, although this process would use the job store for a new one. */
+  canMigrate(name: string): boolean {
+    const state = this.#queues.get(name);
+    return state?.choice.store === 'log' && state.loggedQueue !== undefined && this.#jobs?.moves.takesQueues === true;
+  }
+
+  /** Says how a log-based queue gets the job store, or why it cannot. */
+  remedy(name: string): string {
+    if (this.canMigrate(name))
+      return `let its waiting jobs finish, stop its workers and senders, and run: ${migrateCommand(name)}`;
+    if (this.#jobs === undefined) return `its server has no job store, so ${USE_COMBINED}`;
+    return this.#jobs.moves.takesQueues ? 'its workers own partitions' : 'the engine has jobStore: false';
   }
 
   /**
@@ -49,7 +75,11 @@ export class StoreSelector {
   use<T>(queue: AnyQueue, operation: (store: QueueBackend) => Promise<T>): Promise<T> {
     const state = this.#stateOf(queue.name);
     if (!state.isDecided) state.isAwaited = true;
-    return this.#use(queue, operation, 0);
+    const run = (store: QueueBackend): Promise<T> =>
+      store === this.deps.logStore && state.loggedQueue !== undefined
+        ? this.#onLog(queue, operation)
+        : operation(store);
+    return this.#use(queue, run, 0);
   }
 
   /** Like `use`, but waits out an outage for as long as any send does. A shutdown can give up the store's waits. */
@@ -61,17 +91,21 @@ export class StoreSelector {
     const { name } = queue;
     const state = this.#stateOf(name);
     this.#recheck(name, state);
-    const run = (): Promise<T> => operation(state.chosenBackend ?? this.#onLog(queue, state));
+    const run = (): Promise<T> => operation(state.chosenBackend ?? this.deps.logStore);
     return this.deps.setUps.wait(`queue ${name}`, () => this.#choose(queue, state), timeoutMs)?.then(run) ?? run();
   }
 
   /** Returns undefined if the queue's store is known. */
   #choose(queue: AnyQueue, state: QueueState): Promise<unknown> | undefined {
+    if (state.isDecided) {
+      const isCurrent = state.choice.store !== 'log' || state.loggedQueue === undefined || state.gate!.isOpen;
+      return isCurrent ? undefined : this.#chooseAgainIfMoved(queue, state);
+    }
     const { name } = queue;
-    const jobs = state.isDecided ? undefined : this.#jobs; // Reading the engine's capabilities is not free.
+    const jobs = this.#jobs;
     if (jobs === undefined) return undefined;
     const needsLog = queue.sharing === 'partitions' || state.needsLog;
-    return this.#lookUp(name, 'choose', () => (needsLog ? jobs.find(name) : this.#openWhole(jobs, queue)));
+    return this.#lookUp(name, 'choose', () => (needsLog ? jobs.find(name) : this.#openWhole(jobs, queue, state)));
   }
 
   storeOf(queue: AnyQueue): Promise<QueueBackend> {
@@ -82,10 +116,10 @@ export class StoreSelector {
   async find(channel: string, queue?: AnyQueue): Promise<JobStoreBackend | undefined> {
     const jobs = this.#jobs;
     if (jobs === undefined) return undefined;
-    if (queue !== undefined) await this.storeOf(queue);
+    const contract = queue ?? this.loggedQueueOf(channel);
+    if (contract !== undefined) await this.storeOf(contract);
     else if (!this.#isDecided(channel)) return await this.#lookUp(channel, 'find', () => jobs.find(channel));
-    const { chosenBackend, moving } = this.#stateOf(channel);
-    return chosenBackend ?? (await moving?.settled());
+    return this.#stateOf(channel).chosenBackend;
   }
 
   /** The schedule whose ticks have the name `<service>.<name>.schedule`, if it is on the server-side store. */
@@ -102,15 +136,16 @@ export class StoreSelector {
     return undefined;
   }
 
-  /** Undefined unless this process has used the queue on the log-based store. A schedule's ticks are not a queue. */
-  movingStoreOf(name: string): MovingBackend | undefined {
-    return this.#isDecided(name) ? this.#stateOf(name).moving : undefined;
+  /** See {@link QueueState.loggedQueue}. */
+  loggedQueueOf(name: string): AnyQueue | undefined {
+    return this.#queues.get(name)?.loggedQueue;
   }
 
-  /** Whether a plain channel without a known contract has become a queue of the server-side store. */
+  /** Whether a plain channel has become a queue of the server-side store. It waits for a move that is in progress. */
   async hasMoved(channel: string): Promise<boolean> {
-    const moves = this.#jobs?.moves;
-    return moves !== undefined && (await this.deps.movingStores.hasMoved(moves, channel));
+    const jobs = this.#jobs;
+    const gate = jobs && this.#gateOf(jobs, channel);
+    return gate !== undefined && !gate.isOpen && hasMoved(await gate.afterHold());
   }
 
   /** Like `find`, but creates a queue without a contract if it does not exist. */
@@ -123,14 +158,30 @@ export class StoreSelector {
   /** Makes the next use open the queue again. Returns false if it was not opened on the server-side store. */
   forget(name: string, store: QueueBackend): boolean {
     const state = this.#queues.get(name);
-    if (store === this.deps.logStore || store === state?.moving) return false;
+    if (store === this.deps.logStore) return false;
     if (state?.chosenBackend === store) state.choice = UNDECIDED;
     return true;
   }
 
   /** A worker of this process will call {@link moveToLog}. */
   expectLog(name: string): void {
-    this.#stateOf(name).needsLog = true;
+    const state = this.#stateOf(name);
+    state.needsLog = true;
+    state.loggedQueue = undefined;
+  }
+
+  /** The store for a worker that starts. If `adopts`, a topic that no worker has read goes to the job store first. */
+  async storeOfWorker(queue: AnyQueue, { adopts }: { readonly adopts: boolean }): Promise<QueueBackend> {
+    const state = this.#stateOf(queue.name);
+    await this.storeOf(queue);
+    if (adopts && this.canMigrate(queue.name)) {
+      await takeIfUnread(this.deps, this.#jobs!.moves, queue);
+      await state.gate!.ask(); // Another worker may be taking the topic.
+    }
+    const store = await this.storeOf(queue);
+    if (state.isImporting) await this.#jobs!.moves.finish(queue.name);
+    state.isImporting = false;
+    return store;
   }
 
   /** Takes the queue from the server-side store if a sender has created it there. Resolves with false if it is too late. */
@@ -157,41 +208,40 @@ export class StoreSelector {
       logger.warn(`${name}: cancelled ${count} waiting job(s), because its first worker has from: 'latest'`);
   }
 
-  /** A schedule that already has a channel of its own is on the log-based store until that channel has moved. */
-  async storeOfSchedule(name: string, ticks: AnyQueue): Promise<QueueBackend> {
+  /** A schedule that already has a channel of its own is on the log-based store until that channel is migrated. */
+  async storeOfSchedule(name: string, ticks: AnyQueue): Promise<ScheduleStore> {
     const { logStore, groupService } = this.deps;
     if (this.#jobs === undefined) return logStore;
     const channel = channelFor(groupService, 'schedules');
-    const onLog = (): QueueBackend => this.#movingStore(ticks, () => this.open(channel));
     let store = await this.find(channel).catch(async (reason: unknown) => {
       // Rights that were granted for the log-based store do not cover the service's queue.
       const isDenied = reason instanceof TrunklineError && reason.code === 'ENGINE_REFUSED';
       if (isDenied && (await this.deps.engine.capabilities.hasChannel(ticks.name))) return undefined;
       throw reason;
     });
-    if ((await store?.hasKind(name)) !== true && (await this.deps.engine.capabilities.hasChannel(ticks.name)))
-      return onLog();
+    const hasOwnChannel =
+      (await store?.hasKind(name)) !== true && (await this.deps.engine.capabilities.hasChannel(ticks.name));
+    if (hasOwnChannel && !(await this.hasMoved(ticks.name))) return logStore;
     store ??= await this.open(channel);
-    if (store !== undefined) this.#stateOf(ticks.name).isStoredSchedule = true;
-    return store ?? onLog();
+    if (store === undefined) return logStore;
+    this.#stateOf(ticks.name).isStoredSchedule = true;
+    return hasOwnChannel ? await this.deps.afterMigration(store, ticks.name) : store;
   }
 
   /** Resolves when no send to the server-side store is pending. */
   async idle(): Promise<void> {
     const awaited = [...this.#queues.values()].filter(({ isAwaited }) => isAwaited);
     await Promise.allSettled(awaited.flatMap(({ lookups }) => lookups.get('choose') ?? []));
-    for (const store of this.#backends(({ moving }) => moving)) await store.idle().then(() => store.moved?.idle());
-    for (const store of this.#backends(({ chosenBackend }) => chosenBackend)) await store.idle();
+    for (const store of this.#backends()) await store.idle();
   }
 
   /** Yields each backend once, including those that a queue gets while the caller waits for another. */
-  *#backends<Backend>(backendOf: (state: QueueState) => Backend | undefined): Generator<Backend> {
-    const seen = new Set<Backend>();
+  *#backends(): Generator<JobStoreBackend> {
+    const seen = new Set<JobStoreBackend>();
     let countBefore: number;
     do {
       countBefore = seen.size;
-      for (const state of this.#queues.values()) {
-        const backend = backendOf(state);
+      for (const { chosenBackend: backend } of this.#queues.values()) {
         if (backend === undefined || seen.has(backend)) continue;
         seen.add(backend);
         yield backend;
@@ -222,40 +272,54 @@ export class StoreSelector {
   }
 
   async #forgetIfPlain(name: string, state: QueueState): Promise<void> {
-    const store = state.currentBackend;
+    const store = state.chosenBackend;
     if (store === undefined || this.#jobs?.disownDrained === undefined) return;
     if ((await this.#jobs.find(name)) !== undefined || !(await this.deps.engine.capabilities.hasChannel(name))) return;
     await store.idle(); // Later calls must not overtake its pending ones.
-    if (state.currentBackend !== store) return;
-    state.choice = UNDECIDED;
-    state.moving = undefined;
+    if (state.chosenBackend === store) state.choice = UNDECIDED;
   }
 
-  /** A queue whose move is unfinished counts as moving, so that this process waits for its jobs or imports them. */
-  async #openWhole(jobs: JobStore, queue: AnyQueue): Promise<EngineQueue | undefined> {
-    const stored = await jobs.open(channelsOf(queue)[0]!);
-    if (stored === undefined) return undefined;
-    return (await jobs.moves.stageOf(queue.name)) === 'importing' ? undefined : stored;
+  #gateOf(jobs: JobStore, name: string): StageGate {
+    return (this.#stateOf(name).gate ??= new StageGate(this.deps.clock, jobs.moves, name));
   }
 
-  #onLog(queue: AnyQueue, state: QueueState): QueueBackend {
+  /** Resolves with undefined for a log-based queue. If the queue's move is unfinished, it waits for the imported jobs. */
+  async #openWhole(jobs: JobStore, queue: AnyQueue, state: QueueState): Promise<EngineQueue | undefined> {
     const { name } = queue;
-    if (queue.sharing === 'partitions' || state.needsLog) return this.deps.logStore;
-    return (
-      state.moving ??
-      this.#movingStore(queue, async () => {
-        const stored = await this.#jobs?.find(name);
-        return stored && this.deps.serverStore(name, stored);
-      })
-    );
+    const gate = this.#gateOf(jobs, name);
+    let stored = await jobs.open(channelsOf(queue)[0]!);
+    const stage = await (stored === undefined ? gate.afterHold() : jobs.moves.stageOf(name));
+    if (hasMoved(stage)) stored ??= await findTaken(this.deps.clock, jobs, name);
+    if (stored === undefined) {
+      if (!state.needsLog) state.loggedQueue = queue;
+    } else if (stage === 'importing') {
+      // A process with an untracked contract uses no ids. If the workers do, the import is theirs.
+      if (isTracked(queue)) await this.deps.awaitImport(jobs.moves, queue, this.deps.serverStore(name, stored));
+      else state.isImporting = true;
+    }
+    return stored;
   }
 
-  #movingStore(queue: AnyQueue, open: () => Promise<JobStoreBackend | undefined>): QueueBackend {
-    const moves = this.#jobs?.moves;
-    if (moves === undefined) return this.deps.logStore;
-    const store = this.deps.movingStores.create(moves, queue, open);
-    this.#stateOf(queue.name).moving = store;
-    return store;
+  async #chooseAgainIfMoved(queue: AnyQueue, state: QueueState): Promise<void> {
+    if (!hasMoved(await state.gate!.afterHold())) return;
+    if (state.choice.store === 'log') state.choice = UNDECIDED;
+    await this.#choose(queue, state);
+  }
+
+  /** If the job store takes the queue while an operation waits, such as for a result, the operation is repeated there. */
+  async #onLog<T>(queue: AnyQueue, operation: (store: QueueBackend) => Promise<T>): Promise<T> {
+    const ended = new AbortController();
+    const running = operation(this.deps.logStore).finally(() => ended.abort());
+    running.catch(() => {}); // Its outcome no longer matters once the queue has moved.
+    while (!ended.signal.aborted && !this.isStored(queue.name)) {
+      await sleep(this.deps.clock, IDLE_POLL_MS, ended.signal);
+      if (!ended.signal.aborted) this.storeOf(queue).catch(() => {}); // A wait for a result outlasts an outage.
+    }
+    if (!ended.signal.aborted) return await this.use(queue, operation);
+    return await running.catch((reason: unknown) => {
+      const hasLeft = reason instanceof TrunklineError && reason.code === 'CLOSED' && this.isStored(queue.name);
+      return hasLeft ? this.use(queue, operation) : Promise.reject(reason);
+    });
   }
 
   get #jobs(): JobStore | undefined {
@@ -284,6 +348,8 @@ export class StoreSelector {
     result.then((backend) => {
       const decides = lookup === 'choose' || (backend !== undefined && !state.lookups.has('choose'));
       if (decides) state.choice = backend === undefined ? ON_LOG : { store: 'job-store', backend };
+      if (decides && backend !== undefined && state.loggedQueue !== undefined)
+        this.deps.logStore.leave(state.loggedQueue).catch(() => {});
       end();
     }, end);
     return result;

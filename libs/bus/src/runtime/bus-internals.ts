@@ -23,6 +23,8 @@ export interface BusInternals<Self> {
   readonly disabledHandlers: DisabledHandlers;
   /** Declares a subscriber that the Nest module has disabled in this process. */
   readonly declareSubscriber: (topic: Topic<unknown, never>, options?: SubscribeOptions) => void;
+  /** For `queues migrate --to job-store`. The bus must have started, and must not have used the queue. */
+  readonly migrateToJobStore: (channel: string) => Promise<'migrated' | 'unchanged'>;
   /** For the console, which knows only channels: the same bus, whose methods ignore `channelNames`. */
   readonly withoutChannelNames: () => Self;
 }

@@ -38,7 +38,11 @@ import type { KindsCheckpoints } from '../topics/skipped-partition.js';
 import { isKindsCheckpoint } from '../topics/skipped-ranges.js';
 import { CheckpointStore } from '../operations/checks/checkpoint-store.js';
 import { PeerKinds } from '../topics/peer-kinds.js';
-import { type MoveComponents, createMoveComponents } from '../queues/moves/move-components.js';
+import type { jobEvents } from '../queues/job-store/watches/job-events.js';
+import { awaitImport } from '../queues/moves/job-import.js';
+import { afterMigration } from '../queues/moves/migrated-schedule.js';
+import { Leftovers } from '../queues/moves/leftovers.js';
+import { EventsOfEitherStore } from '../queues/moves/logged-job-events.js';
 import { engineFor } from '../core/engine-roles.js';
 import { StartPolicy } from '../core/lifetime/start.js';
 import { WaitingSends } from '../pipeline/send/waiting-sends.js';
@@ -46,7 +50,7 @@ import { LossMonitor } from '../operations/checks/loss-monitor.js';
 import { SetUpWaits } from '../core/lifetime/set-up-waits.js';
 
 /** The long-lived components of one bus, together with its context. */
-export interface Components extends BusContext, MoveComponents {
+export interface Components extends BusContext {
   readonly startPolicy: StartPolicy;
   readonly setUps: SetUpWaits;
   readonly channels: Channels;
@@ -74,6 +78,8 @@ export interface Components extends BusContext, MoveComponents {
   readonly replayMarks: ReplayMarks;
   readonly logStore: LogStore;
   readonly stores: StoreSelector;
+  readonly leftovers: Leftovers;
+  readonly jobEvents: typeof jobEvents;
   readonly cleanUpPayloads: WorkerDependencies['cleanUpPayloads'];
   readonly failures: FailureRegistry;
   readonly router: QueueRouter;
@@ -129,17 +135,18 @@ export function createComponents(options: BusOptions): Components {
   const sender = new Sender({ setUps, channels, sendPipeline, builder, claimOrder, batcher, delays, flowIds });
   const failures: FailureRegistry = new FailureRegistry(() => ({ ...context, channels, stores }));
   const sending = { ...context, failures, channels, batcher, fullChannels, encoder, sender };
-  const logStore = new LogStore({ ...sending, delays });
-  const moves: MoveComponents = createMoveComponents({ ...context, channels, logStore, delays, stores: () => stores });
-  const { movingStores, leftovers } = moves;
-  const onWorker = leftovers.watch.bind(leftovers);
+  const logStore = new LogStore({ ...sending, delays, canMigrate: (queue) => stores.canMigrate(queue) });
+  const onWorker: Leftovers['watch'] = (queue, store) => leftovers.watch(queue, store);
   const stores: StoreSelector = new StoreSelector({
     ...context,
     logStore,
-    movingStores,
+    awaitImport: awaitImport.bind(undefined, { ...context, logStore }),
+    afterMigration: afterMigration.bind(undefined, context),
     serverStore: (channel, stored) =>
       new JobStoreAdapter({ ...sending, onWorker, sendFinal: (job) => sendOrThrow(prepared, job) }, channel, stored),
   });
+  const leftovers: Leftovers = new Leftovers({ ...context, logStore, delays, stores });
+  const events = new EventsOfEitherStore({ ...context, channels, stores });
   const router = new QueueRouter(context, channels, stores);
   const trackedRoutesOf = logStore.tracked.routesOf.bind(logStore.tracked);
   const prepared = new PreparedMessages({ ...sending, delays, router, trackedRoutesOf });
@@ -147,7 +154,8 @@ export function createComponents(options: BusOptions): Components {
   const home = engineFor(engine, 'topics');
   return {
     ...sending,
-    ...moves,
+    leftovers,
+    jobEvents: events.of.bind(events),
     waitingSends: new WaitingSends(limits, batcher),
     codecs,
     claimOrder,

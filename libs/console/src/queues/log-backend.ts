@@ -113,6 +113,7 @@ export class LogBackend implements QueueBackend {
 }
 
 export function needsJobStore(queue: string): HttpError {
-  const cases = 'it is on Apache Kafka, its workers own partitions, or it has not moved yet';
+  const cases =
+    'it is on Apache Kafka, its workers own partitions, or it needs "trunkline queues migrate --to job-store"';
   return new HttpError(501, `This is unsupported, because ${queue} is not in the job store: ${cases}.`);
 }

@@ -237,10 +237,15 @@ export function labelOf(contract: Contract): string {
   return kind === '' ? contract.name : `${contract.name}, kind ${JSON.stringify(kind)}`;
 }
 
+export function migrateCommand(queue: string): string {
+  return `trunkline queues migrate ${queue} --to job-store`;
+}
+
+/** For a caller that does not know why the queue is log-based. */
+const ANY_REMEDY = `on Apache Kafka, ${USE_COMBINED}; elsewhere, unless its workers own partitions, see: ${migrateCommand('<queue>')}`;
+
 /** The error for a feature that the log-based store lacks. */
-export function needsJobStore(queue: string, feature: string): TrunklineError {
-  const cases = 'it is on Apache Kafka, its workers own partitions, or it has not moved yet';
-  const advice = 'a running worker moves its queue once that has drained; see its notice in bus.health()';
-  const detail = `${feature} needs the job store, but this queue is log-based: ${cases} (${advice}); on Apache Kafka, ${USE_COMBINED}`;
+export function needsJobStore(queue: string, feature: string, remedy = ANY_REMEDY): TrunklineError {
+  const detail = `${feature} needs the job store, but this queue is log-based; ${remedy}`;
   return new TrunklineError('UNSUPPORTED', `${queue}: ${detail}`);
 }

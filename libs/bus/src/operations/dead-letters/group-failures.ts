@@ -44,17 +44,13 @@ export class GroupFailures {
     this.queue = queueOfWorkers(group);
   }
 
-  /**
-   * Undefined if nothing keeps the state of its messages. It creates no channel.
-   * A move of the queue waits for the calls of its job handles, so those must not wait for the move.
-   */
-  async jobs({ awaitsMove = true }: { readonly awaitsMove?: boolean } = {}): Promise<JobSource | undefined> {
+  /** Undefined if nothing keeps the state of its messages. It creates no channel. */
+  async jobs(_?: object): Promise<JobSource | undefined> {
     const { deps, queue } = this;
     if (queue === undefined) return undefined;
     const contract = deps.channels.contractOf(queue);
     if (contract !== undefined && contract.kind !== 'queue') return undefined;
-    const moving = awaitsMove ? undefined : deps.stores.movingStoreOf(queue);
-    const store = moving === undefined ? await deps.stores.find(queue) : moving.moved;
+    const store = await deps.stores.find(queue);
     if (store !== undefined) return new StoredJobSource(store, queue, contract);
     if (this.#logged !== undefined) return this.#logged;
     const isDeclaredTracked = contract !== undefined && isTracked(contract);

@@ -80,8 +80,9 @@ export class JobFeatures implements StoredJobAccess {
     if (feature === 'dedupeMs' && (!engine.capabilities.dedupes || queue.maxWaiting !== undefined)) return false;
     if (feature === 'dedupeMs' && !isTracked(queue)) return true;
     if (feature === 'output' && !isTracked(queue)) return false;
-    if (feature === 'output' && (await stores.storeOf(queue)).canMove === true) return true;
-    return (await stores.find(queue.name, queue)) !== undefined;
+    return (
+      (await stores.find(queue.name, queue)) !== undefined || (feature === 'output' && stores.canMigrate(queue.name))
+    );
   }
 
   watcherOf(queue: AnyTrackedQueue, id: string): JobHandle['watch'] {

@@ -1,7 +1,9 @@
+import { workersGroup } from '@trunkline/kernel';
 import type { Blockers } from '../../pipeline/consume/health/blockers.js';
 import type { DeliverySource } from '../../pipeline/consume/delivery-source.js';
 import { channelsOf } from '../../core/channels.js';
 import { isTracked } from '../../core/contracts/contract.js';
+import { deadLetterSpec } from '../../core/dead-letter-channels.js';
 import { RedeliverAfter } from '../../core/errors/engine-errors.js';
 import type { ChannelSpec, Delivery } from '../../core/engine.js';
 import { isJobKind, kindInHeaders, labelOf, needsJobStore } from '../../core/contracts/job-kinds.js';
@@ -12,7 +14,6 @@ import type { EnqueueOptions, TrackedEnqueueOptions } from '../../core/options/s
 import type { AnyTrackedQueue, EnqueuedJob } from '../tracked/job-types.js';
 import type {
   AnyQueue,
-  HandledKinds,
   JobOperations,
   JobsOperations,
   QueueBackend,
@@ -23,7 +24,7 @@ import { middlePriority } from '../../pipeline/send/job-options.js';
 import { readBacklog } from './backlog.js';
 import type { Delays } from './delays/delays.js';
 import { delayIfEarly } from './delays/early-jobs.js';
-import type { AttemptOutputs } from './jobs/job-attempt.js';
+import { LoggedOutput } from './jobs/logged-output.js';
 import { TrackedQueues, type TrackingDependencies } from './jobs/tracked-queues.js';
 import { Schedule } from './schedules/schedules.js';
 
@@ -31,16 +32,15 @@ const HELD_JOB_RETRY_MS = 30_000;
 
 export interface LogStoreDependencies extends TrackingDependencies {
   readonly delays: Delays;
-}
-
-/** What a queue that will move to the job store accepts before it has. Its `maxWaiting` has no effect until then. */
-export interface BeforeMove {
-  readonly acceptsKinds: boolean;
+  /** See `StoreSelector.canMigrate`. */
+  readonly canMigrate: (queue: string) => boolean;
 }
 
 /** The queues of one bus that are built from plain logs, because the engine's job store does not own them. */
 export class LogStore implements QueueBackend {
   readonly tracked: TrackedQueues;
+  /** The untracked queues to which this process has sent. */
+  readonly #sentTo = new Set<string>();
 
   constructor(private readonly deps: LogStoreDependencies) {
     this.tracked = new TrackedQueues(deps);
@@ -50,18 +50,14 @@ export class LogStore implements QueueBackend {
     return channelsOf(queue);
   }
 
-  enqueue(queue: AnyQueue, payload: unknown, options: EnqueueOptions, beforeMove?: BeforeMove): Promise<unknown> {
-    checkSupported(queue, options, beforeMove);
+  enqueue(queue: AnyQueue, payload: unknown, options: EnqueueOptions): Promise<unknown> {
+    checkSupported(queue, options);
+    if (!this.#sentTo.has(queue.name)) this.#markAsQueue(queue.name);
     return this.deps.sender.send(queue, payload, options);
   }
 
-  enqueueTracked(
-    queue: AnyTrackedQueue,
-    payload: unknown,
-    options: TrackedEnqueueOptions,
-    beforeMove?: BeforeMove,
-  ): Promise<EnqueuedJob> {
-    checkSupported(queue, options, beforeMove);
+  enqueueTracked(queue: AnyTrackedQueue, payload: unknown, options: TrackedEnqueueOptions): Promise<EnqueuedJob> {
+    checkSupported(queue, options);
     return this.tracked.enqueue(queue, payload, options);
   }
 
@@ -78,25 +74,25 @@ export class LogStore implements QueueBackend {
   }
 
   sourceOf(queue: AnyQueue): DeliverySource {
-    return this.sourceWith(queue, undefined);
-  }
-
-  sourceWith(queue: AnyQueue, outputs: AttemptOutputs | undefined, kinds?: HandledKinds): DeliverySource {
     const { deps } = this;
     const channels = channelsOf(queue);
-    const tracker = isTracked(queue) ? this.tracked.createTracker(queue, outputs, kinds) : undefined;
+    const outputs = isTracked(queue) && deps.canMigrate(queue.name) ? new LoggedOutput(deps, queue) : undefined;
+    const tracker = isTracked(queue) ? this.tracked.createTracker(queue, outputs) : undefined;
     return {
       channels,
       tracker,
       // Also with native delays: a sender that used the engine's job store has left its delayed jobs in the queue.
-      divert: (delivery, consumer) =>
-        delayIfEarly(deps, delivery, consumer) ?? holdIfMisread(delivery, consumer, kinds),
+      divert: (delivery, consumer) => delayIfEarly(deps, delivery, consumer) ?? holdIfMisread(delivery, consumer),
       prepare: () => {
         deps.delays.forward(channels.map(({ channel }) => channel));
         return tracker?.prepare();
       },
       subscribe: (options, deliver) => deps.engine.subscribe(options, deliver),
     };
+  }
+
+  async hasOutput(queue: AnyTrackedQueue): Promise<boolean> {
+    return this.deps.canMigrate(queue.name) && (await new LoggedOutput(this.deps, queue).exists());
   }
 
   /** Frees what this process keeps for a queue that has moved to the job store. */
@@ -108,11 +104,17 @@ export class LogStore implements QueueBackend {
   schedule(schedule: ScheduleDefinition): ScheduleRunner {
     return new Schedule(this.deps, schedule, this.sourceOf(schedule.ticks));
   }
+
+  /** A broker keeps the unfinished jobs of a plain topic that has a dead-letter channel, which only a worker would create. */
+  #markAsQueue(name: string): void {
+    this.#sentTo.add(name);
+    if (this.deps.canMigrate(name)) this.deps.channels.create([deadLetterSpec(workersGroup(name))]).catch(() => {});
+  }
 }
 
-function checkSupported(queue: AnyQueue, options: TrackedEnqueueOptions, beforeMove: BeforeMove | undefined): void {
-  if (isJobKind(queue) && beforeMove?.acceptsKinds !== true) throw needsJobStore(labelOf(queue), 'a job with a kind');
-  if (queue.maxWaiting !== undefined && beforeMove === undefined) throw needsJobStore(queue.name, 'maxWaiting');
+function checkSupported(queue: AnyQueue, options: TrackedEnqueueOptions): void {
+  if (isJobKind(queue)) throw needsJobStore(labelOf(queue), 'a job with a kind');
+  if (queue.maxWaiting !== undefined) throw needsJobStore(queue.name, 'maxWaiting');
   if (options.tenant !== undefined) throw needsJobStore(queue.name, 'a job with a tenant');
   if (options.set !== undefined) throw needsJobStore(queue.name, 'a job in a set');
   // A job that the engine has dropped would be `waiting` indefinitely.
@@ -123,17 +125,11 @@ function checkSupported(queue: AnyQueue, options: TrackedEnqueueOptions, beforeM
 
 /**
  * A worker that owns partitions may have taken the queue from the job store after a job with a kind, a stored schedule
- * or a seal was sent. Its handler would misread that job, so the job waits, and health reports it. A mirrored queue
- * has such jobs too, and runs those of the given `kinds`.
+ * or a seal was sent. Its handler would misread that job, so the job waits, and health reports it.
  */
-function holdIfMisread(
-  delivery: Delivery,
-  { blockers }: { readonly blockers: Blockers },
-  kinds: HandledKinds | undefined,
-): Promise<void> | undefined {
+function holdIfMisread(delivery: Delivery, { blockers }: { readonly blockers: Blockers }): Promise<void> | undefined {
   const kind = kindInHeaders(delivery.headers);
-  const isHandled = kind === '' || kinds?.names.includes(kind) === true;
-  if (isHandled && !isInternalRecord(delivery.headers)) return undefined;
+  if (kind === '' && !isInternalRecord(delivery.headers)) return undefined;
   const position = positionOf(delivery);
   const cause = needsJobStore(
     `job ${position}`,

@@ -17,17 +17,11 @@ export function dueAtMsOf({ headers }: Delivery): number {
  * The unfinished jobs of a delay log that are due or soon will be, the earliest first. It finds none while the log's group
  * has a member: that is a worker that has copied them already, or a forwarder that would send them a second time.
  */
-export async function readDueJobs(deps: Dependencies, log: string, signal: AbortSignal): Promise<Delivery[]> {
+export async function readDueJobs(deps: Dependencies, log: string, signal?: AbortSignal): Promise<Delivery[]> {
   const ranges = await unfinishedRanges(deps, log);
   const { group } = forwarderSubscription(log).mode;
   if (ranges.length === 0 || (await deps.engine.capabilities.members.count(log, group)) !== 0) return [];
   return await readDue(deps, log, ranges, deps.clock.nowMs() + DUE_SOON_MS, signal);
-}
-
-/** Whether a delay log has a record that was due by `timeMs`, and has not been forwarded. */
-export async function hasOverdue(deps: Dependencies, log: string, timeMs: number): Promise<boolean> {
-  if (!(await deps.engine.capabilities.hasChannel(log))) return false;
-  return (await readDue(deps, log, await unfinishedRanges(deps, log), timeMs)).length > 0;
 }
 
 async function unfinishedRanges({ engine }: Dependencies, log: string): Promise<readonly PartitionRange[]> {

@@ -1,7 +1,6 @@
 import { JOB_HEADER, type JobHistory, jobHistoryHeader } from '@trunkline/job-store';
-import { EMPTY_BYTES, channelFor, sleep, utf8 } from '@trunkline/kernel';
+import { type Clock, EMPTY_BYTES, channelFor, sleep, utf8 } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
-import { isTracked } from '../../core/contracts/contract.js';
 import type { OutgoingMessage } from '../../core/engine.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import type { QueueMoves } from '../../core/port/queue-moves.js';
@@ -15,7 +14,7 @@ import type { AnyTrackedQueue } from '../tracked/job-types.js';
 import type { AnyQueue, JobStoreBackend } from '../queue-backend.js';
 import { encodeResult } from '../job-store/stored-result.js';
 import { sendOnce } from './send-once.js';
-import { MOVING_POLL_MS, type StageGate } from './stage-gate.js';
+import { MOVING_POLL_MS } from '../stage-gate.js';
 
 /** How long the other processes leave the import to the one that has moved the queue. It may have crashed. */
 const PATIENCE_MS = 3_000;
@@ -25,41 +24,33 @@ const BATCH_JOBS = 200;
 const SPACE_CHECK_MS = 250;
 
 export interface ImportDependencies extends Pick<BusContext, 'engine' | 'clock' | 'random' | 'logger' | 'limits'> {
-  readonly moves: QueueMoves;
   readonly logStore: LogStore;
 }
 
-interface Arrival {
-  readonly queue: AnyQueue;
-  readonly store: JobStoreBackend;
-  readonly gate: StageGate;
-  /** Whether this process is known to have moved the queue. */
-  readonly isMover: () => boolean;
-}
-
-/** Resolves when a queue that the job store has taken is complete there. Any number of processes may run it at once. */
-export async function finishMove(deps: ImportDependencies, { queue, store, gate, isMover }: Arrival): Promise<void> {
-  const { clock, random, moves } = deps;
-  if (!isTracked(queue)) return; // This process uses no ids. If the workers do, the import is theirs.
+/** Waits until another process has imported the jobs of a queue that the job store has taken, or imports them itself. */
+export async function awaitImport(...args: Parameters<typeof importJobs>): Promise<void> {
+  const [{ clock, random, logStore }, moves, { name }] = args;
   const untilMs = clock.monotonicMs() + PATIENCE_MS + random.below(PATIENCE_MS);
-  const isDone = async (): Promise<boolean> => (await gate.ask()) === 'stored';
-  while (!(await isDone())) {
-    await checkSpace(deps, queue.name);
-    if (!isMover() && clock.monotonicMs() < untilMs) {
-      await sleep(clock, MOVING_POLL_MS);
-      continue;
+  while ((await moves.stageOf(name)) === 'importing') {
+    await checkSpace(moves, name);
+    if (clock.monotonicMs() < untilMs) await sleep(clock, MOVING_POLL_MS);
+    else {
+      await importJobs(...args);
+      await moves.finish(name);
+      await logStore.tracked.forget(name);
     }
-    await importJobs(deps, queue, store, isDone);
-    return await moves.finish(queue.name);
   }
 }
 
-/** A drained queue's state log holds finished jobs, and delayed ones with their messages. */
-async function importJobs(
+/**
+ * Copies the jobs of a drained queue's state log: the finished ones, and the delayed ones with their messages. Any number
+ * of processes may run it at once.
+ */
+export async function importJobs(
   deps: ImportDependencies,
+  moves: QueueMoves,
   queue: AnyTrackedQueue,
   store: JobStoreBackend,
-  isDone: () => Promise<boolean>,
 ): Promise<void> {
   await store.applyRetention(queue); // First, because a process that takes over may lack the right.
   const reader = deps.logStore.tracked.readerOf(queue);
@@ -70,7 +61,7 @@ async function importJobs(
     ...[...unfinished].sort(([, a], [, b]) => a.dueAtMs - b.dueAtMs),
   ];
   const batchJobs = Math.min(BATCH_JOBS, deps.limits.maxPendingSends);
-  for (let at = 0; at < jobs.length && !(await isDone()); at += batchJobs) {
+  for (let at = 0; at < jobs.length && (await moves.stageOf(queue.name)) === 'importing'; at += batchJobs) {
     const batch = jobs.slice(at, at + batchJobs);
     const messages = await Promise.all(batch.map(([id, entry]) => messageOf(reader, queue.name, id, entry)));
     const stacks = await Promise.all(batch.map(([id, entry]) => readStack(reader, id, entry)));
@@ -80,23 +71,23 @@ async function importJobs(
       if (!isFinished(entry)) return await sendOnce(deps, store, queue, withHistory(message, id, entry), entry.dueAtMs);
       await sendFinished(store, queue, message, id, entry, stacks[index]);
     });
-    await unlessFull(deps, queue.name, Promise.all(sent));
+    await unlessFull(deps.clock, moves, queue.name, Promise.all(sent));
   }
 }
 
 /** An engine retries its sends while the server is full, and every call of the queue would wait for that. */
-async function unlessFull(deps: ImportDependencies, channel: string, sending: Promise<unknown>): Promise<void> {
+async function unlessFull(clock: Clock, moves: QueueMoves, channel: string, sending: Promise<unknown>): Promise<void> {
   const settled = new AbortController();
   const sent = sending.finally(() => settled.abort());
   sent.catch(() => {}); // The sends outlive a failed check. The next import repeats them.
   for (;;) {
-    await sleep(deps.clock, SPACE_CHECK_MS, settled.signal);
+    await sleep(clock, SPACE_CHECK_MS, settled.signal);
     if (settled.signal.aborted) return void (await sent);
-    await checkSpace(deps, channel);
+    await checkSpace(moves, channel);
   }
 }
 
-async function checkSpace({ moves }: ImportDependencies, channel: string): Promise<void> {
+async function checkSpace(moves: QueueMoves, channel: string): Promise<void> {
   try {
     await moves.checkSpace?.(channel);
   } catch (reason) {

@@ -5,12 +5,12 @@ import type { Delivery, GroupSubscription, OutgoingMessage, SubscriptionStatus }
 import { TrunklineError } from '../../core/errors/error.js';
 import { HEADER } from '../../core/messages/headers.js';
 import { headerText } from '../../core/messages/message.js';
-import type { StoreCopy } from '../log-store/delays/delay-forwarder.js';
 import { forwarderSubscription } from '../log-store/delays/delay-log.js';
 import type { Delays } from '../log-store/delays/delays.js';
 import type { LogStore } from '../log-store/log-store.js';
 import { contractNameOf } from '../queue-router.js';
-import type { AnyQueue, MovingBackend, JobStoreBackend } from '../queue-backend.js';
+import type { AnyQueue, JobStoreBackend } from '../queue-backend.js';
+import type { StoreSelector } from '../store-selector.js';
 import { DUE_SOON_MS, dueAtMsOf, readDueJobs } from './due-jobs.js';
 import { withHistory } from './job-import.js';
 import { sendIfDeduplicated, sendOnce } from './send-once.js';
@@ -27,7 +27,7 @@ const STATE_QUIET_MS = 120_000;
 interface LeftoverDependencies extends Pick<BusContext, 'engine' | 'clock' | 'logger' | 'shared'> {
   readonly logStore: LogStore;
   readonly delays: Delays;
-  readonly movingStore: (queue: string) => MovingBackend | undefined;
+  readonly stores: StoreSelector;
 }
 
 interface WorkedQueue {
@@ -59,18 +59,20 @@ export class Leftovers {
   }
 
   /** Copies a job of a delay log, if this process uses its queue and that has moved. */
-  async copy(job: OutgoingMessage, dueAtMs: number): Promise<StoreCopy> {
+  async copy(job: OutgoingMessage, dueAtMs: number): Promise<boolean> {
+    const { stores } = this.deps;
     const name = contractNameOf(job);
-    let worked = this.#queues.get(name);
-    const moving = worked === undefined ? this.deps.movingStore(name) : undefined;
-    if (moving !== undefined) {
-      if (await moving.isHeld()) return 'held';
-      const store = await moving.settled();
-      worked = store && { queue: moving.queue, store };
-    }
-    if (worked === undefined) return 'unmoved';
-    await this.#copy(worked, job, dueAtMs);
-    return 'copied';
+    const worked = this.#queues.get(name);
+    const queue = worked?.queue ?? stores.loggedQueueOf(name);
+    const store = worked?.store ?? (queue && (await stores.find(name, queue)));
+    if (queue === undefined || store === undefined) return false;
+    await this.#copy({ queue, store }, job, dueAtMs);
+    return true;
+  }
+
+  /** Copies all that waits beside a queue now, except in the shared delay log, which the workers forward. */
+  async copyAll(queue: AnyQueue, store: JobStoreBackend): Promise<void> {
+    await this.#copyAll({ queue, store }, await this.#existingChannels());
   }
 
   status(): Pick<SubscriptionStatus, 'state' | 'reason'> {
@@ -101,11 +103,11 @@ export class Leftovers {
   /** Stops waiting for the copies when `wake` is aborted. */
   async #check(wake: AbortSignal): Promise<CheckResult> {
     const { engine, shared, delays, clock } = this.deps;
-    const { nativeDelay, listChannels, lag } = engineFor(engine, 'rest').capabilities;
+    const { lag } = engineFor(engine, 'rest').capabilities;
     let existing: ReadonlySet<string> | undefined;
     try {
       if (!(await this.#mayExist())) return 'none';
-      if (!nativeDelay) existing = new Set((await listChannels()).map(({ channel }) => channel));
+      existing = await this.#existingChannels();
     } catch {
       return 'pending'; // The workers report an outage.
     }
@@ -121,6 +123,12 @@ export class Leftovers {
     await Promise.race([Promise.all(this.#draining.values()), sleep(clock, RETRY_MS, this.#closing.signal, wake)]);
     if (this.#draining.size > 0 || this.#failures.size > 0) return 'pending';
     return existing === undefined || this.#hasLogs(existing) ? 'copied' : 'none';
+  }
+
+  /** Undefined on an engine with native delays, which has no delay logs. */
+  async #existingChannels(): Promise<ReadonlySet<string> | undefined> {
+    const { nativeDelay, listChannels } = engineFor(this.deps.engine, 'rest').capabilities;
+    return nativeDelay ? undefined : new Set((await listChannels()).map(({ channel }) => channel));
   }
 
   /** Whether any of these channels is one in which the log-based store keeps delayed or high-priority jobs. */
@@ -142,6 +150,21 @@ export class Leftovers {
 
   async #drain(worked: WorkedQueue, existing: ReadonlySet<string> | undefined): Promise<void> {
     const { queue } = worked;
+    try {
+      await this.#copyAll(worked, existing);
+      this.#failures.delete(queue.name);
+    } catch (reason) {
+      this.#fail(queue.name, reason);
+    }
+    if (!isTracked(queue)) return;
+    await this.deps.logStore.tracked.forget(queue.name);
+    if (this.#failures.has(queue.name) || this.#closing.signal.aborted) return;
+    const moves = this.deps.engine.capabilities.jobs?.moves;
+    await moves?.discardState?.(queue.name, STATE_QUIET_MS).catch(() => {}); // The next check repeats it.
+  }
+
+  async #copyAll(worked: WorkedQueue, existing: ReadonlySet<string> | undefined): Promise<void> {
+    const { queue } = worked;
     const high = channelFor(queue.name, 'high');
     const channels = queue.priorities ? [queue.name, high] : [queue.name];
     const mode = { kind: 'group', group: workersGroup(queue.name), leases: true } as const;
@@ -158,13 +181,7 @@ export class Leftovers {
     };
     if (queue.priorities) steps.push(drainHigh());
     const failed = (await Promise.allSettled(steps)).find((result) => result.status === 'rejected');
-    if (failed === undefined) this.#failures.delete(queue.name);
-    else this.#fail(queue.name, failed.reason);
-    if (!isTracked(queue)) return;
-    await this.deps.logStore.tracked.forget(queue.name);
-    if (failed !== undefined || this.#closing.signal.aborted) return;
-    const moves = this.deps.engine.capabilities.jobs?.moves;
-    await moves?.discardState?.(queue.name, STATE_QUIET_MS).catch(() => {}); // The next check repeats it.
+    if (failed !== undefined) throw failed.reason;
   }
 
   #fail(queue: string, reason: unknown): void {

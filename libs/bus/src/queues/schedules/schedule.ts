@@ -5,7 +5,7 @@ import { type Queue, channelName, queue } from '../../core/contracts/contract.js
 import type { Delivery } from '../../core/engine.js';
 import type { ScheduleHandler, ScheduleOptions, ScheduledRun } from '../../core/options/handler-options.js';
 import { DeliveredMessage } from '../../core/messages/message.js';
-import type { QueueBackend, ScheduleRunner } from '../queue-backend.js';
+import type { ScheduleRunner, ScheduleStore } from '../queue-backend.js';
 import type { Recurrence } from './recurrence.js';
 import { type WorkerDependencies, createJobConsumer, sourceChoice } from '../workers/worker.js';
 
@@ -31,7 +31,7 @@ export function createSchedule(
 ): HandlerConsumer {
   const ticks = ticksOf(deps.groupService, name);
   deps.channels.claim(ticks);
-  let store: QueueBackend | undefined;
+  let store: ScheduleStore | undefined;
   let runner: ScheduleRunner | undefined;
   const source = sourceChoice(
     async () => (store ??= await deps.stores.storeOfSchedule(name, ticks)),

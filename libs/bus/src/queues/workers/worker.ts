@@ -40,20 +40,18 @@ export function createWorker(
 ): HandlerConsumer {
   const { stores } = deps;
   const ownership = partitionOption(queue, options);
-  const features = (): readonly string[] => jobStoreFeatures(queue, options, kinds);
   // A store that has lost its data looks new, but this worker must not skip the jobs since then.
   let skipsBacklog = options.from === 'latest';
   const storeOf = async (): Promise<QueueBackend> => {
     if (ownership !== undefined && !(await stores.moveToLog(queue))) throw leased(queue.name, ownership);
     if (skipsBacklog) await stores.skipBacklog(queue);
     skipsBacklog = false;
-    const store = await stores.storeOf(queue);
-    if (options.from !== 'latest') await store.moveIfUnread?.();
-    const [feature] = features();
+    const store = await stores.storeOfWorker(queue, { adopts: options.from !== 'latest' });
+    const [feature] = await jobStoreFeatures(store, queue, options, kinds);
     if (feature !== undefined) await requireJobStore(stores, queue, feature);
     return store;
   };
-  const source = sourceChoice(storeOf, (store) => store.sourceOf(withoutKind(queue), kinds, features), kinds);
+  const source = sourceChoice(storeOf, (store) => store.sourceOf(withoutKind(queue), kinds), kinds);
   const consumer = createJobConsumer(deps, queue, withResults(queue, handler, options, deps.logger), options, {
     source,
     route: (first, add) => kinds.connect(queue, first, add),
@@ -92,20 +90,25 @@ export function jobHandler(queue: AnyQueue, handler: Handler, options: WorkerOpt
   return { contract: queue, codec: queue.codec, retry, handler, options };
 }
 
-/** Rejects with `UNSUPPORTED` if the queue is log-based, and this process cannot move it to the job store. */
+/** Rejects with `UNSUPPORTED` if the queue is log-based. */
 export async function requireJobStore(stores: StoreSelector, queue: AnyQueue, feature = KIND_HANDLER): Promise<void> {
-  if ((await stores.storeOf(queue)).canMove === true) return;
-  if ((await stores.find(queue.name, queue)) === undefined) throw needsJobStore(`work ${queue.name}`, feature);
+  const { name } = queue;
+  if ((await stores.find(name, queue)) === undefined) throw needsJobStore(`work ${name}`, feature, stores.remedy(name));
 }
 
 /** What a worker uses that only the job store provides in full. */
-function jobStoreFeatures(queue: AnyQueue, options: WorkerOptions, kinds: KindRouter): readonly string[] {
+async function jobStoreFeatures(
+  store: QueueBackend,
+  queue: AnyQueue,
+  options: WorkerOptions,
+  kinds: KindRouter,
+): Promise<readonly string[]> {
   const features: string[] = kinds.names.some((name) => name !== '') ? [KIND_HANDLER] : [];
-  features.push(...TENANT_LIMIT_NAMES.filter((name) => options[name] !== undefined));
-  return [
-    ...features,
-    ...jobStoreOptions(queue).filter((name) => name !== 'output' || options.requireOutput !== false),
-  ];
+  features.push(...TENANT_LIMIT_NAMES.filter((name) => options[name] !== undefined), ...jobStoreOptions(queue));
+  if (!features.includes('output') || !isTracked(queue)) return features;
+  // A log-based queue that already has output keeps running, because its jobs must finish before it can be migrated.
+  const isOptional = options.requireOutput === false || (await store.hasOutput?.(queue)) === true;
+  return isOptional ? features.filter((name) => name !== 'output') : features;
 }
 
 /** The options of a contract with which a worker cannot start on the log-based store. */
@@ -119,12 +122,12 @@ export function jobStoreOptions(queue: AnyQueue): readonly string[] {
 }
 
 /** Creates a source once for each store that is chosen. */
-export function sourceChoice(
-  storeOf: () => Promise<QueueBackend>,
-  sourceOf: (store: QueueBackend) => DeliverySource,
+export function sourceChoice<Store>(
+  storeOf: () => Promise<Store>,
+  sourceOf: (store: Store) => DeliverySource,
   kinds?: KindRouter,
 ): SourceChoice {
-  let chosen: QueueBackend | undefined;
+  let chosen: Store | undefined;
   const choice = {
     ...(kinds !== undefined && { kinds }),
     current: undefined as DeliverySource | undefined,

@@ -16,17 +16,13 @@ const PASS_FIRST_MS = 100;
 const PASS_MAX_MS = 30_000;
 const QUEUE_ROLES = ['delays', 'jobs', 'snapshots', 'output', 'schedules', 'expired'] as const;
 const INTERNAL_ROLES = new Set<ChannelRole | undefined>([...SHARED_ROLES, ...QUEUE_ROLES, 'inbox', 'control', 'retry']);
-const HELD_MS = 200;
 /** Channel names come from headers, so the number that are remembered is limited. */
 const WARNED_MAX = 1_000;
 
-/** `held`: the queue may be about to move. `unmoved`: the job is the forwarder's to send. */
-export type StoreCopy = 'copied' | 'held' | 'unmoved';
-
 export interface ForwarderDependencies extends Pick<BusContext, 'engine' | 'clock' | 'random' | 'logger' | 'shared'> {
   readonly batcher: SendBatcher;
-  /** Sends a job if this process uses its queue and that has moved to the job store. */
-  readonly toJobStore: (message: OutgoingMessage, dueAtMs: number) => Promise<StoreCopy>;
+  /** Sends a job if this process uses its queue and that has moved to the job store. Resolves with whether it did. */
+  readonly toJobStore: (message: OutgoingMessage, dueAtMs: number) => Promise<boolean>;
 }
 
 /**
@@ -76,9 +72,7 @@ export class DelayForwarder {
 
   async #forward(message: OutgoingMessage, dueAtMs: number, writtenAtMs: number): Promise<void> {
     const { clock, batcher } = this.deps;
-    const copy = await this.deps.toJobStore(message, dueAtMs);
-    if (copy === 'copied') return;
-    if (copy === 'held') throw new RedeliverAfter(HELD_MS);
+    if (await this.deps.toJobStore(message, dueAtMs)) return;
     const nowMs = clock.nowMs();
     if (dueAtMs > nowMs) {
       const slackMs = headerNumber(message.headers, HEADER.delaySlack) ?? 0;
@@ -95,7 +89,7 @@ export class DelayForwarder {
     }
   }
 
-  /** A move stops the forwarders, which may be unable to commit then, and copies what their logs still hold. */
+  /** A forwarder may stop before it commits, and a migration copies every job that its log still holds. */
   async #sendDue(message: OutgoingMessage): Promise<void> {
     const { engine, batcher } = this.deps;
     const { dedupes, jobs } = engine.capabilities;

@@ -21,7 +21,7 @@ export interface AttemptOutputs {
 export class JobAttempt implements RunningJob {
   result: unknown;
   checkpoint: unknown;
-  /** Undefined unless the queue is going to move to the job store. */
+  /** Undefined if the queue cannot be migrated to the job store, as on Apache Kafka. */
   output: AttemptWriter | undefined;
   /** Set when its handler has returned. */
   hasEnded = false;

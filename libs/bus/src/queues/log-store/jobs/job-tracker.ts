@@ -2,8 +2,6 @@ import { JOB_HEADER } from '@trunkline/job-store';
 import type { Clock } from '@trunkline/kernel';
 import type { DeliveryTracker } from '../../../pipeline/consume/delivery-tracker.js';
 import { FinishingCount } from '../../../pipeline/consume/finishing-count.js';
-import { isTracked } from '../../../core/contracts/contract.js';
-import { kindInHeaders } from '../../../core/contracts/job-kinds.js';
 import { parseExactly } from '../../../core/contracts/large-integers.js';
 import type { Delivery } from '../../../core/engine.js';
 import { RetryLater, TrunklineError } from '../../../core/errors/error.js';
@@ -14,7 +12,6 @@ import { EXPIRED, OUTAGE_RETRY_MS, jobError, stateOutage } from '../../tracked/j
 import type { InvalidValues } from '../../tracked/invalid-values.js';
 import type { PayloadEncoder } from '../../../pipeline/send/payload-encoder.js';
 import { AttemptWriter } from '../../tracked/attempt-writer.js';
-import type { HandledKinds } from '../../queue-backend.js';
 import { storeMessage, storeStack } from './attachments.js';
 import { type AttemptOutputs, JobAttempt } from './job-attempt.js';
 import { type FailureNotes, MESSAGE_ATTACHMENT, type Outcome, type StoredResult, attachmentKey } from './operations.js';
@@ -61,7 +58,6 @@ export class JobTracker implements DeliveryTracker {
     private readonly clock: Clock,
     private readonly invalid: InvalidValues,
     private readonly outputs?: AttemptOutputs,
-    private readonly kinds?: HandledKinds,
   ) {
     this.commits = new TransactionalOutcomes(clock, writer, reader);
   }
@@ -187,19 +183,7 @@ export class JobTracker implements DeliveryTracker {
     if (entry === undefined) return;
     const job = await outputs.open({ id: attempt.id, enqueuedAtMs: entry.enqueuedAtMs, attempt: entry.attempt });
     if (job.checkpoint !== undefined) attempt.checkpoint = parseExactly(job.checkpoint);
-    attempt.output = new AttemptWriter(
-      this.clock,
-      this.#contractOf(message.delivery),
-      job,
-      message,
-      () => attempt.hasEnded,
-    );
-  }
-
-  /** A kind has its own codecs for results and output. */
-  #contractOf({ headers }: Delivery): AnyTrackedQueue {
-    const contract = this.kinds?.contractOf(kindInHeaders(headers));
-    return contract !== undefined && isTracked(contract) ? contract : this.queue;
+    attempt.output = new AttemptWriter(this.clock, this.queue, job, message, () => attempt.hasEnded);
   }
 
   /** A job that a lost state log has forgotten is not revoked. */
@@ -259,15 +243,14 @@ export class JobTracker implements DeliveryTracker {
   }
 
   #storeResult({ id, enqueueId, owner, result }: JobAttempt, delivery: Delivery): StoredResult | Promise<StoredResult> {
-    const contract = this.#contractOf(delivery);
-    const { name, result: codec } = contract;
+    const { name, result: codec, keepFinishedMs } = this.queue;
     if (codec === undefined || result === undefined) return null;
     const headers = new Map<string, Uint8Array>();
     let packed: Uint8Array | Promise<Uint8Array>;
     try {
-      packed = this.encoder.pack(codec, name, result as never, headers, this.clock.nowMs() + contract.keepFinishedMs);
+      packed = this.encoder.pack(codec, name, result as never, headers, this.clock.nowMs() + keepFinishedMs);
     } catch (reason) {
-      this.invalid.dropResult(contract, reason);
+      this.invalid.dropResult(this.queue, reason);
       return null;
     }
     // The state log has no field for a kind, and the job store needs it to decode an imported result.
@@ -281,7 +264,7 @@ export class JobTracker implements DeliveryTracker {
         () => ({ attachment: owner }),
         (reason: unknown) => {
           if (TrunklineError.from(reason).code !== 'MESSAGE_TOO_LARGE') throw this.#outage(reason);
-          this.invalid.dropResult(contract, reason);
+          this.invalid.dropResult(this.queue, reason);
           return null;
         },
       );

@@ -30,7 +30,6 @@ interface ScheduleDependencies extends Pick<BusContext, 'engine' | 'clock' | 'lo
  */
 export class Schedule implements ScheduleRunner {
   readonly source: DeliverySource;
-  readonly stop: () => void;
   /** The newest tick whose successor was sent, or is being sent. */
   #lastMs = 0;
   /** The time of the newest tick that this process has sent. */
@@ -57,8 +56,7 @@ export class Schedule implements ScheduleRunner {
   ) {
     const watchdog = new ScheduleWatchdog(this.#watched(schedule.consumer), deps.clock);
     this.#earlierTicks = new EarlierTicks(deps, schedule.ticks.name);
-    this.stop = () => watchdog.stop();
-    schedule.consumer.onClose(this.stop);
+    schedule.consumer.onClose(() => watchdog.stop());
     this.source = {
       ...ticks,
       subscribe: (options, deliver) => {

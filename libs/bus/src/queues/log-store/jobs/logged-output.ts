@@ -1,16 +1,16 @@
 import { JOB_LIMITS } from '@trunkline/job-store';
 import { channelFor, fromUtf8, utf8 } from '@trunkline/kernel';
-import type { Channels } from '../../core/channels.js';
-import type { BusContext } from '../../core/context.js';
-import type { Delivery } from '../../core/engine.js';
-import { TrunklineError } from '../../core/errors/error.js';
-import { headerNumber } from '../../core/messages/headers.js';
-import { readHistory } from '../../engine-kit/read-history.js';
-import type { AttemptOutputs, StartedJob } from '../log-store/jobs/job-attempt.js';
-import type { AnyTrackedQueue } from '../tracked/job-types.js';
-import type { WrittenJob } from '../tracked/attempt-writer.js';
+import type { Channels } from '../../../core/channels.js';
+import type { BusContext } from '../../../core/context.js';
+import type { Delivery } from '../../../core/engine.js';
+import { TrunklineError } from '../../../core/errors/error.js';
+import { headerNumber } from '../../../core/messages/headers.js';
+import { readHistory } from '../../../engine-kit/read-history.js';
+import type { AttemptOutputs, StartedJob } from './job-attempt.js';
+import type { AnyTrackedQueue } from '../../tracked/job-types.js';
+import type { WrittenJob } from '../../tracked/attempt-writer.js';
 
-/** A record's key is its job's id. The time tells the jobs with one id apart, because it is kept across the move. */
+/** A record's key is its job's id. The time tells the jobs with one id apart, because it is kept by a migration. */
 const ENQUEUED_AT = 'tl-output-enqueued-at';
 const ATTEMPT = 'tl-output-attempt';
 /** The position of an item within its attempt. A record without it is a checkpoint. */
@@ -19,18 +19,18 @@ const INDEX = 'tl-output-index';
 const RUNNING_MS = 7 * 86_400_000;
 const CLOCK_SKEW_MS = 60_000;
 
-export interface EarlyOutputDependencies extends Pick<BusContext, 'engine' | 'clock'> {
+export interface LoggedOutputDependencies extends Pick<BusContext, 'engine' | 'clock'> {
   readonly channels: Channels;
 }
 
 type JobIdentity = Pick<StartedJob, 'id' | 'enqueuedAtMs'>;
 
-/** The output and checkpoints of the jobs that run before their queue has moved. They stay in `<queue>.tl-output`. */
-export class EarlyOutput implements AttemptOutputs {
+/** The output and checkpoints of a log-based queue's jobs. They stay in `<queue>.tl-output`, also after a migration. */
+export class LoggedOutput implements AttemptOutputs {
   readonly #channel: string;
 
   constructor(
-    private readonly deps: EarlyOutputDependencies,
+    private readonly deps: LoggedOutputDependencies,
     private readonly queue: AnyTrackedQueue,
   ) {
     this.#channel = channelFor(queue.name, 'output');

@@ -1,6 +1,6 @@
 import { type Clock, sleep } from '@trunkline/kernel';
-import { TrunklineError } from '../../core/errors/error.js';
-import type { MoveStage, QueueMoves } from '../../core/port/queue-moves.js';
+import { TrunklineError } from '../core/errors/error.js';
+import type { MoveStage, QueueMoves } from '../core/port/queue-moves.js';
 
 /** How long after asking a process may still rely on the stage `log`. */
 export const TRUSTED_MS = 500;

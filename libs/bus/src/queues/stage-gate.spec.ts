@@ -1,6 +1,6 @@
 import { MemoryEngine, MemoryStore } from '@trunkline/engine-memory';
 import { VirtualClock, nodeRandom } from '@trunkline/platform';
-import { Bus, TrunklineError, json, queue } from '../../index.js';
+import { Bus, TrunklineError, json, queue } from '../index.js';
 
 const Mails = queue('mails', json<string>());
 
