@@ -12,6 +12,7 @@ import {
   locateJob,
   mergeJobPages,
   partitionQuery,
+  positionedJob,
   sumJobCounts,
   unlessAborted,
 } from '@trunkline/bus/engine';
@@ -99,13 +100,13 @@ export class RedisQueue implements EngineQueue {
   }
 
   async lookup(id: string, { withRecord = false } = {}): Promise<StoredJob | undefined> {
-    return latestOf(await this.#lookupAll(id, withRecord));
+    return positionedLatest(await this.#lookupAll(id, withRecord));
   }
 
   async finished(id: string, signal: AbortSignal): Promise<StoredJob | undefined> {
     const waits = this.#allWaits;
     if (waits.length === 1) return await waits[0]!.ends.wait(id, [], signal);
-    return latestOf(await Promise.all(waits.map(({ ends }) => ends.wait(id, [], signal))));
+    return positionedLatest(await Promise.all(waits.map(({ ends }) => ends.wait(id, [], signal))));
   }
 
   async watch(id: string, seen: JobSighting | undefined, signal: AbortSignal): Promise<JobReport | undefined> {
@@ -116,7 +117,11 @@ export class RedisQueue implements EngineQueue {
       waits.map(({ changes }) => changes.wait(id, sightingArguments(undefined), signal)),
     );
     const jobs = reports.map((report) => report?.job);
-    return await waits[jobs.indexOf(latestOf(jobs))]!.changes.wait(id, sightingArguments(seen), signal);
+    const partition = jobs.indexOf(latestOf(jobs));
+    const at = seen && locateJob(seen.offset);
+    const own = at?.partition === partition ? { ...seen!, offset: at.offset } : undefined;
+    const report = await waits[partition]!.changes.wait(id, sightingArguments(own), signal);
+    return report && { ...report, job: positionedJob(report.job, partition) };
   }
 
   updates(after: string | undefined, signal: AbortSignal): Promise<JobUpdates> {
@@ -240,6 +245,12 @@ export class RedisQueue implements EngineQueue {
     );
     return total;
   }
+}
+
+/** Takes the job of each partition. */
+function positionedLatest(jobs: readonly (StoredJob | undefined)[]): StoredJob | undefined {
+  const job = latestOf(jobs);
+  return job && positionedJob(job, jobs.indexOf(job));
 }
 
 function purgePartition(partition: JobPartition, purge: JobPurge): Promise<number> {

@@ -97,6 +97,8 @@ function describeSelections(kit: Kit): void {
     expect(await admin.change('a', 'remove', { ifFailedAt: first.record })).toBe(false);
     expect(await admin.change('a', 'retry', { ifFailedAt: { ...ifFailedAt, partition: 0 } })).toBe(false);
     expect(await admin.change('a', 'retry', { ifFailedAt })).toBe(true);
+    await worker.settle(await worker.claimOne(), { kind: 'fail', error: ERROR });
+    expect(await (await adminAndWorker(kit))[0].jobs(reports).retry()).toBe(1);
     await worker.settle(await worker.claimOne());
     expect(await admin.change('a', 'remove', { ifFailedAt })).toBe(false);
   });
