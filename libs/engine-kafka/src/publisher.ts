@@ -165,11 +165,12 @@ export class Publisher {
     state.pending += 1;
     this.#pending += 1;
     this.#pendingBytes += sizeBytes;
-    producer.enqueue(record, (error, storedIn, offset, _timestampMs, isJobAdded) => {
+    producer.enqueue(record, (error, storedIn, offset, timestampMs, isJobAdded) => {
       state.pending -= 1;
       this.#pending -= 1;
       this.#pendingBytes -= sizeBytes;
       if (error !== undefined) return call.done(index, this.#translateError(error, channel));
+      if (offset >= 0) message.onPosition?.({ offset, timestampMs });
       if (onAdmission !== undefined && isJobAdded !== true) {
         return this.#admit(message, { partition: storedIn, offset }, call, index);
       }

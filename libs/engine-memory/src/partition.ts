@@ -103,6 +103,7 @@ export class MemoryPartition {
     this.#compaction?.keys.add(stored);
     if (this.#compaction === undefined) this.#trim();
     else this.#compact();
+    message.onPosition?.({ offset: stored.offset, timestampMs });
     const admission = this.jobs?.add(stored);
     if (admission !== undefined) message.onAdmission?.(admission);
     for (const wake of this.#readers.keys()) wake();

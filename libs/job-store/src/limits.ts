@@ -21,6 +21,8 @@ export const JOB_LIMITS = {
   /** The header `tl-job-history`. It fits the longest progress and errors, even if JSON escapes every character. */
   historyBytesMax: 65_536,
   pageSizeMax: 1_000,
+  /** The keys and values that come with one page of a partition. */
+  pageRecordBytes: 1_048_576,
   /** The discarded records whose offsets are remembered. */
   discardedMax: 50_000,
   tenantBytesMax: 256,

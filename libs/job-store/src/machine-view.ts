@@ -96,7 +96,15 @@ export class MachineView {
     const slots = listSlots(this.table, query, end + 1);
     const jobs = slots.slice(skip, end).map((slot) => this.#describe(slot));
     const skipped = Math.min(skip, slots.length);
-    return { jobs, hasMore: slots.length > end, ...(skipped > 0 && { skipped }) };
+    const page = { jobs, hasMore: slots.length > end, ...(skipped > 0 && { skipped }) };
+    if (query.withRecords !== true) return page;
+    let [recordCount, bytes] = [0, 0];
+    for (const { payload } of jobs) {
+      if (payload !== undefined) bytes += this.table.rows.bytes[slots[skip + recordCount]!]!;
+      if (bytes > JOB_LIMITS.pageRecordBytes) break;
+      recordCount += 1;
+    }
+    return { ...page, recordCount };
   }
 
   /** Scans all jobs, unless the scope is empty. */

@@ -23,6 +23,8 @@ export interface MachinePage {
   readonly hasMore: boolean;
   /** See `JobQuery.skip`. Absent if no job was passed over. */
   readonly skipped?: number;
+  /** For `JobQuery.withRecords`: the number of the first jobs whose records fit into the page. */
+  readonly recordCount?: number;
 }
 
 const NO_DETAILS = new Details();
@@ -59,6 +61,7 @@ export function describeJob(table: JobTable, slot: number): MachineJob {
   if (rows.state[slot] === RETRYING) Object.assign(job, { retryAtMs: rows.rank[slot] });
   if (rows.maxAttempts[slot] !== 0) Object.assign(job, { maxAttempts: rows.maxAttempts[slot] });
   if (details.stack !== undefined) Object.assign(job, { stack: details.stack });
+  if (details.letter !== undefined) Object.assign(job, { letter: details.letter });
   if (known === undefined) Object.assign(job, { offloaded: notes });
   return job;
 }

@@ -232,6 +232,7 @@ export class Transitions {
           uncountStart(details);
         }
         details.error = truncated(settlement.error);
+        details.letter = settlement.letter;
         recordFailureDetails(this.table, slot, settlement);
         return this.finish(slot, FAILED, nowMs);
       case 'retry':

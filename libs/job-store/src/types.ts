@@ -191,6 +191,12 @@ export interface FailureDetails<Stack = string> {
   readonly maxAttempts?: number | undefined;
 }
 
+/** A record of a queue's dead letters. Its timestamp tells it from one that gets the same offset after a loss of data. */
+export interface LetterPosition {
+  readonly offset: number;
+  readonly timestampMs: number;
+}
+
 /** The end of a lease. If the job was cancelled or replaced meanwhile, every kind only ends the lease. */
 export type JobSettlement<Result = Uint8Array, Stack = string> = { readonly token: number } & (
   | { readonly kind: 'complete'; readonly result?: Result | undefined }
@@ -198,7 +204,11 @@ export type JobSettlement<Result = Uint8Array, Stack = string> = { readonly toke
    * The job has failed permanently. If the error's code is `EXPIRED`, the job never started, so the lease counts
    * neither as an attempt nor against its tenant's rate limit.
    */
-  | ({ readonly kind: 'fail'; readonly error: JobError } & FailureDetails<Stack>)
+  | ({
+      readonly kind: 'fail';
+      readonly error: JobError;
+      readonly letter?: LetterPosition | undefined;
+    } & FailureDetails<Stack>)
   /** The job is `retrying` for `delayMs`, and later jobs with its key wait for it. */
   | ({
       readonly kind: 'retry';
@@ -264,6 +274,8 @@ export interface JobInfo {
   readonly progress: string | undefined;
   /** Present while a tracked job is `retrying` or `failed`. */
   readonly error: JobError | undefined;
+  /** The dead letter of a `failed` job, if its worker has reported one. */
+  readonly letter?: LetterPosition | undefined;
   /** The latest attempts of a tracked job that were followed by a retry, oldest first. */
   readonly failedAttempts: readonly FailedAttempt[];
 }
@@ -292,6 +304,8 @@ export interface JobQuery extends JobScope {
   readonly skip?: number | undefined;
   /** Includes stack traces, if the store keeps them. */
   readonly withStacks?: boolean | undefined;
+  /** Includes the records of the first jobs, up to about `JOB_LIMITS.pageRecordBytes`. A 0.10.0 broker ignores it. */
+  readonly withRecords?: boolean | undefined;
 }
 
 /**

@@ -262,7 +262,8 @@ class FuzzedSession {
     const ifFailedAt = round.pick([null, { value: known.sightings.get(id)?.offset ?? 0 }]);
     return round.pick<Partial<apis.EncodableJobCall>>([
       { changeFinished: { attemptId, id, kind: round.below(2), ifFailedAt } },
-      { listStates: { ...page, ...scope, states: [round.below(7), round.below(7)] } },
+      { retryEach: { attemptId, jobs: [{ id, offset: ifFailedAt?.value ?? 0 }] } },
+      { listStates: { ...page, ...scope, states: [round.below(7), round.below(7)], withRecords: round.chance(50) } },
       { countScope: scope },
       { skipBacklog: { endOffset: round.between([-1, 8]) } },
       { disownDrained: { endOffset: -1 } },

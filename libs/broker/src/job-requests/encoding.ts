@@ -56,12 +56,12 @@ export function leaseOf(lease: LeasedJob, { timestampMs }: LogRecord): WireLease
 }
 
 export function jobOf(job: HostedJob, result: Uint8Array | null = null): WireJob {
-  const { id = null, progress = null, error = null, tenant = null, set = null } = job;
+  const { id = null, progress = null, error = null, tenant = null, set = null, letter = null } = job;
   const { offset, priority, kind, starts, enqueuedAtMs, dueAtMs, startedAtMs, finishedAtMs, failedAttempts } = job;
   const times = { enqueuedAtMs, dueAtMs, startedAtMs, finishedAtMs, retryAtMs: job.retryAtMs ?? 0 };
   const attempts = { starts, failedAttempts, maxAttempts: job.maxAttempts ?? 0 };
   const state = JOB_STATES.indexOf(job.state);
-  return { id, offset, state, priority, kind, tenant, set, ...attempts, ...times, progress, error, result };
+  return { id, offset, state, priority, kind, tenant, set, ...attempts, ...times, progress, error, letter, result };
 }
 
 export function scopeOf({ kind, tenant, set }: NonNullable<DecodedJobCall['countScope']>): JobScope {
@@ -112,7 +112,7 @@ export function settlementOf(body: NonNullable<DecodedJobCall['settle']>[number]
     case 'complete':
       return { token, kind, result: result ?? undefined };
     case 'fail':
-      return { token, kind, error: error!, stack, maxAttempts };
+      return { token, kind, error: error!, stack, maxAttempts, letter: body.letter ?? undefined };
     case 'retry': {
       const { delayMs, attempt, failures } = retry!;
       return {

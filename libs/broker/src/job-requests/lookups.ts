@@ -52,13 +52,15 @@ export function listJobs(call: JobCall, queue: QueueEndpoint, body: Body<'list' 
     limit: body.limit,
     after,
     skip: body.skip,
+    withRecords: body.withRecords,
   };
   return withinBudget(call, queue, async () => {
     const page = await queue.jobs.run((jobs) => jobs.list(query));
-    const jobs = body.withStacks
-      ? await withStacks(queue, page.jobs)
-      : (await queue.jobs.readNotes(page.jobs)).map((job) => jobOf(job));
-    return { jobs, value: page.hasMore ? 1 : 0, skipped: page.skipped ?? 0 };
+    const [jobs, records] = await Promise.all([
+      body.withStacks ? withStacks(queue, page.jobs) : withNotes(queue, page.jobs),
+      recordsOf(call, queue, page.jobs.slice(0, page.recordCount ?? 0)),
+    ]);
+    return { jobs, ...records, value: page.hasMore ? 1 : 0, skipped: page.skipped ?? 0 };
   });
 }
 
@@ -92,9 +94,27 @@ function pageOf<Item>(item: Item | undefined): { readonly items: readonly Item[]
   return { items: item === undefined ? [] : [item], hasMore: false };
 }
 
+async function withNotes(queue: QueueEndpoint, jobs: readonly HostedJob[]): Promise<ReturnType<typeof jobOf>[]> {
+  return (await queue.jobs.readNotes(jobs)).map((job) => jobOf(job));
+}
+
 async function withStacks(queue: QueueEndpoint, jobs: readonly HostedJob[]): Promise<ReturnType<typeof jobOf>[]> {
   const [resolved, stacks] = await Promise.all([queue.jobs.readNotes(jobs), queue.jobs.readStacks(jobs)]);
   return resolved.map((job, at) => ({ ...jobOf(job), stack: stacks[at] ?? '' }));
+}
+
+/** If a record is unreadable, all are left out. The client then requests each one, which reports the cause. */
+async function recordsOf(call: JobCall, queue: QueueEndpoint, jobs: readonly HostedJob[]): Promise<CallResult> {
+  const handles = jobs.flatMap(({ payload }) => payload ?? []);
+  if (handles.length === 0) return {};
+  const records = await queue.jobs.readRecords(handles);
+  if (!records.every((record) => record !== undefined)) return {};
+  // The machine does not know the size of headers, so the batch has a limit of its own.
+  const { bytes, count } = batchOf(records, call.components.crc32c, 2 * JOB_LIMITS.pageRecordBytes);
+  let at = 0;
+  const timeOf = ({ payload }: HostedJob): number =>
+    payload === undefined || at === count ? -1 : records[at++]!.timestampMs;
+  return { records: bytes, recordTimes: jobs.map(timeOf) };
 }
 
 async function recordOf(call: JobCall, { jobs }: QueueEndpoint, { payload, offset }: HostedJob): Promise<CallResult> {

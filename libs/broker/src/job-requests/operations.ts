@@ -134,7 +134,14 @@ function leaseOperationOf(call: JobCall, queue: QueueEndpoint): Operation | unde
 }
 
 function queueOperationOf(call: JobCall, queue: QueueEndpoint): Operation | undefined {
-  const { stats, changeTenant, tenantDefaults, change, changeFinished, countScope } = call.body;
+  const { stats, changeTenant, tenantDefaults, change, changeFinished, countScope, retryEach } = call.body;
+  if (retryEach !== null) {
+    return (jobs, now) => ({
+      counts: queue.onceForEach(retryEach.attemptId, () =>
+        retryEach.jobs.map(({ id, offset }) => Number(jobs.change(id, 'retry', now, offset))),
+      ),
+    });
+  }
   if (countScope !== null) return (jobs) => ({ counts: countsOf(jobs.counts(scopeOf(countScope))) });
   if (changeFinished !== null) {
     const { attemptId, id, kind, ifFailedAt } = changeFinished;

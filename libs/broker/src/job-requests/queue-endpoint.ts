@@ -28,6 +28,7 @@ export class QueueEndpoint implements JobWatcher {
   readonly #parked = new Set<(reason: ApiError) => void>();
   readonly #checkpoints = new Map<number, number>();
   readonly #outcomes = new Map<Uuid, number>();
+  readonly #outcomeLists = new Map<Uuid, number[]>();
   readonly #sliced = new Map<Uuid, Promise<number>>();
   #checkedMs = -Infinity;
 
@@ -94,11 +95,12 @@ export class QueueEndpoint implements JobWatcher {
 
   /** Runs `change` unless it has run for this id, and returns its first outcome. */
   once(attemptId: Uuid, change: () => number): number {
-    let outcome = this.#outcomes.get(attemptId);
-    if (outcome !== undefined) return outcome;
-    this.#outcomes.set(attemptId, (outcome = change()));
-    if (this.#outcomes.size > OUTCOMES_MAX) this.#outcomes.delete(this.#outcomes.keys().next().value!);
-    return outcome;
+    return firstOutcome(this.#outcomes, attemptId, change);
+  }
+
+  /** Like {@link once}, for a change that has an outcome for each of several jobs. */
+  onceForEach(attemptId: Uuid, change: () => number[]): number[] {
+    return firstOutcome(this.#outcomeLists, attemptId, change);
   }
 
   /** Like {@link once}, for a change in slices. A repeated call joins it, or continues it if it has failed. */
@@ -172,4 +174,12 @@ export class QueueEndpoint implements JobWatcher {
     for (const listener of this.#watches) listener();
     this.#watches.clear();
   }
+}
+
+function firstOutcome<Outcome>(outcomes: Map<Uuid, Outcome>, attemptId: Uuid, change: () => Outcome): Outcome {
+  let outcome = outcomes.get(attemptId);
+  if (outcome !== undefined) return outcome;
+  outcomes.set(attemptId, (outcome = change()));
+  if (outcomes.size > OUTCOMES_MAX) outcomes.delete(outcomes.keys().next().value!);
+  return outcome;
 }

@@ -15,6 +15,7 @@ export function callBytes(call: DecodedJobCall): number {
   for (const key of call.stats?.keys ?? []) bytes += 8 + key.length;
   bytes += 8 * ((renew?.length ?? 0) + (join?.lostClaims.length ?? 0) + (admissions?.length ?? 0));
   bytes += (checkpoint?.json.length ?? 0) + 2 * ((watchJob?.id.length ?? 0) + (watchJob?.seen?.progress?.length ?? 0));
+  for (const { id } of call.retryEach?.jobs ?? []) bytes += ELEMENT_BYTES + 2 * id.length;
   for (const item of emit?.items ?? []) bytes += ELEMENT_BYTES + item.length;
   for (const kind of claim?.kinds ?? []) bytes += ELEMENT_BYTES + 4 * kind.length;
   for (const { result, error, stack } of settle ?? []) {

@@ -77,7 +77,12 @@ function validateEndOffset({ skipBacklog, disownDrained, partition }: DecodedJob
     requireRange('the partition that disowns a queue', partition, 0, 0);
 }
 
-function validateAdminCall({ changeFinished, listStates, countScope, cleanScope }: DecodedJobCall): void {
+function validateAdminCall({ changeFinished, listStates, countScope, cleanScope, retryEach }: DecodedJobCall): void {
+  requireRange('the number of retries', retryEach?.jobs.length ?? 0, 0, JOB_EXCHANGE_LIMITS.retriesMax);
+  for (const { id, offset } of retryEach?.jobs ?? []) {
+    requireText('a job id', id, JOB_LIMITS.idBytesMax);
+    requireInteger('an offset', offset);
+  }
   if (changeFinished !== null) {
     requireText('a job id', changeFinished.id, JOB_LIMITS.idBytesMax);
     requireRange('the kind of a change', changeFinished.kind, 0, FINISHED_JOB_CHANGES.length - 1);
@@ -182,7 +187,7 @@ function validateClaim({ number, count, maxBytes, perKeyMax, kinds }: Body<'clai
 
 function validateSettlements(settlements: Body<'settle'>): void {
   requireRange('the number of settlements', settlements.length, 0, JOB_LIMITS.batchSizeMax);
-  for (const { token, kind, error, retry, postpone, repeat, stack, maxAttempts } of settlements) {
+  for (const { token, kind, error, retry, postpone, repeat, stack, maxAttempts, letter } of settlements) {
     requireInteger('a token', token);
     requireRange('the kind of a settlement', kind, 0, JOB_SETTLEMENT_KINDS.length - 1);
     const name = JOB_SETTLEMENT_KINDS[kind];
@@ -194,6 +199,8 @@ function validateSettlements(settlements: Body<'settle'>): void {
     if (error !== null) validateError(error);
     requireRange('the length of a stack trace', stack.length, 0, JOB_LIMITS.stackLengthMax);
     requireRange('maxAttempts', maxAttempts, 0, JOB_LIMITS.attemptsMax);
+    requireInteger('the offset of a dead letter', letter?.offset ?? 0);
+    requireInteger('the timestamp of a dead letter', letter?.timestampMs ?? 0);
     if (postpone !== null) requireRange('delayMs', postpone.delayMs, 0, JOB_EXCHANGE_LIMITS.delayMsMax);
     if (retry === null) continue;
     requireRange('delayMs', retry.delayMs, 0, JOB_EXCHANGE_LIMITS.delayMsMax);

@@ -54,6 +54,7 @@ export class KafkaQueue implements EngineQueue {
   };
   readonly admin: StoredAdmin = {
     change: async (id, change, { ifFailedAt: at } = {}) => {
+      if (change === 'retry' && at?.partition === 0) return await this.#first.retryFailed(id, at.offset).catch(rethrow);
       const apply = async (client: JobPartitionClient): Promise<boolean | undefined> =>
         at === undefined || at.partition === client.partition
           ? await client.changeFinished(id, change, at?.offset)

@@ -117,8 +117,12 @@ export class MemoryEngineQueue implements EngineQueue {
   }
 
   async list(query: JobQuery): ReturnType<EngineQueue['list']> {
-    const { jobs, ...page } = this.#machine().list(query);
-    return { ...page, jobs: jobs.map((job) => (query.withStacks === true ? storedJobWithStack(job) : storedJob(job))) };
+    const { jobs, recordCount = 0, ...page } = this.#machine().list(query);
+    const listed = jobs.map((job, at) => {
+      const record = at < recordCount ? this.queue.record(job.payload) : undefined;
+      return { ...(query.withStacks === true ? storedJobWithStack(job) : storedJob(job)), ...(record && { record }) };
+    });
+    return { ...page, jobs: listed };
   }
 
   async record(offset: number): Promise<JobRecord | undefined> {

@@ -41,6 +41,7 @@ export function settlementArguments(settlements: readonly JobSettlement[]): Pack
         break;
       case 'fail':
         args.push(3, ...errorArguments(settlement.error, settlement));
+        args.push(integerOf((settlement.letter?.offset ?? -1) + 1), integerOf(settlement.letter?.timestampMs ?? 0));
         break;
       case 'release':
         args.push(4, settlement.hasStarted ? 1 : 0, integerOf(settlement.delayMs ?? 0));

@@ -1,6 +1,7 @@
 import { type StoredJob, type StoredPage, sumJobCounts } from '@trunkline/bus/engine';
 import { JOB_LIMITS, JOB_STATES, type JobQuery, type JobScope, type JobStats, statesOf } from '@trunkline/job-store';
-import type { Packable } from '../message-pack.js';
+import { readRecord } from '../delivery.js';
+import type { Packable, ValueReader } from '../message-pack.js';
 import { integerOf, scopeArguments } from './arguments.js';
 import type { JobPartition } from './job-partition.js';
 import { readCounts, readJob, readList } from './replies.js';
@@ -46,7 +47,11 @@ async function hasRareState(partition: JobPartition, query: JobQuery): Promise<b
 
 async function sortById(partition: JobPartition, query: JobQuery): Promise<Scan> {
   const after = Buffer.from(String(query.after ?? ''));
-  const { jobs } = await scan(partition, { ...query, order: 'oldest', after: undefined, skip: 0 }, 2 * RARE_STATE_JOBS);
+  const { jobs } = await scan(
+    partition,
+    { ...query, order: 'oldest', after: undefined, skip: 0, withRecords: false },
+    2 * RARE_STATE_JOBS,
+  );
   const sorted = jobs
     .map((job) => ({ job, id: Buffer.from(job.id ?? '') }))
     .filter(({ id }) => id.compare(after) > 0)
@@ -61,15 +66,36 @@ async function scan(partition: JobPartition, query: JobQuery, limit: number): Pr
   const states = Uint8Array.from(statesOf(query), (state) => JOB_STATES.indexOf(state) + 1);
   const filter = [order, states, ...scopeArguments(query), prefix, Number(withStacks)];
   const jobs: StoredJob[] = [];
+  const { channel, partition: index } = partition.keys;
   let unskipped = skip;
+  let recordBytes = query.withRecords === true ? JOB_LIMITS.pageRecordBytes : 0;
   for (let from = startOf(query); from !== 0 && jobs.length < limit;) {
-    const reader = await partition.request('list', [...filter, limit - jobs.length, unskipped, from]);
+    const reader = await partition.request('list', [...filter, limit - jobs.length, unskipped, from, recordBytes]);
     reader.count();
-    jobs.push(...readList(reader, () => readJob(reader, partition.keys.channel)));
+    const byOffset = readJobs(reader, channel);
     from = reader.isAtInteger ? reader.integer() : reader.string();
-    unskipped = reader.integer();
+    [unskipped, recordBytes] = [reader.integer(), reader.integer()];
+    const names: string[] = [];
+    const runs = readList(reader, () => readList(reader, () => readRecord(reader, channel, index, names)));
+    for (const record of runs.flat()) Object.assign(byOffset.get(record.offset)!, { record });
+    jobs.push(...byOffset.values());
   }
   return { jobs, skipped: skip - unskipped };
+}
+
+/** Reads the jobs of list.lua, by offset. */
+function readJobs(reader: ValueReader, channel: string): ReadonlyMap<number, StoredJob> {
+  const jobs = new Map<number, StoredJob>();
+  let job: StoredJob | undefined;
+  for (let left = reader.count(); left > 0;) {
+    const isOfSameSpan = reader.isAtInteger;
+    job = isOfSameSpan
+      ? { ...job!, offset: reader.integer(), id: reader.text() || undefined }
+      : readJob(reader, channel);
+    jobs.set(job.offset, job);
+    left -= isOfSameSpan ? 2 : 1;
+  }
+  return jobs;
 }
 
 /** The previous id, or the first seq. A seq is an offset plus 1. */

@@ -1,5 +1,12 @@
 import type { ClaimedJob, JobRecord, JobReport, Page, StoredJob } from '@trunkline/bus/engine';
-import { type FailedAttempt, JOB_STATES, type JobError, type JobFailures, type JobState } from '@trunkline/job-store';
+import {
+  type FailedAttempt,
+  JOB_STATES,
+  type JobError,
+  type JobFailures,
+  type JobState,
+  type LetterPosition,
+} from '@trunkline/job-store';
 import { invariant } from '@trunkline/kernel';
 import { decodeBatch } from '../batch-codec.js';
 import { readRecord } from '../delivery.js';
@@ -99,6 +106,7 @@ export function readJob(reader: ValueReader, channel: string, partition = 0): St
   const record = readOptional(reader, () => readRecord(reader, channel, partition));
   const [retryAtMs, maxAttempts] = [reader.integer(), reader.integer()];
   const stack = readOptional(reader, () => reader.text());
+  const letter = readOptional(reader, () => readLetter(reader));
   return {
     ...job,
     ...(tenant && { tenant }),
@@ -108,6 +116,7 @@ export function readJob(reader: ValueReader, channel: string, partition = 0): St
     ...(retryAtMs > 0 && { retryAtMs }),
     ...(maxAttempts > 0 && { maxAttempts }),
     ...(stack && { stack }),
+    ...(letter && { letter }),
   };
 }
 
@@ -156,6 +165,11 @@ function readHistory(reader: ValueReader): LeaseHistory {
 function readFailures(reader: ValueReader): JobFailures {
   reader.count();
   return { count: reader.integer(), firstMs: reader.integer() };
+}
+
+function readLetter(reader: ValueReader): LetterPosition {
+  reader.count();
+  return { offset: reader.integer(), timestampMs: reader.integer() };
 }
 
 function readError(reader: ValueReader): JobError {

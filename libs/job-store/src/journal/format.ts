@@ -55,7 +55,7 @@ export const COUNTER_NAMES = [
 ] as const satisfies readonly (keyof Counters)[];
 
 /** JSON, so a reader skips the fields that it does not know. */
-interface Notes extends Pick<Details, 'progress' | 'error' | 'failedAttempts' | 'expired' | 'stack'> {
+interface Notes extends Pick<Details, 'progress' | 'error' | 'failedAttempts' | 'expired' | 'stack' | 'letter'> {
   minLeaseMs: number | undefined;
   maxAttempts: number | undefined;
   expiresAtMs: number | undefined;
@@ -162,7 +162,7 @@ function writeDetails(
   expiresAtMs?: number,
   replacedToken?: number,
 ): void {
-  const { lease, progress, error, failedAttempts, result, expired, stack } = details;
+  const { lease, progress, error, failedAttempts, result, expired, stack, letter } = details;
   const minLeaseMs = details.minLeaseMs || undefined;
   const hasNotes =
     (progress ?? error ?? failedAttempts ?? expired ?? minLeaseMs ?? maxAttempts ?? expiresAtMs ?? replacedToken) !==
@@ -193,6 +193,7 @@ function writeDetails(
       expired,
       minLeaseMs,
       stack,
+      letter,
       maxAttempts,
       expiresAtMs,
       replacedToken,
@@ -221,6 +222,7 @@ function readDetails(reader: EntryReader, parts: number, details: Details, slot:
   const notes = (parts & PART.notes) === 0 ? undefined : readNotes(reader);
   if (notes !== undefined) {
     details.stack = notes.stack;
+    details.letter = notes.letter;
     ({ progress: details.progress, error: details.error, failedAttempts: details.failedAttempts } = notes);
     details.minLeaseMs = notes.minLeaseMs ?? 0;
     // JSON has `null` for a lease without a limit.

@@ -1,4 +1,4 @@
-import type { FailedAttempt, JobError } from '../types.js';
+import type { FailedAttempt, JobError, LetterPosition } from '../types.js';
 import { PackableMap } from './packable-map.js';
 import { release } from './release.js';
 
@@ -71,6 +71,7 @@ export class Details {
   result: Uint8Array | number | undefined;
   /** The stack trace of `error`. */
   stack: string | number | undefined;
+  letter: LetterPosition | undefined;
   /** Its size, as last counted. */
   chargedBytes = 0;
 }
@@ -79,14 +80,16 @@ export class Details {
 const DETAILS_BYTES = 300;
 const ERROR_BYTES = 150;
 const RESULT_BYTES = 200;
+const LETTER_BYTES = 72;
 const HANDLE_BYTES = 8;
 
-function sizeOfDetails({ progress, error, failedAttempts, result, stack }: Details): number {
+function sizeOfDetails({ progress, error, failedAttempts, result, stack, letter }: Details): number {
   let bytes = DETAILS_BYTES;
   if (typeof progress === 'string') bytes += 2 * progress.length;
   if (typeof result === 'object') bytes += RESULT_BYTES + result.length;
   if (typeof error === 'object') bytes += ERROR_BYTES + 2 * error.text.length;
   if (typeof stack === 'string') bytes += 2 * stack.length;
+  if (letter !== undefined) bytes += LETTER_BYTES;
   if (failedAttempts === undefined) return bytes;
   for (const each of failedAttempts)
     bytes += typeof each === 'number' ? HANDLE_BYTES : ERROR_BYTES + 2 * each.error.text.length;

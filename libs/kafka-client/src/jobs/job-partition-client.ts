@@ -39,6 +39,7 @@ import {
   type ReceivedReport,
   countsOf,
   jobOf,
+  listedJobsOf,
   nameOfCode,
   recordOf,
   requireStats,
@@ -49,6 +50,7 @@ import type { JobOperation } from './job-session.js';
 import { clamp, settlementCalls } from './job-settlements.js';
 import { fits, optionalText, requireFit } from './job-text.js';
 
+type FailedJob = NonNullable<JobOperation['retryEach']>['jobs'][number];
 type WireSighting = NonNullable<NonNullable<JobOperation['watchJob']>['seen']>;
 
 /** Stands for a broker's memory for one token, offset or item. */
@@ -63,6 +65,8 @@ const TOKEN_BYTES = 128;
 export class JobPartitionClient implements TopicPartition {
   /** The topic's partitions according to the latest result. */
   partitionCount = 0;
+  /** The retries that have yet to be sent. */
+  #retries: { readonly jobs: FailedJob[]; readonly results: Promise<readonly (boolean | undefined)[]> } | undefined;
 
   constructor(
     private readonly client: JobClient,
@@ -138,9 +142,15 @@ export class JobPartitionClient implements TopicPartition {
       afterOffset: typeof after === 'number' ? after : -1,
       withStacks: query.withStacks === true,
       skip: query.skip ?? 0,
+      withRecords: query.withRecords === true,
     };
-    const { jobs, value, skipped } = await this.#request({ listStates });
-    return { jobs: jobs.map(jobOf), hasMore: value === 1, ...(skipped > 0 && { skipped }) };
+    const result = await this.#request({ listStates });
+    const { value, skipped } = result;
+    return {
+      jobs: listedJobsOf(result, this, this.client.cluster.ports.crc32c),
+      hasMore: value === 1,
+      ...(skipped > 0 && { skipped }),
+    };
   }
 
   async stats(): Promise<JobStats & { readonly workers: number }> {
@@ -171,6 +181,22 @@ export class JobPartitionClient implements TopicPartition {
     };
     const { value } = await this.#request({ changeFinished });
     return value < 0 ? undefined : value === 1;
+  }
+
+  /** Retries the job if it is failed at this offset. Concurrent retries share a call, which applies them in order. */
+  async retryFailed(id: string, offset: number): Promise<boolean> {
+    if (!fits(id, JOB_LIMITS.idBytesMax)) return false;
+    if (this.#retries === undefined || this.#retries.jobs.length === JOB_EXCHANGE_LIMITS.retriesMax) {
+      const jobs: FailedJob[] = [];
+      const results = Promise.resolve().then(() => {
+        if (this.#retries?.jobs === jobs) this.#retries = undefined;
+        return this.#retryEach(jobs);
+      });
+      this.#retries = { jobs, results };
+    }
+    const { jobs, results } = this.#retries;
+    const index = jobs.push({ id, offset }) - 1;
+    return (await results)[index] === true;
   }
 
   async counts(scope: JobScope): Promise<JobStats['counts']> {
@@ -298,6 +324,16 @@ export class JobPartitionClient implements TopicPartition {
   async adopt(token: number, id: string): Promise<boolean> {
     requireFit('a job id', id, JOB_LIMITS.idBytesMax);
     return (await this.#request({ adopt: { attemptId: this.#newId(), token, id } })).value === 1;
+  }
+
+  async #retryEach(jobs: readonly FailedJob[]): Promise<readonly (boolean | undefined)[]> {
+    if (jobs.length > 1) {
+      const sizeBytes = jobs.reduce((sum, { id }) => sum + TOKEN_BYTES + 3 * id.length, 0);
+      const { counts } = await this.#request({ retryEach: { attemptId: this.#newId(), jobs } }, { sizeBytes });
+      // A broker of 0.10.0 ignores the operation, and returns no counts.
+      if (counts.length > 0) return counts.map((count) => count === 1);
+    }
+    return await Promise.all(jobs.map(({ id, offset }) => this.changeFinished(id, 'retry', offset)));
   }
 
   async #request(

@@ -88,19 +88,43 @@ export function recordOf(
   return recordsOf(result, [{ offset, timestampMs: result.value }], at, crc32c)[0];
 }
 
+/** The jobs of a list, with the records that came with them. */
+export function listedJobsOf(result: DecodedJobResult, at: TopicPartition, crc32c: Crc32c): ReceivedJob[] {
+  const jobs = result.jobs.map(jobOf);
+  const positions = jobs.flatMap((job, index) => {
+    const timestampMs = result.recordTimes[index] ?? -1;
+    return timestampMs < 0 ? [] : { job, offset: job.offset, timestampMs };
+  });
+  for (const [index, record] of recordsOf(result, positions, at, crc32c).entries())
+    Object.assign(positions[index]!.job, { record });
+  return jobs;
+}
+
 export function jobOf(received: DecodedJobResult['jobs'][number]): ReceivedJob {
-  const { result, tenant, set, stack, maxAttempts, retryAtMs, ...job } = received;
-  const state = nameOfCode('the state of a job', JOB_STATES, job.state);
-  const info = { ...job, state, id: job.id ?? undefined, progress: job.progress ?? undefined };
-  const present = {
+  const { offset, priority, kind, starts, enqueuedAtMs, dueAtMs, startedAtMs, finishedAtMs, failedAttempts } = received;
+  const { result, tenant, set, stack, maxAttempts, retryAtMs, letter } = received;
+  return {
+    id: received.id ?? undefined,
+    offset,
+    state: nameOfCode('the state of a job', JOB_STATES, received.state),
+    priority,
+    kind,
+    starts,
+    enqueuedAtMs,
+    dueAtMs,
+    startedAtMs,
+    finishedAtMs,
+    progress: received.progress ?? undefined,
+    error: received.error ?? undefined,
+    failedAttempts,
     ...(tenant !== null && { tenant }),
     ...(set !== null && { set }),
     ...(result !== null && { result }),
     ...(stack !== '' && { stack }),
     ...(maxAttempts > 0 && { maxAttempts }),
     ...(retryAtMs > 0 && { retryAtMs }),
+    ...(letter !== null && { letter }),
   };
-  return { ...info, error: job.error ?? undefined, ...present };
 }
 
 export function updatesOf({ updates }: DecodedJobResult): JobUpdates {

@@ -35,8 +35,10 @@ function encode(settlement: JobSettlement): WireSettlement {
   switch (settlement.kind) {
     case 'complete':
       return { token, kind: KIND.complete, result: settlement.result ?? null };
-    case 'fail':
-      return { token, kind: KIND.fail, error: truncated(settlement.error), ...detailsOf(settlement) };
+    case 'fail': {
+      const { error, letter = null } = settlement;
+      return { token, kind: KIND.fail, error: truncated(error), letter, ...detailsOf(settlement) };
+    }
     case 'retry': {
       const { error, failures } = settlement;
       const retry = {

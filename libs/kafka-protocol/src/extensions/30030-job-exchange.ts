@@ -24,6 +24,8 @@ import {
 export const JOB_EXCHANGE_LIMITS = {
   /** The calls and cancellations of one request. */
   callsMax: 1_000,
+  /** The jobs of one `retryEach`. */
+  retriesMax: 100,
   errorCodeLengthMax: 100,
   delayMsMax: 1e15,
   holderLengthMax: 256,
@@ -61,6 +63,7 @@ function optional<T extends AnyType>(type: T): Optional<Nullable<T>> {
 
 const jobError = struct({ code: string, text: string });
 const failures = struct({ count: int32, firstMs: float64 });
+const letter = optional(struct({ offset: float64, timestampMs: float64 }));
 const optionalNumber = optional(struct({ value: float64 }));
 const tenantLimits = { concurrency: optionalNumber, rate: optional(struct({ count: float64, perMs: float64 })) };
 /** With a `name`, only that one. Otherwise a page, and `value` says whether there are more. */
@@ -76,6 +79,8 @@ const page = {
   withStacks: tagged(0, bool),
   /** The most jobs to pass over before the page. */
   skip: tagged(1, float64),
+  /** Also returns `records` and `recordTimes`. */
+  withRecords: tagged(2, bool),
 };
 
 const adminOperations = {
@@ -97,6 +102,8 @@ const adminOperations = {
   disownDrained: tagged(5, optional(struct({ endOffset: float64 }))),
   /** Like `purge`, for any of the states `delayed`, `waiting` and `retrying`. */
   purgeStates: tagged(6, optional(struct({ attemptId: uuid, states: array(int8), tenant: optional(string) }))),
+  /** Retries, in order, each job that is failed at its offset. `counts` has 1 or 0 for each, or is empty from 0.10.0. */
+  retryEach: tagged(7, optional(struct({ attemptId: uuid, jobs: array(struct({ id: string, offset: float64 })) }))),
 };
 
 /** At most one is set. A call without an operation only checks that the partition belongs to the job store. */
@@ -154,6 +161,8 @@ const operations = {
         // With an error. Empty or 0 if unknown.
         stack: tagged(0, string),
         maxAttempts: tagged(1, int32),
+        /** For a failure. */
+        letter: tagged(2, letter),
       }),
     ),
   ),
@@ -282,6 +291,7 @@ const job = struct({
   stack: tagged(0, string),
   maxAttempts: tagged(1, int32),
   retryAtMs: tagged(2, float64),
+  letter: tagged(3, letter),
 });
 
 // `counts` is by state.
@@ -332,7 +342,7 @@ const result = struct({
   outputs: withDefault(array(struct({ attempt: float64, value: bytes })), []),
   updates: optional(struct({ items: array(update), cursor: string, hasGap: bool })),
   // Tag 0 is retired.
-  /** By state. */
+  /** By state, except for `retryEach`. */
   counts: tagged(1, array(float64)),
   /**
    * The tokens of the renewed leases whose jobs block another job with the same key.
@@ -340,6 +350,8 @@ const result = struct({
   blocking: tagged(2, array(float64)),
   /** The number of jobs that a list has passed over. */
   skipped: tagged(3, float64),
+  /** For each of the first jobs of a list: the timestamp of its record in `records`, or -1 if it has none there. */
+  recordTimes: tagged(4, array(float64)),
 });
 
 const response = struct({

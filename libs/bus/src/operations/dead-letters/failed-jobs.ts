@@ -2,10 +2,10 @@ import type { JobScope } from '@trunkline/job-store';
 import { TrunklineError } from '../../core/errors/error.js';
 import type { FailedJobActions } from '../../queues/tracked/failure-records.js';
 import type { GroupFailures } from './group-failures.js';
-import { type JobSource, type KnownJob, isPermanent, lettersOf } from './job-source.js';
+import { type JobSource, type KnownJob, type ListedJobs, isPermanent, lettersOf } from './job-source.js';
 import { KeySequence } from './key-sequence.js';
-import type { IndexedLetter, LetterIndex } from './letter-index.js';
-import type { LetterScope, LockedMessage, Resolutions } from './letter-ledger.js';
+import type { LetterIndex } from './letter-index.js';
+import type { KnownLetter, LetterScope, LockedMessage, RelatedLetters, Resolutions } from './letter-ledger.js';
 import { pollWhile } from './polling.js';
 import { restoreJob } from './restore-job.js';
 
@@ -25,8 +25,17 @@ interface Target {
   readonly id: string;
   readonly job: KnownJob;
   /** That of its latest failure. A job that expired or was imported has none. */
-  readonly letter?: IndexedLetter | undefined;
+  readonly letter?: KnownLetter | undefined;
 }
+
+interface FoundLetters {
+  readonly found: readonly Target[];
+  readonly related: RelatedLetters<KnownLetter>;
+  readonly resolutions: Resolutions;
+}
+
+const NO_RELATED: RelatedLetters<KnownLetter> = { ofSameMessage: (letter) => [letter] };
+const RETRY: Action = { change: 'retry', apply: (job) => job.retry() };
 
 /** See {@link FailedJobActions}. */
 export class FailedJobs implements FailedJobActions {
@@ -50,14 +59,16 @@ export class FailedJobs implements FailedJobActions {
 
   async retryEach(ids: readonly string[]): Promise<boolean[]> {
     const jobs = await this.failures.jobs();
-    const results =
-      jobs && (await this.#run(jobs, [...new Set(ids)], { change: 'retry', apply: (job) => job.retry() }));
+    const results = jobs && (await this.#run(jobs, [...new Set(ids)], RETRY));
     return ids.map((id) => results?.get(id) === true);
   }
 
   async retryAll(filter: JobScope): Promise<number> {
-    const ids = (await (await this.failures.jobs())?.failedIds(filter)) ?? [];
-    return (await this.retryEach(ids)).filter(Boolean).length;
+    const jobs = await this.failures.jobs();
+    if (jobs === undefined) return 0;
+    const listed = await jobs.listFailed(filter);
+    const results = await this.#run(jobs, [...listed.keys()], RETRY, listed);
+    return [...results.values()].filter(Boolean).length;
   }
 
   async clean(...[cleaning, remove]: Parameters<FailedJobActions['clean']>): Promise<number> {
@@ -67,7 +78,7 @@ export class FailedJobs implements FailedJobActions {
     await remove(Number.MAX_SAFE_INTEGER);
     const jobs = await this.failures.jobs();
     if (jobs === undefined) return await remove(olderThanMs);
-    const ids = await jobs.failedIds(cleaning);
+    const ids = [...(await jobs.listFailed(cleaning)).keys()];
     const untilMs = olderThanMs > 0 ? ((await jobs.time?.()) ?? clock.nowMs()) - olderThanMs : Infinity;
     const listedMs = clock.monotonicMs();
     const apply: Action['apply'] = ({ finishedAtMs }) => Promise.resolve(finishedAtMs <= untilMs);
@@ -77,19 +88,25 @@ export class FailedJobs implements FailedJobActions {
     return await remove(Math.min(olderThanMs + elapsedMs, Number.MAX_SAFE_INTEGER));
   }
 
-  async #run(jobs: JobSource, ids: readonly string[], action: Action): Promise<ReadonlyMap<string, Result>> {
+  /** A job in `listed` needs no lookup for its first attempt. */
+  async #run(
+    jobs: JobSource,
+    ids: readonly string[],
+    action: Action,
+    listed?: ListedJobs,
+  ): Promise<ReadonlyMap<string, Result>> {
     const results = new Map<string, Result>();
-    let lookedUp: ReturnType<typeof findEach> | undefined;
+    let lookedUp = listed && findEach(jobs, ids.slice(0, BATCH_SIZE), listed);
     for (let at = 0; at < ids.length; at += BATCH_SIZE) {
       let pending = ids.slice(at, at + BATCH_SIZE);
       const attempt = async (): Promise<void> => {
         const found = await (lookedUp ?? findEach(jobs, pending));
         // The next batch is looked up while this one is changed.
-        const next = findEach(jobs, ids.slice(at + BATCH_SIZE, at + 2 * BATCH_SIZE));
+        const next = findEach(jobs, ids.slice(at + BATCH_SIZE, at + 2 * BATCH_SIZE), listed);
         next.catch(() => {});
         for (const id of pending) results.set(id, false);
         const failed = found.filter((each): each is Target => each.job?.state === 'failed');
-        if (failed.length > 0) await this.#attempt(failed, action, results);
+        if (failed.length > 0) await this.#attempt(failed, action, results, listed);
         pending = pending.filter((id) => results.get(id) === 'busy');
         lookedUp = pending.length === 0 ? next : undefined;
       };
@@ -99,34 +116,59 @@ export class FailedJobs implements FailedJobActions {
     return results;
   }
 
-  async #attempt(failed: readonly Target[], action: Action, results: Map<string, Result>): Promise<void> {
+  async #attempt(
+    failed: readonly Target[],
+    action: Action,
+    results: Map<string, Result>,
+    listed?: ListedJobs,
+  ): Promise<void> {
     const { ledger } = this.failures;
     let targets = failed;
     let hasStarted = false;
     try {
       await ledger.createChannels();
-      let [index, resolutions] = await Promise.all([ledger.letters.readCached(), ledger.resolutions.readCached()]);
-      let found = await withLetters(index, failed);
-      // The lock reveals a dead letter that was closed meanwhile. Its job is then `busy`, and the next attempt reads.
-      if (!found.every((target) => hasCurrentLetter(target, resolutions))) {
-        [index, resolutions] = await Promise.all([ledger.letters.read(), ledger.resolutions.read()]);
-        found = await withLetters(index, failed);
-      }
+      const { found, related, resolutions } = await this.#findLetters(failed);
       const skipsDiscarded = action.change === 'retry' && action.includesDiscarded !== true;
-      targets = found.filter(
-        ({ letter }) => !skipsDiscarded || (letter && resolutions.outcomeOf(letter)) !== 'discarded',
-      );
+      targets = found.filter(({ id, job, letter }) => {
+        const outcome = letter && resolutions.outcomeOf(letter);
+        // No lock protects a job without an open dead letter. If another process has retried it since the listing, it may
+        // be about to fail again, with a new one.
+        const isOutdated = listed?.get(id) === job && (letter === undefined || outcome === 'redriven');
+        if (isOutdated) results.set(id, 'busy');
+        return !isOutdated && !(skipsDiscarded && outcome === 'discarded');
+      });
       const open = targets.flatMap(({ letter }) => (letter && resolutions.isOpen(letter, action) ? letter : []));
       const applyLocked = (messages: readonly LockedMessage[]): Promise<void> => {
         hasStarted = true;
         return applyAll(targets, action, results, (letter) => messages[open.indexOf(letter)]);
       };
-      await ledger.locking(index, open, applyLocked, action);
+      await ledger.locking(related, open, applyLocked, action);
     } catch (reason) {
       if (hasStarted) throw reason;
       this.#continueWithoutLetters(action, reason);
       await applyAll(targets, action, results, () => undefined);
     }
+  }
+
+  /**
+   * Reads as little as possible. The lock reveals a dead letter that was closed meanwhile. Its job is then `busy`, and the
+   * next attempt reads.
+   */
+  async #findLetters(failed: readonly Target[]): Promise<FoundLetters> {
+    const { letters, resolutions: markers } = this.failures.ledger;
+    if (failed.every(({ job }) => job.onlyLetter !== undefined)) {
+      const resolutions = await markers.readCached();
+      const found = failed.map(({ id, job }) => ({ id, job, letter: job.onlyLetter! }));
+      if (found.every(({ letter }) => resolutions.isOpen(letter, {})))
+        return { found, related: NO_RELATED, resolutions };
+    }
+    let [index, resolutions] = await Promise.all([letters.readCached(), markers.readCached()]);
+    let found = await withLetters(index, failed);
+    if (!found.every((target) => hasCurrentLetter(target, resolutions))) {
+      [index, resolutions] = await Promise.all([letters.read(), markers.read()]);
+      found = await withLetters(index, failed);
+    }
+    return { found, related: index, resolutions };
   }
 
   /** An installation's ACLs may grant no right on the dead letters. `retry` and `clean` work without it. */
@@ -145,8 +187,12 @@ export class FailedJobs implements FailedJobActions {
   }
 }
 
-function findEach(jobs: JobSource, ids: readonly string[]): Promise<{ id: string; job: KnownJob | undefined }[]> {
-  return Promise.all(ids.map(async (id) => ({ id, job: await jobs.find(id) })));
+function findEach(
+  jobs: JobSource,
+  ids: readonly string[],
+  listed?: ListedJobs,
+): Promise<{ id: string; job: KnownJob | undefined }[]> {
+  return Promise.all(ids.map(async (id) => ({ id, job: listed?.get(id) ?? (await jobs.find(id)) })));
 }
 
 function withLetters(index: LetterIndex, targets: readonly Target[]): Promise<Target[]> {
@@ -165,7 +211,7 @@ async function applyAll(
   targets: readonly Target[],
   { change, apply }: Action,
   results: Map<string, Result>,
-  lockOf: (letter: IndexedLetter) => LockedMessage | undefined,
+  lockOf: (letter: KnownLetter) => LockedMessage | undefined,
 ): Promise<void> {
   const sequence = new KeySequence();
   const inOrder = targets.toSorted((left, right) => (left.letter?.offset ?? 0) - (right.letter?.offset ?? 0));

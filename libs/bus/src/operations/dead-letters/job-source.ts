@@ -1,4 +1,4 @@
-import type { JobScope, JobState } from '@trunkline/job-store';
+import type { JobScope, JobState, LetterPosition } from '@trunkline/job-store';
 import type { OutgoingMessage } from '../../core/engine.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import type { IndexedLetter } from './letter-index.js';
@@ -9,6 +9,8 @@ export interface KnownJob {
   /** When the latest attempt of the job started. Only a job store reports that. */
   readonly startedAtMs?: number;
   readonly finishedAtMs: number;
+  /** Set if the store knows where the dead letter of a failed job is, and that its message has no other. */
+  readonly onlyLetter?: LetterPosition | undefined;
   /** Whether the dead letter names this job's current message. */
   isAt(letter: IndexedLetter): boolean;
   /** Reads the id of its message, if that is still stored. */
@@ -20,13 +22,16 @@ export interface KnownJob {
   remove(): Promise<boolean>;
 }
 
+/** Jobs by id. One is undefined if its store's list says less than a lookup. */
+export type ListedJobs = ReadonlyMap<string, KnownJob | undefined>;
+
 /** The jobs of one queue on either store, without the queue's contract. */
 export interface JobSource {
   find(id: string): Promise<KnownJob | undefined>;
   /** The time by which the store judges a job's age. Default: that of this process. */
   time?(): Promise<number>;
-  /** The ids of the failed jobs, oldest first. */
-  failedIds(filter: JobScope): Promise<readonly string[]>;
+  /** Oldest first. */
+  listFailed(filter: JobScope): Promise<ListedJobs>;
   /** Adds a job, and resolves with the reason if it was not admitted. */
   add(id: string, message: OutgoingMessage): Promise<string | undefined>;
 }

@@ -1,5 +1,5 @@
 import type { BusContext } from '../../core/context.js';
-import type { Delivery } from '../../core/engine.js';
+import type { Delivery, OutgoingMessage } from '../../core/engine.js';
 import { readHistory } from '../../engine-kit/read-history.js';
 
 /** More than the markers of one batch of repairs. */
@@ -59,6 +59,22 @@ export class LogReplay<State extends ReplayedState> {
     return includes(this.#state) ? this.#state : await this.read();
   }
 
+  /**
+   * Publishes records to the channel. If they directly follow the last known one, nobody else has written in between, so
+   * they are added to the state without a read.
+   */
+  async append(messages: readonly OutgoingMessage[]): Promise<void> {
+    const stored: Delivery[] = [];
+    const reporting = messages.map((message): OutgoingMessage => ({
+      ...message,
+      onPosition: (position) => stored.push({ ...message, ...position, partition: 0, key: null, attempt: 1 }),
+    }));
+    await this.deps.engine.publish(reporting);
+    this.#running = this.#running.then(() => {
+      for (const record of stored) if (record.offset === (this.#last?.offset ?? -1) + 1) this.#apply(record);
+    });
+  }
+
   async #catchUp(): Promise<boolean> {
     if (this.#last === undefined) await this.#state.prepare?.();
     return await this.#add(
@@ -73,12 +89,15 @@ export class LogReplay<State extends ReplayedState> {
   async #add(records: Iterable<Delivery> | AsyncIterable<Delivery>): Promise<boolean> {
     let expected = this.#last;
     for await (const record of records) {
-      const { offset, timestampMs } = record;
-      if (expected === undefined) this.#state.add(record);
-      else if (offset !== expected.offset || timestampMs !== expected.timestampMs) return false;
+      if (expected === undefined) this.#apply(record);
+      else if (record.offset !== expected.offset || record.timestampMs !== expected.timestampMs) return false;
       expected = undefined;
-      this.#last = { offset, timestampMs };
     }
     return expected === undefined;
+  }
+
+  #apply(record: Delivery): void {
+    this.#state.add(record);
+    this.#last = { offset: record.offset, timestampMs: record.timestampMs };
   }
 }

@@ -10,7 +10,7 @@ import { readHistory } from '../../engine-kit/read-history.js';
 import { JobInspector } from '../../queues/log-store/jobs/job-inspector.js';
 import { JobOperator } from '../../queues/log-store/jobs/job-operator.js';
 import { filterField } from '../../queues/tracked/job-filters.js';
-import { type JobSource, type KnownJob, idTaken } from './job-source.js';
+import { type JobSource, type KnownJob, type ListedJobs, idTaken } from './job-source.js';
 
 const PAGE_SIZE = 1_000;
 
@@ -54,17 +54,17 @@ export class LoggedJobSource implements JobSource {
     };
   }
 
-  async failedIds(filter: JobScope): Promise<readonly string[]> {
+  async listFailed(filter: JobScope): Promise<ListedJobs> {
     const option = filterField(filter);
     if (option !== undefined) throw needsJobStore(this.queue, `selecting jobs by ${option}`);
     await this.load();
-    const ids: string[] = [];
+    const failed = new Map<string, undefined>();
     for (let cursor: string | undefined = ''; cursor !== undefined;) {
       const page = this.#inspector.list({ state: 'failed', order: 'oldest', limit: PAGE_SIZE, cursor });
-      ids.push(...page.jobs.map(({ id }) => id));
+      for (const { id } of page.jobs) failed.set(id, undefined);
       cursor = page.cursor;
     }
-    return ids;
+    return failed;
   }
 
   async add(id: string, message: OutgoingMessage): Promise<string | undefined> {

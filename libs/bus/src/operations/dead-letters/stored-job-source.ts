@@ -1,10 +1,19 @@
-import { JOB_HEADER, JOB_LIMITS, type JobAdmission, type JobScope } from '@trunkline/job-store';
+import {
+  JOB_HEADER,
+  JOB_LIMITS,
+  type JobAdmission,
+  type JobScope,
+  type JobState,
+  type LetterPosition,
+} from '@trunkline/job-store';
 import type { OutgoingMessage } from '../../core/engine.js';
 import { HEADER } from '../../core/messages/headers.js';
 import { headerText } from '../../core/messages/message.js';
+import type { EngineQueue, StoredJob } from '../../core/port/job-store.js';
 import { locateJob } from '../../engine-kit/job-positions.js';
 import type { AnyQueue, JobStoreBackend } from '../../queues/queue-backend.js';
-import { type JobSource, type KnownJob, idTaken } from './job-source.js';
+import { type JobSource, type KnownJob, type ListedJobs, idTaken } from './job-source.js';
+import type { IndexedLetter } from './letter-index.js';
 
 /** The jobs of a queue of the job store. */
 export class StoredJobSource implements JobSource {
@@ -17,41 +26,28 @@ export class StoredJobSource implements JobSource {
   async find(id: string): Promise<KnownJob | undefined> {
     const { stored } = this.store.open;
     const job = await stored.lookup(id);
-    if (job === undefined) return undefined;
-    const ifFailedAt = locateJob(job.offset);
-    const position = `${this.queue}/${ifFailedAt.partition}/${ifFailedAt.offset}`;
-    const apply = async (change: 'retry' | 'remove'): Promise<boolean> =>
-      await stored.admin.change(id, change, { ifFailedAt });
-    return {
-      state: job.state,
-      startedAtMs: job.startedAtMs,
-      finishedAtMs: job.finishedAtMs,
-      isAt: ({ origin }) => origin === position,
-      messageId: () =>
-        stored.record(job.offset).then((record) => record && (headerText(record.headers, HEADER.ceId) || undefined)),
-      redriveBlocker: () => this.#cancellationOf(job.set),
-      retry: () => apply('retry'),
-      remove: () => apply('remove'),
-    };
+    return job && new KnownStoredJob(stored, this.queue, id, job);
   }
 
   async time(): Promise<number> {
     return await this.store.open.stored.time();
   }
 
-  async failedIds({ kind, tenant, set }: JobScope): Promise<readonly string[]> {
+  async listFailed({ kind, tenant, set }: JobScope): Promise<ListedJobs> {
+    const { stored } = this.store.open;
     const query = { order: 'oldest', state: 'failed', kind, tenant, set, limit: JOB_LIMITS.pageSizeMax } as const;
-    const ids: string[] = [];
+    const failed = new Map<string, KnownJob>();
     for (let after: number | undefined; ;) {
-      const { jobs, hasMore } = await this.store.open.stored.list({ ...query, after });
-      ids.push(...jobs.flatMap(({ id }) => id ?? []));
+      const { jobs, hasMore } = await stored.list({ ...query, after });
+      for (const job of jobs)
+        if (job.id !== undefined) failed.set(job.id, new KnownStoredJob(stored, this.queue, job.id, job));
       after = jobs.at(-1)?.offset;
-      if (!hasMore || after === undefined) return ids;
+      if (!hasMore || after === undefined) return failed;
     }
   }
 
   async add(id: string, message: OutgoingMessage): Promise<string | undefined> {
-    const cancellation = await this.#cancellationOf(headerText(message.headers, JOB_HEADER.set));
+    const cancellation = await cancellationOf(this.store.open.stored, headerText(message.headers, JOB_HEADER.set));
     if (cancellation !== undefined) return cancellation;
     const outcome: { admission?: JobAdmission } = {};
     const onAdmission = (admission: JobAdmission): void => void (outcome.admission = admission);
@@ -60,10 +56,65 @@ export class StoredJobSource implements JobSource {
     // The id was free just before, so an unknown admission counts as a success.
     return outcome.admission === 'taken' ? idTaken(id) : undefined;
   }
+}
 
-  /** The reason to report for a member of `set`, if that set was cancelled. */
-  async #cancellationOf(set: string | undefined): Promise<string | undefined> {
-    const status = set ? await this.store.open.stored.sets.get(set) : undefined;
-    return status?.isCancelled === true ? `its set "${set}" was cancelled` : undefined;
+/** It keeps few fields of its job, because a retry of all failed jobs holds one for each. */
+class KnownStoredJob implements KnownJob {
+  readonly state: JobState;
+  readonly startedAtMs: number;
+  readonly finishedAtMs: number;
+  readonly onlyLetter: LetterPosition | undefined;
+  readonly #offset: number;
+  readonly #set: string | undefined;
+
+  constructor(
+    private readonly stored: EngineQueue,
+    private readonly queue: string,
+    private readonly id: string,
+    job: StoredJob,
+  ) {
+    this.state = job.state;
+    this.startedAtMs = job.startedAtMs;
+    this.finishedAtMs = job.finishedAtMs;
+    this.onlyLetter = hasOnlyRetriedErrors(job) ? job.letter : undefined;
+    this.#offset = job.offset;
+    this.#set = job.set;
   }
+
+  isAt({ origin }: IndexedLetter): boolean {
+    const { partition, offset } = locateJob(this.#offset);
+    return origin === `${this.queue}/${partition}/${offset}`;
+  }
+
+  async messageId(): Promise<string | undefined> {
+    const record = await this.stored.record(this.#offset);
+    return record && (headerText(record.headers, HEADER.ceId) || undefined);
+  }
+
+  redriveBlocker(): Promise<string | undefined> {
+    return cancellationOf(this.stored, this.#set);
+  }
+
+  retry(): Promise<boolean> {
+    return this.stored.admin.change(this.id, 'retry', { ifFailedAt: locateJob(this.#offset) });
+  }
+
+  remove(): Promise<boolean> {
+    return this.stored.admin.change(this.id, 'remove', { ifFailedAt: locateJob(this.#offset) });
+  }
+}
+
+/**
+ * Whether each earlier attempt that the store can remember has ended with an error. A worker that stops while it cannot
+ * confirm a dead letter gives its job back without one, and the job's next worker cannot tell that from a retry.
+ */
+function hasOnlyRetriedErrors({ starts, failedAttempts }: StoredJob): boolean {
+  const remembered = Math.min(starts - 1, JOB_LIMITS.failedAttemptsMax);
+  return remembered === 0 || failedAttempts.at(-remembered)?.attempt === starts - remembered;
+}
+
+/** The reason to report for a member of `set`, if that set was cancelled. */
+async function cancellationOf(stored: EngineQueue, set: string | undefined): Promise<string | undefined> {
+  const status = set ? await stored.sets.get(set) : undefined;
+  return status?.isCancelled === true ? `its set "${set}" was cancelled` : undefined;
 }

@@ -1,3 +1,4 @@
+import type { LetterPosition } from '@trunkline/job-store';
 import type { Delivery, FinishingDeliveries } from '../../core/engine.js';
 import type { DeliveredMessage } from '../../core/messages/message.js';
 
@@ -37,5 +38,5 @@ export interface DeliveryTracker {
   nowMs?(): number | Promise<number>;
   markExpired(delivery: Delivery): Promise<void>;
   /** Called after the dead letter is written. The message is then acknowledged, as after a success. */
-  markFailed(delivery: Delivery, reason: unknown, maxAttempts: number): Promise<void>;
+  markFailed(delivery: Delivery, reason: unknown, maxAttempts: number, letter?: LetterPosition): Promise<void>;
 }

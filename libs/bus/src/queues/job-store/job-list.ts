@@ -22,7 +22,7 @@ export async function listStoredJobs(
   const after = cursor === '' ? undefined : order === 'id' ? cursor : Number(cursor);
   const query = { ...scopeOf(options), states: listedStates(options), order, limit, after, withStacks: true };
   const [page, counts] = await Promise.all([
-    listJobsFrom(stored, query, offset),
+    listJobsFrom(stored, { ...query, withRecords: payload }, offset),
     options.total === true ? countStoredJobs(stored, options) : undefined,
   ]);
   // A job of an untracked sender has no id until a worker receives it.
@@ -30,8 +30,8 @@ export async function listStoredJobs(
   const jobs: JobStatus[] = [];
   while (unread.length > 0) {
     const reads = unread.splice(0, CONCURRENT_PAYLOAD_READS).map(async (job) => {
-      const record = payload ? await stored.record(job.offset) : undefined;
-      return { ...statusIn(queue, job), ...(record && (await payloadOf(deps, queue, job.kind, record))) };
+      const record = payload ? (job.record ?? (await stored.record(job.offset))) : undefined;
+      return Object.assign(statusIn(queue, job), record && (await payloadOf(deps, queue, job.kind, record)));
     });
     jobs.push(...(await Promise.all(reads)));
   }
@@ -55,7 +55,7 @@ export async function countStoredJobs(stored: EngineQueue, filter: JobFilter): P
 export async function listJobsFrom(stored: EngineQueue, query: JobQuery, offset = 0): ReturnType<EngineQueue['list']> {
   let { after } = query;
   for (let left = offset, limit = 1; left > 0;) {
-    const step = { ...query, after, limit, skip: left - limit, withStacks: false };
+    const step = { ...query, after, limit, skip: left - limit, withStacks: false, withRecords: false };
     const { jobs, hasMore, skipped = 0 } = await stored.list(step);
     const last = jobs.at(-1);
     if (!hasMore || last === undefined) return { jobs: [], hasMore: false };

@@ -7,6 +7,7 @@ import { describeJobAdmissions } from './job-admissions.js';
 import { describeJobImports } from './job-imports.js';
 import { describeJobKeys } from './job-keys.js';
 import { describeLateCalls } from './job-late-calls.js';
+import { describeJobListings } from './job-listings.js';
 import { describeJobOutput } from './job-output.js';
 import { describeJobRetention } from './job-retention.js';
 import { describeJobSets } from './job-sets.js';
@@ -25,6 +26,7 @@ export function describeJobStore(kit: Kit): void {
     describeLateCalls(kit);
     describeChanges(kit);
     describeQueries(kit);
+    describeJobListings(kit);
     describeJobAdmissions(kit);
     describeJobRetention(kit);
     describeInternalJobs(kit);

@@ -1,3 +1,4 @@
+import type { LetterPosition } from '@trunkline/job-store';
 import { EMPTY_BYTES, utf8, queueOfWorkers } from '@trunkline/kernel';
 import type { Channels } from '../../../core/channels.js';
 import { type ClaimTicket, addTicket } from '../../../core/messages/claims.js';
@@ -62,11 +63,11 @@ export class DeadLetterWriter {
   }
 
   /**
-   * Resolves once the engine has stored the dead letter. If the server rejects it as too large, the value goes to the
-   * claim store. As a last resort it is truncated, so that the message does not block its key indefinitely. If the
-   * engine would then delete the original, this rejects instead.
+   * Resolves once the engine has stored the dead letter, with its position if that is known. If the server rejects it as
+   * too large, the value goes to the claim store. As a last resort it is truncated, so that the message does not block its
+   * key indefinitely. If the engine would then delete the original, this rejects instead.
    */
-  async write(delivery: Delivery, failure: FinalFailure): Promise<void> {
+  async write(delivery: Delivery, failure: FinalFailure): Promise<LetterPosition | undefined> {
     const { channels, limits, logger } = this.deps;
     if (!channels.isReady(this.channel)) await channels.create([this.spec]);
     const { key, value, channel, partition, offset } = delivery;
@@ -77,26 +78,33 @@ export class DeadLetterWriter {
       this.#copies.set(failure, ticket);
       if (ticket !== undefined) addTicket(headers, ticket);
     }
-    const fits = (content: Content): Promise<boolean> =>
-      this.#send(delivery, failure, content).then(() => true, ifTooLarge);
-    if (await fits({ key, value, headers })) return;
+    let position: LetterPosition | undefined;
+    const send = (content: Content): Promise<void> => this.#send(delivery, failure, content, (at) => (position = at));
+    const fits = (content: Content): Promise<boolean> => send(content).then(() => true, ifTooLarge);
+    if (await fits({ key, value, headers })) return position;
     if (this.#payloads !== undefined && value !== null && value.byteLength > 0) {
       const withTicket = new Map(headers);
       addTicket(withTicket, await this.#payloads.store(value, failure.lastFailedMs));
-      if (await fits({ key, value: EMPTY_BYTES, headers: withTicket })) return;
+      if (await fits({ key, value: EMPTY_BYTES, headers: withTicket })) return position;
     }
     if (isDeadLetter && engineOf(this.deps.engine, channel).capabilities.deletesFinished?.(channel) === true) {
       const problem = `${this.channel} rejects a dead letter of ${value?.byteLength ?? 0} bytes`;
       const remedy = "raise max.message.bytes of this topic, and the engine's maxMessageBytes if the job exceeds it";
       throw new TrunklineError('MESSAGE_TOO_LARGE', `${problem}; ${remedy}`);
     }
-    await this.#send(delivery, failure, truncated(delivery, limits));
+    await send(truncated(delivery, limits));
     const fields = { place: `${channel}/${partition}/${offset}`, bytes: value?.byteLength ?? 0 };
     const advice = 'copy the original before it expires, and raise max.message.bytes of this topic';
     logger.error(`${this.channel}: a dead letter was too large and is stored truncated; ${advice}`, fields);
+    return position;
   }
 
-  async #send(delivery: Delivery, failure: FinalFailure, { key, value, headers: original }: Content): Promise<void> {
+  async #send(
+    delivery: Delivery,
+    failure: FinalFailure,
+    { key, value, headers: original }: Content,
+    onPosition: (position: LetterPosition) => void,
+  ): Promise<void> {
     const headers = new Map(original);
     this.#addFailure(headers, delivery, failure);
     const letter = {
@@ -108,7 +116,7 @@ export class DeadLetterWriter {
       isRepair: true,
     };
     const { transaction } = delivery;
-    if (transaction === undefined) return await this.deps.batcher.send(letter);
+    if (transaction === undefined) return await this.deps.batcher.send({ ...letter, onPosition });
     await transaction.restart(); // Discards what the handler sent before it failed.
     // A transaction that has an outcome listener commits before the next message runs, so this empty listener gives
     // each dead letter its own transaction. `DeadLetterWatch` relies on that.

@@ -85,9 +85,14 @@ export class FailedDeliveries {
     const { deadLetters } = this.options;
     let isWritten = redeliveryStateOf(delivery)?.isWritten === true && delivery.transaction === undefined;
     try {
-      if (!isWritten) await deadLetters.write(delivery, failure);
+      const letter = isWritten ? undefined : await deadLetters.write(delivery, failure);
       isWritten = true;
-      await this.options.tracker?.markFailed(delivery, failure.reason, this.retries.policyOf(delivery).attempts);
+      await this.options.tracker?.markFailed(
+        delivery,
+        failure.reason,
+        this.retries.policyOf(delivery).attempts,
+        letter,
+      );
     } catch (reason) {
       this.recorder.record(attempt, { kind: 'letter-failed', failure, reason });
       const localState: RedeliveryState = { failure, isWritten };

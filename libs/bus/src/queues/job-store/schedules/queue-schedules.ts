@@ -78,12 +78,13 @@ export class StoredQueueSchedules implements QueueSchedules {
     const { limit, after } = nameQuery(this.#queue.name, options);
     return await this.#use(async ({ stored }) => {
       const from = after === undefined ? undefined : SCHEDULE_PREFIX + after;
-      const { jobs, hasMore } = await stored.list({ order: 'id', prefix: SCHEDULE_PREFIX, limit, after: from });
+      const query = { order: 'id', prefix: SCHEDULE_PREFIX, limit, after: from, withRecords: true } as const;
+      const { jobs, hasMore } = await stored.list(query);
       const items: ScheduleStatus[] = [];
       for (let at = 0; at < jobs.length; at += CONCURRENT_READS) {
-        // By id, because a schedule that has been replaced meanwhile has another offset.
-        const reads = jobs.slice(at, at + CONCURRENT_READS).map(async ({ id = '' }) => {
-          const job = await stored.lookup(id, { withRecord: true });
+        const reads = jobs.slice(at, at + CONCURRENT_READS).map(async (listed) => {
+          // A record that did not fit is read by id, because a schedule that has been replaced meanwhile has another offset.
+          const job = listed.record ? listed : await stored.lookup(listed.id ?? '', { withRecord: true });
           return job?.record === undefined ? [] : [await this.#statusOf(job, job.record)];
         });
         items.push(...(await Promise.all(reads)).flat());

@@ -1,4 +1,4 @@
-import { JOB_HEADER } from '@trunkline/job-store';
+import { JOB_HEADER, type LetterPosition } from '@trunkline/job-store';
 import type { Clock } from '@trunkline/kernel';
 import type { DeliveryTracker } from '../../../pipeline/consume/delivery-tracker.js';
 import { isPromise } from '../../../core/contracts/codec.js';
@@ -142,8 +142,9 @@ export class LeaseTracker implements DeliveryTracker {
     return DONE;
   }
 
-  markFailed(delivery: Delivery, reason: unknown, maxAttempts: number): Promise<void> {
+  markFailed(delivery: Delivery, reason: unknown, maxAttempts: number, letter?: LetterPosition): Promise<void> {
     const job = LeasedJob.of(delivery);
+    if (this.#tracked !== undefined && !job.mayHaveEarlierLetter(delivery)) job.letter = letter;
     job.outcome = 'fail';
     this.#noteError(job, reason, maxAttempts);
     return DONE;

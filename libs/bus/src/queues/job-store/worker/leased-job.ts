@@ -3,6 +3,7 @@ import {
   JOB_HEADER,
   type JobError,
   type JobSettlement,
+  type LetterPosition,
   type OutputAdmission,
 } from '@trunkline/job-store';
 import type { Delivery } from '../../../core/engine.js';
@@ -14,6 +15,9 @@ import type { PermitWait } from './permit-wait.js';
 const JOB = Symbol('job');
 /** It never occurs in UTF-8. */
 const TENANT_END = 0xff;
+
+/** A record with one of these continues the message of an earlier job, which may have open dead letters. */
+const CONTINUATION_HEADERS = [JOB_HEADER.redrives, JOB_HEADER.corrects, JOB_HEADER.history];
 
 /** A symbol survives the copies that the dispatcher makes for redeliveries, and stays out of logs. */
 type JobDelivery = Delivery & { readonly [JOB]: LeasedJob };
@@ -54,10 +58,14 @@ export class LeasedJob implements Lease, LeaseReference {
   error: JobError | undefined;
   /** Only for a tracked job. */
   errorDetails: FailureDetails | undefined;
+  /** The position of its dead letter, if {@link mayHaveEarlierLetter} rules out others. */
+  letter: LetterPosition | undefined;
   /** The JSON that was saved last. */
   checkpoint: string | undefined;
   /** The number of items that this lease has stored. */
   emitted = 0;
+  /** Whether each earlier start of the job has used an attempt, unlike a crash or an interruption. */
+  readonly #hasPlainPast: boolean;
 
   constructor(
     readonly worker: JobWorker,
@@ -72,6 +80,7 @@ export class LeasedJob implements Lease, LeaseReference {
     this.id = id;
     this.kind = kind;
     this.checkpoint = checkpoint;
+    this.#hasPlainPast = !isRestarted && starts === attempt && attempt === (failures?.count ?? 0) + 1;
     this.delivery = {
       channel,
       partition,
@@ -93,6 +102,16 @@ export class LeasedJob implements Lease, LeaseReference {
     return (delivery as JobDelivery)[JOB];
   }
 
+  /**
+   * Whether the message may have got a dead letter before the one of this delivery. A redelivery may repeat a write whose
+   * response was lost. The store does not count the lease of a job that is given back without a run, so a job that fails
+   * without a run may have failed that way before.
+   */
+  mayHaveEarlierLetter({ attempt, headers }: Delivery): boolean {
+    if (!this.#hasPlainPast || !this.hasStarted || attempt !== this.delivery.attempt) return true;
+    return CONTINUATION_HEADERS.some((name) => headers.has(name));
+  }
+
   saveCheckpoint(checkpoint: string): Promise<boolean> {
     return this.worker.checkpoint(this, checkpoint);
   }
@@ -112,10 +131,11 @@ export class LeasedJob implements Lease, LeaseReference {
  * so the mark that `LeaseTracker` has left on the job distinguishes `fail` from `complete`.
  */
 export function jobSettlement(settlement: Settlement<LeasedJob>): JobSettlement & LeaseReference {
-  const { partition, token, outcome, result, error, errorDetails, hasStarted } = settlement.lease;
+  const { partition, token, outcome, result, error, errorDetails, letter, hasStarted } = settlement.lease;
   switch (settlement.kind) {
     case 'accept':
-      if (outcome === 'fail' && error !== undefined) return { partition, token, kind: 'fail', error, ...errorDetails };
+      if (outcome === 'fail' && error !== undefined)
+        return { partition, token, kind: 'fail', error, letter, ...errorDetails };
       return { partition, token, kind: 'complete', result };
     case 'release':
       return {

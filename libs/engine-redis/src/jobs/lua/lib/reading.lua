@@ -16,6 +16,12 @@ local function stack_of(job)
   return extra.error and extra.stack and extra.stack[1] == job.started_at and extra.stack[2]
 end
 
+-- The scripts of 0.10.0 keep this field when they retry a job, so it counts only for the failure that it names.
+local function letter_of(job)
+  local letter = records.extra_of(job).letter
+  return letter and job.state == states.FAILED and letter[1] == job.since and { letter[2], letter[3] }
+end
+
 -- Whether a job or span has a kind, tenant and set. 0 stands for any.
 local function is_in_scope(job, kind, tenant, set)
   local extra = records.extra_of(job)
@@ -48,6 +54,7 @@ local function describe(job, with_result, with_record, with_stack)
     job.state == states.RETRYING and job.since or 0,
     extra.max_attempts or 0,
     with_stack and stack_of(job) or 0,
+    letter_of(job) or 0,
   }
 end
 

@@ -11,6 +11,7 @@
 --   previous, next   its neighbours in its key
 --   extra            what most jobs lack, or false: due_at, attempt, failures, crashes, is_restarted, progress, error,
 --                    stack (the started_at of its attempt, and the trace), max_attempts, keeps_record,
+--                    letter (when the job failed, and the offset and time of its dead letter),
 --                    failed_attempts, result or has_large_result, is_awaited, enqueued_at if that differs from
 --                    written_at, postponed_until for a waiting job that was released with a delay, and is_dropped for
 --                    a job that is kept only for its lease or its waiters. The files in ../features add more.

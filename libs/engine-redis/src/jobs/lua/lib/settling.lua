@@ -1,6 +1,7 @@
 -- Ends leases in order. It revives an expired one first, and skips those that have ended.
 -- A list of settlements has for each its token, its kind and its values:
---   1 complete; 2 complete, result; 3 fail, error; 4 release, 1 if it has started, delay ms; 5 expire;
+--   1 complete; 2 complete, result; 3 fail, error, the seq and time of its dead letter (0 if unknown);
+--   4 release, 1 if it has started, delay ms; 5 expire;
 --   6 retry, delay ms, attempt, failure count and first time ('' if none), error; 7 repeat, due time.
 -- An error is its code, text, stack trace and attempt limit, each 0 if there is none.
 local constants = require('constants')
@@ -18,7 +19,7 @@ local transitions = require('lib.transitions')
 local now = storage.now
 
 local COMPLETE, COMPLETE_WITH_RESULT, FAIL, RELEASE, EXPIRE, RETRY = 1, 2, 3, 4, 5, 6
-local VALUE_COUNTS = { 0, 1, 4, 2, 0, 8, 1 }
+local VALUE_COUNTS = { 0, 1, 6, 2, 0, 8, 1 }
 
 local function complete(job, result)
   if result and job.id ~= '' then transitions.set_result(job, result) end
@@ -30,10 +31,11 @@ local function set_details(job, stack, max_attempts)
   if max_attempts > 0 then records.set_extra(job, 'max_attempts', max_attempts) end
 end
 
-local function fail(job, code, message, stack, max_attempts)
+local function fail(job, code, message, stack, max_attempts, letter_seq, letter_at)
   if code == 'EXPIRED' then leases.undo_start(job) end
   set_details(job, stack, max_attempts)
   records.set_extra(job, 'error', { code, message })
+  records.set_extra(job, 'letter', letter_seq > 0 and { now, letter_seq - 1, letter_at } or nil)
   transitions.finish(job, states.FAILED)
 end
 

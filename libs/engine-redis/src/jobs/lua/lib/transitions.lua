@@ -33,7 +33,7 @@ local function reset_attempts(job)
   if extra.expired then require('lib.expired_leases').clear(job) end
   extra.min_lease_ms = nil
   extra.attempt, extra.failures, extra.crashes, extra.is_restarted = nil, nil, nil, nil
-  extra.progress, extra.error, extra.stack, extra.failed_attempts = nil, nil, nil, nil
+  extra.progress, extra.error, extra.stack, extra.failed_attempts, extra.letter = nil, nil, nil, nil, nil
   job.starts, job.started_at, job.extra = 0, 0, extra
 end
 
