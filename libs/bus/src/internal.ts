@@ -39,7 +39,6 @@ export {
   throwIfStopped,
   topicRetentionMs,
 } from './core/messages/duplicate-checks.js';
-export { type DelayedMessage, delayedMessage } from './operations/admin/delayed-message.js';
 export { DeadLetterMarkers, toDeadLetter } from './operations/dead-letters/dead-letter-records.js';
 export { extendWhileResponding, probeServers, watchForOutage } from './runtime/lifecycle/outage-watch.js';
 export { SendBatcher } from './pipeline/send/send-batcher.js';
@@ -58,13 +57,12 @@ export {
 } from './operations/admin/group-reset.js';
 export { SILENCE_MS_MAX, silenceLimitMs } from './operations/announcements/announcement-pacer.js';
 export { parseAnnouncement, readCount } from './operations/announcements/parse-announcement.js';
-export { ControlledGroups } from './operations/admin/controlled-groups.js';
-export {
-  COUNTED_DELAYS_MAX,
-  type DelayedJobs,
-  type PendingDelays,
-  countDelayed,
-} from './operations/admin/delayed-counts.js';
+export { type DeadLetterLogs, countResolved, deadLetterLogs } from './operations/inspection/dead-letter-logs.js';
+export { COUNTED_DELAYS_MAX, DelayedJobCounter } from './operations/inspection/delayed-jobs.js';
+export { GroupControls } from './operations/inspection/group-controls.js';
+export { channelsOf, lastTicks, logQueue } from './operations/inspection/log-queues.js';
+export { messageBytes, offsetsUnknown, sizeOf, storedRanges, tailsOf } from './operations/inspection/ranges.js';
+export { Timestamps, earliest } from './operations/inspection/timestamps.js';
 export { subscriberGroup } from './operations/admin/subscriber-group.js';
 export { KEYWORD, isSchema, mapSubschemas, tolerating, undescribed } from './core/contracts/json-schema.js';
 export { checkJson, setExclusionTest, toUncheckedJson } from './core/contracts/json-encoding.js';

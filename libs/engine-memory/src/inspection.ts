@@ -1,8 +1,9 @@
-import type { InspectedChannel, InspectedGroup } from '@trunkline/bus/engine';
+import { type InspectedChannel, type InspectedGroup, type NameFilter, isSelected } from '@trunkline/bus/engine';
 import type { MemoryStore } from './store.js';
 
-export function inspectStore(store: MemoryStore): InspectedChannel[] {
-  return store.listChannels().map(({ channel, isWork = false }) => {
+export function inspectStore(store: MemoryStore, filter: NameFilter): InspectedChannel[] {
+  const channels = store.listChannels().filter(({ channel }) => isSelected(filter, channel));
+  return channels.map(({ channel, isWork = false }) => {
     const partitions = store.partitionsOf(channel);
     const groups: InspectedGroup[] = [];
     for (const [name, group] of store.groups) {

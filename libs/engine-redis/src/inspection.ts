@@ -1,5 +1,5 @@
-import type { InspectedChannel, InspectedGroup } from '@trunkline/bus/engine';
-import { workersGroup } from '@trunkline/kernel';
+import type { InspectedChannel, InspectedGroup, NameFilter } from '@trunkline/bus/engine';
+import { hasRole, workersGroup } from '@trunkline/kernel';
 import type { RedisContext } from './context.js';
 import { type PartitionStats, storedStats, totalStats } from './jobs/stats.js';
 import { leaseKey } from './keys.js';
@@ -11,7 +11,7 @@ import { CONFIG_FIELDS } from './scripts.js';
 /** Channels are inspected in groups, so that other commands of this connection do not wait for all of them. */
 const CHANNELS_PER_STEP = 50;
 
-/** Keys: log, end, due, the prefix of its lease keys. Returns a `PartitionReply`. */
+/** Keys: log, end, due, the prefix of its lease keys. Arguments: 1 for the last write's time. Returns a `PartitionReply`. */
 const INSPECT_PARTITION = script(`${FIRST_UNFINISHED_LUA}
 local first, last = first_from(KEYS[1], 0), end_of(KEYS[2])
 local start, groups = first and seq_of(first) - 1 or last, {}
@@ -22,7 +22,11 @@ for at, group in ipairs(groups_of(KEYS[1])) do
   groups[at] = { group.name, math.max(start, position), unfinished(lease, group.seq, first, last), leases }
 end
 local due = redis.call('ZRANGE', KEYS[3], '0', '0', 'WITHSCORES')[2] or '0'
-return { start, last, redis.call('ZCARD', KEYS[3]), due, groups }`);
+local about, written = ARGV[1] == '1' and redis.pcall('XINFO', 'STREAM', KEYS[1]) or {}, '0'
+for at = 1, about.err and 0 or #about, 2 do
+  if about[at] == 'last-generated-id' then written = text(time_of(about[at + 1])) end
+end
+return { start, last, redis.call('ZCARD', KEYS[3]), due, groups, written, redis.call('XLEN', KEYS[1]) }`);
 
 type PartitionReply = readonly [
   start: number,
@@ -30,21 +34,35 @@ type PartitionReply = readonly [
   delayed: number,
   nextDueMs: string,
   groups: readonly (readonly [name: string, position: number, lag: number, leases: number])[],
+  lastWriteMs: string,
+  messages: number,
 ];
 
-/** Describes all channels. It changes no message or position. */
-export async function inspectChannels(context: RedisContext): Promise<InspectedChannel[]> {
-  const names = await context.lister.names();
-  const channels: InspectedChannel[] = [];
+/** `messages` is the number of stored messages, which compaction makes smaller than the range of their offsets. */
+type RedisChannel = Required<InspectedChannel> & { readonly messages: number };
+
+/**
+ * Describes the selected channels that exist. It changes no message or position. `isTimed` selects those that get
+ * `lastAtMs`, for which Redis copies two messages of each partition.
+ */
+export async function inspectChannels(
+  context: RedisContext,
+  filter: NameFilter,
+  isTimed = (channel: string): boolean => hasRole(channel, 'schedule'),
+): Promise<RedisChannel[]> {
+  const names = typeof filter === 'function' ? (await context.lister.names()).filter(filter) : [...new Set(filter)];
+  const channels: RedisChannel[] = [];
   for (let at = 0; at < names.length; at += CHANNELS_PER_STEP) {
-    const step = names.slice(at, at + CHANNELS_PER_STEP).map((channel) => inspectChannel(context, channel));
+    const step = names
+      .slice(at, at + CHANNELS_PER_STEP)
+      .map((channel) => inspectChannel(context, channel, isTimed(channel)));
     channels.push(...(await Promise.all(step)).filter(({ partitions }) => partitions.length > 0));
   }
   return channels;
 }
 
 /** It bypasses the cache of channel settings, because this process would restore every cached channel if deleted. */
-async function inspectChannel(context: RedisContext, channel: string): Promise<InspectedChannel> {
+async function inspectChannel(context: RedisContext, channel: string, isTimed: boolean): Promise<RedisChannel> {
   const { keys, reads } = context;
   const config = await reads.command('hmget', [keys.config(channel), ...CONFIG_FIELDS]);
   const [count, , , work, store] = config as readonly (string | null)[];
@@ -52,7 +70,7 @@ async function inspectChannel(context: RedisContext, channel: string): Promise<I
     Array.from({ length: Number(count) }, async (_, index) => {
       const partition = keys.partition(channel, index);
       const scriptKeys = [partition.log, partition.end, partition.due, leaseKey(partition, '')];
-      return (await reads.run(INSPECT_PARTITION, scriptKeys, [])) as PartitionReply;
+      return (await reads.run(INSPECT_PARTITION, scriptKeys, [Number(isTimed)])) as PartitionReply;
     }),
   );
   const rows = replies.flatMap(([, , , , groups], partition) =>
@@ -68,9 +86,12 @@ async function inspectChannel(context: RedisContext, channel: string): Promise<I
     };
   });
   const dueTimes = replies.map(([, , , dueMs]) => Number(dueMs)).filter((dueMs) => dueMs > 0);
+  const lastAtMs = Math.max(...replies.map(([, , , , , writtenMs]) => Number(writtenMs)));
   const inspected = {
     channel,
     isWork: work === '1',
+    lastAtMs: lastAtMs > 0 ? lastAtMs : undefined,
+    messages: replies.reduce((sum, [, , , , , , messages]) => sum + messages, 0),
     partitions: replies.map(([start, end]) => ({ start, end })),
     delayed: {
       count: replies.reduce((sum, [, , delayed]) => sum + delayed, 0),
@@ -83,7 +104,7 @@ async function inspectChannel(context: RedisContext, channel: string): Promise<I
 }
 
 /** The stream's group says nothing about the workers of the job store. */
-function withStoredJobs(inspected: Required<InspectedChannel>, stored: readonly PartitionStats[]): InspectedChannel {
+function withStoredJobs(inspected: RedisChannel, stored: readonly PartitionStats[]): RedisChannel {
   const { channel, delayed, groups } = inspected;
   const { counts, workers: members } = totalStats(stored);
   const nextMs = Math.min(delayed.nextMs ?? Infinity, ...stored.map(({ nextDueMs }) => nextDueMs || Infinity));

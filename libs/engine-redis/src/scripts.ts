@@ -164,26 +164,6 @@ end
 return unfinished(KEYS[3], position, first, end_of(KEYS[2]))`);
 
 /**
- * Describes a partition. Keys: log, end, due, the prefix of its lease keys. Returns the message count, the time of the
- * last write (`0` if unknown), the delayed count, the next due time (`0` if none), the end offset, then each group's
- * name, its lag, and 1 if it has a lease index.
- */
-export const PARTITION_STATS = script(`
-local last, first = '0', first_from(KEYS[1], 0)
-local about = redis.pcall('XINFO', 'STREAM', KEYS[1])
-for at = 1, about.err and 0 or #about, 2 do
-  if about[at] == 'last-generated-id' then last = text(time_of(about[at + 1])) end
-end
-local due = redis.call('ZRANGE', KEYS[3], '0', '0', 'WITHSCORES')[2] or '0'
-local holds = { redis.call('XLEN', KEYS[1]), last, redis.call('ZCARD', KEYS[3]), due, end_of(KEYS[2]) }
-for _, group in ipairs(groups_of(KEYS[1])) do
-  holds[#holds + 1] = group.name
-  holds[#holds + 1] = unfinished(KEYS[4] .. group.name, group.seq, first, end_of(KEYS[2]))
-  holds[#holds + 1] = redis.call('HEXISTS', KEYS[4] .. group.name, 'cursor')
-end
-return holds`);
-
-/**
  * Keys: log. Arguments: ms since 1970. Returns the offset of the first message at or after that time, or -1 if all are
  * older.
  */

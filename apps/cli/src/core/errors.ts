@@ -45,20 +45,23 @@ export interface CommandFailure {
 /** Returns a short message for an error that the user can fix, and the stack trace for an internal error. */
 export function describeFailure(reason: unknown): CommandFailure {
   if (!(reason instanceof Error)) return { text: String(reason), exitCode: EXIT_FAILURE };
-  if (reason instanceof CliError) return { text: reason.message, exitCode: reason.exitCode };
+  if (reason instanceof CliError) return { text: explained(reason.message), exitCode: reason.exitCode };
   const code: unknown = Reflect.get(reason, 'code');
   if (reason.name === 'TextFileError') {
     return { text: reason.message, exitCode: code === 'UNKNOWN_ENCODING' ? EXIT_USAGE : EXIT_FAILURE };
   }
-  if (LIBRARY_ERRORS.has(reason.name)) {
-    const explanation = EXPLANATIONS[String(code)] ?? BROKER_REJECTION;
-    const message = reason.message.replace(/^\[\w+\] /, '').replace(BROKER_REJECTION, explanation);
-    return { text: `${message} (${String(code)})`, exitCode: code === 'MISUSE' ? EXIT_USAGE : EXIT_FAILURE };
-  }
+  if (LIBRARY_ERRORS.has(reason.name))
+    return { text: explained(reason.message, String(code)), exitCode: code === 'MISUSE' ? EXIT_USAGE : EXIT_FAILURE };
   // An optional peer, such as ioredis, is missing. The message has the install command.
   if (code === 'MODULE_NOT_FOUND' && reason.cause !== undefined)
     return { text: reason.message, exitCode: EXIT_FAILURE };
   // A system error, such as a missing file or a port in use.
   if (typeof code === 'string' && /^E[A-Z]+$/.test(code)) return { text: reason.message, exitCode: EXIT_FAILURE };
   return { text: `internal error: ${reason.stack ?? reason.message}`, exitCode: EXIT_INTERNAL_ERROR };
+}
+
+/** Moves the code of a library's error message to its end. */
+function explained(text: string, code = /^\[([A-Z_]+)\] /.exec(text)?.[1]): string {
+  if (code === undefined) return text;
+  return `${text.replace(/^\[\w+\] /, '').replace(BROKER_REJECTION, EXPLANATIONS[code] ?? BROKER_REJECTION)} (${code})`;
 }

@@ -1,6 +1,7 @@
 import { TrunklineError } from '@trunkline/bus';
 import { channelFor, queueOfWorkers } from '@trunkline/kernel';
 import { type ContractsOption, messageConverter } from '../contracts/payloads.js';
+import { failIfUnknown, serverOf } from '../core/inspection.js';
 import type { Session } from '../core/session.js';
 import { escapeControls } from '../core/table.js';
 import { countDeadLetters } from './counts.js';
@@ -10,15 +11,17 @@ import { type Condition, satisfies } from './where.js';
 
 export async function list(session: Session): Promise<void> {
   const brokers = await session.brokersOnly();
-  const onBrokers = brokers === undefined ? [] : await countDeadLetters(brokers);
-  const listed = [...onBrokers, ...(await countDeadLetters(session))];
+  const onBrokers = brokers && (await countDeadLetters(brokers));
+  const found = [...(onBrokers ? [onBrokers] : []), await countDeadLetters(session)];
+  const listed = found.flatMap(({ counts, errors }) => [...counts, ...errors.keys().map((group) => ({ group }))]);
   session.print.result(listed, () => deadTable(listed));
-  for (const { group, letters, redriven } of onBrokers) {
+  for (const { group, letters, redriven } of onBrokers?.counts ?? []) {
     if (queueOfWorkers(group) === undefined || letters === redriven) continue;
     session.print.note(
       `warning: ${group} has dead letters on the brokers; to reach them, pass only the brokers' addresses`,
     );
   }
+  failIfUnknown(found.flatMap(({ errors }) => [...errors.values()]));
 }
 
 export interface ShowOptions extends ContractsOption {
@@ -105,10 +108,9 @@ async function requireGroup(session: Session, name: string): Promise<string> {
 }
 
 async function findGroup(session: Session, name: string): Promise<string | undefined> {
-  const redis = await session.redis();
-  const topics =
-    redis === undefined
-      ? (await (await session.admin()).topics.list()).map((topic) => topic.name)
-      : (await redis.overview((channel) => channel.startsWith(name))).map(({ channel }) => channel);
-  return deadLetterGroup(name, topics);
+  const channels = await (await serverOf(session)).capabilities.listChannels();
+  return deadLetterGroup(
+    name,
+    channels.map(({ channel }) => channel),
+  );
 }

@@ -10,7 +10,7 @@ export interface DeadLetterCount {
   readonly redriven: number;
 }
 
-export function deadTable(groups: readonly DeadLetterCount[]): TableView {
+export function deadTable(groups: readonly Partial<DeadLetterCount>[]): TableView {
   return {
     head: ['group', 'dead letters', 'redriven'],
     rows: groups.map(({ group, letters, redriven }) => [group, letters, redriven]),

@@ -1,7 +1,6 @@
+import type { ServerState } from '@trunkline/bus/engine';
 import {
-  type Admin,
   type BrokerDescription,
-  type GroupListing,
   type KafkaClient,
   KafkaError,
   type TopicDescription,
@@ -9,8 +8,7 @@ import {
 } from '@trunkline/kafka-client';
 import { ApiVersions } from '@trunkline/kafka-protocol';
 import { asError, hasRole, queueOfWorkers, workersGroup } from '@trunkline/kernel';
-import { sum } from '../core/lag.js';
-import { unfinishedByGroup } from '../groups/unfinished.js';
+import { failIfUnknown, inspect } from '../core/inspection.js';
 import type { Session } from '../core/session.js';
 import { escapeControls } from '../core/table.js';
 import { countDeadLetters } from '../dead/counts.js';
@@ -19,7 +17,6 @@ import { durabilityFindings, minIsrFindings, quorumFinding } from './cluster-fin
 import { checkDisks } from './disks.js';
 import {
   type Finding,
-  type IdleGroup,
   type BrokerProbe,
   type PartitionQueue,
   brokerFindings,
@@ -75,7 +72,7 @@ async function checkCluster(session: Session): Promise<Finding[]> {
     findings.push(...(await minIsrFindings(admin, topics)));
     const live = brokers.map(({ nodeId }) => nodeId);
     findings.push(...singleFailureFindings(await readRedundancy(admin, live, quorum, topics)));
-    findings.push(...(await consumerFindings(session, admin, topics).catch(deniedFindings)));
+    findings.push(...(await consumerFindings(session, topics).catch(deniedFindings)));
   } else {
     findings.push({
       level: 'notice',
@@ -85,11 +82,7 @@ async function checkCluster(session: Session): Promise<Finding[]> {
   return findings;
 }
 
-async function consumerFindings(
-  session: Session,
-  admin: Admin,
-  topics: readonly TopicDescription[],
-): Promise<Finding[]> {
+async function consumerFindings(session: Session, topics: readonly TopicDescription[]): Promise<Finding[]> {
   const store = await checkJobStore(session, topics);
   // Reading the offsets of such a partition would wait for the whole timeout, and the counts would be incomplete.
   if (topics.some(({ partitions }) => partitions.some(({ leader }) => leader === undefined))) {
@@ -97,14 +90,17 @@ async function consumerFindings(
     return [...store.findings, { level: 'notice', text }];
   }
   // The groups that a queue has left on its move into the job store have no work.
-  const isInUse = ({ groupId }: GroupListing): boolean =>
-    !store.queues.has(queueOfWorkers(groupId) ?? '') && !isLeftover(groupId.replace(/\.keepers$/, ''), store.queues);
-  const groups = (await admin.groups.list()).filter(isInUse);
-  const idle = [...(await idleGroups(admin, groups)), ...store.idle];
+  const groups = (name: string): boolean =>
+    !store.queues.has(queueOfWorkers(name) ?? '') && !isLeftover(name.replace(/\.keepers$/, ''), store.queues);
+  const { state } = await inspect(session, { groups, offsets: () => false });
+  const empty = [...state.groups.values()].filter((group) => group.state === 'Empty');
+  const dead = await countDeadLetters(session);
+  failIfUnknown([...empty.map(({ lag, error }) => (lag === undefined ? error : undefined)), ...dead.errors.values()]);
+  const idle = empty.flatMap(({ name, lag = 0 }) => (lag > 0 ? [{ group: name, lag }] : []));
   return [
     ...store.findings,
-    ...groupFindings(idle, await countDeadLetters(session)),
-    ...workerFindings(await partitionQueues(admin, groups, topics)),
+    ...groupFindings([...idle, ...store.idle], dead.counts),
+    ...workerFindings(partitionQueues(state)),
   ];
 }
 
@@ -134,27 +130,11 @@ async function probeBroker(
   }
 }
 
-async function idleGroups(admin: Admin, groups: readonly GroupListing[]): Promise<readonly IdleGroup[]> {
-  const empty = groups.filter(({ state }) => state === 'Empty');
-  const lags = await unfinishedByGroup(admin, empty);
-  return empty
-    .map(({ groupId: group }) => ({ group, lag: sum((lags.get(group) ?? []).map(({ lag }) => lag)) }))
-    .filter(({ lag }) => lag > 0);
-}
-
 /** The queues whose workers own partitions. A schedule has one partition by design, and is not among them. */
-async function partitionQueues(
-  admin: Admin,
-  groups: readonly GroupListing[],
-  topics: readonly TopicDescription[],
-): Promise<readonly PartitionQueue[]> {
-  const owners = new Set(groups.filter(({ type }) => type !== 'share').map(({ groupId }) => groupId));
-  const queues = topics.filter(({ name }) => owners.has(workersGroup(name)) && !hasRole(name, 'schedule'));
-  if (queues.length === 0) return [];
-  const described = await admin.groups.describe(queues.map(({ name }) => workersGroup(name)));
-  return queues.map(({ name, partitions }) => ({
-    queue: name,
-    partitions: partitions.length,
-    workers: described.get(workersGroup(name))?.value?.members.length ?? 0,
-  }));
+function partitionQueues({ topics, groups }: ServerState): readonly PartitionQueue[] {
+  return [...topics.values()].flatMap(({ name, partitions }) => {
+    const { type, memberCount: workers } = groups.get(workersGroup(name)) ?? {};
+    if (workers === undefined || type === 'share' || hasRole(name, 'schedule')) return [];
+    return [{ queue: name, partitions: partitions.length, workers }];
+  });
 }

@@ -2,6 +2,7 @@ import { readHistory, sharedChannels } from '@trunkline/bus/engine';
 import { KafkaError } from '@trunkline/kafka-client';
 import { asError, fromUtf8, utf8, shellCommand } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
+import { failIfUnknown } from '../core/inspection.js';
 import type { Session } from '../core/session.js';
 import { countDeadLetters } from '../dead/counts.js';
 import { requireOwnOffsets } from './stored-groups.js';
@@ -37,11 +38,13 @@ function isAbsent(deletion: PromiseSettledResult<unknown>): boolean {
 }
 
 async function noteDeadLetters(session: Session, groupIds: readonly string[]): Promise<void> {
-  for (const { group, letters, redriven } of await countDeadLetters(session, groupIds)) {
+  const { counts, errors } = await countDeadLetters(session, groupIds);
+  for (const { group, letters, redriven } of counts) {
     if (letters === redriven) continue;
     const advice = `list them with "${shellCommand`trunkline dead show ${group}`}", and discard each with "${shellCommand`trunkline dead discard ${group} OFFSET`}", or all in the console`;
     session.print.note(`the open dead letters of ${group} are kept (${letters - redriven}); ${advice}`);
   }
+  failIfUnknown([...errors.values()]);
 }
 
 /**

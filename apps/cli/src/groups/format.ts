@@ -1,29 +1,14 @@
-import type { DescribedMember, GroupListing } from '@trunkline/kafka-client';
-import { type PartitionLag, sum } from '../core/lag.js';
+import type { DescribedMember } from '@trunkline/kafka-client';
+import type { PartitionLag } from '../core/lag.js';
 import { type TableView, formatTable } from '../core/table.js';
 
 export interface ListedGroup {
   readonly group: string;
-  /** `classic`, `consumer`, `share`, `streams` or `job-store`. Undefined if the broker does not report it. */
-  readonly type: string | undefined;
+  /** `classic`, `consumer`, `share`, `streams` or `job-store`. */
+  readonly type: string;
   readonly state: string;
-  /** Undefined if the group has no committed offsets. */
+  /** Undefined if the group has no committed offsets, or they could not be read. */
   readonly lag: number | undefined;
-}
-
-export function listedGroups(
-  groups: readonly GroupListing[],
-  lags: ReadonlyMap<string, readonly PartitionLag[]>,
-): readonly ListedGroup[] {
-  return groups.map(({ groupId, type, state }) => {
-    const partitionLags = lags.get(groupId) ?? [];
-    return {
-      group: groupId,
-      type,
-      state,
-      lag: partitionLags.length === 0 ? undefined : sum(partitionLags.map(({ lag }) => lag)),
-    };
-  });
 }
 
 export function groupsTable(groups: readonly ListedGroup[]): TableView {
@@ -41,7 +26,8 @@ export interface DescribedGroup {
   readonly members: readonly DescribedMember[];
   /** Only for a group of the job store or of Redis, whose members are counted and not described. */
   readonly workers?: number;
-  readonly partitions: readonly PartitionLag[];
+  /** `end` and `lag` are undefined for a partition that could not be read. */
+  readonly partitions: readonly (Omit<PartitionLag, 'end' | 'lag'> & Record<'end' | 'lag', number | undefined>)[];
 }
 
 export function formatGroup(described: DescribedGroup, isColored = false): string {

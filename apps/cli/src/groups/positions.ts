@@ -1,8 +1,9 @@
-import type { InspectedChannel, InspectedGroup } from '@trunkline/bus/engine';
+import type { GroupState } from '@trunkline/bus/engine';
 import { resetOffsets } from '@trunkline/bus/internal';
 import { offsetsAt } from '@trunkline/kafka-client';
 import { shellCommand } from '@trunkline/kernel';
 import { CliError } from '../core/errors.js';
+import { inspect } from '../core/inspection.js';
 import { lagsOfGroups } from '../core/lag.js';
 import type { Session } from '../core/session.js';
 import type { Position } from '../core/time.js';
@@ -53,29 +54,28 @@ async function onKafka(session: Session, groupId: string): Promise<GroupPosition
   };
 }
 
-/** A group on Redis, with the channel that it reads. Throws CliError if there is none. */
+/** `isWork` says whether the group reads a queue, if the engine knows. Throws CliError if there is no such group. */
 export async function inspectGroup(
   session: Session,
   group: string,
-): Promise<InspectedChannel & { inspected: InspectedGroup }> {
-  for (const channel of await (
-    await session.engine()
-  ).capabilities.admin.inspect!()) {
-    const inspected = channel.groups.find((each) => each.group === group);
-    if (inspected !== undefined) return { ...channel, inspected };
-  }
-  throw new CliError(`there is no group ${group}; a subscriber's group is named TOPIC.SERVICE`);
+): Promise<{ readonly inspected: GroupState; readonly isWork: boolean }> {
+  const { topics, groups } = (await inspect(session, { groups: [group], offsets: () => false })).state;
+  const inspected = groups.get(group);
+  if (inspected === undefined)
+    throw new CliError(`there is no group ${group}; a subscriber's group is named TOPIC.SERVICE`);
+  return { inspected, isWork: inspected.partitions.some(({ topic }) => topics.get(topic)?.isWork === true) };
 }
 
 async function onRedis(session: Session, group: string): Promise<GroupPositions> {
   const engine = await session.engine();
   const { moveGroup } = engine.capabilities.admin;
-  const { channel, isWork, inspected } = await inspectGroup(session, group);
+  const { isWork, inspected } = await inspectGroup(session, group);
   if (isWork) throw new CliError(`group ${group} works on a queue; use "trunkline queues" or "trunkline dead redrive"`);
-  const { members, partitions } = inspected;
+  const { memberCount, partitions } = inspected;
+  const channel = partitions[0]!.topic;
   return {
     topics: [channel],
-    hasMembers: members > 0,
+    hasMembers: memberCount !== 0,
     async changesTo(to, topics = []) {
       if (topics.some((topic) => topic !== channel)) throw new CliError(`group ${group} reads only ${channel}`);
       return (await resetOffsets(engine, channel, to)).map(({ partition, offset }) => {

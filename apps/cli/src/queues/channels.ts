@@ -1,4 +1,5 @@
 import { channelFor } from '@trunkline/kernel';
+import { serverOf } from '../core/inspection.js';
 import type { Session } from '../core/session.js';
 
 /** The channels of a queue. One with priorities has two. */
@@ -8,7 +9,5 @@ export async function channelsOf(session: Session, name: string): Promise<readon
 }
 
 export async function channelExists(session: Session, name: string): Promise<boolean> {
-  const redis = await session.redis();
-  if (redis !== undefined) return (await redis.overview([name])).length > 0;
-  return (await (await session.admin()).topics.list()).some((topic) => topic.name === name);
+  return await (await serverOf(session)).capabilities.hasChannel(name);
 }

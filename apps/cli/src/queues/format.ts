@@ -1,27 +1,28 @@
 import type { TableView } from '../core/table.js';
 import { formatTime } from '../core/time.js';
 
+/** A figure is undefined if it could not be read. */
 export interface ListedQueue {
   readonly queue: string;
   /** Jobs that are waiting or running. Committed offsets do not distinguish the two. */
-  readonly open: number;
+  readonly open: number | undefined;
   /** How its workers divide the jobs. */
   readonly sharing?: 'leases' | 'partitions' | undefined;
   /** The number of worker processes. */
-  readonly workers: number;
+  readonly workers: number | undefined;
   /** Whether the queue is paused in every process, by `trunkline queues pause` or through the bus. */
   readonly paused: boolean;
   /** Undefined if there are too many to count. */
   readonly delayed: number | undefined;
   /** Dead letters that have not been redriven. */
-  readonly dead: number;
+  readonly dead: number | undefined;
 }
 
 export function queuesTable(queues: readonly ListedQueue[]): TableView {
   return {
     head: ['queue', 'pending', 'workers', 'delayed', 'dead', 'sharing'],
     rows: queues.map(({ queue, open, workers, paused, delayed, dead, sharing }) => {
-      return [queue, open, paused ? `${workers} (paused)` : workers, delayed, dead, sharing];
+      return [queue, open, paused ? `${workers ?? '-'} (paused)` : workers, delayed, dead, sharing];
     }),
     empty: 'no queues; outside the job store, a queue is listed once a worker has started on it',
   };
@@ -35,7 +36,7 @@ export interface ListedSchedule {
   /** Undefined if no next run is known. */
   readonly nextMs: number | undefined;
   /** The number of processes that can run the schedule. */
-  readonly workers: number;
+  readonly workers: number | undefined;
 }
 
 export function schedulesTable(schedules: readonly ListedSchedule[]): TableView {

@@ -1,11 +1,11 @@
-import { type Bus, type HandlerGroup, bytes, queue } from '@trunkline/bus';
-import { baseOf, channelFor, hasRole, shellCommand, sleep } from '@trunkline/kernel';
+import { type HandlerGroup, bytes, queue } from '@trunkline/bus';
+import { sharedChannels } from '@trunkline/bus/engine';
+import { baseOf, hasRole, shellCommand, sleep } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
-import { ControlledGroups, type DeclaredSchedule, serviceOfSchedules } from '@trunkline/bus/internal';
+import { type DeclaredSchedule, GroupControls, serviceOfSchedules } from '@trunkline/bus/internal';
 import { CliError, UsageError } from '../core/errors.js';
-import { listOffsets } from '../core/lag.js';
+import { inspect } from '../core/inspection.js';
 import type { Session } from '../core/session.js';
-import { readRecords } from '../records/read.js';
 import { requireTopic } from '../records/require-topic.js';
 import { declaredSchedules } from './stored.js';
 
@@ -66,28 +66,9 @@ export async function checkPrefix(session: Session): Promise<void> {
   if (prefixes.length > 1 && given === undefined) session.print.note(`warning: assuming no prefix, but ${advice}`);
 }
 
-/**
- * Returns the worker groups of these queues that are paused in every process. Used for Redis, where only the bus knows.
- */
-export async function pausedWorkerGroups(bus: Bus, queues: readonly string[]): Promise<ReadonlySet<string>> {
-  const groups = queues.map((name) => bus.group(queue(name, bytes())));
-  const pausedNames = await Promise.all(groups.map(async (group) => ((await group.isPaused()) ? [group.name] : [])));
-  return new Set(pausedNames.flat());
-}
-
-/** Returns the groups of a Kafka-protocol cluster that are paused in every process. */
+/** The groups that are paused in every process. With both brokers and Redis, the brokers hold the pauses. */
 export async function pausedGroups(session: Session): Promise<ReadonlySet<string>> {
-  const [client, admin] = await Promise.all([session.client(), session.admin()]);
-  const name = channelFor(session.options.sharedTopicPrefix ?? '', 'pauses');
-  const topic = (await admin.topics.describe([name])).get(name);
-  if (topic?.ok !== true) return new Set(); // No group has ever been paused.
-  const topicPartitions = topic.value.partitions.map(({ partition }) => ({ topic: name, partition }));
-  const [startOffsets, ends] = await Promise.all([
-    listOffsets(admin, topicPartitions, 'earliest'),
-    listOffsets(admin, topicPartitions),
-  ]);
-  const range = { startOffsets, ends, idleTimeoutMs: session.timeoutMs, signal: session.signal };
-  const groups = new ControlledGroups();
-  for await (const record of readRecords(client, topicPartitions, range)) groups.add(record);
-  return groups.paused;
+  const { channel } = sharedChannels(session.options.sharedTopicPrefix).pauses;
+  const { state, inspector } = await inspect(session, { channels: [channel], groups: [] }, await session.engine());
+  return (await new GroupControls(inspector, channel).load(state, session.signal)).paused;
 }

@@ -4,8 +4,8 @@ import { type Deletion, JobTopics, TopicReaders } from '@trunkline/engine-kafka'
 import { asError, baseOf, hasRole, silentLogger, workersGroup } from '@trunkline/kernel';
 import { nodeRandom } from '@trunkline/platform';
 import { CliError } from '../core/errors.js';
-import { listOffsets, sum } from '../core/lag.js';
-import { unfinishedByGroup } from '../groups/unfinished.js';
+import { failIfUnknown, inspect } from '../core/inspection.js';
+import { sum } from '../core/lag.js';
 import type { Session } from '../core/session.js';
 import { purge as cancelTracked } from '../jobs/jobs.js';
 import { isTracked } from '../jobs/tracked.js';
@@ -77,22 +77,18 @@ async function purgeTopics(
   type: string | undefined,
 ): Promise<number> {
   const admin = await session.admin();
-  const described = (await admin.topics.describe(topics)).values();
-  const partitions = described.flatMap(({ name, partitions: all }) =>
-    all.map(({ partition }) => ({ topic: name, partition })),
+  const { state } = await inspect(session, { channels: topics, groups: [groupId] });
+  const group = state.groups.get(groupId)!;
+  const targets = [...state.topics.values()].flatMap(({ name: topic, partitions }) =>
+    partitions.map(({ partition, start, end }) => {
+      if (start === undefined || end === undefined)
+        throw new CliError(`${topic}/${partition} has no leader; nothing was purged`);
+      const { lag = Infinity } =
+        group.partitions.find((each) => each.topic === topic && each.partition === partition) ?? {};
+      return { topic, partition, offset: end, before: end, count: Math.min(lag, end - start) };
+    }),
   );
-  const [starts, ends, lags] = await Promise.all([
-    listOffsets(admin, partitions, 'earliest'),
-    listOffsets(admin, partitions, 'latest', 'read_committed'),
-    unfinishedByGroup(admin, [{ groupId, type }]),
-  ]);
-  const known = new Map(lags.get(groupId)?.map(({ topic, partition, lag }) => [`${topic}/${partition}`, lag]));
-  const targets = partitions.map(({ topic, partition }) => {
-    const at = `${topic}/${partition}`;
-    const [start, end] = [starts.get(at), ends.get(at)];
-    if (start === undefined || end === undefined) throw new CliError(`${at} has no leader; nothing was purged`);
-    return { topic, partition, offset: end, before: end, count: Math.min(known.get(at) ?? Infinity, end - start) };
-  });
+  if (group.lag === undefined) failIfUnknown([group.error]);
   const isThirdParty = !(await hasJobStore((await session.client()).cluster));
   if (type === 'share' && isThirdParty) await requireNoReaders(admin, groupId, targets, 'nothing was purged');
   try {

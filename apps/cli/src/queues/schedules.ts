@@ -1,66 +1,38 @@
-import { baseOf, hasRole, workersGroup } from '@trunkline/kernel';
-import { listOffsets } from '../core/lag.js';
+import { DelayedJobCounter, Timestamps, lastTicks, logQueue, storedRanges } from '@trunkline/bus/internal';
+import { baseOf, hasRole } from '@trunkline/kernel';
+import { failIfUnknown } from '../core/inspection.js';
 import type { Session } from '../core/session.js';
-import { readRecords } from '../records/read.js';
-import { schedulesOf } from '../redis/lists.js';
 import { announcedSchedules } from './announced.js';
-import { delayedByTopic } from './delayed.js';
 import { type ListedSchedule, schedulesTable } from './format.js';
-import { type StoredQueues, storedQueues, declaredSchedules } from './stored.js';
+import { inspectLogStore } from './log-store.js';
+import { storedQueues, declaredSchedules } from './stored.js';
 
 export async function schedules(session: Session): Promise<void> {
-  const [redis, inStore, moved] = await Promise.all([
-    session.redis(),
+  const [inStore, moved] = await Promise.all([
     announcedSchedules(session).then((announced) => declaredSchedules(session, announced)),
     // The channel of a schedule that was moved is an empty queue of the job store.
     storedQueues(session, (channel) => hasRole(channel, 'schedule')),
   ]);
-  const isOnLog = (channel: string): boolean =>
-    hasRole(channel, 'schedule') && !moved.has(channel) && !inStore.has(channel);
-  const onLog =
-    redis === undefined
-      ? await schedulesOfCluster(session, isOnLog, moved)
-      : schedulesOf(await redis.overview(isOnLog));
+  const isOnLog = (channel: string): boolean => hasRole(channel, 'schedule') && !inStore.has(channel);
+  const { state, inspector } = await inspectLogStore(session, moved, isOnLog);
+  const names = [...state.topics.keys()].filter(isOnLog);
+  const lastOf = await lastTicks(new Timestamps(inspector), state, names, session.signal);
+  // Reading the delay logs needs rights that a list without such schedules does not.
+  const delayedOf =
+    names.length === 0 ? undefined : await new DelayedJobCounter(inspector).count(state, session.signal);
+  const onLog = names.map((name): ListedSchedule => {
+    const { workers } = logQueue(state, name);
+    return { schedule: baseOf(name, 'schedule'), lastMs: lastOf(name), nextMs: delayedOf?.(name)?.nextMs, workers };
+  });
+  if (names.some((name) => delayedOf?.(name) === undefined))
+    session.print.note('next runs are not shown, because the delayed jobs are too many or cannot be read');
   const stored = [...inStore].map(([channel, { summary }]): ListedSchedule => {
     const { lastAtMs, nextDueAtMs, workers } = summary;
     return { schedule: baseOf(channel, 'schedule'), lastMs: lastAtMs, nextMs: nextDueAtMs, workers };
   });
   const listed = [...onLog, ...stored].sort((a, b) => (a.schedule < b.schedule ? -1 : 1));
   session.print.result(listed, () => schedulesTable(listed));
-}
-
-async function schedulesOfCluster(
-  session: Session,
-  isOnLog: (channel: string) => boolean,
-  moved: StoredQueues,
-): Promise<readonly ListedSchedule[]> {
-  const [client, admin] = await Promise.all([session.client(), session.admin()]);
-  const names = (await admin.topics.list()).map(({ name }) => name).filter(isOnLog);
-  if (names.length === 0) return [];
-  const topicPartitions = names.map((topic) => ({ topic, partition: 0 })); // The bus creates these topics with one partition.
-  const [oldest, ends, delayed, groups] = await Promise.all([
-    listOffsets(admin, topicPartitions, 'earliest'),
-    listOffsets(admin, topicPartitions),
-    delayedByTopic(session, moved),
-    admin.groups.describe(names.map((name) => workersGroup(name))),
-  ]);
-  const lastMs = new Map<string, number>();
-  const startOffsets = new Map(
-    [...ends].map(([topicPartition, end]) => [topicPartition, Math.max(oldest.get(topicPartition) ?? 0, end - 1)]),
+  failIfUnknown(
+    names.map((name) => (storedRanges(state.topics.get(name)) === undefined ? logQueue(state, name).error : undefined)),
   );
-  const range = { startOffsets, ends, idleTimeoutMs: session.timeoutMs, signal: session.signal };
-  for await (const { topic, timestampMs } of readRecords(client, topicPartitions, range))
-    lastMs.set(topic, timestampMs);
-  const listed = names.map((name) => {
-    const group = groups.get(workersGroup(name));
-    return {
-      schedule: baseOf(name, 'schedule'),
-      lastMs: lastMs.get(name),
-      nextMs: delayed?.get(name)?.nextMs,
-      workers: group?.ok === true ? group.value.members.length : 0,
-    };
-  });
-  if (delayed === undefined)
-    session.print.note('next runs are not shown, because there are too many delayed jobs to search');
-  return listed;
 }

@@ -1,5 +1,5 @@
 import type { ReactNode } from 'react';
-import type { BrokerView, ClusterSummary } from '../../../../libs/console/src/cluster/api-types.js';
+import type { BrokerState, ClusterSummary } from '../../../../libs/console/src/cluster/api-types.js';
 import { useApi } from '../api/index.js';
 import {
   Badge,
@@ -21,7 +21,7 @@ import { Groups } from './groups.js';
 import { TopicDrawer } from './topic-drawer.js';
 import { Topics } from './topics.js';
 
-const BROKER_COLUMNS: readonly Column<BrokerView>[] = [
+const BROKER_COLUMNS: readonly Column<BrokerState>[] = [
   { id: 'node', header: 'Node', width: 80, value: ({ nodeId }) => nodeId },
   {
     id: 'status',

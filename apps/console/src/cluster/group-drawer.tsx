@@ -1,5 +1,5 @@
 import { type ReactNode, useState } from 'react';
-import type { GroupMemberView, GroupPartitionView, GroupView } from '../../../../libs/console/src/cluster/api-types.js';
+import type { GroupMember, GroupPartition, GroupView } from '../../../../libs/console/src/cluster/api-types.js';
 import { path, useApi } from '../api/index.js';
 import { History, Play } from '../ui/icons.js';
 import {
@@ -18,7 +18,7 @@ import {
 import { GroupState } from './groups.js';
 import { ResetDialog } from './reset-dialog.js';
 
-const MEMBER_COLUMNS: readonly Column<GroupMemberView>[] = [
+const MEMBER_COLUMNS: readonly Column<GroupMember>[] = [
   { id: 'client', header: 'Client', truncate: true, value: ({ clientId }) => clientId },
   { id: 'host', header: 'Host', value: ({ host }) => host },
   {
@@ -40,7 +40,7 @@ const MEMBER_COLUMNS: readonly Column<GroupMemberView>[] = [
   },
 ];
 
-const PARTITION_COLUMNS: readonly Column<GroupPartitionView>[] = [
+const PARTITION_COLUMNS: readonly Column<GroupPartition>[] = [
   { id: 'topic', header: 'Topic', truncate: true, value: ({ topic }) => topic },
   { id: 'partition', header: 'Partition', numeric: true, value: ({ partition }) => partition },
   {

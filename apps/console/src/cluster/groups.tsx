@@ -21,7 +21,7 @@ export function GroupState({ state, isPaused, memberCount, lag, error }: GroupSu
         Unreadable
       </Badge>
     );
-  const idleTone = lag > 0 ? 'warning' : 'neutral';
+  const idleTone = lag !== 0 ? 'warning' : 'neutral';
   const tone = memberCount === 0 ? idleTone : state === 'Stable' ? 'success' : 'info';
   return (
     <Badge dot tone={isPaused ? 'warning' : tone}>
@@ -48,7 +48,7 @@ export const GROUP_COLUMNS: readonly Column<GroupSummary>[] = [
     numeric: true,
     width: 100,
     value: ({ lag }) => lag,
-    cell: ({ lag, error }) => formatCount(error === undefined ? lag : undefined),
+    cell: ({ lag }) => formatCount(lag),
   },
 ];
 

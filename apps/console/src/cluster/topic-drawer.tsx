@@ -1,5 +1,5 @@
 import type { ReactNode } from 'react';
-import type { PartitionView, TopicDetails } from '../../../../libs/console/src/cluster/api-types.js';
+import type { PartitionState, TopicDetails } from '../../../../libs/console/src/cluster/api-types.js';
 import { useApi, withParams } from '../api/index.js';
 import { Search } from '../ui/icons.js';
 import {
@@ -16,8 +16,8 @@ import {
 } from '../ui/index.js';
 import { GROUP_COLUMNS } from './groups.js';
 
-const INDEX: Column<PartitionView> = { id: 'partition', header: 'Partition', value: ({ partition }) => partition };
-const OFFSETS: readonly Column<PartitionView>[] = [
+const INDEX: Column<PartitionState> = { id: 'partition', header: 'Partition', value: ({ partition }) => partition };
+const OFFSETS: readonly Column<PartitionState>[] = [
   {
     id: 'start',
     header: 'First offset',
@@ -28,7 +28,7 @@ const OFFSETS: readonly Column<PartitionView>[] = [
   { id: 'end', header: 'End offset', numeric: true, value: ({ end }) => end, cell: ({ end }) => formatCount(end) },
 ];
 const COLUMNS = [INDEX, ...OFFSETS];
-const REPLICATED_COLUMNS: readonly Column<PartitionView>[] = [
+const REPLICATED_COLUMNS: readonly Column<PartitionState>[] = [
   INDEX,
   { id: 'leader', header: 'Leader', cell: ({ leader }) => leader ?? <Badge tone="danger">None</Badge> },
   { id: 'replicas', header: 'Replicas', cell: ({ replicas = [] }) => replicas.join(', ') },

@@ -37,17 +37,22 @@ const COLUMNS: readonly Column<DeadLetterCount>[] = [
     numeric: true,
     width: 140,
     value: ({ open }) => open,
-    cell: ({ open, isEstimate }) => (
-      <Badge tone={open > 0 ? 'danger' : 'success'}>{`${isEstimate ? 'about ' : ''}${formatCount(open)}`}</Badge>
-    ),
+    cell: ({ open, isEstimate }) =>
+      open === undefined ? (
+        <Badge tone="warning" title="A partition is offline or does not respond">
+          unknown
+        </Badge>
+      ) : (
+        <Badge tone={open > 0 ? 'danger' : 'success'}>{`${isEstimate ? 'about ' : ''}${formatCount(open)}`}</Badge>
+      ),
   },
   {
     id: 'resolved',
     header: 'Redriven or discarded',
     numeric: true,
     width: 200,
-    value: ({ open, total }) => total - open,
-    cell: ({ open, total }) => formatCount(total - open),
+    value: resolvedOf,
+    cell: (row) => formatCount(resolvedOf(row)),
   },
   {
     id: 'newest',
@@ -58,6 +63,10 @@ const COLUMNS: readonly Column<DeadLetterCount>[] = [
     cell: (row) => <Time ms={row.newestAtMs} />,
   },
 ];
+
+function resolvedOf({ open, total }: DeadLetterCount): number | undefined {
+  return open === undefined || total === undefined ? undefined : total - open;
+}
 
 export function DeadLettersPage(): ReactNode {
   const [{ group }] = useFilters({ group: '' });
@@ -96,7 +105,7 @@ function Groups(): ReactNode {
           )}
         </Loaded>
       </Card>
-      {largest !== undefined && largest.open > 0 && <TopErrors key={largest.group} group={largest.group} />}
+      {largest?.open !== undefined && largest.open > 0 && <TopErrors key={largest.group} group={largest.group} />}
     </Page>
   );
 }

@@ -135,7 +135,7 @@ function Details({ stats, workers, waitReasons }: QueueDetails): ReactNode {
           {stats.groupError}
         </Notice>
       )}
-      {stats.deadLetters > 0 && (
+      {stats.deadLetters !== undefined && stats.deadLetters > 0 && (
         <Notice
           tone="warning"
           title={`${plural(stats.deadLetters, 'dead letter')} to review`}

@@ -40,8 +40,8 @@ const DEAD_LETTERS: Column<QueueStats> = {
   numeric: true,
   value: ({ deadLetters }) => deadLetters,
   cell: ({ deadLetters, group }) =>
-    deadLetters === 0 ? (
-      <span className="muted">0</span>
+    deadLetters === 0 || deadLetters === undefined ? (
+      <span className="muted">{formatCount(deadLetters)}</span>
     ) : (
       <Link className="toned tone-danger" href={deadLettersHref(group)}>
         {formatCount(deadLetters)}
@@ -182,8 +182,11 @@ export function QueuesPage(): ReactNode {
 
 function Totals({ queues }: Pick<QueueList, 'queues'>): ReactNode {
   if (queues.length === 0) return null;
-  const total = (field: (stats: QueueStats) => number | undefined): number =>
-    queues.reduce((sum, stats) => sum + (field(stats) ?? 0), 0);
+  // A part of a total is still worth showing with a hint, unless it is zero.
+  const total = (field: (stats: QueueStats) => number | undefined): number | undefined => {
+    const known = queues.reduce((sum, stats) => sum + (field(stats) ?? 0), 0);
+    return known === 0 && queues.some((stats) => field(stats) === undefined) ? undefined : known;
+  };
   const [oldest] = queues.filter((each) => each.oldestAtMs !== undefined).sort((a, b) => a.oldestAtMs! - b.oldestAtMs!);
   const dead = total(({ deadLetters }) => deadLetters);
   const isPartial = queues.some(({ delayed }) => delayed === undefined);
@@ -197,10 +200,15 @@ function Totals({ queues }: Pick<QueueList, 'queues'>): ReactNode {
       <Stat
         label="Delayed jobs"
         value={formatCount(total(({ delayed }) => delayed))}
-        hint={isPartial && 'Some queues have too many to count'}
+        hint={isPartial && 'Some queues could not be counted'}
       />
       <Stat label="Oldest job" value={formatDuration(oldest && ageOf(oldest))} hint={oldest?.name} />
-      <Stat label="Dead letters" value={formatCount(dead)} tone={dead > 0 ? 'danger' : undefined} />
+      <Stat
+        label="Dead letters"
+        value={formatCount(dead)}
+        tone={dead ? 'danger' : undefined}
+        hint={queues.some(({ deadLetters }) => deadLetters === undefined) && 'Some queues are unknown'}
+      />
     </Stats>
   );
 }

@@ -1,78 +1,24 @@
-export interface BrokerView {
-  readonly nodeId: number;
-  /** Absent for a broker that does not respond, or that holds replicas but is not registered with the cluster now. */
-  readonly address?: string;
-  readonly rack?: string | undefined;
-  readonly leaders: number;
-  readonly replicas: number;
-}
+import type { BrokerState, GroupState, TopicState } from '@trunkline/bus/engine';
 
-/** Only a Kafka-protocol cluster has the replica fields. */
-export interface PartitionView {
-  readonly partition: number;
-  /** Null while the partition has no leader, or its leader does not respond. */
-  readonly leader?: number | null;
-  readonly replicas?: readonly number[];
-  readonly isr?: readonly number[];
-  /** The offsets of the oldest stored message and of the next one. Absent if they are unknown. */
-  readonly start?: number | undefined;
-  readonly end?: number | undefined;
-}
+export type { BrokerState, GroupMember, GroupPartition, PartitionState } from '@trunkline/bus/engine';
 
-export interface TopicView {
-  readonly name: string;
-  /** The broker or the bus uses it for its own purposes. */
-  readonly isInternal: boolean;
-  /** Whether its messages are jobs, if the engine knows. */
-  readonly isWork?: boolean;
-  readonly partitions: readonly PartitionView[];
-}
-
-export interface GroupMemberView {
-  readonly memberId: string;
-  readonly clientId: string;
-  readonly host: string;
-  /** As `topic/partition`. */
-  readonly partitions: readonly string[];
-}
-
-export interface GroupPartitionView {
-  readonly topic: string;
-  readonly partition: number;
-  /** No message before this offset is unfinished. */
-  readonly position: number;
-  readonly end: number;
-  readonly lag: number;
-}
-
-export interface GroupSummary {
-  readonly name: string;
-  /** `classic`, `consumer`, `share` or `streams` on a Kafka-protocol cluster, and otherwise `leases` or `partitions`. */
-  readonly type: string;
-  readonly state: string;
+export interface GroupView extends GroupState {
   /** Present if the group is paused, which the engine's `state` does not show. */
   readonly isPaused?: true | undefined;
-  readonly memberCount: number;
-  readonly lag: number;
-  /** Why its members or offsets could not be read. */
-  readonly error?: string | undefined;
 }
 
-export interface GroupView extends GroupSummary {
-  /** Absent if the engine only counts members. */
-  readonly members?: readonly GroupMemberView[];
-  readonly partitions: readonly GroupPartitionView[];
-}
+export type GroupSummary = Omit<GroupView, 'members' | 'partitions'>;
 
 export interface ClusterSummary {
   readonly engine: string;
   /** Whether it is a Kafka-protocol cluster, which has brokers and replicas. */
   readonly hasBrokers: boolean;
   readonly clusterId?: string | undefined;
-  readonly brokers: readonly BrokerView[];
+  readonly brokers: readonly BrokerState[];
   readonly topics: number;
   readonly partitions: number;
-  readonly groups: number;
+  /** Absent if the groups could not be listed. */
+  readonly groups?: number | undefined;
   /** Partitions that have a leader, but a replica out of sync. */
   readonly underReplicated: number;
   /** Partitions without a leader. */
@@ -90,7 +36,8 @@ export interface TopicSummary {
   readonly offline: number;
   /** The number of stored offsets. Absent if a partition's offsets are unknown. */
   readonly messages?: number | undefined;
-  readonly groups: number;
+  /** Absent if the groups could not be listed. */
+  readonly groups?: number | undefined;
 }
 
 /** The first items that match a filter. */
@@ -99,9 +46,11 @@ export interface Listing<T> {
   readonly total: number;
 }
 
-export interface TopicDetails extends TopicView {
+export interface TopicDetails extends TopicState {
   /** The lag is that in this topic. */
   readonly groups: readonly GroupSummary[];
+  /** Why `groups` may be incomplete. */
+  readonly groupsError?: string | undefined;
 }
 
 export interface OffsetMove {

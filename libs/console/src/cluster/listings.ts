@@ -1,9 +1,11 @@
+import type { ServerState, TopicState } from '@trunkline/bus/engine';
+import { sizeOf, storedRanges } from '@trunkline/bus/internal';
 import { workersGroup } from '@trunkline/kernel';
 import { HttpError } from '../core/route.js';
 import type { Inventory } from '../inventory/inventory.js';
-import { type ClusterState, isOffline, isUnderReplicated, sizeOf, storedRanges, sum } from '../inventory/source.js';
+import { isOffline, isUnderReplicated, sumIfKnown } from '../inventory/source.js';
 import { STORE_GROUP_TYPE } from '../inventory/stored-groups.js';
-import type { GroupSummary, GroupView, Listing, TopicDetails, TopicSummary, TopicView } from './api-types.js';
+import type { GroupSummary, GroupView, Listing, TopicDetails, TopicSummary } from './api-types.js';
 
 /** Only the listed topics have their offsets looked up. A filter finds the others. */
 const ITEMS_MAX = 250;
@@ -16,8 +18,8 @@ export interface TopicFilter {
 }
 
 export async function listTopics(inventory: Inventory, filter: TopicFilter): Promise<Listing<TopicSummary>> {
-  const { topics, groups } = await inventory.clusterWithWorkers();
-  const isWanted = ({ isInternal, partitions }: TopicView): boolean =>
+  const { topics, groups, groupsError } = await inventory.clusterWithWorkers();
+  const isWanted = ({ isInternal, partitions }: TopicState): boolean =>
     filter.onlyDegraded
       ? partitions.some((each) => isOffline(each) || isUnderReplicated(each))
       : filter.includesInternal || !isInternal;
@@ -31,7 +33,7 @@ export async function listTopics(inventory: Inventory, filter: TopicFilter): Pro
     if (groups.get(workersGroup(name))?.type === STORE_GROUP_TYPE) readers.set(name, (readers.get(name) ?? 0) + 1);
   }
   const jobs = await inventory.storedJobCounts();
-  const items = (await inventory.source.withOffsets(matches.slice(0, ITEMS_MAX))).map((topic) => {
+  const items = (await inventory.inspector.withOffsets(matches.slice(0, ITEMS_MAX))).map((topic) => {
     const { name, isInternal, partitions } = topic;
     const ranges = storedRanges(topic);
     return {
@@ -41,29 +43,32 @@ export async function listTopics(inventory: Inventory, filter: TopicFilter): Pro
       replicationFactor: partitions[0]?.replicas?.length,
       underReplicated: partitions.filter(isUnderReplicated).length,
       offline: partitions.filter(isOffline).length,
-      messages: jobs.has(name) ? jobs.get(name) : ranges.length === partitions.length ? sizeOf(ranges) : undefined,
-      groups: readers.get(name) ?? 0,
+      messages: jobs.has(name) ? jobs.get(name) : ranges && sizeOf(ranges),
+      groups: groupsError === undefined ? (readers.get(name) ?? 0) : undefined,
     };
   });
   return { items, total: matches.length };
 }
 
 export async function describeTopic(inventory: Inventory, name: string): Promise<TopicDetails> {
-  const { topics, groups } = await inventory.clusterWithWorkers();
+  const { topics, groups, groupsError } = await inventory.clusterWithWorkers();
   const known = topics.get(name);
   if (known === undefined) throw new HttpError(404, `There is no topic ${name}.`);
-  const [topic = known] = await inventory.source.withOffsets([known]);
+  const [topic = known] = await inventory.inspector.withOffsets([known]);
   const readers = [...groups.values()].flatMap((group) => {
     if (group.type === STORE_GROUP_TYPE && group.name === workersGroup(name)) return [summaryOf(group)];
     const own = group.partitions.filter((each) => each.topic === name);
-    return own.length === 0 ? [] : [{ ...summaryOf(group), lag: sum(own.map(({ lag }) => lag)) }];
+    return own.length === 0 ? [] : [{ ...summaryOf(group), lag: sumIfKnown(own.map(({ lag }) => lag)) }];
   });
-  return { ...topic, groups: readers };
+  return { ...topic, groups: readers, groupsError };
 }
 
-/** Those with the highest lag first. */
-export function listGroups({ groups }: ClusterState, q: string): Listing<GroupSummary> {
-  const matches = named([...groups.values()], q).sort((a, b) => b.lag - a.lag);
+/** Those with an unknown lag come first, and then those with the highest. */
+export function listGroups({ groups, groupsError }: ServerState, q: string): Listing<GroupSummary> {
+  if (groupsError !== undefined) throw new HttpError(503, `The groups cannot be listed: ${groupsError}`);
+  const matches = named([...groups.values()], q).sort(
+    (a, b) => (b.lag ?? Number.MAX_VALUE) - (a.lag ?? Number.MAX_VALUE),
+  );
   return { items: matches.slice(0, ITEMS_MAX).map(summaryOf), total: matches.length };
 }
 

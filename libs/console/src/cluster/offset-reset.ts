@@ -1,5 +1,5 @@
 import { type HandlerGroup, TrunklineError } from '@trunkline/bus';
-import { sharedChannels } from '@trunkline/bus/engine';
+import { type ServerState, sharedChannels } from '@trunkline/bus/engine';
 import {
   resetKeepsUnfinished,
   resetOffsets,
@@ -14,7 +14,7 @@ import type { ConsoleContext } from '../core/context.js';
 import { missingRight } from '../core/denial.js';
 import { HttpError } from '../core/route.js';
 import type { Inventory } from '../inventory/inventory.js';
-import { type ClusterState, sum } from '../inventory/source.js';
+import { sum } from '../inventory/source.js';
 import { STORE_GROUP_TYPE } from '../inventory/stored-groups.js';
 import type { GroupView, OffsetMove, ResetPreview } from './api-types.js';
 
@@ -24,7 +24,7 @@ interface ResetDependencies {
 }
 
 interface CurrentGroup {
-  readonly state: ClusterState;
+  readonly state: ServerState;
   readonly group: GroupView;
   /** Undefined unless it is a bus's group of subscribers. */
   readonly subscribers: HandlerGroup | undefined;
@@ -54,7 +54,8 @@ export async function previewReset(
   const keepsUnfinished = resetKeepsUnfinished(target, isPaused);
   const changes = partitions.map(({ topic, partition, position: from, end, lag }) => {
     const to = targets.get(`${topic}/${partition}`);
-    if (to === undefined) throw new HttpError(503, `The offsets of ${topic}/${partition} are unavailable.`);
+    if (to === undefined || end === undefined || lag === undefined)
+      throw new HttpError(503, `The offsets of ${topic}/${partition} are unavailable.`);
     // A group may have finished messages after its position, and a reset forgets that.
     const finished = Math.max(0, Math.min(end - from - lag, end - to));
     return { topic, partition, from, to, finished };
@@ -147,7 +148,7 @@ async function alterOffsets(admin: Admin, { name, type }: GroupView, moves: read
 }
 
 /** Responds with 404 if the group does not exist. */
-export function requireGroup({ groups, groupsError }: ClusterState, name: string): GroupView {
+export function requireGroup({ groups, groupsError }: ServerState, name: string): GroupView {
   const group = groups.get(name);
   if (group !== undefined) return group;
   if (groupsError !== undefined) throw new HttpError(503, `The groups cannot be listed: ${groupsError}`);
@@ -188,9 +189,9 @@ async function blockerOf(
   moves: readonly OffsetMove[],
 ): Promise<string | undefined> {
   if (isPaused) return undefined;
-  if (group.memberCount > 0 && subscribers !== undefined)
+  if (group.memberCount !== 0 && subscribers !== undefined)
     return `The group ${group.name} has active members. Pause it before you reset its offsets.`;
-  if (group.memberCount > 0) return activeGroupText(group.name);
+  if (group.memberCount !== 0) return activeGroupText(group.name);
   const problem = await skippedJobsProblem(group.name, moves, (channel) => topics.has(channel));
   return problem === undefined ? undefined : `${problem}. Cancel them instead.`;
 }

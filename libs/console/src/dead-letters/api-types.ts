@@ -2,10 +2,10 @@ import type { MessageSummary, MessageView } from '../payloads/api-types.js';
 
 export interface DeadLetterCount {
   readonly group: string;
-  /** Dead letters that were neither redriven nor discarded. */
-  readonly open: number;
+  /** Dead letters that were neither redriven nor discarded. Absent, like `total`, if a partition is unavailable. */
+  readonly open?: number;
   /** All stored dead letters. */
-  readonly total: number;
+  readonly total?: number;
   /** The counts come from offsets, because there are too many dead letters to read. */
   readonly isEstimate: boolean;
   /** When the newest open one was dead-lettered, in milliseconds since the epoch. */

@@ -1,11 +1,10 @@
 import { type DeadLetter, HEADER, headerText } from '@trunkline/bus';
-import { DeadLetterMarkers, toDeadLetter } from '@trunkline/bus/internal';
+import { DeadLetterMarkers, messageBytes, toDeadLetter } from '@trunkline/bus/internal';
+import type { ChannelRange } from '@trunkline/bus/engine';
 import { type Clock, channelFor, queueOfWorkers } from '@trunkline/kernel';
 import { HttpError } from '../core/route.js';
 import type { Inventory } from '../inventory/inventory.js';
-import { messageBytes } from '../payloads/bytes-view.js';
 import type { PayloadDecoder } from '../payloads/decoder.js';
-import type { ChannelRange } from '../scan/window-reader.js';
 import type { DeadLetterDetails, DeadLetterScan } from './api-types.js';
 import { statusOf } from './matching.js';
 import { type ScanFilter, ScanResult } from './scan-result.js';
@@ -71,7 +70,7 @@ export class DeadLetterReader {
     const markers = await this.#markers(logs.markers, signal);
     let bytes = 0;
     let reportedMs = clock.monotonicMs();
-    for await (const record of this.inventory.source.read([{ ...stored, start, end }], signal)) {
+    for await (const record of this.inventory.inspector.read([{ ...stored, start, end }], signal)) {
       result.add(this.searchable(toDeadLetter(record, markers)), () => this.decoder.summary(record));
       bytes += messageBytes(record);
       if (bytes >= budget.bytes) return yield state(record.offset + 1, true);
@@ -92,7 +91,7 @@ export class DeadLetterReader {
     const markers = await this.#markers(logs.markers, signal);
     const { start, end } = logs.letters;
     const range = { ...logs.letters, start: Math.max(start, offset), end: Math.min(end, offset + 1) };
-    for await (const record of this.inventory.source.read([range], signal)) {
+    for await (const record of this.inventory.inspector.read([range], signal)) {
       const letter = toDeadLetter(record, markers);
       const { error, origin, attempts, redrives, firstFailedMs, truncatedFromBytes } = letter;
       const id = headerText(record.headers, HEADER.jobId);
@@ -116,7 +115,7 @@ export class DeadLetterReader {
 
   async #markers(ranges: readonly ChannelRange[], signal: AbortSignal): Promise<DeadLetterMarkers> {
     const markers = new DeadLetterMarkers();
-    for await (const record of this.inventory.source.read(ranges, signal)) markers.add(record);
+    for await (const record of this.inventory.inspector.read(ranges, signal)) markers.add(record);
     return markers;
   }
 }

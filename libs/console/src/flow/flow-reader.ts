@@ -1,5 +1,5 @@
 import { HEADER } from '@trunkline/bus';
-import { type TimeRange, sharedChannels } from '@trunkline/bus/engine';
+import { type ChannelRange, type TimeRange, sharedChannels } from '@trunkline/bus/engine';
 import { positionOf } from '@trunkline/bus/internal';
 import { hasRole } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
@@ -10,7 +10,7 @@ import type { UnreadChannel } from '../scan/api-types.js';
 import { type ChannelList, listChannels, planScan } from '../scan/channels.js';
 import type { ScanOrder, ScanQuery } from '../scan/partition-scan.js';
 import { Scan, type ScanBudget, type ScanContext } from '../scan/scan.js';
-import type { ChannelRange, Matcher } from '../scan/window-reader.js';
+import type { Matcher } from '../scan/window-reader.js';
 import type { FlowEvent } from './api-types.js';
 import { attemptsQuery, flowMatcher, idMatcher, markerChannelOf, markersQuery } from './flow-queries.js';
 import { type FlowRecord, flowRecord, rangeOfId } from './flow-record.js';

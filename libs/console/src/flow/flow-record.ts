@@ -1,10 +1,10 @@
 import { HEADER } from '@trunkline/bus';
 import { positionOf } from '@trunkline/bus/internal';
+import type { ChannelRange } from '@trunkline/bus/engine';
 import type { MessageSummary } from '../payloads/api-types.js';
 import { utf8Prefix } from '../payloads/bytes-view.js';
 import type { PayloadDecoder, StoredMessage } from '../payloads/decoder.js';
 import { shortHeader } from '../payloads/message-identity.js';
-import type { ChannelRange } from '../scan/window-reader.js';
 import type { FlowStep } from './api-types.js';
 
 const MAX_ERROR_BYTES = 500;

@@ -1,11 +1,17 @@
-import { type EngineQueue, engineFor } from '@trunkline/bus/engine';
-import { schedulesIn, serviceOfSchedules, unfinishedJobs } from '@trunkline/bus/internal';
+import { type ServerState, type EngineQueue, engineFor } from '@trunkline/bus/engine';
+import {
+  Timestamps,
+  earliest,
+  logQueue,
+  schedulesIn,
+  serviceOfSchedules,
+  unfinishedJobs,
+} from '@trunkline/bus/internal';
 import { channelFor, hasRole, workersGroup } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
 import type { Inventory } from '../inventory/inventory.js';
-import { backlogOf, earliest, isAuxiliary } from '../inventory/queue-statistics.js';
-import { type ClusterState, isOffline, sum } from '../inventory/source.js';
-import { Timestamps } from '../inventory/timestamps.js';
+import { isAuxiliary } from '../inventory/queue-statistics.js';
+import { isOffline, sum } from '../inventory/source.js';
 import type { QueueStats } from '../queues/api-types.js';
 import type { ServiceDirectory } from '../services/directory.js';
 
@@ -21,7 +27,7 @@ export class QueueBacklogs {
     private readonly directory: ServiceDirectory,
     private readonly inventory: Inventory,
   ) {
-    this.#oldest = new Timestamps(inventory.source);
+    this.#oldest = new Timestamps(inventory.inspector);
   }
 
   /** A queue that cannot be read is left out. */
@@ -67,7 +73,7 @@ export class QueueBacklogs {
   }
 
   /** On brokers, only the groups show which topics are queues. */
-  async #fromCluster(state: ClusterState): Promise<readonly Backlog[]> {
+  async #fromCluster(state: ServerState): Promise<readonly Backlog[]> {
     if (state.groupsError !== undefined) throw new Error(state.groupsError);
     // A request for a partition without a leader would be retried until the timeout.
     const isOnline = (name: string): boolean => state.topics.get(name)?.partitions.some(isOffline) !== true;
@@ -75,19 +81,17 @@ export class QueueBacklogs {
     const stored = await fulfilled(
       [...(await this.inventory.queueNames(state))].filter(isOnline).map(async (name) => {
         const backlogs = await this.#stored(name);
-        if (backlogs === undefined && state.groups.get(workersGroup(name))?.error === undefined) onLog.push(name);
+        if (backlogs === undefined) onLog.push(name);
         return backlogs ?? [];
       }),
     );
-    const ranges = onLog.map((name) => backlogOf(state, name));
+    const queues = onLog.map((name) => ({ name, ...logQueue(state, name) })).filter(({ error }) => error === undefined);
+    const ranges = queues.flatMap(({ backlog }) => backlog ?? []);
     // The console may not be allowed to read the jobs themselves.
-    const oldestOf = await this.#oldest.load(ranges.flat(), this.context.signal).catch(() => undefined);
-    const logs = onLog.map((name, at) => ({
-      name,
-      workers: state.groups.get(workersGroup(name))?.memberCount ?? 0,
-      unfinished: sum(ranges[at]!.map(({ lag }) => lag)),
-      oldestAtMs: oldestOf && earliest(ranges[at]!.map(oldestOf)),
-    }));
+    const oldestOf = await this.#oldest.load(ranges, this.context.signal).catch(() => undefined);
+    const logs = queues.map(({ name, workers, unfinished, backlog = [] }) => {
+      return { name, workers, unfinished, oldestAtMs: oldestOf && earliest(backlog.map(oldestOf)) };
+    });
     return [...stored, ...logs];
   }
 }

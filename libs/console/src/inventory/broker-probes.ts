@@ -1,10 +1,10 @@
 import { type Admin, type KafkaClient, quorumHealth } from '@trunkline/kafka-client';
 
-const PING_TIMEOUT_MS = 2_000;
+export const PING_TIMEOUT_MS = 2_000;
 /** A check of the overview fails after 6 s. */
 const QUORUM_TIMEOUT_MS = 5_000;
 
-/** Checks the brokers themselves. Without a quorum, the metadata keeps listing dead brokers as leaders and in sync. */
+/** Checks whether the brokers have a quorum. */
 export class BrokerProbes {
   /** A broker holds a request about a lost quorum, and the later ones on its connection. So each has its own admin. */
   readonly #pings: Admin;
@@ -15,12 +15,6 @@ export class BrokerProbes {
   constructor(private readonly client: KafkaClient) {
     this.#pings = client.admin({ timeoutMs: PING_TIMEOUT_MS });
     this.#quorum = client.admin();
-  }
-
-  /** The brokers among `nodeIds` that do not respond. */
-  async silent(nodeIds: readonly number[]): Promise<number[]> {
-    const results = await Promise.allSettled(nodeIds.map((nodeId) => this.#ping(nodeId)));
-    return nodeIds.filter((_, at) => results[at]!.status === 'rejected');
   }
 
   /** False if no broker responds, which is reported as an outage. */

@@ -1,9 +1,14 @@
-import { markedOffset } from '@trunkline/bus/engine';
-import { DeadLetterMarkers } from '@trunkline/bus/internal';
-import { baseOf, channelFor, hasRole } from '@trunkline/kernel';
+import type { Inspector, ServerState } from '@trunkline/bus/engine';
+import {
+  type DeadLetterLogs,
+  DeadLetterMarkers,
+  countResolved,
+  deadLetterLogs,
+  sizeOf,
+  tailsOf,
+} from '@trunkline/bus/internal';
+import { channelFor } from '@trunkline/kernel';
 import type { DeadLetterCount } from '../dead-letters/api-types.js';
-import type { ChannelRange } from '../scan/window-reader.js';
-import { type ClusterState, type Source, sizeOf, storedRanges } from './source.js';
 
 /** What one call may read. The groups that do not fit are estimated, and counted by later calls. */
 const RECORDS_PER_CALL = 10_000;
@@ -13,10 +18,9 @@ const RECORDS_PER_GROUP = 2_000;
 /** An estimate reads this many of a group's latest markers. */
 const MARKERS_PER_ESTIMATE = 20_000;
 
-interface GroupLogs {
-  readonly group: string;
-  readonly letters: readonly ChannelRange[];
-  readonly markers: readonly ChannelRange[];
+type Count = DeadLetterCount & Required<Pick<DeadLetterCount, 'open' | 'total'>>;
+
+interface GroupLogs extends DeadLetterLogs {
   /** Changes whenever the count may have. */
   readonly version: string;
 }
@@ -26,27 +30,22 @@ interface GroupLogs {
  * marker of a redrive can outlive its dead letter. So the logs of a group are read whenever they change.
  */
 export class DeadLetterCounter {
-  #known = new Map<string, DeadLetterCount>();
+  #known = new Map<string, Count>();
 
-  constructor(private readonly source: Source) {}
+  constructor(private readonly inspector: Inspector) {}
 
-  async count({ topics }: ClusterState, signal: AbortSignal): Promise<DeadLetterCount[]> {
-    const all = [...topics.values()].flatMap((topic): GroupLogs[] => {
-      const letters = hasRole(topic.name, 'dead') ? storedRanges(topic).slice(0, 1) : [];
-      if (sizeOf(letters) === 0) return [];
-      const group = baseOf(topic.name, 'dead');
-      const markers = storedRanges(topics.get(channelFor(group, 'redriven')));
-      return [{ group, letters, markers, version: JSON.stringify([letters, markers]) }];
-    });
+  async count(state: ServerState, signal: AbortSignal): Promise<DeadLetterCount[]> {
+    const { logs: found, unknown } = deadLetterLogs(state);
+    const all = found.map((logs): GroupLogs => ({ ...logs, version: JSON.stringify([logs.letters, logs.markers]) }));
     let budget = RECORDS_PER_CALL;
     const changed = all.filter(({ letters, markers, version }) => {
-      const size = sizeOf(letters) + sizeOf(markers);
+      const size = sizeOf([letters, ...markers]);
       if (this.#known.has(version) || size > Math.min(budget, RECORDS_PER_GROUP)) return false;
       budget -= size;
       return true;
     });
     let known = this.#known;
-    let counts: DeadLetterCount[];
+    let counts: Count[];
     try {
       known = new Map([...known, ...(await this.#read(changed, signal))]);
       const estimates = await this.#estimates(
@@ -59,20 +58,21 @@ export class DeadLetterCounter {
       counts = all.map((logs) => known.get(logs.version) ?? estimate(logs, 0));
     }
     const isFinal = ({ letters, markers, version }: GroupLogs): boolean =>
-      known.has(version) || sizeOf(letters) + sizeOf(markers) > RECORDS_PER_GROUP;
+      known.has(version) || sizeOf([letters, ...markers]) > RECORDS_PER_GROUP;
     this.#known = new Map(all.flatMap((logs, at) => (isFinal(logs) ? [[logs.version, counts[at]!]] : [])));
-    return counts.filter(({ total }) => total > 0).sort((a, b) => b.open - a.open || a.group.localeCompare(b.group));
+    counts.sort((a, b) => b.open - a.open || a.group.localeCompare(b.group));
+    return [...counts.filter(({ total }) => total > 0), ...unknown.map((group) => ({ group, isEstimate: false }))];
   }
 
-  async #read(groups: readonly GroupLogs[], signal: AbortSignal): Promise<Map<string, DeadLetterCount>> {
+  async #read(groups: readonly GroupLogs[], signal: AbortSignal): Promise<Map<string, Count>> {
     const found = groups.map((logs) => {
       return { logs, markers: new DeadLetterMarkers(), letters: [] as { offset: number; timestampMs: number }[] };
     });
     const byLetters = new Map(found.map((each) => [channelFor(each.logs.group, 'dead'), each]));
     const byMarkers = new Map(found.map((each) => [channelFor(each.logs.group, 'redriven'), each]));
-    const ranges = groups.flatMap(({ letters, markers }) => [...letters, ...markers]);
+    const ranges = groups.flatMap(({ letters, markers }) => [letters, ...markers]);
     let bytes = 0;
-    for await (const record of this.source.read(ranges, signal)) {
+    for await (const record of this.inspector.read(ranges, signal)) {
       const { channel, offset, timestampMs, value } = record;
       byLetters.get(channel)?.letters.push({ offset, timestampMs });
       byMarkers.get(channel)?.markers.add(record);
@@ -88,41 +88,22 @@ export class DeadLetterCounter {
     );
   }
 
-  async #estimates(groups: readonly GroupLogs[], signal: AbortSignal): Promise<Map<string, DeadLetterCount>> {
+  async #estimates(groups: readonly GroupLogs[], signal: AbortSignal): Promise<Map<string, Count>> {
     // The last offset may be a transaction marker.
-    const tails = groups.flatMap(({ letters }) => tailsOf(letters, 2));
+    const tails = groups.flatMap(({ letters }) => tailsOf([letters], 2));
     const newest = new Map<string, number>();
-    for await (const { channel, timestampMs } of this.source.read(tails, signal)) newest.set(channel, timestampMs);
-    const counts = new Map<string, DeadLetterCount>();
+    for await (const { channel, timestampMs } of this.inspector.read(tails, signal)) newest.set(channel, timestampMs);
+    const counts = new Map<string, Count>();
     for (const logs of groups) {
       const newestAtMs = newest.get(channelFor(logs.group, 'dead'));
-      counts.set(logs.version, { ...estimate(logs, await this.#resolved(logs, signal)), newestAtMs });
+      const resolved = await countResolved(this.inspector, logs, signal, MARKERS_PER_ESTIMATE);
+      counts.set(logs.version, { ...estimate(logs, resolved), newestAtMs });
     }
     return counts;
   }
-
-  /** Counts the markers whose letters have not expired. */
-  async #resolved({ letters, markers }: GroupLogs, signal: AbortSignal): Promise<number> {
-    if (sizeOf(markers) === 0) return 0;
-    const { start, end } = letters[0]!;
-    const tails = tailsOf(markers, MARKERS_PER_ESTIMATE);
-    const resolved = new Set<number>();
-    let unread = sizeOf(markers) - sizeOf(tails);
-    for await (const record of this.source.read(tails, signal)) {
-      const offset = markedOffset(record);
-      if (offset === undefined || offset >= end) continue;
-      if (offset >= start) resolved.add(offset);
-      else unread = 0; // Older markers probably belong to expired letters too.
-    }
-    return resolved.size + unread;
-  }
 }
 
-function tailsOf(ranges: readonly ChannelRange[], count: number): ChannelRange[] {
-  return ranges.map((range) => ({ ...range, start: Math.max(range.start, range.end - count) }));
-}
-
-function estimate({ group, letters }: GroupLogs, resolved: number): DeadLetterCount {
-  const total = sizeOf(letters);
+function estimate({ group, letters }: GroupLogs, resolved: number): Count {
+  const total = sizeOf([letters]);
   return { group, open: Math.max(0, total - resolved), total, isEstimate: true };
 }

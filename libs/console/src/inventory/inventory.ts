@@ -1,25 +1,23 @@
-import { type BusEngine, sharedChannels } from '@trunkline/bus/engine';
+import { type ChannelRange, type ServerState, type Inspector, engineFor, sharedChannels } from '@trunkline/bus/engine';
+import { GroupControls, busTopics, channelsOf } from '@trunkline/bus/internal';
 import type { Admin } from '@trunkline/kafka-client';
 import { hasRole } from '@trunkline/kernel';
-import type { ClusterSummary } from '../cluster/api-types.js';
+import type { ClusterSummary, GroupView } from '../cluster/api-types.js';
 import type { ConsoleContext } from '../core/context.js';
 import { HttpError } from '../core/route.js';
 import { kafkaOf } from '../core/servers.js';
 import type { DeadLetterCount } from '../dead-letters/api-types.js';
 import type { QueueList } from '../queues/api-types.js';
-import type { ChannelRange } from '../scan/window-reader.js';
+import { BrokerProbes, PING_TIMEOUT_MS } from './broker-probes.js';
 import { Cached } from './cached.js';
-import { CombinedSource } from './combined-source.js';
 import { DeadLetterCounter } from './dead-letter-counter.js';
-import { EngineSource } from './engine-source.js';
-import { GroupControls } from './group-controls.js';
-import { KafkaSource } from './kafka-source.js';
 import { QueueStatistics, type WorkerActivity, queueNames } from './queue-statistics.js';
-import { type ClusterState, type Source, isOffline, isUnderReplicated } from './source.js';
+import { isOffline, isUnderReplicated } from './source.js';
 import { withStoredGroups } from './stored-groups.js';
 import { type StoredEntry, type StoredQueues, loadStoredQueues } from './stored-queues.js';
 import { type SubscriberState, SubscriberStatistics } from './subscriber-statistics.js';
 
+const TIMEOUT_MS = 8_000;
 const CHANNEL_NAME = /^[a-zA-Z0-9._-]{1,249}$/;
 /** The topics whose offsets the statistics need, whether or not a group reads them. */
 const MEASURED = ['dead', 'redriven', 'high', 'schedule', 'delays', 'jobs', 'sharedDelays', 'pauses'] as const;
@@ -31,13 +29,13 @@ type DeclaredQueue = readonly [name: string, isTracked: boolean];
  * demand and keeps each result for about a second. It never creates or changes anything.
  */
 export class Inventory {
-  readonly source: Source;
+  readonly inspector: Inspector;
   /** Undefined unless the topics' engine speaks the Kafka protocol. */
   readonly admin: Admin | undefined;
-  readonly probes: KafkaSource['probes'] | undefined;
+  readonly probes: BrokerProbes | undefined;
   /** Receives each new result of `queues`, from any caller. */
   onQueues: ((list: QueueList) => void) | undefined;
-  readonly #cluster: Cached<ClusterState>;
+  readonly #cluster: Cached<ServerState>;
   readonly #deadLetters: Cached<readonly DeadLetterCount[]>;
   readonly #stored: Cached<StoredQueues>;
   readonly #queues: Cached<QueueList>;
@@ -55,20 +53,18 @@ export class Inventory {
     announcedGroups: () => ReadonlySet<string | undefined> = () => new Set(),
   ) {
     const { clock, signal } = context;
-    const { combination } = context.engine.capabilities;
-    const topics = sourceOf(context, combination?.engines.topics ?? context.engine);
-    this.admin = topics instanceof KafkaSource ? topics.admin : undefined;
-    this.probes = topics instanceof KafkaSource ? topics.probes : undefined;
-    this.source =
-      combination === undefined
-        ? topics
-        : new CombinedSource({ topics, rest: sourceOf(context, combination.engines.rest) }, combination);
-    this.#controls = new GroupControls(this.source, sharedChannels(context.sharedTopicPrefix).pauses.channel);
-    const counter = new DeadLetterCounter(this.source);
-    const statistics = new QueueStatistics(context, this.source, activityOf);
+    const kafka = kafkaOf(engineFor(context.engine, 'topics'));
+    this.admin = kafka?.admin({ timeoutMs: TIMEOUT_MS, requestTimeoutMs: TIMEOUT_MS, unknownTopicWaitMs: 0 });
+    this.probes = kafka && new BrokerProbes(kafka);
+    for (const part of [this.admin, this.probes]) signal.addEventListener('abort', () => void part?.close());
+    const limits = { timeoutMs: TIMEOUT_MS, pingTimeoutMs: PING_TIMEOUT_MS };
+    this.inspector = context.engine.capabilities.admin.inspector({ clock, signal, ...limits });
+    this.#controls = new GroupControls(this.inspector, sharedChannels(context.sharedTopicPrefix).pauses.channel);
+    const counter = new DeadLetterCounter(this.inspector);
+    const statistics = new QueueStatistics(context, this.inspector, activityOf);
     this.#cluster = new Cached(clock, () => this.#loadCluster());
     this.#deadLetters = new Cached(clock, async () => await counter.count(await this.cluster(), signal));
-    const subscribers = new SubscriberStatistics(context, this.source);
+    const subscribers = new SubscriberStatistics(context, this.inspector);
     this.#subscribers = new Cached(clock, async () => {
       const state = await this.cluster();
       return await subscribers.compute(state, await this.queueNames(state), announcedGroups());
@@ -93,16 +89,16 @@ export class Inventory {
     });
   }
 
-  cluster(): Promise<ClusterState> {
+  cluster(): Promise<ServerState> {
     return this.#cluster.get();
   }
 
   /** Like `cluster`, with the pauses, and the job store's workers as groups. Unlike `cluster`, it waits for the store. */
-  async clusterWithWorkers(): Promise<ClusterState> {
+  async clusterWithWorkers(): Promise<ServerState> {
     const [state, stored] = await Promise.all([this.cluster(), this.#stored.get()]);
     // The groups are listed even if the console may not read the pauses. The overview reports that as a failed check.
     const controls = await this.#controls.load(state, this.context.signal).catch(() => undefined);
-    const groups = new Map(withStoredGroups(state, stored).groups);
+    const groups = new Map<string, GroupView>(withStoredGroups(state, stored).groups);
     for (const [name, group] of groups)
       if (controls?.paused.has(name) === true) groups.set(name, { ...group, isPaused: true });
     return { ...state, groups };
@@ -118,7 +114,7 @@ export class Inventory {
       brokers,
       topics: topics.size,
       partitions: partitions.length,
-      groups: groups.size,
+      groups: groupsError === undefined ? groups.size : undefined,
       underReplicated: partitions.filter(isUnderReplicated).length,
       offline: partitions.filter(isOffline).length,
       groupsError,
@@ -138,7 +134,7 @@ export class Inventory {
     return this.#subscribers.get();
   }
 
-  async queueNames(state: ClusterState): Promise<ReadonlySet<string>> {
+  async queueNames(state: ServerState): Promise<ReadonlySet<string>> {
     return queueNames(state, await this.#declaredQueues());
   }
 
@@ -173,11 +169,15 @@ export class Inventory {
       cache.invalidate();
   }
 
-  async #loadCluster(): Promise<ClusterState> {
-    const state = await this.source.state((topic) => hasRole(topic, ...MEASURED));
-    const queues = [...(await this.queueNames(state))].flatMap((name) => state.topics.get(name) ?? []);
-    const measured = await this.source.withOffsets(queues);
-    return { ...state, topics: new Map([...state.topics, ...measured.map((topic) => [topic.name, topic] as const)]) };
+  async #loadCluster(): Promise<ServerState> {
+    const state = await this.inspector.state({ offsets: (topic) => hasRole(topic, ...MEASURED) });
+    const queues = [...(await this.queueNames(state))].flatMap((name) => channelsOf(state, name));
+    const measured = await this.inspector.withOffsets(queues.map((name) => state.topics.get(name)!));
+    const internal = busTopics([...state.topics.keys()], [...state.groups.keys()]);
+    const topics = [...state.topics.values(), ...measured].map(
+      (topic) => [topic.name, internal.has(topic.name) ? { ...topic, isInternal: true } : topic] as const,
+    );
+    return { ...state, topics: new Map(topics) };
   }
 
   async #declaredQueues(): Promise<ReadonlyMap<string, boolean>> {
@@ -187,12 +187,4 @@ export class Inventory {
       ...own.map((queue): DeclaredQueue => [queue.name, 'tracked' in queue && queue.tracked === true]),
     ]);
   }
-}
-
-function sourceOf({ clock, signal }: ConsoleContext, engine: BusEngine): Source {
-  const kafka = kafkaOf(engine);
-  if (kafka === undefined) return new EngineSource({ engine, clock });
-  const source = new KafkaSource(kafka, clock, () => engine.capabilities.jobs !== undefined);
-  for (const part of [source.admin, source.probes]) signal.addEventListener('abort', () => void part.close());
-  return source;
 }

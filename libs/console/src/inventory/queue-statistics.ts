@@ -1,16 +1,25 @@
-import { sharedChannels } from '@trunkline/bus/engine';
-import { serviceOfSchedules } from '@trunkline/bus/internal';
+import { type ServerState, type Inspector, sharedChannels } from '@trunkline/bus/engine';
+import {
+  COUNTED_DELAYS_MAX,
+  DelayedJobCounter,
+  GroupControls,
+  Timestamps,
+  earliest,
+  lastTicks,
+  logQueue,
+  serviceOfSchedules,
+  storedRanges,
+} from '@trunkline/bus/internal';
 import { asError, baseOf, channelFor, hasRole, isDelayLog, workersGroup } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
 import type { DeadLetterCount } from '../dead-letters/api-types.js';
 import type { QueueList, QueueStats, ScheduleStats } from '../queues/api-types.js';
-import type { ChannelRange } from '../scan/window-reader.js';
-import { DelayedJobCounter } from './delayed-jobs.js';
-import { GroupControls } from './group-controls.js';
 import { QueueRates } from './queue-rates.js';
-import { type ClusterState, type Source, isOnBrokers, storedRanges, sum, unfinishedRanges } from './source.js';
+import { isOnBrokers, sum } from './source.js';
 import type { StoredEntry, StoredQueues } from './stored-queues.js';
-import { Timestamps } from './timestamps.js';
+
+/** What one count of the delayed jobs may keep in memory and read. */
+const DELAYS_BUDGET = { records: COUNTED_DELAYS_MAX, bytes: 33_554_432 };
 
 /** What a queue's store knows about it. `added` is the sum of its end offsets. */
 type Measurement = Omit<ScheduleStats, 'name' | 'title' | 'group' | 'isPaused' | 'deadLetters'> & {
@@ -30,19 +39,18 @@ export class QueueStatistics {
 
   constructor(
     private readonly context: Pick<ConsoleContext, 'engine' | 'sharedTopicPrefix' | 'signal' | 'logger'>,
-    source: Source,
+    inspector: Inspector,
     private readonly activityOf: (queue: string) => WorkerActivity,
   ) {
-    const shared = sharedChannels(context.sharedTopicPrefix);
-    this.#delayed = new DelayedJobCounter(source, shared.delays);
-    this.#controls = new GroupControls(source, shared.pauses.channel);
-    this.#oldest = new Timestamps(source);
-    this.#lastTicks = new Timestamps(source);
+    this.#delayed = new DelayedJobCounter(inspector, DELAYS_BUDGET);
+    this.#controls = new GroupControls(inspector, sharedChannels(context.sharedTopicPrefix).pauses.channel);
+    this.#oldest = new Timestamps(inspector);
+    this.#lastTicks = new Timestamps(inspector);
   }
 
   /** `declared` says for each queue that a process has declared whether it is tracked. */
   async compute(
-    state: ClusterState,
+    state: ServerState,
     declared: ReadonlyMap<string, boolean>,
     { entries: stored, channels: owned }: StoredQueues,
     deadLetters: readonly DeadLetterCount[],
@@ -72,7 +80,7 @@ export class QueueStatistics {
         group,
         isPaused: paused.has(group),
         ...(limits.has(group) && { limits: limits.get(group) }),
-        deadLetters: openLetters.get(group) ?? 0,
+        deadLetters: openLetters.has(group) ? openLetters.get(group) : 0,
         ...(hasRates && { running }),
         ...measured,
         ...(hasRates &&
@@ -87,51 +95,44 @@ export class QueueStatistics {
     };
   }
 
-  async #measureLogs(state: ClusterState, names: readonly string[]): Promise<(name: string) => Measurement> {
+  async #measureLogs(state: ServerState, names: readonly string[]): Promise<(name: string) => Measurement> {
     const { signal, logger } = this.context;
     // These figures need the messages themselves, which the console may not be allowed to read.
     const unknown = (reason: unknown): (() => undefined) => {
       logger.debug('the console cannot read the ages or due times of jobs', { error: asError(reason).message });
       return () => undefined;
     };
-    const scheduleNames = names.filter((name) => hasRole(name, 'schedule'));
-    const backlogs = new Map(names.map((name) => [name, backlogOf(state, name)]));
+    const schedules = names.filter((name) => hasRole(name, 'schedule'));
+    const queues = new Map(names.map((name) => [name, logQueue(state, name)]));
+    const backlogs = [...queues.values()].flatMap(({ backlog }) => backlog ?? []);
     const [delayedOf, oldestOf, lastTickOf] = await Promise.all([
       this.#delayed.count(state, signal).catch(unknown),
-      this.#oldest.load([...backlogs.values()].flat(), signal).catch(unknown),
-      this.#lastTicks
-        .load(
-          scheduleNames.flatMap((name) => lastOffsetOf(state, name) ?? []),
-          signal,
-        )
-        .catch(unknown),
+      this.#oldest.load(backlogs, signal).catch(unknown),
+      lastTicks(this.#lastTicks, state, schedules, signal).catch(unknown),
     ]);
     return (name) => {
-      const workers = state.groups.get(workersGroup(name));
-      const backlog = backlogs.get(name) ?? [];
-      const unfinished = sum(backlog.map(({ lag }) => lag));
-      const delayed = channelsOf(state, name).map(delayedOf);
-      const last = hasRole(name, 'schedule') ? lastOffsetOf(state, name) : undefined;
+      const { backlog = [], unfinished, workers, sharing, error } = queues.get(name)!;
+      const delayed = delayedOf(name);
       const known: Measurement = {
         isTracked: state.topics.has(channelFor(name, 'jobs')),
-        delayed: delayed.includes(undefined) ? undefined : sum(delayed.map((each) => each?.count ?? 0)),
-        nextDueAtMs: earliest(delayed.map((each) => each?.nextMs)),
-        sharing: workers && (workers.type === 'share' || workers.type === 'leases' ? 'leases' : 'partitions'),
-        lastAtMs: last && lastTickOf(last),
+        delayed: delayed?.count,
+        nextDueAtMs: delayed?.nextMs,
+        sharing,
+        lastAtMs: hasRole(name, 'schedule') ? lastTickOf(name) : undefined,
       };
-      if (workers?.error !== undefined) return { ...known, groupError: workers.error };
+      if (error !== undefined) return { ...known, groupError: error };
       return {
         ...known,
         unfinished,
         oldestAtMs: unfinished === 0 ? undefined : earliest(backlog.map(oldestOf)),
-        workers: workers?.memberCount ?? 0,
+        workers,
         added: sum(backlog.map(({ end }) => end)),
       };
     };
   }
 }
 
-function measureStored(state: ClusterState, entry: StoredEntry | string, isDeclaredTracked = false): Measurement {
+function measureStored(state: ServerState, entry: StoredEntry | string, isDeclaredTracked = false): Measurement {
   if (typeof entry === 'string') return { isTracked: isDeclaredTracked, isStored: true, groupError: entry };
   const { channel, summary, oldestWaiting } = entry;
   if ('name' in summary) {
@@ -148,12 +149,12 @@ function measureStored(state: ClusterState, entry: StoredEntry | string, isDecla
     isTracked: isDeclaredTracked || summary.isTracked,
     nextDueAtMs: summary.nextDueAtMs ?? state.delayed?.get(channel)?.nextMs,
     sharing: 'leases',
-    ...(offsetsCountJobs && { added: sum(storedRanges(state.topics.get(channel)).map(({ end }) => end)) }),
+    ...(offsetsCountJobs && { added: sum((storedRanges(state.topics.get(channel)) ?? []).map(({ end }) => end)) }),
   };
 }
 
 /** The queues that exist. A Kafka topic does not say that it is one, so `declared` adds those that no worker has used. */
-export function queueNames({ topics, groups }: ClusterState, declared: { has(name: string): boolean }): Set<string> {
+export function queueNames({ topics, groups }: ServerState, declared: { has(name: string): boolean }): Set<string> {
   const isQueue = (name: string): boolean =>
     topics.get(name)?.isWork ??
     (topics.has(name) &&
@@ -169,25 +170,4 @@ export function queueNames({ topics, groups }: ClusterState, declared: { has(nam
 /** Whether a channel holds the delayed or high-priority jobs of other queues. */
 export function isAuxiliary(name: string, isQueue: (name: string) => boolean): boolean {
   return isDelayLog(name) || (hasRole(name, 'high') && isQueue(baseOf(name, 'high')));
-}
-
-/** The channels of a queue. One with priorities has two. */
-export function channelsOf({ topics }: ClusterState, queue: string): string[] {
-  return [queue, channelFor(queue, 'high')].filter((channel) => topics.has(channel));
-}
-
-/** The offsets of a queue from its oldest unfinished job on. */
-export function backlogOf(state: ClusterState, queue: string): ReturnType<typeof unfinishedRanges> {
-  const group = state.groups.get(workersGroup(queue));
-  return channelsOf(state, queue).flatMap((channel) => unfinishedRanges(state.topics.get(channel), group));
-}
-
-function lastOffsetOf({ topics }: ClusterState, schedule: string): ChannelRange | undefined {
-  const [range] = storedRanges(topics.get(schedule));
-  return range && { ...range, start: Math.max(range.start, range.end - 1) };
-}
-
-export function earliest(times: readonly (number | undefined)[]): number | undefined {
-  const known = times.filter((timeMs) => timeMs !== undefined);
-  return known.length === 0 ? undefined : Math.min(...known);
 }

@@ -1,4 +1,4 @@
-import { JOB_LIMITS, type JobStore, type EngineQueue } from '@trunkline/bus/engine';
+import { JOB_LIMITS, type ServerState, type EngineQueue, type JobStore } from '@trunkline/bus/engine';
 import {
   type QueueSummary,
   type ScheduleSummary,
@@ -9,7 +9,7 @@ import {
 import { asError, hasRole } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
 import type { OldestWaiting } from '../queues/api-types.js';
-import { type ClusterState, isOffline, sum } from './source.js';
+import { isOffline, sum } from './source.js';
 
 /** The number of live processes that announce a schedule. */
 type AnnouncedWorkers = (schedule: string) => number;
@@ -33,7 +33,7 @@ export interface StoredQueues {
 /** Describes those of `channels` that the job store owns. A schedule gets the name that it has on the log-based store. */
 export async function loadStoredQueues(
   { engine }: Pick<ConsoleContext, 'engine'>,
-  { topics }: ClusterState,
+  { topics }: ServerState,
   candidates: Iterable<string>,
   announced: AnnouncedWorkers,
 ): Promise<StoredQueues> {

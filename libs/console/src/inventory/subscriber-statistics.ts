@@ -1,12 +1,13 @@
-import { sharedChannels } from '@trunkline/bus/engine';
+import {
+  type ChannelRange,
+  type GroupState,
+  type Inspector,
+  type ServerState,
+  sharedChannels,
+} from '@trunkline/bus/engine';
+import { GroupControls, Timestamps, earliest } from '@trunkline/bus/internal';
 import { baseOf, respondersGroup } from '@trunkline/kernel';
-import type { GroupView } from '../cluster/api-types.js';
 import type { ConsoleContext } from '../core/context.js';
-import type { ChannelRange } from '../scan/window-reader.js';
-import { GroupControls } from './group-controls.js';
-import { earliest } from './queue-statistics.js';
-import { type ClusterState, type Source, storedRanges } from './source.js';
-import { Timestamps } from './timestamps.js';
 
 export interface SubscriberState {
   readonly pausedGroups: ReadonlySet<string>;
@@ -28,13 +29,13 @@ export class SubscriberStatistics {
 
   constructor(
     private readonly context: Pick<ConsoleContext, 'sharedTopicPrefix' | 'signal'>,
-    private readonly source: Source,
+    private readonly inspector: Inspector,
   ) {
-    this.#controls = new GroupControls(source, sharedChannels(context.sharedTopicPrefix).pauses.channel);
+    this.#controls = new GroupControls(inspector, sharedChannels(context.sharedTopicPrefix).pauses.channel);
   }
 
   async compute(
-    state: ClusterState,
+    state: ServerState,
     queues: ReadonlySet<string>,
     announced: ReadonlySet<string | undefined>,
   ): Promise<SubscriberState> {
@@ -49,7 +50,7 @@ export class SubscriberStatistics {
     const times = new Map<GroupRange, number | undefined>();
     const load = async (_: unknown, nth: number): Promise<void> => {
       const own = partitions.flatMap((groups) => groups[nth] ?? []);
-      const timeOf = await (this.#lookups[nth] ??= new Timestamps(this.source)).load(own, signal);
+      const timeOf = await (this.#lookups[nth] ??= new Timestamps(this.inspector)).load(own, signal);
       for (const range of own) times.set(range, timeOf(range));
     };
     const length = partitions.reduce((most, groups) => Math.max(most, groups.length), 0);
@@ -66,10 +67,11 @@ export class SubscriberStatistics {
 type GroupRange = ChannelRange & { readonly group: string };
 
 /** The stored offsets that a group with members has yet to finish. */
-function unfinished({ topics }: ClusterState, { name, memberCount, partitions }: GroupView): GroupRange[] {
+function unfinished({ topics }: ServerState, { name, memberCount, partitions }: GroupState): GroupRange[] {
   if (memberCount === 0) return [];
-  return partitions.flatMap(({ topic, partition, position, lag }) => {
-    const stored = lag > 0 && storedRanges(topics.get(topic)).find((range) => range.partition === partition);
-    return stored ? { ...stored, start: Math.max(stored.start, position), group: name } : [];
+  return partitions.flatMap(({ topic, partition, position, lag = 0 }) => {
+    const { start, end } = topics.get(topic)?.partitions[partition] ?? {};
+    if (lag === 0 || start === undefined || end === undefined) return [];
+    return { channel: topic, partition, start: Math.max(start, position), end, group: name };
   });
 }

@@ -1,4 +1,4 @@
-import { type Catalog, type CatalogEntry, consumerCount, isNeverRead } from '../sampling/catalog.js';
+import { type Catalog, type CatalogEntry, consumerCount, isNeverRead, largestLag } from '../sampling/catalog.js';
 import { writeRate } from '../sampling/rates.js';
 import { type Sample, oncePerSample, uncheckedTopology } from '../sampling/sample.js';
 import { instanceCount, totalRate } from '../services/directory.js';
@@ -65,13 +65,13 @@ function edgesOf({ service: { name, live }, sendsTo, reads }: Connections): MapE
   });
   const incoming = [...reads].map(([contract, groups]) => {
     const handlers = contract.handlers.filter(isOwn);
-    const lags = [...contract.readers.values()].flatMap(({ group, lag }) => (groups.has(group) ? lag : []));
+    const readers = [...contract.readers.values()].filter(({ group }) => groups.has(group));
     return edge(`contract:${contract.name}`, `service:${name}`, {
       // The attempts of a handler with several contracts cannot be attributed to one of them. A table counts none.
       rate: totalRate(
         handlers.filter(({ handler }) => handler.contracts.length === 1 && handler.settings['table'] !== true),
       ),
-      lag: lags.length === 0 ? undefined : Math.max(...lags),
+      lag: largestLag(readers),
       state: leastHealthy(handlers)?.state ?? 'inactive',
     });
   });

@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
+import type { ChannelRange } from '@trunkline/bus/engine';
 import { HttpError } from '../core/route.js';
 import type { UnreadChannel } from '../scan/api-types.js';
 import type { ScanPlan } from '../scan/channels.js';
-import type { ChannelRange } from '../scan/window-reader.js';
 
 const MAX_SEARCHES = 64;
 

@@ -1,7 +1,7 @@
 import type { Delivery } from '@trunkline/bus/engine';
+import { messageBytes } from '@trunkline/bus/internal';
 import { sleep } from '@trunkline/kernel';
 import { HttpError } from '../core/route.js';
-import { messageBytes } from '../payloads/bytes-view.js';
 import type { PayloadDecoder } from '../payloads/decoder.js';
 import { listChannels, requireChannel } from '../scan/channels.js';
 import type { ScanContext } from '../scan/scan.js';

@@ -43,9 +43,9 @@ export const GAUGES: readonly Gauge[] = [
     [...catalog.values()]
       .filter(({ kind, isInternal }) => kind === 'topic' && !isInternal)
       .flatMap(({ name, readers }) =>
-        [...readers.values()]
-          .filter(({ members }) => members !== undefined)
-          .map(({ group, lag }) => ({ labels: { ...destination(name), ...consumerGroup(group) }, value: lag })),
+        [...readers.values()].flatMap(({ group, lag }) =>
+          known({ ...destination(name), ...consumerGroup(group) }, lag),
+        ),
       ),
   ),
   gauge('group_members', 'Members of a group of subscribers, workers or responders', (sample) =>
@@ -99,9 +99,9 @@ function problems({ sample, unreachable }: Findings): readonly Series[] {
  */
 function openDeadLetters(sample: Sample): readonly Series[] {
   if (sample.deadLetters === undefined) return [];
-  const counts = new Map([...membersByGroup(sample).keys()].map((group) => [group, 0]));
+  const counts = new Map<string, number | undefined>([...membersByGroup(sample).keys()].map((group) => [group, 0]));
   for (const { group, open } of sample.deadLetters) counts.set(group, open);
-  return [...counts].map(([group, value]) => ({ labels: consumerGroup(group), value }));
+  return [...counts].flatMap(([group, value]) => known(consumerGroup(group), value));
 }
 
 function membersByGroup(sample: Sample): ReadonlyMap<string, number | undefined> {

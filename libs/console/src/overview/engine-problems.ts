@@ -1,6 +1,6 @@
+import type { PartitionState } from '@trunkline/bus/engine';
 import { workersGroup } from '@trunkline/kernel';
 import type { CallSummary } from '../calls/api-types.js';
-import type { PartitionView } from '../cluster/api-types.js';
 import { isOffline, isUnderReplicated } from '../inventory/source.js';
 import type { Sample } from '../sampling/sample.js';
 import type { Problem, QueueSummary } from './api-types.js';
@@ -72,8 +72,8 @@ export function callProblems({ name, responders, perSecond = 0, outcomes }: Call
 
 export function deadLetterProblems({ deadLetters = [], takenAtMs }: Sample): readonly Problem[] {
   return deadLetters
-    .filter(({ open }) => open > 0)
-    .map(({ group, open, isEstimate, newestAtMs }) => ({
+    .filter(({ open = 0 }) => open > 0)
+    .map(({ group, open = 0, isEstimate, newestAtMs }) => ({
       id: `dead ${group}`,
       kind: takenAtMs - (newestAtMs ?? takenAtMs) < NEW_DEAD_LETTER_MS ? 'new-dead-letters' : 'old-dead-letters',
       subject: group,
@@ -95,7 +95,7 @@ export function clusterProblems({ cluster, isQuorumLost }: Sample): readonly Pro
       : ` ${down.length === 1 ? `Broker ${someOf(down)} is` : `Brokers ${someOf(down)} are`} down.`;
   const find = (
     state: 'offline' | 'under-replicated',
-    isAffected: (partition: PartitionView) => boolean,
+    isAffected: (partition: PartitionState) => boolean,
   ): readonly Problem[] => {
     const affected = [...(cluster?.topics.values() ?? [])].flatMap(({ name, partitions }) =>
       partitions.filter(isAffected).map(() => name),

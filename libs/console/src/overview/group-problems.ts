@@ -16,7 +16,7 @@ export function groupProblems(sample: Sample): readonly Problem[] {
 
 function problemOf(sample: Sample, { name, handlers }: Readonly<CatalogEntry>, reader: Reader): readonly Problem[] {
   const { group, members, lag } = reader;
-  if (lag === 0) return [];
+  if (lag === undefined || lag === 0) return [];
   const action = openGroup(group);
   const common = { severity: 'warning', subject: group, action, ...pauseOf(sample, name, group) } as const;
   const behind = `${counted(lag, 'message')} behind in ${name}`;

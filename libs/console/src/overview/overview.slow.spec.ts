@@ -87,7 +87,8 @@ it(
 
 it('does not report health if the engine cannot be inspected', async () => {
   const engine = memory();
-  Object.assign(engine.capabilities.admin, { inspect: () => Promise.reject(new Error('permission denied')) });
+  const state = () => Promise.reject(new Error('permission denied'));
+  Object.assign(engine.capabilities.admin, { inspector: () => ({ state }) });
   const server = await resources.console(engine);
   await announce(engine, announcement('shop', { intervalMs: 60_000 }));
   const { status, problems, unchecked, totals } = await server.get<Overview>('/overview');

@@ -1,9 +1,9 @@
 import { callList } from '../calls/call-views.js';
-import { sum } from '../inventory/source.js';
+import { sum, sumIfKnown } from '../inventory/source.js';
 import type { QueueStats } from '../queues/api-types.js';
 import { longestWaitMs } from '../history/wait-sampler.js';
 import { backlogReasons } from '../queues/wait-reasons.js';
-import { type CatalogEntry, consumerCount, isNeverRead } from '../sampling/catalog.js';
+import { type CatalogEntry, consumerCount, isNeverRead, largestLag } from '../sampling/catalog.js';
 import { reportedSteps, writeRate } from '../sampling/rates.js';
 import { type Sample, oncePerSample } from '../sampling/sample.js';
 import { instanceCount, totalRate } from '../services/directory.js';
@@ -57,8 +57,10 @@ export const overview = oncePerSample((sample): Overview => {
       eventsPerSecond: total(topics.filter(({ isInternal }) => !isInternal).map(({ perSecond }) => perSecond)),
       jobsPerSecond: total(queues.map(({ addedPerSecond }) => addedPerSecond)),
       callsPerSecond: total(calls.map(({ perSecond }) => perSecond)),
-      waitingJobs: total(queues.map(({ waiting }) => waiting)),
-      deadLetters: deadLetters && sum(deadLetters.map(({ open }) => open)),
+      waitingJobs: unchecked.some(({ area }) => area === 'Queues')
+        ? undefined
+        : total(queues.map(({ waiting }) => waiting)),
+      deadLetters: deadLetters && sumIfKnown(deadLetters.map(({ open }) => open)),
     },
     topics,
     queues,
@@ -77,7 +79,7 @@ function topicSummary(sample: Sample, topic: Readonly<CatalogEntry>, steps: read
     partitions: topic.topic?.partitions.length,
     ...rate,
     readers: hasGroupList ? names.size : undefined,
-    lag: readers.size === 0 ? undefined : Math.max(...[...readers.values()].map(({ lag }) => lag)),
+    lag: largestLag([...readers.values()]),
     isUnread: isNeverRead(topic, topic.sendSeries.size > 0 || rate.trend !== undefined),
   };
 }

@@ -1,16 +1,8 @@
-import type { Delivery } from '@trunkline/bus/engine';
 import type { BytesView } from './api-types.js';
 
 /** A view of the same memory. */
 export function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-}
-
-/** What a message counts against a budget. Its key and headers can be as large as its payload. */
-export function messageBytes({ key, value, headers }: Pick<Delivery, 'key' | 'value' | 'headers'>): number {
-  let bytes = (key?.byteLength ?? 0) + (value?.byteLength ?? 0);
-  for (const [name, header] of headers) bytes += name.length + header.byteLength;
-  return bytes;
 }
 
 const STRICT = { fatal: true, ignoreBOM: true };

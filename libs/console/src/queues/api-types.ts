@@ -48,7 +48,7 @@ export interface QueueStats {
   readonly isTracked: boolean;
   /** Present if the job store owns it. */
   readonly isStored?: true;
-  /** Why the group could not be described. The backlog, its rates and the workers are then absent. */
+  /** Why its jobs or workers could not be read. The backlog, its rates and the workers are then absent. */
   readonly groupError?: string | undefined;
   /** Jobs that are waiting, running or retrying. Delayed ones are not included. */
   readonly unfinished?: number | undefined;
@@ -60,7 +60,7 @@ export interface QueueStats {
   readonly oldestWaiting?: OldestWaiting | undefined;
   /** As in `bus.backlog`: it leaves out the jobs that no worker could start. Only for a queue of the job store. */
   readonly oldestWaitingMs?: number | undefined;
-  /** Absent if there are too many to count. */
+  /** Absent if there are too many to count, or they cannot be read. */
   readonly delayed?: number | undefined;
   readonly nextDueAtMs?: number | undefined;
   /** The number of worker processes. */
@@ -70,8 +70,8 @@ export interface QueueStats {
   readonly limits?: QueueLimits | undefined;
   /** Absent until a worker has started. */
   readonly sharing?: 'leases' | 'partitions' | undefined;
-  /** Dead letters that were neither redriven nor discarded. */
-  readonly deadLetters: number;
+  /** Dead letters that were neither redriven nor discarded. Absent if that is unknown. */
+  readonly deadLetters?: number | undefined;
   /** Over the last minute. Absent until the queue was measured twice. */
   readonly addedPerSecond?: number | undefined;
   readonly finishedPerSecond?: number | undefined;

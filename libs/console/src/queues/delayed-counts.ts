@@ -1,5 +1,6 @@
+import { sizeOf, storedRanges } from '@trunkline/bus/internal';
+import type { ServerState } from '@trunkline/bus/engine';
 import { channelFor } from '@trunkline/kernel';
-import { type ClusterState, sizeOf, storedRanges } from '../inventory/source.js';
 import type { QueueStats } from './api-types.js';
 import type { JobInspectors } from './job-inspectors.js';
 
@@ -14,7 +15,7 @@ const DUE_TIMES_MAX = 1_000;
  */
 export async function withTrackedDelays<Stats extends QueueStats>(
   inspectors: JobInspectors,
-  state: ClusterState,
+  state: ServerState,
   stats: Stats,
 ): Promise<Stats> {
   if (!mayBeTooHigh(state, stats)) return stats;
@@ -30,11 +31,13 @@ export async function withTrackedDelays<Stats extends QueueStats>(
 /** Applies {@link withTrackedDelays} to the queues whose state loads quickly. */
 export function allWithTrackedDelays(
   inspectors: JobInspectors,
-  state: ClusterState,
+  state: ServerState,
   queues: readonly QueueStats[],
 ): Promise<QueueStats[]> {
-  const isSmall = ({ name }: QueueStats): boolean =>
-    sizeOf(storedRanges(state.topics.get(channelFor(name, 'jobs')))) <= LISTED_RECORDS_MAX;
+  const isSmall = ({ name }: QueueStats): boolean => {
+    const ranges = storedRanges(state.topics.get(channelFor(name, 'jobs')));
+    return ranges !== undefined && sizeOf(ranges) <= LISTED_RECORDS_MAX;
+  };
   const chosen = new Set(
     queues.filter((stats) => mayBeTooHigh(state, stats) && isSmall(stats)).slice(0, LISTED_QUEUES_MAX),
   );
@@ -44,6 +47,6 @@ export function allWithTrackedDelays(
 }
 
 /** Only a tracked queue of the log-based store uses a state log. One that was moved has left its log behind. */
-function mayBeTooHigh({ topics }: ClusterState, { name, delayed, isStored }: QueueStats): boolean {
+function mayBeTooHigh({ topics }: ServerState, { name, delayed, isStored }: QueueStats): boolean {
   return isStored !== true && topics.has(channelFor(name, 'jobs')) && delayed !== 0;
 }

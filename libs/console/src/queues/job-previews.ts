@@ -1,6 +1,6 @@
+import { messageBytes } from '@trunkline/bus/internal';
 import { type Logger, asError } from '@trunkline/kernel';
 import type { MessageSummary } from '../payloads/api-types.js';
-import { messageBytes } from '../payloads/bytes-view.js';
 import type { PayloadDecoder } from '../payloads/decoder.js';
 import type { JobView } from './api-types.js';
 import type { QueueBackend } from './queue-backend.js';

@@ -1,14 +1,11 @@
 import { HEADER, headerText } from '@trunkline/bus';
-import type { Delivery } from '@trunkline/bus/engine';
-import type { JobInspector } from '@trunkline/bus/internal';
+import type { ChannelRange, Delivery } from '@trunkline/bus/engine';
+import { type JobInspector, channelsOf, logQueue, messageBytes, sizeOf } from '@trunkline/bus/internal';
 import { channelFor } from '@trunkline/kernel';
+import { HttpError } from '../core/route.js';
 import type { Inventory } from '../inventory/inventory.js';
-import { backlogOf, channelsOf } from '../inventory/queue-statistics.js';
-import { sizeOf } from '../inventory/source.js';
 import type { MessageSummary } from '../payloads/api-types.js';
-import { messageBytes } from '../payloads/bytes-view.js';
 import type { PayloadDecoder, StoredMessage } from '../payloads/decoder.js';
-import type { ChannelRange } from '../scan/window-reader.js';
 import type { JobMessageLookup, QueuedMessages } from './api-types.js';
 import type { FoundRecord } from './queue-backend.js';
 
@@ -27,7 +24,8 @@ export class QueueMessages {
   ) {}
 
   async backlog(queue: string, signal: AbortSignal): Promise<QueuedMessages> {
-    const ranges = backlogOf(await this.inventory.cluster(), queue);
+    const { backlog: ranges, error } = logQueue(await this.inventory.cluster(), queue);
+    if (ranges === undefined) throw new HttpError(503, `The jobs of ${queue} cannot be read: ${error}`);
     const messages: MessageSummary[] = [];
     for await (const record of this.#read(ranges, LISTED_MAX, signal)) messages.push(this.decoder.summary(record));
     messages.sort((a, b) => a.timestampMs - b.timestampMs);
@@ -43,7 +41,7 @@ export class QueueMessages {
       (each) => each.partition === Number(partition) && each.start <= Number(offset) && Number(offset) < each.end,
     );
     const ranges = range === undefined ? [] : [{ ...range, start: Number(offset), end: Number(offset) + 1 }];
-    for await (const record of this.inventory.source.read(ranges, signal)) return record;
+    for await (const record of this.inventory.inspector.read(ranges, signal)) return record;
     return undefined;
   }
 
@@ -109,7 +107,7 @@ export class QueueMessages {
     const share = Math.ceil(count / filled.length);
     const heads = filled.map((range) => ({ ...range, end: Math.min(range.end, range.start + share) }));
     let bytes = 0;
-    for await (const record of this.inventory.source.read(heads, signal)) {
+    for await (const record of this.inventory.inspector.read(heads, signal)) {
       yield record;
       bytes += messageBytes(record);
       if (bytes > BYTES_MAX) return;

@@ -1,7 +1,6 @@
-import type { AnnouncedContract, AnnouncedHandler } from '@trunkline/bus/engine';
+import type { AnnouncedContract, AnnouncedHandler, ServerState, GroupState, TopicState } from '@trunkline/bus/engine';
 import { baseOf, channelFor, respondersGroup, workersGroup } from '@trunkline/kernel';
-import type { GroupView, TopicView } from '../cluster/api-types.js';
-import type { ClusterState } from '../inventory/source.js';
+import { sumIfKnown } from '../inventory/source.js';
 import type { QueueList, QueueStats } from '../queues/api-types.js';
 import type { KnownHandler, KnownProcess, KnownSend, ServiceDirectory } from '../services/directory.js';
 import { handlerSeries, sendSeries } from '../services/process-record.js';
@@ -11,9 +10,9 @@ export type ChannelKind = 'topic' | 'queue' | 'call';
 /** A group that reads or has read a channel. It need not belong to a Trunkline process. */
 export interface Reader {
   readonly group: string;
-  /** Undefined if the group could not be described. */
+  /** Undefined, like `lag`, if it could not be read. */
   readonly members: number | undefined;
-  readonly lag: number;
+  readonly lag: number | undefined;
 }
 
 /** Everything that the engine and the announcements say about one topic, queue or call. */
@@ -21,7 +20,7 @@ export interface CatalogEntry {
   readonly name: string;
   kind: ChannelKind;
   isInternal: boolean;
-  topic?: TopicView;
+  topic?: TopicState;
   contract?: AnnouncedContract;
   /** Whether `readers` is complete. */
   readonly hasGroupList: boolean;
@@ -39,7 +38,7 @@ export interface CatalogEntry {
 /** Sorted by name. */
 export type Catalog = ReadonlyMap<string, Readonly<CatalogEntry>>;
 
-export function buildCatalog(directory: ServiceDirectory, cluster?: ClusterState, queues?: QueueList): Catalog {
+export function buildCatalog(directory: ServiceDirectory, cluster?: ServerState, queues?: QueueList): Catalog {
   const entries = new Map<string, CatalogEntry>();
   const known = {
     hasGroupList: cluster !== undefined && cluster.groupsError === undefined,
@@ -70,7 +69,7 @@ export function buildCatalog(directory: ServiceDirectory, cluster?: ClusterState
   return new Map([...entries].sort(([left], [right]) => (left < right ? -1 : 1)));
 }
 
-function addChannels({ topics, groups }: ClusterState, entryOf: (name: string) => CatalogEntry): void {
+function addChannels({ topics, groups }: ServerState, entryOf: (name: string) => CatalogEntry): void {
   for (const topic of topics.values()) {
     const { name, isInternal } = topic;
     const isCall = groups.has(respondersGroup(name)) || topics.has(channelFor(name, 'control'));
@@ -102,22 +101,26 @@ function kindOfHandler(kind: AnnouncedHandler['kind']): ChannelKind {
 }
 
 /** A group reads the channels in which it has offsets or assignments, and the one that the bus has named it after. */
-function addReader(group: GroupView, entries: ReadonlyMap<string, CatalogEntry>): void {
-  const members = group.error === undefined ? group.memberCount : undefined;
-  const add = (channel: string, lag: number): void => {
+function addReader(group: GroupState, entries: ReadonlyMap<string, CatalogEntry>): void {
+  const add = (channel: string, added: number | undefined): void => {
     const queue = entries.get(baseOf(channel, 'high'));
     const readers = (queue?.kind === 'queue' ? queue : entries.get(channel))?.readers;
-    readers?.set(group.name, { group: group.name, members, lag: lag + (readers.get(group.name)?.lag ?? 0) });
+    const known = readers?.get(group.name);
+    const lag = known === undefined ? added : sumIfKnown([known.lag, added]);
+    readers?.set(group.name, { group: group.name, members: group.memberCount, lag });
   };
+  const withoutOffset = group.lag === undefined ? undefined : 0;
   for (const { topic, lag } of group.partitions) add(topic, lag);
-  for (const name of group.members?.flatMap(({ partitions }) => partitions) ?? []) add(name.replace(/\/\d+$/, ''), 0);
+  for (const name of group.members?.flatMap(({ partitions }) => partitions) ?? [])
+    add(name.replace(/\/\d+$/, ''), withoutOffset);
   const [, contract] = /^(.+)\.(?:workers|responders)$/.exec(group.name) ?? [];
-  if (contract !== undefined) add(contract, 0);
+  if (contract !== undefined) add(contract, withoutOffset);
 }
 
 /** The workers of the job store form no group. They count as one if there are any, or a service has announced some. */
 function addWorkers(stats: QueueStats, entry: CatalogEntry): void {
-  const { group, sharing, isStored = false, workers = 0, unfinished = 0 } = stats;
+  const { group, sharing, isStored = false, workers = 0, unfinished = 0, groupError } = stats;
+  if (groupError !== undefined) return void entry.readers.set(group, { group, members: undefined, lag: undefined });
   // The engine may list such a group before it has had a worker, or with what a move into the store has left behind.
   if (isStored && sharing !== undefined) entry.readers.delete(group);
   if (sharing === undefined || entry.readers.has(group) || workers + entry.handlerSeries.size === 0) return;
@@ -138,6 +141,12 @@ export function consumerCount(entry: Readonly<CatalogEntry>): number | undefined
   // The responders of a broadcast call form no group, and a topic may only be named like a call.
   const isAnnounced = contract !== undefined || entry.sends.length > 0;
   return kind === 'queue' || (isAnnounced && hasAnnouncements) ? 0 : undefined;
+}
+
+/** Undefined if there is no reader, or the lag of one is unknown. */
+export function largestLag(readers: readonly Reader[]): number | undefined {
+  const lags = readers.map(({ lag }) => lag);
+  return lags.length > 0 && lags.every((lag) => lag !== undefined) ? Math.max(...lags) : undefined;
 }
 
 /** Whether a topic is published to, and has neither a group nor an announced subscriber. */

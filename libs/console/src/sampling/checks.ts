@@ -1,7 +1,8 @@
+import type { ServerState } from '@trunkline/bus/engine';
 import { type Clock, sleep } from '@trunkline/kernel';
 import type { DeadLetterCount } from '../dead-letters/api-types.js';
 import type { Inventory } from '../inventory/inventory.js';
-import type { ClusterState } from '../inventory/source.js';
+import { sumIfKnown } from '../inventory/source.js';
 import type { SubscriberState } from '../inventory/subscriber-statistics.js';
 import type { QueueList } from '../queues/api-types.js';
 import type { UncheckedArea } from '../services/api-types.js';
@@ -25,7 +26,7 @@ interface Progress {
 
 /** The checks that the overview, the map and the calls are computed from. */
 export class Checks {
-  readonly #cluster: Probe<ClusterState>;
+  readonly #cluster: Probe<ServerState>;
   /** Apart from the cluster, whose other requests may hang without a quorum. */
   readonly #isQuorumLost: Probe<boolean | undefined>;
   readonly #queues: Probe<QueueList>;
@@ -92,6 +93,7 @@ export class Checks {
         ...unlessRead('Queues', queues),
         ...uncheckedQueues(queues.value),
         ...unlessRead('Dead letters', deadLetters),
+        ...uncheckedDeadLetters(deadLetters.value),
         ...(cluster.value === undefined ? [] : unlessRead('Subscribers', subscribers)),
         ...(offsetsError === undefined ? [] : [{ area: 'Rates of topics', reason: offsetsError }]),
       ],
@@ -100,7 +102,12 @@ export class Checks {
 
   async #measureOffsets(): Promise<void> {
     const state = this.#cluster.reading.value ?? (await this.inventory.cluster());
-    const { ends, takenAtMs } = await this.inventory.source.endOffsets(state);
+    const { topics, takenAtMs } = await this.inventory.inspector.endOffsets(state);
+    const ends = new Map<string, number>();
+    for (const { name, partitions } of topics.values()) {
+      const end = sumIfKnown(partitions.map((each) => each.end));
+      if (end !== undefined) ends.set(name, end);
+    }
     this.#offsetRates.add(ends, takenAtMs);
   }
 }
@@ -126,7 +133,12 @@ function uncheckedQueues({ queues = [], schedules = [] }: Partial<QueueList> = {
   return failed === undefined ? [] : [{ area: 'Queues', reason: `${failed.name}: ${failed.groupError}` }];
 }
 
-function uncheckedGroups(cluster: ClusterState | undefined): readonly UncheckedArea[] {
+function uncheckedDeadLetters(counts: readonly DeadLetterCount[] = []): readonly UncheckedArea[] {
+  const failed = counts.find(({ open }) => open === undefined);
+  return failed === undefined ? [] : [{ area: 'Dead letters', reason: `${failed.group}: a partition is unavailable` }];
+}
+
+function uncheckedGroups(cluster: ServerState | undefined): readonly UncheckedArea[] {
   const failed = [...(cluster?.groups.values() ?? [])].find(({ error }) => error !== undefined);
   const reason = cluster?.groupsError ?? (failed && `${failed.name}: ${failed.error}`);
   return reason === undefined ? [] : [{ area: 'Groups', reason }];

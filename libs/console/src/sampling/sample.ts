@@ -1,5 +1,5 @@
+import type { ServerState } from '@trunkline/bus/engine';
 import type { DeadLetterCount } from '../dead-letters/api-types.js';
-import type { ClusterState } from '../inventory/source.js';
 import type { SubscriberState } from '../inventory/subscriber-statistics.js';
 import type { QueueList } from '../queues/api-types.js';
 import type { UncheckedArea } from '../services/api-types.js';
@@ -13,7 +13,7 @@ export interface Sample {
   readonly directory: ServiceDirectory;
   readonly catalog: Catalog;
   readonly offsetRates: OffsetRates;
-  readonly cluster: ClusterState | undefined;
+  readonly cluster: ServerState | undefined;
   readonly isQuorumLost: boolean | undefined;
   readonly queues: QueueList | undefined;
   readonly deadLetters: readonly DeadLetterCount[] | undefined;

@@ -1,8 +1,7 @@
-import type { BusEngine, TimeRange } from '@trunkline/bus/engine';
+import type { BusEngine, ChannelRange, TimeRange } from '@trunkline/bus/engine';
 import { asError, baseOf, hasRole } from '@trunkline/kernel';
 import { HttpError } from '../core/route.js';
 import type { UnreadChannel } from './api-types.js';
-import type { ChannelRange } from './window-reader.js';
 
 /** The channels that hold the bus's state, not an application's messages. The broker's start with an underscore. */
 const STATE_ROLES = ['pauses', 'announcements', 'journal', 'checkpoints', 'kinds', 'redriven', 'retry'] as const;

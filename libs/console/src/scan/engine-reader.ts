@@ -1,15 +1,8 @@
-import type { BusEngine, Delivery } from '@trunkline/bus/engine';
+import type { BusEngine, ChannelRange, Delivery } from '@trunkline/bus/engine';
+import { messageBytes } from '@trunkline/bus/internal';
 import { type Clock, sleep } from '@trunkline/kernel';
-import { messageBytes } from '../payloads/bytes-view.js';
 import type { StoredMessage } from '../payloads/decoder.js';
-import {
-  type ChannelRange,
-  type Matcher,
-  STALL_TIMEOUT_MS,
-  TimeSlicer,
-  type WindowReader,
-  type WindowStats,
-} from './window-reader.js';
+import { STALL_TIMEOUT_MS, type Matcher, type WindowReader, type WindowStats, TimeSlicer } from './window-reader.js';
 
 const DONE = Promise.resolve();
 

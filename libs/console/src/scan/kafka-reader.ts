@@ -1,15 +1,9 @@
+import type { ChannelRange } from '@trunkline/bus/engine';
 import { type Cluster, type FetchedBatch, type FetchedPartition, FetchError, Fetcher } from '@trunkline/kafka-client';
 import { sleep } from '@trunkline/kernel';
 import { asBuffer } from '../payloads/bytes-view.js';
 import type { StoredMessage } from '../payloads/decoder.js';
-import {
-  type ChannelRange,
-  type Matcher,
-  STALL_TIMEOUT_MS,
-  TimeSlicer,
-  type WindowReader,
-  type WindowStats,
-} from './window-reader.js';
+import { STALL_TIMEOUT_MS, type Matcher, type WindowReader, type WindowStats, TimeSlicer } from './window-reader.js';
 
 /** Responses are small, so that most are searched before the garbage collector promotes them to the old generation. */
 const FETCHER_OPTIONS = {

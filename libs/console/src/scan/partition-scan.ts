@@ -1,6 +1,7 @@
+import type { ChannelRange } from '@trunkline/bus/engine';
 import { asError } from '@trunkline/kernel';
 import type { StoredMessage } from '../payloads/decoder.js';
-import type { ChannelRange, Matcher, WindowReader } from './window-reader.js';
+import type { Matcher, WindowReader } from './window-reader.js';
 
 export type ScanOrder = 'newest' | 'oldest';
 

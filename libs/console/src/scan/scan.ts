@@ -1,11 +1,12 @@
 import { setMaxListeners } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
+import type { ChannelRange } from '@trunkline/bus/engine';
+import { sizeOf } from '@trunkline/bus/internal';
 import type { ConsoleContext } from '../core/context.js';
-import { sizeOf } from '../inventory/source.js';
 import type { ScanProgress, ScanStop, UnreadChannel } from './api-types.js';
 import { routingReader } from './routing-reader.js';
 import { PartitionScan, type ScanQuery } from './partition-scan.js';
-import type { ChannelRange, WindowReader } from './window-reader.js';
+import type { WindowReader } from './window-reader.js';
 
 export type ScanContext = Pick<ConsoleContext, 'engine' | 'clock'>;
 

@@ -1,13 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
+import type { ChannelRange } from '@trunkline/bus/engine';
 import type { StoredMessage } from '../payloads/decoder.js';
-
-/** The offsets of a partition from `start` up to, but not including, `end`. */
-export interface ChannelRange {
-  readonly channel: string;
-  readonly partition: number;
-  readonly start: number;
-  readonly end: number;
-}
 
 /** Selects messages. */
 export interface Matcher {

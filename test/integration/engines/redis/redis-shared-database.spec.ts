@@ -3,6 +3,7 @@ import { call, text, topic, topicPattern } from '@trunkline/bus';
 import type { RedisEngine } from '@trunkline/engine-redis';
 import { nodeClock } from '@trunkline/platform';
 import { describeUnless, startRedisCluster, until, whyLeftOut } from '@trunkline/test-support';
+import { inspect } from '../inspect.js';
 import { RedisFixture } from '../redis-fixture.js';
 
 const INDEX = 'tl:{trunkline}:channels';
@@ -56,7 +57,7 @@ describeUnless(whyLeftOut('redis-server'), "a Redis that holds other programs' k
       const scans = await scansOf(async () => {
         expect(await list(tool)).toEqual(['earlier', 'orders']);
         expect(await tool.overview()).toMatchObject(expected);
-        expect(await tool.capabilities.admin.inspect!()).toHaveLength(2);
+        expect((await inspect(tool)).topics.size).toBe(2);
       });
       expect(scans).toBe(1);
     });

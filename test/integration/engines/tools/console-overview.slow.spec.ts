@@ -13,7 +13,7 @@ import {
   until,
   whyLeftOut,
 } from '@trunkline/test-support';
-import { KafkaSource } from '../../../../libs/console/src/inventory/kafka-source.js';
+import { KafkaInspector } from '../../../../libs/engine-kafka/src/inspector.js';
 import type { Overview } from '../../../../libs/console/src/overview/api-types.js';
 import { ANNOUNCEMENTS, announce, announcement } from '../../../../libs/console/test/announcements.js';
 import { runFailingHandlers } from '../../../../libs/console/test/failing-handlers.js';
@@ -82,7 +82,12 @@ it(
     const cluster = resources.add(await EmbeddedCluster.start({ nodes: 3, memory: true }));
     const engine = resources.add(cluster.kafka());
     await engine.start();
-    const source = new KafkaSource(engine.native(), nodeClock, () => true);
+    const source = new KafkaInspector(engine.native(), true, {
+      clock: nodeClock,
+      signal: new AbortController().signal,
+      timeoutMs: 8_000,
+      pingTimeoutMs: 2_000,
+    });
     const node = cluster.nodes.find((id) => id !== cluster.controller)!;
     jest.spyOn(source.admin.groups, 'list').mockImplementation(async () => {
       await source.admin.cluster.describe();
@@ -90,7 +95,7 @@ it(
       await until('it is fenced', async () => (await source.admin.cluster.describe()).brokers.length === 2, WAIT_MS);
       throw new Error(`broker ${node} is unreachable`);
     });
-    const { brokers } = await source.state(() => false);
+    const { brokers } = await source.state({ offsets: () => false });
     expect(brokers.filter(({ address }) => address !== undefined)).toHaveLength(2);
   },
   TEST_MS,

@@ -1,4 +1,4 @@
-import type { InspectedChannel } from './inspection.js';
+import type { Inspector, InspectorOptions } from './inspection.js';
 import type { PlannedResources } from './resources.js';
 import type { ChannelSpec, PartitionRange, TimeRange } from './channels.js';
 import type { Delivery } from './messages.js';
@@ -14,11 +14,8 @@ export interface EngineAdmin {
   ) => PlannedResources;
   /** Whether `plan` assumes that brokers of this type keep queues in their job store. Default: false. */
   readonly plansJobStore?: (options: { readonly brokerType: 'kafka' | 'trunkline' }) => boolean;
-  /**
-   * Describes all channels and their groups, and changes nothing. An engine omits this if tools can use its client's
-   * admin API instead, as with Kafka.
-   */
-  readonly inspect?: () => Promise<readonly InspectedChannel[]>;
+  /** Creates a reader of the server's channels, groups and messages. The engine must be running. */
+  readonly inspector: (options: InspectorOptions) => Inspector;
   /**
    * Lists the channels whose messages are jobs. The call must be cheap enough to repeat periodically. `withoutBacklog`
    * is set, with the number of workers, for a queue of the job store in which no job is waiting or retrying.

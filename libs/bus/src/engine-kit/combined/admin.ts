@@ -1,6 +1,7 @@
 import { hasRole, respondersGroup } from '@trunkline/kernel';
 import type { EngineAdmin, EngineCombination, ResourceUse } from '../../core/engine.js';
 import { deadLetterSpec } from '../../core/dead-letter-channels.js';
+import { CombinedInspector } from './inspector.js';
 
 /** The operations of tools, each on the engine that holds its subject. */
 export function combinedAdmin(combination: EngineCombination): EngineAdmin {
@@ -12,8 +13,8 @@ export function combinedAdmin(combination: EngineCombination): EngineAdmin {
     ...(topics.plan && { plan: (uses, options) => topics.plan!(uses.filter(isOnTopics), options) }),
     ...(topics.deniedSubscribers && { deniedSubscribers: topics.deniedSubscribers }),
     ...(rest.migrateToPartitions && { migrateToPartitions: rest.migrateToPartitions }),
-    ...(topics.inspect &&
-      rest.inspect && { inspect: async () => (await Promise.all([topics.inspect!(), rest.inspect!()])).flat() }),
+    inspector: (options) =>
+      new CombinedInspector({ topics: topics.inspector(options), rest: rest.inspector(options) }, combination),
     offsetRanges: async (channel, times) => await (await of(channel)).offsetRanges(channel, times),
     deletedUntilMs: async (channel, ...rest) => await (await of(channel)).deletedUntilMs?.(channel, ...rest),
     peek: async (channel, ...range) => (await (await of(channel)).peek?.(channel, ...range)) ?? [],

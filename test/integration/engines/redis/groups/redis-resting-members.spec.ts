@@ -1,5 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { type RedisServer, describeUnless, startProcess, until, whyLeftOut } from '@trunkline/test-support';
+import { inspect } from '../../inspect.js';
 import { RedisFixture, collect, publish } from '../../redis-fixture.js';
 
 const GROUP = { kind: 'group', group: 'g' } as const;
@@ -111,7 +112,7 @@ describeUnless(whyLeftOut('redis-server'), 'the idle members of a stable group o
     const { server, startPeer } = await setUp(1);
     server.cli('acl', 'setuser', 'viewer', 'on', '>secret', '~*', '&*', '+@all', '-@write');
     const viewer = await fixture.engine({ url: server.url.replace('//', '//viewer:secret@'), graceMs: GRACE_MS });
-    const members = async () => (await viewer.capabilities.admin.inspect!())[0]?.groups[0]?.members;
+    const members = async () => [...(await inspect(viewer)).groups.values()][0]?.memberCount;
     const peer = await startPeer();
     const expiryMs = await resting(server, 1);
     expect(await members()).toBe(1);

@@ -3,6 +3,7 @@ import type { Deliver } from '@trunkline/bus/engine';
 import type { RedisOptions } from '@trunkline/engine-redis';
 import { fromUtf8 } from '@trunkline/kernel';
 import { type RedisServer, describeUnless, startValkey, until, whyLeftOut } from '@trunkline/test-support';
+import { inspect } from '../../inspect.js';
 import { numbered, publish } from '../../redis-fixture.js';
 import {
   CHANNEL,
@@ -267,15 +268,15 @@ describeUnless(whyLeftOut('redis-server'), 'the job store on Redis', () => {
     await complete(worker, (await claim(worker, 2)).slice(0, 1));
 
     const tool = await fixture.engine({ url: server.url });
-    const { members, lag, admin } = tool.capabilities;
+    const { members, lag } = tool.capabilities;
     expect({ members: await members.count(CHANNEL, GROUP), lag: await lag(CHANNEL, GROUP) }).toEqual({
       members: 1,
       lag: 4,
     });
     const group = { group: GROUP, members: 1, sharing: 'leases' };
-    expect(await admin!.inspect!()).toMatchObject([
-      { delayed: { count: 1, nextMs: dueAt }, groups: [{ ...group, partitions: [{ position: 1, lag: 4 }] }] },
-    ]);
+    const { delayed, groups } = await inspect(tool);
+    expect(delayed?.get(CHANNEL)).toEqual({ count: 1, nextMs: dueAt });
+    expect(groups.get(GROUP)).toMatchObject({ memberCount: 1, type: 'leases', partitions: [{ position: 1, lag: 4 }] });
     expect(await tool.overview()).toMatchObject([{ delayed: 1, nextMs: dueAt, groups: [{ ...group, lag: 4 }] }]);
     expect(await tool.purge([CHANNEL], GROUP)).toBe(3);
   });

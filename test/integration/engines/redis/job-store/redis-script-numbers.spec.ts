@@ -2,6 +2,7 @@ import { expect, it, jest } from '@jest/globals';
 import { json, queue, topic } from '@trunkline/bus';
 import { busInternals } from '@trunkline/bus/internal';
 import { describeUnless, itUnless, redisVersion, until, whyLeftOut } from '@trunkline/test-support';
+import { inspect } from '../../inspect.js';
 import { Connection } from '../../../../../libs/engine-redis/src/connection/connection.js';
 import { RedisFixture } from '../../redis-fixture.js';
 import { MixedWorkload } from '../redis-mixed-workload.js';
@@ -53,7 +54,7 @@ describeUnless(whyLeftOut('redis-server'), 'the scripts of the Redis engine', ()
       await until('every message has run', () => workload.isComplete);
       await bus.backlog(Limited);
       await bus.jobs(Limited).purge();
-      await busInternals(bus).connection.engine.capabilities.admin.inspect!();
+      await inspect(busInternals(bus).connection.engine);
       await bus.drain(5_000);
     }
     const members = (key: string) => server.cli('smembers', key).split('\n').filter(Boolean).toSorted();

@@ -1,24 +1,22 @@
-import type { Delivery, EngineCombination, EngineRole } from '@trunkline/bus/engine';
 import { channelFor } from '@trunkline/kernel';
-import type { TopicView } from '../cluster/api-types.js';
-import type { ChannelRange } from '../scan/window-reader.js';
-import type { ClusterState, EndOffsets, Source } from './source.js';
+import type { Delivery, EngineCombination, EngineRole } from '../../core/engine.js';
+import type { ChannelRange, Inspector, ServerState, StateSelection, TopicState } from '../../core/port/inspection.js';
 
 const ROLES: readonly EngineRole[] = ['topics', 'rest'];
 
 /** Shows the two servers of a combined engine as one. A channel that both have is shown where the bus uses it. */
-export class CombinedSource implements Source {
+export class CombinedInspector implements Inspector {
   /** The server of each channel in the latest state. */
   #roles: ReadonlyMap<string, EngineRole> = new Map();
 
   constructor(
-    private readonly sources: Readonly<Record<EngineRole, Source>>,
+    private readonly servers: Readonly<Record<EngineRole, Inspector>>,
     private readonly combination: Pick<EngineCombination, 'locate'>,
   ) {}
 
-  async state(needsOffsets: (topic: string) => boolean): Promise<ClusterState> {
-    const { sources } = this;
-    const [first, second] = await Promise.all([sources.topics.state(needsOffsets), sources.rest.state(needsOffsets)]);
+  async state(selection?: StateSelection): Promise<ServerState> {
+    const { servers } = this;
+    const [first, second] = await Promise.all([servers.topics.state(selection), servers.rest.state(selection)]);
     const roles = new Map<string, EngineRole>([...first.topics.keys()].map((name) => [name, 'topics']));
     // Only these names are ambiguous. A shared cluster may have thousands of others.
     const ambiguous = [...second.topics.keys()]
@@ -39,21 +37,23 @@ export class CombinedSource implements Source {
     };
   }
 
-  async withOffsets(topics: readonly TopicView[]): Promise<readonly TopicView[]> {
+  async withOffsets(topics: readonly TopicState[]): Promise<readonly TopicState[]> {
     const parts = ROLES.map((role) =>
-      this.sources[role].withOffsets(topics.filter(({ name }) => this.#roles.get(name) === role)),
+      this.servers[role].withOffsets(topics.filter(({ name }) => this.#roles.get(name) === role)),
     );
     const measured = new Map((await Promise.all(parts)).flat().map((topic) => [topic.name, topic]));
     return topics.map((topic) => measured.get(topic.name) ?? topic);
   }
 
-  async endOffsets(state: ClusterState): Promise<EndOffsets> {
+  async endOffsets(state: ServerState): Promise<Pick<ServerState, 'takenAtMs' | 'topics'>> {
     const [topics, rest] = await Promise.all([
-      this.sources.topics.endOffsets(this.#own('topics', state)),
+      this.servers.topics.endOffsets(this.#own('topics', state)),
       // Its offsets in `state` may be older than those that the brokers report now, which would distort the rates.
-      this.sources.rest.state(() => false).then((now) => this.sources.rest.endOffsets(this.#own('rest', now))),
+      this.servers.rest
+        .state({ groups: [], offsets: () => false })
+        .then((now) => this.servers.rest.endOffsets(this.#own('rest', now))),
     ]);
-    return { takenAtMs: topics.takenAtMs, ends: new Map([...topics.ends, ...rest.ends]) };
+    return { takenAtMs: topics.takenAtMs, topics: new Map([...topics.topics, ...rest.topics]) };
   }
 
   async *read(ranges: readonly ChannelRange[], signal: AbortSignal): AsyncGenerator<Delivery, void, undefined> {
@@ -62,12 +62,12 @@ export class CombinedSource implements Source {
     );
     for (const role of ROLES) {
       const own = ranges.filter((_, at) => located[at] === role);
-      if (own.length > 0) yield* this.sources[role].read(own, signal);
+      if (own.length > 0) yield* this.servers[role].read(own, signal);
     }
   }
 
   /** Leaves out the channels that the bus uses on the other server, and the groups that read only those. */
-  #own(role: EngineRole, state: ClusterState): ClusterState {
+  #own(role: EngineRole, state: ServerState): ServerState {
     const topics = new Map([...state.topics].filter(([name]) => this.#roles.get(name) === role));
     const groups = [...state.groups].filter(
       ([, { partitions }]) => partitions.length === 0 || partitions.some(({ topic }) => topics.has(topic)),

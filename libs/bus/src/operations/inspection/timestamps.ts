@@ -1,5 +1,4 @@
-import type { ChannelRange } from '../scan/window-reader.js';
-import type { Source } from './source.js';
+import type { ChannelRange, Inspector } from '../../core/port/inspection.js';
 
 /** The message at a position may be preceded by a few offsets without one, such as transaction markers. */
 const LOOKAHEAD = 8;
@@ -10,7 +9,7 @@ const READS_PER_CALL = 500;
 export class Timestamps {
   #known = new Map<string, number>();
 
-  constructor(private readonly source: Source) {}
+  constructor(private readonly inspector: Inspector) {}
 
   /** Resolves with a function that gives the time of a range's first message. Each range needs its own partition. */
   async load(
@@ -23,7 +22,7 @@ export class Timestamps {
     const missing = filled.filter((range) => !known.has(idOf(range))).slice(0, READS_PER_CALL);
     const firsts = new Map<string, number>();
     const heads = missing.map((range) => ({ ...range, end: Math.min(range.end, range.start + LOOKAHEAD) }));
-    for await (const { channel, partition, timestampMs } of this.source.read(heads, signal)) {
+    for await (const { channel, partition, timestampMs } of this.inspector.read(heads, signal)) {
       if (!firsts.has(`${channel}/${partition}`)) firsts.set(`${channel}/${partition}`, timestampMs);
     }
     for (const range of missing) {
@@ -33,6 +32,11 @@ export class Timestamps {
     this.#known = known;
     return (range) => (range.start < range.end ? known.get(idOf(range)) : undefined);
   }
+}
+
+export function earliest(times: readonly (number | undefined)[]): number | undefined {
+  const known = times.filter((timeMs) => timeMs !== undefined);
+  return known.length === 0 ? undefined : Math.min(...known);
 }
 
 function idOf({ channel, partition, start }: ChannelRange): string {

@@ -1,16 +1,8 @@
+import type { DelayedJobs } from '../../core/port/inspection.js';
 import type { DelayedMessage } from './delayed-message.js';
 
-/** How many pending records of delay logs a tool reads at most in order to count them. */
-export const COUNTED_DELAYS_MAX = 20_000;
-
-export interface DelayedJobs {
-  readonly count: number;
-  /** The earliest due time, in milliseconds since the epoch. */
-  readonly nextMs: number | undefined;
-}
-
 /** The records of a delay log that its forwarders have not committed. */
-export interface PendingDelays {
+interface PendingDelays {
   readonly messages: readonly DelayedMessage[];
   readonly hasForwarders: boolean;
 }
