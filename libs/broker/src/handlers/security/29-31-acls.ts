@@ -23,8 +23,7 @@ export const describeAcls = handler<typeof DescribeAcls, Dependencies>({
     for (const acl of components.metadata.image.acls ?? []) {
       if (!isMatch(acl)) continue;
       const key = patternKey(acl.resourceType, acl.patternType, acl.resourceName);
-      if (!byPattern.has(key)) byPattern.set(key, { ...acl, acls: [] });
-      byPattern.get(key)!.acls.push(acl);
+      byPattern.getOrInsert(key, { ...acl, acls: [] }).acls.push(acl);
     }
     return { throttleTimeMs: 0, ...adminError(undefined), resources: [...byPattern.values()] };
   },
