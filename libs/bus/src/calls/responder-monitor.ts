@@ -100,8 +100,7 @@ export class ResponderMonitor<Pending extends AwaitingResponse> {
 
   #recordAbsence(call: string, cutoffMs: number): void {
     const nowMs = this.deps.clock.monotonicMs();
-    const sinceMs = this.#absentSinceMs.get(call) ?? nowMs;
-    this.#absentSinceMs.set(call, sinceMs);
+    const sinceMs = this.#absentSinceMs.getOrInsert(call, nowMs);
     if (nowMs - sinceMs < this.deps.limits.responderAbsenceMs - POLL_MS) return;
     void this.#failRequests(call, cutoffMs); // A slow write must not stop the checks.
   }

@@ -68,8 +68,7 @@ export function timeout(limitMs: number, clock: Clock): Interceptor {
     const signals = exchange.message instanceof DeliveredMessage ? exchange.message.signals : undefined;
     const linked = signals?.owns(exchange.signal) === true ? signals.create(exchange.signal) : undefined;
     const limit = linked ?? new AbortController();
-    let expire: (error: TrunklineError) => void = () => {};
-    const expired = new Promise<never>((_, reject) => (expire = reject));
+    const { promise: expired, reject: expire } = Promise.withResolvers<never>();
     const timer = clock.after(limitMs, () => {
       const error = handlerTimedOut(`${exchange.channel}: the handler timed out after ${limitMs} ms`);
       limit.abort(error);

@@ -18,8 +18,7 @@ const usages = new WeakMap<Clock, Usage>();
 
 /** The budget of a bus, against which the subscriptions of all buses in its process count. */
 export function lookAheadBudget(clock: Clock, totalBytes: number): LookAheadBudget {
-  const usage = usages.get(clock) ?? { bytes: 0, accounts: 0 };
-  usages.set(clock, usage);
+  const usage = usages.getOrInsert(clock, { bytes: 0, accounts: 0 });
   return {
     readBytes: Math.max(MIN_READ_BYTES, Math.floor(totalBytes / READS_PER_BUDGET)),
     open: (recheck) => new Account(clock, totalBytes, usage, recheck),

@@ -42,13 +42,11 @@ export class BacklogMetrics {
   }
 
   async #backlog(queue: AnyQueue): Promise<Backlog | undefined> {
-    let pending = this.#pending.get(queue.name);
-    if (pending === undefined) {
-      pending = this.read(queue)
+    const pending = this.#pending.getOrInsertComputed(queue.name, () =>
+      this.read(queue)
         .catch(() => undefined)
-        .finally(() => this.#pending.delete(queue.name));
-      this.#pending.set(queue.name, pending);
-    }
+        .finally(() => this.#pending.delete(queue.name)),
+    );
     return (await waitAtMost(this.deps.clock, TIMEOUT_MS, pending)) ? await pending : undefined;
   }
 }

@@ -62,8 +62,6 @@ export class DisabledHandlers {
   }
 
   #shared(group: string, count: Count): ReturnType<Count> {
-    const pending = this.#pending.get(group) ?? count().finally(() => this.#pending.delete(group));
-    this.#pending.set(group, pending);
-    return pending;
+    return this.#pending.getOrInsertComputed(group, () => count().finally(() => this.#pending.delete(group)));
   }
 }

@@ -106,8 +106,7 @@ export class AnnouncedKinds {
       const kinds = this.#groups.get(group);
       if (kinds === undefined) continue;
       for (const kind of eventKinds) {
-        if (!kinds.has(kind)) kinds.set(kind, { live: new Map(), stoppedMs: -Infinity });
-        kinds.get(kind)!.live.set(instance, untilMs);
+        kinds.getOrInsert(kind, { live: new Map(), stoppedMs: -Infinity }).live.set(instance, untilMs);
       }
     }
   }

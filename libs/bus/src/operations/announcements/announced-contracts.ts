@@ -85,16 +85,13 @@ function formatOf({ contentType, version = 1 }: AnyCodec): AnnouncedCodec {
 }
 
 function describeCodec(codec: AnyCodec): AnnouncedCodec {
-  let description = described.get(codec);
-  if (description === undefined) {
+  return described.getOrInsertComputed(codec, () => {
     // `serializable` drops a circular schema object before `declaredTypes` walks it, which could take exponential time.
     const given = serializable(() => codec.jsonSchema?.());
     const jsonSchema = given && declaredTypes(given);
     const protobuf = serializable(() => codec.protobuf?.());
-    description = { ...formatOf(codec), ...(jsonSchema && { jsonSchema }), ...(protobuf && { protobuf }) };
-    described.set(codec, description);
-  }
-  return description;
+    return { ...formatOf(codec), ...(jsonSchema && { jsonSchema }), ...(protobuf && { protobuf }) };
+  });
 }
 
 /**

@@ -91,8 +91,7 @@ class Comparison {
       const { $ref, ...siblings } = schema;
       const target =
         (typeof $ref === 'string' && Object.keys(siblings).length === 0 && referenced(payload, $ref)) || schema;
-      if (!this.#ids.has(target)) this.#ids.set(target, this.#ids.size);
-      return this.#ids.get(target);
+      return this.#ids.getOrInsert(target, this.#ids.size);
     });
     return ids.join();
   }

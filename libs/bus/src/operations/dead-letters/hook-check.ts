@@ -53,8 +53,7 @@ export class HookCheck implements FailureCheck {
 
   #firstOfFailure({ headers }: Delivery, letter: IndexedLetter): IndexedLetter {
     const failure = `${letter.identity} ${headerText(headers, HEADER.errorLast)}`;
-    const first = this.#recent.get(failure) ?? letter;
-    this.#recent.set(failure, first);
+    const first = this.#recent.getOrInsert(failure, letter);
     if (this.#recent.size > RECENT_MAX) this.#recent.delete(this.#recent.keys().next().value!);
     return first;
   }

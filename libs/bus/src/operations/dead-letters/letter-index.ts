@@ -46,9 +46,7 @@ export class LetterIndex {
 
   add(record: Delivery): void {
     const letter = indexed(record);
-    const known = this.#byJobId.get(letter.jobId);
-    if (known === undefined) this.#byJobId.set(letter.jobId, [letter]);
-    else known.push(letter);
+    this.#byJobId.getOrInsert(letter.jobId, []).push(letter);
   }
 
   withJobId(id: string): IndexedLetter[] {

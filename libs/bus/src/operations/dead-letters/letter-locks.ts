@@ -42,9 +42,6 @@ export class LetterLocks {
 
   /** The distance is absolute, so that a writer whose clock is ahead cannot keep a lock for longer. */
   isLocked(offset: number, nowMs: number): boolean {
-    for (const { atMs, offsets } of this.#byToken.values()) {
-      if (offsets.has(offset) && Math.abs(nowMs - atMs) < LOCK_MS) return true;
-    }
-    return false;
+    return this.#byToken.values().some(({ atMs, offsets }) => offsets.has(offset) && Math.abs(nowMs - atMs) < LOCK_MS);
   }
 }

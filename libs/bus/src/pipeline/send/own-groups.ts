@@ -13,7 +13,7 @@ export class OwnGroups {
 
   /** Replaces what is known about a group. */
   set(topic: string, group: string, handles: HandlesKind): void {
-    this.#byTopic.set(topic, (this.#byTopic.get(topic) ?? new Map<string, HandlesKind>()).set(group, handles));
+    this.#byTopic.getOrInsert(topic, new Map()).set(group, handles);
   }
 
   /** Adds one handler to a group. The empty kind stands for the topic's own handler. */

@@ -10,8 +10,7 @@ const STALL_MS = 1_000;
 export function addOutboxSteps(shutdown: Shutdown, deadline: ShutdownDeadline, outbox: OutboxRouter): void {
   const { attached } = outbox;
   let watching: Promise<void> | undefined;
-  let onClosed = (): void => {};
-  const closed = new Promise<void>((resolve) => (onClosed = resolve));
+  const { promise: closed, resolve: onClosed } = Promise.withResolvers<void>();
   const close = (): void => {
     attached.close();
     onClosed();

@@ -86,8 +86,7 @@ export class StateWriter {
   #openBatch(): QueuedBatch {
     const last = this.#queued.at(-1);
     if (last !== undefined && last.operations.length < BATCH_OPERATIONS_MAX) return last;
-    let settle: QueuedBatch['settle'] = () => {};
-    const stored = new Promise<void>((resolve) => (settle = resolve));
+    const { promise: stored, resolve: settle } = Promise.withResolvers<void>();
     stored.catch(() => {}); // Not every writer waits.
     const batch = { key: KEY_PREFIX.operations + this.token(), operations: [], stored, settle };
     this.#queued.push(batch);
