@@ -66,12 +66,10 @@ export class PageFiles {
    * and each of them would wait for the checks that start with the first page.
    */
   #asset(directory: string, path: string): Asset {
-    const cached = this.#assets.get(path);
-    if (cached !== undefined) return cached;
-    if (!ASSET_PATH.test(path) || !existsSync(join(directory, path))) throw new HttpError(404, 'No such file.');
-    const plain = readFileSync(join(directory, path));
-    const asset = { plain, compressed: gzipSync(plain, { level: 4 }) };
-    this.#assets.set(path, asset);
-    return asset;
+    return this.#assets.getOrInsertComputed(path, () => {
+      if (!ASSET_PATH.test(path) || !existsSync(join(directory, path))) throw new HttpError(404, 'No such file.');
+      const plain = readFileSync(join(directory, path));
+      return { plain, compressed: gzipSync(plain, { level: 4 }) };
+    });
   }
 }

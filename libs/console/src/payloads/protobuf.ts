@@ -29,15 +29,13 @@ const types = new WeakMap<ProtobufSchema, ProtobufType | { readonly failure: unk
 
 /** Throws if `@bufbuild/protobuf` is not installed, or the descriptor set does not define the type. */
 export function protobufType(schema: ProtobufSchema): ProtobufType {
-  let type = types.get(schema);
-  if (type === undefined) {
+  const type = types.getOrInsertComputed(schema, () => {
     try {
-      type = createType(schema);
+      return createType(schema);
     } catch (failure) {
-      type = { failure };
+      return { failure };
     }
-    types.set(schema, type);
-  }
+  });
   if ('failure' in type) throw type.failure;
   return type;
 }

@@ -15,9 +15,7 @@ const created = new WeakMap<ConsoleContext, Sources>();
  * connected.
  */
 export function sourcesOf(context: ConsoleContext): Sources {
-  const sources = created.get(context) ?? createSources(context);
-  created.set(context, sources);
-  return sources;
+  return created.getOrInsertComputed(context, () => createSources(context));
 }
 
 function createSources(context: ConsoleContext): Sources {

@@ -34,9 +34,7 @@ export class OutcomeSum {
   }
 
   get failures(): number {
-    let total = 0;
-    for (const count of this.failed.values()) total += count;
-    return total;
+    return this.failed.values().reduce((total, count) => total + count, 0);
   }
 
   get total(): number {
