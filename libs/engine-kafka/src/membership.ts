@@ -51,8 +51,7 @@ export class Membership implements TransactionalMember {
   /** Maps each partition to a token for its assignment, so that a superseded assignment cannot add the partition. */
   readonly #granted = new Map<string, object>();
   readonly #finalCommits: FinalCommits;
-  #resolveReady: () => void = () => {};
-  #rejectReady: (reason: Error) => void = () => {};
+  readonly #readiness = Promise.withResolvers<void>();
   #assignError: string | undefined;
   #commitError: string | undefined;
   #failure: KafkaError | undefined;
@@ -66,10 +65,7 @@ export class Membership implements TransactionalMember {
     private readonly reader: PartitionReader,
     private readonly options: MembershipOptions,
   ) {
-    this.ready = new Promise((resolve, reject) => {
-      this.#resolveReady = resolve;
-      this.#rejectReady = reject;
-    });
+    this.ready = this.#readiness.promise;
     this.ready.catch(() => {}); // Callers that await it still get the rejection.
     const { sessionTimeoutMs, heartbeatMs, rebalanceTimeoutMs, metadataMaxAgeMs } = settings;
     this.#revokeDeadlineMs = settings.revokeDeadlineMs;
@@ -110,7 +106,7 @@ export class Membership implements TransactionalMember {
       onFailed: (error) => this.#failed(error),
     });
     this.session = new GroupSession(cluster, sessionTimeoutMs, this.#member, reader, options);
-    this.#member.ready.catch((reason: unknown) => this.#rejectReady(asError(reason)));
+    this.#member.ready.catch((reason: unknown) => this.#readiness.reject(asError(reason)));
   }
 
   /** The current membership, assignment or commit error, if any. */
@@ -199,7 +195,7 @@ export class Membership implements TransactionalMember {
     this.#isClosing = true;
     this.#commitTimer?.cancel();
     this.session.close();
-    this.#rejectReady(new KafkaError('CLOSED', `closed while joining the group ${this.options.group}`));
+    this.#readiness.reject(new KafkaError('CLOSED', `closed while joining the group ${this.options.group}`));
     await this.#finalCommits.close(this.#member, deadlineMs, awaitAcks);
   }
 
@@ -231,7 +227,7 @@ export class Membership implements TransactionalMember {
   }
 
   #settle(): void {
-    if (this.#adding === 0 && this.#member.state === 'stable') this.#resolveReady();
+    if (this.#adding === 0 && this.#member.state === 'stable') this.#readiness.resolve();
   }
 
   async #add(added: readonly TopicPartition[], remaining: () => readonly TopicPartition[]): Promise<void> {
@@ -411,7 +407,7 @@ export class Membership implements TransactionalMember {
   #failed(error: KafkaError): void {
     this.#failure = error;
     this.#dropUngranted();
-    this.#rejectReady(error);
+    this.#readiness.reject(error);
   }
 
   async #commit(offsets: readonly GroupOffset[]): Promise<void> {

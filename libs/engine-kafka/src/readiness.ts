@@ -21,8 +21,7 @@ export async function awaitReady(
   cause: () => string,
   timeoutMs = READY_TIMEOUT_MS,
 ): Promise<void> {
-  let expire: (reason: Error) => void = () => {};
-  const expired = new Promise<never>((_, reject) => (expire = reject));
+  const { promise: expired, reject: expire } = Promise.withResolvers<never>();
   const timer = cluster.after(timeoutMs, () => {
     expire(new TrunklineError('ENGINE_UNAVAILABLE', `${channels.join(', ')} cannot be read: ${cause()}`));
   });

@@ -18,13 +18,11 @@ const entriesByCluster = new WeakMap<Cluster, Map<number, Entry>>();
 
 /** A stall affects the whole process, so the members of a client that have the same timeout need only one timer. */
 export function shareStallDetector(cluster: Cluster, timeoutMs: number): SharedStallDetector {
-  const entries = entriesByCluster.get(cluster) ?? new Map<number, Entry>();
-  entriesByCluster.set(cluster, entries);
-  const entry = entries.get(timeoutMs) ?? {
+  const entries = entriesByCluster.getOrInsert(cluster, new Map());
+  const entry = entries.getOrInsertComputed(timeoutMs, () => ({
     detector: new StallDetector(alignedClock(cluster.ports.clock), timeoutMs),
     users: new Set(),
-  };
-  entries.set(timeoutMs, entry);
+  }));
   const user: SharedStallDetector = {
     detector: entry.detector,
     release: () => {

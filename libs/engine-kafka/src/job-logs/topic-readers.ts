@@ -57,7 +57,7 @@ export class TopicReaders {
         throw new TrunklineError('ENGINE_REFUSED', `${error.code}: Describe on all groups ("*") is denied`);
       if (error !== undefined && !error.is('GROUP_ID_NOT_FOUND')) throw error;
       for (const [topic, own] of Map.groupBy(value, (position) => position.topic))
-        positions.set(topic, (positions.get(topic) ?? new Map<string, GroupPosition[]>()).set(groupId, own));
+        positions.getOrInsert(topic, new Map()).set(groupId, own);
     }
     return positions;
   }
