@@ -132,13 +132,11 @@ export class QueueMonitor {
 
   #monitorOf(partition: JobPartition): PartitionMonitor {
     const { context } = this.queue;
-    const monitor = this.#partitions.get(partition) ?? {
+    return this.#partitions.getOrInsertComputed(partition, () => ({
       detector: new CrashDetector(context.reads, partition, (delayMs) => this.#pollIn(delayMs)),
       idleCheck: new IdleCheck(context, partition, () => this.poll()),
       backstop: new Backstop(context.settings.clock, (kinds) => this.#wake(kinds)),
-    };
-    this.#partitions.set(partition, monitor);
-    return monitor;
+    }));
   }
 
   #listen(partition: JobPartition, name: string): Promise<unknown> {
