@@ -13,5 +13,5 @@ export function descriptorSetOf(message: DescMessage): string {
   };
   add(message.file);
   const set = create(FileDescriptorSetSchema, { file: [...files].map(({ proto }) => proto) });
-  return Buffer.from(toBinary(FileDescriptorSetSchema, set)).toString('base64');
+  return toBinary(FileDescriptorSetSchema, set).toBase64();
 }

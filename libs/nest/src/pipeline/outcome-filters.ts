@@ -1,7 +1,6 @@
 import { type ArgumentsHost, HttpException, HttpStatus, Logger } from '@nestjs/common';
 import { BatchFailed, CallFailed, Reject, RetryLater } from '@trunkline/bus';
 import { InnerSignal } from '@trunkline/bus/engine';
-import { types } from 'node:util';
 import { FilterResponse } from '../errors.js';
 import type { FilterChain, NestInternals } from './nest-internals.js';
 import { resultOf } from './fast-path.js';
@@ -54,7 +53,7 @@ export function isFailure(result: unknown, reason: unknown): boolean {
 }
 
 function isError(value: unknown): boolean {
-  return value instanceof Error || types.isNativeError(value); // The latter may come from another realm, as in Jest.
+  return value instanceof Error || Error.isError(value); // The latter may come from another realm, as in Jest.
 }
 
 /** Whether a filter threw this on purpose, as a more specific description of the error. */

@@ -22,12 +22,7 @@ export class ResponseSender {
   #isSending = false;
   #isLast = false;
   #hasResponded = false;
-  #resolve: () => void = () => {};
-  #reject: (reason: Error) => void = () => {};
-  readonly #done = new Promise<void>((resolve, reject) => {
-    this.#resolve = resolve;
-    this.#reject = reject;
-  });
+  readonly #done = Promise.withResolvers<void>();
 
   /**
    * `send` must not reject: it resolves with the error if a response was not sent. `isHandlerFailure` decides whether
@@ -53,7 +48,7 @@ export class ResponseSender {
       error: (err: unknown) => unlessLost(() => this.#error(err, request)),
       complete: () => unlessLost(() => this.#complete()),
     });
-    await this.#done;
+    await this.#done.promise;
   }
 
   #error(err: unknown, { isPastDrain }: RequestWatch): void {
@@ -87,7 +82,7 @@ export class ResponseSender {
 
   #fail(reason: unknown): void {
     this.#isLast = true;
-    this.#reject(asError(reason));
+    this.#done.reject(asError(reason));
     this.#stopped.next();
   }
 
@@ -109,7 +104,7 @@ export class ResponseSender {
       let failure: Error | void = (await Promise.all(batch.map(this.send))).find((result) => result !== undefined);
       if (failure === undefined && last !== undefined) failure = await this.send(last);
       if (failure !== undefined) return await this.#endWithError(failure);
-      if (last !== undefined) this.#resolve();
+      if (last !== undefined) this.#done.resolve();
     }
     this.#isSending = false;
   }
@@ -120,7 +115,7 @@ export class ResponseSender {
     this.#stopped.next();
     const message = `a response could not be sent: ${failure.message}`;
     await this.send({ err: { status: 'error', message }, isDisposed: true });
-    this.#resolve();
+    this.#done.resolve();
   }
 }
 
