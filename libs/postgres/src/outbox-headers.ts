@@ -35,9 +35,9 @@ export function checkCopy(channel: string, copy: PayloadCopy | undefined): void 
 
 export function encodeHeaders(headers: MessageHeaders, { copy, isDatabaseTime, server }: RowExtras): string {
   const entries = Array.from(headers, ([name, bytes]): Entry => {
-    const value = toBase64(bytes);
+    const value = bytes.toBase64();
     if (copy !== undefined && name === HEADER.ceDataRef)
-      return [name, value, { base64: toBase64(copy.bytes), ...detailsOf(copy) }];
+      return [name, value, { base64: copy.bytes.toBase64(), ...detailsOf(copy) }];
     return isDatabaseTime && name === HEADER.ceTime ? [name, value, 'database'] : [name, value];
   });
   const at = entries.findIndex(([name]) => name === HEADER.ceSpecVersion);
@@ -61,8 +61,4 @@ export function decodeHeaders(text: string): RowExtras & { readonly headers: Mes
     server:
       typeof first === 'string' && first.startsWith(SERVER_PREFIX) ? first.slice(SERVER_PREFIX.length) : undefined,
   };
-}
-
-function toBase64({ buffer, byteOffset, byteLength }: Uint8Array): string {
-  return Buffer.from(buffer, byteOffset, byteLength).toString('base64');
 }

@@ -77,8 +77,7 @@ export class TransactionTracker<Tx> {
     if (!this.#hasUsers()) return await begin(run);
     const outer = this.#scope();
     const parent = outer?.state === 'open' && outer.tx === receiver ? outer : undefined;
-    let settle!: (isCommitted: boolean) => void;
-    const outcome = new Promise<boolean>((resolve) => (settle = resolve));
+    const { promise: outcome, resolve: settle } = Promise.withResolvers<boolean>();
     let scope: Scope<Tx> | undefined;
     const end = (state: 'ended' | 'failed'): void => {
       if (scope !== undefined) scope.state = state;
