@@ -61,7 +61,7 @@ export function protobufFormat<Message extends DescMessage>(
 /** A registry accepts a file's descriptor in base64, as well as its text. */
 function serialized(file: DescFile): string {
   // Generated code omits the list of imports from its descriptor, and protobuf-es restores it.
-  return Buffer.from(protobuf().toBinary(wellKnown().FileDescriptorProtoSchema, file.proto)).toString('base64');
+  return protobuf().toBinary(wellKnown().FileDescriptorProtoSchema, file.proto).toBase64();
 }
 
 function isSerialized(schema: string): boolean {
