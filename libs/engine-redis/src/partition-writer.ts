@@ -1,4 +1,4 @@
-import { type PublishCall, type StallDetector, TrunklineError } from '@trunkline/bus/engine';
+import { type OutgoingMessage, type PublishCall, type StallDetector, TrunklineError } from '@trunkline/bus/engine';
 import type { JobAdmission } from '@trunkline/job-store';
 import { ExponentialBackoff, sleep } from '@trunkline/kernel';
 import { encodeBatch } from './batch-codec.js';
@@ -28,6 +28,7 @@ const BATCH_GAP_MS = 0.5;
 
 /** A message that Redis has not acknowledged yet. */
 export interface PendingMessage extends JobMessage {
+  readonly onPosition: OutgoingMessage['onPosition'];
   readonly bytes: number;
   /** It only records a routed request or reply. */
   readonly isCallCopy: boolean;
@@ -195,11 +196,15 @@ export class PartitionWriter {
       const run = (lua: Script): Promise<unknown> =>
         writes.durably(log, () => writes.run(lua, [...keys, groups], [encoded]));
       // A repair that finds Redis full starts an eviction, which also deletes the dead letters that it has resolved.
-      await run(batch[0]!.isRepair ? APPEND : script).catch(async (reason: unknown) => {
+      const result = await run(batch[0]!.isRepair ? APPEND : script).catch(async (reason: unknown) => {
         if (!batch[0]!.isRepair || !isOutOfMemory(reason)) throw reason;
-        await run(APPEND_WHEN_FULL);
+        const repeated = await run(APPEND_WHEN_FULL);
         this.onFull(this.keys, 0);
+        return repeated;
       });
+      const [first = 0, count, timestampMs = 0] = Array.isArray(result) ? (result as number[]) : [];
+      if (count === batch.length)
+        batch.forEach(({ onPosition }, at) => onPosition?.({ offset: first + at, timestampMs }));
     }
     this.#backoff.reset();
     for (let at = 0; at < batch.length; at++)

@@ -123,6 +123,7 @@ export class Publisher {
       notBeforeMs: message.notBeforeMs ?? 0,
       dedupe: dedupeArgument(message),
       onAdmission: message.onAdmission,
+      onPosition: message.onPosition,
       bytes,
       isCallCopy: isCallCopy(message),
       isRepair: message.isRepair === true,

@@ -41,7 +41,8 @@ export interface AppendHooks {
 }
 
 /**
- * Appends a batch once, however often it is sent. Returns the number of delayed messages.
+ * Appends a batch once, however often it is sent. Returns the first offset, the number and the time of the new
+ * entries, or 0 for a repetition.
  *
  * Keys: log, end, due, sender, ids, groups. Argument: the result of `encodeBatch`.
  */
@@ -94,7 +95,7 @@ local notification = delayed_count > 0 and 'delayed' or ''
 if seq > before and seq - before == args[5] then notification = '${PUSH_MARKER}' .. cmsgpack.pack(before, now) .. ARGV[1] end
 ${hooks.beforeNotifying ?? ''}
 if notification then redis.call('PUBLISH', KEYS[1], notification) end
-return ${hooks.result ?? 'delayed_count'}`;
+return ${hooks.result ?? '{ before, seq - before, now }'}`;
 
 export const APPEND = senderScript(appendBody());
 

@@ -26,6 +26,7 @@ const on = (api: apis.AnyApi, needs: Case['needs'], more: Omit<Case, 'api' | 'ne
 const TAGGED_JOB_CALLS = {
   changeFinished: { attemptId: ZERO_UUID, id: 'a', kind: 0 },
   listStates: { order: 0, states: [], kind: null, limit: 1, afterId: null, afterOffset: -1 },
+  retryEach: { attemptId: ZERO_UUID, jobs: [] },
   skipBacklog: { endOffset: -1 },
   disownDrained: { endOffset: -1 },
   countScope: { kind: null },
@@ -144,9 +145,16 @@ export const CASES: readonly Case[] = [
   ),
   jobCall('change', ['Topic:Write']),
   jobCall('changeFinished', ['Topic:Write']),
+  jobCall('retryEach', ['Topic:Write']),
   jobCall('cancelSet', ['Topic:Write']),
   jobCall('read', ['Topic:Read']),
   jobCall('lookup', ['Topic:Read'], 'lookup with its record', { withRecord: true }),
+  jobCall('list', ['Topic:Read'], 'list with records', {
+    list: { ...TAGGED_JOB_CALLS.listStates, state: -1, withRecords: true },
+  }),
+  jobCall('listStates', ['Topic:Read'], 'listStates with records', {
+    listStates: { ...TAGGED_JOB_CALLS.listStates, withRecords: true },
+  }),
   jobCall('lookup', [['Topic:Read', 'Topic:Write']]),
   ...(['list', 'listStates', 'countScope', 'watchJob', 'updates', 'admissions', 'tenants', 'sets'] as const).map(
     (name) => jobCall(name, [['Topic:Read', 'Topic:Write']]),

@@ -4,12 +4,14 @@ import type { Kit } from '../kit.js';
 import { ERROR, NO_JOBS, TestQueue } from '../port/test-queue.js';
 import { logBasedBus } from './job-kinds.js';
 import { TRACKED, adminAndWorker, reaches } from './job-repairs.js';
+import { describeStoredRequests } from './stored-requests.js';
 
 /** The repairs that need the job store. */
 export function describeStoredRepairs(kit: Kit): void {
   describe('repairs', () => {
     describeRuns(kit);
     describeSelections(kit);
+    describeStoredRequests(kit);
   });
 }
 

@@ -29,6 +29,23 @@ export function describePublishing(kit: Kit): void {
       expect(Math.abs((got?.timestampMs ?? 0) - beforeMs)).toBeLessThan(60_000);
     });
 
+    it('messages at the positions that it reports', async () => {
+      const engine = await kit.engine();
+      const channel = await kit.channel(engine, 1);
+      const seen: Delivery[] = [];
+      await subscribe(engine, channel, kit.name('g'), async (delivery) => void seen.push(delivery));
+      const reported: object[] = [];
+      const reporting = (value: string) =>
+        message(channel, value, { onPosition: (position) => reported.push({ ...position, value }) });
+      await engine.publish([reporting('a'), reporting('b')]);
+      await engine.publish([reporting('c')]);
+      await atLeast(3, seen);
+      const stored = seen.map((each) => ({ offset: each.offset, timestampMs: each.timestampMs, value: valueOf(each) }));
+      expect(stored).toEqual(expect.arrayContaining(reported));
+      // After a crash, the response to a resend may lack the position.
+      if (kit.tested.crashes !== true) expect(reported).toHaveLength(3);
+    });
+
     it('a tombstone as null, an empty value as empty, a missing key as null', async () => {
       const engine = await kit.engine();
       const channel = await kit.channel(engine, 1);
