@@ -22,11 +22,9 @@ const tableScript = (major: number, setup: string) => `
 import { check, recipesFor } from './oracle.js';
 async function setup() { ${setup} }
 let passed = 0;
-for (const isFallback of [false, true]) {
-  for (const recipe of recipesFor(${major}, isFallback)) {
-    const report = (error) => console.log(recipe.name, { isFallback }, error.message);
-    await check(recipe, { isFallback, ...(await setup()) }).then(() => passed++, report);
-  }
+for (const recipe of recipesFor(${major})) {
+  const report = (error) => console.log(recipe.name, error.message);
+  await check(recipe, await setup()).then(() => passed++, report);
 }
 console.log(passed + ' passed');`;
 

@@ -124,7 +124,6 @@ export const ENHANCERS: readonly Recipe[] = [
     },
     outcomes: [FAILED],
     difference: { job: [{ running: 1 }], reason: 'Their sender does not wait for the result' },
-    fallbackDifference: 'a retry can overlap a run that an interceptor has given up',
   },
   {
     name: 'an interceptor that swallows Reject',

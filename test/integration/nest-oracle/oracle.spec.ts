@@ -4,16 +4,14 @@ import { BINDING_INSTRUMENT } from './instrument.js';
 import { RECIPES, type Setup, check, recipesFor } from './oracle.js';
 
 describe.each<[string, Setup]>([
-  ['by default', { isFallback: false }],
-  ['with instrument', { isFallback: false, instrument: BINDING_INSTRUMENT }],
-  ['on the fallback pipeline', { isFallback: true }],
-  ['on the fallback pipeline with instrument', { isFallback: true, instrument: BINDING_INSTRUMENT }],
+  ['by default', {}],
+  ['with instrument', { instrument: BINDING_INSTRUMENT }],
 ])('a call and a job agree with a route %s', (_, setup) => {
-  it.each(recipesFor(12, setup.isFallback))('$name', (recipe) => check(recipe, setup));
+  it.each(recipesFor(12))('$name', (recipe) => check(recipe, setup));
 });
 
 it('the reference gives the reason for each difference', () => {
   const page = readFileSync(new URL('../../../docs/reference/nest.md', import.meta.url), 'utf8');
-  const reasons = RECIPES.flatMap(({ difference, fallbackDifference }) => [difference?.reason, fallbackDifference]);
+  const reasons = RECIPES.map(({ difference }) => difference?.reason);
   expect(reasons.filter((reason) => reason !== undefined && !page.includes(reason))).toEqual([]);
 });

@@ -20,7 +20,6 @@ import { type Decorators, FAILED, type Kind, REJECTED, type Recipe } from './rec
 export const RECIPES = [...PARAMETERS, ...ENHANCERS, ...CACHING, ...INJECTION, ...MODULES, ...CONFIG];
 
 export interface Setup {
-  readonly isFallback: boolean;
   readonly instrument?: { instanceDecorator(instance: unknown): unknown };
   readonly imports?: readonly DynamicModule[];
 }
@@ -35,12 +34,12 @@ const KINDS: readonly Decorators[] = [
   { kind: 'job', Handle: Work(Job) as MethodDecorator, ...ofHandlers },
 ];
 
-export function recipesFor(major: number, isFallback: boolean): Recipe[] {
-  return RECIPES.filter(({ since = 0, fallbackDifference }) => since <= major && !(isFallback && fallbackDifference));
+export function recipesFor(major: number): Recipe[] {
+  return RECIPES.filter(({ since = 0 }) => since <= major);
 }
 
 /** Rejects if an outcome or a warning is not as the recipe states. */
-export async function check(recipe: Recipe, { isFallback, instrument, imports = [] }: Setup): Promise<void> {
+export async function check(recipe: Recipe, { instrument, imports = [] }: Setup): Promise<void> {
   const { inputs = [{}], outcomes, difference, globalEnhancers } = { globalEnhancers: true, ...recipe };
   const warnings: string[] = [];
   const logger = { log() {}, error() {}, warn: (text: string) => warnings.push(text) };
@@ -59,7 +58,6 @@ export async function check(recipe: Recipe, { isFallback, instrument, imports = 
   try {
     const contexts = app.get(ExternalContextCreator);
     assert.equal(types.isProxy(contexts), instrument !== undefined);
-    if (isFallback) disguiseField(contexts);
     recipe.configure?.(app);
     if (recipe.startError !== undefined) return await assert.rejects(app.init(), recipe.startError);
     await app.listen(0, '127.0.0.1');
@@ -72,7 +70,7 @@ export async function check(recipe: Recipe, { isFallback, instrument, imports = 
     }
     const expected = { route: outcomes, call: difference?.call ?? outcomes, job: difference?.job ?? outcomes };
     assert.deepEqual(JSON.parse(JSON.stringify(seen)), expected);
-    checkWarnings(warnings, [...(recipe.warnings ?? []), ...(isFallback ? [/^Retries may not work/] : [])]);
+    checkWarnings(warnings, recipe.warnings ?? []);
   } finally {
     ContextIdFactory.apply(undefined as never);
     await app.close();
@@ -88,16 +86,6 @@ function moduleOf(recipe: Recipe, decorators: Decorators): DynamicModule {
 
 function withoutControllers({ controllers = [], providers = [], ...rest }: DynamicModule): DynamicModule {
   return { ...rest, providers: [...providers, ...controllers] };
-}
-
-/** Nest can still use this private field, but Trunkline no longer recognizes it, and takes its fallback pipeline. */
-function disguiseField(contexts: ExternalContextCreator): void {
-  const original = Reflect.get(contexts, 'externalErrorProxy');
-  Reflect.set(
-    contexts,
-    'externalErrorProxy',
-    Object.assign(() => {}, { createProxy: original.createProxy.bind(original) }),
-  );
 }
 
 function checkWarnings(logged: readonly string[], patterns: readonly RegExp[]): void {

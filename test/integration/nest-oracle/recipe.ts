@@ -56,8 +56,6 @@ export interface Recipe {
   };
   /** The error with which the application must fail to start. It then has no `outcomes`. */
   readonly startError?: RegExp;
-  /** Why it is not run on the fallback pipeline. The reference must say so too. */
-  readonly fallbackDifference?: string;
   readonly warnings?: readonly RegExp[];
 }
 

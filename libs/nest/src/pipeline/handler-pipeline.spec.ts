@@ -31,7 +31,6 @@ import {
   call,
   json,
 } from '../index.js';
-import { internalsOf } from './nest-internals.js';
 
 const Echo = call('echo', { request: json<string>(), reply: json<unknown>() });
 const Other = call('other', { request: json<string>(), reply: json<unknown>() });
@@ -43,36 +42,6 @@ afterEach(async () => {
   started = undefined;
 });
 
-/** Makes a field behave like a `#private` one: only the methods of the real object can read it. */
-function hide(contexts: ExternalContextCreator, field: string): void {
-  const real: unknown = Reflect.get(contexts, field);
-  let depth = 0;
-  Object.defineProperty(contexts, field, { get: () => (depth > 0 ? real : undefined) });
-  const revealed = (run: Function) =>
-    function (this: unknown, ...args: unknown[]): unknown {
-      depth += 1;
-      try {
-        return run.apply(this, args);
-      } finally {
-        depth -= 1;
-      }
-    };
-  const create = revealed(Reflect.get(contexts, 'create'));
-  contexts.create = function (this: unknown, ...args) {
-    if (this !== contexts) throw new TypeError(`Cannot read private member #${field}`);
-    const run = create.apply(this, args) as Function;
-    // The function that `create` returns reads fields after its awaits. Only `internalsOf` must not see them.
-    return (async (...given: unknown[]) => {
-      depth += 1;
-      try {
-        return await run(...given);
-      } finally {
-        depth -= 1;
-      }
-    }) as never;
-  };
-}
-
 async function start(metadata: ModuleMetadata, hidden?: string, warnings: string[] = []) {
   const imports = [TrunklineModule.forRoot({ service: 'test', engine: memory() }), ...(metadata.imports ?? [])];
   const logger: LoggerService = { log() {}, error() {}, warn: (text: string) => warnings.push(text) };
@@ -80,8 +49,7 @@ async function start(metadata: ModuleMetadata, hidden?: string, warnings: string
     .setLogger(logger)
     .compile();
   const contexts = app.get(ExternalContextCreator);
-  if (hidden !== undefined) hide(contexts, hidden);
-  expect(internalsOf(contexts) === undefined).toBe(hidden !== undefined);
+  if (hidden !== undefined) Reflect.deleteProperty(contexts, hidden);
   await app.init();
   started = app;
   expect(Object.hasOwn(contexts, 'getContextModuleKey')).toBe(false);
@@ -118,7 +86,20 @@ class Filter {
   }
 }
 
-describe.each([undefined, ...FIELDS])('with the private field %s hidden', (hidden) => {
+it.each(FIELDS)('the start fails, without a warning, if Nest hides the private field %s', async (field) => {
+  class Handler {
+    @Respond(Echo)
+    echo(): void {}
+  }
+  const warnings: string[] = [];
+  await expect(start({ providers: [Handler] }, field, warnings)).rejects.toMatchObject({
+    code: 'UNSUPPORTED',
+    message: expect.stringMatching(new RegExp(`@nestjs/core.*${field}.*upgrade Trunkline`)),
+  });
+  expect(warnings).toEqual([]);
+});
+
+describe('a class with enhancers', () => {
   it.each([
     ['provider', Scope.DEFAULT],
     ['controller', Scope.DEFAULT],
@@ -138,7 +119,7 @@ describe.each([undefined, ...FIELDS])('with the private field %s hidden', (hidde
       }
     }
     (kind === 'provider' ? Injectable({ scope }) : Controller({ scope }))(Handler);
-    const request = await start({ [`${kind}s`]: [Handler] }, hidden);
+    const request = await start({ [`${kind}s`]: [Handler] });
     expect(await request('hello')).toBe('HELLO');
     expect(await request('throw')).toBe('filtered');
     await expect(request('intruder')).rejects.toThrow('FORBIDDEN');

@@ -11,14 +11,7 @@ import {
   Scope,
   UseGuards,
 } from '@nestjs/common';
-import {
-  APP_FILTER,
-  APP_GUARD,
-  APP_INTERCEPTOR,
-  APP_PIPE,
-  ApplicationConfig,
-  ExternalContextCreator,
-} from '@nestjs/core';
+import { APP_FILTER, APP_GUARD, APP_INTERCEPTOR, APP_PIPE, ApplicationConfig } from '@nestjs/core';
 import { Test, type TestingModule } from '@nestjs/testing';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { memory } from '@trunkline/engine-memory';
@@ -38,27 +31,18 @@ afterEach(async () => {
   app = undefined;
 });
 
-async function start(providers: Provider[], options = {}, usesPublicApi = false) {
+async function start(providers: Provider[], options = {}) {
   warnings = [];
   const test = await createTestBus();
   const imports = [TrunklineModule.forRoot({ service: 'shop', engine: memory(), globalEnhancers: true, ...options })];
   const logger = { log() {}, error() {}, warn: (text: string) => warnings.push(text) };
   const module = await test.override(Test.createTestingModule({ imports, providers }).setLogger(logger)).compile();
-  if (usesPublicApi) {
-    // Nest can call this consumer, but Trunkline does not recognize a function as one and uses the public API.
-    const intercept = (...args: (() => unknown)[]) => args[4]!();
-    Reflect.set(
-      module.get(ExternalContextCreator),
-      'interceptorsConsumer',
-      Object.assign(() => {}, { intercept }),
-    );
-  }
   app = await module.init();
   return { test, bus: module.get(Bus) };
 }
 
 /** Runs one job of each kind, and returns how often each ran and the text of its dead letter. */
-async function outcomesWith(enhancer: Provider, usesPublicApi = false) {
+async function outcomesWith(enhancer: Provider) {
   const runs: Record<string, number> = {};
 
   @Injectable()
@@ -71,7 +55,7 @@ async function outcomesWith(enhancer: Provider, usesPublicApi = false) {
       throw new Error('card declined');
     }
   }
-  const { test, bus } = await start([Worker, enhancer], {}, usesPublicApi);
+  const { test, bus } = await start([Worker, enhancer]);
   for (const kind of ['reject', 'later', 'error']) await bus.enqueue(Job, kind, { key: kind });
   await test.time.advance(1_000);
   const letters = await test.deadLetters(Job);
@@ -88,31 +72,25 @@ const UNCHANGED = {
   dead: { reject: expect.stringContaining('no such order'), error: expect.stringContaining('card declined') },
 };
 
-describe.each([false, true])('a catch-all filter (public API of Nest only: %s)', (usesPublicApi) => {
+describe('a catch-all filter', () => {
   it.each([
     ['crashes', respond],
     ['crashes asynchronously', async (error: Error, host: ArgumentsHost) => respond(error, host)],
     ['resolves with nothing', async () => {}],
     ['throws a generic error', () => throwError(() => new InternalServerErrorException())],
   ])('that %s changes no outcome', async (_, handle) => {
-    expect(await outcomesWith(filter(handle), usesPublicApi)).toEqual(UNCHANGED);
+    expect(await outcomesWith(filter(handle))).toEqual(UNCHANGED);
   });
 
   it('is logged once when it crashes', async () => {
-    await outcomesWith(filter(respond), usesPublicApi);
+    await outcomesWith(filter(respond));
     expect(warnings).toEqual([
-      ...(usesPublicApi ? [expect.stringContaining('Retries may not work as documented')] : []),
       expect.stringMatching(/exception filter of Worker\.work failed.*status is not a function/),
     ]);
   });
 
   it('handles errors, but not outcomes', async () => {
-    expect(
-      await outcomesWith(
-        filter(() => 'handled'),
-        usesPublicApi,
-      ),
-    ).toEqual({
+    expect(await outcomesWith(filter(() => 'handled'))).toEqual({
       runs: { reject: 1, later: 1, error: 1 },
       dead: { reject: UNCHANGED.dead.reject },
     });
@@ -121,10 +99,7 @@ describe.each([false, true])('a catch-all filter (public API of Nest only: %s)',
   it.each([new Reject('translated'), new NotFoundException('translated')])(
     'can translate an error to %s',
     async (error) => {
-      const { runs, dead } = await outcomesWith(
-        filter(() => Promise.reject(error)),
-        usesPublicApi,
-      );
+      const { runs, dead } = await outcomesWith(filter(() => Promise.reject(error)));
       expect([runs['error'], dead['error']]).toEqual([1, expect.stringContaining('translated')]);
     },
   );

@@ -1,5 +1,6 @@
 import type { ArgumentsHost, ContextType } from '@nestjs/common';
 import type { ExternalContextCreator } from '@nestjs/core';
+import { TrunklineError } from '@trunkline/bus';
 
 type AsyncFunction = (...args: unknown[]) => Promise<unknown>;
 
@@ -12,7 +13,7 @@ export interface FilterChain {
   setCustomFilters(filters: unknown[]): void;
 }
 
-/** The private fields of Nest's `ExternalContextCreator` that the optimized path uses. */
+/** The private fields of Nest's `ExternalContextCreator` that a handler's pipeline uses. */
 export interface NestInternals {
   readonly filtersContextCreator: { create(...args: unknown[]): FilterChain };
   readonly interceptorsContextCreator: { create(...args: unknown[]): readonly unknown[] };
@@ -37,13 +38,14 @@ const METHODS = {
   externalErrorProxy: 'createProxy',
 } as const satisfies { [Field in keyof NestInternals]: keyof NestInternals[Field] };
 
-/** Returns the private fields, or undefined if this version of Nest lacks or hides any of them. */
-export function internalsOf(contexts: ExternalContextCreator): NestInternals | undefined {
-  const isComplete = Object.entries(METHODS).every(([field, method]) => {
-    const value: unknown = Reflect.get(contexts, field);
-    return typeof value === 'object' && value !== null && typeof Reflect.get(value, method) === 'function';
-  });
-  return isComplete ? (contexts as unknown as NestInternals) : undefined;
+/** Returns the private fields. Throws `UNSUPPORTED` if this version of Nest lacks or hides one of them. */
+export function internalsOf(contexts: ExternalContextCreator): NestInternals {
+  for (const [field, method] of Object.entries(METHODS)) {
+    if (typeof Reflect.get(Object(Reflect.get(contexts, field)), method) === 'function') continue;
+    const detail = `handlers cannot run on the installed @nestjs/core, whose ExternalContextCreator lacks ${field}.${method}`;
+    throw new TrunklineError('UNSUPPORTED', `${detail}; upgrade Trunkline, or use an earlier version of Nest`);
+  }
+  return contexts as unknown as NestInternals;
 }
 
 /** Returns a view of `target` with some members replaced. Nest's own object, which other libraries share, is unchanged. */

@@ -136,15 +136,6 @@ it.each<[change: string, changeNest: Parameters<typeof start>[0], warnings: RegE
       ),
     [/core: RetryLater and Reject may not reach/],
   ],
-  [
-    'hides a private field',
-    (contexts) => {
-      // Nest can still call this, but it is not the object that Trunkline expects.
-      const proxy = Object.setPrototypeOf(() => {}, ExternalErrorProxy.prototype);
-      Reflect.set(contexts, 'externalErrorProxy', proxy);
-    },
-    [/core: an interceptor can let a retry overlap/],
-  ],
 ])('warns once, and still handles messages, if Nest %s', async (_change, changeNest, warnings) => {
   const { logged, handled, bus } = await start(changeNest);
   await Promise.all([bus.publish(Placed, 1), bus.publish(Paid, 1)]);

@@ -10,9 +10,6 @@ const storage = new AsyncLocalStorage<unknown>();
 /** The async context in which this file was loaded, before the application has entered any `AsyncLocalStorage`. */
 const ROOT = new AsyncResource('Trunkline');
 
-/** Raise it once `npm test` passes on a newer Node. */
-const NEWEST_TESTED_MAJOR = 26;
-
 export const nodeRuntime: Runtime = {
   get host() {
     return hostname();
@@ -23,9 +20,6 @@ export const nodeRuntime: Runtime = {
   },
   get heapBytes() {
     return configuredHeapBytes();
-  },
-  get isUntested() {
-    return Number.parseInt(process.versions.node) > NEWEST_TESTED_MAJOR;
   },
   handling: {
     current: () => storage.getStore(),

@@ -23,8 +23,8 @@ export function throwIfStopped(messages: readonly Message[]): void {
 }
 
 /** The uses of a signal that an interceptor has supplied cannot be detected. */
-function mayHaveNoticed({ signals, original, unreadSignal }: DeliveredMessage): boolean {
-  return signals.mayHaveNoticed(original.isRuntimeUntested || !signals.owns(unreadSignal));
+function mayHaveNoticed({ signals, unreadSignal }: DeliveredMessage): boolean {
+  return signals.mayHaveNoticed(!signals.owns(unreadSignal));
 }
 
 /** The `retentionMs` that the contract of an event's topic states, or 0. A replay can repeat the event within that time. */

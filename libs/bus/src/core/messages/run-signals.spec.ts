@@ -10,7 +10,7 @@ it('counts an obtained signal as noticed on a runtime that hides a derivation af
   jest.spyOn(AbortSignal, 'any').mockImplementation((all) => (all.some(isWatched) ? AbortSignal.abort() : any(all)));
   const signals = new RunSignals();
   signals.create().abort(new Error('closing'));
-  expect(signals.mayHaveNoticed(false)).toBe(false);
+  expect(signals.mayHaveNoticed()).toBe(false);
   signals.wasObtained = true;
-  expect(signals.mayHaveNoticed(false)).toBe(true);
+  expect(signals.mayHaveNoticed()).toBe(true);
 });

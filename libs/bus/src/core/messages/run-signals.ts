@@ -30,8 +30,8 @@ export class RunSignals {
   readonly #all: OwnSignal[] = [];
 
   /** Where the uses of a signal cannot be detected reliably, obtaining it is enough. */
-  mayHaveNoticed(isRuntimeUntested: boolean): boolean {
-    return this.wasNoticed || (this.wasObtained && (isRuntimeUntested || !canDetectUses()));
+  mayHaveNoticed(hasForeignSignal = false): boolean {
+    return this.wasNoticed || (this.wasObtained && (hasForeignSignal || !canDetectUses()));
   }
 
   owns(signal: AbortSignal): boolean {

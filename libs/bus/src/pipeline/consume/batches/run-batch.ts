@@ -98,7 +98,7 @@ function isCancelled(message: Message): boolean {
 function mayHaveNoticedAbort(message: Message): boolean {
   // A cancelled run is always cut short, even if its handler never read the signal.
   if (!(message instanceof DeliveredMessage && isCancelled(message))) return isCutShort(message);
-  return message.signals.mayHaveNoticed(message.original.isRuntimeUntested);
+  return message.signals.mayHaveNoticed();
 }
 
 /**
