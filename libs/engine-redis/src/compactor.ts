@@ -114,7 +114,8 @@ export class Compactor {
 
   async #step({ log, end, latest, tombstones }: PartitionKeys, { isJobState }: ChannelConfig): Promise<number> {
     const { compactionLagMs, tombstoneRetentionMs } = this.settings;
-    // Job state keeps its last entry, because a new reader would take a missing end for a gap and load everything again.
+    // A job-state log keeps its last entry, even if that is an expired tombstone. Otherwise a reader that has just
+    // loaded the log would be behind its end, assume that it has missed entries, and load the log again.
     const args = [
       compactionLagMs,
       GROUP_GRACE_MS,

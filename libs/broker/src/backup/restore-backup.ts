@@ -2,7 +2,7 @@ import { type Uuid, epoch, nodeId, offset, silentLogger } from '@trunkline/kerne
 import { DEFAULT_LOG_CONFIG, PartitionLog } from '@trunkline/broker-log';
 import { type MetadataRecord, TRANSACTION_STATE_TOPIC, seedSingleNodeLog } from '@trunkline/broker-metadata';
 import { METADATA_DIR } from '../directories/metadata-directory.js';
-import { PRODUCER_ID_GAP, nextProducerIdOf, withGaps } from '../quorum/history-gaps.js';
+import { PRODUCER_ID_GAP, nextProducerIdOf, advanceEpochsAndProducerIds } from '../quorum/history-gaps.js';
 import { expiredTopicsOf, unlimitedRetention } from './expired-topics.js';
 import { TransactionFencer } from './fence-transactions.js';
 import { forEachLimited } from './for-each-limited.js';
@@ -58,7 +58,9 @@ export async function restoreBackup(deps: BackupDependencies, options: RestoreOp
       disk,
       crc32c,
       dir: `${dataDir}/${METADATA_DIR}`,
-      records: withGaps(records, 2n * PRODUCER_ID_GAP).map((record) => inDirectory(record, identity.directoryId)),
+      records: advanceEpochsAndProducerIds(records, 2n * PRODUCER_ID_GAP).map((record) =>
+        inDirectory(record, identity.directoryId),
+      ),
       endOffset: manifest.metadataEndOffset,
       timestampMs: manifest.timestampMs,
     });

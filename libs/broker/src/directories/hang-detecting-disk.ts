@@ -35,7 +35,10 @@ export class HangDetectingDisk extends ForwardingDisk {
   #syncCount = 0;
   #syncMs = 0;
   readonly #recent = { count: 0, averageMs: 0, endedMs: -Infinity };
-  /** The oldest operation at the latest tick, and for how long the ticks have seen it. */
+  /**
+   * The oldest operation in flight, and its age as counted in timer ticks. The hang is logged by this age, so that a
+   * paused process is not reported as a hung disk.
+   */
   #observed: { readonly operation: Operation; ms: number } | undefined;
   #hasLoggedHang = false;
   #timer: Timer | undefined;

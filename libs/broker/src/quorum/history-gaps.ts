@@ -14,7 +14,10 @@ export function nextProducerIdOf(records: readonly MetadataRecord[]): bigint {
 }
 
 /** Advances the epochs of a snapshot's partitions, and skips `skippedProducerIds`. */
-export function withGaps(records: readonly MetadataRecord[], skippedProducerIds: bigint): MetadataRecord[] {
+export function advanceEpochsAndProducerIds(
+  records: readonly MetadataRecord[],
+  skippedProducerIds: bigint,
+): MetadataRecord[] {
   const nextProducerId = nextProducerIdOf(records) + skippedProducerIds;
   const advanced = records.flatMap((record): MetadataRecord[] => {
     if (record.kind === 'producer-ids') return [];

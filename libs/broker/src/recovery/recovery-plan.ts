@@ -6,7 +6,7 @@ import {
   type PartitionRecord,
   logLossRecord,
 } from '@trunkline/broker-metadata';
-import { EPOCH_GAP, PRODUCER_ID_GAP, withGaps } from '../quorum/history-gaps.js';
+import { EPOCH_GAP, PRODUCER_ID_GAP, advanceEpochsAndProducerIds } from '../quorum/history-gaps.js';
 
 const NO_LEADER = -1 as NodeId;
 
@@ -40,7 +40,7 @@ export function planRecovery(snapshot: readonly MetadataRecord[], survivors: Rea
     (surviving.length > 0 ? plan.outOfSync : plan.withoutReplica).push(name);
     return surviving.length > 0 ? surviving : complete;
   };
-  const records = withGaps(snapshot, PRODUCER_ID_GAP).map((record): MetadataRecord => {
+  const records = advanceEpochsAndProducerIds(snapshot, PRODUCER_ID_GAP).map((record): MetadataRecord => {
     if (record.kind === 'register-broker') return { ...record, fenced: true, inControlledShutdown: false };
     if (record.kind !== 'partition') return record;
     const elr = eligibleReplicas(record);

@@ -39,7 +39,10 @@ export class OwnershipGuard {
     return this.#unconfirmedSinceMs === undefined;
   }
 
-  /** Nothing starts until the server has accepted a request that was sent at `nowMs` or later, and after any stall. */
+  /**
+   * Stops messages from starting until the server confirms the ownership, by accepting a request that was sent at
+   * `nowMs` or later. If the process stalls meanwhile, only a request that was sent after the stall counts.
+   */
   doubt(nowMs: number): void {
     this.#knownStall = this.stalls.latest();
     this.#isOnlyDoubted = true;

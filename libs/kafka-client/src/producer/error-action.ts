@@ -45,7 +45,8 @@ export function actionFor(code: number, batch: BatchContext): ErrorAction {
     case LIST_TOO_LARGE:
       return batch.recordCount > 1 ? 'split' : 'fail';
     case DENIED:
-      // Trunkline's broker denies single records, which must not fail the others. A transaction fails as a whole.
+      // Trunkline's broker may deny only some records of a batch. Splitting the batch lets it accept the others. That
+      // is pointless in a transaction, which one denied record aborts.
       return batch.namesRecords === true && batch.recordCount > 1 && !batch.isTransactional ? 'split' : 'fail';
     case OUT_OF_ORDER:
       if (!batch.isIdempotent) return 'fail';

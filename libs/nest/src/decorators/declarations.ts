@@ -38,7 +38,7 @@ export function declarationsOf(target: object): Declaration[] {
 }
 
 /** The declarations of this process that none of `prototypes` has or inherits. */
-export function declarationsOutside(prototypes: Iterable<object>): Declaration[] {
+export function undiscoveredDeclarations(prototypes: Iterable<object>): Declaration[] {
   const covered = new Set([...prototypes].flatMap((prototype) => [...prototypeChain(prototype)]));
   const others = [...owners].filter((owner) => !covered.has(owner));
   return others.flatMap((owner) => declarationsOf(owner).filter((declaration) => declaration.owner === owner));

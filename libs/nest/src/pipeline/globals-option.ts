@@ -27,7 +27,7 @@ export function checkGlobalsOption(option: unknown): void {
 }
 
 /** Whether the option enables an enhancer, rather than leaving it at its default. */
-export function isExplicit(option: GlobalsOption | undefined, kind: Kind, instance: unknown): boolean {
+export function isEnabledByOption(option: GlobalsOption | undefined, kind: Kind, instance: unknown): boolean {
   return isList(option) ? isListed(option, classOf(instance)) : settingOf(option, kind) === true;
 }
 

@@ -31,11 +31,12 @@ export async function interceptedResult(
   }
   // As with `timeoutMs`, it does not matter what a method does after its signal was aborted.
   const outcome = failure === undefined ? run.outcome : earlier;
-  if (outcome?.isFailure === true && isPreserved(outcome.reason) && !isPreserved(failure?.reason)) throw outcome.reason;
+  if (outcome?.isFailure === true && isRejectOrRetryLater(outcome.reason) && !isRejectOrRetryLater(failure?.reason))
+    throw outcome.reason;
   if (failure !== undefined) throw failure.reason;
   return result;
 }
 
-export function isPreserved(reason: unknown): reason is Reject | RetryLater {
+export function isRejectOrRetryLater(reason: unknown): reason is Reject | RetryLater {
   return reason instanceof Reject || reason instanceof RetryLater;
 }

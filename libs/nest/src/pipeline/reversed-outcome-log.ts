@@ -24,17 +24,17 @@ export function reportHandledError(message: object): void {
 
 /** Warns the first time that each global interceptor or filter turns a failure into a success, or the reverse. */
 export class ReversedOutcomeLog {
-  /** `isPreserved` selects the errors that reach the bus whatever an interceptor does. */
+  /** `isRejectOrRetryLater` selects the errors that reach the bus whatever an interceptor does. */
   constructor(
     private readonly contextType: string,
-    private readonly isPreserved: (reason: unknown) => boolean,
+    private readonly isRejectOrRetryLater: (reason: unknown) => boolean,
   ) {}
 
   interceptor(name: string, interceptor: NestInterceptor, label: string): NestInterceptor {
     if (typeof interceptor?.intercept !== 'function') return interceptor;
     const compare = (before: Outcome | undefined, after: Outcome): void => {
       if (before === undefined || before.isFailure === after.isFailure) return;
-      if (!before.isFailure || !this.isPreserved(before.reason)) this.#warn('interceptor', name, label, after);
+      if (!before.isFailure || !this.isRejectOrRetryLater(before.reason)) this.#warn('interceptor', name, label, after);
     };
     return { intercept: (context, next) => compared(interceptor, context, next, compare) };
   }

@@ -3,7 +3,7 @@ import type { ApplicationConfig } from '@nestjs/core';
 import { continueAfterResponse } from '@trunkline/bus/engine';
 import { Observable, isObservable } from 'rxjs';
 import { nameOf, wrappedGlobals } from '../pipeline/global-enhancers.js';
-import { type GlobalsOption, isExplicit } from '../pipeline/globals-option.js';
+import { type GlobalsOption, isEnabledByOption } from '../pipeline/globals-option.js';
 import { InterceptedRun } from '../pipeline/intercepted-run.js';
 import { type NestInternals, whileOverridden } from '../pipeline/nest-internals.js';
 import { ReversedOutcomeLog } from '../pipeline/reversed-outcome-log.js';
@@ -82,10 +82,10 @@ function logReversals(contexts: RpcContexts, config: ApplicationConfig, option: 
   contexts.create = (instance, method, moduleKey, methodName, ...rest) => {
     const label = `${nameOf(instance)}.${methodName}`;
     const filter = (own: unknown): unknown =>
-      isExplicit(option, 'filters', own) ? own : log.filter(nameOf(own), own as ExceptionFilter, label);
+      isEnabledByOption(option, 'filters', own) ? own : log.filter(nameOf(own), own as ExceptionFilter, label);
     const interceptor = (given: unknown): NestInterceptor => {
       const own = given as NestInterceptor;
-      if (isExplicit(option, 'interceptors', own)) return own;
+      if (isEnabledByOption(option, 'interceptors', own)) return own;
       const logged = log.interceptor(nameOf(own), own, label);
       if (logged === own) return own;
       return {

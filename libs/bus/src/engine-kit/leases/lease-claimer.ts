@@ -2,7 +2,7 @@ import type { Timer } from '@trunkline/kernel';
 import { MESSAGE_OVERHEAD_BYTES } from '../message-memory.js';
 import { ClaimPacer } from './claim-pacer.js';
 import type { Lease, LeaseSource } from './lease-source.js';
-import { type StoreCallDependencies, StoreCall } from './store-call.js';
+import { type LeaseOperationDependencies, LeaseOperationRunner } from './lease-operation-runner.js';
 
 /** Bounds on how much work, in time, a member fetches ahead. Between them it follows the store's round trip. */
 const HORIZON_MIN_MS = 20;
@@ -13,7 +13,7 @@ const STALE_HORIZONS = 5;
 /** The weight of a new sample in the moving averages. */
 const WEIGHT = 1 / 16;
 
-export interface ClaimerDependencies<L extends Lease> extends StoreCallDependencies {
+export interface ClaimerDependencies<L extends Lease> extends LeaseOperationDependencies {
   readonly source: LeaseSource<L>;
   readonly window: PrefetchWindow;
   readonly pollMs: number;
@@ -23,7 +23,7 @@ export interface ClaimerDependencies<L extends Lease> extends StoreCallDependenc
 
 /** Claims messages while the store has any, and otherwise waits for `wake` or the next poll. */
 export class LeaseClaimer<L extends Lease> {
-  readonly #call: StoreCall;
+  readonly #call: LeaseOperationRunner;
   readonly #pacer: ClaimPacer;
   /** False from the start of a claim until it returns messages, or until something suggests that there are some. */
   #mayHaveMessages = true;
@@ -31,7 +31,7 @@ export class LeaseClaimer<L extends Lease> {
   #poll: Timer | undefined;
 
   constructor(private readonly deps: ClaimerDependencies<L>) {
-    this.#call = new StoreCall('claim', deps);
+    this.#call = new LeaseOperationRunner('claim', deps);
     this.#pacer = new ClaimPacer(deps.clock, deps.batchMs, deps.changed);
   }
 

@@ -1,9 +1,9 @@
 import type { Timer } from '@trunkline/kernel';
 import { type HeldLease, type HeldLeases, leaseMsOf } from './held-leases.js';
 import type { Lease, LeaseSource } from './lease-source.js';
-import { type StoreCallDependencies, StoreCall } from './store-call.js';
+import { type LeaseOperationDependencies, LeaseOperationRunner } from './lease-operation-runner.js';
 
-export interface RenewerDependencies<L extends Lease> extends StoreCallDependencies {
+export interface RenewerDependencies<L extends Lease> extends LeaseOperationDependencies {
   readonly source: LeaseSource<L>;
   readonly held: HeldLeases<L>;
   /** The store has ended these leases. */
@@ -16,19 +16,19 @@ const CHECKS_PER_LEASE = 12;
 
 /** Renews each lease once a third of it has passed, and reports those that end. */
 export class LeaseRenewer<L extends Lease> {
-  readonly #call: StoreCall;
+  readonly #call: LeaseOperationRunner;
   #timer: Timer | undefined;
   #checkDueMs = 0;
 
   constructor(private readonly deps: RenewerDependencies<L>) {
-    this.#call = new StoreCall('renew', deps);
+    this.#call = new LeaseOperationRunner('renew', deps);
   }
 
   get failure(): string | undefined {
     return this.#call.failure;
   }
 
-  /** Call it after leases were added. It runs until none is held. */
+  /** Starts the renewal timer, unless it is running. Call it after each claim: the timer stops when no lease is held. */
   start(): void {
     const { clock, source } = this.deps;
     if (source.leaseMs === Infinity) return;

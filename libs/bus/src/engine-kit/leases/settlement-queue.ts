@@ -1,12 +1,12 @@
 import type { Timer } from '@trunkline/kernel';
 import type { SubscriptionOptions } from '../../core/engine.js';
 import type { Lease, LeaseSource, Settlement } from './lease-source.js';
-import { type StoreCallDependencies, StoreCall } from './store-call.js';
+import { type LeaseOperationDependencies, LeaseOperationRunner } from './lease-operation-runner.js';
 
 /** A call of this size already spreads its fixed cost. */
 const LARGE_BATCH = 512;
 
-export interface SettlementDependencies<L extends Lease> extends StoreCallDependencies {
+export interface SettlementDependencies<L extends Lease> extends LeaseOperationDependencies {
   readonly source: LeaseSource<L>;
   /** How long accepted messages without a key may wait for more settlements. No other message waits for them. */
   readonly lingerMs: number;
@@ -16,7 +16,7 @@ export interface SettlementDependencies<L extends Lease> extends StoreCallDepend
 
 /** Sends settlements in order. Those that are added while a call is in flight share the next call. */
 export class SettlementQueue<L extends Lease> {
-  readonly #call: StoreCall;
+  readonly #call: LeaseOperationRunner;
   #waiting: Settlement<L>[] = [];
   #sent: readonly Settlement<L>[] = [];
   #isClosed = false;
@@ -26,7 +26,7 @@ export class SettlementQueue<L extends Lease> {
   #linger: Timer | undefined;
 
   constructor(private readonly deps: SettlementDependencies<L>) {
-    this.#call = new StoreCall('settle', deps);
+    this.#call = new LeaseOperationRunner('settle', deps);
   }
 
   /** The settlements that the store has not confirmed. */

@@ -24,7 +24,8 @@ export function shareJobOf(record: ShareRecord): ShareJob {
   const headers = new Map(record.headers.map((header) => [header.key, header.value ?? NO_BYTES]));
   const stored = decodeJobState(headers.get(STATE_HEADER));
   const isCopy = headers.delete(STATE_HEADER);
-  // Kafka counts releases and lost locks alike. Only the first delivery of an original may have been released.
+  // Each earlier delivery counts as a crash, because Kafka's count does not say how a delivery ended. The exception is
+  // the first delivery of a job that is not a copy, which a healthy worker may have released; see `canRelease`.
   const crashes = stored.crashes + Math.max(0, deliveryCount - (isCopy ? 1 : 2));
   const { timestampMs = record.timestampMs } = stored;
   const delivery = { channel, partition, offset, timestampMs, key, value, headers, attempt: 1 };

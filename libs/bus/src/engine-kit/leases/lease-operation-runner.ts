@@ -3,7 +3,7 @@ import { TrunklineError } from '../../core/errors/error.js';
 
 export type LeaseOperation = 'claim' | 'settle' | 'renew';
 
-export interface StoreCallDependencies {
+export interface LeaseOperationDependencies {
   readonly clock: Clock;
   readonly onError?: ((operation: LeaseOperation, error: TrunklineError) => void) | undefined;
   /** Called when a call has ended, and when its backoff has. */
@@ -13,7 +13,7 @@ export interface StoreCallDependencies {
 const BACKOFF = { initialMs: 50, maxMs: 1_000 };
 
 /** Runs one operation of a `LeaseSource`: one call at a time, with a backoff after a failure. */
-export class StoreCall {
+export class LeaseOperationRunner {
   isInFlight = false;
   /** The error of the last call, for the subscription's status. */
   failure: string | undefined;
@@ -22,7 +22,7 @@ export class StoreCall {
 
   constructor(
     private readonly operation: LeaseOperation,
-    private readonly deps: StoreCallDependencies,
+    private readonly deps: LeaseOperationDependencies,
   ) {}
 
   get canStart(): boolean {
