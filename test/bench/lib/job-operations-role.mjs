@@ -16,6 +16,8 @@ const POLL_MS = 5;
  * @property {(id: string) => Promise<unknown>} send
  * @property {(handle: (progress: (value: number) => Promise<void>) => unknown, globalConcurrency?: number) => Promise<unknown>} work
  * @property {() => Promise<unknown[]>} newestPayloads One page of the waiting jobs.
+ * @property {(id: string, cron: string) => Promise<unknown>} schedule
+ * @property {(limit: number) => Promise<unknown[]>} schedulePayloads
  * @property {() => Promise<number>} countFailed
  * @property {(id: string) => Promise<unknown>} retry
  * @property {() => Promise<unknown>} retryAll
@@ -85,6 +87,15 @@ const OPERATIONS = {
     await read();
     return (await timeOperations(REPEATS, 1, read)).perSecond;
   },
+  async schedules(queue, jobs) {
+    await timeOperations(jobs, SENDS_IN_FLIGHT, (index) => queue.schedule(idOf(index), `${index % 60} 3 1 1 *`));
+    const read = async () => {
+      const complete = (await queue.schedulePayloads(jobs)).filter((payload) => payload?.text === PAYLOAD.text);
+      if (complete.length !== jobs) throw new Error(`the list has only ${complete.length} schedules`);
+    };
+    await read();
+    return (await timeOperations(REPEATS, 1, read)).perSecond;
+  },
   async progress(queue, jobs) {
     const all = countdown(jobs);
     await queue.work((progress) => progress(50).then(all.tick));
@@ -101,6 +112,13 @@ const OPERATIONS = {
     await queue.retry(idOf(REPEATS));
     const { perSecond } = await timeOperations(REPEATS, 1, (index) => queue.retry(idOf(index)));
     await all.ended;
+    return perSecond;
+  },
+  async 'first-retry'(queue, jobs) {
+    const retried = countdown(1);
+    await failAll(queue, jobs, retried.tick);
+    const perSecond = await rateOf(1, () => queue.retry(idOf(jobs >> 1)));
+    await retried.ended;
     return perSecond;
   },
 };

@@ -9,11 +9,19 @@ const ROUNDS = [0.2, 0.1, 1];
 const JOBS_MIN = 50;
 
 const OPERATIONS = {
-  limit: { name: 'a globalConcurrency of 5', unit: 'jobs/s', jobs: 3_000, goal: { atLeast: 0.3, aim: 1 } },
-  page: { name: 'a page of 50 jobs with payloads', unit: 'pages/s', jobs: 30_000, goal: { atLeast: 0.3, aim: 1 } },
+  limit: { name: 'a globalConcurrency of 5', unit: 'jobs/s', jobs: 3_000, goal: { atLeast: 0.7, aim: 1.5 } },
+  page: { name: 'a page of 50 jobs with payloads', unit: 'pages/s', jobs: 30_000, goal: { atLeast: 0.9, aim: 2 } },
+  schedules: { name: 'a list of 1,000 schedules', unit: 'lists/s', jobs: 1_000, goal: { atLeast: 0.45, aim: 1 } },
   progress: { name: 'jobs that report progress', unit: 'jobs/s', jobs: 10_000, goal: { atLeast: 0.9, aim: 2 } },
-  'retry-all': { name: 'retrying all failed jobs', unit: 'jobs/s', jobs: 3_000, goal: { atLeast: 0.4, aim: 1 } },
-  'retry-one': { name: 'retrying one job at a time', unit: 'jobs/s', jobs: 10_000, goal: { atLeast: 0.2, aim: 1 } },
+  'retry-all': {
+    name: 'retrying all failed jobs',
+    unit: 'jobs/s',
+    jobs: 3_000,
+    goal: { atLeast: 0.4, aim: 1 },
+    brokerGoal: { atLeast: 0.5, aim: 1 },
+  },
+  'retry-one': { name: 'retrying one job at a time', unit: 'jobs/s', jobs: 10_000, goal: { atLeast: 0.2, aim: 0.5 } },
+  'first-retry': { name: 'the first retry, with 10,000 dead letters', unit: '1/s', jobs: 10_000, limitMs: 20 },
 };
 
 const SYSTEMS = {
@@ -54,8 +62,14 @@ export async function jobOperationsSuite(report, runs, options) {
     for (let run = 0; run < runs; run++) {
       for (const [system, own] of rates) own.push(await measure(system, operation, options));
     }
-    const { name, unit, goal } = OPERATIONS[operation];
-    const against = { yardstickName: 'BullMQ', yardstick: median(rates.get('BullMQ')), goal };
-    for (const mode of engines) report.add({ name, unit, mode, ours: median(rates.get(mode)), ...against });
+    const { name, unit, goal, brokerGoal = goal, limitMs } = OPERATIONS[operation];
+    const against = { yardstickName: 'BullMQ', yardstick: median(rates.get('BullMQ')) };
+    for (const mode of engines) {
+      const ours = median(rates.get(mode));
+      report.add({ name, unit, mode, ours, ...against, goal: mode === 'broker' ? brokerGoal : goal });
+      if (limitMs === undefined) continue;
+      const limit = { yardstickName: 'limit', yardstick: limitMs, goal: { atMost: 1 } };
+      report.add({ name: `${name}: time`, unit: 'ms', mode, ours: 1e3 / ours, ...limit });
+    }
   }
 }

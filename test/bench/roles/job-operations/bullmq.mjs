@@ -18,6 +18,9 @@ operateOnRequest(async (name) => {
       await worker.waitUntilReady();
     },
     newestPayloads: async () => (await queue.getJobs('waiting', 0, PAGE_SIZE - 1)).map(({ data }) => data),
+    schedule: (id, pattern) => queue.upsertJobScheduler(id, { pattern }, { data: PAYLOAD }),
+    schedulePayloads: async (limit) =>
+      (await queue.getJobSchedulers(0, limit - 1)).map(({ template }) => template.data),
     countFailed: () => queue.getFailedCount(),
     retry: async (id) => await (await queue.getJob(id)).retry(),
     retryAll: () => queue.retryJobs(),

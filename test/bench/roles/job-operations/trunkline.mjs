@@ -1,7 +1,7 @@
 // Two Nest apps in one process: one sends, lists and retries tracked jobs, and the other works them.
 import { Injectable } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
-import { Bus, TrunklineModule, Work, json, queue } from '@trunkline/nest';
+import { Bus, TrunklineModule, Work, cron, json, queue } from '@trunkline/nest';
 import { createEngine } from '../../lib/create-bus.mjs';
 import { decorateMethod, moduleOf } from '../../lib/in-flight-role.mjs';
 import { CONCURRENCY, PAGE_SIZE, PAYLOAD, operateOnRequest } from '../../lib/job-operations-role.mjs';
@@ -35,6 +35,9 @@ operateOnRequest(async (name) => {
       const page = await jobs.list({ state: 'waiting', order: 'newest', limit: PAGE_SIZE, payload: true });
       return page.jobs.map(({ payload }) => payload);
     },
+    schedule: (id, pattern) => bus.schedules(contract).set(id, { recurrence: cron(pattern), payload: PAYLOAD }),
+    schedulePayloads: async (limit) =>
+      (await bus.schedules(contract).list({ limit })).items.map(({ payload }) => payload),
     countFailed: async () => (await jobs.counts()).failed,
     retry: (id) => bus.job(contract, id).retry(),
     retryAll: () => jobs.retry(),
