@@ -8,6 +8,6 @@ export { CallRouter } from './router.js';
 export { MalformedBatchError } from './wire/batch-reader.js';
 export { BatchWriter } from './wire/batch-writer.js';
 export { BATCH_LIMITS, type ClosedFrame, type FrameToBroker, type FrameToClient, isCallBatch } from './wire/format.js';
-export { type DecodedMessage, MessageEncoder, decodeMessage, withAttempt } from './wire/message-codec.js';
+export { type DecodedMessage, MessageEncoder, decodeMessage, hasOwnBuffer, withAttempt } from './wire/message-codec.js';
 export { payloadBytesOf, readToBroker, writeToBroker } from './wire/to-broker.js';
 export { readToClient, writeToClient } from './wire/to-client.js';

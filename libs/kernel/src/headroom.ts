@@ -8,6 +8,7 @@ const UTF8_BYTES_MAX = 3;
 
 const encoder = new TextEncoder();
 const withHeadroom = new WeakSet<Uint8Array>();
+const forgetful = new WeakSet<object>();
 let scratch: Uint8Array | undefined;
 
 /**
@@ -31,4 +32,18 @@ export function utf8WithHeadroom(text: string): Uint8Array {
 export function takeHeadroom(bytes: Uint8Array, length: number): Uint8Array | undefined {
   if (length > HEADROOM_BYTES || !withHeadroom.delete(bytes)) return undefined;
   return new Uint8Array(bytes.buffer, HEADROOM_BYTES - length);
+}
+
+/** Declares that the `encode` of a codec keeps no reference to the bytes that it returns. Returns `encode`. */
+export function forgettingResult<T>(encode: (value: T) => Uint8Array): (value: T) => Uint8Array {
+  forgetful.add(encode);
+  return encode;
+}
+
+/**
+ * Call this for each result of a codec's `encode`. A frame's buffer may be freed, so no frame may share it with bytes
+ * that an application's own codec may have cached.
+ */
+export function protectIfKept(bytes: Uint8Array, encode: object): void {
+  if (bytes.byteLength >= TEXT_LENGTH.min && !forgetful.has(encode)) withHeadroom.delete(bytes);
 }

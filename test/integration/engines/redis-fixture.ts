@@ -1,5 +1,5 @@
 import { afterEach } from '@jest/globals';
-import { Bus, type BusEngine, type Delivery } from '@trunkline/bus';
+import { Bus, type BusEngine, type BusOptions, type Delivery } from '@trunkline/bus';
 import type { SubscriptionOptions } from '@trunkline/bus/engine';
 import { type RedisEngine, type RedisOptions, redis } from '@trunkline/engine-redis';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
@@ -42,9 +42,16 @@ export class RedisFixture {
     return engine;
   }
 
-  bus(options: RedisOptions): Bus {
+  bus(options: RedisOptions, more: Partial<BusOptions> = {}): Bus {
     const engine = redis({ ...ENGINE_OPTIONS, ...options });
-    const bus = new Bus({ service: 'shop', engine, clock: nodeClock, random: nodeRandom, logger: this.logger });
+    const bus = new Bus({
+      service: 'shop',
+      engine,
+      clock: nodeClock,
+      random: nodeRandom,
+      logger: this.logger,
+      ...more,
+    });
     this.defer(() => bus.close());
     return bus;
   }

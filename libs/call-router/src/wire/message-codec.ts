@@ -87,6 +87,11 @@ export class MessageEncoder {
   }
 }
 
+/** Whether a body from `MessageEncoder` or `withAttempt` shares its buffer with no other body. */
+export function hasOwnBuffer(body: Uint8Array): boolean {
+  return body.byteLength > SLAB_BYTES / 4;
+}
+
 /** A copy of a body, for another attempt. */
 export function withAttempt(body: Uint8Array, attempt: number): Uint8Array {
   return new Uint8Array(body).fill(attempt, 0, 1);

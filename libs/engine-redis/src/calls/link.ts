@@ -5,6 +5,7 @@ import { ExponentialBackoff, type Timer } from '@trunkline/kernel';
 import { withIsolatedContext } from '@trunkline/platform';
 import { asTrunklineError } from '../errors.js';
 import type { RedisSettings } from '../options.js';
+import { BufferDisposal } from './buffer-disposal.js';
 import type { RouterServers } from './router-servers.js';
 import { Session } from './session.js';
 
@@ -31,6 +32,7 @@ interface Route {
 export class RedisCallLink implements CallLink {
   readonly #routes = new Map<string, Route>();
   readonly #isolated = withIsolatedContext((run: () => void) => run());
+  readonly #disposal = new BufferDisposal();
   #isClosed = false;
 
   constructor(
@@ -59,6 +61,11 @@ export class RedisCallLink implements CallLink {
   send(frame: PeerFrame): void {
     const route = this.#routes.get(frame.call);
     if (route?.state === 'up') route.session!.send(frame);
+  }
+
+  /** A session copies the bodies of its frames in a tick or an immediate that `send` has already scheduled. */
+  free(buffer: ArrayBuffer): void {
+    this.#disposal.add(buffer);
   }
 
   async close(): Promise<void> {

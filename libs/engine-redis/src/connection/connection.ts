@@ -8,6 +8,7 @@ import { watchHandshake } from './handshake.js';
 import type { ReplicaAcks } from './replica-acks.js';
 import { withSlotGuard } from './slot-guard.js';
 import { withTlsAdvice } from './tls.js';
+import { callUncopied, isWorthNotCopying } from './uncopied-command.js';
 import { Watchdog } from './watchdog.js';
 import { asTrunklineError } from '../errors.js';
 import type { RedisSettings } from '../options.js';
@@ -210,6 +211,15 @@ export class Connection {
     } catch (reason) {
       throw this.#translateError(reason);
     }
+  }
+
+  /** Like `command`, for Buffers that do not change until Redis has responded, and never after a rejection. */
+  uncopied(command: string, args: readonly Argument[]): Promise<unknown> {
+    const { client } = this;
+    if (!args.some(isWorthNotCopying) || !('stream' in client) || !isReady(client)) return this.command(command, args);
+    return untraced(() => callUncopied(client, command, args)).catch((reason: unknown) => {
+      throw this.#translateError(reason);
+    });
   }
 
   /** Sends the commands of this event-loop tick in one write, so that Redis and this process each wake up once. */

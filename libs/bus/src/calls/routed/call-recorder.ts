@@ -1,4 +1,4 @@
-import { type DecodedMessage, decodeMessage } from '@trunkline/call-router';
+import { type DecodedMessage, decodeMessage, hasOwnBuffer } from '@trunkline/call-router';
 import { EMPTY_BYTES, type Timer, isFirstWithin, soon, utf8 } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import type { OutgoingMessage } from '../../core/engine.js';
@@ -104,9 +104,12 @@ export class CallRecorder {
     this.#budget.refund(MESSAGE_OVERHEAD_BYTES);
   }
 
-  add(channel: string, body: Uint8Array, record: CallRecord): PendingCopy {
+  /** Copies what it needs of a large message, whose buffer may be freed before the copy is written. */
+  add(channel: string, message: Uint8Array, record: CallRecord): PendingCopy {
     const { clock } = this.deps;
-    const copy = { channel, body, hasPayload: record === 'payloads', sentAtMs: clock.nowMs(), isDue: true };
+    const hasPayload = record === 'payloads';
+    const body = hasOwnBuffer(message) ? recordedPart(message, hasPayload) : message;
+    const copy = { channel, body, hasPayload, sentAtMs: clock.nowMs(), isDue: true };
     this.#waitingBytes += MESSAGE_OVERHEAD_BYTES + body.byteLength;
     const isFull = this.#waiting.push(copy) >= BATCH_MESSAGES_MAX || this.#waitingBytes >= BATCH_BYTES_MAX;
     if (isFull) soon(this.#flushIfFull);
@@ -166,6 +169,10 @@ export class CallRecorder {
     if (!isFirstWithin(this, this.deps.clock, WARNING_INTERVAL_MS)) return;
     this.deps.logger.warn('some requests or replies are missing from history; the calls are not affected', { error });
   }
+}
+
+function recordedPart(body: Uint8Array, hasPayload: boolean): Uint8Array {
+  return body.slice(0, body.byteLength - (hasPayload ? 0 : decodeMessage(body, METADATA)!.value.byteLength));
 }
 
 function recordsOf(waiting: readonly PendingCopy[]): OutgoingMessage[] {

@@ -1,4 +1,4 @@
-import { MessageEncoder, type RouterFrame } from '@trunkline/call-router';
+import { MessageEncoder, type RouterFrame, hasOwnBuffer } from '@trunkline/call-router';
 import { withConditions } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import type {
@@ -46,10 +46,14 @@ export class CallRoutes {
 
   constructor(deps: RoutesDependencies) {
     this.records = new RecordPolicy(deps);
+    const freeBody = (body: Uint8Array): void => {
+      if (hasOwnBuffer(body)) this.#link?.free?.(body.buffer as ArrayBuffer);
+    };
     this.#deps = {
       ...deps,
+      freeBody,
       recorder: new CallRecorder(deps),
-      recentReplies: new RecentReplies(deps.clock),
+      recentReplies: new RecentReplies(deps.clock, freeBody),
       requestEncoder: new MessageEncoder(),
       replyEncoder: new MessageEncoder(),
     };

@@ -50,7 +50,10 @@ export class RecentReplies {
   #stale = 0;
   #timer: Timer | undefined;
 
-  constructor(private readonly clock: Clock) {}
+  constructor(
+    private readonly clock: Clock,
+    private readonly onDiscarded?: (body: Uint8Array) => void,
+  ) {}
 
   add(reply: RecentReply): void {
     this.#byId.set(reply.id, reply);
@@ -80,6 +83,7 @@ export class RecentReplies {
   #discardOldestBody(): void {
     const reply = this.#withBodies.shift()!;
     this.#bytes -= reply.body!.byteLength;
+    this.onDiscarded?.(reply.body!);
     reply.body = DISCARDED;
   }
 

@@ -1,4 +1,4 @@
-import { utf8WithHeadroom } from '@trunkline/kernel';
+import { forgettingResult, utf8WithHeadroom } from '@trunkline/kernel';
 import { TrunklineError } from '../errors/error.js';
 import { typeName } from '../options/input-types.js';
 import { stringifyExactly } from './large-integers.js';
@@ -36,6 +36,9 @@ export function toUncheckedJson(value: unknown): Uint8Array {
     throw new TrunklineError('ENCODE_FAILED', `a value of type ${typeof value} cannot be encoded as JSON`);
   return utf8WithHeadroom(encoded);
 }
+
+forgettingResult(toJson);
+forgettingResult(toUncheckedJson);
 
 /**
  * Throws a `TypeError` with the path, which starts at `name`, of the first part of a value that JSON changes or must not

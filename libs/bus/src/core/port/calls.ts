@@ -42,6 +42,11 @@ export interface CallLink {
    * of one event-loop tick share a write. Never throws.
    */
   send(frame: PeerFrame): void;
+  /**
+   * Hands over the buffer of a body that the bus will not use again. The link frees it once it has copied the frames
+   * that were sent earlier. A link whose socket or receiver reads the bodies themselves must omit this method.
+   */
+  free?(buffer: ArrayBuffer): void;
   /** Flushes the frames that `send` has buffered, waiting only briefly for that, and disconnects. */
   close(): Promise<void>;
 }

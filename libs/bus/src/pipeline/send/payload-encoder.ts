@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, utf8 } from '@trunkline/kernel';
+import { EMPTY_BYTES, protectIfKept, utf8 } from '@trunkline/kernel';
 import { type PayloadCopy, addTicket, storePayload } from '../../core/messages/claims.js';
 import type { Codec } from '../../core/contracts/codec.js';
 import type { BusContext } from '../../core/context.js';
@@ -93,9 +93,10 @@ export function encodePayload<In>(codec: Codec<unknown, In>, channel: string, pa
   if (payload === undefined && codec.decodeUndefined !== undefined) return UNDEFINED_PAYLOAD;
   try {
     const bytes = codec.encode(payload);
+    if (!isBytes(bytes)) throw new TypeError(`the codec must produce a Uint8Array, got ${typeName(bytes)}`);
+    protectIfKept(bytes, codec.encode);
     // `bytes()` returns the caller's buffer, which the caller may refill before the engine has read it.
-    if (isBytes(bytes)) return bytes === payload ? Uint8Array.prototype.slice.call(bytes) : bytes;
-    throw new TypeError(`the codec must produce a Uint8Array, got ${typeName(bytes)}`);
+    return bytes === payload ? Uint8Array.prototype.slice.call(bytes) : bytes;
   } catch (reason) {
     if (reason instanceof TrunklineError) throw reason;
     throw new TrunklineError('ENCODE_FAILED', `${channel}: ${errorMessage(reason)}`, { cause: reason });
