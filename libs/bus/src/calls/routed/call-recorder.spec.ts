@@ -1,6 +1,6 @@
 import { expect, it, jest } from '@jest/globals';
 import { MessageEncoder } from '@trunkline/call-router';
-import { silentLogger } from '@trunkline/kernel';
+import { fromUtf8, silentLogger, utf8 } from '@trunkline/kernel';
 import { VirtualClock } from '@trunkline/platform';
 import type { BusEngine } from '../../core/engine.js';
 import { CallRecorder } from './call-recorder.js';
@@ -22,7 +22,7 @@ function createRecorder(calls?: { copyBytesPerSecond: number }) {
     recorder.flush();
     return publish.mock.calls.flatMap(([copies]) => copies).length;
   };
-  return { clock, writtenOf };
+  return { clock, writtenOf, recorder, encoder, publish };
 }
 
 it('limits the copies without payloads by their number, and leaves the others their budget', () => {
@@ -58,4 +58,18 @@ it.each([1, 40])('records a rare call beside %i busy ones, within the same rate'
     if (step % 30 === 0) rare += writtenOf(1, 'payloads', 'rare', 4_096);
   }
   expect({ rare, kibibytes: busy + 4 * rare }).toEqual({ rare: 10, kibibytes: expect.closeTo(30 * 128, -2) });
+});
+
+it.each(['headers', 'payloads'] as const)('records the %s of a large message whose buffer has been freed', (record) => {
+  const { recorder, encoder, publish } = createRecorder();
+  const payload = 'x'.repeat(10_000);
+  const body = encoder.encode({ value: utf8(payload), headers: new Map([['tl-correlation-id', utf8('a')]]) });
+  recorder.add('login', body, record);
+  (body.buffer as ArrayBuffer).transfer(0);
+  recorder.flush();
+  const [{ value, headers }] = publish.mock.calls[0]![0];
+  expect({ value: fromUtf8(value), id: fromUtf8(headers.get('tl-correlation-id')) }).toEqual({
+    value: record === 'payloads' ? payload : '',
+    id: 'a',
+  });
 });

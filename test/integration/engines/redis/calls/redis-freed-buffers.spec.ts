@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, expect, it, jest } from '@jest/globals';
 import { type Codec, call, json } from '@trunkline/bus';
-import { TestAuthority, describeUnless, freePort, until, whyLeftOut } from '@trunkline/test-support';
+import { TestAuthority, describeUnless, freePort, whyLeftOut } from '@trunkline/test-support';
 import { BufferDisposal } from '../../../../../libs/engine-redis/src/calls/buffer-disposal.js';
 import { RedisCallLink } from '../../../../../libs/engine-redis/src/calls/link.js';
 import { Proxy } from '../../../../e2e/cluster/proxy.js';
@@ -115,15 +115,5 @@ describeUnless(whyLeftOut('redis-server'), 'large calls on Redis, whose buffers 
     const twice = (next) => async (exchange) => (await next(exchange), await sleep(20), next(exchange));
     const { seen, wrongOf } = await start('TCP', Echo, { validateOnSend: true, sendInterceptors: [twice] });
     expect({ wrong: await wrongOf(range(64)), runs: seen.runs }).toEqual({ wrong: [], runs: 128 });
-  });
-
-  it('records the payloads of requests whose buffers were freed meanwhile', async () => {
-    const { server, wrongOf, countFreed } = await start('TCP', call('echo', { ...OPTIONS, record: 'payloads' }));
-    await wrongOf([0]);
-    await wrongOf(range(8, 1), 60_000);
-    await until('the copies are written', () => server.cli('xlen', 'tl:{echo/0}:log').trim() === '9');
-    const log = server.cli('xrange', 'tl:{echo/0}:log', '-', '+');
-    expect(range(8, 1).filter((id) => !log.includes(payloadOf(id, 60_000)))).toEqual([]);
-    expect(countFreed()).toBeGreaterThan(0);
   });
 });
