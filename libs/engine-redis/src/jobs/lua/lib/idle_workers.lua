@@ -6,14 +6,23 @@ local key = string.sub(storage.state_key, 1, -6) .. 'idle'
 -- This many idle workers watch for the crashes of the others.
 local WATCHERS, LAST_WATCHER = 3, '2'
 
-local function add(worker) redis.pcall('ZADD', key, 'NX', storage.text(storage.now), worker) end
+-- The result of `first`, until the list changes.
+local watchers
 
-local function remove(worker) redis.pcall('ZREM', key, worker) end
+local function add(worker)
+  watchers = nil
+  redis.pcall('ZADD', key, 'NX', storage.text(storage.now), worker)
+end
+
+local function remove(worker)
+  watchers = nil
+  redis.pcall('ZREM', key, worker)
+end
 
 -- Returns the watchers.
 local function first()
-  local workers = redis.pcall('ZRANGE', key, '0', LAST_WATCHER)
-  return workers.err and {} or workers
+  watchers = watchers or redis.pcall('ZRANGE', key, '0', LAST_WATCHER)
+  return watchers.err and {} or watchers
 end
 
 -- Whether a worker is idle, and not a watcher.

@@ -5,6 +5,8 @@ local events = require('lib.events')
 local pending = require('lib.pending')
 local storage = require('lib.storage')
 
+local state = require('lib.partition').state
+
 local PAGE = 64
 local ENDS_AT, GRACE_UNTIL, WORKER = 1, 2, 3
 
@@ -55,6 +57,8 @@ local function put_leases(token, count, seq, terms)
     local each = token + skipped
     if skipped == 0 or each % PAGE == 0 then
       local page = (each - each % PAGE) / PAGE
+      -- A page after that of the last token has no leases yet.
+      if not page_ends[page] and page * PAGE > state.token then page_ends[page] = storage.NEVER end
       if not page_ends[page] then load_page(page) end
       changed_pages[page] = true
     end

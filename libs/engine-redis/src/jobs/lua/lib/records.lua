@@ -152,20 +152,28 @@ local function set_state(job, job_state)
   count_job(job, 1)
 end
 
+local function write_block(field, before, after)
+  pending.fields[field] = after > 0 and string.char(after)
+  if before == 0 or after == 0 then pending.members[field] = after > 0 end
+end
+
 local function write_blocks()
   local fields, changes = { nil, nil, nil, nil }, { nil, nil, nil, nil }
   for slot, change in pairs(pending.blocks) do
     if change ~= 0 then
-      fields[#fields + 1], changes[#fields + 1] = struct.pack('>c1Bd', 'b', slot % 8, math.floor(slot / 8)), change
+      local field, total = struct.pack('>c1Bd', 'b', slot % 8, math.floor(slot / 8)), state.counts[slot % 8]
+      -- If a state has no jobs, or only those that this block has just gained, the block's count needs no read.
+      if total == 0 or total == change then
+        write_block(field, total - change, total)
+      else
+        fields[#fields + 1], changes[#fields + 1] = field, change
+      end
     end
   end
   storage.prefetch_fields(fields)
   for at = 1, #fields do
-    local field = fields[at]
-    local before = string.byte(storage.get_field(field) or '\0')
-    local after = before + changes[at]
-    pending.fields[field] = after > 0 and string.char(after)
-    if before == 0 or after == 0 then pending.members[field] = after > 0 end
+    local before = string.byte(storage.get_field(fields[at]) or '\0')
+    write_block(fields[at], before, before + changes[at])
   end
 end
 
