@@ -7,8 +7,6 @@ export const PAGE_SIZE = 50;
 export const PAYLOAD = { id: 1, text: 'x'.repeat(200) };
 
 const SENDS_IN_FLIGHT = 200;
-/** How often a query or a single change is timed. */
-const REPEATS = 30;
 const POLL_MS = 5;
 
 /**
@@ -64,9 +62,9 @@ async function failAll(queue, jobs, succeeded) {
 }
 
 /**
- * Each resolves with its operations per second.
+ * Each resolves with its operations per second. A query or a single change is repeated `repeats` times.
  *
- * @type {Record<string, (queue: BenchQueue, jobs: number) => Promise<number>>}
+ * @type {Record<string, (queue: BenchQueue, jobs: number, repeats: number) => Promise<number>>}
  */
 const OPERATIONS = {
   async limit(queue, jobs) {
@@ -78,23 +76,23 @@ const OPERATIONS = {
     await started;
     return perSecond;
   },
-  async page(queue, jobs) {
+  async page(queue, jobs, repeats) {
     await fill(queue, jobs);
     const read = async () => {
       const complete = (await queue.newestPayloads()).filter((payload) => payload?.text === PAYLOAD.text);
       if (complete.length !== PAGE_SIZE) throw new Error(`a page has only ${complete.length} payloads`);
     };
     await read();
-    return (await timeOperations(REPEATS, 1, read)).perSecond;
+    return (await timeOperations(repeats, 1, read)).perSecond;
   },
-  async schedules(queue, jobs) {
+  async schedules(queue, jobs, repeats) {
     await timeOperations(jobs, SENDS_IN_FLIGHT, (index) => queue.schedule(idOf(index), `${index % 60} 3 1 1 *`));
     const read = async () => {
       const complete = (await queue.schedulePayloads(jobs)).filter((payload) => payload?.text === PAYLOAD.text);
       if (complete.length !== jobs) throw new Error(`the list has only ${complete.length} schedules`);
     };
     await read();
-    return (await timeOperations(REPEATS, 1, read)).perSecond;
+    return (await timeOperations(repeats, 1, read)).perSecond;
   },
   async progress(queue, jobs) {
     const all = countdown(jobs);
@@ -106,11 +104,11 @@ const OPERATIONS = {
     await failAll(queue, jobs, all.tick);
     return await rateOf(jobs, () => Promise.all([queue.retryAll(), all.ended]));
   },
-  async 'retry-one'(queue, jobs) {
-    const all = countdown(REPEATS + 1);
+  async 'retry-one'(queue, jobs, repeats) {
+    const all = countdown(repeats + 1);
     await failAll(queue, jobs, all.tick);
-    await queue.retry(idOf(REPEATS));
-    const { perSecond } = await timeOperations(REPEATS, 1, (index) => queue.retry(idOf(index)));
+    await queue.retry(idOf(repeats));
+    const { perSecond } = await timeOperations(repeats, 1, (index) => queue.retry(idOf(index)));
     await all.ended;
     return perSecond;
   },
@@ -124,15 +122,15 @@ const OPERATIONS = {
 };
 
 /**
- * Reports 'up', and then runs each `{ operation, jobs }` from the parent on a new queue.
+ * Reports 'up', and then runs each `{ operation, jobs, repeats }` from the parent on a new queue.
  *
  * @type {(openQueue: (name: string) => Promise<BenchQueue>) => void}
  */
 export function operateOnRequest(openQueue) {
   let round = 0;
-  process.on('message', async ({ operation, jobs }) => {
+  process.on('message', async ({ operation, jobs, repeats }) => {
     const queue = await openQueue(`bench-${operation}-${round++}`);
-    const perSecond = await OPERATIONS[operation](queue, jobs);
+    const perSecond = await OPERATIONS[operation](queue, jobs, repeats);
     await queue.close();
     sendToParent({ perSecond });
   });

@@ -3,8 +3,8 @@ import { Role, median, scaled } from '../lib/measure.mjs';
 import { isAvailable } from '../lib/report.mjs';
 import { startBroker, startRedis, whyNoRedis } from '../lib/servers.mjs';
 
-/** The sizes of a run's rounds, as shares of an operation's `jobs`. The last one is measured. */
-const ROUNDS = [0.2, 0.1, 1];
+/** How often the measured round repeats a query or a single change. */
+const REPEATS = 30;
 /** Enough jobs for a full page, and for the retries that are timed. */
 const JOBS_MIN = 50;
 
@@ -24,6 +24,17 @@ const OPERATIONS = {
   'first-retry': { name: 'the first retry, with 10,000 dead letters', unit: '1/s', jobs: 10_000, limitMs: 20 },
 };
 
+/** The rounds before the measured one. They run the operation itself often enough for V8 to optimize its code. */
+const WARM_UPS = {
+  limit: { rounds: 2, jobs: 3_000 },
+  page: { rounds: 2, jobs: 3_000, repeats: 300 },
+  schedules: { rounds: 2, jobs: 1_000, repeats: 10 },
+  progress: { rounds: 2, jobs: 5_000 },
+  'retry-all': { rounds: 2, jobs: 3_000 },
+  'retry-one': { rounds: 2, jobs: 1_000, repeats: 500 },
+  'first-retry': { rounds: 10, jobs: 100 },
+};
+
 const SYSTEMS = {
   BullMQ: { startServer: startRedis, role: 'job-operations/bullmq.mjs' },
   broker: { startServer: () => startBroker('os'), role: 'job-operations/trunkline.mjs' },
@@ -39,10 +50,12 @@ async function measure(system, operation, options) {
   const server = await SYSTEMS[system].startServer();
   const role = new Role(SYSTEMS[system].role, { system, port: server.port });
   try {
-    let result = await role.next();
-    for (const share of ROUNDS)
-      result = await role.request({ operation, jobs: scaled(share * OPERATIONS[operation].jobs, options, JOBS_MIN) });
-    return result.perSecond;
+    const run = (jobs, repeats) => role.request({ operation, jobs: scaled(jobs, options, JOBS_MIN), repeats });
+    const { rounds, jobs, repeats = 0 } = WARM_UPS[operation];
+    await role.next();
+    for (let round = 0; round < Math.min(rounds, scaled(rounds, options)); round++)
+      await run(jobs, scaled(repeats, options));
+    return (await run(OPERATIONS[operation].jobs, REPEATS)).perSecond;
   } finally {
     await role.stop();
     await server.stop();
