@@ -50,7 +50,7 @@ describeUnless(whyLeftOut('redis-server'), 'large requests to the job store on R
     await engine.publish(ids.map((id) => job(id, { id }, id)));
     await complete(worker, await claim(worker, 10));
 
-    expect(await queue.purge({ includesDelayed: false })).toBe(190);
+    expect(await queue.purge({ states: ['waiting'] })).toBe(190);
 
     const states = await Promise.all(ids.map(async (id) => (await queue.lookup(id))?.state));
     expect(states).toEqual(ids.map((_, at) => (at < 10 ? 'completed' : 'cancelled')));
