@@ -12,7 +12,7 @@ import {
   revokedError,
   waitAtMost,
 } from '@trunkline/bus/engine';
-import type { LogFields } from '@trunkline/kernel';
+import { type LogFields, joinConditions } from '@trunkline/kernel';
 import { Lease, type Acquired, type LeaseLoss } from './lease.js';
 import { Membership, type MembershipOptions, type PartitionOwner } from './membership.js';
 import { type RedisContext, partitionName } from '../context.js';
@@ -65,10 +65,8 @@ export class GroupReaders implements PartitionOwner {
   }
 
   get lastError(): string | undefined {
-    const { lastError } = this.#membership;
-    if (lastError !== undefined) return lastError;
-    for (const lease of this.#leases.values()) if (lease.lastError !== undefined) return lease.lastError;
-    return undefined;
+    const leaseErrors = Array.from(this.#leases.values(), ({ lastError }) => lastError);
+    return joinConditions(this.#membership.lastError, leaseErrors);
   }
 
   async start(): Promise<void> {

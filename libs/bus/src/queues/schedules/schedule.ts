@@ -46,6 +46,6 @@ export function createSchedule(
   const all = { ...options, order: 'none', concurrency: TICK_CONCURRENCY } as const;
   const consumer: HandlerConsumer = createJobConsumer(deps, ticks, tick, all, { source, recurrence, ignored });
   // With a timeout, health reports a run that ignores it.
-  if (options.timeoutMs === undefined) consumer.report.blockers.watch(consumer.report.skippedRuns?.problem);
+  if (options.timeoutMs === undefined) consumer.report.watch('problem', consumer.report.skippedRuns?.problem);
   return consumer;
 }

@@ -27,7 +27,6 @@ interface Blocker {
  */
 export class Blockers {
   readonly #blockers = new Map<string, Blocker>();
-  readonly #sources: (() => string | undefined)[] = [];
 
   constructor(private readonly clock: Clock) {}
 
@@ -49,11 +48,6 @@ export class Blockers {
     this.#blockers.delete(id);
   }
 
-  /** Adds a source of problems that do not belong to a partition. */
-  watch(source: (() => string | undefined) | undefined): void {
-    if (source !== undefined) this.#sources.push(source);
-  }
-
   /** The blockers' reasons, oldest first. Blockers of partitions that are no longer `assigned` are dropped. */
   reason({ state, assigned }: SubscriptionStatus): string | undefined {
     // A reason may name its message's position. Blockers that differ only in that are shown as the oldest of them.
@@ -65,6 +59,6 @@ export class Blockers {
       if (isRevoked || this.clock.monotonicMs() >= staleAtMs) this.#blockers.delete(id);
       else if (!byCause.has(cause)) byCause.set(cause, reason);
     }
-    return joinConditions([...byCause.values(), ...this.#sources.map((source) => source())]);
+    return joinConditions([...byCause.values()]);
   }
 }

@@ -1,4 +1,12 @@
-import { type ChannelRole, SHARED_ROLES, channelFor, parseChannel, queueOfWorkers } from '@trunkline/kernel';
+import {
+  type ChannelRole,
+  SHARED_ROLES,
+  channelFor,
+  isFirstTime,
+  joinConditions,
+  parseChannel,
+  queueOfWorkers,
+} from '@trunkline/kernel';
 import type { BusContext } from '../../../core/context.js';
 import { RedeliverAfter } from '../../../core/errors/engine-errors.js';
 import type { Delivery, OutgoingMessage } from '../../../core/engine.js';
@@ -16,8 +24,6 @@ const PASS_FIRST_MS = 100;
 const PASS_MAX_MS = 30_000;
 const QUEUE_ROLES = ['delays', 'jobs', 'snapshots', 'output', 'schedules', 'expired'] as const;
 const INTERNAL_ROLES = new Set<ChannelRole | undefined>([...SHARED_ROLES, ...QUEUE_ROLES, 'inbox', 'control', 'retry']);
-/** Channel names come from headers, so the number that are remembered is limited. */
-const WARNED_MAX = 1_000;
 
 export interface ForwarderDependencies extends Pick<BusContext, 'engine' | 'clock' | 'random' | 'logger' | 'shared'> {
   readonly batcher: SendBatcher;
@@ -31,18 +37,16 @@ export interface ForwarderDependencies extends Pick<BusContext, 'engine' | 'cloc
 export class DelayForwarder {
   /** Why messages are held, by `log/partition` and then by offset. */
   readonly #held = new Map<string, Map<number, string>>();
-  readonly #warned = new Set<string>();
 
   constructor(
     private readonly deps: ForwarderDependencies,
     private readonly log: string,
   ) {}
 
-  /** Why a message of the `assigned` partitions cannot be forwarded; undefined if none is held. */
+  /** Why messages of the `assigned` partitions cannot be forwarded; undefined if none is held. */
   failure(assigned: readonly string[]): string | undefined {
     for (const name of this.#held.keys()) if (!assigned.includes(name)) this.#held.delete(name);
-    const [offsets] = this.#held.values();
-    return offsets?.values().next().value;
+    return joinConditions([...this.#held.values()].flatMap((offsets) => [...offsets.values()]));
   }
 
   async deliver(delivery: Delivery): Promise<void> {
@@ -108,8 +112,7 @@ export class DelayForwarder {
   async #passOn(message: OutgoingMessage, dueAtMs: number, writtenAtMs: number, error: Error): Promise<void> {
     const { clock, random, batcher, logger } = this.deps;
     const { channel, headers } = message;
-    if (!this.#warned.has(channel) && this.#warned.size < WARNED_MAX) {
-      this.#warned.add(channel);
+    if (isFirstTime(this, channel)) {
       const text = `delayed jobs for ${channel} stay in ${this.log} until a process that can write to that queue forwards them`;
       logger.warn(text, { error: error.message });
     }
