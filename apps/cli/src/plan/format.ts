@@ -35,11 +35,7 @@ export function topicTable(topics: readonly PlannedTopic[]): TableView {
 
 /** One row for each resource. */
 function rightsTable(acls: readonly PlannedAcl[]): TableView {
-  const byResource = new Map<string, PlannedAcl[]>();
-  for (const acl of acls) {
-    const key = `${acl.resourceType} ${acl.resourceName} ${acl.patternType}`;
-    byResource.getOrInsert(key, []).push(acl);
-  }
+  const byResource = Map.groupBy(acls, (acl) => `${acl.resourceType} ${acl.resourceName} ${acl.patternType}`);
   const rows = [...byResource.values()].map((rights) => {
     const { resourceType, resourceName, patternType } = rights[0]!;
     const operations = rights.map(({ operation }) => operation).join(',');
