@@ -38,8 +38,7 @@ export const alterShareGroupOffsets = handler<typeof AlterShareGroupOffsets, Dep
     for (const { topicName, partitions } of topics) {
       const topic = image.topics.byName(topicName);
       if (topic === undefined) continue;
-      const offsets = wanted.get(topic.id)?.offsets ?? new Map<number, number>();
-      wanted.set(topic.id, { topicName, offsets });
+      const { offsets } = wanted.getOrInsert(topic.id, { topicName, offsets: new Map() });
       for (const { partitionIndex, startOffset } of partitions) {
         if (topic.partitions[partitionIndex] !== undefined) offsets.set(partitionIndex, Number(startOffset));
       }
