@@ -74,12 +74,10 @@ function release({ buffer }: Uint8Array): void {
 /** The aborted transactions of a range of offsets, for batches that are looked up in ascending order. */
 class AbortedRanges {
   /** Each producer's transactions, newest first. */
-  readonly #byProducer = new Map<bigint, AbortedTransaction[]>();
+  readonly #byProducer: ReadonlyMap<bigint, AbortedTransaction[]>;
 
   constructor(ascending: readonly AbortedTransaction[]) {
-    for (const transaction of ascending.toReversed()) {
-      this.#byProducer.getOrInsert(transaction.producerId, []).push(transaction);
-    }
+    this.#byProducer = Map.groupBy(ascending.toReversed(), ({ producerId }) => producerId);
   }
 
   contains({ producerId, baseOffset }: RecordBatch): boolean {
