@@ -37,8 +37,7 @@ export async function gather<Req, Rep, ReqIn, RepIn>(
     else replies.push(await decodePayload(call.reply, frame, deps));
   };
   let error: TrunklineError | undefined;
-  let end = (): void => {};
-  const ended = new Promise<void>((resolve) => (end = resolve));
+  const { promise: ended, resolve: end } = Promise.withResolvers<void>();
   const fail = (reason: unknown): void => {
     error ??= TrunklineError.from(reason, 'DECODE_FAILED');
     end();
