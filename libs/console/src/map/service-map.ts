@@ -49,7 +49,7 @@ function connectionsOf(service: KnownService, catalog: Catalog): Connections {
   const handlers = (live.length > 0 ? live : departed).flatMap(({ announcement }) => announcement.handlers);
   const reads = new Map<Contract, Set<string | undefined>>();
   for (const { contracts, group } of handlers) {
-    for (const contract of contracts.flatMap(shown)) reads.set(contract, (reads.get(contract) ?? new Set()).add(group));
+    for (const contract of contracts.flatMap(shown)) reads.getOrInsert(contract, new Set()).add(group);
   }
   return { service, sendsTo: [...new Set(sends.flatMap(({ contract }) => shown(contract)))], reads };
 }

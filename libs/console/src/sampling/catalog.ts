@@ -46,9 +46,7 @@ export function buildCatalog(directory: ServiceDirectory, cluster?: ServerState,
   };
   const entryOf = (name: string): CatalogEntry => {
     const lists = { readers: new Map(), sends: [], handlers: [], sendSeries: new Map(), handlerSeries: new Map() };
-    const entry = entries.get(name) ?? { name, kind: 'topic', isInternal: false, ...known, ...lists };
-    entries.set(name, entry);
-    return entry;
+    return entries.getOrInsert(name, { name, kind: 'topic', isInternal: false, ...known, ...lists });
   };
   if (cluster !== undefined) addChannels(cluster, entryOf);
   for (const { name } of queues?.queues ?? []) entryOf(name).kind = 'queue';

@@ -29,9 +29,5 @@ export function uncheckedTopology({ unchecked }: Sample): readonly UncheckedArea
 /** Computes a view once for each sample, however many viewers receive it. */
 export function oncePerSample<T extends object>(compute: (sample: Sample) => T): (sample: Sample) => T {
   const views = new WeakMap<Sample, T>();
-  return (sample) => {
-    const view = views.get(sample) ?? compute(sample);
-    views.set(sample, view);
-    return view;
-  };
+  return (sample) => views.getOrInsertComputed(sample, compute);
 }
