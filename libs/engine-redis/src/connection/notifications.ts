@@ -77,8 +77,7 @@ export class Notifications {
    * a reconnect; with `polls`, also periodically.
    */
   async listen(name: string, listener: NotificationListener, { polls = false } = {}): Promise<() => void> {
-    const listeners = this.#listeners.get(name) ?? new Set();
-    this.#listeners.set(name, listeners);
+    const listeners = this.#listeners.getOrInsert(name, new Set());
     listeners.add(listener);
     if (polls) this.#polling.add(listener);
     const stop = (): void => {

@@ -228,11 +228,7 @@ export class Membership {
   #balance(channel: string): Promise<void> {
     this.wake();
     this.#pending.add(channel);
-    const running = this.#balancing.get(channel);
-    if (running !== undefined) return running;
-    const balancing = this.#balanceAll(channel);
-    this.#balancing.set(channel, balancing);
-    return balancing;
+    return this.#balancing.getOrInsertComputed(channel, () => this.#balanceAll(channel));
   }
 
   async #balanceAll(channel: string): Promise<void> {
