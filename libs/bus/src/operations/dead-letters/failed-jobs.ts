@@ -42,7 +42,7 @@ export class FailedJobs implements FailedJobActions {
   constructor(private readonly failures: GroupFailures) {}
 
   async change(id: string, change: 'retry' | 'remove', apply: () => Promise<boolean>): Promise<boolean> {
-    const jobs = await this.failures.jobs({ awaitsMove: false });
+    const jobs = await this.failures.jobs();
     if (jobs === undefined) return await apply();
     if (change === 'remove') {
       const state = (await jobs.find(id))?.state;
@@ -53,7 +53,7 @@ export class FailedJobs implements FailedJobActions {
 
   async retry(...[id, apply, correctionFor]: Parameters<FailedJobActions['retry']>): Promise<boolean> {
     if (await this.change(id, 'retry', apply)) return true;
-    const jobs = await this.failures.jobs({ awaitsMove: false });
+    const jobs = await this.failures.jobs();
     return jobs !== undefined && (await restoreJob(this.failures, jobs, id, correctionFor));
   }
 

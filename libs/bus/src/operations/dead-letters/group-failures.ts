@@ -45,7 +45,7 @@ export class GroupFailures {
   }
 
   /** Undefined if nothing keeps the state of its messages. It creates no channel. */
-  async jobs(_?: object): Promise<JobSource | undefined> {
+  async jobs(): Promise<JobSource | undefined> {
     const { deps, queue } = this;
     if (queue === undefined) return undefined;
     const contract = deps.channels.contractOf(queue);

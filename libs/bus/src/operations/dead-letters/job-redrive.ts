@@ -2,6 +2,7 @@ import { hasRole } from '@trunkline/kernel';
 import type { OutgoingMessage } from '../../core/engine.js';
 import { HEADER } from '../../core/messages/headers.js';
 import type { SendBatcher } from '../../pipeline/send/send-batcher.js';
+import { timeOfTick } from '../../queues/schedules/tick-time.js';
 import type { DeadLetter, RedriveResult } from './dead-letter.js';
 import type { GroupFailures, IdHolder } from './group-failures.js';
 import { type JobSource, idTaken } from './job-source.js';
@@ -13,6 +14,7 @@ import { StoredJobSource } from './stored-job-source.js';
 export type Outcome = Omit<RedriveResult, 'offset'>;
 
 export const REDRIVEN: Outcome = { outcome: 'redriven' };
+const NO_WORKER = blocked('its schedule was migrated to the job store; start a worker of the schedule first');
 
 /** A dead letter that is about to be redriven. */
 export interface Candidate {
@@ -42,6 +44,8 @@ export class JobRedrive {
       const send = sendTick ?? ((message: OutgoingMessage) => this.batcher.send(message));
       return await Promise.allSettled(candidates.map(async ({ message }) => await send(message).then(() => REDRIVEN)));
     }
+    if (this.#awaitsSchedule(jobs, candidates))
+      return candidates.map(() => ({ status: 'fulfilled', value: NO_WORKER }));
     const holders = await Promise.all(candidates.map(({ indexed }) => failures.settledHolder(jobs, indexed)));
     const sequence = new KeySequence();
     const ids = new Set<string>();
@@ -62,6 +66,13 @@ export class JobRedrive {
   #jobs(): Promise<JobSource | undefined> {
     const consequence = "a redrive cannot check the state of its jobs; apply the service's plan again";
     return this.failures.jobs().catch((reason: unknown) => this.failures.tolerate(reason, consequence));
+  }
+
+  /** Between its migration and the start of its next worker, a schedule has no queue that would run a tick. */
+  #awaitsSchedule(jobs: JobSource, candidates: readonly Candidate[]): boolean {
+    if (!(jobs instanceof StoredJobSource) || !hasRole(this.failures.queue ?? '', 'schedule')) return false;
+    // An application's queue may have such a name too.
+    return candidates.every(({ message }) => timeOfTick({ value: message.value, headers: new Map() }) > 0);
   }
 
   /** For a schedule on the job store. Its dead letters from before its move name a channel that has no workers. */

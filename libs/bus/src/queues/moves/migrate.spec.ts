@@ -181,13 +181,13 @@ describe('a tracked queue', () => {
 });
 
 it('keeps finished jobs for the retention of their workers', async () => {
-  const Kept = queue('kept', json<string>(), { tracked: true, keepFinishedMs: 1_000 * HOUR_MS });
+  const Kept = queue('kept.schedule', json<string>(), { tracked: true, keepFinishedMs: 1_000 * HOUR_MS });
   await leave(
     (bus) => bus.enqueue(Kept, 'old', { id: 'old' }),
     (bus) => bus.work(Kept, () => {}),
   );
   await clock.pass(500 * HOUR_MS);
-  await migrate('kept');
+  await migrate('kept.schedule');
   await clock.pass(HOUR_MS);
   expect(await (await start()).job(Kept, 'old').status()).toMatchObject({ state: 'completed' });
 });
@@ -264,6 +264,8 @@ it.each(REDRIVERS)('runs a dead letter of a schedule that %s redrives after the 
     });
   await leave(() => clock.pass(HOUR_MS + 100), schedule);
   await migrate('shop.daily.report.schedule');
+  const early = (await start(undefined, { service: 'tool' })).deadLetters('shop.daily.report.schedule.workers');
+  expect(await early.redrive()).toMatchObject({ redriven: 0 });
   const worker = await start(schedule);
   expect(stageOf('shop.daily.report.schedule')).toBe('stored');
   const tool = who === 'the worker' ? worker : await start(undefined, { service: 'tool' });

@@ -33,8 +33,8 @@ export async function migrateToJobStore(deps: Dependencies, name: string): Promi
   if (stage === 'log' && !(await isQueue(engine, name))) throw blocked(name, 'it is a topic with subscribers');
   const queue = await storedContract(deps, name);
   if (stage === 'log') await take(deps, moves, queue);
-  // A schedule's first worker continues it in the queue of its service.
-  if (!hasRole(name, 'schedule')) {
+  // A schedule's next worker continues it in the queue of its service. An application's queue may have such a name too.
+  if (isTracked(queue) || !hasRole(name, 'schedule')) {
     await findTaken(clock, jobs, name);
     const store = (await stores.find(name))!;
     if (isTracked(queue)) await importJobs(deps, moves, queue, store);

@@ -4,7 +4,7 @@ import { HEADER } from '../../core/messages/headers.js';
 import { propertyOf } from '../../core/errors/thrown-value.js';
 
 /** The scheduled time of a regular tick. It is 0 for a redriven, manual or invalid one. */
-export function timeOfTick({ value, headers }: Delivery): number {
+export function timeOfTick({ value, headers }: Pick<Delivery, 'value' | 'headers'>): number {
   if (value === null || headers.has(HEADER.redrives)) return 0;
   try {
     const atMs = propertyOf(JSON.parse(fromUtf8(value)), 'atMs');

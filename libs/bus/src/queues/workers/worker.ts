@@ -19,6 +19,7 @@ import type { AnyQueue, QueueBackend } from '../queue-backend.js';
 import type { StoreSelector } from '../store-selector.js';
 import { formerTopicCheck } from '../../core/new-group-check.js';
 import type { KindRouter } from './kind-router.js';
+import { checkForMigration } from './migration-check.js';
 
 const KIND_HANDLER = 'a handler for a kind';
 
@@ -68,7 +69,7 @@ export function createWorker(
 
 /** The part of {@link createWorker} that schedules share. */
 export function createJobConsumer(
-  deps: ConsumerFactoryDependencies,
+  deps: WorkerDependencies,
   queue: AnyQueue,
   handler: Handler,
   options: WorkerOptions,
@@ -76,13 +77,15 @@ export function createJobConsumer(
 ): HandlerConsumer {
   const group = workersGroup(queue.name);
   const usesLeases = partitionOption(queue, options) === undefined;
-  return createConsumer(deps, {
+  const consumer = createConsumer(deps, {
     ...jobHandler(queue, handler, options),
     kind: 'work',
     mode: usesLeases ? { kind: 'group', group, leases: true } : { kind: 'group', group },
     group,
     ...more,
   });
+  consumer.onSubscribed(() => void checkForMigration(deps, consumer, queue.name));
+  return consumer;
 }
 
 export function jobHandler(queue: AnyQueue, handler: Handler, options: WorkerOptions): HandlerDefinition {
