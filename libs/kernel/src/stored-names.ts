@@ -7,7 +7,7 @@ const SUFFIXES = {
   delays: '.tl-delays', // The delay log. Its base may also be the channel of high-priority jobs.
   jobs: '.tl-jobs', // Compacted: the operations, attachments and snapshots of tracked jobs.
   snapshots: '.tl-snapshots', // Compacted: the list of the complete snapshots.
-  output: '.tl-output', // The output of jobs that run before their queue has moved into the job store.
+  output: '.tl-output', // The output and checkpoints of a log-based queue's jobs.
   imports: '.tl-imports', // The progress of an import from BullMQ.
   expired: '.workers.expired', // The notices of expired jobs.
   // The base is a group.

@@ -142,7 +142,7 @@ export function workerFindings(queues: readonly PartitionQueue[]): readonly Find
     .map(({ queue, workers, partitions }) => ({
       level: 'notice',
       text: `queue ${queue} has more workers (${workers}) than partitions (${partitions}), so some get no jobs`,
-      advice: "add partitions, or on Trunkline's broker let the queue move to the job store",
+      advice: "add partitions, or on Trunkline's broker migrate the queue to the job store",
     }));
 }
 

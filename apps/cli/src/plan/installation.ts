@@ -9,7 +9,7 @@ export interface FittedPlan {
   readonly onLogStore: readonly string[];
 }
 
-/** Adds what the queues need that exist on the log-based store. They stay there until the application has moved them. */
+/** Adds what the queues need that exist on the log-based store. They stay there until they are migrated. */
 export async function fitToCluster(session: Session, plan: PlanFile): Promise<FittedPlan> {
   const { fallbacks } = plan;
   const isTrunkline = await hasJobStore((await session.client()).cluster);

@@ -31,7 +31,7 @@ export class QueueActions {
   async setLimits(name: string, changes: GroupLimitChanges): Promise<void> {
     const { queues, inventory } = this.deps;
     if ('title' in (await queues.stats(name))) throw new HttpError(409, `${name} is a schedule, not a queue.`);
-    // The bus would try to move a log-based queue to the job store, with a contract that is not the real one.
+    // The bus would open the queue with a contract that is not the real one.
     if (changes.tenantConcurrency || changes.tenantRate) await queues.stored(name);
     await this.#checkPrefix();
     await this.context.bus.group(queue(name, bytes())).setLimits(changes);
