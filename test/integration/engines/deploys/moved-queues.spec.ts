@@ -1,5 +1,6 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
-import { Bus, type BusEngine, Reject, json, queue } from '@trunkline/bus';
+import { Bus, type BusEngine, Reject, every, json, queue } from '@trunkline/bus';
+import { busInternals } from '@trunkline/bus/internal';
 import { EmbeddedCluster } from '@trunkline/engine-embedded';
 import { KafkaEngine } from '@trunkline/engine-kafka';
 import { RedisEngine } from '@trunkline/engine-redis';
@@ -45,9 +46,10 @@ function describeMovedQueues(startServer: () => Promise<Server>): void {
     buses.push(bus);
     register(bus);
     await bus.start();
-    const hasMoved = async (name: string) => (await engine.capabilities.jobs!.moves.stageOf(name)) === 'stored';
-    return { bus, moved: (name: string) => until(`${name} to move`, () => hasMoved(name), WAIT_MS) };
+    return { bus };
   }
+
+  const migrate = async (name: string) => await busInternals((await start(true)).bus).migrateToJobStore(name);
 
   it('keeps the dedupe windows of every key and priority', async () => {
     const Mails = queue('mails', json<string>(), { priorities: true });
@@ -62,8 +64,8 @@ function describeMovedQueues(startServer: () => Promise<Server>): void {
     const sender = await start(true);
     await before.bus.close();
 
-    const worker = await start(true, work);
-    await worker.moved('mails');
+    await migrate('mails');
+    await start(true, work);
     await send(sender.bus, 'duplicate', 'old');
     await send(sender.bus, 'new', 'new');
     await sender.bus.enqueue(Mails, 'new', { dedupeId: `old${KEYS.length}`, dedupeMs: HOUR_MS }); // Another priority.
@@ -78,13 +80,40 @@ function describeMovedQueues(startServer: () => Promise<Server>): void {
     await until('the failures', async () => (await before.bus.jobs(Reports).counts()).failed === KEYS.length, WAIT_MS);
     await before.bus.close();
 
+    await migrate('reports');
     const worker = await start(true, (bus) => bus.work(Reports, () => {}));
-    await worker.moved('reports');
     const tool = await start(true);
     await worker.bus.deadLetters('reports.workers').redrive({ limit: KEYS.length / 2 });
     await tool.bus.deadLetters('reports.workers').redrive();
     const counts = () => worker.bus.jobs(Reports).counts();
     await until('the redriven jobs', async () => (await counts()).completed === KEYS.length, WAIT_MS);
     expect(await counts()).toMatchObject({ failed: 0 });
+  });
+
+  it('gives a schedule that has never run its late run after the migration', async () => {
+    const dueAtMs = Math.ceil((Date.now() + 6_000) / 1_000) * 1_000;
+    const times: number[] = [];
+    // Its only time within weeks is the 1,000th multiple of its period.
+    const schedule = (bus: Bus) => bus.schedule('rare', every(dueAtMs / 1_000), ({ atMs }) => void times.push(atMs));
+    await (await start(false, schedule)).bus.close();
+    await migrate('shop.rare.schedule');
+    await until('the time has passed', () => Date.now() > dueAtMs, WAIT_MS);
+    expect(times).toEqual([]);
+    await Promise.all([start(true, schedule), start(true, schedule)]);
+    await until('the late run', () => times.length > 0, WAIT_MS);
+    expect(times).toEqual([dueAtMs]);
+  });
+
+  it('imports thousands of finished and delayed jobs', async () => {
+    const Renders = queue('renders', json<number>(), { tracked: true, result: json<number>() });
+    const before = await start(false, (bus) => bus.work(Renders, (job) => 2 * job, { concurrency: 100 }));
+    const send = (job: number) => before.bus.enqueue(Renders, job, { id: `${job}`, delayMs: (job % 2) * HOUR_MS });
+    await Promise.all(Array.from({ length: 3_000 }, (_, job) => send(job)));
+    await until('the jobs', async () => (await before.bus.jobs(Renders).counts()).completed === 1_500, WAIT_MS);
+    await before.bus.drain(WAIT_MS);
+    await migrate('renders');
+    const { bus } = await start(true);
+    expect(await bus.jobs(Renders).counts()).toMatchObject({ completed: 1_500, delayed: 1_500, waiting: 0 });
+    expect(await bus.job(Renders, '2998').result()).toBe(5_996);
   });
 }

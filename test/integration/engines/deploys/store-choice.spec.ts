@@ -28,6 +28,7 @@ function describeChoice(startServer: typeof startBroker, isBroker: boolean): voi
   const cli = new TestCli(() => server.url);
   const OWNER: WorkOptions = isBroker ? { transactional: true } : { order: 'partition' };
   const migrate = (name: string) => cli.run(['queues', 'migrate', name, '--to', 'partitions', '--yes']);
+  const migrateToStore = (name: string) => cli.output('queues', 'migrate', name, '--to', 'job-store');
   const stageOf = (name: string) => busInternals(buses[0]!).connection.engine.capabilities.jobs!.moves.stageOf(name);
   const numbers = (length: number) => Array.from({ length }, (_, at) => at);
   const hasRun = (jobs: readonly number[]) =>
@@ -111,10 +112,12 @@ function describeChoice(startServer: typeof startBroker, isBroker: boolean): voi
       const headers = new Map([...message.headers].filter(([name]) => name !== 'tl-queue'));
       expect(await bus.prepared.send([{ message: { ...message, headers } }])).toEqual([undefined]);
     }
-    expect(warnings).toEqual([expect.stringMatching(/^relayed-earlier: .* log-based until its workers move it/)]);
+    expect(warnings).toEqual([
+      expect.stringMatching(/^relayed-earlier: .* log-based unless its first worker adopts it/),
+    ]);
     await work(jobs);
     await hasRun(numbers(3));
-    await until('it has moved', async () => (await stageOf(jobs.name)) === 'stored', WAIT_MS);
+    expect(await stageOf(jobs.name)).toBe('stored');
   });
 
   it('a reader that is deployed first leaves a queue to the job store', async () => {
@@ -124,6 +127,16 @@ function describeChoice(startServer: typeof startBroker, isBroker: boolean): voi
     for await (const _ of reader.history(jobs)) ran.push(0);
     await (await start()).enqueue(jobs, 1);
     expect(await stageOf(jobs.name)).toBe('stored');
+  });
+
+  it('queues migrate --to job-store rejects what is not a queue', async () => {
+    const jobs = queue('urgent', json<number>(), { priorities: true });
+    await (await work(jobs, {}, false)).drain(WAIT_MS);
+    for (const name of ['urgent.high', 'urgent.workers.dead'])
+      await expect(migrateToStore(name)).rejects.toThrow(`${name} is not a queue`);
+    await expect(migrateToStore('missing')).rejects.toThrow('missing');
+    await start();
+    expect(await stageOf('urgent.high')).toBe('log');
   });
 
   describe('queues migrate --to partitions', () => {
@@ -171,12 +184,12 @@ function describeChoice(startServer: typeof startBroker, isBroker: boolean): voi
       expect(ran).toEqual([3]);
     });
 
-    it('repeats no job, and reuses their ids, when workers then move the queue back', async () => {
+    it('repeats no job, and reuses their ids, when the queue is migrated back', async () => {
       const jobs = queue('returned', json<number>(), { tracked: true });
       for (const [job, options] of [{}, OWNER, {}].entries()) {
         if (options === OWNER) expect(await migrate(jobs.name)).toMatchObject({ code: 0 });
+        if (job === 2) expect(await migrateToStore(jobs.name)).toContain('migrated returned to the job store');
         const [observer, worker] = [await start(), await work(jobs, options)];
-        if (job === 2) await until('it has moved', async () => (await stageOf(jobs.name)) === 'stored', WAIT_MS);
         await worker.enqueue(jobs, job, { id: 'a' });
         await observer.job(jobs, 'a').result();
         await worker.drain(WAIT_MS);
@@ -225,8 +238,8 @@ function describeChoice(startServer: typeof startBroker, isBroker: boolean): voi
         await runAll(0, sender);
         await sender.enqueue(jobs, -1, { id: 'imported', delayMs: HOUR_MS });
         await first.drain(WAIT_MS);
+        await migrateToStore(jobs.name);
         const mover = await work(jobs);
-        await until('it has moved', async () => (await stageOf(jobs.name)) === 'stored', WAIT_MS);
         const later = await start();
         await runAll(2, later);
         await mover.drain(WAIT_MS);
@@ -251,8 +264,8 @@ function describeChoice(startServer: typeof startBroker, isBroker: boolean): voi
       const jobs = queue('moved', json<number>(), { partitions: 2 });
       const sender = await start(false);
       for (const job of [0, 1]) {
+        if (job === 1) await migrateToStore(jobs.name);
         const worker = await work(jobs, {}, job === 1);
-        if (job === 1) await until('it has moved', async () => (await stageOf(jobs.name)) === 'stored', WAIT_MS);
         await sender.enqueue(jobs, job, { key: 'k' });
         await hasRun([job]);
         await worker.drain(WAIT_MS);

@@ -69,7 +69,7 @@ class Trial {
   constructor(
     private readonly cluster: SecuredCluster,
     feature: Feature,
-    private readonly setup: Setup = 'default',
+    setup: Setup = 'default',
     redisUrl?: string,
   ) {
     const prefix = cluster.nextPrefix();
@@ -127,10 +127,7 @@ class Trial {
   /** What an operator would notice in the log or in health. */
   get problem(): string | undefined {
     // Health is also down while a subscription starts, so only a denial counts.
-    // Under a plan for Apache Kafka, a notice names the right that a schedule lacks to move to the job store.
-    const shown = (key: string, value: unknown): unknown =>
-      this.setup === 'kafka-plan' && key === 'notice' ? undefined : value;
-    const reports = Object.values(this.buses).map((bus) => JSON.stringify(bus.health(), shown));
+    const reports = Object.values(this.buses).map((bus) => JSON.stringify(bus.health()));
     return this.logged[0] ?? reports.find((report) => report.includes('AUTHORIZATION_FAILED'));
   }
 
@@ -399,16 +396,20 @@ describe('the planned topics and rights on our broker', () => {
     }
   });
 
-  it('keep work running that is on the log-based store, and let it move once the new plan is applied', async () => {
+  it('keep work running that is on the log-based store, and after its migration once the new plan is applied', async () => {
     const prefix = cluster().nextPrefix();
     const service = `${prefix}server`;
     const jobs = queue(`${prefix}jobs`, json<number>(), { tracked: true, priorities: true });
     const [ticks, results, runs] = [`${service}.tick.schedule`, [] as number[], { count: 0 }];
     const options = { clock: nodeClock, random: nodeRandom, sharedTopicPrefix: prefix, announcements: false };
-    const bus = new Bus({ ...options, service, engine: cluster().engine(service) });
-    bus.declare([jobs]);
-    bus.work(jobs, (job) => void results.push(job));
-    bus.schedule('tick', every(1_000), () => void runs.count++);
+    const create = () => {
+      const created = new Bus({ ...options, service, engine: cluster().engine(service) });
+      created.declare([jobs]);
+      created.work(jobs, (job) => void results.push(job));
+      created.schedule('tick', every(1_000), () => void runs.count++);
+      return created;
+    };
+    let bus = create();
     const { admin, operator } = cluster();
     const stageOf = (name: string) => operator.capabilities.jobs!.moves.stageOf(name);
     const runsAgain = async () => {
@@ -422,7 +423,6 @@ describe('the planned topics and rights on our broker', () => {
       await bus.start();
       await bus.enqueue(jobs, 1, { delayMs: 8_000 });
       await until('the delayed job runs', () => results.includes(1), WAIT_MS);
-      await until('the queue has moved', async () => (await stageOf(jobs.name)) === 'stored', WAIT_MS);
       await runsAgain();
       expect({ stage: await stageOf(ticks), status: bus.health().status }).toEqual({ stage: 'log', status: 'up' });
 
@@ -431,8 +431,17 @@ describe('the planned topics and rights on our broker', () => {
         current.acls.filter(({ resourceName }) => resourceName.includes('.tl-schedules')),
       );
       (await admin.topics.create(current.topics.filter(({ name }) => name.endsWith('.tl-schedules')))).check();
-      await until('the schedule has moved', async () => (await stageOf(ticks)) === 'stored', WAIT_MS);
       await runsAgain();
+      await bus.drain(WAIT_MS);
+      const tool = new Bus({ ...options, service: 'tool', engine: cluster().engine('admin') });
+      await tool.start();
+      for (const name of [jobs.name, ticks]) await busInternals(tool).migrateToJobStore(name);
+      await tool.close();
+      await (bus = create()).start();
+      await bus.enqueue(jobs, 2);
+      await until('the job runs in the job store', () => results.includes(2), WAIT_MS);
+      await runsAgain();
+      expect(bus.health().status).toBe('up');
     } finally {
       await bus.close();
     }

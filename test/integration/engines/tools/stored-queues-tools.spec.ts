@@ -61,7 +61,9 @@ function tools(origin: 'new' | 'moved', startServer: typeof startBroker, isBroke
       await Promise.all([earlier.enqueue(Mail, 'a'), earlier.enqueue(Mail, 'b', { priority: 'high' })]);
       await earlier.enqueue(Reports, 'c');
       await until('the jobs have run', () => seen.length === 3, WAIT_MS);
-      await earlier.close();
+      await earlier.drain(WAIT_MS);
+      for (const name of ['mail', 'reports', SCHEDULE])
+        await cli.output('queues', 'migrate', name, '--to', 'job-store');
       seen.length = 0;
     }
     const engine = connect();

@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { Bus, type Queue, json, queue } from '@trunkline/bus';
+import { busInternals } from '@trunkline/bus/internal';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { KafkaEngine } from '@trunkline/engine-kafka';
 import { utf8 } from '@trunkline/kernel';
@@ -36,11 +37,10 @@ async function start(queues: readonly Queue<number>[], jobStore = true) {
 beforeAll(async () => {
   broker = await EmbeddedBroker.start({ memory: true });
   await (await start([Moved, Urgent], false)).bus.close();
+  const tool = busInternals((await start([])).bus);
+  await Promise.all([Moved, Urgent].map(({ name }) => tool.migrateToJobStore(name)));
   worker = (await start([Named, Moved, Urgent])).bus;
   ({ bus: relay, engine: producer } = await start([]));
-  const { moves } = producer.capabilities.jobs!;
-  for (const { name } of [Moved, Urgent])
-    await until(`${name} has moved`, async () => (await moves!.stageOf(name)) === 'stored', WAIT_MS);
 });
 afterAll(async () => {
   await Promise.all(buses.map((bus) => bus.close()));

@@ -10,7 +10,7 @@ const QUEUE = 'tracked';
 const JOB = { rows: 3, failures: 1 };
 const OUTPUT = [1, 1, 2].map((attempt, row) => ({ attempt, value: { row } }));
 
-describeUnless(whyUnavailable(), 'one deploy upgrades a log-based queue and adopts output', () => {
+describeUnless(whyUnavailable(), 'a log-based queue with output', () => {
   const fixture = new JobsFixture({ jobStore: false });
 
   async function expectOutput(service, id) {
@@ -24,16 +24,23 @@ describeUnless(whyUnavailable(), 'one deploy upgrades a log-based queue and adop
     const oldSender = await fixture.startSender('old');
     await fixture.upgradeServer();
     await oldSender.run('enqueue', QUEUE, { id: 'before', ...JOB });
+    await oldSender.stop();
+    await expect(fixture.migrate(QUEUE)).rejects.toThrow('it has 1 waiting job(s)');
 
+    const before = await fixture.startWorker('new', [QUEUE], {
+      hasOutput: true,
+      workOptions: { requireOutput: false },
+    });
+    await expectOutput(before, 'before');
+    await before.stop();
+    await fixture.migrate(QUEUE);
     const worker = await fixture.startWorker('new', [QUEUE], { hasOutput: true });
-    await expectOutput(worker, 'before');
-    await fixture.deployment.waitFor('the move', async () => (await worker.run('stage', QUEUE)) === 'stored');
     await worker.run('enqueue', QUEUE, { id: 'after', ...JOB });
     for (const id of ['before', 'after']) await expectOutput(worker, id);
     expectGuarantees(fixture, ['before', 'after']);
   }
 
-  it('keeps the output of jobs before and after the move on a broker', () => adopt('broker'));
+  it('keeps the output of jobs before and after its migration on a broker', () => adopt('broker'));
 
-  itUnless(whyNoRedis, 'keeps the output of jobs before and after the move on Redis', () => adopt('Redis'));
+  itUnless(whyNoRedis, 'keeps the output of jobs before and after its migration on Redis', () => adopt('Redis'));
 });

@@ -1,9 +1,12 @@
+import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
 import { afterAll, afterEach, beforeAll, beforeEach } from '@jest/globals';
 import { freePort, startRedis } from '@trunkline/test-support';
 import { Deployment, buildVersions } from '../deployment.mjs';
 
 const SERVICE = fileURLToPath(new URL('service.mjs', import.meta.url));
+const CLI = fileURLToPath(new URL('../../../../apps/cli/bin/trunkline.js', import.meta.url));
 
 /** Gives each test of a `describe` block a deployment of the last release and the working tree, with one server. */
 export class JobsFixture {
@@ -64,6 +67,17 @@ export class JobsFixture {
     const { port, stop } = this.#broker;
     await stop(signal);
     this.#broker = { port, ...(await this.deployment.startBroker(version, 1, port, settings)) };
+  }
+
+  /** Runs `queues migrate --to job-store` of the working tree for each name, and returns the outcomes. */
+  async migrate(...names) {
+    const server = this.#connection.redisUrl ?? this.#connection.brokers.join(',');
+    const outcomes = [];
+    for (const name of names) {
+      const command = [CLI, 'queues', 'migrate', name, '--to', 'job-store', '--brokers', server, '--output', 'json'];
+      outcomes.push(JSON.parse((await promisify(execFile)(process.execPath, command)).stdout).outcome);
+    }
+    return outcomes;
   }
 
   startSender(version, options = {}) {

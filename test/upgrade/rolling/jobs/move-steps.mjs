@@ -1,4 +1,4 @@
-// The steps of a queue's move to the job store, at which a worker can kill itself.
+// The steps of a queue's move to the job store, at which a worker of the last release can kill itself.
 
 const isImport = ({ headers }) => headers.has('tl-job-history');
 const isCopy = ({ headers, dedupe }) => dedupe !== undefined && !headers.has('tl-job-id');

@@ -12,7 +12,7 @@ const HOUR_MS = 3_600_000;
 /** More than one batch of an import. */
 const FINISHED_JOBS = 250;
 
-describeUnless(whyUnavailable(), 'the log-based queues of the last release move to the job store', () => {
+describeUnless(whyUnavailable(), 'the log-based queues of the last release', () => {
   const fixture = new JobsFixture({ jobStore: false });
 
   function waitUntilMoved(service, channels) {
@@ -68,39 +68,67 @@ describeUnless(whyUnavailable(), 'the log-based queues of the last release move 
     return ids;
   }
 
+  async function migrateByCommand(engine) {
+    await fixture.startServer(engine);
+    const { completed, lists } = await leaveJobs(['']);
+    const channels = [...QUEUES, 'shop.report.schedule'];
+    const oldWorker = await fixture.startWorker('old', [], { hasSchedule: true });
+    const before = await fixture.startWorker('new', QUEUES, { hasSchedule: true });
+    await oldWorker.stop();
+    await fixture.waitForRecord('tick', { handledBy: 'new' });
+    await expect(fixture.migrate('tracked')).rejects.toThrow('it has workers');
+    expect(await Promise.all(channels.map((name) => before.run('stage', name)))).toEqual(['log', 'log', 'log']);
+    // A tick may be waiting at the moment when its worker stops.
+    await fixture.waitForRecord('tick', { atMs: fixture.records('tick').at(-1).atMs + 1_000 });
+    await before.stop();
+
+    expect(await fixture.migrate(...channels, 'plain')).toEqual(['migrated', 'migrated', 'migrated', 'unchanged']);
+    const sender = await fixture.startSender('new');
+    expect(await Promise.all(QUEUES.map((queue) => sender.run('delayedJobs', queue)))).toEqual([2, 1]);
+    expect(await Promise.all(QUEUES.map((queue) => sender.run('leftovers', queue)))).toEqual([0, 0]);
+    const lastMs = fixture.records('tick').at(-1).atMs;
+    const workers = await Promise.all(
+      ['new', 'old'].map((version) =>
+        fixture.startWorker(version, version === 'new' ? QUEUES : [], { hasSchedule: true, jobStore: true }),
+      ),
+    );
+    const ids = await expectJobsKept(sender, '', lists[0]);
+    const startedMs = Date.now();
+    await fixture.deployment.waitFor('the schedule', () => fixture.records('tick').at(-1).atMs > startedMs);
+    expect(fixture.records('tick', { atMs: lastMs + 1_000 })).toHaveLength(1);
+    await fixture.waitUntilUp([sender, ...workers]);
+    expectGuarantees(fixture, [...completed, ...ids]);
+  }
+
   async function moveUnderTraffic(engine) {
     await fixture.startServer(engine);
-    const { completed, lists } = await leaveJobs(['-idle']);
-    const oldWorker = await fixture.startWorker('old', QUEUES, { hasSchedule: true });
-    const startWorker = () =>
-      fixture.startWorker('new', [...QUEUES, 'plain-idle', 'tracked-idle'], { hasSchedule: true });
-    const [oldSender, sender, ...workers] = await Promise.all([
-      fixture.startSender('old', { jobStore: true }),
-      fixture.startSender('new'),
-      startWorker(),
-      startWorker(),
-    ]);
-    const traffic = new Traffic([oldSender, sender, workers[0]], QUEUES);
-    const ids = [...completed];
+    await fixture.upgradeServer();
+    const logWorker = await fixture.startWorker('old', QUEUES);
+    const senders = await Promise.all([fixture.startSender('new'), fixture.startSender('new')]);
+    const waiter = await fixture.startSender('new');
+    await waiter.run('enqueue', 'tracked', { id: 'awaited', dueAtMs: 0 }, { delayMs: HOUR_MS });
+    const awaited = waiter.run('result', 'tracked', 'awaited');
+    const traffic = new Traffic(senders, QUEUES);
+    let worker;
     try {
-      await waitUntilMoved(sender, ['plain-idle', 'tracked-idle']);
-      // The worker with `jobStore: false` keeps its own queues from moving.
-      expect(['log', 'held']).toContain(await sender.run('stage', 'tracked'));
-      await oldWorker.stop();
-      await waitUntilMoved(sender, [...QUEUES, 'shop.report.schedule']);
-      const movedMs = Date.now();
-      await fixture.deployment.waitFor('the schedule', () => fixture.records('tick').at(-1).atMs > movedMs + 1_000);
+      await fixture.waitForRecord('job', { type: 'retrying' });
+      await logWorker.stop();
+      worker = await fixture.startWorker('old', QUEUES, { jobStore: true });
+      await waitUntilMoved(senders[0], QUEUES);
+      const count = traffic.ids.length;
+      await fixture.deployment.waitFor('more jobs', () => traffic.ids.length > count + 100);
     } finally {
       await traffic.stop();
     }
-    ids.push(...traffic.ids, ...(await expectJobsKept(sender, '-idle', lists[0])));
-    await fixture.deployment.handled(ids);
-    await expectTrackedOutcomes(fixture, sender, 'tracked');
-    await fixture.waitUntilUp([oldSender, sender, ...workers]);
-    expectGuarantees(fixture, ids);
+    expect(await senders[0].run('runNow', 'tracked', 'awaited')).toBe(true);
+    expect(await awaited).toMatchObject({ id: 'awaited' });
+    await fixture.deployment.handled(traffic.ids);
+    await expectTrackedOutcomes(fixture, senders[1], 'tracked');
+    await fixture.waitUntilUp([...senders, waiter, worker]);
+    expectGuarantees(fixture, ['awaited', ...traffic.ids]);
   }
 
-  /** Each step has its own queues, and a worker that is killed there. One further worker takes over all of them. */
+  /** Each step has its own queues, and a released worker that is killed there. A current worker takes over all of them. */
   async function killAtEveryStep(engine) {
     await fixture.startServer(engine);
     const suffixes = STEP_NAMES.map((_, index) => `-${index}`);
@@ -108,10 +136,21 @@ describeUnless(whyUnavailable(), 'the log-based queues of the last release move 
     const { completed, lists } = await leaveJobs(suffixes);
     await Promise.all(
       STEP_NAMES.map(async (step, index) => {
-        await fixture.startWorker('new', queuesOf(suffixes[index]), { killedAt: step });
+        await fixture.startWorker('old', queuesOf(suffixes[index]), { jobStore: true, killedAt: step });
         await fixture.waitForRecord('killed', { step });
       }),
     );
+    // The store had not taken some queues yet. Their killed workers stay in their groups for a while.
+    const tool = await fixture.startSender('new');
+    const migrateIfLeft = async (queue) => {
+      if (['importing', 'stored'].includes(await tool.run('stage', queue))) return;
+      await fixture.deployment.waitFor(
+        `the worker of ${queue} to expire`,
+        async () => (await tool.run('workers', queue)) === 0,
+      );
+      await fixture.migrate(queue);
+    };
+    await Promise.all(suffixes.flatMap(queuesOf).map(migrateIfLeft));
     const worker = await fixture.startWorker('new', suffixes.flatMap(queuesOf));
     const rerun = await Promise.all(suffixes.map((suffix, index) => expectJobsKept(worker, suffix, lists[index])));
     await fixture.waitForCopies(worker, suffixes.flatMap(queuesOf));
@@ -124,8 +163,10 @@ describeUnless(whyUnavailable(), 'the log-based queues of the last release move 
   }
 
   const onEngine = (engine) => () => {
-    it('keeps every guarantee while both versions send', () => moveUnderTraffic(engine));
-    it('loses and repeats nothing if the worker is killed at any step', () => killAtEveryStep(engine));
+    it('stay as they are until the command migrates them', () => migrateByCommand(engine));
+    it('keep every guarantee if a released worker moves them while current senders run', () =>
+      moveUnderTraffic(engine));
+    it('lose and repeat nothing if the released worker is killed at any step of a move', () => killAtEveryStep(engine));
   };
   describe('on the broker', onEngine('broker'));
   describeUnless(whyNoRedis, 'on Redis', onEngine('Redis'));

@@ -74,12 +74,9 @@ describeUnless(whyUnavailable(), 'a log-based queue of the last release', () => 
 
     const worker = await fixture.startWorker('new', QUEUES);
     await fixture.deployment.handled(kept);
-    for (const queue of QUEUES) {
-      await fixture.deployment.waitFor(`the delayed jobs of ${queue} to move`, async () => {
-        const isStored = (await worker.run('stage', queue)) === 'stored';
-        return isStored && (await worker.run('delayedJobs', queue)) === delayed.length / QUEUES.length;
-      });
-    }
+    await worker.stop();
+    await fixture.migrate(...QUEUES);
+    for (const queue of QUEUES) expect(await sender.run('delayedJobs', queue)).toBe(delayed.length / QUEUES.length);
     await expectTrackedOutcomes(fixture, sender, 'tracked');
     expectGuarantees(fixture, [...finished, ...kept]);
   }

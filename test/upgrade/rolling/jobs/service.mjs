@@ -146,6 +146,7 @@ serveCommands({
     if (killedAt !== undefined) killAt(engine, killedAt);
   },
   stage: (name) => engine.capabilities.jobs.moves.stageOf(name),
+  workers: (name) => engine.capabilities.members.count(name, `${name}.workers`),
   delayedJobs: async (name) => (await (await engine.capabilities.jobs.find(name)).stats()).counts.delayed,
   /** Creates a queue's topic as another producer would. */
   createTopic: (channel) => engine.ensure([{ channel, partitions: 3 }]),

@@ -1,5 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { Bus, queue, text } from '@trunkline/bus';
+import { busInternals } from '@trunkline/bus/internal';
 import { redis } from '@trunkline/engine-redis';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { type RedisServer, describeUnless, until, whyLeftOut } from '@trunkline/test-support';
@@ -11,15 +12,14 @@ const JOB_BYTES = 40_000;
 const LATER = { delayMs: 3_600_000 };
 const STATE_LOG = 'tl:{renders.tl-jobs/0}:log';
 
-describeUnless(whyLeftOut('redis-server'), 'the memory of Redis and a move', () => {
+describeUnless(whyLeftOut('redis-server'), 'a migration on Redis', () => {
   const fixture = new RedisFixture();
 
-  async function start(server: RedisServer, { jobStore = true, works = false } = {}) {
+  async function start(server: RedisServer, { jobStore = true } = {}) {
     const engine = redis({ url: server.url, durability: 'none', jobStore });
     const { logger } = fixture;
     const bus = new Bus({ service: 'shop', engine, clock: nodeClock, random: nodeRandom, logger });
     fixture.defer(() => bus.close());
-    if (works) bus.work(Renders, () => {});
     await bus.start();
     return { bus, moves: engine.capabilities.jobs!.moves };
   }
@@ -39,36 +39,42 @@ describeUnless(whyLeftOut('redis-server'), 'the memory of Redis and a move', () 
     server.cli('config', 'set', 'maxmemory', String(used + bytes));
   }
 
-  it('keeps a queue on the log-based store while its import would not fit, and says so', async () => {
+  it('keeps a queue on the log-based store if its import would not fit, and says so', async () => {
     const server = await leaveJobs();
     leaveFree(server, JOBS * JOB_BYTES * 0.75);
-    const { bus, moves } = await start(server, { works: true });
-    await until('the notice', () => bus.health().lanes[0]!.notice?.includes('maxmemory') === true, 20_000);
-    expect([await moves.stageOf('renders'), bus.health().status]).toEqual(['log', 'up']);
+    const { bus, moves } = await start(server);
+    await expect(busInternals(bus).migrateToJobStore('renders')).rejects.toThrow('free below its maxmemory');
+    expect(await moves.stageOf('renders')).toBe('log');
     expect(await bus.jobs(Renders).purge()).toBe(JOBS);
     server.cli('config', 'set', 'maxmemory', '100mb');
     expect(await moves.obstacle!('renders')).toBeUndefined();
   });
 
-  it('fails health and calls while Redis refuses an import, and completes it afterwards', async () => {
+  it('fails the migration and calls while Redis refuses an import, and completes it afterwards', async () => {
     const server = await leaveJobs();
-    const { bus, moves } = await start(server, { works: true });
+    const { bus: tool, moves } = await start(server);
     const take = moves.take.bind(moves);
     moves.take = async (...args) => {
       leaveFree(server, 500_000);
       return await take(...args);
     };
-    await until('the take', async () => (await moves.stageOf('renders')) === 'importing', 20_000);
-    // A send that the full Redis rejects may turn health down before the import does.
-    await until('the worker to report it', () => bus.health().lanes[0]!.reason !== undefined, 10_000);
-    expect(bus.health()).toMatchObject({ status: 'down', lanes: [{ reason: expect.stringContaining('maxmemory') }] });
+    await expect(busInternals(tool).migrateToJobStore('renders')).rejects.toThrow('maxmemory');
+    const { bus } = await start(server);
     const sinceMs = Date.now();
     await expect(bus.jobs(Renders).purge()).rejects.toThrow(/renders: its jobs cannot be imported.*maxmemory/);
     expect(Date.now() - sinceMs).toBeLessThan(10_000);
 
     server.cli('config', 'set', 'maxmemory', '0');
-    await until('health to be up', () => bus.health().status === 'up');
     expect(await bus.jobs(Renders).counts()).toMatchObject({ delayed: JOBS });
+  });
+
+  it('turns the health of a worker down that it could not see', async () => {
+    const server = await leaveJobs();
+    const { bus } = await start(server);
+    await bus.work(Renders, () => {}).ready();
+    server.cli('hset', 'tl:{renders}:about', 'store', '1', 'move', 'importing');
+    await until('the report', () => bus.health().lanes[0]!.reason?.includes('restart the process') === true, 20_000);
+    expect(bus.health().status).toBe('down');
   });
 
   it('deletes the state log once the queue has moved and the log is quiet', async () => {
@@ -78,8 +84,9 @@ describeUnless(whyLeftOut('redis-server'), 'the memory of Redis and a move', () 
     await late.moves.discardState!('renders', 0);
     expect(hasStateLog()).toBe(true);
     await late.bus.close();
+    await busInternals((await start(server)).bus).migrateToJobStore('renders');
 
-    const { bus, moves } = await start(server, { works: true });
+    const { bus, moves } = await start(server);
     const discard = moves.discardState!.bind(moves);
     const keptWhileRecent: boolean[] = [];
     moves.discardState = async (channel, quietMs) => {
@@ -87,6 +94,7 @@ describeUnless(whyLeftOut('redis-server'), 'the memory of Redis and a move', () 
       keptWhileRecent.push(hasStateLog());
       await discard(channel, 0);
     };
+    bus.work(Renders, () => {});
     await until('the state log to be deleted', () => !hasStateLog(), 25_000);
     expect(keptWhileRecent).toEqual([true]);
     expect(await bus.jobs(Renders).counts()).toMatchObject({ delayed: JOBS });

@@ -22,14 +22,12 @@ export async function write(store) {
 
 export async function read(store) {
   const { bus } = await store.startBus('invoices');
-  // The queue moves to the job store once it has drained, so the mode is read while its first job runs.
-  let sharing;
-  const { worker, until } = recordRuns(bus, Invoices, {}, () => void (sharing ??= worker.health().sharing));
+  const { worker, until } = recordRuns(bus, Invoices, {}, () => {});
   const runs = await until(RUNS);
   await waitUntilUp(bus);
   return {
     runs,
-    sharing,
+    sharing: worker.health().sharing,
     stacks: await Array.fromAsync(bus.deadLetters('invoices.workers').list(), ({ error }) => error.stack),
   };
 }
