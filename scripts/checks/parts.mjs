@@ -72,6 +72,11 @@ export const GATE = [
   { name: 'spec-files', command: 'node scripts/checks/unassigned-specs.mjs' },
   { name: 'getting-started', ...installed, specs: ['test/package/getting-started.*'], programs: ['curl'] },
   { name: 'conformance', ...conformance, specs: ['test/conformance/engines/{kafka-trunkline,kafka-apache,redis}.*'] },
+  {
+    name: 'job-store-model',
+    ...engines('redis-server'),
+    specs: ['test/integration/engines/redis/job-store/redis-job-store-model.*'],
+  },
   { name: 'lifecycle-sample', ...lifecycle, specs: ['test/conformance/engines/lifecycle-sample.*'] },
   { name: 'programs', ...lifecycle, specs: ['test/conformance/engines/programs.*'] },
   { name: 'generated', project: 'slow', command: 'npm run test:slow --', specs: ['test/generated/**'] },
@@ -108,6 +113,14 @@ const BEFORE_RELEASE = [
   { name: 'example-types', project: 'types', command: 'npm run test:types' },
   { name: 'slow', project: 'slow', command: 'npm run test:slow' },
   { name: 'guarantees', ...conformance, specs: ['test/conformance/engines/guarantees-*'] },
+  {
+    name: 'job-store',
+    ...engines('redis-server'),
+    specs: [
+      'test/conformance/engines/*job-store*',
+      'test/integration/engines/redis/job-store/redis-job-store-dense-model.*',
+    ],
+  },
   { name: 'generated-servers', ...engines('redis-server'), specs: ['test/generated/**'] },
   { name: 'redis-calls', ...engines('redis-server'), specs: ['test/integration/engines/redis/calls/**'] },
   {
