@@ -9,13 +9,13 @@ import { reportHandledError } from './reversed-outcome-log.js';
 type FiltersCreator = NestInternals['filtersContextCreator'];
 
 /** Resolves with a filter's result, or rejects with the error to report. `invoke` returns undefined if nothing handled it. */
-export type RunFilters = (reason: unknown, message: object, invoke: () => unknown) => Promise<unknown>;
+type RunFilters = (reason: unknown, message: object, invoke: () => unknown) => Promise<unknown>;
 
 /** The errors that instruct the bus what to do with a message. */
 const OUTCOMES = [Reject, RetryLater, CallFailed, BatchFailed];
 const BUILT_IN_ERROR = /^(Aggregate|Eval|Range|Reference|Syntax|Type|URI)?Error$/;
 
-export function isOutcome(reason: unknown): boolean {
+function isOutcome(reason: unknown): boolean {
   return OUTCOMES.some((type) => reason instanceof type);
 }
 
@@ -33,7 +33,7 @@ export function filterRunner(label: string): RunFilters {
       }
     } catch (thrown) {
       if (thrown === reason) throw thrown;
-      if (isTranslation(thrown)) throw isError(thrown) ? thrown : new FilterResponse(thrown, reason);
+      if (isThrownOnPurpose(thrown)) throw isError(thrown) ? thrown : new FilterResponse(thrown, reason);
       if (!hasWarned) {
         new Logger('Trunkline').warn(
           `An exception filter of ${label} failed, so the handler's own error is used: ${String(thrown)}. ` +
@@ -57,7 +57,7 @@ function isError(value: unknown): boolean {
 }
 
 /** Whether a filter threw this on purpose, as a more specific description of the error. */
-export function isTranslation(thrown: unknown): boolean {
+export function isThrownOnPurpose(thrown: unknown): boolean {
   if (thrown instanceof HttpException) return thrown.getStatus() !== Number(HttpStatus.INTERNAL_SERVER_ERROR);
   return thrown !== undefined && thrown !== null && !BUILT_IN_ERROR.test(thrown.constructor?.name);
 }

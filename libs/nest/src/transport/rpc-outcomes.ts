@@ -6,7 +6,7 @@ import { InnerSignal, watchRequest } from '@trunkline/bus/engine';
 import { Observable, isObservable, of, throwError } from 'rxjs';
 import { isFirstTime } from '@trunkline/kernel';
 import type { FilterChain } from '../pipeline/nest-internals.js';
-import { filtersOfOutcomes, isFailure, isTranslation, withFilters } from '../pipeline/outcome-filters.js';
+import { filtersOfOutcomes, isFailure, isThrownOnPurpose, withFilters } from '../pipeline/outcome-filters.js';
 import { reportHandledError } from '../pipeline/reversed-outcome-log.js';
 import { type HandlerContext, isHandlerContext } from './handler-context.js';
 
@@ -86,7 +86,7 @@ function runFilters(
       // A plain Error that a filter throws for a request is a response to the caller.
       const isResponse = !isEvent && thrown instanceof Error && thrown.constructor === Error;
       if (thrown === exception && isEvent) return useDefault();
-      if (thrown === exception || isResponse || isTranslation(thrown)) return subscriber.error(thrown);
+      if (thrown === exception || isResponse || isThrownOnPurpose(thrown)) return subscriber.error(thrown);
       warnOfCrash(context.getTopic(), thrown);
       useDefault();
     };
