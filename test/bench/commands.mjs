@@ -5,21 +5,22 @@ import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { REPOSITORY, whyUnavailable } from '../upgrade/release.mjs';
-import { V0_2_0 } from './lib/baselines.mjs';
+import { LAST_RELEASE, REPOSITORY, whyUnavailable } from '../upgrade/release.mjs';
 import { Report } from './lib/report.mjs';
 
-const GOALS = { 'npm ci': { atMost: 0.7, aim: 0.4 }, 'npm test': { atMost: 0.6, aim: 0.35 } };
+const COMMANDS = ['npm ci', 'npm test'];
+/** Leaves a tenth for the spread between runs. */
+const GOAL = { atMost: 1.1, aim: 1 };
 
 const { against, only } = parseArgs({
-  options: { against: { type: 'string', default: V0_2_0 }, only: { type: 'string' } },
+  options: { against: { type: 'string', default: LAST_RELEASE }, only: { type: 'string' } },
 }).values;
 const problem = [undefined, 'ci'].includes(only) ? whyUnavailable(against) : `--only must be ci, got ${only}`;
 if (problem !== undefined) {
   console.error(problem);
   process.exit(2);
 }
-const commands = only === undefined ? Object.keys(GOALS) : ['npm ci'];
+const commands = only === undefined ? COMMANDS : ['npm ci'];
 const git = (cwd, ...args) => execFileSync('git', args, { cwd, encoding: 'utf8' }).trim();
 
 /** The environment of a user's shell: `npm run` puts this checkout's programs, Node included, on the PATH. */
@@ -63,5 +64,5 @@ for (const [index, name] of commands.entries())
     ours: ours[index],
     yardstickName: against,
     yardstick: earlier[index],
-    goal: GOALS[name],
+    goal: GOAL,
   });

@@ -1,5 +1,5 @@
 // Runs one measurement on the working tree and its peers alternately, and reports each row against its yardsticks.
-import { V0_1_0 } from './baselines.mjs';
+import { LAST_RELEASE } from '../../upgrade/release.mjs';
 import { BULLMQ, jobSystems } from './job-systems.mjs';
 import { median } from './measure.mjs';
 
@@ -7,7 +7,7 @@ import { median } from './measure.mjs';
 const LINEAR_GOAL = { atMost: 12, aim: 10 };
 
 export const againstBullMq = (goal) => ({ peer: BULLMQ, goal });
-export const againstRelease = (goal) => ({ peer: V0_1_0, goal });
+export const againstRelease = (goal) => ({ peer: LAST_RELEASE, goal });
 /** An absolute upper limit, and optionally a lower value to aim for. */
 export const againstLimit = (limit, aim) => ({
   name: 'limit',
@@ -30,7 +30,7 @@ export const addedMb = (beforeMb, afterMb) => Math.max(1, afterMb - beforeMb);
  * Systems that mostly wait can be measured `isConcurrent`. `brokers` replaces the one broker that `--flush` describes.
  */
 export async function compareJobs(report, runs, options, comparison) {
-  const { rows, measure, isConcurrent, engines = ['broker', 'redis'], peers = [BULLMQ, V0_1_0] } = comparison;
+  const { rows, measure, isConcurrent, engines = ['broker', 'redis'], peers = [BULLMQ, LAST_RELEASE] } = comparison;
   const named = rows.flatMap(({ against }) => against.flatMap(({ peer }) => peer ?? []));
   const systems = jobSystems({
     engines: engines.filter((engine) => engine === (options.engine ?? engine)),

@@ -1,4 +1,4 @@
-// TypeORM and Prisma under nestjs-cls, for the role outbox.mjs. Release 0.6.0 runs this file too.
+// TypeORM and Prisma under nestjs-cls, for the role outbox.mjs. The last release runs this file too.
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { ClsPluginTransactional, Propagation, TransactionHost } from '@nestjs-cls/transactional';

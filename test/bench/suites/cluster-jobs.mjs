@@ -1,11 +1,11 @@
 // Queues on three nodes with default settings: how soon a job starts, and how soon a large queue survives its leader.
-import { V0_1_0 } from '../lib/baselines.mjs';
+import { LAST_RELEASE } from '../../upgrade/release.mjs';
 import { ClusterClient } from '../lib/cluster-wire.mjs';
 import { againstField, againstLimit, compareJobs } from '../lib/compare-jobs.mjs';
 import { scaled } from '../lib/measure.mjs';
 import { DEFAULT_FLUSH } from '../lib/servers.mjs';
 
-const CLUSTER = { engines: ['broker'], brokers: [{ flush: DEFAULT_FLUSH, isCluster: true }], peers: [V0_1_0] };
+const CLUSTER = { engines: ['broker'], brokers: [{ flush: DEFAULT_FLUSH, isCluster: true }], peers: [LAST_RELEASE] };
 const PER_SECOND = 200;
 /** The queue of the roles `job-queue` and `failover-worker`. */
 const QUEUE = 'bench.tracked';

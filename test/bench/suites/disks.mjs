@@ -1,8 +1,7 @@
 // The cost of acknowledging only what is synced: on a volume with slow writes, and on the local disk.
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { whyUnavailable } from '../../upgrade/release.mjs';
-import { V0_4_0 } from '../lib/baselines.mjs';
+import { LAST_RELEASE, whyUnavailable } from '../../upgrade/release.mjs';
 import { BULLMQ_SYSTEMS, reportLoad, startSystem, trunklineSystems } from '../lib/in-flight.mjs';
 import { bundledPrograms, jobSystems } from '../lib/job-systems.mjs';
 import { createTopic, waitForLeaders } from '../lib/kafka-wire.mjs';
@@ -64,9 +63,9 @@ async function alternateBulk(servers, rounds, ms) {
 
 /** @type {(report: object, runs: number, options: object) => Promise<void>} */
 export async function localDiskSuite(report, runs, options) {
-  if (!isAvailable(V0_4_0, whyUnavailable(V0_4_0))) return;
+  if (!isAvailable(LAST_RELEASE, whyUnavailable())) return;
   const setup = { engines: ['broker'], jobStores: [undefined], brokers: [{ flush: DEFAULT_FLUSH }], isBundled: true };
-  const [current, released] = jobSystems({ ...setup, peers: [V0_4_0] });
+  const [current, released] = jobSystems({ ...setup, peers: [LAST_RELEASE] });
   const ms = scaled(ROUND_MS, options);
   const compare = async (name, unit, measure) => {
     if (!options.isLoadSelected(name)) return;
@@ -75,7 +74,7 @@ export async function localDiskSuite(report, runs, options) {
     );
     const [ours, yardstick] = rates.map(median);
     const goal = { atLeast: 0.95 };
-    report.add({ name, mode: current.mode, unit, ours, yardstickName: V0_4_0, yardstick, goal });
+    report.add({ name, mode: current.mode, unit, ours, yardstickName: LAST_RELEASE, yardstick, goal });
     logRatios(rates);
   };
   for (const name of ['tracked jobs', 'events']) {

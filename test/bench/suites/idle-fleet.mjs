@@ -1,5 +1,5 @@
 // What a fleet of services with many responders and subscribers costs while nothing is sent.
-import { V0_3_0 } from '../lib/baselines.mjs';
+import { LAST_RELEASE } from '../../upgrade/release.mjs';
 import { againstLimit, compareJobs } from '../lib/compare-jobs.mjs';
 import { countConnections } from '../lib/connections.mjs';
 import { idleCpuPercent } from '../lib/idle-cpu.mjs';
@@ -11,7 +11,7 @@ const CALLS_PER_SERVICE = 20;
 const TOPICS_PER_SERVICE = 20;
 const TOPICS = 100;
 const CPU_GOALS = [
-  { peer: V0_3_0, goal: { aim: 0.5 } },
+  { peer: LAST_RELEASE, goal: { aim: 1 } },
   { ...againstLimit(8), goal: { aim: 1 } },
 ];
 
@@ -43,5 +43,5 @@ export function idleFleetSuite(report, runs, options) {
       const connections = roles.reduce((sum, { pid }) => sum + countConnections(pid, server.port), 0);
       return { cpuPercent, connections };
     });
-  return compareJobs(report, runs, options, { rows, measure, peers: [V0_3_0] });
+  return compareJobs(report, runs, options, { rows, measure, peers: [LAST_RELEASE] });
 }

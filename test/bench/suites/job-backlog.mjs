@@ -1,5 +1,5 @@
 // A million waiting jobs and 100,000 delayed ones, each against a tenth as many.
-import { V0_1_0 } from '../lib/baselines.mjs';
+import { LAST_RELEASE } from '../../upgrade/release.mjs';
 import { addedMb, againstLimit, againstTenth, compareJobs } from '../lib/compare-jobs.mjs';
 import { RUN_TIMEOUT_MS } from '../lib/job-systems.mjs';
 import { residentMb, scaled } from '../lib/measure.mjs';
@@ -72,7 +72,7 @@ export function delayedGrowthSuite(report, runs, options) {
   });
   return compareJobs(report, runs, options, {
     rows,
-    peers: [V0_1_0],
+    peers: [LAST_RELEASE],
     measure: async (system) => ({ ...(await delayed(system, count)), tenth: await delayed(system, count / 10) }),
   });
 }

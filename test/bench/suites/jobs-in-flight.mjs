@@ -1,6 +1,5 @@
-// Tracked jobs between two Nest processes with 1, 8 and 200 enqueues in flight, against BullMQ and 0.4.0.
-import { whyUnavailable } from '../../upgrade/release.mjs';
-import { V0_4_0 } from '../lib/baselines.mjs';
+// Tracked jobs between two Nest processes with 1, 8 and 200 enqueues in flight, against BullMQ and the last release.
+import { LAST_RELEASE, whyUnavailable } from '../../upgrade/release.mjs';
 import { RELEASE_GOAL } from '../lib/goals.mjs';
 import { BULLMQ_SYSTEMS, reportLoad, selectLoads, startSystem, trunklineSystems } from '../lib/in-flight.mjs';
 import { scaled } from '../lib/measure.mjs';
@@ -73,7 +72,7 @@ function loadsOf({ against, engine }) {
  * @type {(report: object, runs: number, options: object) => Promise<void>}
  */
 export async function jobsInFlightSuite(report, runs, options) {
-  const systems = options.documented ? CURRENT : { ...CURRENT, ...releasedSystems(options.against ?? V0_4_0) };
+  const systems = options.documented ? CURRENT : { ...CURRENT, ...releasedSystems(options.against ?? LAST_RELEASE) };
   for (const load of selectLoads(loadsOf(options), systems, options)) {
     const warmUp = { ...load, count: Math.max(load.count, scaled(WARM_UP_JOBS_MIN, options)) };
     const rounds = new Map(load.keys.map((key) => [key, []]));

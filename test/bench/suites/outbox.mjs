@@ -1,11 +1,10 @@
 // Jobs sent in a PostgreSQL transaction: the `outbox` option, against an explicit outbox and graphile-worker, and
-// its adapters against those of 0.6.0.
+// its adapters against those of the last release.
 import pg from 'pg';
 // Imported by path, because the index of @trunkline/test-support needs Jest.
 import { postgresFolder } from '../../../libs/test-support/dist/postgres-folder.js';
 import { startPostgres } from '../../../libs/test-support/dist/servers/postgres-server.js';
-import { whyUnavailable } from '../../upgrade/release.mjs';
-import { V0_6_0 } from '../lib/baselines.mjs';
+import { LAST_RELEASE, whyUnavailable } from '../../upgrade/release.mjs';
 import { bundledPrograms } from '../lib/job-systems.mjs';
 import { Role, median, scaled } from '../lib/measure.mjs';
 import { installPrisma } from '../lib/prisma-client.mjs';
@@ -72,11 +71,11 @@ export async function outboxSuite(report, runs, options) {
 }
 
 export async function ormAdaptersSuite(report, runs, options) {
-  if (!isAvailable('orm-adapters', whyNoPostgres() ?? whyUnavailable(V0_6_0))) return;
+  if (!isAvailable('orm-adapters', whyNoPostgres() ?? whyUnavailable())) return;
   const durationMs = scaled(ADAPTER_ROUNDS.durationMs, options);
   const programs = {
     current: await bundledPrograms().role('outbox.mjs'),
-    released: await bundledPrograms(V0_6_0).role('outbox.mjs'),
+    released: await bundledPrograms(LAST_RELEASE).role('outbox.mjs'),
   };
   const prismaFolder = installPrisma();
   const postgres = await startPostgres();
@@ -98,7 +97,7 @@ export async function ormAdaptersSuite(report, runs, options) {
           unit,
           mode: orm,
           ours,
-          yardstickName: V0_6_0,
+          yardstickName: LAST_RELEASE,
           yardstick,
           goal: ADAPTER_GOALS[load],
         });

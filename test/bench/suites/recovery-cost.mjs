@@ -1,8 +1,8 @@
-// What the checks for lost records cost a healthy broker or cluster, against the release before them.
+// Bulk produce and restarts of a healthy broker or cluster, which include the checks for lost records, against the
+// last release.
 import { execFileSync } from 'node:child_process';
 import { ListOffsets, Produce, decodeResponse } from '@trunkline/kafka-protocol';
-import { whyUnavailable } from '../../upgrade/release.mjs';
-import { V0_5_0 } from '../lib/baselines.mjs';
+import { LAST_RELEASE, whyUnavailable } from '../../upgrade/release.mjs';
 import { ClusterClient, sleep } from '../lib/cluster-wire.mjs';
 import { bundledPrograms } from '../lib/job-systems.mjs';
 import { batchOf, produceFrame, waitForLeaders } from '../lib/kafka-wire.mjs';
@@ -75,8 +75,8 @@ async function restartMs(nodes, how) {
 
 /** @type {(report: object, runs: number, options: object) => Promise<void>} */
 export async function recoveryCostSuite(report, runs, options) {
-  if (!isAvailable(V0_5_0, whyUnavailable(V0_5_0))) return;
-  const programs = [await bundledPrograms().broker(), await bundledPrograms(V0_5_0).broker()];
+  if (!isAvailable(LAST_RELEASE, whyUnavailable())) return;
+  const programs = [await bundledPrograms().broker(), await bundledPrograms(LAST_RELEASE).broker()];
   for (const { mode, ids, partitions } of SYSTEMS) {
     const withBoth = (topic, count, measure) => {
       const [ours, released] = programs.map((program) => () => trunklineNodes({}, program, ids));
@@ -89,7 +89,7 @@ export async function recoveryCostSuite(report, runs, options) {
     };
     const add = (name, unit, results, goalOf) => {
       const [ours, yardstick] = results.map(median);
-      report.add({ name, mode, unit, ours, yardstickName: V0_5_0, yardstick, goal: goalOf(yardstick) });
+      report.add({ name, mode, unit, ours, yardstickName: LAST_RELEASE, yardstick, goal: goalOf(yardstick) });
       logRatios(results);
     };
     if (options.isLoadSelected('bulk produce'))

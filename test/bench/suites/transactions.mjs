@@ -1,8 +1,8 @@
 // Transactions on Trunkline's broker against Apache Kafka, and transactional handlers against the released commit. The
 // servers are warmed up, and stay up for all runs.
 import { fileURLToPath } from 'node:url';
-import { SourceTree, whyUnavailable } from '../../upgrade/release.mjs';
-import { V0_1_0_FIRST } from '../lib/baselines.mjs';
+import { LAST_RELEASE, SourceTree, whyUnavailable } from '../../upgrade/release.mjs';
+import { RELEASE_GOAL } from '../lib/goals.mjs';
 import { median, runRole, scaled } from '../lib/measure.mjs';
 import { hasApacheKafka, startApacheKafka, startBroker } from '../lib/servers.mjs';
 
@@ -11,7 +11,7 @@ const TRANSFORM = { recordsPerTransaction: 10, warmMs: 1_000, measureMs: 1_500 }
 const WARM_UP = { clients: 4, brokerMs: 4_000, kafkaMs: 30_000 };
 const HANDLER = { warmMs: 1_000, measureMs: 2_000 };
 /** Each backlog lasts for about the measured time or longer. */
-const BACKLOG = { current: 60_000, released: 10_000 };
+const BACKLOG = 60_000;
 const HANDLER_ROLE = fileURLToPath(new URL('../roles/transactional-handler.mjs', import.meta.url));
 
 /** Runs the measurements in turns, alternating their order, and returns the median rate of each. */
@@ -53,16 +53,16 @@ async function compareBrokers(report, runs, kafka, options) {
 }
 
 async function compareReleases(report, runs, { port }) {
-  const trees = { current: SourceTree.current(), released: SourceTree.released(V0_1_0_FIRST) };
+  const trees = { current: SourceTree.current(), released: SourceTree.released() };
   try {
     const measurements = [];
-    for (const [version, tree] of Object.entries(trees)) {
+    for (const tree of Object.values(trees)) {
       const program = await tree.bundle(HANDLER_ROLE);
-      measurements.push((name) => runRole(program, { port, name, backlog: BACKLOG[version], ...HANDLER }));
+      measurements.push((name) => runRole(program, { port, name, backlog: BACKLOG, ...HANDLER }));
     }
     const [ours, yardstick] = await medianRates(runs, measurements);
     const row = { name: 'transactional handler, 4 partitions', mode: 'Apache Kafka', unit: 'messages/s' };
-    report.add({ ...row, ours, yardstickName: V0_1_0_FIRST, yardstick, goal: { atLeast: 10, aim: 50 } });
+    report.add({ ...row, ours, yardstickName: LAST_RELEASE, yardstick, goal: RELEASE_GOAL });
   } finally {
     for (const tree of Object.values(trees)) tree.close();
   }
@@ -73,7 +73,7 @@ export async function transactionsSuite(report, runs, options) {
   try {
     if (kafka) await warmUp(kafka, scaled(WARM_UP.kafkaMs, options));
     await compareBrokers(report, runs, kafka, options);
-    const reason = kafka === undefined ? 'Apache Kafka is missing (npm run kafka:jars)' : whyUnavailable(V0_1_0_FIRST);
+    const reason = kafka === undefined ? 'Apache Kafka is missing (npm run kafka:jars)' : whyUnavailable();
     if (reason === undefined) await compareReleases(report, runs, kafka);
     else console.log(`left out: transactional handlers: ${reason}`);
   } finally {

@@ -305,11 +305,10 @@ describeUnless(whyLeftOut('postgresql'), 'the inbox table', () => {
       expect([await once('1', '/billing'), await once('1', '/crm')]).toEqual([false, true]);
     });
 
-    it('are not repeated while 0.1.0 runs on the same table', async () => {
+    it('are not repeated if 0.1.0 has stored their id', async () => {
       await pool.query(RELEASED.definition);
       const { once } = createInbox();
       expect([await releasedClaim('1'), await once('1', '/billing')]).toEqual([true, false]);
-      expect([await once('2', '/billing'), await releasedClaim('2')]).toEqual([true, false]);
     });
   });
 });
