@@ -156,12 +156,9 @@ export class FailedJobs implements FailedJobActions {
    */
   async #findLetters(failed: readonly Target[]): Promise<FoundLetters> {
     const { letters, resolutions: markers } = this.failures.ledger;
-    if (failed.every(({ job }) => job.onlyLetter !== undefined)) {
-      const resolutions = await markers.readCached();
-      const found = failed.map(({ id, job }) => ({ id, job, letter: job.onlyLetter! }));
-      if (found.every(({ letter }) => resolutions.isOpen(letter, {})))
-        return { found, related: NO_RELATED, resolutions };
-    }
+    const stored = failed.map(({ id, job }) => ({ id, job, letter: job.onlyLetter }));
+    if (stored.every(({ letter }) => letter !== undefined && markers.cached.isOpen(letter, {})))
+      return { found: stored, related: NO_RELATED, resolutions: markers.cached };
     let [index, resolutions] = await Promise.all([letters.readCached(), markers.readCached()]);
     let found = await withLetters(index, failed);
     if (!found.every((target) => hasCurrentLetter(target, resolutions))) {

@@ -42,6 +42,11 @@ export class LogReplay<State extends ReplayedState> {
     return reading;
   }
 
+  /** The state so far, which is empty before the first read. */
+  get cached(): State {
+    return this.#state;
+  }
+
   /** Like `read`, but once there is a state, it reads nothing and so may lack the latest records. */
   async readCached(): Promise<State> {
     return this.#last === undefined ? await this.read() : this.#state;

@@ -57,15 +57,31 @@ function describeRetries(kit: Kit): void {
     const payouts = payoutsOf(kit, attempts);
     const { bus, requests } = await operator(kit);
     await failJobs(kit, payouts, [...'abcde']);
-    expect(await bus.job(payouts, 'c').retry()).toBe(true);
-    expect(requests()).not.toContain('read dead');
-    expect(await bus.job(payouts, 'a').retry()).toBe(true);
-    expect(requests()).toEqual(['lookup', 'write redriven', 'change', 'write redriven']);
+    for (const id of 'ca') {
+      expect(await bus.job(payouts, id).retry()).toBe(true);
+      expect(requests()).toEqual(['lookup', 'write redriven', 'change', 'write redriven']);
+    }
     expect(await bus.job(payouts, 'e').remove()).toBe(true);
     expect(requests()).not.toContain('read dead');
     expect(await bus.jobs(payouts).retry()).toBe(2);
     expect(requests()).toEqual(['list', 'write redriven', 'write redriven']);
     expect(await letters(bus, payouts)).toEqual({ open: 0, closed: 5 });
+  });
+
+  it('skip a job whose letter another process has discarded, unless it is retried alone', async () => {
+    const payouts = payoutsOf(kit);
+    await failJobs(kit, payouts, [...'ab']);
+    const engine = await kit.engine();
+    const { letter } = (await (await engine.capabilities.jobs!.find(payouts.name))!.lookup('a'))!;
+    // A process that may not remove jobs writes only the marker.
+    const channel = `${payouts.name}.workers.redriven`;
+    await engine.ensure([{ channel, partitions: 1 }]);
+    const headers = new Map([['tl-discarded', Buffer.from('1')]]);
+    await engine.publish([{ channel, value: Buffer.from(`${letter!.offset}`), headers }]);
+    const { bus } = await operator(kit);
+    expect(await bus.jobs(payouts).retry()).toBe(1);
+    expect(await bus.job(payouts, 'a').status()).toMatchObject({ state: 'failed' });
+    expect(await (await operator(kit)).bus.job(payouts, 'a').retry()).toBe(true);
   });
 
   it('retry each job once if two processes retry all', async () => {
