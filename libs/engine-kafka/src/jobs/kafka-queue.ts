@@ -53,7 +53,8 @@ export class KafkaQueue implements EngineQueue {
       new JobPartitionClient(this.client, this.topic, partition).keyTimes(keys).catch(rethrow),
   };
   readonly admin: StoredAdmin = {
-    change: async (id, change, { ifFailedAt: at } = {}) => {
+    change: async (id, change, { ifFailedAt } = {}) => {
+      const at = ifFailedAt === undefined ? undefined : locateJob(ifFailedAt);
       if (change === 'retry' && at?.partition === 0) return await this.#first.retryFailed(id, at.offset).catch(rethrow);
       const apply = async (client: JobPartitionClient): Promise<boolean | undefined> =>
         at === undefined || at.partition === client.partition

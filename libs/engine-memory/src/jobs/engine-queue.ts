@@ -52,15 +52,8 @@ export class MemoryEngineQueue implements EngineQueue {
   };
 
   readonly admin: StoredAdmin = {
-    change: async (id, change, { ifFailedAt: at } = {}) =>
-      this.#change((machine, now) => {
-        if (at === undefined) return machine.change(id, change, now);
-        // One machine serves all partitions, so its offsets differ from those of the records.
-        const job = machine.lookup(id);
-        const record = this.queue.record(job?.payload);
-        if (record?.partition !== at.partition || record.offset !== at.offset) return false;
-        return machine.change(id, change, now, job!.offset);
-      }),
+    change: async (id, change, { ifFailedAt } = {}) =>
+      this.#change((machine, now) => machine.change(id, change, now, ifFailedAt)),
     counts: async (scope) => this.#machine().counts(scope),
   };
 

@@ -62,7 +62,8 @@ export class RedisQueue implements EngineQueue {
     },
   };
   readonly admin: StoredAdmin = {
-    change: async (id, change, { ifFailedAt: at } = {}) => {
+    change: async (id, change, { ifFailedAt } = {}) => {
+      const at = ifFailedAt === undefined ? undefined : locateJob(ifFailedAt);
       const partition = at === undefined ? await this.#partitionOf(id) : this.partitions.all[at.partition];
       return partition !== undefined && (await this.#change(partition, id, change, at?.offset));
     },

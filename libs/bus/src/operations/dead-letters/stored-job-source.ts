@@ -96,11 +96,11 @@ class KnownStoredJob implements KnownJob {
   }
 
   retry(): Promise<boolean> {
-    return this.stored.admin.change(this.id, 'retry', { ifFailedAt: locateJob(this.#offset) });
+    return this.stored.admin.change(this.id, 'retry', { ifFailedAt: this.#offset });
   }
 
   remove(): Promise<boolean> {
-    return this.stored.admin.change(this.id, 'remove', { ifFailedAt: locateJob(this.#offset) });
+    return this.stored.admin.change(this.id, 'remove', { ifFailedAt: this.#offset });
   }
 }
 

@@ -92,12 +92,14 @@ function describeSelections(kit: Kit): void {
     const worker = await stored.join();
     const first = await worker.claimOne();
     await worker.settle(first, { kind: 'fail', error: ERROR });
+    const failedFirstAt = (await stored.port.lookup('a'))!.offset;
     expect(await (await adminAndWorker(kit))[0].job(reports, 'a').retry({ payload: 'fixed' })).toBe(true);
     const second = await worker.claimOne();
     await worker.settle(second, { kind: 'fail', error: ERROR });
-    const ifFailedAt = second.record;
-    expect(await admin.change('a', 'remove', { ifFailedAt: first.record })).toBe(false);
-    expect(await admin.change('a', 'retry', { ifFailedAt: { ...ifFailedAt, partition: 0 } })).toBe(false);
+    const ifFailedAt = (await stored.port.lookup('a'))!.offset;
+    expect((await stored.port.list({ order: 'id', limit: 1 })).jobs).toMatchObject([{ offset: ifFailedAt }]);
+    expect(await admin.change('a', 'remove', { ifFailedAt: failedFirstAt })).toBe(false);
+    expect(await admin.change('a', 'retry', { ifFailedAt: 0 })).toBe(false);
     expect(await admin.change('a', 'retry', { ifFailedAt })).toBe(true);
     await worker.settle(await worker.claimOne(), { kind: 'fail', error: ERROR });
     expect(await (await adminAndWorker(kit))[0].jobs(reports).retry()).toBe(1);

@@ -67,7 +67,7 @@ function describeFailedJobs(kit: Kit): void {
     const failed = (await worker.claim({ count: ids.length })).toReversed();
     await Promise.all(failed.map((job) => worker.settle(job, { kind: 'fail', error: ERROR })));
     const retries = [...failed, failed[0]!].map(({ id, record }, at) =>
-      queue.port.admin.change(id!, 'retry', { ifFailedAt: at === 5 ? failed[6]!.record : record }),
+      queue.port.admin.change(id!, 'retry', { ifFailedAt: (at === 5 ? failed[6]!.record : record).offset }),
     );
     const rejected = (await Promise.all(retries)).flatMap((isRetried, at) => (isRetried ? [] : at));
     expect(rejected).toEqual([5, ids.length]);

@@ -68,8 +68,8 @@ export function repairOperations(context: RepairContext, retention: JobRetention
     },
     async changeFinished() {
       const [id, change] = [idIn('failed', 'completed', 'cancelled'), oneOf(['retry', 'remove'] as const)];
-      const ifFailedAt = oneOf([undefined, { partition: 0, offset: offsetNear(id) }]);
-      return [await admin.change(id, change, { ifFailedAt }), machine.change(id, change, now(), ifFailedAt?.offset)];
+      const ifFailedAt = oneOf([undefined, offsetNear(id)]);
+      return [await admin.change(id, change, { ifFailedAt }), machine.change(id, change, now(), ifFailedAt)];
     },
     async endBackoff() {
       const id = idIn('retrying');
