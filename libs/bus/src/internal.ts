@@ -67,6 +67,7 @@ export { subscriberGroup } from './operations/admin/subscriber-group.js';
 export { KEYWORD, isSchema, mapSubschemas, tolerating, undescribed } from './core/contracts/json-schema.js';
 export { checkJson, setExclusionTest, toUncheckedJson } from './core/contracts/json-encoding.js';
 export { codecOfVersion, messageVersion } from './core/contracts/message-version.js';
+export { SendLimit } from './core/send-limit.js';
 export { snapshot } from './core/snapshot.js';
 export { describeGaps } from './operations/async-api/changes.js';
 export { referenced } from './operations/async-api/payload-schemas.js';

@@ -1,4 +1,6 @@
 import { bytesEqual } from '@trunkline/kernel';
+import { TrunklineError } from './errors/error.js';
+import type { BusLimits } from './options/limits.js';
 import { isBytes, typeName } from './options/input-types.js';
 
 /** What one object contains at one time, and how to create an object of its type with such contents. */
@@ -10,13 +12,34 @@ interface Contents {
 /** An object and its saved contents take about 500 bytes of the heap. Sizes count a quarter, to be closer to those of JSON. */
 const OBJECT_BYTES = 128;
 const PART_BYTES = 4;
+/** A message of the largest size rarely has more than one object for this many bytes. */
+const ENCODED_OBJECT_BYTES = 8;
+
+type Snapshot<T> = (() => T) & { readonly sizeBytes: number };
+
+/**
+ * A snapshot of a payload that cannot be encoded yet. Throws `MESSAGE_TOO_LARGE` before it takes more than twice
+ * `maxPendingSendBytes` of the heap, which is a quarter by default.
+ */
+export function payloadSnapshot<T>(channel: string, payload: T, limits: BusLimits): Snapshot<T> {
+  const objectsMax = Math.max(
+    limits.maxPendingSendBytes / OBJECT_BYTES / 2,
+    limits.maxMessageBytes / ENCODED_OBJECT_BYTES,
+  );
+  return snapshot(payload, (objects) => {
+    if (objects <= objectsMax) return;
+    const detail = `the payload has over ${Math.floor(objectsMax)} objects, too many to copy until its codec is ready`;
+    const advice = 'split it, or raise limits.maxPendingSendBytes';
+    throw new TrunklineError('MESSAGE_TOO_LARGE', `${channel}: ${detail}; ${advice}`);
+  });
+}
 
 /**
  * Remembers the present state of a value, and returns a function that gives the value in that state. Only the objects
  * that have changed since are copies. All others are the originals, because a copy of an instance lacks its private
  * fields. A change of such a field is noticed only if `toJSON` shows it. `sizeBytes` estimates the value's size.
  */
-export function snapshot<T>(value: T): (() => T) & { readonly sizeBytes: number } {
+export function snapshot<T>(value: T, checkObjects?: (count: number) => void): Snapshot<T> {
   const saved = new Map<unknown, Contents | undefined>([[value, contentsOf(value)]]);
   let sizeBytes = 0;
   for (const [object, contents] of saved) {
@@ -24,6 +47,7 @@ export function snapshot<T>(value: T): (() => T) & { readonly sizeBytes: number 
     for (const part of contents?.parts ?? []) {
       sizeBytes += PART_BYTES + (typeof part === 'string' ? part.length : 0);
       if (typeof part === 'object' && !saved.has(part)) saved.set(part, contentsOf(part));
+      checkObjects?.(saved.size);
     }
   }
   const restore = (object: unknown, restored: Map<unknown, unknown>): unknown => {
@@ -36,7 +60,15 @@ export function snapshot<T>(value: T): (() => T) & { readonly sizeBytes: number 
     }
     return restored.get(object);
   };
-  return Object.assign(() => restore(value, new Map()) as T, { sizeBytes });
+  const restoreAll = (): T => {
+    try {
+      return restore(value, new Map()) as T;
+    } catch (reason) {
+      if (reason instanceof RangeError) return value; // The value is too deep for the stack, which its codec reports.
+      throw reason;
+    }
+  };
+  return Object.assign(restoreAll, { sizeBytes });
 }
 
 function hasParts(object: unknown, parts: readonly unknown[]): boolean {

@@ -7,10 +7,10 @@ import type { ScheduleHandler, ScheduledRun } from '../core/options/handler-opti
 import type { EngineQueue } from '../core/port/job-store.js';
 import type { Message } from '../core/messages/message.js';
 import type { Backlog } from '../core/monitoring/metrics.js';
-import type { EnqueueOptions, TrackedEnqueueOptions } from '../core/options/send-options.js';
+import type { TrackedEnqueueOptions } from '../core/options/send-options.js';
 import type { PreparedMessage } from '../pipeline/send/message-builder.js';
 import type { CallOrder } from './tracked/call-order.js';
-import type { AnyTrackedQueue, EnqueuedJob, JobStatus, JobStatusOptions, QueueJobs } from './tracked/job-types.js';
+import type { AnyTrackedQueue, JobStatus, JobStatusOptions, QueueJobs } from './tracked/job-types.js';
 import type { UnreadJobs } from './tracked/unread-jobs.js';
 import type { PendingMembers } from './pending-members.js';
 import type { Recurrence } from './schedules/recurrence.js';
@@ -24,9 +24,13 @@ export type AnyQueue = Queue<unknown, never>;
 export interface QueueBackend {
   /** The channels that hold the queue's jobs. */
   channelsOf(queue: AnyQueue): readonly ChannelSpec[];
-  /** Throws or rejects. */
-  enqueue(queue: AnyQueue, payload: unknown, options: EnqueueOptions): Promise<unknown>;
-  enqueueTracked(queue: AnyTrackedQueue, payload: unknown, options: TrackedEnqueueOptions): Promise<EnqueuedJob>;
+  /** Only the server-side store has it. */
+  readonly open?: FeatureContext;
+  /** Throws `UNSUPPORTED` for a job that this store cannot take. */
+  checkSend?(queue: AnyQueue, options: TrackedEnqueueOptions): void;
+  orderOf(queue: AnyTrackedQueue): CallOrder;
+  /** `id` is that of a tracked job. Resolves with a boolean if it knows whether the job was added. Throws or rejects. */
+  send(job: PreparedMessage, queue: AnyQueue, options: TrackedEnqueueOptions, id?: string): Promise<unknown>;
   job(queue: AnyTrackedQueue, id: string): JobOperations;
   jobs(queue: AnyTrackedQueue): JobsOperations;
   backlog(queue: AnyQueue): Promise<Backlog>;
@@ -51,8 +55,16 @@ export interface HandledKinds {
 /** A queue of the server-side store. */
 export interface JobStoreBackend extends QueueBackend {
   readonly open: FeatureContext;
-  /** Sends a job that was built earlier, perhaps for the log-based store. `queue` is its contract, if that is known. */
-  send(prepared: PreparedMessage, queue: AnyQueue | undefined): Promise<void>;
+  /**
+   * Without `options`, the job was built earlier, perhaps for the log-based store. `queue` is then undefined unless this
+   * process knows the contract.
+   */
+  send(
+    job: PreparedMessage,
+    queue: AnyQueue | undefined,
+    options?: TrackedEnqueueOptions,
+    id?: string,
+  ): Promise<unknown>;
   /** Sends a tick that was built for the channel of the schedule `name`. This is the queue of its service's schedules. */
   sendTick(name: string, tick: OutgoingMessage): Promise<void>;
   /** Counts its workers in all processes, and its leased jobs. Those of one kind are counted up to a page. */
@@ -84,8 +96,8 @@ export interface JobOperations {
   /** Waits until the job has finished or the signal is aborted. */
   result(signal: AbortSignal): Promise<unknown>;
   change(change: JobChange): Promise<boolean>;
-  /** Like the change `retry`, with another payload. */
-  retryWith(payload: unknown): Promise<boolean>;
+  /** Like the change `retry`, with the payload that `payload` returns. */
+  retryWith(payload: () => unknown): Promise<boolean>;
   remove(): Promise<boolean>;
 }
 

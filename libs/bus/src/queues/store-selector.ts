@@ -1,5 +1,5 @@
 import { channelFor, sleep } from '@trunkline/kernel';
-import { channelsOf } from '../core/channels.js';
+import { type Channels, channelsOf } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
 import { isTracked } from '../core/contracts/contract.js';
 import { migrateCommand } from '../core/contracts/job-kinds.js';
@@ -12,14 +12,15 @@ import { findTaken, takeIfUnread } from './take-queue.js';
 import type { AnyQueue, QueueBackend, JobStoreBackend, ScheduleStore } from './queue-backend.js';
 import type { AnyTrackedQueue } from './tracked/job-types.js';
 import type { PendingOperations } from '../core/lifetime/pending-operations.js';
-import type { SetUpWaits } from '../core/lifetime/set-up-waits.js';
+import type { SendQueues, Waiting } from '../core/lifetime/send-queues.js';
 import { type Lookup, ON_LOG, QueueState, UNDECIDED } from './queue-state.js';
 
 export interface SelectorDependencies extends Pick<
   BusContext,
   'engine' | 'groupService' | 'clock' | 'logger' | 'uniqueId'
 > {
-  readonly setUps: SetUpWaits;
+  readonly channels: Channels;
+  readonly sendQueues: SendQueues;
   readonly sendSteps: PendingOperations;
   readonly logStore: QueueBackend & { leave(queue: AnyQueue): Promise<void> };
   /** Resolves when a queue whose move is unfinished has all its jobs in `store`. */
@@ -72,27 +73,41 @@ export class StoreSelector {
    * Calls `operation` with the queue's store, synchronously if that is known. Operations that wait for the choice start
    * in call order, and before any later one.
    */
-  use<T>(queue: AnyQueue, operation: (store: QueueBackend) => Promise<T>): Promise<T> {
+  use<T>(queue: AnyQueue, operation: (store: QueueBackend) => Promise<T>, waiting?: Waiting): Promise<T> {
     const state = this.#stateOf(queue.name);
     if (!state.isDecided) state.isAwaited = true;
     const run = (store: QueueBackend): Promise<T> =>
       store === this.deps.logStore && state.loggedQueue !== undefined
         ? this.#onLog(queue, operation)
         : operation(store);
-    return this.#use(queue, run, 0);
+    return this.#use(queue, run, 0, waiting);
   }
 
-  /** Like `use`, but waits out an outage for as long as any send does. A shutdown can give up the store's waits. */
-  send<T>(queue: AnyQueue, operation: (store: QueueBackend) => Promise<T>): Promise<T> {
-    return this.deps.sendSteps.track(queue.name, this.#use(queue, operation, undefined));
+  /** Like `use`, but also waits for the channels, and in an outage as long as any send. A shutdown can give it up. */
+  send<T>(queue: AnyQueue, send: Waiting, operation: (store: QueueBackend) => Promise<T>): Promise<T> {
+    return this.deps.sendSteps.track(queue.name, this.#use(queue, operation, undefined, send));
   }
 
-  #use<T>(queue: AnyQueue, operation: (store: QueueBackend) => Promise<T>, timeoutMs: number | undefined): Promise<T> {
+  #use<T>(
+    queue: AnyQueue,
+    operation: (store: QueueBackend) => Promise<T>,
+    timeoutMs?: number,
+    waiting?: Waiting,
+  ): Promise<T> {
     const { name } = queue;
     const state = this.#stateOf(name);
     this.#recheck(name, state);
     const run = (): Promise<T> => operation(state.chosenBackend ?? this.deps.logStore);
-    return this.deps.setUps.wait(`queue ${name}`, () => this.#choose(queue, state), timeoutMs)?.then(run) ?? run();
+    const setUp = (): Promise<unknown> | undefined => {
+      const choosing = this.#choose(queue, state);
+      if (timeoutMs !== undefined) return choosing;
+      return choosing?.then(() => this.#readyToSend(queue, state)) ?? this.#readyToSend(queue, state);
+    };
+    return this.deps.sendQueues.wait(name, setUp, timeoutMs, waiting)?.then(run) ?? run();
+  }
+
+  #readyToSend(queue: AnyQueue, state: QueueState): Promise<void> | undefined {
+    return state.chosenBackend === undefined ? this.deps.channels.ready(queue) : undefined;
   }
 
   /** Returns undefined if the queue's store is known. */

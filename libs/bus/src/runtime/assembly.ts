@@ -19,11 +19,13 @@ import { Declarations } from '../operations/plan/declarations.js';
 import { planResources } from '../operations/plan/plan.js';
 import { type UseSources, channelsAtStart, queuesAtStart, useSources } from '../operations/plan/uses.js';
 import { Registrar } from './registrar.js';
+import { Sends } from './sends.js';
 import { MisplacedChannels } from '../operations/checks/misplaced-channels.js';
 
 /** The objects that the methods of `Bus` delegate to. */
 export interface Assembly {
   readonly registrar: Registrar;
+  readonly sends: Sends;
   readonly caller: Caller;
   readonly jobs: JobAccess;
   readonly features: JobFeatures;
@@ -60,7 +62,7 @@ export function assemble(
   const outbox =
     options.outbox === undefined ? undefined : new OutboxRouter({ ...components, beforeSend }, options.outbox, bus);
   const features = new JobFeatures(components, beforeSend, outbox);
-  const jobs = new JobAccess(components, beforeSend, features, outbox);
+  const jobs = new JobAccess(components, (queue) => lifecycle.connectionFor(queue), features, outbox);
   const registrar = new Registrar(components, registry);
   const { requests, streams } = caller;
   const { subscriptions, disabledHandlers } = registrar;
@@ -94,6 +96,7 @@ export function assemble(
   };
   return {
     registrar,
+    sends: new Sends(components, lifecycle, managed.shutdown.sends, outbox),
     caller,
     jobs,
     features,

@@ -45,22 +45,20 @@ import { Leftovers } from '../queues/moves/leftovers.js';
 import { EventsOfEitherStore } from '../queues/moves/logged-job-events.js';
 import { engineFor } from '../core/engine-roles.js';
 import { StartPolicy } from '../core/lifetime/start.js';
-import { WaitingSends } from '../pipeline/send/waiting-sends.js';
 import { LossMonitor } from '../operations/checks/loss-monitor.js';
-import { SetUpWaits } from '../core/lifetime/set-up-waits.js';
+import { SendQueues } from '../core/lifetime/send-queues.js';
 
 /** The long-lived components of one bus, together with its context. */
 export interface Components extends BusContext {
   readonly startPolicy: StartPolicy;
-  readonly setUps: SetUpWaits;
+  readonly sendQueues: SendQueues;
   readonly channels: Channels;
   readonly shutdownDeadline: ShutdownDeadline;
   /** What the application waits for, apart from sends and calls. */
   readonly operations: PendingOperations;
-  /** The waits of sends for the connection, a codec, the claim store or a queue's store. */
+  /** The waits of sends for a codec, the claim store or a queue's store. */
   readonly sendSteps: PendingOperations;
   readonly batcher: SendBatcher;
-  readonly waitingSends: WaitingSends;
   readonly fullChannels: FullChannels;
   readonly codecs: CodecPreparer;
   readonly encoder: PayloadEncoder;
@@ -100,10 +98,10 @@ export interface Components extends BusContext {
 function withStartUp(
   context: BusContext,
   options: BusOptions,
-): BusContext & Pick<Components, 'startPolicy' | 'setUps'> {
+): BusContext & Pick<Components, 'startPolicy' | 'sendQueues'> {
   const isWanted = booleanOption('connectInBackground', options.connectInBackground);
   const startPolicy = new StartPolicy(context, isWanted && context.engine.capabilities.retriableStart === true);
-  return { ...context, startPolicy, setUps: new SetUpWaits(context) };
+  return { ...context, startPolicy, sendQueues: new SendQueues(context) };
 }
 
 function shutdownComponents(context: BusContext): Pick<Components, 'shutdownDeadline' | 'operations' | 'sendSteps'> {
@@ -116,7 +114,7 @@ export function createComponents(options: BusOptions): Components {
   checkOptionNames('Bus', options, BUS_OPTIONS);
   const base = withStartUp(createContext(options), options);
   const context = { ...base, ...shutdownComponents(base), losses: new LossMonitor(base) };
-  const { engine, clock, limits, setUps, sendSteps } = context;
+  const { engine, clock, limits, sendSteps } = context;
   const channels = new Channels(engine);
   const fullChannels = new FullChannels(clock);
   const batcher = new SendBatcher(engine, limits, fullChannels.record.bind(fullChannels));
@@ -132,13 +130,14 @@ export function createComponents(options: BusOptions): Components {
   const builder = new MessageBuilder({ ...context, encoder, ownGroups });
   const delays: Delays = new Delays({ ...context, channels, batcher, toJobStore: (...job) => leftovers.copy(...job) });
   const telemetry = telemetrySettings(options);
-  const sender = new Sender({ setUps, channels, sendPipeline, builder, claimOrder, batcher, delays, flowIds });
+  const sender = new Sender({ ...context, channels, sendPipeline, builder, claimOrder, batcher, delays, flowIds });
   const failures: FailureRegistry = new FailureRegistry(() => ({ ...context, channels, stores }));
   const sending = { ...context, failures, channels, batcher, fullChannels, encoder, sender };
   const logStore = new LogStore({ ...sending, delays, canMigrate: (queue) => stores.canMigrate(queue) });
   const onWorker: Leftovers['watch'] = (queue, store) => leftovers.watch(queue, store);
   const stores: StoreSelector = new StoreSelector({
     ...context,
+    channels,
     logStore,
     awaitImport: awaitImport.bind(undefined, { ...context, logStore }),
     afterMigration: afterMigration.bind(undefined, context),
@@ -149,14 +148,13 @@ export function createComponents(options: BusOptions): Components {
   const events = new EventsOfEitherStore({ ...context, channels, stores });
   const router = new QueueRouter(context, channels, stores);
   const trackedRoutesOf = logStore.tracked.routesOf.bind(logStore.tracked);
-  const prepared = new PreparedMessages({ ...sending, delays, router, trackedRoutesOf });
+  const prepared = new PreparedMessages({ ...sending, router, trackedRoutesOf });
   const inbox = new Inbox({ ...context, channels });
   const home = engineFor(engine, 'topics');
   return {
     ...sending,
     leftovers,
     jobEvents: events.of.bind(events),
-    waitingSends: new WaitingSends(limits, batcher),
     codecs,
     claimOrder,
     validator,

@@ -118,7 +118,7 @@ export class Spies {
       const messages = [message].flat();
       const spies = messages.map(spiesOf);
       if (spies.every(({ length }) => length === 0)) return await run(payload, message);
-      const received = (Array.isArray(message) ? (payload as unknown[]) : [payload]).map(snapshot);
+      const received = (Array.isArray(message) ? (payload as unknown[]) : [payload]).map((each) => snapshot(each));
       const record = (
         outcomeAt: (index: number) => Pick<HandlerCall<unknown>, 'outcome' | 'result' | 'error'>,
       ): void => {

@@ -3,6 +3,9 @@ import { handlerCodecs, senderCodecs } from '../../core/contracts/contract-codec
 import type { Contract } from '../../core/contracts/contract.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import { withoutKind } from '../../core/contracts/job-kinds.js';
+import type { SendExchange, SendNext } from '../../core/interceptor.js';
+import { SendLimit } from '../../core/send-limit.js';
+import { payloadSnapshot } from '../../core/snapshot.js';
 import type { BusLimits } from '../../core/options/limits.js';
 import type { PendingOperations } from '../../core/lifetime/pending-operations.js';
 import { errorMessage } from '../../core/errors/thrown-value.js';
@@ -20,11 +23,14 @@ export class CodecPreparer {
   readonly #prepared = new WeakSet<Codec<unknown, never>>();
   readonly #preparations = new Map<Contract, Preparation>();
   readonly #handled = new WeakMap<object, Contract>();
+  readonly #waiting: SendLimit;
 
   constructor(
     private readonly limits: BusLimits,
     private readonly sendSteps: PendingOperations,
-  ) {}
+  ) {
+    this.#waiting = new SendLimit(limits, 'waiting for their codec');
+  }
 
   /** Records that `consumer` encodes the replies or results of `contract`. */
   handles<Consumer extends object>(consumer: Consumer, contract: Contract): Consumer {
@@ -52,8 +58,13 @@ export class CodecPreparer {
     return this.#isPending(contract.request) || (contract.kind === 'upload' && this.#isPending(contract.part));
   }
 
-  /** Calls `send` once the contract's codecs are prepared. Sends resume in the order of their calls. */
-  after(contract: Contract, send: () => Promise<unknown>): Promise<unknown> {
+  /**
+   * Calls `send` once the contract's codecs are prepared, with the payload as it is now. Sends resume in the order of their
+   * calls.
+   */
+  after(contract: Contract, exchange: SendExchange, send: SendNext): Promise<unknown> {
+    this.#waiting.check(contract.name);
+    const restore = payloadSnapshot(contract.name, exchange.payload, this.limits);
     const shared = withoutKind(contract);
     const prepare = (): Promise<void> => this.#prepare(senderCodecs(contract));
     const preparation = this.#preparations.get(shared) ?? {
@@ -61,23 +72,20 @@ export class CodecPreparer {
       contracts: new Set([contract]),
       waiting: 0,
     };
-    const { maxPendingSends } = this.limits;
-    if (preparation.waiting >= maxPendingSends) {
-      const detail = `${contract.name}: ${maxPendingSends} sends are waiting for their codec (limits.maxPendingSends)`;
-      throw new TrunklineError('OVERLOADED', `${detail}; await earlier sends first`);
-    }
     if (!preparation.contracts.has(contract)) preparation.done = preparation.done.then(prepare);
     preparation.contracts.add(contract);
     this.#preparations.set(shared, preparation);
     preparation.waiting += 1;
+    this.#waiting.add(restore.sizeBytes);
     const resume = (): void => {
       preparation.waiting -= 1;
+      this.#waiting.remove(restore.sizeBytes);
       if (preparation.waiting === 0) this.#preparations.delete(shared);
     };
     return this.sendSteps.track(contract.name, preparation.done).then(
       () => {
         resume();
-        return send();
+        return send({ ...exchange, payload: restore() });
       },
       (reason: unknown) => {
         resume();

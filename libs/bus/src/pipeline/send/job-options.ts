@@ -136,8 +136,8 @@ export function addJobHeaders(
   headers.set(HEADER.expiresAt, utf8(String(atMs)));
 }
 
-/** Throws `MISUSE` for an invalid window, and `UNSUPPORTED` if the engine cannot deduplicate. */
-export function dedupeOf(name: string, { dedupeId, dedupeMs }: EnqueueOptions, engine: BusEngine): Dedupe | undefined {
+/** Throws `MISUSE` for an invalid window. */
+export function dedupeOf(name: string, { dedupeId, dedupeMs }: EnqueueOptions): Dedupe | undefined {
   if (dedupeMs === undefined) {
     if (dedupeId === undefined) return undefined;
     const remedy =
@@ -149,10 +149,12 @@ export function dedupeOf(name: string, { dedupeId, dedupeMs }: EnqueueOptions, e
     const detail = `${name}: dedupeMs must be an integer from 0 to ${DELAY_MS_MAX} (366 days), got ${shownNumber(dedupeMs)}`;
     throw new TrunklineError('MISUSE', detail);
   }
-  if (dedupeMs === 0) return undefined;
-  if (!engine.capabilities.dedupes) {
-    const detail = `${name}: dedupeMs needs the dedupes feature, which the ${engine.name} engine lacks; set it to 0 and use the worker option idempotent instead, or ${USE_COMBINED}`;
-    throw new TrunklineError('UNSUPPORTED', detail);
-  }
-  return { id: `${name} ${storableId(dedupeId)}`, windowMs: dedupeMs };
+  return dedupeMs === 0 ? undefined : { id: `${name} ${storableId(dedupeId)}`, windowMs: dedupeMs };
+}
+
+/** Throws `UNSUPPORTED` if the engine cannot deduplicate this job. A Kafka engine knows that only once it has connected. */
+export function checkDedupes(name: string, { dedupe }: OutgoingMessage, engine: BusEngine): void {
+  if (dedupe === undefined || engine.capabilities.dedupes) return;
+  const detail = `${name}: dedupeMs needs the dedupes feature, which the ${engine.name} engine lacks; set it to 0 and use the worker option idempotent instead, or ${USE_COMBINED}`;
+  throw new TrunklineError('UNSUPPORTED', detail);
 }

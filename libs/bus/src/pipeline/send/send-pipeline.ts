@@ -9,7 +9,6 @@ import { OutcomesByKind } from '../../core/monitoring/outcomes-by-kind.js';
 import type { SendOptions } from '../../core/options/send-options.js';
 import type { FlowIds } from '../telemetry/flow-ids.js';
 import type { CodecPreparer } from './codec-preparer.js';
-import { takePayload } from './held-payload.js';
 import { checkSendOptions } from './known-send-options.js';
 import { checkKey } from './send-checks.js';
 import type { SendValidator } from './send-validator.js';
@@ -65,12 +64,11 @@ export class SendPipeline {
       dropStackFrames(reason);
       outcomes.add(kindName, startedMs, reason);
     };
-    const channel = contract.name;
-    const start = (): Promise<unknown> =>
-      send({ kind, channel, kindName: kindName || undefined, payload: takePayload(payload), headers, options });
+    // No closure refers to `payload`, because `failed` would then keep it until the send has settled.
+    const exchange = { kind, channel: contract.name, kindName: kindName || undefined, payload, headers, options };
     let sending: Promise<unknown>;
     try {
-      sending = codecs.mustWait(contract) ? codecs.after(contract, start) : start();
+      sending = codecs.mustWait(contract) ? codecs.after(contract, exchange, send) : send(exchange);
     } catch (reason) {
       failed(reason);
       throw reason;

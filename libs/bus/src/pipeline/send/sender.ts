@@ -1,25 +1,29 @@
 import type { Channels } from '../../core/channels.js';
 import type { PayloadCopy } from '../../core/messages/claims.js';
 import { isPromise } from '../../core/contracts/codec.js';
-import type { DeliveryTransaction, OutgoingMessage } from '../../core/engine.js';
+import type { BusContext } from '../../core/context.js';
+import type { DeliveryTransaction, EngineRole, OutgoingMessage } from '../../core/engine.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import { DeliveredMessage } from '../../core/messages/message.js';
 import type { EnqueueOptions, SendOptions } from '../../core/options/send-options.js';
 import type { FlowIds } from '../telemetry/flow-ids.js';
-import type { SetUpWaits } from '../../core/lifetime/set-up-waits.js';
+import type { SendQueues } from '../../core/lifetime/send-queues.js';
 import type { MessageBuilder, OneWayContract, PreparedMessage } from './message-builder.js';
+import { type Output, PendingSend } from './pending-send.js';
+import { SendLimit } from '../../core/send-limit.js';
 import type { SendBatcher } from './send-batcher.js';
 import type { SendOrder } from './send-order.js';
 import type { SendPipeline } from './send-pipeline.js';
+import { checkTransactionServer } from './transaction-check.js';
 
-export interface Delays {
+interface Delays {
   /** Resolves once the engine has stored the message. */
   send(message: OutgoingMessage, dueAtMs: number): Promise<void>;
 }
 
-interface SenderDependencies {
+interface SenderDependencies extends Pick<BusContext, 'engine' | 'limits'> {
   readonly channels: Channels;
-  readonly setUps: SetUpWaits;
+  readonly sendQueues: SendQueues;
   readonly sendPipeline: SendPipeline;
   readonly builder: MessageBuilder;
   readonly claimOrder: SendOrder;
@@ -29,24 +33,44 @@ interface SenderDependencies {
 }
 
 /**
- * The send path of events and jobs: create the channel, run the send pipeline, build the message, and route it. A job's
- * options must have passed `checkJobOptions`.
+ * Builds events and jobs inside the send pipeline, and sends those that belong in a plain channel. A job's options must
+ * have passed `checkJobOptions`.
  *
  * The methods throw or reject. They are not `async`, because each `async` layer would cost a promise per message.
  */
 export class Sender {
-  constructor(private readonly deps: SenderDependencies) {}
+  readonly #waiting: Readonly<Record<EngineRole, SendLimit>>;
 
-  /** Resolves once the engine has stored the message. A tracked queue passes its own `route`. */
-  send(
-    contract: OneWayContract,
-    payload: unknown,
-    options: EnqueueOptions,
-    route = (prepared: PreparedMessage): Promise<unknown> => this.#route(contract, prepared, options),
-  ): Promise<unknown> {
-    const creating = this.deps.setUps.wait(contract.name, () => this.deps.channels.ready(contract));
-    if (creating === undefined) return this.build(contract, payload, options, route);
-    return creating.then(() => this.build(contract, payload, options, route));
+  constructor(private readonly deps: SenderDependencies) {
+    const { limits, batcher, engine } = deps;
+    const create = (role: EngineRole): SendLimit =>
+      new SendLimit(limits, 'pending, or waiting for a connection or a set-up', batcher.pendingOn(role));
+    const topics = create('topics');
+    this.#waiting = { topics, rest: engine.capabilities.combination === undefined ? topics : create('rest') };
+  }
+
+  /**
+   * The built sends that wait for the connection, their channel or the outbox. They count together with the pending sends
+   * of their server. The batcher does not count them in turn, because its sends may be what they wait for.
+   */
+  waitingOn(role: EngineRole): SendLimit {
+    return this.#waiting[role];
+  }
+
+  /** For the bus's own messages. Resolves once the engine has stored the message. */
+  send(contract: OneWayContract, payload: unknown, options: EnqueueOptions): Promise<unknown> {
+    return new PendingSend(this, contract, payload, options).run((send) => this.toChannel(send));
+  }
+
+  /** The route of an event. */
+  toChannel(send: PendingSend): Promise<unknown> {
+    const { engine, sendQueues, channels } = this.deps;
+    const { contract, options } = send;
+    const proceed = (): Promise<unknown> => {
+      if (send.connection !== undefined) checkTransactionServer(engine, contract.name, options);
+      return send.to((prepared) => this.store(contract.name, prepared, options));
+    };
+    return sendQueues.wait(contract.name, () => channels.ready(contract), undefined, send)?.then(proceed) ?? proceed();
   }
 
   /** Builds the message inside the send interceptors and passes it to `output`. Does not use the engine. */
@@ -54,7 +78,7 @@ export class Sender {
     contract: OneWayContract,
     payload: unknown,
     options: EnqueueOptions,
-    output: (prepared: PreparedMessage) => Promise<unknown>,
+    output: Output,
     onClaimed?: (copy: PayloadCopy) => void,
   ): Promise<unknown> {
     const { sendPipeline, builder, claimOrder, flowIds } = this.deps;
@@ -83,7 +107,7 @@ export class Sender {
   }
 
   /** A message goes into the transaction of its cause, to the delay log, or into the next batch. */
-  #route({ name }: OneWayContract, prepared: PreparedMessage, options: SendOptions): Promise<void> {
+  store(name: string, prepared: PreparedMessage, options: SendOptions = {}): Promise<void> {
     const { message, dueAtMs } = prepared;
     const transaction = transactionOf(options);
     if (transaction === undefined) {

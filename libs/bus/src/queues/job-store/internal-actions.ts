@@ -26,7 +26,7 @@ export interface InternalActionDependencies extends Pick<BusContext, 'engine' | 
   readonly queue: AnyQueue;
   readonly stored: EngineQueue;
   /** Sends a job to this queue. */
-  readonly sendRun: (job: PreparedMessage) => Promise<void>;
+  readonly sendRun: (job: PreparedMessage) => Promise<unknown>;
   /** Sends a job to the queue that it was built for. */
   readonly sendFinal: (job: PreparedMessage) => Promise<void>;
 }
@@ -100,12 +100,12 @@ function keepsRuns(queue: AnyQueue): boolean {
 /** Sends a job so that the engine drops a repetition, if it can. */
 async function sendOnce(
   { engine }: InternalActionDependencies,
-  send: (job: PreparedMessage) => Promise<void>,
+  send: (job: PreparedMessage) => Promise<unknown>,
   job: PreparedMessage,
   windowMs: number,
 ): Promise<void> {
   const { message } = job;
-  if (message.dedupe !== undefined || engine.capabilities.dedupes !== true) return await send(job);
+  if (message.dedupe !== undefined || engine.capabilities.dedupes !== true) return void (await send(job));
   const dedupe = { id: `${message.channel} ${headerText(message.headers, HEADER.ceId)}`, windowMs };
   try {
     await send({ ...job, message: { ...message, dedupe } });

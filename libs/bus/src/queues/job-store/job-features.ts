@@ -47,11 +47,12 @@ export class JobFeatures implements StoredJobAccess {
     checkContract(queue);
     if (!isTracked(queue)) throw notTracked(queue.name, 'bus.jobSet');
     checkJobName(queue.name, 'set', name);
-    const { engine, logger, batcher } = this.deps;
+    const { engine, logger, batcher, names, prepared } = this.deps;
     const use = this.#use(queue, 'a set');
     const throughOutbox = this.outbox?.seal.bind(this.outbox, queue, name);
-    const prepare = this.#prepareFinalJob;
-    return new StoredJobSet({ queue: queue.name, engine, logger, use, batcher, prepare, throughOutbox }, name);
+    const openTarget = this.#checkTarget;
+    const deps = { engine, logger, batcher, names, prepared, use, openTarget, throughOutbox };
+    return new StoredJobSet({ ...deps, queue: queue.name }, name);
   }
 
   tenant(contract: Contract, name: string): TenantHandle {
@@ -127,9 +128,7 @@ export class JobFeatures implements StoredJobAccess {
     return (operation) => this.deps.operations.track(queue.name, run(operation));
   }
 
-  readonly #prepareFinalJob = async (given: AnyQueue, payload: unknown, options: object): Promise<PreparedMessage> => {
-    const queue = this.deps.names.of(given);
-    const job = await this.deps.prepared.create(queue, payload as never, options);
+  readonly #checkTarget = async (queue: AnyQueue, job: PreparedMessage): Promise<void> => {
     try {
       await this.#openTarget(queue, job);
     } catch (reason) {
@@ -137,7 +136,6 @@ export class JobFeatures implements StoredJobAccess {
       const detail = `a seal needs Write on ${queue.name}, the queue of its final job: ${errorMessage(reason)}`;
       throw new TrunklineError('ENGINE_REFUSED', detail, { cause: reason });
     }
-    return job;
   };
 
   async #openTarget(queue: AnyQueue, { message }: PreparedMessage): Promise<void> {

@@ -3,24 +3,26 @@ import type { BusContext } from '../../core/context.js';
 import type { BusEngine } from '../../core/engine.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import { typeName, wrongType } from '../../core/options/input-types.js';
-import type { PublishOptions } from '../../core/options/send-options.js';
+import type { EnqueueOptions, PublishOptions } from '../../core/options/send-options.js';
 import type { FinalJob, JobSet, JobSetStatus } from '../feature-types.js';
 import type { AnyQueue } from '../queue-backend.js';
 import type { PreparedMessage } from '../../pipeline/send/message-builder.js';
 import type { SendBatcher } from '../../pipeline/send/send-batcher.js';
-import { holdPayload } from '../../pipeline/send/held-payload.js';
+import { copyOptions } from '../../pipeline/send/copy-options.js';
+import type { PreparedMessages } from '../../pipeline/send/prepared.js';
 import { transactionOf } from '../../pipeline/send/sender.js';
 import type { UseQueue } from './feature-access.js';
 import { internalRecord, sendInternal } from './internal-record.js';
 import { checkTransactionServer } from '../../pipeline/send/transaction-check.js';
 
-export interface JobSetDependencies extends Pick<BusContext, 'logger'> {
+export interface JobSetDependencies extends Pick<BusContext, 'logger' | 'names'> {
   readonly queue: string;
   readonly engine: BusEngine;
   readonly use: UseQueue;
   readonly batcher: SendBatcher;
-  /** Builds a job, and creates its queue, whose contract the set's workers may not know. */
-  readonly prepare: (queue: AnyQueue, payload: unknown, options: object) => Promise<PreparedMessage>;
+  readonly prepared: PreparedMessages;
+  /** Creates the queue of a final job, whose contract the set's workers may not know. */
+  readonly openTarget: (queue: AnyQueue, job: PreparedMessage) => Promise<void>;
   /** Undefined without the `outbox` option. */
   readonly throughOutbox: ((options: PublishOptions, seal: () => Promise<boolean>) => Promise<boolean>) | undefined;
 }
@@ -37,22 +39,26 @@ export class StoredJobSet implements JobSet {
   }
 
   async seal<In>(job: FinalJob<In>): Promise<boolean> {
-    const { queue: own, throughOutbox } = this.#deps;
+    const { queue: own, names, prepared, throughOutbox } = this.#deps;
     if (typeName(job) !== 'Object') throw wrongType(`${own}: the final job`, 'an object with queue and payload', job);
     if (Reflect.get(Object(job.queue), 'kind') !== 'queue')
       throw new TrunklineError('MISUSE', `${own}: seal needs the queue of the final job, as in { queue, payload }`);
-    return await holdPayload(job.payload, job, (payload, copy) => {
-      const seal = (): Promise<boolean> => this.#seal({ ...copy, payload });
-      return throughOutbox?.(copy, seal) ?? seal();
-    });
+    const { queue: given, payload, ...options } = copyOptions(job);
+    const queue = names.of(given) as AnyQueue;
+    const building = prepared.createUnchecked(queue, payload, options);
+    const seal = (): Promise<boolean> => this.#seal(queue, building, options);
+    const [isSealed] = await Promise.all([Promise.try(() => throughOutbox?.(options, seal) ?? seal()), building]);
+    return isSealed;
   }
 
-  #seal<In>({ queue, payload, ...options }: FinalJob<In>): Promise<boolean> {
-    const { queue: own, use, batcher, prepare } = this.#deps;
+  #seal(queue: AnyQueue, building: Promise<PreparedMessage>, options: EnqueueOptions): Promise<boolean> {
+    const { queue: own, use, batcher, openTarget } = this.#deps;
     return use(async ({ members }) => {
       checkTransactionServer(this.#deps.engine, own, options);
       const earlier = members.sent(this.name);
-      const { message, dueAtMs } = await prepare(queue, payload, options);
+      const job = await building;
+      await openTarget(queue, job);
+      const { message, dueAtMs } = job;
       const { delayMs } = options;
       const carried = { message, ...(delayMs === undefined ? { dueAtMs } : { delayMs: Math.max(delayMs, 0) }) };
       const record = internalRecord(own, SEAL_PREFIX + this.name, carried, { [JOB_HEADER.set]: this.name });

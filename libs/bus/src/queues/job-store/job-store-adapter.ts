@@ -6,12 +6,12 @@ import type { ChannelSpec, OutgoingMessage } from '../../core/engine.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import type { EngineQueue } from '../../core/port/job-store.js';
 import type { Backlog } from '../../core/monitoring/metrics.js';
-import type { EnqueueOptions, TrackedEnqueueOptions } from '../../core/options/send-options.js';
+import type { TrackedEnqueueOptions } from '../../core/options/send-options.js';
 import { CallOrder } from '../tracked/call-order.js';
 import type { FailureRecords } from '../tracked/failure-records.js';
 import { purgedStates, scopeOf } from '../tracked/job-filters.js';
 import { dropsJobsSoon, retentionOf } from '../tracked/job-retention.js';
-import type { AnyTrackedQueue, EnqueuedJob } from '../tracked/job-types.js';
+import type { AnyTrackedQueue } from '../tracked/job-types.js';
 import { PendingMembers } from '../pending-members.js';
 import type {
   AnyQueue,
@@ -93,36 +93,23 @@ export class JobStoreAdapter implements JobStoreBackend {
     return [{ channel: this.#deps.channel, isWork: true }];
   }
 
-  enqueue(queue: AnyQueue, payload: unknown, options: EnqueueOptions): Promise<unknown> {
-    return this.#deps.sender.build(queue, payload, options, (job) => this.#enqueue(job, queue, options));
+  orderOf(): CallOrder {
+    return this.#deps.order;
   }
 
-  enqueueTracked(queue: AnyTrackedQueue, payload: unknown, options: TrackedEnqueueOptions): Promise<EnqueuedJob> {
-    const { sender, order, unread, uniqueId } = this.#deps;
-    const add = (job: PreparedMessage, id: string): Promise<boolean | void> => {
-      try {
-        const adding = this.#enqueue(job, queue, options);
-        // Most queues need no further promise for each job.
-        return dropsJobsSoon(queue) ? adding.then((isAdded) => (unread.add(id), isAdded)) : adding;
-      } catch (reason) {
-        return Promise.reject(reason);
-      }
-    };
-    const sending = order.enqueue(options, uniqueId, (withId, inOrder) =>
-      sender.build(queue, payload, withId, (job) => inOrder(() => add(job, withId.id), job.message.value?.byteLength)),
-    );
-    if (options.set !== undefined) this.open.members.add(options.set, sending);
-    return sending;
-  }
-
-  /** `maxWaiting` does not apply, because the job's sender has already received its response. */
-  send(prepared: PreparedMessage, queue: AnyQueue | undefined): Promise<void> {
-    const { channel, storeClock, batcher } = this.#deps;
-    const send = (): Promise<void> => {
-      const job = prepared.isLocalTime === true ? this.#inStoreTime(prepared) : prepared;
-      return batcher.send(jobRecord(channel, job, { queue, nowMs: storeClock.nowMs() }));
-    };
-    return this.#clockFor(prepared)?.then(send) ?? send();
+  /** A delayed job waits for the server's time, and the jobs after it wait too, so that they keep their order. */
+  send(
+    job: PreparedMessage,
+    queue: AnyQueue | undefined,
+    options?: TrackedEnqueueOptions,
+    id?: string,
+  ): Promise<unknown> {
+    const { storeClock, unread } = this.#deps;
+    const syncing = job.dueAtMs === undefined ? storeClock.syncing : storeClock.sync();
+    const adding = syncing?.then(() => this.#add(job, queue, options)) ?? this.#add(job, queue, options);
+    // Most queues need no further promise for each job.
+    if (id === undefined || !dropsJobsSoon(queue as AnyTrackedQueue)) return adding;
+    return adding.then((isAdded) => (unread.add(id), isAdded));
   }
 
   sendTick(name: string, tick: OutgoingMessage): Promise<void> {
@@ -199,29 +186,21 @@ export class JobStoreAdapter implements JobStoreBackend {
     return storeClock.syncing?.then(() => order.idle()) ?? order.idle();
   }
 
-  /** A delayed job waits for the server's time, and the jobs after it wait too, so that they keep their order. */
-  #clockFor({ dueAtMs }: PreparedMessage): Promise<void> | undefined {
-    const { storeClock } = this.#deps;
-    return dueAtMs === undefined ? storeClock.syncing : storeClock.sync();
-  }
-
   #inStoreTime(prepared: PreparedMessage): PreparedMessage {
     const { message, dueAtMs } = prepared;
     return dueAtMs === undefined ? prepared : { message, dueAtMs: dueAtMs + this.#deps.storeClock.offsetMs };
   }
 
   /** Resolves with whether the job was added, if the store was asked and knows. Throws or rejects. */
-  #enqueue(prepared: PreparedMessage, queue: AnyQueue, options: TrackedEnqueueOptions): Promise<boolean | void> {
-    const syncing = this.#clockFor(prepared);
-    return syncing?.then(() => this.#add(prepared, queue, options)) ?? this.#add(prepared, queue, options);
-  }
-
-  #add(prepared: PreparedMessage, queue: AnyQueue, options: TrackedEnqueueOptions): Promise<boolean | void> {
+  #add(prepared: PreparedMessage, queue?: AnyQueue, options?: TrackedEnqueueOptions): Promise<boolean | void> {
     const { channel, storeClock, batcher, successors } = this.#deps;
-    const { id, ifExists, at, set } = options;
     // The builder has added `delayMs` to the time of this process.
-    const job = at === undefined ? this.#inStoreTime(prepared) : prepared;
-    const record = jobRecord(channel, job, { queue, ifExists, nowMs: storeClock.nowMs() });
+    const isLocalTime = options === undefined ? prepared.isLocalTime === true : options.at === undefined;
+    const job = isLocalTime ? this.#inStoreTime(prepared) : prepared;
+    const record = jobRecord(channel, job, { queue, ifExists: options?.ifExists, nowMs: storeClock.nowMs() });
+    // `maxWaiting` does not apply to a job that was built earlier, because its sender has already received its response.
+    if (options === undefined || queue === undefined) return batcher.send(record);
+    const { id, ifExists, set } = options;
     const transaction = transactionOf(options);
     if (transaction !== undefined) {
       // The store decides only after the commit, when the sender could not be notified of a rejection.

@@ -80,7 +80,7 @@ export class StoredJobOperations implements JobOperations {
     return change === 'retry' ? this.#retry(apply) : deps.order.run(id, apply);
   }
 
-  retryWith(payload: unknown): Promise<boolean> {
+  retryWith(payload: () => unknown): Promise<boolean> {
     const { id, deps, queue } = this;
     const correctionFor = (kind: string): Correction => payloadCorrection(deps, this.#contractFor(kind), payload);
     return this.#retry(() => correctJob(deps, queue.name, id, correctionFor), correctionFor);

@@ -10,8 +10,10 @@ import { isJobKind, kindInHeaders, labelOf, needsJobStore } from '../../core/con
 import { isInternalRecord } from '../../core/jobs/job-names.js';
 import { positionOf } from '../../core/messages/log-position.js';
 import type { Backlog } from '../../core/monitoring/metrics.js';
-import type { EnqueueOptions, TrackedEnqueueOptions } from '../../core/options/send-options.js';
-import type { AnyTrackedQueue, EnqueuedJob } from '../tracked/job-types.js';
+import type { TrackedEnqueueOptions } from '../../core/options/send-options.js';
+import type { PreparedMessage } from '../../pipeline/send/message-builder.js';
+import type { CallOrder } from '../tracked/call-order.js';
+import type { AnyTrackedQueue } from '../tracked/job-types.js';
 import type {
   AnyQueue,
   JobOperations,
@@ -50,15 +52,26 @@ export class LogStore implements QueueBackend {
     return channelsOf(queue);
   }
 
-  enqueue(queue: AnyQueue, payload: unknown, options: EnqueueOptions): Promise<unknown> {
-    checkSupported(queue, options);
-    if (!this.#sentTo.has(queue.name)) this.#markAsQueue(queue.name);
-    return this.deps.sender.send(queue, payload, options);
+  checkSend(queue: AnyQueue, options: TrackedEnqueueOptions): void {
+    if (isJobKind(queue)) throw needsJobStore(labelOf(queue), 'a job with a kind');
+    if (queue.maxWaiting !== undefined) throw needsJobStore(queue.name, 'maxWaiting');
+    if (options.tenant !== undefined) throw needsJobStore(queue.name, 'a job with a tenant');
+    if (options.set !== undefined) throw needsJobStore(queue.name, 'a job in a set');
+    // A job that the engine has dropped would be `waiting` indefinitely.
+    if (options.dedupeMs && isTracked(queue)) throw needsJobStore(queue.name, 'dedupeMs on a tracked queue');
+    const priority = middlePriority(queue, options);
+    if (priority !== undefined) throw needsJobStore(queue.name, `priority ${priority} of ${queue.priorityLevels}`);
+    if (options.ifExists === 'after') throw needsJobStore(queue.name, `ifExists: 'after'`);
   }
 
-  enqueueTracked(queue: AnyTrackedQueue, payload: unknown, options: TrackedEnqueueOptions): Promise<EnqueuedJob> {
-    checkSupported(queue, options);
-    return this.tracked.enqueue(queue, payload, options);
+  orderOf(queue: AnyTrackedQueue): CallOrder {
+    return this.tracked.orderOf(queue);
+  }
+
+  send(job: PreparedMessage, queue: AnyQueue, options: TrackedEnqueueOptions, id?: string): Promise<unknown> {
+    if (isTracked(queue)) return this.tracked.send(job, queue, options, id!);
+    if (!this.#sentTo.has(queue.name)) this.#markAsQueue(queue.name);
+    return this.deps.sender.store(queue.name, job, options);
   }
 
   job(queue: AnyTrackedQueue, id: string): JobOperations {
@@ -110,17 +123,6 @@ export class LogStore implements QueueBackend {
     this.#sentTo.add(name);
     if (this.deps.canMigrate(name)) this.deps.channels.create([deadLetterSpec(workersGroup(name))]).catch(() => {});
   }
-}
-
-function checkSupported(queue: AnyQueue, options: TrackedEnqueueOptions): void {
-  if (isJobKind(queue)) throw needsJobStore(labelOf(queue), 'a job with a kind');
-  if (queue.maxWaiting !== undefined) throw needsJobStore(queue.name, 'maxWaiting');
-  if (options.tenant !== undefined) throw needsJobStore(queue.name, 'a job with a tenant');
-  if (options.set !== undefined) throw needsJobStore(queue.name, 'a job in a set');
-  // A job that the engine has dropped would be `waiting` indefinitely.
-  if (options.dedupeMs && isTracked(queue)) throw needsJobStore(queue.name, 'dedupeMs on a tracked queue');
-  const priority = middlePriority(queue, options);
-  if (priority !== undefined) throw needsJobStore(queue.name, `priority ${priority} of ${queue.priorityLevels}`);
 }
 
 /**

@@ -88,15 +88,15 @@ export class CallOrder {
   }
 
   /**
-   * Like `prepared`, for an enqueue. `prepare` gets its options with the job's id. Its action resolves with a boolean
-   * if it knows whether the job was added.
+   * Like `prepared`, for the enqueue of the job `id`, which was generated unless `options` has it. The action resolves
+   * with a boolean if it knows whether the job was added.
    */
   async enqueue(
     options: TrackedEnqueueOptions,
-    uniqueId: () => string,
-    prepare: (withId: TrackedEnqueueOptions & { readonly id: string }, inOrder: InOrder) => Promise<unknown>,
+    id: string,
+    prepare: (inOrder: InOrder) => Promise<unknown>,
   ): Promise<EnqueuedJob> {
-    const { id = uniqueId(), ifExists = 'skip', key, set } = options;
+    const { ifExists = 'skip', key, set } = options;
     const isIdNew = options.id === undefined;
     const isDeduped = (options.dedupeMs ?? 0) > 0;
     const call = {
@@ -117,7 +117,7 @@ export class CallOrder {
         if (created !== true) created = typeof outcome === 'boolean' ? outcome : undefined;
       };
     const isCertain = isIdNew && set === undefined && !isDeduped;
-    await this.prepared(call, (inOrder) => prepare({ ...options, id }, isCertain ? inOrder : noting(inOrder)));
+    await this.prepared(call, isCertain ? prepare : (inOrder) => prepare(noting(inOrder)));
     return { id, created: isIdNew && !isDeduped ? created !== false : created };
   }
 

@@ -13,6 +13,8 @@ import { TrackedJob } from './job-handle.js';
 import type { AnyTrackedQueue, JobCleanOptions, JobHandle, QueueJobs } from './job-types.js';
 import type { AnyQueue, JobsOperations, QueueBackend } from '../queue-backend.js';
 import type { PendingOperations } from '../../core/lifetime/pending-operations.js';
+import type { Connection } from '../../core/lifetime/send-queues.js';
+import type { BusLimits } from '../../core/options/limits.js';
 import type { StoreSelector } from '../store-selector.js';
 import { checkContract } from '../../core/options/input-types.js';
 
@@ -36,16 +38,17 @@ export class JobAccess {
   readonly metrics: BacklogMetrics;
   readonly #waits = new Set<() => void>();
 
-  /** `beforeSend` returns what an operation must wait for, and throws if the bus is not running. */
+  /** `connectionFor` returns what an operation must wait for, and throws if the bus is not running. */
   constructor(
     private readonly deps: {
       readonly clock: Clock;
+      readonly limits: BusLimits;
       readonly channels: Channels;
       readonly stores: StoreSelector;
       readonly failures: FailureRecords;
       readonly operations: PendingOperations;
     },
-    private readonly beforeSend: (contract: Contract) => Promise<void> | undefined,
+    private readonly connectionFor: (contract: Contract) => Connection | undefined,
     private readonly stored: StoredJobAccess,
     private readonly outbox: JobOutbox | undefined,
   ) {
@@ -59,6 +62,7 @@ export class JobAccess {
     return new TrackedJob(
       {
         clock: this.deps.clock,
+        limits: this.deps.limits,
         queue: queue.name,
         use: (operation) => {
           const use = (): ReturnType<typeof operation> => this.#use(queue, (store) => operation(store.job(queue, id)));
@@ -137,12 +141,10 @@ export class JobAccess {
     return this.deps.operations.track(queue.name, this.#run(queue, operation));
   }
 
-  /** It waits for the connection exactly as `enqueue` does, so that neither overtakes the other. */
+  /** The operation waits in the same queue as an `enqueue`, so that neither overtakes the other. */
   async #run<T>(queue: AnyQueue, operation: (store: QueueBackend) => Promise<T>): Promise<T> {
     const { stores } = this.deps;
-    const connecting = this.beforeSend(queue);
-    if (connecting !== undefined) await connecting;
-    return await stores.use(queue, async (store) => {
+    const run = async (store: QueueBackend): Promise<T> => {
       try {
         return await operation(store);
       } catch (reason) {
@@ -151,6 +153,7 @@ export class JobAccess {
         if (isMoved && stores.forget(queue.name, store)) return await stores.use(queue, operation);
         throw reason;
       }
-    });
+    };
+    return await stores.use(queue, run, { connection: this.connectionFor(queue) });
   }
 }

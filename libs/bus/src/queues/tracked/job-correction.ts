@@ -26,10 +26,14 @@ export interface CorrectionDependencies extends DecoderSettings {
 }
 
 /** The payload passes the send interceptors and the claim check, and must decode as it will in the worker. */
-export function payloadCorrection(deps: CorrectionDependencies, contract: AnyQueue, payload: unknown): Correction {
+export function payloadCorrection(
+  deps: CorrectionDependencies,
+  contract: AnyQueue,
+  payload: () => unknown,
+): Correction {
   return async (message, send) => {
     let isRetried = false;
-    await deps.sender.build(contract, payload, {}, async (built) => {
+    await deps.sender.build(contract, payload(), {}, async (built) => {
       const corrected = withContent(message, built.message);
       const position = { channel: contract.name, partition: 0, offset: 0, timestampMs: 0 };
       await decodePayload(contract.codec, { ...corrected, ...position, key: null, attempt: 1 }, deps);

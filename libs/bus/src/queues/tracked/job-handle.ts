@@ -3,7 +3,8 @@ import type { Clock } from '@trunkline/kernel';
 import { booleanOption } from '../../core/context.js';
 import { checkedTimeout } from '../../core/contracts/contract.js';
 import { TrunklineError } from '../../core/errors/error.js';
-import { holdPayload } from '../../pipeline/send/held-payload.js';
+import type { BusLimits } from '../../core/options/limits.js';
+import { payloadSnapshot } from '../../core/snapshot.js';
 import { typeName, wrongType } from '../../core/options/input-types.js';
 import { checkOptionNames } from '../../core/options/option-names.js';
 import { checkRequestOptions } from '../../pipeline/send/send-checks.js';
@@ -16,6 +17,7 @@ const RESULT_TIMEOUT_MS = 30_000;
 
 export interface JobHandleDependencies {
   readonly clock: Clock;
+  readonly limits: BusLimits;
   readonly queue: string;
   /** Runs an operation once the bus is connected and the queue's store is known. */
   readonly use: <T>(operation: (job: JobOperations) => Promise<T>) => Promise<T>;
@@ -91,7 +93,9 @@ export class TrackedJob implements JobHandle<unknown> {
     checkOptionNames(subject, options, ['payload']);
     const { payload } = options;
     if (payload === undefined) return await this.#change('retry');
-    return await holdPayload(payload, {}, (held) => this.#deps.use((job) => job.retryWith(held)));
+    // The codec is that of the job's kind, which only the store knows.
+    const restore = payloadSnapshot(this.#deps.queue, payload, this.#deps.limits);
+    return await this.#deps.use((job) => job.retryWith(restore));
   }
 
   remove(): Promise<boolean> {

@@ -1,7 +1,7 @@
 import type { BusContext } from '../../core/context.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import type { PendingOperations } from '../../core/lifetime/pending-operations.js';
-import type { SetUpWaits } from '../../core/lifetime/set-up-waits.js';
+import type { SendQueues } from '../../core/lifetime/send-queues.js';
 import { FLUSH_MS, type ShutdownDeadline } from '../../core/lifetime/shutdown-deadline.js';
 import { IdleWaiter, waitAtMost } from '../../core/waiting.js';
 import type { SendBatcher } from '../../pipeline/send/send-batcher.js';
@@ -11,7 +11,7 @@ const CHECK_MS = 250;
 
 export interface ShutdownDependencies extends Pick<BusContext, 'service' | 'engine' | 'clock' | 'logger'> {
   readonly batcher: SendBatcher;
-  readonly setUps: SetUpWaits;
+  readonly sendQueues: SendQueues;
   readonly operations: PendingOperations;
   readonly sendSteps: PendingOperations;
   readonly shutdownDeadline: ShutdownDeadline;
@@ -68,17 +68,17 @@ export class LastSends {
   }
 
   get #oldest(): object | undefined {
-    const { batcher, setUps, sendSteps } = this.deps;
-    return sendSteps.oldest ?? setUps.oldest ?? batcher.oldestBatch;
+    const { batcher, sendQueues, sendSteps } = this.deps;
+    return sendSteps.oldest ?? sendQueues.oldest ?? batcher.oldestBatch;
   }
 
   /** The last call also logs the sends that it cannot reject, such as those in an interceptor. */
   giveUp({ isLast = false }: { readonly isLast?: boolean } = {}): void {
-    const { batcher, setUps, sendSteps } = this.deps;
+    const { batcher, sendQueues, sendSteps } = this.deps;
     const sends = Math.max(this.#calls, batcher.pending); // It is 0 if only calls are waiting for a set-up.
     const detail = 'the shutdown reached its deadline; the message may or may not have been stored';
     const error = new TrunklineError('ENGINE_UNAVAILABLE', detail);
-    const channels = [...batcher.failAll(error), ...setUps.failAll(error), ...sendSteps.failAll(detail)];
+    const channels = [...batcher.failAll(error), ...sendQueues.failAll(error), ...sendSteps.failAll(detail)];
     this.log.add(channels.length > 0 || isLast ? sends : 0, channels);
   }
 }

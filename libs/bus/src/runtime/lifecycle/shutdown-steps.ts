@@ -19,7 +19,7 @@ interface Features extends Record<'pauses' | 'losses' | 'announcer', { close(): 
 export function addShutdownSteps(shutdown: Shutdown, components: Components, features: Features): void {
   const { clock, stores, logStore, cancellations, inbox, drainInbox, routes } = components;
   const { checks, tasks, jobs, callers, pauses, losses, announcer } = features;
-  const { setUps, validator, claimOrder, shutdownDeadline: deadline } = components;
+  const { sendQueues, validator, claimOrder, shutdownDeadline: deadline } = components;
   const asPending = (work: Promise<unknown>): Promise<unknown> => work.finally(deadline.addPending(() => true));
   let tasksStopped = Promise.resolve();
 
@@ -45,6 +45,6 @@ export function addShutdownSteps(shutdown: Shutdown, components: Components, fea
   shutdown.add('flush', () => components.batcher.idle());
   shutdown.add('flush', () => tasksStopped);
 
-  for (const each of [setUps, components.journal, announcer, components.peerKinds])
+  for (const each of [sendQueues, components.journal, announcer, components.peerKinds])
     shutdown.add('close', () => each?.close());
 }

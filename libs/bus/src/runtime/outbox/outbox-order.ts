@@ -48,7 +48,6 @@ export class OutboxOrder {
 
   /** Like `after`, for a direct send. */
   send<T>(scope: OrderScope, proceed: () => Promise<T>): Promise<T> {
-    this.outbox.supersede(scope);
     return this.#mustWait(scope) ? this.#trackSend(scope, this.#wait(scope, proceed)) : proceed();
   }
 

@@ -1,26 +1,21 @@
 import { type BusContext, booleanOption } from '../../core/context.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import { errorMessage } from '../../core/errors/thrown-value.js';
-import { checkContract, wrongType } from '../../core/options/input-types.js';
+import { wrongType } from '../../core/options/input-types.js';
 import type { PublishOptions, TrackedEnqueueOptions } from '../../core/options/send-options.js';
 import type { AttachedOutbox, OutboxOption, OutboxTransaction } from '../../core/port/outbox.js';
 import type { JobOutbox } from '../../queues/tracked/job-access.js';
 import { jobName } from '../../queues/tracked/job-errors.js';
 import type { EnqueuedJob } from '../../queues/tracked/job-types.js';
 import type { AnyQueue } from '../../queues/queue-backend.js';
-import type { ChannelNames } from '../../core/channel-names.js';
-import { holdPayload } from '../../pipeline/send/held-payload.js';
 import type { OneWayContract } from '../../pipeline/send/message-builder.js';
-import type { WaitingSends } from '../../pipeline/send/waiting-sends.js';
 import { OutboxOrder, orderScope } from './outbox-order.js';
 import { OutboxWriter, type OutboxWriterDependencies } from './outbox-writer.js';
 import { notInTransaction } from './unsupported.js';
 
 type Sending = Promise<EnqueuedJob | void>;
 
-interface RouterDependencies extends OutboxWriterDependencies, Pick<BusContext, 'engine' | 'limits' | 'logger'> {
-  readonly waitingSends: WaitingSends;
-}
+type RouterDependencies = OutboxWriterDependencies & Pick<BusContext, 'limits' | 'logger'>;
 
 /** With the `outbox` option, decides whether a call joins the application's transaction or goes to the engine. */
 export class OutboxRouter implements JobOutbox {
@@ -41,29 +36,16 @@ export class OutboxRouter implements JobOutbox {
     deps.prepared.relays.add(async () => (this.#order.isIdle ? undefined : 'a call is waiting for the outbox'));
   }
 
-  /** It is not `async`, because the caller must get the promise whose rejection has been handled. */
-  send(
-    names: ChannelNames,
-    given: OneWayContract,
-    payload: unknown,
-    options: TrackedEnqueueOptions,
-    sendDirectly: (payload: unknown, options: TrackedEnqueueOptions) => Sending,
-  ): Sending {
-    try {
-      checkContract(given);
-      const contract = names.of(given);
-      const isDirect = isExempt(contract.name, options);
-      const transaction = isDirect ? undefined : this.attached.current();
-      if (transaction !== undefined)
-        return holdPayload(payload, options, (held, own) => this.#write(transaction, contract, held, own));
-      return this.deps.waitingSends.hold(contract, payload, options, (held, own) => {
-        if (!isDirect) return this.#order.send(orderScope(contract, own), () => sendDirectly(held, own));
-        this.attached.supersede(orderScope(contract, own));
-        return sendDirectly(held, own);
-      });
-    } catch (reason) {
-      return Promise.reject(reason);
-    }
+  /** The database transaction that a send joins, if any. */
+  transactionFor({ name }: OneWayContract, options: PublishOptions): OutboxTransaction | undefined {
+    return isExempt(name, options) ? undefined : this.attached.current();
+  }
+
+  /** Lets a direct send proceed after the rows that it must not overtake. */
+  afterRows<T>(contract: OneWayContract, options: TrackedEnqueueOptions, proceed: () => Promise<T>): Promise<T> {
+    const scope = orderScope(contract, options);
+    this.attached.supersede(scope);
+    return isExempt(contract.name, options) ? proceed() : this.#order.send(scope, proceed);
   }
 
   afterJob<T>(queue: AnyQueue, id: string, operation: () => Promise<T>): Promise<T> {
@@ -89,7 +71,8 @@ export class OutboxRouter implements JobOutbox {
     await this.attached.idle();
   }
 
-  #write(
+  /** It is not `async`, because the caller must get the promise whose rejection has been handled. */
+  write(
     transaction: OutboxTransaction,
     contract: OneWayContract,
     payload: unknown,

@@ -5,7 +5,7 @@ import { type Contract, isTracked } from '../../core/contracts/contract.js';
 import { needsJobStore } from '../../core/contracts/job-kinds.js';
 import type { OutgoingMessage } from '../../core/engine.js';
 import type { TrackedEnqueueOptions } from '../../core/options/send-options.js';
-import type { OutboxTransaction } from '../../core/port/outbox.js';
+import type { OutboxMessage, OutboxTransaction } from '../../core/port/outbox.js';
 import { dropsJobsSoon } from '../../queues/tracked/job-retention.js';
 import { awaitedHeader } from '../../queues/job-store/job-record.js';
 import type { AnyTrackedQueue, EnqueuedJob } from '../../queues/tracked/job-types.js';
@@ -14,12 +14,14 @@ import type { AnyQueue, JobStoreBackend } from '../../queues/queue-backend.js';
 import type { StoreSelector } from '../../queues/store-selector.js';
 import type { UnreadJobs } from '../../queues/tracked/unread-jobs.js';
 import type { OneWayContract } from '../../pipeline/send/message-builder.js';
+import { checkDedupes } from '../../pipeline/send/job-options.js';
+import { type Output, PendingSend } from '../../pipeline/send/pending-send.js';
 import type { PreparedMessages } from '../../pipeline/send/prepared.js';
 import { withQueueSettings } from '../../pipeline/send/queue-settings.js';
 import { orderScope } from './outbox-order.js';
 import { enqueuedJob, featureOfJobStore, notInTransaction, unsupportedFeature } from './unsupported.js';
 
-export interface OutboxWriterDependencies extends Pick<BusContext, 'uniqueId'> {
+export interface OutboxWriterDependencies extends Pick<BusContext, 'engine' | 'uniqueId'> {
   readonly channels: Channels;
   readonly prepared: PreparedMessages;
   readonly stores: StoreSelector;
@@ -39,21 +41,26 @@ export class OutboxWriter {
     payload: unknown,
     given: TrackedEnqueueOptions,
   ): Promise<EnqueuedJob | void> {
-    const { channels, prepared, uniqueId } = this.deps;
+    const { channels, prepared, engine, uniqueId } = this.deps;
     channels.claim(contract);
     const unsupported = unsupportedFeature(contract, given);
     if (unsupported !== undefined) throw notInTransaction(contract.name, unsupported);
     const options = isTracked(contract) && given.id === undefined ? { ...given, id: uniqueId() } : given;
     const isBrief = isTracked(contract) && dropsJobsSoon(contract);
     const grace = isBrief ? new ResultGrace(options.id!) : undefined;
-    await transaction.write({ ...orderScope(contract, options), ...(grace && { onSettled: grace.restart }) }, (store) =>
-      prepared.build(contract, payload, options, async (built) => {
+    const scope = { ...orderScope(contract, options), ...(grace && { onSettled: grace.restart }) };
+    const asRow =
+      (store: (row: OutboxMessage) => Promise<void>): Output =>
+      async (built) => {
+        checkDedupes(contract.name, built.message, engine);
         const checking = this.#checkStore(contract, built.message);
         if (checking !== undefined) await checking;
         const message = isTracked(contract) ? withTracking(built.message, contract) : built.message;
         await store({ ...built, message, delayMs: options.delayMs, copy: prepared.payloadCopies.of(built) });
-      }),
-    );
+      };
+    // A write during a commit waits for a new transaction.
+    const send = new PendingSend(prepared, contract, payload, options);
+    await send.run((each) => transaction.write(scope, (store) => each.to(asRow(store))));
     if (!isTracked(contract)) return undefined;
     // The send does not depend on the engine. If that is unavailable, `result()` reports it.
     if (grace !== undefined) this.#keepOutcome(contract, grace).catch(() => {});

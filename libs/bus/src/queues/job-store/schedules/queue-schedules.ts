@@ -13,7 +13,6 @@ import type {
 } from '../../feature-types.js';
 import { jobError } from '../../tracked/job-errors.js';
 import type { AnyQueue, FeatureContext } from '../../queue-backend.js';
-import { holdPayload } from '../../../pipeline/send/held-payload.js';
 import type { PreparedMessages } from '../../../pipeline/send/prepared.js';
 import type { SendBatcher } from '../../../pipeline/send/send-batcher.js';
 import { SCHEDULE_PREFIX, carriedJob } from '../internal-record.js';
@@ -50,16 +49,16 @@ export class StoredQueueSchedules implements QueueSchedules {
     const { name } = this.#queue;
     const internalId = internalScheduleId(name, id);
     const { contract, payload, options, ...timing } = checkedSchedule(scheduleName(name, id), this.#queue, job);
-    await holdPayload(payload, options, (held, own) =>
-      this.#inOrder(internalId, async (queue) => {
-        const { message } = await sendUntraced(this.#deps.engine, () =>
-          this.#deps.prepared.create(contract, held as never, { ...own, newFlow: true }),
-        );
-        const headers = new Map(message.headers);
-        for (const name of TRACE_HEADERS) headers.delete(name);
-        await this.#records(queue).set(id, { message: { ...message, headers }, ...timing });
-      }),
+    const building = sendUntraced(this.#deps.engine, () =>
+      this.#deps.prepared.create(contract, payload as never, { ...options, newFlow: true }),
     );
+    const storing = this.#inOrder(internalId, async (queue) => {
+      const { message } = await building;
+      const headers = new Map(message.headers);
+      for (const name of TRACE_HEADERS) headers.delete(name);
+      await this.#records(queue).set(id, { message: { ...message, headers }, ...timing });
+    });
+    await Promise.all([building, storing]);
   }
 
   async runNow(id: string): Promise<ManualRun | undefined> {

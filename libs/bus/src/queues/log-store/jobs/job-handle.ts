@@ -24,7 +24,7 @@ export interface JobHandleDependencies extends Pick<BusContext, 'clock' | 'limit
   readonly reader: StateReader;
   readonly writer: StateWriter;
   readonly sender: JobSender;
-  readonly correctionOf: (payload: unknown) => Correction;
+  readonly correctionOf: (payload: () => unknown) => Correction;
   readonly failures: FailureRecords;
   readonly invalid: InvalidValues;
   readonly order: CallOrder;
@@ -68,7 +68,7 @@ export class LoggedJob implements JobOperations {
     return this.#sendAgain(change === 'runNow' ? 'delayed' : 'failed');
   }
 
-  retryWith(payload: unknown): Promise<boolean> {
+  retryWith(payload: () => unknown): Promise<boolean> {
     return this.#sendAgain('failed', this.#deps.correctionOf(payload));
   }
 

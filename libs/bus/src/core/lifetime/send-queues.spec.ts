@@ -6,7 +6,7 @@ import { json } from '../contracts/codec.js';
 import { topic } from '../contracts/contract.js';
 import type { BusEngine } from '../engine.js';
 import { TrunklineError } from '../errors/error.js';
-import { SetUpWaits } from './set-up-waits.js';
+import { SendQueues } from './send-queues.js';
 
 const Orders = topic('orders', json());
 
@@ -16,7 +16,7 @@ it('lets each send wait as long as the first, and keeps the order of those that 
   let attempt = Promise.withResolvers<void>();
   const ensure = () => (attempt = Promise.withResolvers<void>()).promise;
   const channels = new Channels({ capabilities: {}, ensure } as unknown as BusEngine);
-  const waits = new SetUpWaits({ engine: channels.engine, clock, limits: { maxPendingSends: 10 } } as never);
+  const waits = new SendQueues({ engine: channels.engine, clock, limits: { maxPendingSends: 10 } } as never);
   const outcomes: string[] = [];
   for (let second = 0; second <= 45; second += 5) {
     if (second === 30) attempt.reject(new TrunklineError('ENGINE_UNAVAILABLE', 'unreachable'));

@@ -1,0 +1,135 @@
+import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import type { Bus, BusOptions, Codec, SendInterceptor } from '@trunkline/bus';
+import { MemoryEngine } from '@trunkline/engine-memory';
+import { sleep } from '@trunkline/kernel';
+import { BusWorld } from '@trunkline/test-support';
+import { json } from '../../core/contracts/codec.js';
+import { call, queue, topic } from '../../core/contracts/contract.js';
+import { TrunklineError } from '../../core/errors/error.js';
+import { wrapEngine } from '../../core/wrap-engine.js';
+
+let world: BusWorld;
+beforeEach(() => void (world = new BusWorld()));
+afterEach(() => Promise.all([world.close(), world.pass(60_000)]));
+
+/** A bus that starts in the background, and whose server is unreachable until `connect`. */
+async function unconnected(options: Partial<BusOptions> = {}) {
+  const memory = new MemoryEngine({ store: world.store, clock: world.clock });
+  let isUp = false;
+  const engine = wrapEngine(memory, {
+    capabilities: { ...memory.capabilities, retriableStart: true },
+    start: () => (isUp ? memory.start() : Promise.reject(new TrunklineError('ENGINE_UNAVAILABLE', 'unreachable'))),
+  });
+  const bus = world.bus('shop', { engine, connectInBackground: true, ...options });
+  await bus.start();
+  return { bus, connect: () => void (isUp = true) };
+}
+
+function track(sending: Promise<unknown>) {
+  const tracked = { result: 'pending' };
+  sending.then(
+    () => (tracked.result = 'done'),
+    (error: TrunklineError) => (tracked.result = error.code ?? String(error)),
+  );
+  return tracked;
+}
+
+/** `JSON.stringify` has no limit on depth, but a recursive encoder has that of the stack. */
+const depthOf = (value: unknown): number => (Array.isArray(value) ? 1 + depthOf(value[0]) : 0);
+const plain = json<unknown>();
+const codec: Codec<unknown> = { ...plain, encode: (value) => (depthOf(value), plain.encode(value)) };
+const [Events, Jobs] = [topic('events', codec), queue('jobs', codec)];
+const Tracked = queue('tracked', codec, { tracked: true });
+const SENDS: Record<string, (bus: Bus, payload: unknown) => Promise<unknown>> = {
+  event: (bus, payload) => bus.publish(Events, payload),
+  job: (bus, payload) => bus.enqueue(Jobs, payload),
+  'tracked job': (bus, payload) => bus.enqueue(Tracked, payload, { id: 'a' }),
+  request: (bus, payload) => bus.request(call('ask', { request: codec, reply: codec }), payload),
+  gather: (bus, payload) => bus.gather(call('poll', { request: codec, reply: codec, broadcast: true }), payload),
+  stream: (bus, payload) => bus.requestStream(call.stream('list', { request: codec, item: codec }), payload).next(),
+  upload: (bus, payload) => bus.upload(call.upload('put', { request: codec, part: codec, reply: codec }), payload, []),
+  seal: (bus, payload) => bus.jobSet(Tracked, 'set').seal({ queue: Jobs, payload }),
+};
+
+function nested(depth: number): unknown {
+  let value: unknown = 1;
+  for (let level = 0; level < depth; level++) value = [value];
+  return value;
+}
+
+describe.each(Object.keys(SENDS))('a first %s', (kind) => {
+  it.each([
+    ['large', () => 'x'.repeat(2_000_000), 'MESSAGE_TOO_LARGE'],
+    ['deep', () => nested(50_000), 'ENCODE_FAILED'],
+  ])('that is too %s fails without waiting for the connection', async (_, payload, code) => {
+    const { bus } = await unconnected();
+    const sending = track(SENDS[kind]!(bus, payload()));
+    await world.pass(1);
+    expect(sending.result).toBe(code);
+  });
+});
+
+describe('the first send with a codec that prepares', () => {
+  const preparing: Codec<unknown> = { ...codec, prepare: () => sleep(world.clock, 100) };
+
+  it('fails for a deep payload as a later one does', async () => {
+    const { bus, connect } = await unconnected();
+    connect();
+    const sending = track(bus.publish(topic('events', preparing), nested(50_000)));
+    await world.pass(2_000);
+    expect(sending.result).toBe('ENCODE_FAILED');
+  });
+
+  it('sends a deep payload that the codec accepts', async () => {
+    const { bus, connect } = await unconnected();
+    connect();
+    const sending = track(bus.publish(topic('events', { ...preparing, encode: plain.encode }), nested(50_000)));
+    await world.pass(2_000);
+    expect(sending.result).toBe('done');
+  });
+
+  it('stops copying a payload that has too many objects', async () => {
+    const { bus } = await unconnected({ limits: { maxMessageBytes: 800, maxPendingSendBytes: 800 } });
+    let reads = 0;
+    const rows = Array.from({ length: 10_000 }, () => ({
+      get id() {
+        return ++reads;
+      },
+    }));
+    const sending = track(bus.publish(topic('events', preparing), rows));
+    await world.pass(1);
+    expect({ result: sending.result, reads }).toEqual({ result: 'MESSAGE_TOO_LARGE', reads: 100 });
+  });
+});
+
+it('does not count a send that has failed, or make the shutdown wait for it', async () => {
+  const { bus } = await unconnected({ limits: { maxPendingSends: 1 } });
+  const sends = [undefined, 1, 2].map((payload) => track(bus.publish(Events, payload)));
+  await world.pass(1);
+  expect(sends.map(({ result }) => result)).toEqual(['ENCODE_FAILED', 'pending', 'OVERLOADED']);
+  await bus.close();
+  expect(world.clock.pending).toBe(0);
+});
+
+it('lets an interceptor retry a send that has failed to connect', async () => {
+  const retry: SendInterceptor = (next) => (exchange) => next(exchange).catch(() => next(exchange));
+  const { bus, connect } = await unconnected({ sendInterceptors: [retry], limits: { connectWaitMs: 20_000 } });
+  const seen: unknown[] = [];
+  const enqueued = bus.enqueue(Tracked, 1, { id: 'a' }).catch((reason: unknown) => reason);
+  await world.pass(21_000);
+  connect();
+  bus.work(Tracked, (job) => void seen.push(job));
+  await world.pass(15_000);
+  expect({ job: await enqueued, seen }).toEqual({ job: { id: 'a', created: true }, seen: [1] });
+});
+
+it.each([true, false])('keeps operations on a job in order with a slow build (job store: %p)', async (jobStore) => {
+  world = new BusWorld({ jobStore });
+  const slow: SendInterceptor = (next) => (exchange) => sleep(world.clock, 3_000).then(() => next(exchange));
+  const { bus, connect } = await unconnected({ sendInterceptors: [slow] });
+  const job = bus.job(Tracked, 'a');
+  const outcomes = Promise.all([job.cancel(), bus.enqueue(Tracked, 1, { id: 'a' }), job.cancel()]);
+  connect();
+  await world.pass(5_000);
+  expect(await outcomes).toMatchObject([false, { id: 'a' }, true]);
+});
