@@ -1,5 +1,4 @@
 import type { Clock } from '@trunkline/kernel';
-import type { TrunklineError } from './errors/error.js';
 import { DeliveredMessage, type Message } from './messages/message.js';
 import type { SendOptions } from './options/send-options.js';
 import { handlerTimedOut } from './options/timeouts.js';
