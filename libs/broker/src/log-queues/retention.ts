@@ -141,7 +141,7 @@ export class LogQueueRetention {
       REQUEST_OPTIONS,
     );
     if (errorCode !== 0) throw new ApiError(errorName(errorCode), errorMessage ?? '');
-    // A coordinator that does not know the topic's groups, such as one of an earlier release, frees nothing.
+    // A coordinator that does not know the topic's groups frees nothing.
     if (!isIdle) return topic.partitions.map(() => 0);
     return positions.map(({ offset }) => offset);
   }

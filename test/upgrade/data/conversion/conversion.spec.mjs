@@ -33,8 +33,11 @@ describe.each(['single-node', 'cluster'])('a leased backlog on a %s', (store) =>
   });
 });
 
-it.concurrent('converts a leased backlog whose group still has a member', async () => {
-  expect(await run('single-node', 'remainingMember')).toEqual(leasedBacklog.expected());
+it.concurrent('converts a leased backlog once the last member has left its group', async () => {
+  expect(await run('single-node', 'remainingMember')).toEqual({
+    typeWithMember: 'share',
+    backlog: leasedBacklog.expected(),
+  });
 });
 
 it.concurrent('finishes each of 6,000 retries once, although their first owner is killed amid them', async () => {

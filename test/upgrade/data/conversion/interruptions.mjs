@@ -1,5 +1,6 @@
 // Opens a copy of the fixture `v23-leases`, interrupts its conversion, and prints what ran.
 import { execFile } from 'node:child_process';
+import { setTimeout } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { waitFor } from '../../wait.mjs';
 import { READ_AFTER_MS, waitForLag } from '../additions/jobs.mjs';
@@ -46,7 +47,11 @@ const INTERRUPTIONS = {
     const describe = async () =>
       (await client.admin().groups.describeShare(['labels.workers'])).value('labels.workers');
     await waitFor('the member', async () => (await describe()).members.some(({ clientId }) => clientId === 'upgrade'));
-    return await leasedBacklog.read(store);
+    const reading = leasedBacklog.read(store);
+    await setTimeout(3_000);
+    const typeWithMember = await typeOf('labels.workers');
+    await member.close();
+    return { typeWithMember, backlog: await reading };
   },
 
   /** The first owner is left with more retries than a commit can name, and later jobs that would succeed. */

@@ -28,7 +28,7 @@ function createCaller() {
   return { caller, send };
 }
 
-it('marks a request that exceeds the budget, unless a responder of 0.5.0 would then reject its headers', () => {
+it('marks a request that exceeds the budget, unless that would take its headers over their limit', () => {
   const { send } = createCaller();
   expect([send('a'), send('b')]).toEqual([undefined, undefined]);
   expect(send('c', ['one'])).toBe('omitted');
