@@ -59,7 +59,7 @@ const LOADS = {
     isDocumented: true,
     rows: [
       { name: 'call of 10 kB p50, 1 in flight', unit: 'µs', field: 'p50' },
-      { name: 'call of 10 kB p99, 1 in flight', unit: 'µs', field: 'p99', goal: { aim: 3 } },
+      { name: 'call of 10 kB p99, 1 in flight', unit: 'µs', field: 'p99', goal: { atMost: 4, aim: 1.5 } },
     ],
   },
   stored: {

@@ -34,7 +34,7 @@ const REDIS_GOALS = {
   'mock calls 20/s: reply p50': { atMost: 1.1, aim: 0.8 },
   'mock calls 200/s: reply p50': { atMost: 1.1, aim: 0.8 },
   'mock calls 1000/s: reply p50': { atMost: 1.7, aim: 1 },
-  'mock jobs 200/s: enqueue p50': { aim: 1.1 },
+  'mock jobs 200/s: enqueue p50': { atMost: 1.3, aim: 1.1 },
   'local jobs 200/s: enqueue p50': { aim: 1.2 },
   'local jobs 200/s: to handler p50': { aim: 1 },
 };
