@@ -14,15 +14,17 @@ export async function serverOf(session: Session): Promise<BusEngine> {
   return engineFor(await session.engine(), 'rest');
 }
 
+export function inspectorOf({ signal, timeoutMs }: Session, engine: BusEngine): Inspector {
+  return engine.capabilities.admin.inspector({ clock: nodeClock, signal, timeoutMs });
+}
+
 /** Reads the state of `engine`, by default {@link serverOf}. Throws CliError if the selected groups cannot be listed. */
 export async function inspect(
   session: Session,
   selection: StateSelection,
   engine?: BusEngine,
 ): Promise<{ readonly state: ServerState; readonly inspector: Inspector }> {
-  const { signal, timeoutMs } = session;
-  const { admin } = (engine ?? (await serverOf(session))).capabilities;
-  const inspector = admin.inspector({ clock: nodeClock, signal, timeoutMs });
+  const inspector = inspectorOf(session, engine ?? (await serverOf(session)));
   const state = await inspector.state(selection);
   if (state.groupsError !== undefined) throw new CliError(state.groupsError);
   return { state, inspector };

@@ -1,4 +1,5 @@
 import { queueOfWorkers } from '@trunkline/kernel';
+import { CliError } from '../core/errors.js';
 import { failIfUnknown, inspect } from '../core/inspection.js';
 import type { Session } from '../core/session.js';
 import { findStored, storedQueues } from '../queues/stored.js';
@@ -23,17 +24,32 @@ export async function list(session: Session): Promise<void> {
 
 export async function describe(session: Session, group: string): Promise<void> {
   const stored = (await session.redis()) === undefined ? await describeStoredGroup(session, group) : undefined;
-  if (stored !== undefined) return session.print.result(stored, () => formatGroup(stored, session.print.isColored));
-  const { type, state, members, memberCount, partitions, error } = (await inspectGroup(session, group)).inspected;
-  if (memberCount === undefined || partitions.length === 0) failIfUnknown([error]);
-  const positions = partitions.map(({ topic, partition, position: committed, end, lag }) => {
-    return { topic, partition, committed, end, lag };
-  });
-  const described: DescribedGroup = { group, type, state, members: members ?? [], partitions: positions };
-  if (members === undefined) {
-    const isStored = (await findStored(session, partitions[0]!.topic)) !== undefined;
-    Object.assign(described, { type: isStored ? STORE_GROUP_TYPE : 'consumer', workers: memberCount });
-  }
+  const { described, error } = stored === undefined ? await describeInspected(session, group) : { described: stored };
   session.print.result(described, () => formatGroup(described, session.print.isColored));
   failIfUnknown([error]);
+}
+
+/** `error` says why the lag of some partitions is unknown. */
+async function describeInspected(
+  session: Session,
+  group: string,
+): Promise<{ readonly described: DescribedGroup; readonly error?: string | undefined }> {
+  const {
+    type,
+    state,
+    members,
+    memberCount: workers,
+    partitions: own,
+    error,
+  } = (await inspectGroup(session, group)).inspected;
+  if (workers === undefined || (error !== undefined && own.length === 0)) throw new CliError(error!);
+  const partitions = own.map(({ topic, partition, position: committed, end, lag }) => {
+    return { topic, partition, committed, end, lag };
+  });
+  if (members !== undefined) return { described: { group, type, state, members, partitions }, error };
+  // Redis only counts members, and also lists the workers of the job store as a group.
+  const isStored = (await findStored(session, own[0]!.topic)) !== undefined;
+  return {
+    described: { group, type: isStored ? STORE_GROUP_TYPE : 'consumer', state, members: [], workers, partitions },
+  };
 }

@@ -1,7 +1,7 @@
-import { type Announcement, readHistory, sharedChannels } from '@trunkline/bus/engine';
-import { SILENCE_MS_MAX, parseAnnouncement, silenceLimitMs } from '@trunkline/bus/internal';
-import { nodeClock } from '@trunkline/platform';
+import { type Announcement, sharedChannels } from '@trunkline/bus/engine';
+import { SILENCE_MS_MAX, parseAnnouncement, silenceLimitMs, tailsOf } from '@trunkline/bus/internal';
 import { type ContractsOption, findContract } from '../contracts/payloads.js';
+import { inspectorOf } from '../core/inspection.js';
 import type { Session } from '../core/session.js';
 
 /** Each process repeats its contracts in every few announcements, so the newest ones suffice. */
@@ -59,15 +59,13 @@ async function* announcements(
 ): AsyncGenerator<Announcement> {
   const engine = await session.engine();
   const { listChannels, admin } = engine.capabilities;
+  const inspector = inspectorOf(session, engine);
   const suffix = sharedChannels().announcements.channel;
   try {
     for (const { channel } of await listChannels()) {
       if (!channel.endsWith(suffix)) continue;
-      for (const { partition, start, end } of await admin.offsetRanges(channel, times)) {
-        const range = { partition, since: { offset: Math.max(start, end - limit) }, until: { offset: end } };
-        for await (const { value } of readHistory({ engine, clock: nodeClock }, channel, range, session.signal))
-          yield* parseIfValid(value);
-      }
+      const ranges = (await admin.offsetRanges(channel, times)).map((range) => ({ channel, ...range }));
+      for await (const { value } of inspector.read(tailsOf(ranges, limit), session.signal)) yield* parseIfValid(value);
     }
   } catch {
     // Announcements are optional, and so is the right to read them.

@@ -57,7 +57,7 @@ export function TopicDrawer({ name, onClose }: TopicDrawerProps): ReactNode {
   return (
     <Drawer wide title={name} footer={footer} onClose={onClose}>
       <Loaded query={query}>
-        {({ partitions, groups }) => (
+        {({ partitions, groups, groupsError }) => (
           <>
             <Card title="Partitions" flush>
               <DataTable
@@ -75,7 +75,13 @@ export function TopicDrawer({ name, onClose }: TopicDrawerProps): ReactNode {
                 columns={GROUP_COLUMNS}
                 rowKey={(group) => group.name}
                 onRowClick={(group) => setFilters({ topic: '', group: group.name }, { push: true })}
-                empty={<EmptyState title="No group has offsets here" />}
+                empty={
+                  groupsError === undefined ? (
+                    <EmptyState title="No group has offsets here" />
+                  ) : (
+                    <EmptyState title="The groups cannot be listed">{groupsError}</EmptyState>
+                  )
+                }
               />
             </Card>
           </>

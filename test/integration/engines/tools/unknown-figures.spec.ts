@@ -1,15 +1,16 @@
 // What the CLI and the console cannot read is unknown. It is never reported as zero, or left out of a list.
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
-import { Reject, json, queue, topic } from '@trunkline/bus';
-import { EmbeddedCluster } from '@trunkline/engine-embedded';
+import { Reject, cron, json, queue, topic } from '@trunkline/bus';
+import { EmbeddedBroker, EmbeddedCluster } from '@trunkline/engine-embedded';
 import { until } from '@trunkline/test-support';
 import { Registry } from 'prom-client';
 import { TestCli } from '../../../../apps/cli/src/in-process.js';
-import type { GroupSummary, Listing } from '../../../../libs/console/src/cluster/api-types.js';
+import type { ClusterSummary, GroupSummary, Listing } from '../../../../libs/console/src/cluster/api-types.js';
+import type { DeadLetterCount } from '../../../../libs/console/src/dead-letters/api-types.js';
 import type { Overview } from '../../../../libs/console/src/overview/api-types.js';
 import type { QueueList } from '../../../../libs/console/src/queues/api-types.js';
 import { type TestConsole, startTestConsole } from '../../../../libs/console/test/console-client.js';
-import { Resources, WAIT_MS } from '../../../../libs/console/test/overview-scenario.js';
+import { Resources, WAIT_MS, eventually } from '../../../../libs/console/test/overview-scenario.js';
 
 const [Lost, Kept] = [queue('lost', json(), { partitions: 1 }), queue('kept', json(), { partitions: 1 })];
 const Orders = topic('orders', json(), { partitions: 2 });
@@ -18,6 +19,7 @@ const resources = new Resources();
 const registry = new Registry();
 let api: TestConsole;
 let cli: TestCli;
+let crashSecond: () => Promise<unknown>;
 afterAll(() => resources.close(), WAIT_MS);
 
 // The queue `lost`, its dead letters and one partition of `orders` are on a broker that is stopped.
@@ -40,6 +42,7 @@ beforeAll(async () => {
   await until('both jobs have failed', () => bus.health().lanes.filter((lane) => lane.deadLettered === 1).length === 2);
   await bus.drain(5_000);
   await cluster.stop(node);
+  crashSecond = () => cluster.crash(other);
   cli = new TestCli(() => cluster.bootstrap);
   api = resources.add(await startTestConsole({ engine: cluster.kafka(), registries: [registry] }));
   await until('the groups can be read', async () => (await api.request('/queues')).ok, WAIT_MS);
@@ -92,3 +95,50 @@ it.each([
   expect(JSON.parse(stdout)).toEqual(expect.arrayContaining([known, unknown]));
   expect({ code, stderr }).toEqual({ code: 1, stderr: expect.stringContaining('is offline') });
 });
+
+it(
+  'shows no zero in the console while two of three brokers are down',
+  async () => {
+    await crashSecond();
+    await eventually<ClusterSummary>(api, '/cluster', ({ brokers, groups }) => {
+      expect(brokers.filter(({ address }) => address !== undefined)).toHaveLength(1);
+      expect(groups).toBeUndefined();
+    });
+    await eventually<DeadLetterCount[]>(api, '/dead-letters', (counts) => {
+      expect(counts.map(({ group }) => group)).toEqual(expect.arrayContaining(['kept.workers', 'lost.workers']));
+      expect(counts.map(({ open }) => open)).not.toContain(0);
+    });
+    expect((await api.request('/cluster/groups')).status).toBe(503);
+    const { totals } = await api.get<Overview>('/overview');
+    expect([totals.deadLetters, totals.waitingJobs]).toEqual([undefined, undefined]);
+  },
+  2 * WAIT_MS,
+);
+
+it(
+  'lists the schedules for a user who may not read the announcements',
+  async () => {
+    const set = {
+      'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+      'allow.everyone.if.no.acl.found': 'true',
+    };
+    const broker = resources.add(
+      await EmbeddedBroker.start({ memory: true, listeners: 'PLAINTEXT://127.0.0.1:0', set }),
+    );
+    const engine = broker.engine();
+    const bus = resources.service('shop', engine);
+    await bus.start();
+    await bus.schedule('yearly', cron('0 3 1 1 *'), () => {}).ready();
+    const channel = 'trunkline.announcements';
+    const isAnnounced = async () => (await engine.capabilities.admin.offsetRanges(channel)).some(({ end }) => end > 0);
+    await until('the service has announced itself', isAnnounced);
+    const subject = { principal: 'User:ANONYMOUS', host: '*', permission: 'allow', patternType: 'literal' } as const;
+    const { acls } = engine.native().admin();
+    const acl = { ...subject, operation: 'write', resourceType: 'topic', resourceName: channel } as const;
+    (await acls.create([acl])).check();
+    await until('the ACL is enforced', async () => (await acls.describe(acl)).length === 1);
+    const [listed] = await new TestCli(() => broker.bootstrap).json('schedules', 'list');
+    expect(listed).toMatchObject([{ schedule: 'shop.yearly' }]);
+  },
+  WAIT_MS,
+);

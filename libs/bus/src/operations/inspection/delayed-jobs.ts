@@ -1,7 +1,6 @@
 import { channelFor, forwardersGroup, hasRole, isDelayLog } from '@trunkline/kernel';
 import type { ChannelRange, DelayedJobs, Inspector, ServerState } from '../../core/port/inspection.js';
 import { type DelayedMessage, delayedMessage } from './delayed-message.js';
-import { countDelayed } from './delayed-counts.js';
 import { messageBytes, sizeOf, unfinishedRanges } from './ranges.js';
 import { earliest } from './timestamps.js';
 
@@ -12,6 +11,12 @@ export const COUNTED_DELAYS_MAX = 20_000;
 interface Tier {
   readonly end: number;
   readonly messages: (DelayedMessage & { readonly offset: number })[];
+}
+
+/** The records of a delay log that its forwarders have not committed. */
+interface PendingDelays {
+  readonly messages: readonly DelayedMessage[];
+  readonly hasForwarders: boolean;
 }
 
 /** Counts the jobs in the delay logs of an engine without native delays. Each record is read once. */
@@ -74,6 +79,19 @@ export class DelayedJobCounter {
     this.#tiers = tiers;
     return bytes > this.budget.bytes ? undefined : tiers;
   }
+}
+
+/** Counts the jobs in delay logs by their destination. */
+export function countDelayed(logs: readonly PendingDelays[], nowMs: number): ReadonlyMap<string, DelayedJobs> {
+  const totals = new Map<string, DelayedJobs>();
+  for (const { messages, hasForwarders } of logs) {
+    for (const { channel, dueAtMs, readyAtMs } of messages) {
+      if (hasForwarders && readyAtMs < nowMs) continue; // The job was forwarded, but that is not committed yet.
+      const { count = 0, nextMs = Infinity } = totals.get(channel) ?? {};
+      totals.set(channel, { count: count + 1, nextMs: Math.min(nextMs, dueAtMs) });
+    }
+  }
+  return totals;
 }
 
 /** A queue with priorities has two channels. */

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { utf8 } from '@trunkline/kernel';
-import { countDelayed } from './delayed-counts.js';
+import { countDelayed } from './delayed-jobs.js';
 import { delayedMessage } from './delayed-message.js';
 
 function job(readyMs: number, dueMs: number) {
