@@ -169,7 +169,7 @@ export class KafkaInspector implements Inspector {
   }
 }
 
-/** Each broker lists the groups that it coordinates, so nobody lists those of an offline partition. */
+/** Each broker lists the groups that it coordinates, so the list lacks those of an offline partition. */
 function whyGroupsAreMissing(topics: readonly TopicState[]): string | undefined {
   const offline = topics.find(({ name }) => name === OFFSETS_TOPIC)?.partitions.find(({ leader }) => leader === null);
   return offline && `${OFFSETS_TOPIC}/${offline.partition} is offline`;

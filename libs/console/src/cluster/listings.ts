@@ -3,7 +3,7 @@ import { sizeOf, storedRanges } from '@trunkline/bus/internal';
 import { workersGroup } from '@trunkline/kernel';
 import { HttpError } from '../core/route.js';
 import type { Inventory } from '../inventory/inventory.js';
-import { isOffline, isUnderReplicated, sumIfKnown } from '../inventory/source.js';
+import { isOffline, isUnderReplicated, sumIfKnown } from '../inventory/figures.js';
 import { STORE_GROUP_TYPE } from '../inventory/stored-groups.js';
 import type { GroupSummary, GroupView, Listing, TopicDetails, TopicSummary } from './api-types.js';
 
@@ -63,7 +63,7 @@ export async function describeTopic(inventory: Inventory, name: string): Promise
   return { ...topic, groups: readers, groupsError };
 }
 
-/** Those with an unknown lag come first, and then those with the highest. */
+/** Lists the groups with an unknown lag first, and then the others by descending lag. */
 export function listGroups({ groups, groupsError }: ServerState, q: string): Listing<GroupSummary> {
   if (groupsError !== undefined) throw new HttpError(503, `The groups cannot be listed: ${groupsError}`);
   const matches = named([...groups.values()], q).sort(

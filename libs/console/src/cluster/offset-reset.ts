@@ -14,7 +14,7 @@ import type { ConsoleContext } from '../core/context.js';
 import { missingRight } from '../core/denial.js';
 import { HttpError } from '../core/route.js';
 import type { Inventory } from '../inventory/inventory.js';
-import { sum } from '../inventory/source.js';
+import { sum } from '../inventory/figures.js';
 import { STORE_GROUP_TYPE } from '../inventory/stored-groups.js';
 import type { GroupView, OffsetMove, ResetPreview } from './api-types.js';
 

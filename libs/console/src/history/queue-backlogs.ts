@@ -11,7 +11,7 @@ import { channelFor, hasRole, workersGroup } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
 import type { Inventory } from '../inventory/inventory.js';
 import { isAuxiliary } from '../inventory/queue-statistics.js';
-import { isOffline, sum } from '../inventory/source.js';
+import { isOffline, sum } from '../inventory/figures.js';
 import type { QueueStats } from '../queues/api-types.js';
 import type { ServiceDirectory } from '../services/directory.js';
 

@@ -1,7 +1,7 @@
 import { asError, sleep } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
 import type { Inventory } from '../inventory/inventory.js';
-import { sum } from '../inventory/source.js';
+import { sum } from '../inventory/figures.js';
 import type { ServiceDirectory } from '../services/directory.js';
 import { OutcomeSum } from '../services/outcomes.js';
 import { type Backlog, QueueBacklogs } from './queue-backlogs.js';

@@ -12,7 +12,7 @@ import { BrokerProbes, PING_TIMEOUT_MS } from './broker-probes.js';
 import { Cached } from './cached.js';
 import { DeadLetterCounter } from './dead-letter-counter.js';
 import { QueueStatistics, type WorkerActivity, queueNames } from './queue-statistics.js';
-import { isOffline, isUnderReplicated } from './source.js';
+import { isOffline, isUnderReplicated } from './figures.js';
 import { withStoredGroups } from './stored-groups.js';
 import { type StoredEntry, type StoredQueues, loadStoredQueues } from './stored-queues.js';
 import { type SubscriberState, SubscriberStatistics } from './subscriber-statistics.js';

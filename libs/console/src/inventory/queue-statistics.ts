@@ -15,7 +15,7 @@ import type { ConsoleContext } from '../core/context.js';
 import type { DeadLetterCount } from '../dead-letters/api-types.js';
 import type { QueueList, QueueStats, ScheduleStats } from '../queues/api-types.js';
 import { QueueRates } from './queue-rates.js';
-import { isOnBrokers, sum } from './source.js';
+import { isOnBrokers, sum } from './figures.js';
 import type { StoredEntry, StoredQueues } from './stored-queues.js';
 
 /** What one count of the delayed jobs may keep in memory and read. */

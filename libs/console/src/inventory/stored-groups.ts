@@ -1,7 +1,7 @@
 import type { ServerState } from '@trunkline/bus/engine';
 import { workersGroup } from '@trunkline/kernel';
 import type { GroupView } from '../cluster/api-types.js';
-import { isOnBrokers } from './source.js';
+import { isOnBrokers } from './figures.js';
 import type { StoredQueues } from './stored-queues.js';
 
 /** The type of a group whose workers get their jobs from a broker's job store. It has no offsets. */

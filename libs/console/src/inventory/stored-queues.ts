@@ -9,7 +9,7 @@ import {
 import { asError, hasRole } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
 import type { OldestWaiting } from '../queues/api-types.js';
-import { isOffline, sum } from './source.js';
+import { isOffline, sum } from './figures.js';
 
 /** The number of live processes that announce a schedule. */
 type AnnouncedWorkers = (schedule: string) => number;

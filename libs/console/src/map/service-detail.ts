@@ -1,5 +1,5 @@
 import { HttpError } from '../core/route.js';
-import { sum } from '../inventory/source.js';
+import { sum } from '../inventory/figures.js';
 import { type KnownHandler, type KnownProcess, type ServiceDirectory, totalRate } from '../services/directory.js';
 import { leastHealthy, uptimeMs } from '../services/handler-state.js';
 import { recentServices } from '../services/service-status.js';

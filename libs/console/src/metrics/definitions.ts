@@ -1,5 +1,5 @@
 import { longestWaitMs } from '../history/wait-sampler.js';
-import { sum } from '../inventory/source.js';
+import { sum } from '../inventory/figures.js';
 import { overview } from '../overview/overview.js';
 import type { QueueStats } from '../queues/api-types.js';
 import type { Sample } from '../sampling/sample.js';

@@ -1,7 +1,7 @@
 import type { PartitionState } from '@trunkline/bus/engine';
 import { workersGroup } from '@trunkline/kernel';
 import type { CallSummary } from '../calls/api-types.js';
-import { isOffline, isUnderReplicated } from '../inventory/source.js';
+import { isOffline, isUnderReplicated } from '../inventory/figures.js';
 import type { Sample } from '../sampling/sample.js';
 import type { Problem, QueueSummary } from './api-types.js';
 import { pauseOf } from './pauses.js';

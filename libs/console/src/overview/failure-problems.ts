@@ -1,5 +1,5 @@
 import type { AnnouncedHandler } from '@trunkline/bus/engine';
-import { sum } from '../inventory/source.js';
+import { sum } from '../inventory/figures.js';
 import { type CatalogEntry, consumerCount } from '../sampling/catalog.js';
 import type { Sample } from '../sampling/sample.js';
 import type { KnownHandler } from '../services/directory.js';

@@ -1,4 +1,4 @@
-import { sum } from '../inventory/source.js';
+import { sum } from '../inventory/figures.js';
 import type { CatalogEntry, Reader } from '../sampling/catalog.js';
 import type { Sample } from '../sampling/sample.js';
 import type { Problem } from './api-types.js';

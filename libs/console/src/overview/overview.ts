@@ -1,5 +1,5 @@
 import { callList } from '../calls/call-views.js';
-import { sum, sumIfKnown } from '../inventory/source.js';
+import { sum, sumIfKnown } from '../inventory/figures.js';
 import type { QueueStats } from '../queues/api-types.js';
 import { longestWaitMs } from '../history/wait-sampler.js';
 import { backlogReasons } from '../queues/wait-reasons.js';

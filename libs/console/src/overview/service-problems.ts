@@ -1,5 +1,5 @@
 import { DRAINING_TEXT, MISSED_NOTICE } from '@trunkline/bus/internal';
-import { sum } from '../inventory/source.js';
+import { sum } from '../inventory/figures.js';
 import type { Sample } from '../sampling/sample.js';
 import { type KnownHandler, type KnownProcess, instanceCount } from '../services/directory.js';
 import { handlerSubject, leastHealthy } from '../services/handler-state.js';

@@ -48,7 +48,7 @@ export interface QueueStats {
   readonly isTracked: boolean;
   /** Present if the job store owns it. */
   readonly isStored?: true;
-  /** Why its jobs or workers could not be read. The backlog, its rates and the workers are then absent. */
+  /** Why the queue's jobs or workers could not be read. The backlog, its rates and the workers are then absent. */
   readonly groupError?: string | undefined;
   /** Jobs that are waiting, running or retrying. Delayed ones are not included. */
   readonly unfinished?: number | undefined;

@@ -1,7 +1,7 @@
 import { JOB_STATES } from '@trunkline/bus';
 import { HttpError, type Route, type RouteRequest } from '../core/route.js';
 import { Inputs } from '../inventory/inputs.js';
-import { sum } from '../inventory/source.js';
+import { sum } from '../inventory/figures.js';
 import type { PayloadDecoder } from '../payloads/decoder.js';
 import type { ServiceDirectory } from '../services/directory.js';
 import type { JobDetails, JobList, JobView } from './api-types.js';

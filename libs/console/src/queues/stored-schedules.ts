@@ -3,7 +3,7 @@ import { SCHEDULE_PREFIX, carriedJob, scheduleRecords, storedRecurrence } from '
 import { nodeRandom } from '@trunkline/platform';
 import type { ConsoleContext } from '../core/context.js';
 import { HttpError } from '../core/route.js';
-import { sum } from '../inventory/source.js';
+import { sum } from '../inventory/figures.js';
 import type { PayloadDecoder } from '../payloads/decoder.js';
 import type { EditResult, NamedPage, StoredScheduleView } from './api-types.js';
 import { PayloadEditor } from './payload-editor.js';

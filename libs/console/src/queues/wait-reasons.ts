@@ -1,5 +1,5 @@
 import type { AnnouncedHandler } from '@trunkline/bus/engine';
-import { sum } from '../inventory/source.js';
+import { sum } from '../inventory/figures.js';
 import { counted, duration } from '../overview/wording.js';
 import type { JobView, QueueLimits, QueueStats, TenantView, WaitReason } from './api-types.js';
 

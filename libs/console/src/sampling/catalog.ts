@@ -1,6 +1,6 @@
 import type { AnnouncedContract, AnnouncedHandler, ServerState, GroupState, TopicState } from '@trunkline/bus/engine';
 import { baseOf, channelFor, respondersGroup, workersGroup } from '@trunkline/kernel';
-import { sumIfKnown } from '../inventory/source.js';
+import { sumIfKnown } from '../inventory/figures.js';
 import type { QueueList, QueueStats } from '../queues/api-types.js';
 import type { KnownHandler, KnownProcess, KnownSend, ServiceDirectory } from '../services/directory.js';
 import { handlerSeries, sendSeries } from '../services/process-record.js';

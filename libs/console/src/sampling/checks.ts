@@ -2,7 +2,7 @@ import type { ServerState } from '@trunkline/bus/engine';
 import { type Clock, sleep } from '@trunkline/kernel';
 import type { DeadLetterCount } from '../dead-letters/api-types.js';
 import type { Inventory } from '../inventory/inventory.js';
-import { sumIfKnown } from '../inventory/source.js';
+import { sumIfKnown } from '../inventory/figures.js';
 import type { SubscriberState } from '../inventory/subscriber-statistics.js';
 import type { QueueList } from '../queues/api-types.js';
 import type { UncheckedArea } from '../services/api-types.js';

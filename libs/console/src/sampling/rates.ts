@@ -1,5 +1,5 @@
 import { channelFor } from '@trunkline/kernel';
-import { isOnBrokers } from '../inventory/source.js';
+import { isOnBrokers } from '../inventory/figures.js';
 import { totalRate } from '../services/directory.js';
 import { HISTORY_MS, STEP_MS, stepStart } from '../services/rate-history.js';
 import type { CatalogEntry } from './catalog.js';

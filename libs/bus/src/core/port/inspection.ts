@@ -71,7 +71,7 @@ export interface TopicState {
   readonly name: string;
   /** The server uses it for its own purposes. The console also sets this for the topics of the bus. */
   readonly isInternal: boolean;
-  /** Whether its messages are jobs, if the engine knows. */
+  /** Whether the topic's messages are jobs, if the engine knows. */
   readonly isWork?: boolean;
   /** When a schedule's last tick was written, on an engine that deletes finished jobs immediately. */
   readonly lastAtMs?: number | undefined;
