@@ -1,5 +1,5 @@
 import { FINISHED_STATES } from '@trunkline/job-store';
-import { channelFor, queueOfWorkers } from '@trunkline/kernel';
+import { channelFor, isFirstTime, queueOfWorkers } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import { isTracked } from '../../core/contracts/contract.js';
 import { TrunklineError } from '../../core/errors/error.js';
@@ -33,7 +33,6 @@ export class GroupFailures {
   readonly ledger: LetterLedger;
   /** Undefined if the group's name is not that of a queue's workers. */
   readonly queue: string | undefined;
-  readonly #warned = new Set<string>();
   #logged: LoggedJobSource | undefined;
 
   constructor(
@@ -81,9 +80,8 @@ export class GroupFailures {
   /** For rights that an existing installation may lack. It logs what to grant, and throws any other error. */
   tolerate(reason: unknown, consequence: string): undefined {
     if (!isPermanent(reason)) throw reason;
-    if (!this.#warned.has(consequence))
+    if (isFirstTime(this, consequence))
       this.deps.logger.warn(`${this.group}: ${consequence}`, { error: reason.message });
-    this.#warned.add(consequence);
   }
 
   busy(subject: string): TrunklineError {

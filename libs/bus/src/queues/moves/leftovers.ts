@@ -1,4 +1,4 @@
-import { channelFor, sleep, workersGroup } from '@trunkline/kernel';
+import { channelFor, sleep, withConditions, workersGroup } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import { isTracked } from '../../core/contracts/contract.js';
 import type { Delivery, GroupSubscription, OutgoingMessage, SubscriptionStatus } from '../../core/engine.js';
@@ -76,8 +76,7 @@ export class Leftovers {
   }
 
   status(): Pick<SubscriptionStatus, 'state' | 'reason'> {
-    const [reason] = this.#failures.values();
-    return reason === undefined ? { state: 'running' } : { state: 'failed', reason };
+    return withConditions({ state: 'running' }, [...this.#failures.values()]);
   }
 
   /** It does not wait, because an interrupted copy is repeated. */
