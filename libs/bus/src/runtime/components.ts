@@ -13,7 +13,7 @@ import { ShutdownDeadline } from '../core/lifetime/shutdown-deadline.js';
 import { PendingOperations } from '../core/lifetime/pending-operations.js';
 import { cleanUpPayloads } from '../queues/payloads/payload-cleanup.js';
 import { LogStore } from '../queues/log-store/log-store.js';
-import { QueueRouter } from '../queues/queue-router.js';
+import { PreparedJobRouter } from '../queues/prepared-job-router.js';
 import { StoreSelector } from '../queues/store-selector.js';
 import type { WorkerDependencies } from '../queues/workers/worker.js';
 import { CodecPreparer } from '../pipeline/send/codec-preparer.js';
@@ -28,7 +28,7 @@ import { type SendOrder, createClaimOrder } from '../pipeline/send/send-order.js
 import { SendPipeline } from '../pipeline/send/send-pipeline.js';
 import { SendValidator } from '../pipeline/send/send-validator.js';
 import { Sender } from '../pipeline/send/sender.js';
-import { JobStoreAdapter } from '../queues/job-store/job-store-adapter.js';
+import { EngineQueueBackend } from '../queues/job-store/engine-queue-backend.js';
 import { Semaphore } from '../calls/streams/semaphore.js';
 import { FlowIds } from '../pipeline/telemetry/flow-ids.js';
 import { Journal } from '../pipeline/telemetry/journal.js';
@@ -80,7 +80,7 @@ export interface Components extends BusContext {
   readonly jobEvents: typeof jobEvents;
   readonly cleanUpPayloads: WorkerDependencies['cleanUpPayloads'];
   readonly failures: FailureRegistry;
-  readonly router: QueueRouter;
+  readonly router: PreparedJobRouter;
   readonly prepared: PreparedMessages;
   readonly inbox: Inbox;
   /** Receives the reports of draining groups. It is beside the pauses, where every member can write. */
@@ -142,11 +142,11 @@ export function createComponents(options: BusOptions): Components {
     awaitImport: awaitImport.bind(undefined, { ...context, logStore }),
     afterMigration: afterMigration.bind(undefined, context),
     serverStore: (channel, stored) =>
-      new JobStoreAdapter({ ...sending, onWorker, sendFinal: (job) => sendOrThrow(prepared, job) }, channel, stored),
+      new EngineQueueBackend({ ...sending, onWorker, sendFinal: (job) => sendOrThrow(prepared, job) }, channel, stored),
   });
   const leftovers: Leftovers = new Leftovers({ ...context, logStore, delays, stores });
   const events = new EventsOfEitherStore({ ...context, channels, stores });
-  const router = new QueueRouter(context, channels, stores);
+  const router = new PreparedJobRouter(context, channels, stores);
   const trackedRoutesOf = logStore.tracked.routesOf.bind(logStore.tracked);
   const prepared = new PreparedMessages({ ...sending, router, trackedRoutesOf });
   const inbox = new Inbox({ ...context, channels });

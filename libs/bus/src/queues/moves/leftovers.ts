@@ -8,7 +8,7 @@ import { headerText } from '../../core/messages/message.js';
 import { forwarderSubscription } from '../log-store/delays/delay-log.js';
 import type { Delays } from '../log-store/delays/delays.js';
 import type { LogStore } from '../log-store/log-store.js';
-import { contractNameOf } from '../queue-router.js';
+import { contractNameOf } from '../prepared-job-router.js';
 import type { AnyQueue, JobStoreBackend } from '../queue-backend.js';
 import type { StoreSelector } from '../store-selector.js';
 import { DUE_SOON_MS, dueAtMsOf, readDueJobs } from './due-jobs.js';

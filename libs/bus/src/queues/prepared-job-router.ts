@@ -11,7 +11,7 @@ import type { JobStoreBackend } from './queue-backend.js';
 import type { StoreSelector } from './store-selector.js';
 
 /** Finds the server-side store of messages that were built earlier: those of an outbox, and dead letters. */
-export class QueueRouter implements StoredJobRouter {
+export class PreparedJobRouter implements StoredJobRouter {
   /** Channels without a known contract that exist and are not in the job store. Only their stage is checked again. */
   readonly #plain = new Set<string>();
   /** One check for each channel of a message without settings. Concurrent sends share it, and so keep their order. */

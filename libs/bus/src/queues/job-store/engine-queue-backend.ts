@@ -42,7 +42,7 @@ import { StoredJobOperations } from './stored-job.js';
 import { DeclaredSchedule } from './schedules/declared-schedule.js';
 import { tickRecord } from './schedules/declared-ticks.js';
 
-export interface JobStoreAdapterDependencies extends Pick<
+export interface EngineQueueBackendDependencies extends Pick<
   BusContext,
   'engine' | 'clock' | 'logger' | 'limits' | 'claims' | 'asBuffer' | 'uniqueId'
 > {
@@ -56,10 +56,10 @@ export interface JobStoreAdapterDependencies extends Pick<
   readonly sendFinal: (job: PreparedMessage) => Promise<void>;
 }
 
-/** A queue whose jobs belong to the engine's job store. This process keeps no state of them. */
-export class JobStoreAdapter implements JobStoreBackend {
+/** The bus's backend for an `EngineQueue`, whose jobs belong to the engine's job store. It keeps no state of them. */
+export class EngineQueueBackend implements JobStoreBackend {
   readonly open: FeatureContext;
-  readonly #deps: JobStoreAdapterDependencies & {
+  readonly #deps: EngineQueueBackendDependencies & {
     readonly channel: string;
     readonly stored: EngineQueue;
     readonly order: CallOrder;
@@ -70,7 +70,7 @@ export class JobStoreAdapter implements JobStoreBackend {
   };
   readonly #removedSchedules: RemovedSchedules;
 
-  constructor(deps: JobStoreAdapterDependencies, channel: string, stored: EngineQueue) {
+  constructor(deps: EngineQueueBackendDependencies, channel: string, stored: EngineQueue) {
     const storeClock = new StoreClock(deps.clock, stored);
     const successors = new SentSuccessors(stored);
     const unread = new UnreadJobs(deps.clock);
