@@ -10,7 +10,9 @@ export const FIXED_FIELDS = 4;
  * The first two are identified by position, so a header may have any name.
  */
 export function fieldsOf({ key, value, headers }: OutgoingMessage): (string | Uint8Array)[] {
-  const fields = [value === null ? 'no-value' : 'value', value ?? '', key === undefined ? 'no-key' : 'key', key ?? ''];
+  const valueName = value === null ? 'no-value' : 'value';
+  // After a burst of sends, V8 would allocate the arrays of a literal in the old generation.
+  const fields = Array.of<string | Uint8Array>(valueName, value ?? '', key === undefined ? 'no-key' : 'key', key ?? '');
   headers.forEach((header, name) => fields.push(name, header)); // forEach allocates no entries.
   return fields;
 }

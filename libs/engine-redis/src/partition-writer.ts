@@ -1,4 +1,4 @@
-import { type OutgoingMessage, type PublishCall, type StallDetector, TrunklineError } from '@trunkline/bus/engine';
+import { type StallDetector, TrunklineError } from '@trunkline/bus/engine';
 import type { JobAdmission } from '@trunkline/job-store';
 import { ExponentialBackoff, sleep } from '@trunkline/kernel';
 import { encodeBatch } from './batch-codec.js';
@@ -8,10 +8,11 @@ import type { ChannelConfig } from './channel-config.js';
 import { streamTtlMs } from './channels.js';
 import { isOutOfMemory } from './errors.js';
 import type { PartitionKeys } from './keys.js';
+import type { PendingMessage } from './pending-message.js';
 import type { RedisContext } from './context.js';
 import type { Script } from './script.js';
 import { APPEND, APPEND_WHEN_FULL } from './scripts.js';
-import { JobAppender, type JobMessage } from './jobs/job-appender.js';
+import { JobAppender } from './jobs/job-appender.js';
 
 /** The limits of a batch. A larger message is sent in a batch of its own. */
 export const MAX_BATCH_MESSAGES = 500;
@@ -25,18 +26,6 @@ const MAX_PIPELINED_MESSAGES = 4;
 const MAX_BATCHES_IN_FLIGHT = 8;
 /** From the third on, the batches in flight start at least this far apart, so that fast senders still share scripts. */
 const BATCH_GAP_MS = 0.5;
-
-/** A message that Redis has not acknowledged yet. */
-export interface PendingMessage extends JobMessage {
-  readonly onPosition: OutgoingMessage['onPosition'];
-  readonly bytes: number;
-  /** It only records a routed request or reply. */
-  readonly isCallCopy: boolean;
-  /** No attempt starts after this time of `StallDetector.activeMs`. */
-  readonly lastTryMs: number;
-  readonly call: PublishCall;
-  readonly index: number;
-}
 
 interface Batch {
   readonly number: number;

@@ -1,6 +1,5 @@
 import { randomBytes, randomInt } from 'node:crypto';
 import {
-  HEADER,
   KeylessRotation,
   type OutgoingMessage,
   PublishCall,
@@ -10,11 +9,11 @@ import {
 import { alignedClock } from '@trunkline/kernel';
 import { JOB_HEADER } from '@trunkline/job-store';
 import type { ChannelConfig } from './channel-config.js';
-import { dedupeArgument } from './dedupe-windows.js';
 import { FIXED_FIELDS, fieldsOf } from './delivery.js';
 import type { Evictor } from './evictor.js';
 import type { PartitionKeys } from './keys.js';
-import { MAX_BATCH_MESSAGES, PartitionWriter, type PendingMessage } from './partition-writer.js';
+import { MAX_BATCH_MESSAGES, PartitionWriter } from './partition-writer.js';
+import { PendingMessage, isCallCopy } from './pending-message.js';
 import type { RedisContext } from './context.js';
 import { partitionOfKey } from './partitioning.js';
 
@@ -118,19 +117,8 @@ export class Publisher {
     if (writer === undefined || error !== undefined) return call.done(index, error);
     this.#bytes += bytes;
     this.#count += 1;
-    writer.send({
-      fields,
-      notBeforeMs: message.notBeforeMs ?? 0,
-      dedupe: dedupeArgument(message),
-      onAdmission: message.onAdmission,
-      onPosition: message.onPosition,
-      bytes,
-      isCallCopy: isCallCopy(message),
-      isRepair: message.isRepair === true,
-      lastTryMs: this.#stalls.activeMs() + deliveryTimeoutMs - requestTimeoutMs,
-      call,
-      index,
-    });
+    const lastTryMs = this.#stalls.activeMs() + deliveryTimeoutMs - requestTimeoutMs;
+    writer.send(new PendingMessage(message, fields, bytes, lastTryMs, call, index));
   }
 
   #writerFor({ message, group, copyTurn }: UnroutedMessage, config: ChannelConfig): PartitionWriter | undefined {
@@ -216,10 +204,6 @@ export class Publisher {
   #maybeIdle(): void {
     if (this.#count === 0 && this.#unrouted.size === 0) this.#idle?.();
   }
-}
-
-function isCallCopy({ isBestEffort, headers }: OutgoingMessage): boolean {
-  return isBestEffort === true && headers.has(HEADER.recorded);
 }
 
 /** The job store delays a job by its header. */

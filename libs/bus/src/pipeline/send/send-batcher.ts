@@ -32,11 +32,18 @@ export interface Pending {
   isFull?: boolean;
 }
 
-interface QueuedSend {
-  readonly pending: Pending;
-  readonly message: OutgoingMessage;
-  readonly callback: SendCallback;
-  isSettled: boolean;
+/**
+ * This is a class because of V8's pretenuring. Once the objects of a literal have survived a burst, V8 allocates all
+ * later ones in the old generation, where they keep their message alive until a full collection.
+ */
+class QueuedSend {
+  isSettled = false;
+
+  constructor(
+    readonly pending: Pending,
+    readonly message: OutgoingMessage,
+    readonly callback: SendCallback,
+  ) {}
 }
 
 /**
@@ -105,8 +112,7 @@ export class SendBatcher {
     pending.count += 1;
     pending.bytes += bytes;
     const waiting = message.isRepair === true ? this.#waitingRepairs : this.#waiting;
-    if (waiting.push({ pending, message, callback, isSettled: false }) === 1)
-      soon(() => void this.#flush(waiting.splice(0)));
+    if (waiting.push(new QueuedSend(pending, message, callback)) === 1) soon(() => void this.#flush(waiting.splice(0)));
   }
 
   /** Resolves when nothing is pending. Never rejects. */
