@@ -84,7 +84,7 @@ describeUnless(whyLeftOut('redis-server'), 'large calls on Redis, whose buffers 
   // A late reply frees a request whose repetition still waits in the session.
   it('sends a frame whole if its buffer is handed over while it waits', async () => {
     const { wrongOf, countFreed } = await start();
-    const { send, free } = RedisCallLink.prototype;
+    const [send, free] = ['send', 'free'].map((name) => Reflect.get(RedisCallLink.prototype, name));
     jest.spyOn(RedisCallLink.prototype, 'free').mockImplementation(() => {});
     jest.spyOn(RedisCallLink.prototype, 'send').mockImplementation(function (this: RedisCallLink, frame) {
       send.call(this, frame);
