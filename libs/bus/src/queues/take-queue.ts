@@ -12,7 +12,7 @@ import { MOVING_POLL_MS, TRUSTED_MS } from './stage-gate.js';
 const MAX_UNREAD_JOBS = 1_000_000;
 /** By then every sender has seen the hold, and has had a second for the sends that it began before. */
 const SENDERS_SETTLE_MS = TRUSTED_MS + 1_000;
-/** It ends the hold of a process that has crashed. */
+/** A hold expires after this long, in case its process has crashed. */
 const HOLD_MS = 6_000;
 const FIND_ATTEMPTS = 30;
 

@@ -131,11 +131,11 @@ function describeChoice(startServer: typeof startBroker, isBroker: boolean): voi
 
   it('queues migrate --to job-store rejects what is not a queue', async () => {
     const jobs = queue('urgent', json<number>(), { priorities: true });
+    await start();
     await (await work(jobs, {}, false)).drain(WAIT_MS);
     for (const name of ['urgent.high', 'urgent.workers.dead'])
       await expect(migrateToStore(name)).rejects.toThrow(`${name} is not a queue`);
     await expect(migrateToStore('missing')).rejects.toThrow('missing');
-    await start();
     expect(await stageOf('urgent.high')).toBe('log');
   });
 
