@@ -29,7 +29,7 @@ export class Caller {
     this.streams = new Streams(deps);
   }
 
-  /** It is not `async`, because it would then keep the caller's object until the reply arrives. */
+  /** This method is not `async`, which would keep the caller's object until the reply arrives. */
   request<Req, Rep, ReqIn, RepIn>(
     call: Call<Req, Rep, ReqIn, RepIn>,
     value: ReqIn,

@@ -28,7 +28,7 @@ export class Sends {
     private readonly outbox: OutboxRouter | undefined,
   ) {}
 
-  /** It is not `async`, because it would then keep the caller's object until the engine has stored the message. */
+  /** This method is not `async`, which would keep the caller's object until the engine has stored the message. */
   send(
     method: Method,
     names: ChannelNames,

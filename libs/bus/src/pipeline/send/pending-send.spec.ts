@@ -112,7 +112,10 @@ it('does not count a send that has failed, or make the shutdown wait for it', as
 });
 
 it('lets an interceptor retry a send that has failed to connect', async () => {
-  const retry: SendInterceptor = (next) => (exchange) => next(exchange).catch(() => next(exchange));
+  const retry: SendInterceptor = (next) => async (exchange) => {
+    const [first] = await Promise.allSettled([next(exchange)]);
+    return first.status === 'fulfilled' ? first.value : await next(exchange);
+  };
   const { bus, connect } = await unconnected({ sendInterceptors: [retry], limits: { connectWaitMs: 20_000 } });
   const seen: unknown[] = [];
   const enqueued = bus.enqueue(Tracked, 1, { id: 'a' }).catch((reason: unknown) => reason);
@@ -125,7 +128,7 @@ it('lets an interceptor retry a send that has failed to connect', async () => {
 
 it.each([true, false])('keeps operations on a job in order with a slow build (job store: %p)', async (jobStore) => {
   world = new BusWorld({ jobStore });
-  const slow: SendInterceptor = (next) => (exchange) => sleep(world.clock, 3_000).then(() => next(exchange));
+  const slow: SendInterceptor = (next) => async (exchange) => (await sleep(world.clock, 3_000), await next(exchange));
   const { bus, connect } = await unconnected({ sendInterceptors: [slow] });
   const job = bus.job(Tracked, 'a');
   const outcomes = Promise.all([job.cancel(), bus.enqueue(Tracked, 1, { id: 'a' }), job.cancel()]);

@@ -71,7 +71,7 @@ export class OutboxRouter implements JobOutbox {
     await this.attached.idle();
   }
 
-  /** It is not `async`, because the caller must get the promise whose rejection has been handled. */
+  /** This method is not `async`, because the caller must get the promise whose rejection has been handled. */
   write(
     transaction: OutboxTransaction,
     contract: OneWayContract,
