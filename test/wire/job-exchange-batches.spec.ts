@@ -61,7 +61,7 @@ it('leaves records with large headers out of a list', async () => {
   const page = { order: 1, states: [1], kind: null, limit: 10, afterId: null, afterOffset: -1, withRecords: true };
   const result = await session.call({ listStates: page });
   expect({ values: valuesOf(result), times: result.recordTimes }).toEqual({
-    values: [...'abc'],
+    values: ['a', 'b', 'c'],
     times: [1, 1, 1, -1, -1],
   });
 });

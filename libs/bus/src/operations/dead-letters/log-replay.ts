@@ -65,8 +65,8 @@ export class LogReplay<State extends ReplayedState> {
   }
 
   /**
-   * Publishes records to the channel. If they directly follow the last known one, nobody else has written in between, so
-   * they are added to the state without a read.
+   * Publishes records to the channel. If they directly follow the last known one, no other process has written in
+   * between, so they are added to the state without a read.
    */
   async append(messages: readonly OutgoingMessage[]): Promise<void> {
     const stored: Delivery[] = [];

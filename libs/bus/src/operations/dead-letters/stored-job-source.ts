@@ -58,7 +58,7 @@ export class StoredJobSource implements JobSource {
   }
 }
 
-/** It keeps few fields of its job, because a retry of all failed jobs holds one for each. */
+/** This class copies only a few fields of a job, because a retry of all failed jobs holds an instance for each. */
 class KnownStoredJob implements KnownJob {
   readonly state: JobState;
   readonly startedAtMs: number;

@@ -10,7 +10,7 @@ type Payouts = ReturnType<typeof payoutsOf>;
 interface Operator {
   readonly bus: Bus;
   /** What the bus has requested since the last call: operations of the job store, and reads and writes of channels. */
-  requests(): string[];
+  readonly requests: () => string[];
 }
 
 /** The requests that lists and retries take, and the dead letters that a retry closes although it reads none. */
@@ -56,7 +56,7 @@ function describeRetries(kit: Kit): void {
   it.each([1, 3, 15])('include no read of dead letters for jobs that have failed %i times', async (attempts) => {
     const payouts = payoutsOf(kit, attempts);
     const { bus, requests } = await operator(kit);
-    await failJobs(kit, payouts, [...'abcde']);
+    await failJobs(kit, payouts, ['a', 'b', 'c', 'd', 'e']);
     for (const id of 'ca') {
       expect(await bus.job(payouts, id).retry()).toBe(true);
       expect(requests()).toEqual(['lookup', 'write redriven', 'change', 'write redriven']);
@@ -70,7 +70,7 @@ function describeRetries(kit: Kit): void {
 
   it('skip a job whose letter another process has discarded, unless it is retried alone', async () => {
     const payouts = payoutsOf(kit);
-    await failJobs(kit, payouts, [...'ab']);
+    await failJobs(kit, payouts, ['a', 'b']);
     const engine = await kit.engine();
     const { letter } = (await (await engine.capabilities.jobs!.find(payouts.name))!.lookup('a'))!;
     // A process that may not remove jobs writes only the marker.
@@ -193,12 +193,14 @@ async function operator(kit: Kit): Promise<Operator> {
   note(engine, 'publish', ([{ channel }]: [{ channel: string }]) => `write ${roleOf(channel)}`);
   note(engine, 'subscribe', ({ channels }: { channels: [string] }) => `read ${roleOf(channels[0])}`);
   if (admin.peek !== undefined) note(admin, 'peek', (channel: string) => `read ${roleOf(channel)}`);
+  const noted = new Set<EngineQueue>();
   for (const opener of ['open', 'find'] as const) {
     const open = jobs![opener].bind(jobs) as (given: never) => Promise<EngineQueue | undefined>;
     jest.spyOn(jobs!, opener).mockImplementation(async (given: unknown) => {
       const stored = await open(given as never);
-      if (stored !== undefined && !jest.isMockFunction(stored.list))
-        for (const method of ['list', 'record', 'lookup', 'change'] as const) note(stored, method);
+      if (stored === undefined || noted.has(stored)) return stored;
+      noted.add(stored);
+      for (const method of ['list', 'record', 'lookup', 'change'] as const) note(stored, method);
       return stored;
     });
   }
