@@ -19,8 +19,6 @@ import { RecordingLogger, type TestBrokerOptions, until } from '@trunkline/test-
 import { type FetchOptions, type TestTopic, fetchRequest, startDataBroker, valuesIn } from './data-fixture.js';
 
 const FETCH_VERSION = 12;
-/** The broker's limit on how long it defers a response. */
-const DEFER_MS = 8;
 
 /** A TCP connection that records every frame, for tests of push mode. */
 export class PushClient {
@@ -97,29 +95,14 @@ export class PushClient {
   }
 }
 
-/** A clock on which deferred responses wait from `hold` until `release`, so that a busy machine cannot flush them early. */
-export class DeferringClock implements Clock {
-  #held: (() => void)[] | undefined;
+/** The real clock, with a monotonic time that tests can advance. */
+class SkippingClock implements Clock {
   /** Added to the monotonic time, without firing timers. */
   skippedMs = 0;
 
   readonly nowMs = (): number => nodeClock.nowMs();
   readonly monotonicMs = (): number => nodeClock.monotonicMs() + this.skippedMs;
-  readonly after: Clock['after'] = (delayMs, run) => {
-    if (delayMs !== DEFER_MS || this.#held === undefined) return nodeClock.after(delayMs, run);
-    this.#held.push(run);
-    return { cancel: () => {} };
-  };
-
-  hold(): void {
-    this.#held ??= [];
-  }
-
-  release(): void {
-    const held = this.#held ?? [];
-    this.#held = undefined;
-    for (const run of held) run();
-  }
+  readonly after: Clock['after'] = (delayMs, run) => nodeClock.after(delayMs, run);
 }
 
 /** Returns a function that starts a broker on a TCP port. It and its clients stop after each test. */
@@ -130,7 +113,7 @@ export function pushBrokers() {
   });
   return async (options: TestBrokerOptions = {}) => {
     const logger = new RecordingLogger();
-    const clock = new DeferringClock();
+    const clock = new SkippingClock();
     const test = await startDataBroker({ network: new NodeNetwork(), logger, clock, ...options });
     cleanups.push(() => test.stop());
     const { port } = test.broker.addresses[0]!.advertised;

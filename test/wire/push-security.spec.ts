@@ -49,16 +49,6 @@ it('sends no record after the right to read is revoked, and rejects a new subscr
   expect([alice.valuesOf(-1), alice.valuesOf(-2)]).toEqual([['first'], []]);
 });
 
-it('checks the ACLs of a subscribed commit, and does not defer the denial', async () => {
-  const { alice, clock } = await subscribedAsAlice();
-  clock.hold();
-  const topics = [{ name: 'orders', partitions: [{ partitionIndex: 0, committedOffset: 1, committedMetadata: '' }] }];
-  alice.write(-2, apis.OffsetCommit, 9, { groupId: 'readers', memberId: '', topics });
-  await alice.waitForEnd(-2);
-  const { body } = apis.decodeResponse(apis.OffsetCommit, 9, alice.framesOf(-2)[0]!);
-  expect(errorsIn(body)).toEqual(['GROUP_AUTHORIZATION_FAILED']);
-});
-
 it('starts no run after the session has expired, until the client logs in again', async () => {
   const { alice, topic, clock, connect } = await subscribedAsAlice();
   clock.skippedMs += SESSION_MS / 2;

@@ -121,9 +121,8 @@ describe('a subscription', () => {
 
 describe('push mode', () => {
   it('does not change what correlation ids mean on other connections', async () => {
-    const { connect, test, clock } = await start();
+    const { connect, test } = await start();
     const topic = await createTopic(test, 'plain');
-    clock.hold();
     const client = connect();
     await produce(client, topic, batchOf(['a']));
     client.write(-1, apis.Fetch, 12, fetchRequest([topic], { maxWaitMs: 60_000 }));

@@ -46,7 +46,6 @@ export async function fuzzPush(round: Round): Promise<void> {
   await fuzzed.checkAndStop();
 }
 
-/** Connects through the network, because an in-process link never defers a response. */
 async function openPush(fuzzed: FuzzedBroker, round: Round): Promise<RawConnection> {
   const connection = new RawConnection(await fuzzed.network.connect({ host: '127.0.0.1', port: 9092 }));
   const terms = { windowBytes: round.pick(WINDOWS_BYTES), acceptsIdleFrames: round.chance(70) };

@@ -106,8 +106,7 @@ export class Connection {
     this.#writer = new ResponseWriter(link, host);
     this.#push = new PushSession(host, {
       mayRun: (frame) => this.#mayRunSubscription(frame),
-      write: (chunks, bytes, mayDefer) => this.#write(chunks, bytes, mayDefer),
-      flush: () => this.#writer.flush(),
+      write: (chunks, bytes) => this.#write(chunks, bytes),
       reject: (why) => this.#reject('refused-request', why),
     });
     this.#relay = new RelaySession(host, {
@@ -414,10 +413,8 @@ export class Connection {
     return this.#endedMs === undefined && !this.#closesAfterProduces;
   }
 
-  #write(chunks: readonly Uint8Array[], bytes: number, mayDefer = false): void {
-    if (!this.#isWritable()) return;
-    if (mayDefer) this.#writer.defer(chunks, bytes);
-    else this.#writer.write(chunks, bytes);
+  #write(chunks: readonly Uint8Array[], bytes: number): void {
+    if (this.#isWritable()) this.#writer.write(chunks, bytes);
   }
 
   #applyBackPressure(): void {
@@ -439,7 +436,6 @@ export class Connection {
   #finish(): void {
     if (this.#endedMs !== undefined) return;
     this.#endedMs = this.#host.clock.monotonicMs();
-    this.#writer.flush();
     this.#link.end();
     this.#link.resume();
   }

@@ -37,13 +37,8 @@ export interface ApiHandler<A extends AnyApi, Dependencies = unknown> {
   readonly early?: true;
   /** The heap that each array element of a request is estimated to take, which bounds their number. Default: 512. */
   readonly elementHeapBytes?: number;
-  /**
-   * Whether a connection in push mode may subscribe to this API. See `RequestContext.subscription`. A declined
-   * subscription ends without a response, and its client sends ordinary requests.
-   */
-  readonly subscribable?: true | 'declined';
-  /** Whether a subscription's response reports plain success, so that it may be deferred. Default: never. */
-  mayDefer?(response: ResponseOf<A>): boolean;
+  /** Whether a connection in push mode may subscribe to this API. See `RequestContext.subscription`. */
+  readonly subscribable?: true;
   /**
    * Handles a request, synchronously or with a promise. Hot paths are synchronous, so an append and the fetches that it
    * wakes take one tick. The connection writes responses in request order.
@@ -63,8 +58,7 @@ export interface ApiHandler<A extends AnyApi, Dependencies = unknown> {
  * A handler with its request and response types erased, as kept in the list of handlers.
  * Without a type argument, it can be inspected but not run.
  */
-export interface AnyHandler<Dependencies = never> extends Omit<ApiHandler<AnyApi>, 'mayDefer' | 'handle' | 'failed'> {
-  mayDefer?(response: unknown): boolean;
+export interface AnyHandler<Dependencies = never> extends Omit<ApiHandler<AnyApi>, 'handle' | 'failed'> {
   /** A property, because the compiler would not check the parameters of a method strictly. */
   readonly handle: (request: unknown, components: Dependencies, context: RequestContext) => unknown;
   failed(request: unknown, error: ApiError, context: RequestContext): unknown;

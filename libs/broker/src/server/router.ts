@@ -72,8 +72,8 @@ export interface RouterOptions<Components> {
   readonly hasNodes?: boolean;
 }
 
-function responseOutcome(chunks: readonly Uint8Array[], mayDefer = false): Outcome {
-  return { kind: 'response', chunks, bytes: byteLength(chunks), mayDefer };
+function responseOutcome(chunks: readonly Uint8Array[]): Outcome {
+  return { kind: 'response', chunks, bytes: byteLength(chunks) };
 }
 
 /** A request of up to about ten partitions starts even if the heap budget is spent, unless it overlaps another. */
@@ -149,7 +149,6 @@ export class Router<Components> implements Routing {
     if ('kind' in call || call.route.handler.subscribable === undefined) {
       return { why: `API ${apiKeyOf(frame)} does not support subscriptions` };
     }
-    if (call.route.handler.subscribable === 'declined') return undefined;
     if (this.heap.isSpent && call.heapBytes + call.frameBytes > SMALL_REQUEST_HEAP_BYTES) return undefined;
     const subscription: SubscriptionContext = { state: undefined, repeats: false };
     call.subscription = subscription;
@@ -277,20 +276,16 @@ export class Router<Components> implements Routing {
     const body = response as { readonly throttleTimeMs?: number };
     const muteMs = Math.max(chargedMs, body.throttleTimeMs ?? 0);
     if (muteMs === 0) return outcome;
-    return {
-      ...(this.#outcomeOf(call, { ...body, throttleTimeMs: muteMs }) as typeof outcome),
-      muteMs,
-      mayDefer: false,
-    };
+    return { ...(this.#outcomeOf(call, { ...body, throttleTimeMs: muteMs }) as typeof outcome), muteMs };
   }
 
-  #outcomeOf({ route, received: { api, apiVersion, correlationId } }: Call<Components>, response: unknown): Outcome {
+  #outcomeOf({ received: { api, apiVersion, correlationId } }: Call<Components>, response: unknown): Outcome {
     if (response === NO_RESPONSE) return NONE;
     if (response instanceof RejectedRequest) return { kind: 'close', why: response.why };
     if (response === CLOSE_CONNECTION)
       return { kind: 'close', why: `${api.name} failed, and the client expects no response` };
     const chunks = encodeResponse(api, apiVersion, correlationId, response as ResponseOf<AnyApi>);
-    return responseOutcome(chunks, route.handler.mayDefer?.(response));
+    return responseOutcome(chunks);
   }
 
   #failed(call: Call<Components>, context: RequestContext, reason: unknown): Outcome {

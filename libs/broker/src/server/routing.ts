@@ -10,8 +10,6 @@ export type Outcome =
       readonly kind: 'response';
       readonly chunks: readonly Uint8Array[];
       readonly bytes: number;
-      /** Whether the response reports plain success, so that it may be deferred if the client allows. */
-      readonly mayDefer?: boolean;
       readonly muteMs?: number;
     }
   | { readonly kind: 'none'; readonly muteMs?: number }

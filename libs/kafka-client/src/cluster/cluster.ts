@@ -116,22 +116,6 @@ export interface ClusterPush {
     options: PushOptions,
     listener: PushListener<A>,
   ): PushSubscription;
-  /**
-   * Sends a request that no caller waits for, as a subscription that runs once. Brokers accept only OffsetCommit.
-   *
-   * The request and a successful response each wait briefly for another frame on the connection; `stop` ends that wait.
-   * If the subscription ends without a response or an error, the request has not run.
-   *
-   * @returns Undefined, without sending, unless `PUSH_CONNECTION` to this broker is open, supports such requests
-   *   and has not been throttled recently.
-   */
-  sendInBackground<A extends AnyApi>(
-    nodeId: number,
-    api: A,
-    body: BodyOf<A>,
-    options: PushOptions,
-    listener: PushListener<A>,
-  ): PushSubscription | undefined;
 }
 
 /** A response, its API version and the broker that sent it. */

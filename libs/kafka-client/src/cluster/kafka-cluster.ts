@@ -23,8 +23,6 @@ import type {
   ClusterPush,
   CoordinatorType,
   ConnectionName,
-  PushListener,
-  PushOptions,
   SendOptions,
   Target,
   TopicImage,
@@ -51,15 +49,11 @@ export class KafkaCluster implements Cluster {
   readonly push: ClusterPush = {
     isAvailable: (nodeId) => this.#nodes.get(nodeId)?.mayPush ?? true,
     subscribe: (nodeId, api, body, options, listener) => {
-      const request = this.#subscription(api, body, options, listener);
-      this.#enqueue(this.#nodes.get(nodeId), nodeId, request, PUSH_CONNECTION);
-      return request;
-    },
-    sendInBackground: (nodeId, api, body, options, listener) => {
-      const connection = this.#connectionOf(nodeId, PUSH_CONNECTION)?.connection;
-      if (connection?.acceptsBackground(this.#nowMs()) !== true) return undefined;
-      const request = this.#subscription(api, body, options, listener);
-      request.isBackground = true;
+      const { versionMin = 0, versionMax = VERSION_MAX, timeoutMs = this.config.requestTimeoutMs } = options;
+      const versions = [versionMin, versionMax] as const;
+      const { failsOnConnectError } = options;
+      const nowMs = this.#nowMs();
+      const request = new SubscriptionRequest(api, body, versions, nowMs, timeoutMs, listener, failsOnConnectError);
       this.#enqueue(this.#nodes.get(nodeId), nodeId, request, PUSH_CONNECTION);
       return request;
     },
@@ -234,25 +228,6 @@ export class KafkaCluster implements Cluster {
     const { versionMin = 0, versionMax = VERSION_MAX } = options;
     const noResponse = options.noResponse ?? false;
     return new Request(api, body, versionMin, versionMax, deadlineMs, !noResponse, failsOnConnectError, callback);
-  }
-
-  #subscription<A extends AnyApi>(
-    api: A,
-    body: BodyOf<A>,
-    options: PushOptions,
-    listener: PushListener<A>,
-  ): SubscriptionRequest<A> {
-    const { versionMin = 0, versionMax = VERSION_MAX, timeoutMs = this.config.requestTimeoutMs } = options;
-    const versions = [versionMin, versionMax] as const;
-    return new SubscriptionRequest(
-      api,
-      body,
-      versions,
-      this.#nowMs(),
-      timeoutMs,
-      listener,
-      options.failsOnConnectError,
-    );
   }
 
   #enqueue<A extends AnyApi>(

@@ -167,10 +167,6 @@ export class BrokerConnection {
     return this.#connection.subscriptions?.hasCapacity === true;
   }
 
-  acceptsBackground(nowMs: number): boolean {
-    return this.#connection.subscriptions?.acceptsBackground(nowMs) === true;
-  }
-
   /** Sends a request in the highest common version. Returns an error if it cannot be sent. */
   transmit(nowMs: number, request: Request): KafkaError | undefined {
     if (request.body === HANDSHAKE_ONLY) {

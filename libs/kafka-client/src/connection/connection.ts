@@ -157,8 +157,7 @@ export class Connection {
     request.correlationId = correlationId;
     request.sentMs = nowMs;
     request.sentBytes = byteLength(chunks);
-    if (isSubscription && request.isBackground) this.#defer(nowMs, chunks);
-    else this.#write(chunks);
+    this.#write(chunks);
     this.observer.requestSent?.(api.name, this.identity.nodeId, request.sentBytes);
     if (!request.expectsResponse) return undefined;
     if (isSubscription) this.subscriptions!.add(request);
@@ -278,21 +277,17 @@ export class Connection {
     }
   }
 
-  /** Deferred frames go first, so a stop follows its request, and nothing is interleaved with a login. */
+  /** Deferred frames go first, so that nothing is interleaved with a login. */
   #write(chunks: readonly Uint8Array[]): void {
     this.effects.write(this.#deferred.dueAtMs === Infinity ? chunks : [...this.#deferred.take(), ...chunks]);
-  }
-
-  #defer(nowMs: number, chunks: readonly Uint8Array[]): void {
-    this.#deferred.add(nowMs, chunks);
-    this.#wakeAtMs = Math.min(this.#wakeAtMs, this.#deferred.dueAtMs);
   }
 
   #sendControl(message: ControlMessage, mayDefer: boolean): void {
     if (this.#ended !== undefined) return;
     const chunks = encodeRequest(PushControl, 0, { correlationId: 0, clientId: this.identity.clientId }, message);
-    if (mayDefer) this.#defer(this.#nowMs, chunks);
-    else this.#write(chunks);
+    if (!mayDefer) return this.#write(chunks);
+    this.#deferred.add(this.#nowMs, chunks);
+    this.#wakeAtMs = Math.min(this.#wakeAtMs, this.#deferred.dueAtMs);
   }
 
   /** Fails the overdue subscriptions, and returns the earliest deadline of the others. */
@@ -306,9 +301,8 @@ export class Connection {
       }
       const detail = `no response to ${request.api.name} within ${Math.round(nowMs - request.respondedMs)} ms`;
       const error = new KafkaError('TIMED_OUT', detail, { about: this.identity.about });
-      // If other frames have arrived, the broker is alive and the other users of the connection can continue. A
-      // background request is the exception: on an open connection it could still run, after its own retry.
-      if (request.isBackground || nowMs - this.#nowMs >= request.timeoutMs / 2) this.end(error);
+      // If other frames have arrived, the broker is alive and the other users of the connection can continue.
+      if (nowMs - this.#nowMs >= request.timeoutMs / 2) this.end(error);
       request.stop();
       this.#fail(request, error);
     }

@@ -36,27 +36,21 @@ function subscribed() {
   const identity = { nodeId: 1, about: 'broker 1', clientId: 'test' };
   const connection = new Connection(identity, LIMITS, { write, end() {}, capacityAvailable() {} }, {});
   connection.enterPushMode({ windowBytes: WINDOW_BYTES, subscriptionsMax: 10 });
-  const subscribe = (nowMs: number, isBackground: boolean) => {
-    const listener = { response() {}, ended() {} };
-    const body = { groupId: 'g', topics: [] };
-    const request = new SubscriptionRequest<AnyApi>(OffsetCommit, body, [0, 9], nowMs, TIMEOUT_MS, listener);
-    request.isBackground = isBackground;
-    expect(connection.transmit(nowMs, request, 9)).toBeUndefined();
-    return request;
-  };
-  subscribe(0, false);
+  const listener = { response() {}, ended() {} };
+  const commit = { groupId: 'g', topics: [] };
+  const request = new SubscriptionRequest<AnyApi>(OffsetCommit, commit, [0, 9], 0, TIMEOUT_MS, listener);
+  expect(connection.transmit(0, request, 9)).toBeUndefined();
   writes.length = 0;
   return {
     connection,
     writes,
-    commit: (nowMs: number) => subscribe(nowMs, true),
     heartbeat: (nowMs: number) => {
       const body = { groupId: 'g', generationId: 1, memberId: 'm' };
       connection.transmit(nowMs, new Request<AnyApi>(Heartbeat, body, 0, 4, Infinity, true, false, () => {}), 4);
     },
-    push: (nowMs: number, { kibibytes = 0, throttleTimeMs = 0, id = -1 } = {}) => {
+    push: (nowMs: number, { kibibytes = 0 } = {}) => {
       const topics = Array.from({ length: kibibytes }, () => ({ name: 'x'.repeat(1024), partitions: [] }));
-      connection.received(nowMs, concatBytes(encodeResponse(OffsetCommit, 9, id, { throttleTimeMs, topics })));
+      connection.received(nowMs, concatBytes(encodeResponse(OffsetCommit, 9, -1, { throttleTimeMs: 0, topics })));
     },
   };
 }
@@ -95,45 +89,18 @@ describe('credit', () => {
     expect(writes).toEqual([['PushControl', 'Heartbeat'], ['Heartbeat']]);
   });
 
-  it('is written by the timer if no frame follows, and later frames do not extend the wait', () => {
-    const { connection, writes, push, commit } = subscribed();
+  it('is written by the timer if no frame follows', () => {
+    const { connection, writes, push } = subscribed();
     push(250);
-    commit(255);
     connection.wake(257);
     expect([writes, connection.wakeAtMs]).toEqual([[], 258]);
     connection.wake(258);
-    expect([writes, connection.wakeAtMs]).toEqual([[['PushControl', 'OffsetCommit']], 250 + TIMEOUT_MS]);
+    expect([writes, connection.wakeAtMs]).toEqual([[['PushControl']], 250 + TIMEOUT_MS]);
   });
 
   it('is written immediately when half of the window is used', () => {
     const { writes, push } = subscribed();
     push(1, { kibibytes: 4 });
     expect(writes).toEqual([['PushControl']]);
-  });
-});
-
-describe('a background request', () => {
-  it('is stopped by a throttle, and no other is accepted for a minute after it', () => {
-    const { connection, writes, push, commit } = subscribed();
-    const request = commit(1);
-    push(2, { throttleTimeMs: 98 });
-    expect([request.isStopping, writes]).toEqual([true, [['OffsetCommit', 'PushControl']]]);
-    expect([60_099, 60_100].map((nowMs) => connection.subscriptions!.acceptsBackground(nowMs))).toEqual([false, true]);
-  });
-
-  it('is not accepted during a re-authentication', () => {
-    const subscriptions = subscribed().connection.subscriptions!;
-    subscriptions.hold();
-    expect(subscriptions.acceptsBackground(1)).toBe(false);
-    subscriptions.release(2);
-    expect(subscriptions.acceptsBackground(2)).toBe(true);
-  });
-
-  it('closes even a busy connection when it is overdue, so that it cannot run after its retry', () => {
-    const { connection, push, commit } = subscribed();
-    commit(0);
-    push(TIMEOUT_MS - 1);
-    connection.wake(TIMEOUT_MS);
-    expect(connection.ended?.code).toBe('TIMED_OUT');
   });
 });

@@ -4,8 +4,6 @@ import type { SubscriptionRequest } from './subscription-request.js';
 
 /** Credit is also returned after this time, which shows the broker that the client is alive. */
 const CREDIT_INTERVAL_MS = 250;
-/** A client that was throttled is likely to be throttled again, so it sends no background request for this long. */
-const AFTER_THROTTLE_MS = 60_000;
 const LOWEST_ID = IDLE_FRAME_ID + 1;
 
 /** The result of OpenPush. */
@@ -24,7 +22,6 @@ export class PushSubscriptions {
   #lastId = 0;
   /** While a quota delays the connection, no subscription is overdue. */
   #throttledUntilMs = -Infinity;
-  #backgroundFromMs = -Infinity;
   /** The messages that wait for a re-authentication to finish. Undefined if there is none in progress. */
   #held: ControlMessage[] | undefined;
 
@@ -39,11 +36,6 @@ export class PushSubscriptions {
 
   get hasCapacity(): boolean {
     return this.#byId.size < this.terms.subscriptionsMax;
-  }
-
-  /** Whether the broker would start a background request without delay. */
-  acceptsBackground(nowMs: number): boolean {
-    return nowMs >= this.#backgroundFromMs && this.#held === undefined && this.hasCapacity;
   }
 
   get(id: number): SubscriptionRequest | undefined {
@@ -71,7 +63,7 @@ export class PushSubscriptions {
     // Deferring the credit of a half-used window would limit throughput to one window per timer.
     const isUrgent = request.owedBytes >= this.terms.windowBytes / 2;
     if (!isUrgent && nowMs - request.creditedMs < CREDIT_INTERVAL_MS) return;
-    if (request.isStopping || request.isBackground) return;
+    if (request.isStopping) return;
     this.#control({ subscriptionId: request.correlationId, creditBytes: request.owedBytes, stop: false }, !isUrgent);
     request.owedBytes = 0;
     request.creditedMs = nowMs;
@@ -93,11 +85,8 @@ export class PushSubscriptions {
     request.written();
   }
 
-  /** Also stops the background requests, so that those that have not started can use another connection. */
   throttled(untilMs: number): void {
     this.#throttledUntilMs = Math.max(this.#throttledUntilMs, untilMs);
-    this.#backgroundFromMs = Math.max(this.#backgroundFromMs, untilMs + AFTER_THROTTLE_MS);
-    for (const request of this.#byId.values()) if (request.isBackground) request.stop();
   }
 
   /** When the next response is overdue. The broker runs no subscription during a re-authentication. */

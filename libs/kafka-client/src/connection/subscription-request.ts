@@ -10,8 +10,6 @@ export class SubscriptionRequest<A extends AnyApi = AnyApi> extends Request<A> i
   owedBytes = 0;
   creditedMs = 0;
   isStopping = false;
-  /** Whether it runs once and no caller waits for it, so that the request and its response may be deferred. */
-  isBackground = false;
   /** Set once the request has been sent. */
   sendStop: (() => void) | undefined;
 

@@ -31,13 +31,9 @@ type TopicRequest = OffsetCommitRequest['topics'][number];
  * member or generation error is reported for every partition. An unknown group with a generation gets
  * ILLEGAL_GENERATION up to v8 and GROUP_ID_NOT_FOUND from v9. The offset, metadata and leader epoch (v6+) are stored
  * unchanged; the offset is not validated.
- *
- * As a subscription it runs once. Its wait for replication then delays no other response on the connection.
  */
 export const offsetCommit = handler<typeof OffsetCommit, Dependencies>({
   api: OffsetCommit,
-  subscribable: true,
-  mayDefer: ({ topics }) => topics.every(({ partitions }) => partitions.every((one) => one.errorCode === 0)),
   async handle(request, components, { apiVersion }) {
     const { image } = components.metadata;
     const topics = request.topics.map((topic) => ({ topic, known: topicOf(image, topic, apiVersion) }));

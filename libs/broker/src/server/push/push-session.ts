@@ -27,9 +27,7 @@ export interface PushHost {
 export interface PushConnection {
   /** Whether a run of the request in this frame may start now. If not, the connection calls `resume` later. */
   mayRun(frame: Uint8Array): boolean;
-  write(chunks: readonly Uint8Array[], bytes: number, mayDefer: boolean): void;
-  /** Writes the deferred frames. */
-  flush(): void;
+  write(chunks: readonly Uint8Array[], bytes: number): void;
   /** Closes the connection after a protocol violation. */
   reject(why: string): void;
 }
@@ -89,7 +87,7 @@ export class PushSession implements PushControls {
       mayRun: (id) => this.#mute === undefined && this.connection.mayRun(this.#subscriptions.get(id)!.frame),
       report: (ids) => {
         const frame = encodeIdleFrame(ids);
-        this.connection.write([frame], frame.byteLength, false);
+        this.connection.write([frame], frame.byteLength);
       },
     });
   }
@@ -120,7 +118,7 @@ export class PushSession implements PushControls {
 
   stop(id: number): void {
     const subscription = this.#subscriptions.get(id);
-    if (subscription === undefined) return this.connection.flush(); // The client may be waiting for a deferred end.
+    if (subscription === undefined) return;
     subscription.isStopping = true;
     if (subscription.isRunning) subscription.abort.abort(STOPPED);
     else this.#end(subscription);
@@ -192,9 +190,8 @@ export class PushSession implements PushControls {
     if (outcome.muteMs) this.#muteFor(outcome.muteMs);
     if (outcome.kind === 'none') return this.#end(subscription);
     subscription.creditBytes -= outcome.bytes;
-    const mayDefer = outcome.mayDefer === true && !subscription.isStopping;
-    this.connection.write(outcome.chunks, outcome.bytes, mayDefer);
-    if (subscription.isStopping || !subscription.request.repeats) this.#end(subscription, mayDefer);
+    this.connection.write(outcome.chunks, outcome.bytes);
+    if (subscription.isStopping || !subscription.request.repeats) this.#end(subscription);
     else if (subscription.creditBytes > 0) this.#ready.push(subscription);
   }
 
@@ -209,9 +206,9 @@ export class PushSession implements PushControls {
     this.#mute = { untilMs, timer };
   }
 
-  #end(subscription: Subscription, mayDefer = false): void {
+  #end(subscription: Subscription): void {
     this.#remove(subscription);
-    this.#writeEnd(subscription.id, mayDefer);
+    this.#writeEnd(subscription.id);
   }
 
   #remove(subscription: Subscription): void {
@@ -223,9 +220,9 @@ export class PushSession implements PushControls {
     subscription.abort.abort(STOPPED);
   }
 
-  #writeEnd(id: number, mayDefer = false): void {
+  #writeEnd(id: number): void {
     const frame = encodeSubscriptionEnd(id);
-    this.connection.write([frame], frame.byteLength, mayDefer);
+    this.connection.write([frame], frame.byteLength);
   }
 }
 
