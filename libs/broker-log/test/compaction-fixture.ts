@@ -63,7 +63,7 @@ export function recordsIn(batch: RecordBatch): Seen[] {
 
 /** What a `read_committed` consumer receives. Like one, it drops a producer's batches until it meets the abort marker. */
 export async function committedRecords(log: PartitionLog, bytesMax = 1 << 20): Promise<Seen[]> {
-  const until = Math.min(log.durableEnd, log.firstUnstableOffset(log.durableEnd) ?? Infinity) as Offset;
+  const until = Math.min(log.durableEnd, log.transactions.firstUnstableOffset(log.durableEnd) ?? Infinity) as Offset;
   const seen: Seen[] = [];
   for (let at = log.startOffset; at < until;) {
     const { chunks, nextOffset, aborted } = await log.transactions.read(at, until, bytesMax, true);

@@ -81,10 +81,10 @@ describe('MetadataManager', () => {
     const { manager } = await opened();
     await create(manager, 't');
     const events: string[] = [];
-    await manager.subscribe(({ createdTopics, changedBrokers, changedFeatures }) => {
-      events.push(...createdTopics.map(({ name }) => name), ...changedBrokers.map(String), ...changedFeatures);
+    await manager.subscribe(({ createdTopics, changedBrokers }) => {
+      events.push(...createdTopics.map(({ name }) => name), ...changedBrokers.map(String));
     });
-    expect(events).toEqual(['t', '1', 'metadata.version', 'eligible.leader.replicas.version']);
+    expect(events).toEqual(['t', '1']);
   });
 
   it('writes queued decisions in one batch, each based on the earlier ones', async () => {

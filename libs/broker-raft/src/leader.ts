@@ -61,10 +61,6 @@ export class Leader extends RoleState {
     return this.#progress;
   }
 
-  get uncommittedBytes(): number {
-    return this.#uncommittedBytes;
-  }
-
   override get wakeAtMs(): number {
     return Math.min(
       this.#fetches.wakeAtMs,

@@ -112,7 +112,6 @@ export class Raft {
       voters: outline.voters.toArray(),
       needsRepair: hard.needsRepair,
       mayHaveForgotten: this.#replica.mayHaveForgotten,
-      uncommittedBytes: isLeader ? role.uncommittedBytes : 0,
       voterProgress: isLeader ? role.progress.voters() : [],
       observerProgress: isLeader ? role.progress.observers() : [],
     };

@@ -31,8 +31,6 @@ export interface RaftStatus {
   readonly needsRepair: boolean;
   /** The replica waits for `confirmNew` or for the first election. See `Replica.mayHaveForgotten`. */
   readonly mayHaveForgotten: boolean;
-  /** Bytes of proposals that are not committed yet; 0 when not leading. */
-  readonly uncommittedBytes: number;
   /** The leader's view of all voters, including itself. Like `observerProgress`, it is empty on other replicas. */
   readonly voterProgress: readonly ReplicaProgress[];
   readonly observerProgress: readonly ReplicaProgress[];

@@ -94,7 +94,7 @@ class Model {
     );
     expect(tableOf(seen)).toEqual(tableOf(stable));
     const firstOpen = this.#written.find(({ outcome }) => outcome === 'open')?.offset;
-    expect(log.firstUnstableOffset(log.endOffset)).toBe(firstOpen);
+    expect(log.transactions.firstUnstableOffset(log.endOffset)).toBe(firstOpen);
   }
 
   async checkTimes(): Promise<void> {

@@ -287,7 +287,7 @@ describe('transactions and producers', () => {
     expect(disk.names(DIR).map((name) => `${DIR}/${name}`)).toContain(file(2, 'snapshot'));
     await log.truncateTo(3 as Offset); // Replays from that snapshot, in which the transaction is open.
     expect(await content()).toBe(`0:${filler} 2:marker`);
-    expect(log.firstUnstableOffset(log.endOffset)).toBeUndefined();
+    expect(log.transactions.firstUnstableOffset(log.endOffset)).toBeUndefined();
   });
 
   it('lets a replica that copies the cleaned log detect a retry', async () => {

@@ -235,11 +235,6 @@ export class PartitionLog implements Log {
     await this.#runMaintenance(() => this.#checkpoints.writeCopyEpoch(epoch));
   }
 
-  /** See `LogTransactions.firstUnstableOffset`: where a read_committed reader must stop. */
-  firstUnstableOffset(highWatermark: Offset): Offset | undefined {
-    return this.#transactions.firstUnstableOffset(highWatermark);
-  }
-
   activeProducers(): readonly ActiveProducer[] {
     return this.#producers.active();
   }

@@ -131,7 +131,8 @@ describe('an idempotent producer', () => {
 
 describe('a transactional producer', () => {
   it('blocks read_committed consumers until its marker is below the high watermark', () => {
-    const at = (highWatermark: number): number | undefined => log.firstUnstableOffset(highWatermark as Offset);
+    const at = (highWatermark: number): number | undefined =>
+      log.transactions.firstUnstableOffset(highWatermark as Offset);
     send(0, 2);
     expect(at(2)).toBeUndefined();
     send(0, 1, { id: 10n, transactional: true });
@@ -147,12 +148,12 @@ describe('a transactional producer', () => {
     send(0, 2, { transactional: true });
     expect(() => send(2)).toThrow('INVALID_TXN_STATE');
     expect(end('ABORT').baseOffset).toBe(2);
-    expect(log.firstUnstableOffset(2 as Offset)).toBe(0);
-    expect(log.firstUnstableOffset(3 as Offset)).toBeUndefined();
+    expect(log.transactions.firstUnstableOffset(2 as Offset)).toBe(0);
+    expect(log.transactions.firstUnstableOffset(3 as Offset)).toBeUndefined();
     expect(send(2, 1, { transactional: true }).duplicate).toBe(false);
     await log.close();
     log = await fixture.open({}, { clean: true });
-    expect(log.firstUnstableOffset(4 as Offset)).toBe(3);
+    expect(log.transactions.firstUnstableOffset(4 as Offset)).toBe(3);
     expect(() => end('COMMIT', 0, 0)).toThrow('TRANSACTION_COORDINATOR_FENCED');
     end('COMMIT', 1, 2);
     expect(() => send(3, 1, { transactional: true })).toThrow('INVALID_PRODUCER_EPOCH');

@@ -24,8 +24,6 @@ export interface ProducerStatus {
   readonly coordinatorEpoch: number;
   /** The first offset of its open transaction, or -1. */
   readonly currentTxnStartOffset: number;
-  /** The last offset of its latest sequenced batch in this epoch, or -1 if there is none. */
-  readonly lastDataOffset: number;
 }
 
 /** A transaction that has records in a log, but no marker yet. */

@@ -62,8 +62,8 @@ export class PartitionTransactions implements LogTransactions {
   producer(producerId: bigint): ProducerStatus | undefined {
     const entry = this.log.producers.entry(producerId);
     if (entry === undefined) return undefined;
-    const { epoch: producerEpoch, coordinatorEpoch, currentTxnStartOffset, batches } = entry;
-    return { producerEpoch, coordinatorEpoch, currentTxnStartOffset, lastDataOffset: batches.at(-1)?.lastOffset ?? -1 };
+    const { epoch: producerEpoch, coordinatorEpoch, currentTxnStartOffset } = entry;
+    return { producerEpoch, coordinatorEpoch, currentTxnStartOffset };
   }
 
   oldestOpen(): OpenTransaction | undefined {

@@ -329,20 +329,16 @@ export class Controller implements ReplicatedState<MetadataRecord> {
   }
 
   /** Returns leadership to preferred replicas that are in sync. The response is true if the limit was reached. */
-  balanceLeaders(electionsMax = ELECTIONS_MAX, context?: ImpairmentContext): Decision<MetadataRecord, boolean> {
-    return balanceLeaders(this.#replication, electionsMax, demotedBrokers(this.#replication, context));
+  balanceLeaders(context?: ImpairmentContext): Decision<MetadataRecord, boolean> {
+    return balanceLeaders(this.#replication, ELECTIONS_MAX, demotedBrokers(this.#replication, context));
   }
 
   /**
    * Elects leaders outside the ISR and ELR: the replica that a comparison of `logs` chooses, or else the best one if
    * the topic allows unclean elections. The response is true if the limit was reached.
    */
-  electUncleanLeaders(
-    electionsMax = ELECTIONS_MAX,
-    logs?: ReplicaLogs,
-    context?: LivenessContext,
-  ): Decision<MetadataRecord, boolean> {
-    return electByLogs(this.#replication, electionsMax, logs, context);
+  electUncleanLeaders(logs?: ReplicaLogs, context?: LivenessContext): Decision<MetadataRecord, boolean> {
+    return electByLogs(this.#replication, ELECTIONS_MAX, logs, context);
   }
 
   /**

@@ -1,5 +1,5 @@
 import type { NodeId } from '@trunkline/kernel';
-import type { ConfigResource, MetadataImage, TopicImage } from './image.js';
+import type { ConfigResource, TopicImage } from './image.js';
 
 /** An existing topic that has new or changed partitions. */
 export interface TopicChange {
@@ -16,7 +16,6 @@ export interface TopicChange {
  * the deletion first.
  */
 export interface MetadataDelta {
-  readonly before: MetadataImage;
   readonly createdTopics: readonly TopicImage[];
   readonly deletedTopics: readonly TopicImage[];
   readonly changedTopics: readonly TopicChange[];
@@ -24,5 +23,4 @@ export interface MetadataDelta {
   readonly changedConfigs: readonly ConfigResource[];
   /** The brokers that were registered, unregistered or changed. */
   readonly changedBrokers: readonly NodeId[];
-  readonly changedFeatures: readonly string[];
 }

@@ -24,8 +24,7 @@ function copied({ image }: ControllerFixture) {
 describe('imageDifference', () => {
   it('finds nothing between an image and its snapshot', () => {
     const cluster = fixture();
-    const { before, ...difference } = imageDifference(cluster.image, copied(cluster));
-    expect(before).toBe(cluster.image);
+    const difference = imageDifference(cluster.image, copied(cluster));
     expect(Object.values(difference).flat()).toEqual([]);
   });
 

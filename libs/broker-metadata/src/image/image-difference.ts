@@ -7,13 +7,11 @@ import { CONFIG_RESOURCE_TYPES } from '../records.js';
 export function imageDifference(before: LoadedImage, after: LoadedImage): MetadataDelta {
   const kept = [...before.topics].flatMap((topic) => changeOf(topic, after.topics.byId(topic.id)));
   return {
-    before,
     createdTopics: [...after.topics].filter(({ id }) => before.topics.byId(id) === undefined),
     deletedTopics: [...before.topics].filter(({ id }) => after.topics.byId(id) === undefined),
     changedTopics: kept,
     changedConfigs: changedConfigs(before, after),
     changedBrokers: changedKeys(before.brokers, after.brokers),
-    changedFeatures: changedKeys(before.features, after.features),
   };
 }
 

@@ -69,13 +69,11 @@ export function stepImage(before: LoadedImage, records: readonly MetadataRecord[
 /** Returns the delta from an empty image to this one, which is what a new listener receives first. */
 export function fullDelta(image: LoadedImage): MetadataDelta {
   return {
-    before: emptyImage(image.clusterId),
     createdTopics: [...image.topics],
     deletedTopics: [],
     changedTopics: [],
     changedConfigs: [...image.configs].map(([resource]) => resource),
     changedBrokers: [...image.brokers.keys()],
-    changedFeatures: [...image.features.keys()],
   };
 }
 
@@ -189,11 +187,9 @@ class Draft {
       scram: applyScram(before.scram, this.#scram),
     };
     const delta: MetadataDelta = {
-      before,
       ...topics.delta,
       changedConfigs: configs.changed,
       changedBrokers: changedKeys(before.brokers, image.brokers),
-      changedFeatures: changedKeys(before.features, image.features),
     };
     return { image, delta };
   }

@@ -69,11 +69,11 @@ export class PeriodicElections {
     this.#stop();
     if (!this.options.metadata.role.isActive || this.#closed) return;
     const { balanceMs, uncleanMs, impairments, liveness, surveyLogs } = this.options;
-    const balance: Step = (controller) => controller.balanceLeaders(undefined, impairments?.());
+    const balance: Step = (controller) => controller.balanceLeaders(impairments?.());
     const compareLogs = async (): Promise<Step | undefined> => {
       this.#isSurveyDue = false;
       const logs = await surveyLogs?.();
-      return logs && ((controller) => controller.electUncleanLeaders(undefined, logs, liveness?.()));
+      return logs && ((controller) => controller.electUncleanLeaders(logs, liveness?.()));
     };
     if (balanceMs !== Infinity)
       this.#schedule({ name: 'preferred leaders', everyMs: balanceMs, prepare: async () => balance });

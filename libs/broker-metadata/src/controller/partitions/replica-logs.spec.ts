@@ -267,7 +267,7 @@ it('an automatic unclean election between several replicas waits for their logs'
   fixture.commit(controller.fenceBrokers([nodeId(1)]));
   expect(leader()).toBe(-1);
   const logs = [2, 3].map((id) => log(id, { 0: id }, { brokerEpoch: fixture.image.brokers.get(nodeId(id))!.epoch }));
-  fixture.commit(controller.electUncleanLeaders(undefined, () => logs));
+  fixture.commit(controller.electUncleanLeaders(() => logs));
   expect(leader()).toBe(3);
 });
 
