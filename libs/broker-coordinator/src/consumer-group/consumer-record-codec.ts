@@ -1,4 +1,4 @@
-import { type Uuid, concatBytes } from '@trunkline/kernel';
+import type { Uuid } from '@trunkline/kernel';
 import {
   ConsumerGroupCurrentMemberAssignmentKey as AssignmentKey,
   ConsumerGroupCurrentMemberAssignmentValue as AssignmentValue,
@@ -12,12 +12,10 @@ import {
   ConsumerGroupTargetAssignmentMemberValue as TargetValue,
   ConsumerGroupTargetAssignmentMetadataKey as TargetEpochKey,
   ConsumerGroupTargetAssignmentMetadataValue as TargetEpochValue,
-  type Decoded,
   type Encodable,
-  Reader,
-  type RecordMessage,
-  Writer,
+  type Reader,
 } from '@trunkline/kafka-protocol';
+import { decodeValue, encodeKey, encodeValue } from '../record-format.js';
 import type { ShardRecord } from '../state-machine.js';
 import type {
   ConsumerRecord,
@@ -33,28 +31,29 @@ import { type OwnedPartitions, addOwned, fromList, toList } from './partitions.j
 /** Indexed by Kafka's code. */
 const MEMBER_STATES: readonly MemberState[] = ['stable', 'unrevoked', 'unreleased'];
 
-const writer = new Writer();
-
 /** Encodes a record as Apache Kafka does. Every key and value has version 0. */
 export function encodeConsumerRecord(record: ConsumerRecord): ShardRecord {
   const { groupId, key: memberId } = record;
   switch (record.kind) {
     case 'consumer-epoch':
-      return { key: keyOf(EpochKey, { groupId }), value: record.value && valueOf(EpochValue, record.value) };
+      return { key: encodeKey(EpochKey, { groupId }), value: record.value && encodeValue(EpochValue, record.value) };
     case 'consumer-target-epoch':
-      return { key: keyOf(TargetEpochKey, { groupId }), value: record.value && encodeTargetEpoch(record.value) };
+      return { key: encodeKey(TargetEpochKey, { groupId }), value: record.value && encodeTargetEpoch(record.value) };
     case 'consumer-member':
-      return { key: keyOf(MemberKey, { groupId, memberId }), value: record.value && encodeMember(record.value) };
+      return { key: encodeKey(MemberKey, { groupId, memberId }), value: record.value && encodeMember(record.value) };
     case 'consumer-target':
       return {
-        key: keyOf(TargetKey, { groupId, memberId }),
-        value: record.value && valueOf(TargetValue, { topicPartitions: toList(record.value) }),
+        key: encodeKey(TargetKey, { groupId, memberId }),
+        value: record.value && encodeValue(TargetValue, { topicPartitions: toList(record.value) }),
       };
     case 'consumer-assignment':
-      return { key: keyOf(AssignmentKey, { groupId, memberId }), value: record.value && encodeCurrent(record.value) };
+      return {
+        key: encodeKey(AssignmentKey, { groupId, memberId }),
+        value: record.value && encodeCurrent(record.value),
+      };
     case 'consumer-regex':
       return {
-        key: keyOf(RegexKey, { groupId, regularExpression: record.key }),
+        key: encodeKey(RegexKey, { groupId, regularExpression: record.key }),
         value: record.value && encodeMatches(record.value),
       };
   }
@@ -72,7 +71,7 @@ export function decodeConsumerRecord(type: number, key: Reader, bytes: Uint8Arra
     case MemberKey.key:
       return { kind: 'consumer-member', ...readMemberKey(key), value: bytes && decodeMember(bytes) };
     case TargetKey.key: {
-      const value = bytes && fromList(read(TargetValue, bytes).topicPartitions);
+      const value = bytes && fromList(decodeValue(TargetValue, bytes).topicPartitions);
       return { kind: 'consumer-target', ...readMemberKey(key), value };
     }
     case AssignmentKey.key:
@@ -93,22 +92,22 @@ function readMemberKey(reader: Reader): { groupId: string; key: string } {
 }
 
 function decodeEpoch(bytes: Uint8Array): GroupEpoch {
-  const { epoch, metadataHash } = read(EpochValue, bytes);
+  const { epoch, metadataHash } = decodeValue(EpochValue, bytes);
   return { epoch, metadataHash: metadataHash ?? 0n };
 }
 
 function encodeTargetEpoch({ epoch, sinceMs }: TargetEpoch): Uint8Array {
-  return valueOf(TargetEpochValue, { assignmentEpoch: epoch, assignmentTimestamp: BigInt(sinceMs) });
+  return encodeValue(TargetEpochValue, { assignmentEpoch: epoch, assignmentTimestamp: BigInt(sinceMs) });
 }
 
 function decodeTargetEpoch(bytes: Uint8Array): TargetEpoch {
-  const { assignmentEpoch, assignmentTimestamp } = read(TargetEpochValue, bytes);
+  const { assignmentEpoch, assignmentTimestamp } = decodeValue(TargetEpochValue, bytes);
   return { epoch: assignmentEpoch, sinceMs: Number(assignmentTimestamp ?? 0n) };
 }
 
 function encodeMember(member: MemberMetadata): Uint8Array {
   const { instanceId, rackId, clientId, clientHost, rebalanceTimeoutMs, classic } = member;
-  return valueOf(MemberValue, {
+  return encodeValue(MemberValue, {
     instanceId,
     rackId,
     clientId,
@@ -125,7 +124,7 @@ function encodeMember(member: MemberMetadata): Uint8Array {
 }
 
 function decodeMember(bytes: Uint8Array): MemberMetadata {
-  const body = read(MemberValue, bytes);
+  const body = decodeValue(MemberValue, bytes);
   const { instanceId, rackId, clientId, clientHost, rebalanceTimeoutMs, classicMemberMetadata: classic } = body;
   return {
     instanceId,
@@ -146,7 +145,7 @@ function decodeMember(bytes: Uint8Array): MemberMetadata {
 }
 
 function encodeCurrent({ epoch, previousEpoch, state, assigned, revoking }: CurrentAssignment): Uint8Array {
-  return valueOf(AssignmentValue, {
+  return encodeValue(AssignmentValue, {
     memberEpoch: epoch,
     previousMemberEpoch: previousEpoch,
     state: MEMBER_STATES.indexOf(state),
@@ -156,7 +155,7 @@ function encodeCurrent({ epoch, previousEpoch, state, assigned, revoking }: Curr
 }
 
 function decodeCurrent(bytes: Uint8Array): CurrentAssignment {
-  const body = read(AssignmentValue, bytes);
+  const body = decodeValue(AssignmentValue, bytes);
   const epoch = body.memberEpoch;
   return {
     epoch,
@@ -185,30 +184,10 @@ function readOwned(topics: AssignmentValue['assignedPartitions'], defaultEpoch: 
 }
 
 function encodeMatches({ topicNames, version, evaluatedMs }: RegexMatches): Uint8Array {
-  return valueOf(RegexValue, { topics: topicNames, version: BigInt(version), timestamp: BigInt(evaluatedMs) });
+  return encodeValue(RegexValue, { topics: topicNames, version: BigInt(version), timestamp: BigInt(evaluatedMs) });
 }
 
 function decodeMatches(bytes: Uint8Array): RegexMatches {
-  const { topics, version, timestamp } = read(RegexValue, bytes);
+  const { topics, version, timestamp } = decodeValue(RegexValue, bytes);
   return { topicNames: topics.toSorted(), version: Number(version), evaluatedMs: Number(timestamp) };
-}
-
-function keyOf<M extends RecordMessage>(message: M, body: Encodable<M>): Uint8Array {
-  return write(message, message.key, body);
-}
-
-function valueOf<M extends RecordMessage>(message: M, body: Encodable<M>): Uint8Array {
-  return write(message, 0, body);
-}
-
-function write<M extends RecordMessage>(message: M, prefix: number, body: Encodable<M>): Uint8Array {
-  writer.begin();
-  writer.int16(prefix);
-  (message.write as (to: Writer, version: number, value: Encodable<M>) => void)(writer, 0, body);
-  return concatBytes(writer.finish());
-}
-
-function read<M extends RecordMessage>(message: M, bytes: Uint8Array): Decoded<M> {
-  const reader = new Reader(bytes, message.name);
-  return message.read(reader, reader.int16()) as Decoded<M>;
 }

@@ -1,4 +1,4 @@
-import { ZERO_UUID, concatBytes } from '@trunkline/kernel';
+import { ZERO_UUID } from '@trunkline/kernel';
 import {
   type Decoded,
   type Encodable,
@@ -8,12 +8,11 @@ import {
   OffsetCommitKey,
   OffsetCommitValue,
   Reader,
-  type RecordMessage,
-  Writer,
 } from '@trunkline/kafka-protocol';
 import { decodeConsumerRecord, encodeConsumerRecord } from '../consumer-group/consumer-record-codec.js';
 import { decodeShareGroupRecord, encodeShareGroupRecord } from '../share/membership/share-group-codec.js';
 import { isShareGroupRecord } from '../share/membership/share-group-records.js';
+import { decodeValue, encodeKey, encodeValue } from '../record-format.js';
 import type { RecordCodec, ShardRecord } from '../state-machine.js';
 import type { GroupRecord, OffsetRecord, StoredGroup, StoredOffset } from './group-records.js';
 
@@ -21,8 +20,6 @@ import type { GroupRecord, OffsetRecord, StoredGroup, StoredOffset } from './gro
 const GROUP_VERSION = 3;
 const OFFSET_VERSION = 4;
 const EXPIRING_OFFSET_VERSION = 1;
-
-type Pair<Message extends RecordMessage> = (writer: Writer, version: number, value: Encodable<Message>) => void;
 
 /**
  * Kafka's `__consumer_offsets` format: a key is an int16 record type and a body; a value is an int16 version and a
@@ -36,30 +33,16 @@ function encode(record: GroupRecord): ShardRecord {
   return isShareGroupRecord(record) ? encodeShareGroupRecord(record) : encodeConsumerRecord(record);
 }
 
-const writer = new Writer();
-
-function prefixed<M extends RecordMessage>(
-  message: M,
-  prefix: number,
-  version: number,
-  body: Encodable<M>,
-): Uint8Array {
-  writer.begin();
-  writer.int16(prefix);
-  (message.write as Pair<M>)(writer, version, body);
-  return concatBytes(writer.finish());
-}
-
 function encodeGroup({ groupId, value }: Extract<GroupRecord, { kind: 'group' }>): ShardRecord {
-  const key = prefixed(GroupMetadataKey, GroupMetadataKey.key, 0, { group: groupId });
-  return { key, value: value && prefixed(GroupMetadataValue, GROUP_VERSION, GROUP_VERSION, groupBody(value)) };
+  const key = encodeKey(GroupMetadataKey, { group: groupId });
+  return { key, value: value && encodeValue(GroupMetadataValue, groupBody(value), GROUP_VERSION) };
 }
 
 function encodeOffset({ groupId, topic, partition, value, producer, source }: OffsetRecord): ShardRecord {
-  const key = prefixed(OffsetCommitKey, OffsetCommitKey.key, 0, { group: groupId, topic, partition });
+  const key = encodeKey(OffsetCommitKey, { group: groupId, topic, partition });
   if (value === null) return { key, value };
   const version = value.expiresMs === -1 ? OFFSET_VERSION : EXPIRING_OFFSET_VERSION;
-  const bytes = prefixed(OffsetCommitValue, version, version, offsetBody(value));
+  const bytes = encodeValue(OffsetCommitValue, offsetBody(value), version);
   return { key, value: bytes, ...(producer && { producer }), ...(source === 'snapshot' && { isCopy: true }) };
 }
 
@@ -110,7 +93,7 @@ function decode({ key, value, producer, isCopy }: ShardRecord): GroupRecord | un
 }
 
 function storedGroup(bytes: Uint8Array): StoredGroup {
-  const body: Decoded<typeof GroupMetadataValue> = readValue(GroupMetadataValue, bytes);
+  const body: Decoded<typeof GroupMetadataValue> = decodeValue(GroupMetadataValue, bytes);
   return {
     protocolType: body.protocolType,
     generation: body.generation,
@@ -131,7 +114,7 @@ function storedGroup(bytes: Uint8Array): StoredGroup {
 }
 
 function storedOffset(bytes: Uint8Array): StoredOffset {
-  const body: Decoded<typeof OffsetCommitValue> = readValue(OffsetCommitValue, bytes);
+  const body: Decoded<typeof OffsetCommitValue> = decodeValue(OffsetCommitValue, bytes);
   return {
     offset: body.offset,
     leaderEpoch: body.leaderEpoch,
@@ -140,9 +123,4 @@ function storedOffset(bytes: Uint8Array): StoredOffset {
     expiresMs: Number(body.expireTimestamp),
     topicId: body.topicId ?? ZERO_UUID,
   };
-}
-
-function readValue<M extends RecordMessage>(message: M, bytes: Uint8Array): Decoded<M> {
-  const reader = new Reader(bytes, message.name);
-  return message.read(reader, reader.int16()) as Decoded<M>;
 }

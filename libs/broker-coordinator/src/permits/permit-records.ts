@@ -1,5 +1,5 @@
 import { PermitHolderKey, PermitHolderValue, RatePermitKey, RatePermitValue, Reader } from '@trunkline/kafka-protocol';
-import { decodeValue, encodeKey, encodeValue } from '../share/record-format.js';
+import { decodeValue, encodeKey, encodeValue } from '../record-format.js';
 import type { RecordCodec, ShardRecord } from '../state-machine.js';
 
 export interface RatePermitRecord {

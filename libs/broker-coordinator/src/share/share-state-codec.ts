@@ -10,7 +10,7 @@ import {
 } from '@trunkline/kafka-protocol';
 import type { RecordCodec, ShardRecord } from '../state-machine.js';
 import type { JournalAppend } from './lease-journal.js';
-import { decodeValue, encodeKey, encodeValue } from './record-format.js';
+import { decodeValue, encodeKey, encodeValue } from '../record-format.js';
 import type { ShareStateRecord, ShareStateUpdate } from './share-state-records.js';
 
 /** Kafka's `__share_group_state` format, and the record type of lease journals. */

@@ -1,5 +1,6 @@
-import { ApiError, concatBytes } from '@trunkline/kernel';
-import { Reader, TransactionLogKey, TransactionLogValue, Writer } from '@trunkline/kafka-protocol';
+import { ApiError } from '@trunkline/kernel';
+import { Reader, TransactionLogKey, TransactionLogValue } from '@trunkline/kafka-protocol';
+import { decodeValue, encodeKey, encodeValue } from '../record-format.js';
 import type { RecordCodec, ShardRecord } from '../state-machine.js';
 import {
   NO_PRODUCER_ID,
@@ -15,21 +16,13 @@ const VALUE_VERSION = 1;
 /** Kafka's `__transaction_state` format: a key is an int16 record type and a body; a value is a version and a body. */
 export const transactionRecordCodec: RecordCodec<TransactionRecord> = { encode, decode };
 
-const writer = new Writer();
-
 function encode({ transactionalId, value }: TransactionRecord): ShardRecord {
-  writer.begin();
-  writer.int16(TransactionLogKey.key);
-  TransactionLogKey.write(writer, 0, { transactionalId });
-  const key = concatBytes(writer.finish());
-  return { key, value: value && encodeValue(value) };
+  return { key: encodeKey(TransactionLogKey, { transactionalId }), value: value && encodeTransaction(value) };
 }
 
-function encodeValue(stored: StoredTransaction): Uint8Array {
+function encodeTransaction(stored: StoredTransaction): Uint8Array {
   const topics = [...stored.partitions].map(([topic, indexes]) => ({ topic, partitionIds: [...indexes] }));
-  writer.begin();
-  writer.int16(VALUE_VERSION);
-  TransactionLogValue.write(writer, VALUE_VERSION, {
+  const body = {
     producerId: stored.producerId,
     previousProducerId: stored.previousProducerId,
     nextProducerId: stored.nextProducerId,
@@ -41,8 +34,8 @@ function encodeValue(stored: StoredTransaction): Uint8Array {
     transactionLastUpdateTimestampMs: BigInt(Math.floor(stored.updatedMs)),
     transactionStartTimestampMs: BigInt(Math.floor(stored.startedMs)),
     clientTransactionVersion: stored.transactionVersion,
-  });
-  return concatBytes(writer.finish());
+  };
+  return encodeValue(TransactionLogValue, body, VALUE_VERSION);
 }
 
 /** Throws an ApiError if a record of the known type cannot be parsed, which means a foreign or corrupt log. */
@@ -50,12 +43,11 @@ function decode({ key, value }: ShardRecord): TransactionRecord | undefined {
   const reader = new Reader(key, 'transaction key');
   if (reader.int16() !== TransactionLogKey.key) return undefined;
   const { transactionalId } = TransactionLogKey.read(reader, 0);
-  return { transactionalId, value: value && decodeValue(value) };
+  return { transactionalId, value: value && decodeTransaction(value) };
 }
 
-function decodeValue(bytes: Uint8Array): StoredTransaction {
-  const reader = new Reader(bytes, TransactionLogValue.name);
-  const body = TransactionLogValue.read(reader, reader.int16());
+function decodeTransaction(bytes: Uint8Array): StoredTransaction {
+  const body = decodeValue(TransactionLogValue, bytes);
   const state = TRANSACTION_STATES[body.transactionStatus];
   if (state === undefined) throw new ApiError('CORRUPT_MESSAGE', `unknown transaction state ${body.transactionStatus}`);
   return {

@@ -14,7 +14,7 @@ import {
   ShareGroupTargetAssignmentMetadataValue as TargetEpochValue,
 } from '@trunkline/kafka-protocol';
 import type { ShardRecord } from '../../state-machine.js';
-import { decodeValue, encodeKey, encodeValue } from '../record-format.js';
+import { decodeValue, encodeKey, encodeValue } from '../../record-format.js';
 import type { ShareGroupRecord } from './share-group-records.js';
 
 /** Members of share groups have nothing to revoke, so they are always in Kafka's state STABLE. */

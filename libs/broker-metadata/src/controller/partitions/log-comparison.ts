@@ -1,5 +1,6 @@
 import type { NodeId } from '@trunkline/kernel';
 import type { PartitionImage } from '../../image/image.js';
+import { isReassigning } from './reassignment-completion.js';
 import {
   bestFirst,
   bestLog,
@@ -142,8 +143,4 @@ function hasSeenAll({ partition, replicas, minIsr }: Comparison, compared: numbe
   // The other copies are unreadable or gone. They may be given up only if none can be the sole copy of a record.
   const isEveryIntactCompared = replicas.filter(({ copy }) => copy === 'intact').length === intact;
   return isEveryIntactCompared && !isReassigning(partition) && intact > Math.max(0, replicas.length - minIsr);
-}
-
-function isReassigning({ addingReplicas, removingReplicas }: PartitionImage): boolean {
-  return addingReplicas.length > 0 || removingReplicas.length > 0;
 }

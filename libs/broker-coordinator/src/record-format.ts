@@ -6,12 +6,11 @@ import { type Decoded, type Encodable, Reader, type RecordMessage, Writer } from
 const writer = new Writer();
 
 export function encodeKey<M extends RecordMessage>(message: M, body: Encodable<M>): Uint8Array {
-  return encode(message, message.key, body);
+  return encode(message, message.key, 0, body);
 }
 
-/** Every record of share groups has version 0. */
-export function encodeValue<M extends RecordMessage>(message: M, body: Encodable<M>): Uint8Array {
-  return encode(message, 0, body);
+export function encodeValue<M extends RecordMessage>(message: M, body: Encodable<M>, version = 0): Uint8Array {
+  return encode(message, version, version, body);
 }
 
 export function decodeValue<M extends RecordMessage>(message: M, bytes: Uint8Array): Decoded<M> {
@@ -19,9 +18,9 @@ export function decodeValue<M extends RecordMessage>(message: M, bytes: Uint8Arr
   return message.read(reader, reader.int16()) as Decoded<M>;
 }
 
-function encode<M extends RecordMessage>(message: M, prefix: number, body: Encodable<M>): Uint8Array {
+function encode<M extends RecordMessage>(message: M, prefix: number, version: number, body: Encodable<M>): Uint8Array {
   writer.begin();
   writer.int16(prefix);
-  (message.write as (to: Writer, version: number, value: Encodable<M>) => void)(writer, 0, body);
+  (message.write as (to: Writer, version: number, value: Encodable<M>) => void)(writer, version, body);
   return concatBytes(writer.finish());
 }
