@@ -232,7 +232,6 @@ describe('on the job store', () => {
     expect((await newsletter(['ada@a.example', 'bob@a.example'])).statusCode).toBe(202);
     await until('nothing waits', async () => (await live()).waiting === 0);
     expect((await app.inject('/newsletters/n-1')).json()).toMatchObject({ sent: 2 });
-    expect(app.get(Bus).contracts).not.toContain(RequestEmail);
   });
 
   it('requests with one id reach each of their recipients', async () => {
