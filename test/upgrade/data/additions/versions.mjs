@@ -35,6 +35,7 @@ import * as leasedMoves from './scenarios/leased-moves.mjs';
 import * as leasedRecords from './scenarios/leased-records.mjs';
 import * as leasedRetries from './scenarios/leased-retries.mjs';
 import * as leases from './scenarios/leases.mjs';
+import * as letterPositions from './scenarios/letter-positions.mjs';
 import * as limits from './scenarios/limits.mjs';
 import * as logEnds from './scenarios/log-ends.mjs';
 import * as logEpochs from './scenarios/log-epochs.mjs';
@@ -186,4 +187,5 @@ export const VERSIONS = {
   },
   // Each scenario of PostgreSQL loads the whole dump, so the second one of version 26 has its own fixture.
   'v26-outbox': { stores: { postgres: { outboxTopic } } },
+  v27: { stores: { 'single-node': { letterPositions }, redis: { letterPositions } } },
 };
