@@ -4,8 +4,8 @@ import { Connection } from './connection.js';
 import { isOutOfMemory } from '../errors.js';
 import type { RedisSettings } from '../options.js';
 
-/** How often listeners poll. A notification that is lost with a connection delays messages by at most this long. */
-const POLL_INTERVAL_MS = 1_000;
+/** How often the postponed subscriptions are tried again. */
+const RETRY_INTERVAL_MS = 1_000;
 
 /** Receives a notification, or undefined when it should poll in case one was lost. */
 export type NotificationListener = (notification: Buffer | undefined) => void;
@@ -17,8 +17,6 @@ export type NotificationListener = (notification: Buffer | undefined) => void;
 export class Notifications {
   readonly #connection: Connection;
   readonly #listeners = new Map<string, Set<NotificationListener>>();
-  /** The listeners that poll periodically. */
-  readonly #polling = new Set<NotificationListener>();
   readonly #reconnectListeners: (() => void)[] = [];
   /** The subscriptions that Redis rejected at `maxmemory`, as newer versions do. Polls stand in for them. */
   readonly #postponed = new Set<string>();
@@ -74,14 +72,12 @@ export class Notifications {
 
   /**
    * Subscribes to a pub/sub channel. Resolves with a function that unsubscribes. The listener is asked to poll after
-   * a reconnect; with `polls`, also periodically.
+   * a reconnect.
    */
-  async listen(name: string, listener: NotificationListener, { polls = false } = {}): Promise<() => void> {
+  async listen(name: string, listener: NotificationListener): Promise<() => void> {
     const listeners = this.#listeners.getOrInsert(name, new Set());
     listeners.add(listener);
-    if (polls) this.#polling.add(listener);
     const stop = (): void => {
-      this.#polling.delete(listener);
       if (!listeners.delete(listener) || listeners.size > 0 || this.#listeners.get(name) !== listeners) return;
       this.#listeners.delete(name);
       this.#postponed.delete(name);
@@ -154,9 +150,8 @@ export class Notifications {
   }
 
   #tick(): void {
-    this.#timer = alignedClock(this.settings.clock).after(POLL_INTERVAL_MS, () => {
+    this.#timer = alignedClock(this.settings.clock).after(RETRY_INTERVAL_MS, () => {
       this.#retryPostponed();
-      for (const listener of this.#polling) listener(undefined);
       this.#tick();
     });
   }

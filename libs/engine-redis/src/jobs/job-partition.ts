@@ -55,11 +55,10 @@ export class JobPartition {
    * Repeats a script until it has passed all jobs, and resolves with the total of its counts. It takes the first seq and
    * a bound (0 at first) after `args`, and returns a count, the next seq or 0, and the bound.
    */
-  async removeInSteps(script: JobScript, args: readonly Packable[], { isDurable = true } = {}): Promise<number> {
+  async removeInSteps(script: JobScript, args: readonly Packable[]): Promise<number> {
     let count = 0;
     for (let [from, bound] = [1, 0]; from > 0;) {
-      const step = [...args, from, bound];
-      const reader = await (isDurable ? this.requestDurably(script, step) : this.request(script, step));
+      const reader = await this.requestDurably(script, [...args, from, bound]);
       reader.count();
       count += reader.integer();
       [from, bound] = [reader.integer(), reader.integer()];
