@@ -85,8 +85,7 @@ export interface Live<T> {
 }
 
 /** The latest value of an endless stream of snapshots. It has the shape that `Loaded` takes. */
-export function useLive<T>(target: string, params: Params = {}): Live<T> {
-  const url = withParams(target, params);
+export function useLive<T>(url: string): Live<T> {
   const [latest, setLatest] = useState<{ url: string; data: T }>();
   const { error, restart } = useStream<T>(url, { isLive: true, onValue: (data) => setLatest({ url, data }) });
   return { data: latest?.url === url ? latest.data : undefined, error, refetch: restart };
