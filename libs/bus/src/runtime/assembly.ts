@@ -31,7 +31,6 @@ export interface Assembly {
   readonly features: JobFeatures;
   readonly declarations: Declarations;
   readonly lifecycle: Lifecycle;
-  readonly shutdown: Shutdown;
   readonly tasks: BackgroundTasks;
   readonly status: BusStatus;
   readonly outbox: OutboxRouter | undefined;
@@ -102,7 +101,6 @@ export function assemble(
     features,
     declarations,
     lifecycle,
-    shutdown: managed.shutdown,
     tasks,
     status,
     plan,

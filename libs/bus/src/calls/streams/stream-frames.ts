@@ -19,7 +19,6 @@ export interface StreamFrame {
   readonly responder: ReplyAddress | undefined;
   /** The responder's heartbeat interval. Set in its first frame. */
   readonly aliveMs: number | undefined;
-  readonly delivery: Delivery;
 }
 
 /** Parses a stream frame. Undefined if the delivery is not one. */
@@ -29,7 +28,7 @@ export function streamFrame(delivery: Delivery): StreamFrame | undefined {
   const position = frameSequence(headers);
   if (streamId === undefined || streamId.length > STREAM_ID_LENGTH_MAX || position === undefined) return undefined;
   const aliveMs = headerNumber(headers, HEADER.aliveMs);
-  return { ...position, streamId, responder: parseReplyTo(headers), aliveMs, delivery };
+  return { ...position, streamId, responder: parseReplyTo(headers), aliveMs };
 }
 
 /** The stream id of a frame of any type. */
