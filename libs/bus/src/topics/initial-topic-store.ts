@@ -1,7 +1,7 @@
 import { asError, fromUtf8, utf8 } from '@trunkline/kernel';
 import type { Channels } from '../core/channels.js';
 import type { BusContext } from '../core/context.js';
-import { isRefusal } from '../core/errors/engine-errors.js';
+import { ignoreRefusal, isRefusal } from '../core/errors/engine-errors.js';
 import { fnv1a } from '../engine-kit/partitions/partition-queue.js';
 import { readHistory } from '../engine-kit/read-history.js';
 import type { SendBatcher } from '../pipeline/send/send-batcher.js';
@@ -51,18 +51,18 @@ export class InitialTopicStore {
       if (key !== null && fromUtf8(key) === this.#key) this.#recorded = value === null ? undefined : fromUtf8(value);
     }
     const notes = this.deps.engine.capabilities.groupNotes;
-    const stored = this.#recorded ?? (await unlessRefused(notes?.read(this.#channel, this.#group)));
+    const stored = this.#recorded ?? (await notes?.read(this.#channel, this.#group).catch(ignoreRefusal));
     return stored === undefined ? undefined : parseNames(stored);
   }
 
   /** Whether a group has a position in a topic. False if the engine denies the lookup. */
   async hasPosition(topic: string, group: string): Promise<boolean> {
-    return (await unlessRefused(this.deps.engine.capabilities.hasPosition(topic, group))) ?? false;
+    return (await this.deps.engine.capabilities.hasPosition(topic, group).catch(ignoreRefusal)) ?? false;
   }
 
   /** The age of the oldest event that a group has not handled. It is 0 if there is none or the lookup is denied. */
   async backlogAgeMs(topic: string, group: string): Promise<number> {
-    const oldestMs = await unlessRefused(this.deps.engine.capabilities.oldestUnfinished(topic, group));
+    const oldestMs = await this.deps.engine.capabilities.oldestUnfinished(topic, group).catch(ignoreRefusal);
     return oldestMs === undefined ? 0 : this.deps.clock.nowMs() - oldestMs;
   }
 
@@ -95,15 +95,6 @@ export class InitialTopicStore {
       if (isRefusal(reason)) return false;
       throw reason;
     }
-  }
-}
-
-async function unlessRefused<T>(request: Promise<T> | undefined): Promise<T | undefined> {
-  try {
-    return await request;
-  } catch (reason) {
-    if (isRefusal(reason)) return undefined;
-    throw reason;
   }
 }
 

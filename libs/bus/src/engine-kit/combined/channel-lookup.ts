@@ -1,7 +1,7 @@
 import { baseOf, channelFor, workersGroup } from '@trunkline/kernel';
 import { deadLetterSpec } from '../../core/dead-letter-channels.js';
 import type { BusEngine, ChannelPattern, EngineCombination, EngineRole } from '../../core/engine.js';
-import { TrunklineError } from '../../core/errors/error.js';
+import { ignoreRefusal } from '../../core/errors/engine-errors.js';
 
 export type Engines = EngineCombination['engines'];
 
@@ -50,11 +50,6 @@ async function patternOn(engine: BusEngine, channel: string): Promise<ChannelPat
 /** A channel that this process may not see is not one of its own. */
 export async function exists({ capabilities }: BusEngine, channel: string): Promise<boolean> {
   return (await capabilities.hasChannel(channel).catch(ignoreRefusal)) === true;
-}
-
-function ignoreRefusal(reason: unknown): undefined {
-  if (reason instanceof TrunklineError && reason.code === 'ENGINE_REFUSED') return undefined;
-  throw reason;
 }
 
 function ignore(): void {}

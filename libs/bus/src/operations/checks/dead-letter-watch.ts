@@ -1,7 +1,7 @@
 import type { BusContext } from '../../core/context.js';
 import { deadLetterChannels, markedOffset } from '../../core/dead-letter-channels.js';
 import type { PartitionRange } from '../../core/engine.js';
-import { isRefusal } from '../../core/errors/engine-errors.js';
+import { ignoreRefusal, isRefusal } from '../../core/errors/engine-errors.js';
 import { readHistory } from '../../engine-kit/read-history.js';
 import { deleteResolvedLetters } from '../dead-letters/delete-resolved.js';
 import type { Checkpoint, CheckpointStore } from './checkpoint-store.js';
@@ -71,13 +71,13 @@ export class DeadLetterWatch {
 
   async #report(start: number, markers: PartitionRange): Promise<void> {
     const { channel } = this.#channels.letters;
-    const stored = (await this.store.read(channel).catch(ifRejected))?.at(-1);
+    const stored = (await this.store.read(channel).catch(ignoreRefusal))?.at(-1);
     // A checkpoint after the start of the log belongs to a channel that was deleted since.
     const known = [stored, this.#last].filter((each) => each !== undefined).filter(({ offset }) => offset <= start);
     const last = known.toSorted((left, right) => left.offset - right.offset).at(-1);
     if (last?.offset === start) return void (this.#last = last);
     const { count, next } = await this.#count(last ?? { offset: 0 }, start, markers);
-    const isFirst = await this.#claim(next).catch(ifRejected);
+    const isFirst = await this.#claim(next).catch(ignoreRefusal);
     const isRepeatable = isFirst === undefined && this.#last === undefined;
     this.#last = next;
     if (count <= 0 || isFirst === false) return;
@@ -120,9 +120,4 @@ export class DeadLetterWatch {
   async #rangeOf(channel: string): Promise<PartitionRange | undefined> {
     return (await this.deps.engine.capabilities.admin.offsetRanges(channel))[0];
   }
-}
-
-function ifRejected(reason: unknown): undefined {
-  if (isRefusal(reason)) return undefined;
-  throw reason;
 }

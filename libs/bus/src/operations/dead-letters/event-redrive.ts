@@ -2,7 +2,7 @@ import { deadLetterSpec } from '../../core/dead-letter-channels.js';
 import type { Channels } from '../../core/channels.js';
 import type { BusContext } from '../../core/context.js';
 import type { ChannelSpec, OutgoingMessage } from '../../core/engine.js';
-import { isRefusal } from '../../core/errors/engine-errors.js';
+import { ignoreRefusal, isRefusal } from '../../core/errors/engine-errors.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import { sharedChannels } from '../../core/shared-channels.js';
 import type { SendBatcher } from '../../pipeline/send/send-batcher.js';
@@ -84,8 +84,4 @@ export class EventRedrive {
       throw new TrunklineError('ENGINE_REFUSED', detail, { cause });
     }
   }
-}
-
-function ignoreRefusal(reason: unknown): undefined {
-  if (!isRefusal(reason)) throw reason;
 }
