@@ -6,19 +6,16 @@ import type { CallerDependencies } from '../requests.js';
 import { isPromise } from '../../core/contracts/codec.js';
 import type { StreamCall } from '../../core/contracts/contract.js';
 import { decodePayload } from '../../core/contracts/decoding.js';
-import type { Delivery, OutgoingMessage } from '../../core/engine.js';
+import type { Delivery } from '../../core/engine.js';
 import { TrunklineError, abortedError } from '../../core/errors/error.js';
 import { type ReplyAddress, HEADER } from '../../core/messages/headers.js';
 import { headerText } from '../../core/messages/message.js';
-import type { Identified } from '../../core/messages/message-ids.js';
 import type { StreamOptions } from '../../core/options/send-options.js';
-import { checkMessage } from '../../pipeline/send/send-checks.js';
 import type { SendValidator } from '../../pipeline/send/send-validator.js';
 import { CreditWindow } from './credit-window.js';
 import { OpeningRequest } from './opening-request.js';
 import { type StreamFrame, creditFrame, streamFrame, streamIdOf } from './stream-frames.js';
 import { setUpCall } from '../call-set-up.js';
-import { keyBytes } from '../../core/messages/key-text.js';
 
 /** Bounds for the heartbeat interval that a responder announces, which is untrusted. */
 const HEARTBEAT_BOUNDS_MS = { min: 100, max: 60_000 };
@@ -55,7 +52,6 @@ export interface StreamEvents {
  */
 export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIterator<Item> {
   readonly #id: string;
-  readonly #cause: Identified | undefined;
   readonly #request: OpeningRequest;
   #state: 'new' | 'open' | 'ended' = 'new';
   #frames: Delivery[] = [];
@@ -84,9 +80,8 @@ export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIter
     readonly events: StreamEvents,
   ) {
     this.#id = (spec.first && headerText(spec.first.headers, HEADER.correlationId)) ?? this.deps.uniqueId();
-    this.#cause = this.deps.flowIds.causeOf(spec.options);
     const opener = { published: () => events.published(this.#id), fail: (error: TrunklineError) => this.fail(error) };
-    this.#request = new OpeningRequest(deps, call, this.#id, opener);
+    this.#request = new OpeningRequest(deps, call, this.#id, spec.options, opener);
     this.#window = new CreditWindow(spec.creditItems);
   }
 
@@ -174,21 +169,12 @@ export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIter
 
   async #sendRequest(value: Uint8Array, headers: Map<string, Uint8Array>): Promise<void> {
     const { call, spec } = this;
-    const { inbox } = this.deps;
     await this.#turn.promise;
     const deadline = this.#itemDeadline();
     if (this.#state === 'open') await setUpCall(this.deps, call, deadline);
     if (this.#state !== 'open') return;
-    headers.set(HEADER.correlationId, utf8(this.#id));
-    headers.set(HEADER.replyTo, inbox.address);
-    headers.set(HEADER.deadline, utf8(String(deadline.atMs)));
-    headers.set(HEADER.silenceMs, utf8(String(Math.ceil(spec.timeoutMs))));
     headers.set(HEADER.credit, utf8(String(spec.creditItems)));
-    const key = keyBytes(spec.options.key);
-    const message = { channel: call.name, ...(key !== undefined && { key }), value, headers };
-    checkMessage(message, this.deps.limits);
-    this.deps.flowIds.addTo(message, this.#cause);
-    this.#request.send(message, deadline);
+    this.#request.send(value, headers, deadline);
   }
 
   readonly #onAbort = (): void => this.fail(abortedError(this.call.name, this.spec.options.signal));
@@ -267,7 +253,7 @@ export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIter
 
   /** A second responder also received the request. */
   #cancelOtherResponder({ streamId, responder }: StreamFrame): void {
-    if (responder !== undefined) this.#sendFrame(cancelFrame(responder, streamId));
+    if (responder !== undefined) this.#request.sendFrame(cancelFrame(responder, streamId));
   }
 
   #break(what: string): void {
@@ -284,7 +270,7 @@ export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIter
 
   #sendCredit(): void {
     if (this.#responder !== undefined && this.#streamId !== undefined) {
-      this.#sendFrame(creditFrame(this.#responder, this.#streamId, this.#window.granted));
+      this.#request.sendFrame(creditFrame(this.#responder, this.#streamId, this.#window.granted));
     }
   }
 
@@ -295,7 +281,7 @@ export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIter
     this.#interrupt?.();
     if (!wasOpen) return;
     if (this.#responder !== undefined && this.#streamId !== undefined)
-      this.#sendFrame(cancelFrame(this.#responder, this.#streamId));
+      this.#request.sendFrame(cancelFrame(this.#responder, this.#streamId));
     else this.#request.cancel();
   }
 
@@ -312,12 +298,5 @@ export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIter
     this.spec.options.signal?.removeEventListener('abort', this.#onAbort);
     if (wasOpen) this.events.closed();
     this.#wake?.();
-  }
-
-  #sendFrame(frame: OutgoingMessage): void {
-    this.deps.batcher.send(frame).catch((reason: unknown) => {
-      const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE').message;
-      this.deps.logger.debug(`${this.call.name}: failed to send a control frame to the responder`, { error });
-    });
   }
 }

@@ -5,20 +5,17 @@ import { responseError } from '../refusals.js';
 import { isPromise } from '../../core/contracts/codec.js';
 import type { UploadCall } from '../../core/contracts/contract.js';
 import { decodePayload } from '../../core/contracts/decoding.js';
-import type { Delivery, OutgoingMessage } from '../../core/engine.js';
+import type { Delivery } from '../../core/engine.js';
 import { TrunklineError, abortedError } from '../../core/errors/error.js';
 import { checkSentRequest } from '../../core/errors/error-response.js';
 import { type ReplyAddress, HEADER, headerNumber, parseReplyTo } from '../../core/messages/headers.js';
 import { type Items, closeIterator, iteratorOf } from '../../core/iterators.js';
-import type { Identified } from '../../core/messages/message-ids.js';
 import { headerText } from '../../core/messages/message.js';
 import type { RequestOptions } from '../../core/options/send-options.js';
-import { checkMessage } from '../../pipeline/send/send-checks.js';
 import { OpeningRequest } from './opening-request.js';
 import { CREDIT_MAX, HEARTBEAT_MS, STREAM_ID_LENGTH_MAX, creditFrame } from './stream-frames.js';
 import type { StreamCallerDependencies, StreamEvents } from './stream-reader.js';
 import { setUpCall } from '../call-set-up.js';
-import { keyBytes } from '../../core/messages/key-text.js';
 
 /** The request, source and options of an upload. */
 export interface UploadSpec<ReqIn, PartIn> {
@@ -37,7 +34,6 @@ interface UploadResponder extends ReplyAddress {
 /** The caller's side of one upload. The source is read only as far as the responder's credit allows. */
 export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
   readonly #id: string;
-  readonly #cause: Identified | undefined;
   readonly #request: OpeningRequest;
   #isFinished = false;
   #reply: Delivery | undefined;
@@ -57,9 +53,8 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
     readonly events: StreamEvents,
   ) {
     this.#id = this.deps.uniqueId();
-    this.#cause = this.deps.flowIds.causeOf(spec.options);
     const opener = { published: () => events.published(this.#id), fail: (error: TrunklineError) => this.fail(error) };
-    this.#request = new OpeningRequest(deps, call, this.#id, opener);
+    this.#request = new OpeningRequest(deps, call, this.#id, spec.options, opener);
   }
 
   async run(): Promise<Rep> {
@@ -105,7 +100,7 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
   fail(error: TrunklineError): void {
     if (this.#isFinished) return;
     this.#failure = this.#request.explain(error);
-    if (this.#responder !== undefined) this.#sendFrame(cancelFrame(this.#responder, this.#responder.streamId));
+    if (this.#responder !== undefined) this.#request.sendFrame(cancelFrame(this.#responder, this.#responder.streamId));
     else this.#request.cancel();
     this.#end();
   }
@@ -123,19 +118,10 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
 
   async #sendRequest(value: Uint8Array, headers: Map<string, Uint8Array>): Promise<void> {
     const { call, spec } = this;
-    const { inbox } = this.deps;
     if (spec.deadline.connecting !== undefined) await spec.deadline.connecting;
     if (!this.#isFinished) await setUpCall(this.deps, call, spec.deadline);
     if (this.#isFinished) return;
-    headers.set(HEADER.correlationId, utf8(this.#id));
-    headers.set(HEADER.replyTo, inbox.address);
-    headers.set(HEADER.deadline, utf8(String(spec.deadline.atMs)));
-    headers.set(HEADER.silenceMs, utf8(String(Math.ceil(spec.deadline.timeoutMs))));
-    const key = keyBytes(spec.options.key);
-    const message = { channel: call.name, ...(key !== undefined && { key }), value, headers };
-    checkMessage(message, this.deps.limits);
-    this.deps.flowIds.addTo(message, this.#cause);
-    this.#request.send(message, spec.deadline);
+    this.#request.send(value, headers, spec.deadline);
   }
 
   /** Sends the parts and waits for the reply, which may arrive before the last part is sent. */
@@ -170,7 +156,7 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
       this.#send(FRAME.item, encoded, headers);
       return true;
     } catch (reason) {
-      if (this.#responder !== undefined) this.#sendFrame(errorFrame(this.#responder, this.#headers(), reason));
+      if (this.#responder !== undefined) this.#request.sendFrame(errorFrame(this.#responder, this.#headers(), reason));
       this.#end();
       throw reason;
     }
@@ -235,7 +221,7 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
     if (streamId === this.#responder?.streamId) this.#hasReceivedFrame = true;
     this.#responder ??= this.#bind({ ...address, streamId });
     // A second responder also received the request. The parts go to the first one.
-    if (streamId !== this.#responder.streamId) return this.#sendFrame(cancelFrame(address, streamId));
+    if (streamId !== this.#responder.streamId) return this.#request.sendFrame(cancelFrame(address, streamId));
     if (headerText(headers, HEADER.frame) !== 'credit') {
       this.#reply = frame;
       return this.#end();
@@ -268,7 +254,7 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
         const detail = `${this.call.name}: the responder sent nothing for ${sinceMs} ms in the middle of the upload; retry the upload`;
         return this.fail(new TrunklineError('STREAM_BROKEN', detail));
       }
-      this.#sendFrame(creditFrame(responder, responder.streamId, 1));
+      this.#request.sendFrame(creditFrame(responder, responder.streamId, 1));
       this.#checkLiveness(responder, sinceMs);
     });
   }
@@ -276,12 +262,5 @@ export class Upload<Req, Part, Rep, ReqIn, PartIn, RepIn> {
   #end(): void {
     this.#isFinished = true;
     this.#wake?.();
-  }
-
-  #sendFrame(frame: OutgoingMessage): void {
-    this.deps.batcher.send(frame).catch((reason: unknown) => {
-      const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE').message;
-      this.deps.logger.debug(`${this.call.name}: failed to send a control frame to the responder`, { error });
-    });
   }
 }
