@@ -34,10 +34,8 @@ export class JobWaits<Result> {
   }
 
   async wait(id: string, args: readonly Packable[], signal: AbortSignal): Promise<Result | undefined> {
-    let wait!: Wait<Result>;
-    const outcome = new Promise<Result | undefined>((resolve, reject) => {
-      wait = { id, args, seq: 0, finishedSeqs: [], resolve, reject };
-    });
+    const { promise: outcome, resolve, reject } = Promise.withResolvers<Result | undefined>();
+    const wait: Wait<Result> = { id, args, seq: 0, finishedSeqs: [], resolve, reject };
     const waits = this.#waits.get(id) ?? new Set();
     this.#waits.set(id, waits.add(wait));
     try {

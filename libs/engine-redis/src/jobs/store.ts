@@ -105,11 +105,10 @@ export class RedisJobStore implements JobStore {
   }
 
   #queueOf(channel: string, config: ChannelConfig): RedisQueue {
-    let queue = this.#queues.get(channel);
-    if (queue === undefined) {
-      queue = new RedisQueue(new QueuePartitions(this.context, channel, config), () => this.#isClosed);
-      this.#queues.set(channel, queue);
-    }
+    const queue = this.#queues.getOrInsertComputed(
+      channel,
+      () => new RedisQueue(new QueuePartitions(this.context, channel, config), () => this.#isClosed),
+    );
     if (this.#timer === undefined) this.#scheduleCheck();
     return queue;
   }

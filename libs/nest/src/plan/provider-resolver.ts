@@ -24,12 +24,7 @@ export class ProviderResolver {
   resolve(wrapper: InstanceWrapper, path: readonly InstanceWrapper[] = []): Promise<unknown> {
     // As with `forwardRef`, a cycle gets the provider's placeholder.
     if (path.includes(wrapper)) return Promise.resolve(wrapper.instance);
-    let instance = this.#instances.get(wrapper);
-    if (instance === undefined) {
-      instance = this.#instantiate(wrapper, [...path, wrapper]);
-      this.#instances.set(wrapper, instance);
-    }
-    return instance;
+    return this.#instances.getOrInsertComputed(wrapper, () => this.#instantiate(wrapper, [...path, wrapper]));
   }
 
   async #instantiate(wrapper: InstanceWrapper, path: readonly InstanceWrapper[]): Promise<unknown> {

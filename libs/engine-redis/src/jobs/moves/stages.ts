@@ -21,13 +21,10 @@ export class StageReader {
   }
 
   #batchOf(slot: string): Batch {
-    let batch = this.#batches.get(slot);
-    if (batch === undefined) {
+    return this.#batches.getOrInsertComputed(slot, () => {
       const positions = new Map<string, number>();
-      batch = { positions, stages: this.#read(slot, positions) };
-      this.#batches.set(slot, batch);
-    }
-    return batch;
+      return { positions, stages: this.#read(slot, positions) };
+    });
   }
 
   async #read(slot: string, positions: Batch['positions']): Promise<readonly MoveStage[]> {

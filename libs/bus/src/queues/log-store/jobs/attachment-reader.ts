@@ -29,9 +29,8 @@ export class AttachmentReader {
   read(offset: number): Promise<Delivery | undefined> {
     const known = this.#waiting.get(offset);
     if (known !== undefined) return known.found;
-    let settle: Omit<Lookup, 'found'> | undefined;
-    const found = new Promise<Delivery | undefined>((resolve, reject) => (settle = { resolve, reject }));
-    this.#waiting.set(offset, { found, ...settle! });
+    const { promise: found, resolve, reject } = Promise.withResolvers<Delivery | undefined>();
+    this.#waiting.set(offset, { found, resolve, reject });
     if (this.#reads < CONCURRENT_READS) {
       this.#reads += 1;
       soon(() => void this.#readAll());
