@@ -109,30 +109,37 @@ function shutdownComponents(context: BusContext): Pick<Components, 'shutdownDead
   return { shutdownDeadline, operations: new PendingOperations(), sendSteps: new PendingOperations() };
 }
 
-/** Wires a bus together. Only `Bus` sees the whole result; every other class declares the members that it uses. */
-export function createComponents(options: BusOptions): Components {
-  checkOptionNames('Bus', options, BUS_OPTIONS);
-  const base = withStartUp(createContext(options), options);
-  const context = { ...base, ...shutdownComponents(base), losses: new LossMonitor(base) };
+function sendComponents(
+  context: BusContext & Pick<Components, 'sendSteps'>,
+  options: BusOptions,
+): Pick<Components, 'encoder' | 'claimOrder' | 'validator' | 'codecs' | 'flowIds' | 'sendPipeline' | 'ownGroups'> {
   const { engine, clock, limits, sendSteps } = context;
-  const channels = new Channels(engine);
-  const fullChannels = new FullChannels(clock);
-  const batcher = new SendBatcher(engine, limits, fullChannels.record.bind(fullChannels));
-  const encoder = new PayloadEncoder(context);
-  const claimOrder = createClaimOrder(context);
   const validates = booleanOption('validateOnSend', options.validateOnSend);
   const validator = validates ? new SendValidator(clock, limits) : undefined;
   const codecs = new CodecPreparer(limits, sendSteps);
   const hasFlowIds = booleanOption('flowIds', options.flowIds ?? true);
   const flowIds = new FlowIds(engine.capabilities, limits, hasFlowIds, propagatedHeaders(options.propagateHeaders));
   const sendPipeline = new SendPipeline({ ...context, flowIds, validator, codecs });
-  const ownGroups = new OwnGroups();
-  const builder = new MessageBuilder({ ...context, encoder, ownGroups });
+  const [encoder, claimOrder] = [new PayloadEncoder(context), createClaimOrder(context)];
+  return { encoder, claimOrder, validator, codecs, flowIds, sendPipeline, ownGroups: new OwnGroups() };
+}
+
+/** Wires a bus together. Only `Bus` sees the whole result; every other class declares the members that it uses. */
+export function createComponents(options: BusOptions): Components {
+  checkOptionNames('Bus', options, BUS_OPTIONS);
+  const base = withStartUp(createContext(options), options);
+  const context = { ...base, ...shutdownComponents(base), losses: new LossMonitor(base) };
+  const { engine, clock, limits } = context;
+  const channels = new Channels(engine);
+  const fullChannels = new FullChannels(clock);
+  const batcher = new SendBatcher(engine, limits, fullChannels.record.bind(fullChannels));
+  const steps = sendComponents(context, options);
+  const builder = new MessageBuilder({ ...context, ...steps });
   const delays: Delays = new Delays({ ...context, channels, batcher, toJobStore: (...job) => leftovers.copy(...job) });
   const telemetry = telemetrySettings(options);
-  const sender = new Sender({ ...context, channels, sendPipeline, builder, claimOrder, batcher, delays, flowIds });
+  const sender = new Sender({ ...context, ...steps, channels, builder, batcher, delays });
   const failures: FailureRegistry = new FailureRegistry(() => ({ ...context, channels, stores }));
-  const sending = { ...context, failures, channels, batcher, fullChannels, encoder, sender };
+  const sending = { ...context, ...steps, failures, channels, batcher, fullChannels, sender };
   const logStore = new LogStore({ ...sending, delays, canMigrate: (queue) => stores.canMigrate(queue) });
   const onWorker: Leftovers['watch'] = (queue, store) => leftovers.watch(queue, store);
   const stores: StoreSelector = new StoreSelector({
@@ -155,12 +162,7 @@ export function createComponents(options: BusOptions): Components {
     ...sending,
     leftovers,
     jobEvents: events.of.bind(events),
-    codecs,
-    claimOrder,
-    validator,
-    sendPipeline,
     delays,
-    ownGroups,
     replayMarks: new ReplayMarks(),
     peerKinds: new PeerKinds({ ...context, telemetry }),
     kindReporter: new KindReporter({ ...context, telemetry }),
@@ -178,7 +180,6 @@ export function createComponents(options: BusOptions): Components {
     cancellations: new CancellationListener(context),
     streamSlots: new Semaphore(limits.maxOpenStreams),
     telemetry,
-    flowIds,
     journal: telemetry.journal && new Journal(context, telemetry.journal),
   };
 }
