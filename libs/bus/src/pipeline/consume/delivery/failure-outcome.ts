@@ -97,11 +97,12 @@ export function causeOf(reason: unknown, context: CauseContext): FailureCause {
 
 function causeOfError(reason: unknown, { never, isThirdPartyBroker }: CauseContext): FailureCause {
   if (reason instanceof Reject || reason instanceof OutsideTransaction) return 'permanent';
-  if (never?.some((type) => reason instanceof type) === true) return 'permanent';
   if (reason instanceof RetryLater) {
     if (!isStoreUnavailable(reason.cause) && serverFullError(reason) === undefined) return 'postponed';
     return reason.cause instanceof UnknownVersion ? 'unknown-version' : 'outage';
   }
+  // This follows `RetryLater`, because `never: [Error]` would match the bus's own postponements too.
+  if (never?.some((type) => reason instanceof type) === true) return 'permanent';
   if (!(reason instanceof TrunklineError)) return 'error';
   // `UNSUPPORTED` is permanent only on a third-party broker. On other servers, an upgrade or the move of a queue may
   // add the feature before the next attempt.

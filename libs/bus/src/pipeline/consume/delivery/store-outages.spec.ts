@@ -43,6 +43,34 @@ function setUp() {
   return { clock, failing, idempotent: { store, ttlMs: DAY_MS } };
 }
 
+describe('with retry.never: [Error]', () => {
+  const retry = { never: [Error] };
+
+  it.each(['get', 'claim'])('a job waits while %s fails', async (method) => {
+    const { clock, failing, idempotent } = setUp();
+    const handled: string[] = [];
+    bus.work(Job, (job) => void handled.push(job), { idempotent, retry });
+    await bus.start();
+    failing.add(method);
+    await bus.enqueue(Job, 'a');
+    await clock.pass(10_000);
+    failing.clear();
+    await clock.pass(60_000);
+    expect(handled).toEqual(['a']);
+  });
+
+  it('RetryLater postpones a job, and the next error is final', async () => {
+    const { clock } = setUp();
+    const errors = [new RetryLater(10), new Error('failed'), new Error('unreached')];
+    const worker = bus.work(Job, () => Promise.reject(errors.shift()), { retry });
+    await bus.start();
+    await bus.enqueue(Job, 'a');
+    await clock.pass(10_000);
+    expect(errors).toHaveLength(1);
+    expect(worker.health()).toMatchObject({ retried: 1, deadLettered: 1 });
+  });
+});
+
 describe('while a store is unavailable', () => {
   it.each(['get', 'claim', 'done'])('health is down if %s fails, and the job runs once in the end', async (method) => {
     const { clock, failing, idempotent } = setUp();
