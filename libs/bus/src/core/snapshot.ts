@@ -14,24 +14,28 @@ const OBJECT_BYTES = 128;
 const PART_BYTES = 4;
 /** A message of the largest size rarely has more than one object for this many bytes. */
 const ENCODED_OBJECT_BYTES = 8;
+const FNV_PRIME = 16_777_619;
 
 type Snapshot<T> = (() => T) & { readonly sizeBytes: number };
 
 /**
- * A snapshot of a payload that cannot be encoded yet. Throws `MESSAGE_TOO_LARGE` before it takes more than twice
- * `maxPendingSendBytes` of the heap, which is a quarter by default.
+ * A snapshot of a payload that cannot be encoded yet. A payload whose copy would take more than twice
+ * `maxPendingSendBytes` of the heap is not copied. Its snapshot throws `MISUSE` if the payload has changed.
  */
 export function payloadSnapshot<T>(channel: string, payload: T, limits: BusLimits): Snapshot<T> {
   const objectsMax = Math.max(
     limits.maxPendingSendBytes / OBJECT_BYTES / 2,
     limits.maxMessageBytes / ENCODED_OBJECT_BYTES,
   );
-  return snapshot(payload, (objects) => {
-    if (objects <= objectsMax) return;
-    const detail = `the payload has over ${Math.floor(objectsMax)} objects, too many to copy until its codec is ready`;
-    const advice = 'split it, or raise limits.maxPendingSendBytes';
-    throw new TrunklineError('MESSAGE_TOO_LARGE', `${channel}: ${detail}; ${advice}`);
-  });
+  const copy = snapshotUpTo(objectsMax, payload);
+  if (copy !== undefined) return copy;
+  const checksum = checksumOf(payload);
+  const unchanged = (): T => {
+    if (checksumOf(payload) === checksum) return payload;
+    const detail = 'the payload changed before it was encoded, and has too many objects to copy; await the send first';
+    throw new TrunklineError('MISUSE', `${channel}: ${detail}`);
+  };
+  return Object.assign(unchanged, { sizeBytes: objectsMax * OBJECT_BYTES });
 }
 
 /**
@@ -39,7 +43,11 @@ export function payloadSnapshot<T>(channel: string, payload: T, limits: BusLimit
  * that have changed since are copies. All others are the originals, because a copy of an instance lacks its private
  * fields. A change of such a field is noticed only if `toJSON` shows it. `sizeBytes` estimates the value's size.
  */
-export function snapshot<T>(value: T, checkObjects?: (count: number) => void): Snapshot<T> {
+export function snapshot<T>(value: T): Snapshot<T> {
+  return snapshotUpTo(Infinity, value)!;
+}
+
+function snapshotUpTo<T>(objectsMax: number, value: T): Snapshot<T> | undefined {
   const saved = new Map<unknown, Contents | undefined>([[value, contentsOf(value)]]);
   let sizeBytes = 0;
   for (const [object, contents] of saved) {
@@ -47,7 +55,7 @@ export function snapshot<T>(value: T, checkObjects?: (count: number) => void): S
     for (const part of contents?.parts ?? []) {
       sizeBytes += PART_BYTES + (typeof part === 'string' ? part.length : 0);
       if (typeof part === 'object' && !saved.has(part)) saved.set(part, contentsOf(part));
-      checkObjects?.(saved.size);
+      if (saved.size > objectsMax) return undefined;
     }
   }
   const restore = (object: unknown, restored: Map<unknown, unknown>): unknown => {
@@ -69,6 +77,19 @@ export function snapshot<T>(value: T, checkObjects?: (count: number) => void): S
     }
   };
   return Object.assign(restoreAll, { sizeBytes });
+}
+
+function checksumOf(value: unknown): number {
+  const objects = new Set([value]);
+  let sum = 0;
+  for (const object of objects) {
+    for (const part of isBytes(object) ? object : (contentsOf(object)?.parts ?? [])) {
+      const isObject = typeof part === 'object' && part !== null;
+      const text = isObject ? `${objects.add(part).size}]` : `${String(part)},`;
+      for (let at = 0; at < text.length; at++) sum = Math.imul(sum ^ text.charCodeAt(at), FNV_PRIME);
+    }
+  }
+  return sum;
 }
 
 function hasParts(object: unknown, parts: readonly unknown[]): boolean {

@@ -6,6 +6,7 @@ import { BusWorld } from '@trunkline/test-support';
 import { json } from '../../core/contracts/codec.js';
 import { call, queue, topic } from '../../core/contracts/contract.js';
 import { TrunklineError } from '../../core/errors/error.js';
+import type { ClaimCheck } from '../../core/messages/claims.js';
 import { wrapEngine } from '../../core/wrap-engine.js';
 
 let world: BusWorld;
@@ -88,17 +89,46 @@ describe('the first send with a codec that prepares', () => {
     expect(sending.result).toBe('done');
   });
 
-  it('stops copying a payload that has too many objects', async () => {
-    const { bus } = await unconnected({ limits: { maxMessageBytes: 800, maxPendingSendBytes: 800 } });
-    let reads = 0;
-    const rows = Array.from({ length: 10_000 }, () => ({
-      get id() {
-        return ++reads;
-      },
-    }));
-    const sending = track(bus.publish(topic('events', preparing), rows));
-    await world.pass(1);
-    expect({ result: sending.result, reads }).toEqual({ result: 'MESSAGE_TOO_LARGE', reads: 100 });
+  describe('and a payload that has too many objects to copy', () => {
+    async function setUp({ hasClaims = true } = {}) {
+      const stored: Uint8Array[] = [];
+      const claims: ClaimCheck = {
+        overBytes: 100,
+        put: async (bytes) => ({ key: String(stored.push(bytes)), bytes: bytes.length, sha256: '0'.repeat(64) }),
+        get: async () => stored[0]!,
+      };
+      const limits = { maxMessageBytes: 800, maxPendingSendBytes: 800 };
+      const { bus, connect } = await unconnected({ limits, ...(hasClaims && { claims }) });
+      connect();
+      const rows = Array.from({ length: 1_000 }, (_, id) => ({ id, tags: ['a'], bytes: new Uint8Array(1) }));
+      const encode = (value: unknown) => plain.encode(JSON.stringify(value));
+      return { rows, stored, sending: track(bus.publish(topic('events', { ...preparing, encode }), rows)) };
+    }
+
+    it('goes to the claim store, as a later one does', async () => {
+      const { stored, sending } = await setUp();
+      await world.pass(2_000);
+      expect({ result: sending.result, stored: stored.length }).toEqual({ result: 'done', stored: 1 });
+    });
+
+    it('is too large without a claim store', async () => {
+      const { sending } = await setUp({ hasClaims: false });
+      await world.pass(2_000);
+      expect(sending.result).toBe('MESSAGE_TOO_LARGE');
+    });
+
+    it.each<[string, (rows: Awaited<ReturnType<typeof setUp>>['rows']) => unknown]>([
+      ['a number', (rows) => (rows[999]!.id = -1)],
+      ['a nested text', (rows) => (rows[999]!.tags[0] = 'b')],
+      ['a byte', (rows) => rows[999]!.bytes.fill(1)],
+      ['the order', (rows) => rows.reverse()],
+      ['the length', (rows) => rows.pop()],
+    ])('is not sent if the caller changes %s meanwhile', async (_, change) => {
+      const { rows, stored, sending } = await setUp();
+      change(rows);
+      await world.pass(2_000);
+      expect({ result: sending.result, stored }).toEqual({ result: 'MISUSE', stored: [] });
+    });
   });
 });
 
