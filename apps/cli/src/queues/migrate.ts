@@ -1,10 +1,10 @@
 import type { EngineQueue } from '@trunkline/bus/engine';
 import { busInternals, unfinishedJobs } from '@trunkline/bus/internal';
-import { parseChannel, workersGroup } from '@trunkline/kernel';
+import { workersGroup } from '@trunkline/kernel';
 import { CliError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 import { requireTopic } from '../records/require-topic.js';
-import { channelExists, channelsOf } from './channels.js';
+import { channelsOf } from './channels.js';
 import { findStored, holdsSchedules } from './stored.js';
 
 const OBSTACLES = {
@@ -21,10 +21,6 @@ export function migrate(session: Session, name: string, { to }: MigrateOptions):
 }
 
 async function toJobStore(session: Session, name: string): Promise<void> {
-  const { role, base } = parseChannel(name);
-  const isPriority = role === 'high' && (await channelExists(session, base));
-  if (isPriority || (role !== undefined && role !== 'high' && role !== 'schedule'))
-    throw new CliError(`${name} is not a queue, or a schedule's channel <service>.<name>.schedule`);
   await requireTopic(session, name);
   const outcome = await busInternals(await session.bus()).migrateToJobStore(name);
   const text =

@@ -134,7 +134,7 @@ function describeChoice(startServer: typeof startBroker, isBroker: boolean): voi
     await start();
     await (await work(jobs, {}, false)).drain(WAIT_MS);
     for (const name of ['urgent.high', 'urgent.workers.dead'])
-      await expect(migrateToStore(name)).rejects.toThrow(`${name} is not a queue`);
+      await expect(migrateToStore(name)).rejects.toThrow('it is not a queue');
     await expect(migrateToStore('missing')).rejects.toThrow('missing');
     expect(await stageOf('urgent.high')).toBe('log');
   });

@@ -43,14 +43,15 @@ export async function awaitImport(...args: Parameters<typeof importJobs>): Promi
 }
 
 /**
- * Copies the jobs of a drained queue's state log: the finished ones, and the delayed ones with their messages. Any number
- * of processes may run it at once.
+ * Copies the jobs of a drained queue's state log: the finished ones, and those that are delayed beyond `dueAfterMs`, with
+ * their messages. Any number of processes may run it at once.
  */
 export async function importJobs(
   deps: ImportDependencies,
   moves: QueueMoves,
   queue: AnyTrackedQueue,
   store: JobStoreBackend,
+  dueAfterMs = 0,
 ): Promise<void> {
   await store.applyRetention(queue); // First, because a process that takes over may lack the right.
   const reader = deps.logStore.tracked.readerOf(queue);
@@ -58,7 +59,8 @@ export async function importJobs(
   const { finished, unfinished } = reader.table;
   const jobs = [
     ...[...finished].sort(([, a], [, b]) => a.finishedAtMs - b.finishedAtMs),
-    ...[...unfinished].sort(([, a], [, b]) => a.dueAtMs - b.dueAtMs),
+    // A job without a delay has its record in the queue. With `keepPayloads` it has a stored message too.
+    ...[...unfinished].filter(([, { dueAtMs }]) => dueAtMs > dueAfterMs).sort(([, a], [, b]) => a.dueAtMs - b.dueAtMs),
   ];
   const batchJobs = Math.min(BATCH_JOBS, deps.limits.maxPendingSends);
   for (let at = 0; at < jobs.length && (await moves.stageOf(queue.name)) === 'importing'; at += batchJobs) {
@@ -126,8 +128,6 @@ async function messageOf(
   const { state, result, run: enqueueId } = entry;
   const empty = { channel, value: EMPTY_BYTES, headers: new Map(), isCopy: true };
   if (state === 'cancelled') return empty;
-  // With `keepPayloads` such a job has a stored message too, and would run from both.
-  if (!isFinished(entry) && entry.dueAtMs === 0) return undefined;
   if (state !== 'completed') {
     const stored = await reader.attachment(attachmentKey(MESSAGE_ATTACHMENT, enqueueId, id));
     if (stored !== undefined) return restoreMessage(stored, [channel, channelFor(channel, 'high')]);

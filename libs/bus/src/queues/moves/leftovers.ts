@@ -75,6 +75,13 @@ export class Leftovers {
     await this.#copyAll({ queue, store }, await this.#existingChannels());
   }
 
+  /** Whether jobs of any queue wait in the shared delay log. */
+  async hasSharedJobs(): Promise<boolean> {
+    const { hasChannel, lag } = engineFor(this.deps.engine, 'rest').capabilities;
+    const log = this.deps.shared.delays;
+    return (await hasChannel(log)) && (await lag(log, forwarderSubscription(log).mode.group)) !== 0;
+  }
+
   status(): Pick<SubscriptionStatus, 'state' | 'reason'> {
     return withConditions({ state: 'running' }, [...this.#failures.values()]);
   }
@@ -101,8 +108,7 @@ export class Leftovers {
 
   /** Stops waiting for the copies when `wake` is aborted. */
   async #check(wake: AbortSignal): Promise<CheckResult> {
-    const { engine, shared, delays, clock } = this.deps;
-    const { lag } = engineFor(engine, 'rest').capabilities;
+    const { shared, delays, clock } = this.deps;
     let existing: ReadonlySet<string> | undefined;
     try {
       if (!(await this.#mayExist())) return 'none';
@@ -110,10 +116,7 @@ export class Leftovers {
     } catch {
       return 'pending'; // The workers report an outage.
     }
-    if (existing?.has(shared.delays) === true) {
-      const waiting = await lag(shared.delays, forwarderSubscription(shared.delays).mode.group).catch(() => 0);
-      if (waiting !== 0) delays.forward([]);
-    }
+    if (existing?.has(shared.delays) === true && (await this.hasSharedJobs().catch(() => false))) delays.forward([]);
     for (const [name, worked] of this.#queues) {
       if (this.#draining.has(name) || this.#closing.signal.aborted) continue;
       const draining = this.#drain(worked, existing).finally(() => this.#draining.delete(name));

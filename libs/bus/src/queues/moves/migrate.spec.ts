@@ -3,7 +3,7 @@ import { MemoryEngine, MemoryStore } from '@trunkline/engine-memory';
 import { sleep } from '@trunkline/kernel';
 import { VirtualClock, nodeRandom } from '@trunkline/platform';
 import { busInternals } from '../../internal.js';
-import { Bus, Reject, every, fixed, json, queue, topic } from '../../index.js';
+import { Bus, Reject, call, every, fixed, json, queue, topic } from '../../index.js';
 
 const Mails = queue('mails', json<string>(), { priorities: true, retry: { attempts: 5, backoff: fixed(200_000) } });
 const Reports = queue('reports', json<string>(), { tracked: true, result: json<string>() });
@@ -101,6 +101,20 @@ it('leaves topics alone, also one that is named like the high priority of the qu
   expect(await (await start()).backlog(Alerts)).toMatchObject({ jobs: 0 });
 });
 
+it("leaves calls and the bus's own channels alone, but migrates a queue with such a suffix", async () => {
+  await leave(
+    async () => {},
+    (bus) => {
+      bus.respond(call('price', { request: json<number>(), reply: json<number>() }), (price) => price);
+      for (const each of [Mails, Reports, queue('mails.replies', json<string>())]) bus.work(each as never, () => {});
+    },
+  );
+  await expect(migrate('price')).rejects.toThrow('it is a call');
+  for (const name of ['mails.high', 'mails.workers.dead', 'reports.tl-jobs'])
+    await expect(migrate(name)).rejects.toThrow('it is not a queue');
+  expect(await migrate('mails.replies')).toBe('migrated');
+});
+
 it('keeps the order of a sender that still runs during the migration', async () => {
   await leave(
     async () => {},
@@ -162,6 +176,26 @@ describe('a tracked queue', () => {
     await clock.pass(HOUR_MS);
     expect(handled.slice(3).toSorted()).toEqual(['delayed', 'failing', 'second']);
     expect(await awaited).toBe('delayed');
+  });
+
+  it('keeps the state of its overdue jobs, and runs each once', async () => {
+    await clock.pass(2 * HOUR_MS);
+    const before = await (await start()).jobs(Reports).list();
+    await migrate('reports');
+    expect(await (await start()).jobs(Reports).list()).toEqual(before);
+    await start(work);
+    await clock.pass(HOUR_MS);
+    expect(handled.slice(3).toSorted()).toEqual(['delayed', 'second']);
+  });
+
+  it('does not repeat the delayed jobs that ran after `tracked` was removed', async () => {
+    const untracked = (bus: Bus) => bus.work(queue('reports', json<string>()), (text) => void handled.push(text));
+    await leave(() => clock.pass(3 * HOUR_MS), untracked);
+    expect(handled.splice(0)).toContain('delayed');
+    await migrate('reports');
+    await start(untracked);
+    await clock.pass(HOUR_MS);
+    expect(handled).toEqual([]);
   });
 
   it('is completed by a repeated migration', async () => {

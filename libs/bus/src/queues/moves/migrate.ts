@@ -1,4 +1,4 @@
-import { channelFor, hasRole, workersGroup } from '@trunkline/kernel';
+import { channelFor, hasRole, parseChannel, workersGroup } from '@trunkline/kernel';
 import { channelsOf } from '../../core/channels.js';
 import { bytes } from '../../core/contracts/codec.js';
 import { isTracked, queue as defineQueue } from '../../core/contracts/contract.js';
@@ -8,6 +8,7 @@ import type { QueueMoves } from '../../core/port/queue-moves.js';
 import { hasHadSubscriber } from '../../core/topic-of-group.js';
 import type { AnyQueue } from '../queue-backend.js';
 import type { SelectorDependencies, StoreSelector } from '../store-selector.js';
+import { DUE_SOON_MS } from './due-jobs.js';
 import { type ImportDependencies, importJobs } from './job-import.js';
 import type { Leftovers } from './leftovers.js';
 import { StageGate } from '../stage-gate.js';
@@ -30,14 +31,17 @@ export async function migrateToJobStore(deps: Dependencies, name: string): Promi
   const { moves } = jobs;
   const stage = await new StageGate(clock, moves, name).afterHold();
   if (stage === 'stored') return 'unchanged';
-  if (stage === 'log' && !(await isQueue(engine, name))) throw blocked(name, 'it is a topic with subscribers');
+  if (stage === 'log') await requireQueue(engine, name);
   const queue = await storedContract(deps, name);
   if (stage === 'log') await take(deps, moves, queue);
   // A schedule's next worker continues it in the queue of its service. An application's queue may have such a name too.
   if (isTracked(queue) || !hasRole(name, 'schedule')) {
     await findTaken(clock, jobs, name);
     const store = (await stores.find(name))!;
-    if (isTracked(queue)) await importJobs(deps, moves, queue, store);
+    // A due job may have run on a worker without `tracked`. If it has not, `copyAll` copies it with its state,
+    // except from the shared delay log.
+    const dueAfterMs = (await leftovers.hasSharedJobs().catch(() => false)) ? 0 : clock.nowMs() + DUE_SOON_MS;
+    if (isTracked(queue)) await importJobs(deps, moves, queue, store, dueAfterMs);
     await leftovers.copyAll(queue, store);
   }
   await moves.finish(name);
@@ -80,9 +84,16 @@ async function storedContract({ engine, logStore }: Dependencies, name: string):
   return queue;
 }
 
-/** A subscriber may also read the jobs of a queue. */
-async function isQueue(engine: BusEngine, name: string): Promise<boolean> {
-  return (await engine.capabilities.hasPosition(name, workersGroup(name))) || !(await hasHadSubscriber(engine, name));
+/** A subscriber may also read the jobs of a queue, and a queue's name may end like that of one of the bus's channels. */
+async function requireQueue(engine: BusEngine, name: string): Promise<void> {
+  const { hasChannel, hasPosition } = engine.capabilities;
+  const group = workersGroup(name);
+  if (await hasPosition(name, group)) return;
+  if (await hasChannel(channelFor(name, 'control'))) throw blocked(name, 'it is a call');
+  if (await hasHadSubscriber(engine, name)) throw blocked(name, 'it is a topic with subscribers');
+  const { role } = parseChannel(name);
+  if (role !== undefined && role !== 'schedule' && !(await hasChannel(channelFor(group, 'dead'))))
+    throw blocked(name, "it is not a queue, or a schedule's channel <service>.<name>.schedule");
 }
 
 function blocked(name: string, obstacle: string): TrunklineError {
