@@ -3,6 +3,7 @@ import { isTracked } from '../core/contracts/contract.js';
 import { roleOfContract } from '../core/engine-roles.js';
 import { checkContract } from '../core/options/input-types.js';
 import type { TrackedEnqueueOptions } from '../core/options/send-options.js';
+import type { SendLimit } from '../core/send-limit.js';
 import { copyOptions } from '../pipeline/send/copy-options.js';
 import { checkJobOptions } from '../pipeline/send/job-options.js';
 import type { OneWayContract } from '../pipeline/send/message-builder.js';
@@ -22,7 +23,7 @@ type Sending = Promise<EnqueuedJob | void>;
 /** Implements `bus.publish` and `bus.enqueue`: chooses the route of each send, and lets the shutdown wait for it. */
 export class Sends {
   constructor(
-    private readonly deps: Pick<Components, 'engine' | 'uniqueId' | 'sender' | 'stores'>,
+    private readonly deps: Pick<Components, 'engine' | 'uniqueId' | 'sendQueues' | 'sender' | 'stores'>,
     private readonly lifecycle: Lifecycle,
     private readonly lastSends: LastSends,
     private readonly outbox: OutboxRouter | undefined,
@@ -44,22 +45,25 @@ export class Sends {
       if (transaction !== undefined) return this.outbox!.write(transaction, contract, payload, options);
       this.lifecycle.connectionFor(contract);
       if (contract.kind === 'queue') checkJobOptions(contract, options);
+      const limit = this.deps.sender.waitingOn(roleOfContract(contract));
+      // A queued send keeps its memory until the end of the tick, even if it is refused. A burst could exhaust the heap.
+      if (this.deps.sendQueues.has(contract.name)) limit.check(contract.name);
       const withId =
         isTracked(contract) && options.id === undefined ? { ...options, id: this.deps.uniqueId() } : options;
-      return this.#run(method, new PendingSend(this.deps.sender, contract, payload, withId), options);
+      return this.#run(method, new PendingSend(this.deps.sender, contract, payload, withId), options, limit);
     } catch (reason) {
       return Promise.reject(reason);
     }
   }
 
-  async #run(method: Method, send: PendingSend, options: TrackedEnqueueOptions): Sending {
+  async #run(method: Method, send: PendingSend, options: TrackedEnqueueOptions, limit: SendLimit): Sending {
     const { outbox, lastSends } = this;
     const { contract } = send;
     const direct: Route<unknown> = (each) => this.#toEngine(method, each, options);
     const route: Route<unknown> = outbox ? (each) => outbox.afterRows(contract, options, () => direct(each)) : direct;
     lastSends.started(contract.name);
     try {
-      const outcome = await send.run(route, this.deps.sender.waitingOn(roleOfContract(contract)));
+      const outcome = await send.run(route, limit);
       return method === 'enqueue' && isTracked(contract) ? (outcome as EnqueuedJob) : undefined;
     } finally {
       lastSends.ended();

@@ -71,6 +71,10 @@ export class SendQueues {
     return turn;
   }
 
+  has(name: string): boolean {
+    return this.#queues.size > 0 && this.#queues.has(name);
+  }
+
   /** Identifies the queue that has waited longest, while sends are waiting. */
   get oldest(): object | undefined {
     return this.#sends === 0 ? undefined : this.#queues.values().next().value;
@@ -95,7 +99,7 @@ export class SendQueues {
     const { clock, limits } = this.deps;
     const { signal, connection: { background } = {} } = waiting;
     if (signal?.aborted === true) return Promise.reject(abortedError(channelOf(name), signal));
-    const limit = timeoutMs === undefined ? undefined : background?.waiting; // A send is counted once it has been built.
+    const limit = timeoutMs === undefined ? undefined : background?.waiting; // A send counts itself, with its size.
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     const onAbort = (): void => settle(abortedError(channelOf(name), signal));
     const settle = (error?: unknown): void => {

@@ -141,6 +141,20 @@ it('does not count a send that has failed, or make the shutdown wait for it', as
   expect(world.clock.pending).toBe(0);
 });
 
+it.each([
+  ['is ready', codec],
+  ['prepares', { ...codec, prepare: () => sleep(world.clock, 100) }],
+])('refuses a burst past the limit without queuing it, with a codec that %s', async (_, used) => {
+  const { bus } = await unconnected({ limits: { maxPendingSends: 4 } });
+  const topics = [topic('a', used), topic('b', used)];
+  const timersBefore = world.clock.pending;
+  const sends = Array.from({ length: 100 }, (_, id) => track(bus.publish(topics[id % 2]!, id)));
+  // Each queued send has a timer, and so has each preparation.
+  expect(world.clock.pending - timersBefore).toBeLessThanOrEqual(6);
+  await world.pass(200);
+  expect(sends.map(({ result }) => result)).toEqual([...Array(4).fill('pending'), ...Array(96).fill('OVERLOADED')]);
+});
+
 it('lets an interceptor retry a send that has failed to connect', async () => {
   const retry: SendInterceptor = (next) => async (exchange) => {
     const [first] = await Promise.allSettled([next(exchange)]);

@@ -25,6 +25,8 @@ export class PendingSend implements Waiting {
   #output: Output | undefined;
   /** Set if the message was built before the route had ended. */
   #ahead: { readonly building: Promise<unknown>; readonly built: ((output: Output) => void)[] } | undefined;
+  /** Set while the send counts towards a limit. */
+  #counted: { readonly limit: SendLimit; readonly bytes: number } | undefined;
 
   constructor(
     private readonly builder: Builder,
@@ -33,7 +35,7 @@ export class PendingSend implements Waiting {
     readonly options: TrackedEnqueueOptions,
   ) {}
 
-  /** Settles like the route. The message counts towards `limit` while it waits. Throws or rejects. */
+  /** Settles like the route. The send counts towards `limit` while it waits. Throws or rejects. */
   run<T>(route: Route<T>, limit?: SendLimit): Promise<T> {
     const routed = route(this);
     return this.#output === undefined ? this.#buildAhead(routed, route, limit) : routed;
@@ -42,6 +44,7 @@ export class PendingSend implements Waiting {
   /** Passes the message to `output`, synchronously unless its build waits. Settles like the send interceptors. */
   to(output: Output): Promise<unknown> {
     this.#output = output;
+    this.#count(undefined);
     if (this.#ahead === undefined) return this.#build(output);
     for (const resume of this.#ahead.built.splice(0)) resume(output);
     return this.#ahead.building;
@@ -53,20 +56,23 @@ export class PendingSend implements Waiting {
     return this.builder.build(this.contract, payload, this.options, output);
   }
 
+  /** Replaces what the send has counted so far. Throws `OVERLOADED`. */
+  #count(limit: SendLimit | undefined, bytes = 0): void {
+    this.#counted?.limit.remove(this.#counted.bytes);
+    this.#counted = undefined;
+    if (limit === undefined) return;
+    limit.check(this.contract.name);
+    limit.add(bytes);
+    this.#counted = { limit, bytes };
+  }
+
   async #buildAhead<T>(routed: Promise<T>, route: Route<T>, limit: SendLimit | undefined): Promise<T> {
     const { contract, options } = this;
     const built: ((output: Output) => void)[] = [];
     const keep: Output = (prepared) => {
       if (this.#output !== undefined) return this.#output(prepared);
-      const bytes = prepared.message.value?.byteLength;
-      limit?.check(contract.name);
-      limit?.add(bytes);
-      return new Promise((resolve) =>
-        built.push((output) => {
-          limit?.remove(bytes);
-          resolve(Promise.try(output, prepared));
-        }),
-      );
+      this.#count(limit, prepared.message.value?.byteLength);
+      return new Promise((resolve) => built.push((output) => resolve(Promise.try(output, prepared))));
     };
     // An interceptor that retries after the route has failed starts a new route.
     const retry: Output = (prepared) => {
@@ -80,11 +86,18 @@ export class PendingSend implements Waiting {
         return Promise.reject(reason);
       });
     };
-    this.#ahead = { building: Promise.try(() => this.#build(keep)), built };
+    const building = Promise.try(() => {
+      limit?.check(contract.name);
+      const sending = this.#build(keep);
+      if (this.#counted === undefined) this.#count(limit); // The build is waiting, so its size is not known yet.
+      return sending;
+    });
+    this.#ahead = { building, built };
     try {
-      await Promise.race([this.#ahead.building, routed.catch(failed)]);
+      await Promise.race([building, routed.catch(failed)]);
       return await routed;
     } catch (reason) {
+      this.#count(undefined);
       this.withdraw?.(reason);
       throw reason;
     }

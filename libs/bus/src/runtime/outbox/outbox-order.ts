@@ -46,9 +46,11 @@ export class OutboxOrder {
     return this.#mustWait(scope) ? this.#wait(scope, proceed, check) : proceed();
   }
 
-  /** Like `after`, for a direct send. */
+  /** Like `after`, for a direct send. It throws `OVERLOADED`, so that a refused send is not built. */
   send<T>(scope: OrderScope, proceed: () => Promise<T>): Promise<T> {
-    return this.#mustWait(scope) ? this.#trackSend(scope, this.#wait(scope, proceed)) : proceed();
+    if (!this.#mustWait(scope)) return proceed();
+    this.#waiting.check(scope.contract.name);
+    return this.#trackSend(scope, this.#wait(scope, proceed));
   }
 
   /** The direct sends that a new row of the scope could overtake, because the outbox has delayed them. */
