@@ -36,9 +36,11 @@ export class DelayedJobCounter {
     const names = [...state.topics.keys()].filter(isDelayLog);
     const logs = names.flatMap((name) => {
       const group = state.groups.get(forwardersGroup(name));
-      const ranges = unfinishedRanges(state.topics.get(name), group);
+      // If the forwarders' position is unknown, the whole log is read, and only the jobs that are not due yet count.
+      const isKnown = group === undefined ? state.groupsError === undefined : group.lag !== undefined;
+      const ranges = unfinishedRanges(state.topics.get(name), isKnown ? group : undefined);
       if (ranges === undefined || sizeOf(ranges) > COUNTED_DELAYS_MAX) return [];
-      return [{ name, hasForwarders: (group?.memberCount ?? 0) > 0, ranges }];
+      return [{ name, hasForwarders: !isKnown || (group?.memberCount ?? 0) > 0, ranges }];
     });
     logs.sort((a, b) => sizeOf(a.ranges) - sizeOf(b.ranges));
     let { records } = this.budget;
