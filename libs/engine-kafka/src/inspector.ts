@@ -75,13 +75,15 @@ export class KafkaInspector implements Inspector {
       partitionOffsets(this.admin, onlinePartitions(all.filter(({ name }) => committed.has(name)))),
     ]);
     const topics = new Map([...all, ...measured].map((topic) => [topic.name, topic]));
+    const missing = isListed && error === undefined ? whyGroupsAreMissing(described) : undefined;
     return {
       takenAtMs: this.options.clock.nowMs(),
       clusterId,
       brokers,
       topics,
       groups: new Map(groups.map((group) => [group.name, withLag(group, topics, ends)])),
-      groupsError: error ?? (isListed ? whyGroupsAreMissing(described) : undefined),
+      groupsError: error ?? missing,
+      isGroupListPartial: missing !== undefined,
     };
   }
 

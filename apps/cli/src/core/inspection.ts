@@ -18,7 +18,7 @@ export function inspectorOf({ signal, timeoutMs }: Session, engine: BusEngine): 
   return engine.capabilities.admin.inspector({ clock: nodeClock, signal, timeoutMs });
 }
 
-/** Reads the state of `engine`, by default {@link serverOf}. Throws CliError if the selected groups cannot be listed. */
+/** Reads the state of `engine`, by default {@link serverOf}. Throws CliError if no groups can be listed at all. */
 export async function inspect(
   session: Session,
   selection: StateSelection,
@@ -26,7 +26,7 @@ export async function inspect(
 ): Promise<{ readonly state: ServerState; readonly inspector: Inspector }> {
   const inspector = inspectorOf(session, engine ?? (await serverOf(session)));
   const state = await inspector.state(selection);
-  if (state.groupsError !== undefined) throw new CliError(state.groupsError);
+  if (state.groupsError !== undefined && state.isGroupListPartial !== true) throw new CliError(state.groupsError);
   return { state, inspector };
 }
 

@@ -12,14 +12,15 @@ export async function list(session: Session): Promise<void> {
   const stored = await storedQueues(session);
   // A queue that was moved into the job store may have left a group, whose offsets no longer advance.
   const groups = (name: string): boolean => !stored.has(queueOfWorkers(name) ?? '');
-  const found = [...(await inspect(session, { groups, offsets: () => false })).state.groups.values()];
+  const { groups: byName, groupsError } = (await inspect(session, { groups, offsets: () => false })).state;
+  const found = [...byName.values()];
   const listed = found.map(({ name, type, state, lag, partitions }): ListedGroup => {
     return { group: name, type, state, lag: partitions.length === 0 ? undefined : lag };
   });
   listed.push(...(await storedGroups(stored)));
   listed.sort((a, b) => (a.group < b.group ? -1 : 1));
   session.print.result(listed, () => groupsTable(listed));
-  failIfUnknown(found.map(({ lag, error }) => (lag === undefined ? error : undefined)));
+  failIfUnknown([groupsError, ...found.map(({ lag, error }) => (lag === undefined ? error : undefined))]);
 }
 
 export async function describe(session: Session, group: string): Promise<void> {

@@ -11,7 +11,7 @@ export interface ListedQueue {
   /** The number of worker processes. */
   readonly workers: number | undefined;
   /** Whether the queue is paused in every process, by `trunkline queues pause` or through the bus. */
-  readonly paused: boolean;
+  readonly paused: boolean | undefined;
   /** Undefined if there are too many to count. */
   readonly delayed: number | undefined;
   /** Dead letters that have not been redriven. */

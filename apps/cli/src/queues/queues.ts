@@ -1,5 +1,5 @@
 import { DelayedJobCounter, logQueue, unfinishedJobs } from '@trunkline/bus/internal';
-import { workersGroup } from '@trunkline/kernel';
+import { asError, workersGroup } from '@trunkline/kernel';
 import { failIfUnknown } from '../core/inspection.js';
 import type { Session } from '../core/session.js';
 import { countDeadLetters } from '../dead/counts.js';
@@ -10,17 +10,18 @@ import { holdsSchedules, isLeftover, storedQueues } from './stored.js';
 
 export async function queues(session: Session): Promise<void> {
   const stored = await storedQueues(session);
+  const errors: (string | undefined)[] = [];
   const [{ state, inspector }, paused, dead] = await Promise.all([
     inspectLogStore(session, stored, (name) => !holdsSchedules(name)),
-    pausedGroups(session),
+    pausedGroups(session).catch((reason: unknown) => void errors.push(asError(reason).message)),
     countDeadLetters(session),
   ]);
-  const errors: (string | undefined)[] = [];
+  errors.push(state.groupsError);
   const shared = (queue: string): Pick<ListedQueue, 'paused' | 'dead'> => {
     const group = workersGroup(queue);
     const { letters = 0, redriven = 0 } = dead.counts.find((each) => each.group === group) ?? {};
     errors.push(dead.errors.get(group));
-    return { paused: paused.has(group), dead: dead.errors.has(group) ? undefined : letters - redriven };
+    return { paused: paused?.has(group), dead: dead.errors.has(group) ? undefined : letters - redriven };
   };
   // On a broker, a topic counts as a queue once its `.workers` group exists.
   const isQueue = (name: string): boolean => state.topics.get(name)?.isWork ?? state.groups.has(workersGroup(name));

@@ -25,7 +25,7 @@ export function QueueStatus({ stats }: { readonly stats: QueueStats }): ReactNod
         Paused
       </Badge>
     );
-  if (groupError !== undefined) return <Badge title={groupError}>Unknown</Badge>;
+  if (groupError !== undefined || isPaused === undefined) return <Badge title={groupError}>Unknown</Badge>;
   if (workers === 0)
     return (
       <Badge dot tone={unfinished > 0 ? 'danger' : 'warning'}>

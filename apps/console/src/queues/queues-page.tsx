@@ -10,6 +10,7 @@ import {
   DataTable,
   EmptyState,
   Loaded,
+  Notice,
   Page,
   SearchInput,
   Stat,
@@ -136,8 +137,13 @@ export function QueuesPage(): ReactNode {
       actions={<SearchInput label="Filter by name" value={q} onChange={(value) => setFilters({ q: value })} />}
     >
       <Loaded query={query}>
-        {({ queues, schedules }) => (
+        {({ queues, schedules, warnings = [] }) => (
           <>
+            {warnings.map((warning) => (
+              <Notice key={warning} tone="warning" title="The list is incomplete">
+                {warning}
+              </Notice>
+            ))}
             <Totals queues={queues} />
             <Card title="Queues" description="Unfinished jobs are waiting, running or about to be retried." flush>
               <DataTable

@@ -80,7 +80,7 @@ export class Inventory {
     });
     this.#queues = new Cached(clock, async () => {
       const [state, stored, deadLetters] = await Promise.all([this.cluster(), this.#stored.get(), this.deadLetters()]);
-      if (state.groupsError !== undefined) {
+      if (state.groupsError !== undefined && state.isGroupListPartial !== true) {
         throw new HttpError(503, `the workers of the queues cannot be listed: ${state.groupsError}`);
       }
       const list = await statistics.compute(state, await this.#declaredQueues(), stored, deadLetters);

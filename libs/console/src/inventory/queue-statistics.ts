@@ -58,8 +58,13 @@ export class QueueStatistics {
     const logNames = [...queueNames(state, declared)].filter(
       (name) => !stored.has(name) && !owned.has(name) && serviceOfSchedules(name) === undefined,
     );
-    const [{ paused, limits }, measureLog] = await Promise.all([
-      this.#controls.load(state, this.context.signal),
+    const pausesError = this.#controls.whyUnavailable(state);
+    const warnings = [
+      state.groupsError && `Log-based queues may be missing, because ${state.groupsError}`,
+      pausesError && `Pauses and limits are unknown, because ${pausesError}`,
+    ].filter((warning) => warning !== undefined);
+    const [controls, measureLog] = await Promise.all([
+      pausesError === undefined ? this.#controls.load(state, this.context.signal) : undefined,
       this.#measureLogs(state, logNames),
     ]);
     const openLetters = new Map(deadLetters.map(({ group, open }) => [group, open]));
@@ -74,12 +79,13 @@ export class QueueStatistics {
       const hasRates = unfinished !== undefined && (added !== undefined || !hasRole(name, 'schedule'));
       const { running, finishedPerSecond } =
         measured.workers === 0 ? { running: 0, finishedPerSecond: 0 } : this.activityOf(name);
-      const isStopped = paused.has(group) || measured.workers === 0;
+      const isPaused = controls?.paused.has(group);
+      const isStopped = isPaused === true || measured.workers === 0;
       return {
         name,
         group,
-        isPaused: paused.has(group),
-        ...(limits.has(group) && { limits: limits.get(group) }),
+        isPaused,
+        ...(controls?.limits.has(group) && { limits: controls.limits.get(group) }),
         deadLetters: openLetters.has(group) ? openLetters.get(group) : 0,
         ...(hasRates && { running }),
         ...measured,
@@ -92,6 +98,7 @@ export class QueueStatistics {
       schedules: names
         .filter((name) => hasRole(name, 'schedule'))
         .map((name) => Object.assign(statsOf(name), { title: baseOf(name, 'schedule') })),
+      ...(warnings.length > 0 && { warnings }),
     };
   }
 

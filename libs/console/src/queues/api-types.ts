@@ -65,7 +65,8 @@ export interface QueueStats {
   readonly nextDueAtMs?: number | undefined;
   /** The number of worker processes. */
   readonly workers?: number | undefined;
-  readonly isPaused: boolean;
+  /** Absent if that is unknown. */
+  readonly isPaused?: boolean | undefined;
   /** Absent unless limits are stored for its workers. */
   readonly limits?: QueueLimits | undefined;
   /** Absent until a worker has started. */
@@ -92,6 +93,8 @@ export interface ScheduleStats extends QueueStats {
 export interface QueueList {
   readonly queues: readonly QueueStats[];
   readonly schedules: readonly ScheduleStats[];
+  /** What the list lacks while a topic that all queues share is offline. */
+  readonly warnings?: readonly string[];
 }
 
 export interface WorkerView {

@@ -29,8 +29,11 @@ export class QueueDirectory {
   }
 
   async list(): Promise<QueueList> {
-    const { queues, schedules } = await this.#measured();
-    return { queues: await allWithTrackedDelays(this.#inspectors, await this.inventory.cluster(), queues), schedules };
+    const list = await this.#measured();
+    return {
+      ...list,
+      queues: await allWithTrackedDelays(this.#inspectors, await this.inventory.cluster(), list.queues),
+    };
   }
 
   /** Responds with 404 unless `name` is a queue or a schedule. */
@@ -98,8 +101,8 @@ export class QueueDirectory {
 
   async #measured(): Promise<QueueList> {
     await this.services.ready();
-    const { queues, schedules } = await this.inventory.queues();
-    return { queues, schedules: schedules.map((schedule) => this.#withRecurrence(schedule)) };
+    const list = await this.inventory.queues();
+    return { ...list, schedules: list.schedules.map((schedule) => this.#withRecurrence(schedule)) };
   }
 
   async #find(name: string): Promise<QueueStats | ScheduleStats | undefined> {

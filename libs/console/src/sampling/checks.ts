@@ -128,9 +128,14 @@ function uncheckedHandlers(directory: ServiceDirectory): readonly UncheckedArea[
   return reason === undefined ? [] : [{ area, reason }];
 }
 
-function uncheckedQueues({ queues = [], schedules = [] }: Partial<QueueList> = {}): readonly UncheckedArea[] {
+function uncheckedQueues({
+  queues = [],
+  schedules = [],
+  warnings = [],
+}: Partial<QueueList> = {}): readonly UncheckedArea[] {
   const failed = [...queues, ...schedules].find(({ groupError }) => groupError !== undefined);
-  return failed === undefined ? [] : [{ area: 'Queues', reason: `${failed.name}: ${failed.groupError}` }];
+  const reason = warnings[0] ?? (failed && `${failed.name}: ${failed.groupError}`);
+  return reason === undefined ? [] : [{ area: 'Queues', reason }];
 }
 
 function uncheckedDeadLetters(counts: readonly DeadLetterCount[] = []): readonly UncheckedArea[] {

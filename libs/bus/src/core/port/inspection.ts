@@ -54,6 +54,8 @@ export interface ServerState {
   readonly groups: ReadonlyMap<string, GroupState>;
   /** Why `groups` may be incomplete. */
   readonly groupsError?: string | undefined;
+  /** Whether `groups` lacks only those whose offsets are stored in an offline partition. */
+  readonly isGroupListPartial?: boolean | undefined;
   /** By channel, if the engine delays messages itself. */
   readonly delayed?: ReadonlyMap<string, DelayedJobs>;
 }

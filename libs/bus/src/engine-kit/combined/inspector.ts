@@ -33,6 +33,7 @@ export class CombinedInspector implements Inspector {
       topics: new Map([...topics.topics, ...rest.topics]),
       groups: new Map([...topics.groups, ...rest.groups]),
       groupsError: topics.groupsError ?? rest.groupsError,
+      isGroupListPartial: (topics.groupsError === undefined ? rest : topics).isGroupListPartial,
       ...(rest.delayed && { delayed: rest.delayed }),
     };
   }

@@ -11,6 +11,11 @@ export class GroupControls {
     private readonly channel: string,
   ) {}
 
+  /** Set while the channel has no leader, or its offsets are unknown for another reason. */
+  whyUnavailable({ topics }: ServerState): string | undefined {
+    return storedRanges(topics.get(this.channel)) === undefined ? offsetsUnknown(this.channel).detail : undefined;
+  }
+
   /** Rejects if the channel cannot be read, because any group may then be paused. */
   async load({ topics }: ServerState, signal: AbortSignal): Promise<ControlledGroups> {
     const ranges = storedRanges(topics.get(this.channel));
