@@ -127,7 +127,7 @@ export class FailedJobs implements FailedJobActions {
     let hasStarted = false;
     try {
       await ledger.createChannels();
-      const { found, related, resolutions } = await this.#findLetters(failed);
+      const { found, related, resolutions } = await this.#findLetters(failed, action);
       const skipsDiscarded = action.change === 'retry' && action.includesDiscarded !== true;
       targets = found.filter(({ id, job, letter }) => {
         const outcome = letter && resolutions.outcomeOf(letter);
@@ -153,11 +153,14 @@ export class FailedJobs implements FailedJobActions {
   /**
    * Reads as little as possible. The lock reveals a dead letter that was closed meanwhile. Its job is then `busy`, and the
    * next attempt reads.
+   *
+   * Only a retry relies on a job's stored letter. A server's crash can leave a duplicate that no worker knows of, and a
+   * redrive skips that only if the later letter was redriven.
    */
-  async #findLetters(failed: readonly Target[]): Promise<FoundLetters> {
+  async #findLetters(failed: readonly Target[], { change }: Action): Promise<FoundLetters> {
     const { letters, resolutions: markers } = this.failures.ledger;
     const stored = failed.map(({ id, job }) => ({ id, job, letter: job.onlyLetter }));
-    if (stored.every(({ letter }) => letter !== undefined && markers.cached.isOpen(letter, {})))
+    if (change === 'retry' && stored.every(({ letter }) => letter !== undefined && markers.cached.isOpen(letter, {})))
       return { found: stored, related: NO_RELATED, resolutions: markers.cached };
     let [index, resolutions] = await Promise.all([letters.readCached(), markers.readCached()]);
     let found = await withLetters(index, failed);

@@ -1,4 +1,5 @@
 import { type Timer, workersGroup } from '@trunkline/kernel';
+import { deadLetterChannels } from '../../core/dead-letter-channels.js';
 import type { FailedJobActions, FailureCheck, FailureRecords } from '../../queues/tracked/failure-records.js';
 import { FailedJobs } from './failed-jobs.js';
 import { type FailureDependencies, GroupFailures } from './group-failures.js';
@@ -29,6 +30,13 @@ export class FailureRegistry implements FailureRecords {
 
   failedJobs(queue: string): FailedJobActions {
     return new FailedJobs(this.of(workersGroup(queue)));
+  }
+
+  prepareRetries(queue: string): void {
+    // A worker may lack the right to create the channel. The first retry then creates it, or reports the cause.
+    this.deps()
+      .channels.create([deadLetterChannels(workersGroup(queue)).markers])
+      .catch(() => {});
   }
 
   checkFor(queue: string, isTracked: boolean): FailureCheck {

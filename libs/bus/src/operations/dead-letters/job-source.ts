@@ -9,7 +9,7 @@ export interface KnownJob {
   /** When the latest attempt of the job started. Only a job store reports that. */
   readonly startedAtMs?: number;
   readonly finishedAtMs: number;
-  /** Set if the store knows where the dead letter of a failed job is, and that its message has no other. */
+  /** Set if the store knows where the dead letter of a failed job is, and its worker knew of no other. */
   readonly onlyLetter?: LetterPosition | undefined;
   /** Whether the dead letter names this job's current message. */
   isAt(letter: IndexedLetter): boolean;

@@ -30,6 +30,8 @@ export interface FailureCheck {
 /** Keeps the two records of a failure in agreement: the job's state and its dead letter. */
 export interface FailureRecords {
   failedJobs(queue: string): FailedJobActions;
+  /** Creates the channel of the markers in the background, because that takes a broker longer than the retry itself. */
+  prepareRetries(queue: string): void;
   /** For a hook that starts now. */
   checkFor(queue: string, isTracked: boolean): FailureCheck;
   /** Lets the running batches close their dead letters. Later ones reject with `CLOSED`. */

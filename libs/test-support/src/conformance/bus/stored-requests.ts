@@ -61,11 +61,20 @@ function describeRetries(kit: Kit): void {
       expect(await bus.job(payouts, id).retry()).toBe(true);
       expect(requests()).toEqual(['lookup', 'write redriven', 'change', 'write redriven']);
     }
-    expect(await bus.job(payouts, 'e').remove()).toBe(true);
-    expect(requests()).not.toContain('read dead');
-    expect(await bus.jobs(payouts).retry()).toBe(2);
+    expect(await bus.jobs(payouts).retry()).toBe(3);
     expect(requests()).toEqual(['list', 'write redriven', 'write redriven']);
     expect(await letters(bus, payouts)).toEqual({ open: 0, closed: 5 });
+  });
+
+  it("include no creation of the markers' channel, which the worker has created", async () => {
+    const payouts = payoutsOf(kit);
+    const { capabilities } = await kit.engine();
+    const bus = kit.bus('worker');
+    bus.work(payouts, () => Promise.reject(new Error('down')));
+    await bus.start();
+    await bus.enqueue(payouts, 'a', { id: 'a' });
+    await until('the channel exists', () => capabilities.hasChannel(`${payouts.name}.workers.redriven`), WAIT_MS);
+    expect(await letters(bus, payouts)).toEqual({ open: 1, closed: 0 });
   });
 
   it('skip a job whose letter another process has discarded, unless it is retried alone', async () => {
@@ -123,6 +132,34 @@ function describeEarlierLetters(kit: Kit): void {
     await reaches(bus.job(payouts, 'a'), 'failed');
     await handler.close(WAIT_MS);
     expect(await retryAndCount(payouts)).toEqual({ open: 0, closed: 2 });
+  });
+
+  it.each([
+    ['retry', (bus: Bus, payouts: Payouts) => bus.job(payouts, 'a').retry()],
+    ['remove', (bus: Bus, payouts: Payouts) => bus.job(payouts, 'a').remove()],
+    ['clean', (bus: Bus, payouts: Payouts) => bus.jobs(payouts).clean({ state: 'failed', discardDeadLetters: true })],
+  ])('let no redrive run a job after %s, if its letter was stored twice unnoticed', async (action, act) => {
+    const payouts = payoutsOf(kit);
+    const engine = kit.world.engine();
+    const publish: BusEngine['publish'] = async (messages) => {
+      if (messages[0]!.channel.endsWith('.dead')) await engine.publish(messages);
+      await engine.publish(messages);
+    };
+    const worker = kit.bus('worker', { engine: wrapEngine(engine, { publish }) });
+    const handler = worker.work(payouts, () => Promise.reject(new Error('down')));
+    await worker.start();
+    await worker.enqueue(payouts, 'a', { id: 'a' });
+    await reaches(worker.job(payouts, 'a'), 'failed');
+    await handler.close(WAIT_MS);
+    const { bus } = await operator(kit);
+    await act(bus, payouts);
+    if (action === 'retry') {
+      await bus.job(payouts, 'a').cancel();
+      await bus.job(payouts, 'a').remove();
+    }
+    expect(await bus.deadLetters(`${payouts.name}.workers`).redrive()).toMatchObject({ redriven: 0 });
+    expect(await bus.job(payouts, 'a').status()).toBeUndefined();
+    expect(await letters(bus, payouts)).toEqual({ open: 0, closed: 2 });
   });
 
   it.each(['the worker has crashed', 'a retry has left it open', 'a correction has left it open'])(

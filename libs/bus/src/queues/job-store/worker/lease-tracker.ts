@@ -1,5 +1,5 @@
 import { JOB_HEADER, type LetterPosition } from '@trunkline/job-store';
-import type { Clock } from '@trunkline/kernel';
+import { type Clock, isFirstTime } from '@trunkline/kernel';
 import type { DeliveryTracker } from '../../../pipeline/consume/delivery-tracker.js';
 import { isPromise } from '../../../core/contracts/codec.js';
 import type { BusContext } from '../../../core/context.js';
@@ -15,6 +15,7 @@ import { positionOf } from '../../../core/messages/log-position.js';
 import { type DeliveredMessage, headerText, type RunningJob } from '../../../core/messages/message.js';
 import { caught, errorMessage } from '../../../core/errors/thrown-value.js';
 import { JOB_ID_LENGTH_MAX } from '../../../core/options/tracking-options.js';
+import type { FailureRecords } from '../../tracked/failure-records.js';
 import { EXPIRED, jobError, stateOutage } from '../../tracked/job-errors.js';
 import type { AnyTrackedQueue } from '../../tracked/job-types.js';
 import type { AnyQueue, HandledKinds } from '../../queue-backend.js';
@@ -35,6 +36,7 @@ export interface QueueWorker extends Pick<BusContext, 'clock' | 'logger'> {
   readonly kinds: HandledKinds | undefined;
   readonly stored: EngineQueue;
   readonly slowed: SlowedTenants;
+  readonly failures: FailureRecords;
 }
 
 /**
@@ -145,6 +147,7 @@ export class LeaseTracker implements DeliveryTracker {
   markFailed(delivery: Delivery, reason: unknown, maxAttempts: number, letter?: LetterPosition): Promise<void> {
     const job = LeasedJob.of(delivery);
     if (this.#tracked !== undefined && !job.mayHaveEarlierLetter(delivery)) job.letter = letter;
+    if (job.letter !== undefined && isFirstTime(this, 'letter')) this.worker?.failures.prepareRetries(this.queue.name);
     job.outcome = 'fail';
     this.#noteError(job, reason, maxAttempts);
     return DONE;
