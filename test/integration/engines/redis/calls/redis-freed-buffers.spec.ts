@@ -1,12 +1,21 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, expect, it, jest } from '@jest/globals';
-import { type Codec, call, json } from '@trunkline/bus';
-import { TestAuthority, describeUnless, freePort, whyLeftOut } from '@trunkline/test-support';
+import { type Bus, type Codec, call, json } from '@trunkline/bus';
+import type { RedisOptions } from '@trunkline/engine-redis';
+import {
+  TestAuthority,
+  describeUnless,
+  freePort,
+  startRedisCluster,
+  startRedisSentinel,
+  whyLeftOut,
+} from '@trunkline/test-support';
 import { BufferDisposal } from '../../../../../libs/engine-redis/src/calls/buffer-disposal.js';
 import { RedisCallLink } from '../../../../../libs/engine-redis/src/calls/link.js';
 import { Proxy } from '../../../../e2e/cluster/proxy.js';
 import { scratchFiles } from '../../../../wire/authentication-fixture.js';
 import { RedisFixture } from '../../redis-fixture.js';
+import { moveSlot } from './move-slot.js';
 
 const fixture = new RedisFixture();
 const file = scratchFiles();
@@ -37,21 +46,30 @@ async function start(transport = 'TCP', contract: typeof Echo = Echo, busOptions
     return { proxy, bus: fixture.bus({ url, ...tls }, busOptions) };
   };
   const [caller, responder] = [await connect(), await connect()];
+  return { server, caller, responder, ...(await startEcho(caller.bus, responder.bus, contract)) };
+}
+
+async function startEcho(caller: Bus, responder: Bus, contract = Echo) {
   const seen = { runs: 0, onRun() {} };
-  responder.bus.respond(contract, (payload) => (seen.runs++, seen.onRun(), `${payload}!`), { concurrency: 64 });
-  await Promise.all([caller.bus.start(), responder.bus.start()]);
+  responder.respond(contract, (payload) => (seen.runs++, seen.onRun(), `${payload}!`), { concurrency: 64 });
+  await Promise.all([caller.start(), responder.start()]);
   /** Resolves with the ids whose replies are wrong. */
   const wrongOf = async (ids: readonly number[], bytes?: number) => {
-    const replies = await Promise.all(ids.map((id) => caller.bus.request(contract, payloadOf(id, bytes))));
+    const replies = await Promise.all(ids.map((id) => caller.request(contract, payloadOf(id, bytes))));
     return ids.filter((id, at) => replies[at] !== `${payloadOf(id, bytes)}!`);
   };
   const add = jest.spyOn(BufferDisposal.prototype, 'add');
   const countFreed = () => add.mock.calls.filter(([buffer]) => buffer.detached).length;
-  return { server, caller, responder, seen, wrongOf, countFreed };
+  return { seen, wrongOf, countFreed };
 }
 
 describeUnless(whyLeftOut('redis-server'), 'large calls on Redis, whose buffers are reused and freed', () => {
-  it.each(['TCP', 'TLS'])('arrive whole over %s while the socket is backed up', async (transport) => {
+  it.each([
+    ['TCP', 'drains'],
+    ['TLS', 'drains'],
+    ['TCP', 'breaks'],
+    ['TLS', 'breaks'],
+  ])('arrive whole over %s if the socket is backed up, and then %s', async (transport, fate) => {
     const { caller, wrongOf, countFreed } = await start(transport);
     expect(await wrongOf(range(64))).toEqual([]);
     caller.proxy.set('client', { to: { kind: 'hold' }, back: { kind: 'pass' } });
@@ -60,6 +78,7 @@ describeUnless(whyLeftOut('redis-server'), 'large calls on Redis, whose buffers 
       bursts.push(wrongOf(range(5, 5 * burst), 30_000));
       await new Promise(setImmediate);
     }
+    if (fate === 'breaks') caller.proxy.cut('client');
     caller.proxy.heal();
     expect((await Promise.all(bursts)).flat()).toEqual([]);
     expect(countFreed()).toBeGreaterThan(500);
@@ -80,6 +99,32 @@ describeUnless(whyLeftOut('redis-server'), 'large calls on Redis, whose buffers 
     }
     expect(countFreed()).toBeGreaterThan(700);
   });
+
+  async function expectWholeThrough(options: RedisOptions, disturb: () => unknown) {
+    const { seen, wrongOf, countFreed } = await startEcho(fixture.bus(options), fixture.bus(options));
+    const disturbance = Promise.withResolvers<unknown>();
+    let isOver = false;
+    void disturbance.promise.then(() => (isOver = true));
+    seen.onRun = () => void (seen.runs === 100 && disturbance.resolve(disturb()));
+    for (let round = 0, left = 2; left > 0; round++, left -= Number(isOver))
+      expect(await wrongOf(range(200, 200 * (round % 5)))).toEqual([]);
+    expect(countFreed()).toBeGreaterThan(300);
+  }
+
+  it('arrive whole across a Sentinel failover', async () => {
+    const group = await startRedisSentinel({}, '--appendonly', 'no');
+    fixture.defer(() => group.close());
+    await expectWholeThrough({ sentinel: group.address }, () => group.failOver());
+  }, 120_000);
+
+  it('arrive whole while a cluster moves their slot', async () => {
+    const servers = await startRedisCluster(0);
+    fixture.defer(() => Promise.all(servers.map((server) => server.close())));
+    const key = 'tl:{echo}:router:state';
+    const owner = servers.find((server) => !server.cli('exists', key).includes('MOVED'))!;
+    const nodes = servers.map(({ port }) => `127.0.0.1:${port}`);
+    await expectWholeThrough({ nodes }, () => moveSlot(key, owner, servers));
+  }, 120_000);
 
   // A late reply frees a request whose repetition still waits in the session.
   it('sends a frame whole if its buffer is handed over while it waits', async () => {
