@@ -169,6 +169,8 @@ export class StreamReader<Req, Item, ReqIn, ItemIn> implements AsyncIterableIter
 
   async #sendRequest(value: Uint8Array, headers: Map<string, Uint8Array>): Promise<void> {
     const { call, spec } = this;
+    // The send interceptors and the metrics must see a failure to connect, which also ends the stream.
+    if (spec.connecting !== undefined) await Promise.race([spec.connecting, this.#turn.promise]);
     await this.#turn.promise;
     const deadline = this.#itemDeadline();
     if (this.#state === 'open') await setUpCall(this.deps, call, deadline);

@@ -56,7 +56,7 @@ export class SendQueues {
   /**
    * Returns undefined if the caller can continue immediately. `name` is the channel, or ends with a space and the channel.
    * A send has no `timeoutMs`, and gets the engine's delivery timeout. The sends of one name must have the same `setUp`,
-   * and so must its other waiters.
+   * and so must its other waiters. Throws `OVERLOADED` if too many wait for the connection.
    */
   wait(name: string, setUp: SetUp, timeoutMs?: number, waiting?: Waiting): Promise<void> | undefined {
     const known = this.#queues.size === 0 ? undefined : this.#queues.get(name);
@@ -100,6 +100,8 @@ export class SendQueues {
     const { signal, connection: { background } = {} } = waiting;
     if (signal?.aborted === true) return Promise.reject(abortedError(channelOf(name), signal));
     const limit = timeoutMs === undefined ? undefined : background?.waiting; // A send counts itself, with its size.
+    limit?.check(channelOf(name));
+    limit?.add();
     const { promise, resolve, reject } = Promise.withResolvers<void>();
     const onAbort = (): void => settle(abortedError(channelOf(name), signal));
     const settle = (error?: unknown): void => {
@@ -112,12 +114,6 @@ export class SendQueues {
       else reject(error);
     };
     const waiter: Waiter = { setUp, timeoutMs, settle, sinceMs: clock.monotonicMs() };
-    try {
-      limit?.check(channelOf(name));
-    } catch (reason) {
-      return Promise.reject(reason);
-    }
-    limit?.add();
     if (timeoutMs === undefined) this.#sends += 1;
     queue.waiters.add(waiter);
     signal?.addEventListener('abort', onAbort);

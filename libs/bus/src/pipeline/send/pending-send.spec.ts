@@ -155,6 +155,33 @@ it.each([
   expect(sends.map(({ result }) => result)).toEqual([...Array(4).fill('pending'), ...Array(96).fill('OVERLOADED')]);
 });
 
+it('does not build a request that is past the limit of the wait for a connection', async () => {
+  let built = 0;
+  const counting: Codec<unknown> = { ...plain, encode: (value) => (built++, plain.encode(value)) };
+  const Ask = call('ask', { request: counting, reply: plain });
+  const { bus } = await unconnected({ limits: { maxPendingSends: 2 } });
+  const requests = [1, 2, 3].map((id) => track(bus.request(Ask, id)));
+  await world.pass(1);
+  expect(requests.map(({ result }) => result)).toEqual(['pending', 'pending', 'OVERLOADED']);
+  expect(built).toBe(2);
+});
+
+it.each(['event', 'tracked job', 'request', 'gather', 'stream', 'upload'])(
+  'shows an interceptor that a first %s has failed to connect',
+  async (kind) => {
+    const seen: { result: string }[] = [];
+    const watch: SendInterceptor = (next) => (exchange) => {
+      const sending = next(exchange);
+      seen.push(track(sending));
+      return sending;
+    };
+    const { bus } = await unconnected({ sendInterceptors: [watch], limits: { connectWaitMs: 1_000 } });
+    const sending = track(SENDS[kind]!(bus, 1));
+    await world.pass(2_000);
+    expect([sending, ...seen]).toEqual([{ result: 'ENGINE_UNAVAILABLE' }, { result: 'ENGINE_UNAVAILABLE' }]);
+  },
+);
+
 it('lets an interceptor retry a send that has failed to connect', async () => {
   const retry: SendInterceptor = (next) => async (exchange) => {
     const [first] = await Promise.allSettled([next(exchange)]);
