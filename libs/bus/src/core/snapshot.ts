@@ -85,7 +85,7 @@ function checksumOf(value: unknown): number {
   for (const object of objects) {
     for (const part of isBytes(object) ? object : (contentsOf(object)?.parts ?? [])) {
       const isObject = typeof part === 'object' && part !== null;
-      const text = isObject ? `${objects.add(part).size}]` : `${String(part)},`;
+      const text = isObject ? `${objects.add(part).size}]` : `${String(part as string | number)},`;
       for (let at = 0; at < text.length; at++) sum = Math.imul(sum ^ text.charCodeAt(at), FNV_PRIME);
     }
   }
