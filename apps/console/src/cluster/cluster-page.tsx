@@ -72,7 +72,7 @@ function describe({ hasBrokers, clusterId, engine }: ClusterSummary): string {
 }
 
 function Cluster({ summary }: { readonly summary: ClusterSummary }): ReactNode {
-  const { hasBrokers, brokers, underReplicated, offline, groupsError } = summary;
+  const { hasBrokers, brokers, underReplicated, offline, groupsError, isGroupListPartial = false } = summary;
   const [{ tab, group, topic }, setFilters] = useFilters({ tab: 'groups', group: '', topic: '', q: '' });
   const up = brokers.filter(({ address }) => address !== undefined).length;
   const topicsLabel = hasBrokers ? 'Topics' : 'Channels';
@@ -110,14 +110,12 @@ function Cluster({ summary }: { readonly summary: ClusterSummary }): ReactNode {
       )}
       <Tabs label="Resources" tabs={tabs} value={tab} onChange={(id) => setFilters({ tab: id, q: '' })} />
       {tab === 'topics' && <Topics hasBrokers={hasBrokers} />}
-      {tab !== 'topics' &&
-        (groupsError === undefined ? (
-          <Groups />
-        ) : (
-          <Notice tone="danger" title="The groups cannot be listed">
-            {groupsError}
-          </Notice>
-        ))}
+      {tab !== 'topics' && groupsError !== undefined && (
+        <Notice tone="danger" title={`${isGroupListPartial ? 'Some' : 'The'} groups cannot be listed`}>
+          {groupsError}
+        </Notice>
+      )}
+      {tab !== 'topics' && (groupsError === undefined || isGroupListPartial) && <Groups />}
       {topic !== '' && <TopicDrawer name={topic} onClose={() => setFilters({ topic: '' })} />}
       {group !== '' && <GroupDrawer name={group} onClose={() => setFilters({ group: '' })} />}
     </>

@@ -25,6 +25,8 @@ export interface ClusterSummary {
   readonly offline: number;
   /** Why the groups could not be listed. */
   readonly groupsError?: string | undefined;
+  /** Whether the other groups can be listed despite `groupsError`. */
+  readonly isGroupListPartial?: boolean | undefined;
 }
 
 export interface TopicSummary {

@@ -64,8 +64,9 @@ export async function describeTopic(inventory: Inventory, name: string): Promise
 }
 
 /** Lists the groups with an unknown lag first, and then the others by descending lag. */
-export function listGroups({ groups, groupsError }: ServerState, q: string): Listing<GroupSummary> {
-  if (groupsError !== undefined) throw new HttpError(503, `The groups cannot be listed: ${groupsError}`);
+export function listGroups({ groups, groupsError, isGroupListPartial }: ServerState, q: string): Listing<GroupSummary> {
+  if (groupsError !== undefined && isGroupListPartial !== true)
+    throw new HttpError(503, `The groups cannot be listed: ${groupsError}`);
   const matches = named([...groups.values()], q).sort(
     (a, b) => (b.lag ?? Number.MAX_VALUE) - (a.lag ?? Number.MAX_VALUE),
   );

@@ -105,7 +105,7 @@ export class Inventory {
   }
 
   async summary(): Promise<ClusterSummary> {
-    const { clusterId, brokers, topics, groups, groupsError } = await this.clusterWithWorkers();
+    const { clusterId, brokers, topics, groups, groupsError, isGroupListPartial } = await this.clusterWithWorkers();
     const partitions = [...topics.values()].flatMap((topic) => topic.partitions);
     return {
       engine: this.context.engine.name,
@@ -118,6 +118,7 @@ export class Inventory {
       underReplicated: partitions.filter(isUnderReplicated).length,
       offline: partitions.filter(isOffline).length,
       groupsError,
+      ...(isGroupListPartial && { isGroupListPartial }),
     };
   }
 

@@ -59,3 +59,8 @@ it.each([
     expected.length === 0 ? { code: 0, stderr: '' } : { code: 1, stderr: expect.stringContaining('is offline') },
   );
 });
+
+it('lists the remaining groups in the console', async () => {
+  expect(await api.get('/cluster')).toMatchObject({ isGroupListPartial: true });
+  expect(await api.get('/cluster/groups')).toMatchObject({ items: [{ name: 'mails.workers' }] });
+});
