@@ -108,7 +108,10 @@ describeUnless(whyUnavailable(), 'the log-based queues of the last release', () 
     const waiter = await fixture.startSender('new');
     await waiter.run('enqueue', 'tracked', { id: 'awaited', dueAtMs: 0 }, { delayMs: HOUR_MS });
     const awaited = waiter.run('result', 'tracked', 'awaited');
-    const traffic = new Traffic(senders, QUEUES);
+    // The release starts a move only while no job is older than 2 s, so the senders must not outrun its worker. It
+    // forwards no delayed job during a hold, and the next round should meet that hold.
+    const keepPace = (ids) => fixture.deployment.handled(ids.filter((id) => !id.includes('-delayed-')));
+    const traffic = new Traffic(senders, QUEUES, keepPace);
     let worker;
     try {
       await fixture.waitForRecord('job', { type: 'retrying' });

@@ -10,10 +10,13 @@ export class Traffic {
   ids = [];
   #senders;
   #queues;
+  #afterRound;
   #stopped = new AbortController();
   #sending;
 
-  constructor(senders, queues) {
+  /** `afterRound` gets the ids so far, and the next round waits for it. */
+  constructor(senders, queues, afterRound = async () => {}) {
+    this.#afterRound = afterRound;
     this.#senders = senders;
     this.#queues = queues;
     this.#sending = this.#sendRounds();
@@ -29,6 +32,7 @@ export class Traffic {
   async #sendRounds() {
     for (let round = 0; !this.#stopped.signal.aborted; round++) {
       await Promise.all([sleep(ROUND_MS), ...this.#queues.map((queue) => this.#sendRound(queue, round))]);
+      await this.#afterRound(this.ids);
     }
   }
 
