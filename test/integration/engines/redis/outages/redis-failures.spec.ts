@@ -4,8 +4,17 @@ import type { Subscription } from '@trunkline/bus/engine';
 import { type RedisOptions, redis } from '@trunkline/engine-redis';
 import { type Clock, type Timer, fromUtf8, utf8 } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
-import { type RedisServer, describeUnless, startProcess, startRedis, until, whyLeftOut } from '@trunkline/test-support';
+import {
+  type RedisServer,
+  describeUnless,
+  freePort,
+  startProcess,
+  startRedis,
+  until,
+  whyLeftOut,
+} from '@trunkline/test-support';
 import { Redis } from 'ioredis';
+import { Proxy } from '../../../../e2e/cluster/proxy.js';
 import { type Elapsed, withoutStalls } from './stalls.js';
 
 const WAIT_MS = 60_000;
@@ -65,6 +74,7 @@ class StoppableClock implements Clock {
 describeUnless(whyLeftOut('redis-server'), 'Redis engine failures', () => {
   let server: RedisServer;
   let engines: BusEngine[] = [];
+  const proxies: Proxy[] = [];
   let channelCount = 0;
   beforeAll(async () => {
     server = await startRedis();
@@ -73,6 +83,7 @@ describeUnless(whyLeftOut('redis-server'), 'Redis engine failures', () => {
     const open = engines;
     engines = [];
     await Promise.all(open.map((engine) => engine.close()));
+    await Promise.all(proxies.splice(0).map((proxy) => proxy.close()));
   }, WAIT_MS);
   afterAll(() => server.close());
 
@@ -253,7 +264,10 @@ describeUnless(whyLeftOut('redis-server'), 'Redis engine failures', () => {
 
   it('rejects the acknowledgement of a member that has not noticed that its lease expired', async () => {
     const clock = new StoppableClock();
-    const engine = await startEngine({ clock });
+    const proxy = new Proxy(await freePort(), server.port);
+    await proxy.start();
+    proxies.push(proxy);
+    const engine = await startEngine({ clock, url: `redis://127.0.0.1:${proxy.port}` });
     const channel = await createChannel(engine, 1);
     const startedJobs: string[] = [];
     let finish = (): void => {};
@@ -265,6 +279,8 @@ describeUnless(whyLeftOut('redis-server'), 'Redis engine failures', () => {
     await engine.publish([message(channel, 'job')]);
     await until('the job has started', () => startedJobs.length === 1, WAIT_MS);
     clock.stop();
+    // A suspended process reads nothing. A notification of the second member would make the first renew its lease.
+    proxy.set('client', { to: { kind: 'pass' }, back: { kind: 'hold' } });
     const other = await startEngine();
     const second = await read(other, channel, async () => {
       startedJobs.push('second');
@@ -272,6 +288,7 @@ describeUnless(whyLeftOut('redis-server'), 'Redis engine failures', () => {
     });
     await until('another member has the job', () => startedJobs.length === 2, WAIT_MS);
     finish();
+    proxy.set('client', { to: { kind: 'pass' }, back: { kind: 'pass' } });
     clock.resume();
     await until(
       'the first member notices that it lost the partition',
