@@ -143,18 +143,13 @@ export const HANDLER_SITUATIONS: readonly Situation[] = [
     },
   },
   {
-    name: 'a worker of kinds receives the jobs of a log-based queue',
-    on: ['redis'],
+    name: 'no worker takes a job without a kind for ten minutes',
+    ...slow,
     roles: ['only handles'],
     async arrange(scene) {
-      const earlier = await scene.peer([], { engine: scene.server.engine({ jobStore: false }) });
-      const paused = earlier.work(Media, () => {});
-      await paused.ready();
-      paused.pause();
-      await earlier.enqueue(Media, 'film');
-      await earlier.close();
       await scene.start([handler(Work(Resize))]);
-      return { cause: 'jobs without a kind', end: () => scene.bus.work(Media, () => {}).ready() };
+      const end = () => scene.peer([handler(Work(Media))]);
+      return { cause: '10 minutes', begin: () => scene.sender.enqueue(Media, 'film'), end };
     },
   },
   {
