@@ -11,10 +11,14 @@ export const FIXED_FIELDS = 4;
  */
 export function fieldsOf({ key, value, headers }: OutgoingMessage): (string | Uint8Array)[] {
   const valueName = value === null ? 'no-value' : 'value';
-  // After a burst of sends, V8 would allocate the arrays of a literal in the old generation.
-  const fields = Array.of<string | Uint8Array>(valueName, value ?? '', key === undefined ? 'no-key' : 'key', key ?? '');
+  const fields = arrayOf(valueName, value ?? '', key === undefined ? 'no-key' : 'key', key ?? '');
   headers.forEach((header, name) => fields.push(name, header)); // forEach allocates no entries.
   return fields;
+}
+
+/** After a burst of sends, V8 would allocate the arrays of a literal in the old generation. `Array.of` is much slower. */
+function arrayOf(...items: (string | Uint8Array)[]): (string | Uint8Array)[] {
+  return items;
 }
 
 export type Position = Pick<Delivery, 'channel' | 'partition' | 'offset' | 'timestampMs'>;
