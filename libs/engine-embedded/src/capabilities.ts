@@ -13,7 +13,7 @@ const notStarted = (): Promise<never> => Promise.reject(new TrunklineError('CLOS
 export const KNOWN_BEFORE_START: Partial<EngineCapabilities> = {
   dedupes: true,
   transactions: true,
-  rates: { acquire: notStarted },
+  rates: { acquire: notStarted, spend: notStarted },
   permits: { update: notStarted },
 };
 

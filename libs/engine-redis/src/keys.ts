@@ -17,6 +17,7 @@ const MAX_NAME_LENGTH = 100;
  * tl:{price}:router:state            hash    a call's responders, and its unanswered requests
  * tl:{price}:router:index            zset    a call's queue, and its timers
  * tl:{orders.billing}:rate:<name>    list    the times of the latest permits of a rate limit
+ * tl:{trunkline.limit.x}:debt:<name> string  a named limit's debt in ms, and the time at which it had that debt
  * tl:{orders.billing}:permits        hash    the holders of the permits of a concurrency limit
  * tl:{orders/3}:log                  stream  the messages; its consumer groups hold the committed positions
  * tl:{orders/3}:end                  string  the offset of the next message
@@ -85,10 +86,12 @@ export class Keys {
     return `${this.prefix}:member:${id}`;
   }
 
-  /** Names may come from messages, so long ones are replaced by their hash. */
   rate(group: string, name: string): string {
-    const short = name.length <= MAX_NAME_LENGTH ? name : createHash('sha256').update(name).digest('hex');
-    return `${this.prefix}:{${group}}:rate:${short}`;
+    return `${this.prefix}:{${group}}:rate:${shortened(name)}`;
+  }
+
+  debt(group: string, name: string): string {
+    return `${this.prefix}:{${group}}:debt:${shortened(name)}`;
   }
 
   router(call: string): RouterKeys {
@@ -112,6 +115,11 @@ export class Keys {
       tombstones: `${base}:tombstones`,
     };
   }
+}
+
+/** The names of limits may come from messages, so long ones are replaced by their hash. */
+function shortened(name: string): string {
+  return name.length <= MAX_NAME_LENGTH ? name : createHash('sha256').update(name).digest('hex');
 }
 
 /** The keys of a call's router. */

@@ -93,3 +93,8 @@ export function respondersGroup(call: string): string {
 export function forwardersGroup(delayLog: string): string {
   return `${delayLog}.keepers`;
 }
+
+/** The group under which servers keep the debts of a named limit. It has no members, and ACLs refer to it. */
+export function limitGroup(limit: string): string {
+  return `trunkline.limit.${limit}`;
+}

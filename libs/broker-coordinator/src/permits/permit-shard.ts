@@ -1,5 +1,13 @@
-import { ApiError, type PermitGrace, PermitPool, type PermitUpdate } from '@trunkline/kernel';
+import {
+  ApiError,
+  type LimitSpend,
+  type PermitGrace,
+  PermitPool,
+  type PermitUpdate,
+  spendLimit,
+} from '@trunkline/kernel';
 import type { Now, Reply, StateMachine, Step } from '../state-machine.js';
+import { LimitDebts } from './limit-debts.js';
 import type { PermitHolderRecord, PermitRecord } from './permit-records.js';
 import { type RateRequest, RateWindows } from './rate-windows.js';
 
@@ -8,12 +16,16 @@ interface HolderUpdate extends PermitUpdate {
   readonly grace?: PermitGrace | undefined;
 }
 
+interface SpendRequest extends LimitSpend, Pick<RateRequest, 'groupId' | 'name'> {}
+
 export type PermitRequest =
-  ({ readonly kind: 'rate' } & RateRequest) | ({ readonly kind: 'concurrency' } & HolderUpdate);
+  | ({ readonly kind: 'rate' } & RateRequest)
+  | ({ readonly kind: 'spend' } & SpendRequest)
+  | ({ readonly kind: 'concurrency' } & HolderUpdate);
 
 export interface PermitGrant {
   readonly granted: number;
-  /** For a rate: the time until its next permit. */
+  /** For a rate or a named limit: the time until its next permit. */
   readonly nextMs: number;
 }
 
@@ -32,13 +44,14 @@ const HOLDER_BYTES = 1_500;
 const GROUP_HOLDERS_MAX = 10_000;
 
 /**
- * The permits of the rate and concurrency limits of some groups.
+ * The permits of the rate and concurrency limits of some groups, and the debts of their named limits.
  *
  * A decision takes effect in memory immediately, so that the requests of one group share a commit. Every grant is
  * committed before its response. A failed append therefore only wastes permits until they expire.
  */
 export class PermitShard implements StateMachine<PermitInput, PermitRecord> {
   readonly #rates = new RateWindows();
+  readonly #debts = new LimitDebts();
   readonly #pools = new Map<string, PermitPool>();
   #holderCount = 0;
   #isLoaded = false;
@@ -48,12 +61,12 @@ export class PermitShard implements StateMachine<PermitInput, PermitRecord> {
   constructor(private readonly isFull: () => boolean) {}
 
   get entries(): number {
-    return this.#rates.permitCount + this.#holderCount;
+    return this.#rates.permitCount + this.#debts.count + this.#holderCount;
   }
 
   /** The estimated heap. */
   get sizeBytes(): number {
-    return this.#rates.sizeBytes + this.#holderCount * HOLDER_BYTES;
+    return this.#rates.sizeBytes + this.#debts.sizeBytes + this.#holderCount * HOLDER_BYTES;
   }
 
   keyOf(input: PermitInput): string {
@@ -67,7 +80,7 @@ export class PermitShard implements StateMachine<PermitInput, PermitRecord> {
   decide(input: PermitInput, now: Now): Step<PermitRecord> {
     if (input === 'sweep') return { records: this.#sweep(now), replies: [] };
     const { request, reply } = input;
-    const { records, result } = request.kind === 'rate' ? this.#acquire(request, now) : this.#update(request, now);
+    const { records, result } = this.#outcomeOf(request, now);
     this.#sweepAtMs ??= now.monotonicMs + SWEEP_MS;
     return { records, replies: [() => reply(result)] };
   }
@@ -75,6 +88,7 @@ export class PermitShard implements StateMachine<PermitInput, PermitRecord> {
   replay(record: PermitRecord): void {
     if (this.#isLoaded) return; // `decide` has applied it.
     if (record.kind === 'rate') return void this.#rates.add(record);
+    if (record.kind === 'debt') return this.#debts.set(record);
     const { holders } = this.#poolOf(record.groupId);
     if (record.value === null) holders.delete(record.holderId);
     else holders.set(record.holderId, { ...record.value, updatedMs: 0 });
@@ -107,9 +121,26 @@ export class PermitShard implements StateMachine<PermitInput, PermitRecord> {
 
   *snapshot(): Generator<PermitRecord> {
     yield* this.#rates.records();
+    yield* this.#debts.records();
     for (const [groupId, pool] of this.#pools) {
       for (const [holderId, { held }] of pool.holders) if (held > 0) yield holderRecord(groupId, holderId, pool);
     }
+  }
+
+  #outcomeOf(request: PermitRequest, now: Now): Outcome {
+    if (request.kind === 'spend') return this.#spend(request, now);
+    return request.kind === 'rate' ? this.#acquire(request, now) : this.#update(request, now);
+  }
+
+  #spend(request: SpendRequest, { wallMs }: Now): Outcome {
+    const stored = this.#debts.get(request);
+    const { isAcquired, nextMs, changed } = spendLimit(stored, request, wallMs);
+    const result = { granted: isAcquired ? 1 : 0, nextMs };
+    if (changed === undefined) return { records: [], result };
+    if (stored === undefined && this.isFull()) return { records: [], result: memoryFull() };
+    const record = { kind: 'debt', groupId: request.groupId, name: request.name, ...changed } as const;
+    this.#debts.set(record);
+    return { records: [record], result };
   }
 
   #acquire(request: RateRequest, { wallMs }: Now): Outcome {
@@ -142,6 +173,7 @@ export class PermitShard implements StateMachine<PermitInput, PermitRecord> {
 
   #sweep({ wallMs, monotonicMs }: Now): readonly PermitRecord[] {
     this.#rates.expire(wallMs);
+    this.#debts.expire(wallMs);
     const records = [...this.#pools].flatMap(([groupId, pool]) => this.#expire(groupId, pool, monotonicMs));
     for (const [groupId, { holders }] of this.#pools) if (holders.size === 0) this.#pools.delete(groupId);
     this.#sweepAtMs = this.entries > 0 ? monotonicMs + SWEEP_MS : undefined;

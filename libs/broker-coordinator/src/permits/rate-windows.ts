@@ -89,7 +89,7 @@ export class RateWindows {
   }
 }
 
-function keyOf({ groupId, name }: Pick<RateRequest, 'groupId' | 'name'>): string {
+export function keyOf({ groupId, name }: Pick<RateRequest, 'groupId' | 'name'>): string {
   return `${groupId.length} ${groupId}${name}`;
 }
 

@@ -1,5 +1,6 @@
-import type { GlobalConcurrency, GlobalRate, RatePermit } from '@trunkline/bus/engine';
+import type { GlobalConcurrency, GlobalRate, GlobalSpend, RatePermit } from '@trunkline/bus/engine';
 import { type Cluster, PermitClient } from '@trunkline/kafka-client';
+import type { RatePermitRequest } from '@trunkline/kafka-protocol';
 import { PERMIT_GRACE_MS_MIN, utf8 } from '@trunkline/kernel';
 import { asTrunklineError } from '../errors.js';
 import { digestOf } from './digest.js';
@@ -14,15 +15,23 @@ export class GlobalLimits {
     this.#client = new PermitClient(cluster);
   }
 
-  async acquire({ group, name, count, perMs }: GlobalRate): Promise<RatePermit> {
-    const request = { groupId: group, name: name === '' ? '' : digestOf(utf8(name)), count, perMs: Math.ceil(perMs) };
-    const { acquired, nextMs } = await this.#client.acquireRatePermit(request).catch(rethrow);
-    return { isAcquired: acquired, nextMs };
+  acquire({ group, name, count, perMs }: GlobalRate): Promise<RatePermit> {
+    return this.#request({ groupId: group, name, count, perMs: Math.ceil(perMs), spend: null });
+  }
+
+  spend({ group, name, ...spend }: GlobalSpend): Promise<RatePermit> {
+    return this.#request({ groupId: group, name, count: 0, perMs: 0, spend });
   }
 
   update({ group, endsWithProcess, ...update }: GlobalConcurrency): Promise<number> {
     const graceMs = Math.min(update.leaseMs, this.graceMs);
     return this.#client.updatePermits(group, update, endsWithProcess === true ? graceMs : 0).catch(rethrow);
+  }
+
+  async #request(request: RatePermitRequest): Promise<RatePermit> {
+    const name = request.name === '' ? '' : digestOf(utf8(request.name));
+    const { acquired, nextMs } = await this.#client.acquireRatePermit({ ...request, name }).catch(rethrow);
+    return { isAcquired: acquired, nextMs };
   }
 }
 

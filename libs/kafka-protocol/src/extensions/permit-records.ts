@@ -1,10 +1,13 @@
 // The records of __trunkline_permits.
 import { recordMessage } from '../api.js';
-import { int32, int64, string, struct } from '../schema.js';
+import { int32, int64, string, struct, tagged } from '../schema.js';
 
 const FORMAT = { versions: [0, 0], flexibleFrom: 0 } as const;
 
-/** One acquired permit of a rate limit. `sequence` is unique among the unexpired permits of a partition. */
+/**
+ * One acquired permit of a rate limit. `sequence` is unique among the unexpired permits of a partition. The sequence -1
+ * marks the debt of a named limit instead, which is paid at `expiresAtMs`.
+ */
 export const RatePermitKey = recordMessage({
   ...FORMAT,
   key: 0,
@@ -16,7 +19,11 @@ export const RatePermitValue = recordMessage({
   ...FORMAT,
   key: 0,
   name: 'RatePermitValue',
-  type: struct({ expiresAtMs: int64 }),
+  type: struct({
+    expiresAtMs: int64,
+    /** For a debt: when it last changed. A snapshot of release 0.10.0 keeps the record, but drops this field. */
+    changedAtMs: tagged(0, int64),
+  }),
 });
 
 /** A holder of concurrency permits. A tombstone means that it has none. */

@@ -1,5 +1,5 @@
 import type { PermitGrant, PermitRequest } from '@trunkline/broker-coordinator';
-import { ApiError, type Clock, type PermitGrace } from '@trunkline/kernel';
+import { ApiError, type Clock, type LimitSpend, type PermitGrace } from '@trunkline/kernel';
 import { ConcurrencyPermits, RatePermit, type RequestOf, errorCode } from '@trunkline/kafka-protocol';
 import type { GlobalLimits } from '../../limits/global-limits.js';
 import { handler } from '../../server/handler.js';
@@ -28,12 +28,21 @@ export const ratePermit = handler<typeof RatePermit, Dependencies>({
   overlaps: true,
   handle(request, components) {
     requireRange('the length of name', request.name.length, 0, 128);
+    if (request.spend !== null)
+      return submit({ ...request, ...checkedSpend(request.spend), kind: 'spend' }, components);
     requireRange('count', request.count, 1, PERMITS_MAX);
     requireRange('perMs', request.perMs, 1, DAY_MS);
     return submit({ ...request, kind: 'rate' }, components);
   },
   failed: (_request, error) => failure(error),
 });
+
+function checkedSpend({ mode, spendMs, slackMs }: NonNullable<RequestOf<typeof RatePermit>['spend']>): LimitSpend {
+  requireRange('spendMs', spendMs, 0, DAY_MS);
+  requireRange('slackMs', slackMs, 0, DAY_MS);
+  if (mode === 'try' || mode === 'charge' || mode === 'hold') return { mode, spendMs, slackMs };
+  throw new ApiError('INVALID_REQUEST', 'mode must be try, charge or hold');
+}
 
 /** ConcurrencyPermits (30011). It is routed like RatePermit. */
 export const concurrencyPermits = handler<typeof ConcurrencyPermits, Dependencies>({

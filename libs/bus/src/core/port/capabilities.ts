@@ -1,4 +1,4 @@
-import type { PermitUpdate, Runtime } from '@trunkline/kernel';
+import type { LimitSpend, PermitUpdate, Runtime } from '@trunkline/kernel';
 import type { JobStore } from './job-store.js';
 import type { EngineAdmin } from './admin.js';
 import type { CallRouting } from './calls.js';
@@ -188,6 +188,11 @@ export interface ServerCapabilities {
 export interface GlobalRates {
   /** Acquires a permit if one is available. */
   readonly acquire: (rate: GlobalRate) => Promise<RatePermit>;
+  /**
+   * Spends from a named limit, or holds it. A retry after a lost response may spend twice. Absent if a broker is too old
+   * for named limits.
+   */
+  readonly spend?: (spend: GlobalSpend) => Promise<RatePermit>;
 }
 
 export interface GlobalPermits {
@@ -237,6 +242,9 @@ export interface GlobalRate {
   readonly count: number;
   readonly perMs: number;
 }
+
+/** A request to a named limit, which all processes share. Each group and name has its own debt. */
+export interface GlobalSpend extends LimitSpend, Pick<GlobalRate, 'group' | 'name'> {}
 
 /** A process's update of its permits under a concurrency limit that all processes of a group share. */
 export interface GlobalConcurrency extends PermitUpdate {

@@ -196,7 +196,7 @@ function contractUses(sources: UseSources, by: string, kind: 'read' | 'write', c
 }
 
 function handlerUses(sources: UseSources, consumer: ConsumerSpec): ResourceUse[] {
-  const { name: by, channel, mode, permitGroup } = consumer;
+  const { name: by, channel, mode, permitGroup, limitGroup } = consumer;
   const contract = sources.channels.contractOf(channel);
   const uses = writes(by, consumer.deadLetters === undefined ? [] : [consumer.deadLetters]);
   if (contract?.kind === 'queue')
@@ -210,7 +210,7 @@ function handlerUses(sources: UseSources, consumer: ConsumerSpec): ResourceUse[]
     uses.push(...reads(by, own), ...groupUses(consumer));
   }
   if (mode.kind === 'group') uses.push(...reads(by, [sources.shared.pauses]));
-  if (permitGroup !== undefined) uses.push({ by, kind: 'permits', group: permitGroup });
+  for (const group of [permitGroup, limitGroup]) if (group !== undefined) uses.push({ by, kind: 'permits', group });
   if (contract?.kind === 'stream' || contract?.kind === 'upload') uses.push(...reads(by, [sources.inbox.spec]));
   return uses;
 }

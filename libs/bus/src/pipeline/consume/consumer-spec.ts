@@ -88,6 +88,8 @@ export interface ConsumerSpec {
    * The name under which the engine counts the handler's global rate or `globalConcurrency`, if the handler has either.
    */
   readonly permitGroup?: string | undefined;
+  /** The group under which the engine keeps the handler's named limit, if the handler has one. */
+  readonly limitGroup?: string | undefined;
   /** For a responder: the names of the calls whose cancellations it must receive. */
   readonly control?: readonly string[];
   /** Further options of the handler, which the process announces to the console. */
