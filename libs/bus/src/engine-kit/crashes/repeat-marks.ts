@@ -1,6 +1,7 @@
 import type { Deliver, Delivery } from '../../core/engine.js';
 import { isPostponement } from '../partitions/redelivery.js';
 import type { PendingRetry } from '../partitions/progress.js';
+import { MAX_RECORDED_OFFSETS } from './crash-record.js';
 
 /** The most messages of a partition that are reported as possible repeats after one crash. */
 const MAX_POSSIBLE_REPEATS = 1_000;
@@ -31,6 +32,12 @@ export class RepeatMarks {
     for (const offset of this.interrupted) if (offset < position) this.interrupted.delete(offset);
   }
 
+  /** Counts a possible repeat that this owner has not started as interrupted, which its release tells the next owner. */
+  passOn(delivery: Delivery): void {
+    if (this.interrupted.size < MAX_RECORDED_OFFSETS && this.#takeSuspect(delivery))
+      this.interrupted.add(delivery.offset);
+  }
+
   deliver(delivery: Delivery, deliver: Deliver): Promise<void> {
     const repeatReason = this.#take(delivery);
     if (repeatReason === undefined) return deliver(delivery);
@@ -44,13 +51,18 @@ export class RepeatMarks {
     });
   }
 
-  #take({ offset, timestampMs, crashes = 0 }: Delivery): Delivery['repeatReason'] {
-    if (this.interrupted.delete(offset)) return 'interrupted';
+  #take(delivery: Delivery): Delivery['repeatReason'] {
+    if (this.interrupted.delete(delivery.offset)) return 'interrupted';
+    return this.#takeSuspect(delivery) ? 'lease-expired' : undefined;
+  }
+
+  /** Whether the crashed owner may have started a message. This is true only once for each. */
+  #takeSuspect({ offset, timestampMs, crashes = 0 }: Delivery): boolean {
     // The bus reports a recorded start by its crash count.
-    if (this.#crash === undefined || crashes > 0) return undefined;
+    if (this.#crash === undefined || crashes > 0) return false;
     const { atMs, cleared } = this.#crash;
-    if (timestampMs > atMs || cleared.has(offset) || cleared.size >= MAX_POSSIBLE_REPEATS) return undefined;
+    if (timestampMs > atMs || cleared.has(offset) || cleared.size >= MAX_POSSIBLE_REPEATS) return false;
     cleared.add(offset);
-    return 'lease-expired';
+    return true;
   }
 }

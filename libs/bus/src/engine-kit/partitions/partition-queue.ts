@@ -291,6 +291,11 @@ export class PartitionQueue {
     for (const entry of this.#entries()) if (entry.startedMs !== undefined) yield entry;
   }
 
+  *waitingDeliveries(): Iterable<Delivery> {
+    for (const entry of this.entries)
+      if (entry.startedMs === undefined && entry.delivery !== undefined) yield entry.delivery;
+  }
+
   /** Cancels its timers and discards everything but its progress. */
   drop(): void {
     this.#cancelTimers();
