@@ -9,6 +9,7 @@ const COVERED_ELSEWHERE = {
   UploadCallOptions: ['redeliver', 'errors'],
   ConsumingOptions: ['retry', 'idempotent'],
   JobListOptions: ['state'],
+  NamedRate: ['by'],
 };
 
 const code = (text) => `\`${text}\``;

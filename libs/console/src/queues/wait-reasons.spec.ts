@@ -19,3 +19,18 @@ it.each<[string, number, Partial<AnnouncedHandler>[], string]>([
   const facts = { stats: { isPaused: false, workers }, handlers, nowMs: 0 };
   expect(waitReasons(facts, { state: 'waiting', kind: 'pdf' })).toMatchObject([{ code }]);
 });
+
+it.each<[Partial<AnnouncedHandler>[], string]>([
+  [[{ limitName: 'model' }], 'Its workers share the limit model.'],
+  [[{ limitName: 'model', heldUntilMs: 1_000 }], 'Its workers share the limit model.'],
+  [
+    [{ limitName: 'model' }, { limitName: 'model', heldUntilMs: 31_000 }],
+    'A SlowDown holds the limit model for 30 seconds.',
+  ],
+  [[{ state: 'paused', heldUntilMs: 31_000 }], 'A SlowDown holds its workers for 30 seconds.'],
+  [[{ state: 'paused', heldUntilMs: 31_000 }, busy], 'Its workers are fully occupied with 2 jobs.'],
+])('names the limit or the hold of the workers %j', (announced, text) => {
+  const handlers = announced.map((changes) => announcedHandler('exports', { kind: 'work', ...changes }));
+  const facts = { stats: { isPaused: false, workers: handlers.length }, handlers, nowMs: 1_000 };
+  expect(waitReasons(facts, { state: 'waiting' })).toMatchObject([{ text }]);
+});

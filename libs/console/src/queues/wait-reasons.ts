@@ -28,7 +28,7 @@ const UNKNOWN: WaitReason = {
 
 /** Why a delayed, waiting or retrying job has not started. It names only causes that the facts show. */
 export function waitReasons(queue: QueueFacts, job: JobFacts): WaitReason[] {
-  const reasons = [...pauses(queue, job), ...missingWorkers(queue, job), ...timers(queue, job)];
+  const reasons = [...pauses(queue, job), ...missingWorkers(queue, job), ...holds(queue, job), ...timers(queue, job)];
   if (reasons.length === 0) reasons.push(...keyOrder(queue, job));
   if (reasons.length === 0) reasons.push(...tenantLimits(queue, job), ...workerLimits(queue, job));
   return reasons.length === 0 ? [UNKNOWN] : reasons;
@@ -59,10 +59,19 @@ function* missingWorkers(queue: QueueFacts, job: JobFacts): Reasons {
   if (first === undefined) {
     const jobs = job.kind ? `the kind ${job.kind}` : 'jobs without a kind';
     yield { code: 'no-worker-for-kind', text: `No worker handles ${jobs}.` };
-  } else if (!queue.stats.isPaused && eligible.every(isStopped)) {
+  } else if (!queue.stats.isPaused && eligible.every(isStopped) && first.heldUntilMs === undefined) {
     const cause = first.state === 'paused' ? 'were paused at their last report' : 'have an open circuit breaker';
     yield { code: 'workers-stopped', text: `Its workers ${cause}.` };
   }
+}
+
+/** One worker's hold of a named limit applies to all. Without a limit, each worker holds only itself. */
+function* holds(queue: QueueFacts, job: JobFacts): Reasons {
+  const eligible = eligibleWorkers(queue, job);
+  const held = eligible.find(({ heldUntilMs = 0 }) => heldUntilMs > queue.nowMs);
+  if (held === undefined || (held.limitName === undefined && !eligible.every(isStopped))) return;
+  const subject = held.limitName === undefined ? 'its workers' : `the limit ${held.limitName}`;
+  yield { code: 'rate', text: `A SlowDown holds ${subject} for ${duration(held.heldUntilMs! - queue.nowMs)}.` };
 }
 
 function* timers({ nowMs }: QueueFacts, { state, times, tenant }: JobFacts): Reasons {
@@ -105,7 +114,9 @@ function* workerLimits(queue: QueueFacts, job: JobFacts): Reasons {
   if (total !== undefined && runningIn(queue.handlers) >= total)
     yield { code: 'global-concurrency', text: `The queue is at its limit of ${counted(total, 'running job')}.` };
   const rate = rateOf(queue, 'rate');
-  if (rate !== undefined) yield { code: 'rate', text: `Its workers have a rate limit of ${rateText(rate)}.` };
+  const limitName = queue.handlers.find((handler) => handler.limitName !== undefined)?.limitName;
+  if (limitName !== undefined) yield { code: 'rate', text: `Its workers share the limit ${limitName}.` };
+  else if (rate !== undefined) yield { code: 'rate', text: `Its workers have a rate limit of ${rateText(rate)}.` };
   if (!areAllAnnounced(queue)) return;
   const active = eligibleWorkers(queue, job).filter((handler) => !isStopped(handler));
   if (active.every(({ inFlight, settings }) => inFlight >= Number(settings['concurrency'])))

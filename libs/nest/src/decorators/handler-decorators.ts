@@ -75,42 +75,42 @@ type Target<Given, Name, Valid> = Given extends Name | Valid
  */
 export function Subscribe<T, In>(
   topic: Topic<T, In>,
-  options: SubscribeOptions & Batched & BusSelector,
+  options: SubscribeOptions<NoInfer<T>> & Batched & BusSelector,
 ): Decorator<T[], HandlerResult<void>>;
 export function Subscribe<T, In>(
   topic: Topic<T, In>,
-  options?: SubscribeOptions & BusSelector,
+  options?: SubscribeOptions<NoInfer<T>> & BusSelector,
 ): Decorator<T, HandlerResult<void>>;
 export function Subscribe<Topics extends TopicList>(
   topics: Topics,
-  options: SubscribeOptions & Batched & BusSelector,
+  options: SubscribeOptions<NoInfer<PayloadOf<Topics>>> & Batched & BusSelector,
 ): Decorator<PayloadOf<Topics>[], HandlerResult<void>>;
 export function Subscribe<Topics extends TopicList>(
   topics: Topics,
-  options?: SubscribeOptions & BusSelector,
+  options?: SubscribeOptions<NoInfer<PayloadOf<Topics>>> & BusSelector,
 ): Decorator<PayloadOf<Topics>, HandlerResult<void>>;
 export function Subscribe<T>(
   pattern: TopicPattern<T>,
-  options: SubscribeOptions & Batched & BusSelector,
+  options: SubscribeOptions<NoInfer<T>> & Batched & BusSelector,
 ): Decorator<T[], HandlerResult<void>>;
 export function Subscribe<T>(
   pattern: TopicPattern<T>,
-  options?: SubscribeOptions & BusSelector,
+  options?: SubscribeOptions<NoInfer<T>> & BusSelector,
 ): Decorator<T, HandlerResult<void>>;
 export function Subscribe(
   name: string | readonly string[] | RegExp,
-  options?: SubscribeOptions & BusSelector,
+  options?: SubscribeOptions<never> & BusSelector,
 ): Decorator<never, HandlerResult<void>>;
 export function Subscribe<Given>(
   topic: Target<Given, string | readonly string[] | RegExp, Topic<unknown, never> | TopicList | TopicPattern<unknown>>,
-  options?: SubscribeOptions & Partial<Batched> & BusSelector,
+  options?: SubscribeOptions<never> & Partial<Batched> & BusSelector,
 ): Decorator<never, HandlerResult<void>>;
-export function Subscribe(contract: unknown, options: SubscribeOptions & BusSelector = {}): MethodDecorator {
+export function Subscribe(contract: unknown, options: SubscribeOptions<never> & BusSelector = {}): MethodDecorator {
   const { bus, ...rest } = options;
   return handlerDecorator({
     kind: 'subscribe',
     contract: contract as HandlerTarget,
-    options: rest,
+    options: rest as SubscribeOptions,
     ...(bus && { bus }),
   });
 }
@@ -125,31 +125,31 @@ export function Subscribe(contract: unknown, options: SubscribeOptions & BusSele
  */
 export function Work<T, In, Result, ResultIn>(
   queue: TrackedQueue<T, In, Result, ResultIn>,
-  options: WorkOptions & Batched & BusSelector,
+  options: WorkOptions<NoInfer<T>> & Batched & BusSelector,
 ): Decorator<T[], HandlerResult<BatchResults<ResultIn>>>;
 export function Work<T, In, Result, ResultIn>(
   queue: TrackedQueue<T, In, Result, ResultIn>,
-  options?: WorkOptions & BusSelector,
+  options?: WorkOptions<NoInfer<T>> & BusSelector,
 ): Decorator<T, HandlerResult<ResultIn>>;
 export function Work<T, In>(
   queue: UntrackedQueue<T, In>,
-  options: WorkOptions & Batched & BusSelector,
+  options: WorkOptions<NoInfer<T>> & Batched & BusSelector,
 ): Decorator<T[], HandlerResult<void>>;
 export function Work<T, In>(
   queue: UntrackedQueue<T, In>,
-  options?: WorkOptions & BusSelector,
+  options?: WorkOptions<NoInfer<T>> & BusSelector,
 ): Decorator<T, HandlerResult<void>>;
-export function Work(name: string, options?: WorkOptions & BusSelector): Decorator<never, HandlerResult<void>>;
+export function Work(name: string, options?: WorkOptions<never> & BusSelector): Decorator<never, HandlerResult<void>>;
 export function Work<Given>(
   queue: Target<Given, string, Queue<unknown, never>>,
-  options?: WorkOptions & Partial<Batched> & BusSelector,
+  options?: WorkOptions<never> & Partial<Batched> & BusSelector,
 ): Decorator<never, HandlerResult<void>>;
-export function Work(contract: unknown, options: WorkOptions & BusSelector = {}): MethodDecorator {
+export function Work(contract: unknown, options: WorkOptions<never> & BusSelector = {}): MethodDecorator {
   const { bus, ...rest } = options;
   return handlerDecorator({
     kind: 'work',
     contract: contract as Contract | string,
-    options: rest,
+    options: rest as WorkOptions,
     ...(bus && { bus }),
   });
 }

@@ -108,6 +108,8 @@ export const METRICS: readonly MetricDefinition[] = [
     'Requests that a responder rejected as invalid or with a declared error',
     ({ name, rejected = 0 }) => (name.startsWith('respond') ? rejected : undefined),
   ),
+  limitCounter('trunkline_limit_waits_total', 'Messages that had to wait for a named limit', 'limitWaits'),
+  limitCounter('trunkline_limit_holds_total', 'Holds that a handler started with SlowDown', 'holds'),
   handlerMetric('gauge', 'trunkline_messages_in_flight', 'Messages being handled', ({ inFlight }) => inFlight),
   {
     name: 'trunkline_group_lag_messages',
@@ -215,6 +217,17 @@ function handlerMetric(
       return value === undefined ? [] : [{ labels: labelsOfHandler(handler), value }];
     });
   return { name, help, type, aggregator, read };
+}
+
+/** A handler without a named limit has no label `trunkline_limit`. */
+function limitCounter(name: string, help: string, field: 'limitWaits' | 'holds'): MetricDefinition {
+  const read: MetricDefinition['read'] = ({ handlers }) =>
+    handlers.flatMap((handler) => {
+      const { limitName, [field]: value } = handler.health;
+      const labels = { ...labelsOfHandler(handler), ...(limitName !== undefined && { trunkline_limit: limitName }) };
+      return value === undefined ? [] : [{ labels, value }];
+    });
+  return { name, help, type: 'counter', aggregator: 'sum', read };
 }
 
 async function readLags({ handlers, disabledHandlerLags }: BusMetrics): Promise<Sample[]> {

@@ -213,8 +213,20 @@ export class SlowTenant extends RetryLater {
   }
 }
 
-for (const [name, type] of Object.entries({ TrunklineError, RemoteError, CallFailed, Reject, RetryLater, SlowTenant }))
-  shareAcrossCopies(type, name);
+/**
+ * A {@link RetryLater} that also holds the handler's `rate.limit` for `delayMs`, up to a day: in all processes, and for
+ * the message's name under `rate.by`. Starts then resume at the limit's pace. Without a named limit, it pauses the handler
+ * in this process. Throw it after a response such as HTTP 429.
+ */
+export class SlowDown extends RetryLater {
+  constructor(delayMs: number, reason = `slowed down for ${delayMs} ms`, options?: ErrorOptions) {
+    super(delayMs, reason, options);
+    this.name = 'SlowDown';
+  }
+}
+
+const SHARED_CLASSES = { TrunklineError, RemoteError, CallFailed, Reject, RetryLater, SlowTenant, SlowDown };
+for (const [name, type] of Object.entries(SHARED_CLASSES)) shareAcrossCopies(type, name);
 
 /** The advice for a feature of queues or calls that Apache Kafka lacks. */
 export const USE_COMBINED = 'use combined() to keep queues and calls on Redis or a current Trunkline broker';

@@ -30,6 +30,14 @@ export interface HandlerHealth {
   readonly sharing?: 'leases' | 'partitions';
   /** The limits of `HandlerGroup.setLimits` that the handler follows. Absent if there are none. */
   readonly limits?: GroupLimits;
+  /** The name of the handler's `rate.limit`, if it has one. */
+  readonly limitName?: string;
+  /** How often a message has had to wait for `rate.limit`. Absent without one. */
+  readonly limitWaits?: number;
+  /** How many holds the handler has started with `SlowDown`. Absent if there are none and it has no `rate.limit`. */
+  readonly holds?: number;
+  /** While a `SlowDown` holds all of the handler's messages: when that ends, in milliseconds since the epoch. */
+  readonly heldUntilMs?: number;
   /** The circuit breaker's state, with the option `breaker`. Unless that is `closed`, the handler's state is `failed`. */
   readonly breaker?: BreakerState;
   /** The number of messages that were handled successfully. This count and the following ones start with the process. */

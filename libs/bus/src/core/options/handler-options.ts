@@ -3,6 +3,7 @@ import type { DeliveryOrder } from '../engine.js';
 import type { HandlerHealth } from '../monitoring/health.js';
 import type { Interceptor } from '../interceptor.js';
 import type { Message, UploadMessage } from '../messages/message.js';
+import type { NamedRate } from './named-limit.js';
 import type { RateLimit } from './rate-limit.js';
 import type { Backoff, HandlerRetry } from './retry.js';
 import type { RunTimes } from './run-times.js';
@@ -27,6 +28,11 @@ export interface BatchOptions {
   readonly size: number;
   /** How long the first message of a batch waits for further messages. Default: 50. */
   readonly waitMs?: number;
+  /**
+   * Keeps messages with different returned strings in separate batches, such as `({ tenant }) => tenant ?? ''`. Under
+   * `rate.limit`, a batch never mixes the names of `rate.by` either. Default: any messages may share a batch.
+   */
+  readonly by?: (message: Message) => string;
 }
 
 export type { RateLimit };
@@ -61,7 +67,7 @@ export interface HandlerOptions {
   readonly interceptors?: readonly Interceptor[];
 }
 
-interface ConsumingOptions extends HandlerOptions, RunTimes {
+interface ConsumingOptions<T = unknown> extends HandlerOptions, RunTimes {
   /** Which messages run one at a time. Default: `key`, or `partition` with `transactional`. */
   readonly order?: DeliveryOrder;
   /**
@@ -69,8 +75,12 @@ interface ConsumingOptions extends HandlerOptions, RunTimes {
    * A schedule has 5 attempts.
    */
   readonly retry?: HandlerRetry;
-  /** Messages over the limit wait, without using an attempt. */
-  readonly rate?: RateLimit;
+  /**
+   * A rate of this handler, with `count` and `perMs`, or a named `limit` that it shares with others. Messages over the
+   * limit wait, without using an attempt.
+   */
+  readonly rate?:
+    RateLimit | (NamedRate<T> & { readonly count?: never; readonly perMs?: never; readonly global?: never });
   /**
    * How many messages run concurrently in all processes together: 1 to 100,000. `concurrency` still limits each
    * process. Engines without `permits` reject the handler with `UNSUPPORTED`. It cannot be combined with
@@ -98,7 +108,7 @@ interface ConsumingOptions extends HandlerOptions, RunTimes {
   readonly from?: 'earliest' | 'latest';
 }
 
-export interface SubscribeOptions extends ConsumingOptions {
+export interface SubscribeOptions<T = unknown> extends ConsumingOptions<T> {
   /** Subscribes in a separate group. A second handler for the same topic in one service needs this, also with `broadcast`. */
   readonly group?: string;
   /**
@@ -110,7 +120,7 @@ export interface SubscribeOptions extends ConsumingOptions {
   readonly broadcast?: boolean;
 }
 
-export interface WorkOptions extends ConsumingOptions, TenantLimitOptions {
+export interface WorkOptions<T = unknown> extends ConsumingOptions<T>, TenantLimitOptions {
   /**
    * With `false`, the worker also starts where the queue cannot store its contract's `output`, as on Apache Kafka.
    * `message.emit` rejects there, so check `bus.supports(queue, 'output')` first. Default: `true`.

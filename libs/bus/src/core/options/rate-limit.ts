@@ -7,7 +7,8 @@ export interface RateLimit {
   /** The length of the window, up to one day. */
   readonly perMs: number;
   /**
-   * Applies the limit separately to each returned string, such as `({ key }) => key ?? ''`. Default: one limit for all.
+   * Applies the limit separately to each returned string, such as `({ key }) => key ?? ''`.
+   * Under `limit`, each also has its own holds. Default: one limit for all.
    */
   readonly by?: (message: Message) => string;
   /**

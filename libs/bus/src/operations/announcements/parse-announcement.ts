@@ -130,6 +130,8 @@ function handler(value: unknown): AnnouncedHandler {
     state: oneOf(fields['state'], 'state', HANDLER_STATES),
     ...optional(fields, 'reason', text),
     ...optional(fields, 'notice', text),
+    ...optional(fields, 'limitName', name),
+    ...optional(fields, 'heldUntilMs', number),
     ...optional(fields, 'breaker', (state, field) => oneOf(state, field, ['closed', 'open', 'half-open'] as const)),
     ...optional(fields, 'sharing', (sharing, field) => oneOf(sharing, field, ['leases', 'partitions'] as const)),
     inFlight: number(fields['inFlight'], 'inFlight'),

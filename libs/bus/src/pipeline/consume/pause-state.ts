@@ -4,9 +4,10 @@
  * - `handler`: the application called `pause()` on the handler in this process.
  * - `group`: the handler's group is paused in all processes.
  * - `breaker`: the circuit breaker is open, or its probe is running.
+ * - `slowed`: the handler threw `SlowDown`, and has no named limit.
  * - `held`: the application has not finished its start-up.
  */
-export type PauseReason = 'handler' | 'group' | 'breaker' | 'held';
+export type PauseReason = 'handler' | 'group' | 'breaker' | 'slowed' | 'held';
 
 /** The reasons for which a consumer is paused. They are independent, so it resumes only when the last one is cleared. */
 export class PauseState {

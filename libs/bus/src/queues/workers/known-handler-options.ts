@@ -8,6 +8,7 @@ import type {
   SubscribeOptions,
   WorkOptions,
 } from '../../core/options/handler-options.js';
+import type { NamedRate } from '../../core/options/named-limit.js';
 import { type Names, type OptionAdvice, checkOptionNames } from '../../core/options/option-names.js';
 import { RETRY_OPTIONS } from '../../core/options/retry.js';
 import type { TenantRate } from '../../core/options/tenant-limits.js';
@@ -19,13 +20,15 @@ const CONSUME = {
   drainMs: true,
   order: true,
   retry: RETRY_OPTIONS,
-  rate: { count: true, perMs: true, by: true, global: true } satisfies Names<RateLimit>,
+  rate: { count: true, perMs: true, by: true, global: true, limit: true, cost: true } satisfies Names<
+    RateLimit & NamedRate
+  >,
   globalConcurrency: true,
   breaker: true,
   idempotent: { key: true, ttlMs: true, store: true } satisfies Names<IdempotentOptions>,
   transactional: true,
   from: true,
-  batch: { size: true, waitMs: true } satisfies Names<BatchOptions>,
+  batch: { size: true, waitMs: true, by: true } satisfies Names<BatchOptions>,
 } as const;
 const WORK: Names<WorkOptions & Batched> = {
   ...CONSUME,

@@ -2,6 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { type Message, json, queue } from '@trunkline/bus';
 import { type Kit, WAIT_MS, atLeast } from '../kit.js';
 import { until } from '../../until.js';
+import { describeNamedLimits } from './named-limits.js';
 
 export function describeBusRates(kit: Kit): void {
   const jobsOf = (partitions = 1) => queue(kit.name('jobs'), json<number>(), { partitions });
@@ -9,6 +10,7 @@ export function describeBusRates(kit: Kit): void {
 
   describe('rate limits', () => {
     describePriorities(kit);
+    describeNamedLimits(kit);
 
     it('are enforced, and waiting for a permit does not count as an attempt', async () => {
       const jobs = jobsOf();

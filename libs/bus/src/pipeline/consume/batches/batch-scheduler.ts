@@ -6,6 +6,7 @@ import { headerNumber } from '../../../core/messages/headers.js';
 import { positionOf } from '../../../core/messages/log-position.js';
 import { DeliveredMessage, type Message, isAborted } from '../../../core/messages/message.js';
 import type { BatchHandler, BatchOptions } from '../../../core/options/handler-options.js';
+import { wrongType } from '../../../core/options/input-types.js';
 import { type BatchItem, runBatch } from './run-batch.js';
 
 /**
@@ -18,6 +19,12 @@ const REFILL_MS = 50;
 /** How many messages may be marked to run alone. A mark outlasts a message that another process has finished. */
 const SUSPECTS_MAX = 20_000;
 
+/** The permit of a named limit, which the messages of one batch share. */
+export interface BatchPermit {
+  /** Pays for a batch that is about to start. Resolves with false if the limit is held or unreachable. */
+  pay(cost: number): Promise<boolean>;
+}
+
 /** What decides when the batches of a consumer may start. */
 export interface BatchLimits {
   /** How many batches may run. */
@@ -25,7 +32,9 @@ export interface BatchLimits {
   order(): DeliveryOrder;
   isPaused(): boolean;
   isBreakerOpen(): boolean;
-  /** Whether a job must go back to its store instead of starting, because its tenant was slowed after it joined. */
+  /** Under a named limit: a message's cost, and the permit that it was admitted on. */
+  admissionOf?(message: Message): { readonly cost: number; readonly permit?: BatchPermit } | undefined;
+  /** Whether a message must go back instead of starting, because its tenant or handler was slowed after it joined. */
   isWithheld(message: DeliveredMessage): boolean;
   /** Called when `capacity` may have changed. */
   resize(): void;
@@ -33,6 +42,9 @@ export interface BatchLimits {
 
 interface Batch {
   readonly handler: BatchHandler<never>;
+  /** The name from `batch.by`. */
+  readonly name: string | undefined;
+  readonly permit: BatchPermit | undefined;
   readonly items: BatchItem[];
   /** Whether the batch is for one message that must run alone. */
   readonly isSingle: boolean;
@@ -47,8 +59,9 @@ interface Batch {
  * delivers only for free slots, so a message normally waits here for at most `waitMs`.
  */
 export class BatchScheduler {
-  readonly #size: number;
-  readonly #waitMs: number;
+  readonly size: number;
+  readonly waitMs: number;
+  readonly #by: BatchOptions['by'];
   readonly #waiting: Batch[] = [];
   /** The positions of the messages whose next run is alone, oldest first. */
   readonly #suspects = new Set<string>();
@@ -61,7 +74,7 @@ export class BatchScheduler {
 
   constructor(
     private readonly handlerName: string,
-    { size, waitMs = 50 }: BatchOptions,
+    { size, waitMs = 50, by }: BatchOptions,
     private readonly limits: BatchLimits,
     private readonly clock: Clock,
   ) {
@@ -72,14 +85,20 @@ export class BatchScheduler {
         `${handlerName}: batch.size must be an integer from 1 to 1000 and batch.waitMs from 0 to 60000, ${given}`,
       );
     }
-    this.#size = size;
-    this.#waitMs = waitMs;
+    if (by !== undefined && typeof by !== 'function') throw wrongType(`${handlerName}: batch.by`, 'a function', by);
+    this.#by = by;
+    this.size = size;
+    this.waitMs = waitMs;
     this.#awaitWake();
   }
 
   /** How many messages the engine may have in flight: those that run, and a full batch for each free slot. */
   get capacity(): number {
-    return Math.max(1, this.#runningMessages + this.#freeSlots * this.#size);
+    return Math.max(1, this.#runningMessages + this.freeSlots * this.size);
+  }
+
+  get freeSlots(): number {
+    return Math.max(0, this.limits.concurrency() - this.#running);
   }
 
   /**
@@ -88,19 +107,28 @@ export class BatchScheduler {
    */
   add(handler: BatchHandler<never>, payload: unknown, message: Message): Promise<void> {
     return new Promise((resolve, reject) => {
-      const isSingle = this.#suspects.size > 0 && this.#suspects.has(positionOf(message));
-      const last = isSingle ? undefined : this.#waiting.findLast((each) => each.handler === handler && !each.isSingle);
+      const [isSingle, name] = [this.#isSuspect(message), this.#by?.(message)];
       const original = message instanceof DeliveredMessage ? message.original : undefined;
+      const permit = original && this.limits.admissionOf?.(original)?.permit;
+      const fits = (each: Batch): boolean => each.handler === handler && each.name === name && each.permit === permit;
+      const last = isSingle ? undefined : this.#waiting.findLast((each) => fits(each) && !each.isSingle);
       const batch =
-        last !== undefined && last.items.length < this.#size ? last : this.#open(handler, original, isSingle);
+        last !== undefined && last.items.length < this.size
+          ? last
+          : this.#open({ handler, name, permit, isSingle }, original);
       if (original !== undefined) {
         original.awaitsBatch = true;
         original.sharesError = false; // An interceptor may be retrying the message.
       }
-      if (batch.items.push({ payload, message, original, resolve, reject }) === this.#size || isSingle)
+      if (batch.items.push({ payload, message, original, resolve, reject }) === this.size || isSingle)
         this.#delay(batch, undefined);
       else if (this.#isStopped || this.#isAtCapacity) this.#wake();
     });
+  }
+
+  /** Two messages of one handler can share a batch only if this is the same for both. */
+  keyOf(message: Message): string {
+    return this.#isSuspect(message) ? `alone/${positionOf(message)}` : `by/${this.#by?.(message)}`;
   }
 
   /** Makes the next run of a message in this process a batch of its own. */
@@ -132,13 +160,13 @@ export class BatchScheduler {
     }
   }
 
-  get #freeSlots(): number {
-    return Math.max(0, this.limits.concurrency() - this.#running);
+  #isSuspect(message: Message): boolean {
+    return this.#suspects.size > 0 && this.#suspects.has(positionOf(message));
   }
 
-  /** Whether the waiting batches use up the capacity. With several kinds none may be full, although none can grow. */
+  /** Whether the waiting batches use up the capacity. With several kinds or names none may be full, although none can grow. */
   get #isAtCapacity(): boolean {
-    return this.#waiting.reduce((sum, { items }) => sum + items.length, 0) >= this.#freeSlots * this.#size;
+    return this.#waiting.reduce((sum, { items }) => sum + items.length, 0) >= this.freeSlots * this.size;
   }
 
   /**
@@ -149,10 +177,10 @@ export class BatchScheduler {
     return this.#isClosing || this.limits.isPaused() || this.limits.isBreakerOpen();
   }
 
-  #open(handler: BatchHandler<never>, first: DeliveredMessage | undefined, isSingle: boolean): Batch {
-    const batch: Batch = { handler, items: [], isSingle, timer: undefined };
+  #open(identity: Omit<Batch, 'items' | 'timer'>, first: DeliveredMessage | undefined): Batch {
+    const batch: Batch = { ...identity, items: [], timer: undefined };
     this.#waiting.push(batch);
-    this.#delay(batch, Math.max(this.#waitMs - this.#waitedMs(first), Math.min(this.#waitMs, REFILL_MS)));
+    this.#delay(batch, Math.max(this.waitMs - this.#waitedMs(first), Math.min(this.waitMs, REFILL_MS)));
     return batch;
   }
 
@@ -198,7 +226,7 @@ export class BatchScheduler {
     void new Promise<void>((resolve) => (this.#wake = resolve)).then(() => {
       this.#awaitWake();
       const batch = this.#next;
-      if (batch !== undefined && this.#freeSlots > 0 && !this.limits.isBreakerOpen()) void this.#run(batch);
+      if (batch !== undefined && this.freeSlots > 0 && !this.limits.isBreakerOpen()) void this.#run(batch);
       else if (this.#isStopped) this.giveBackAll();
     });
   }
@@ -207,26 +235,47 @@ export class BatchScheduler {
     batch.timer?.cancel();
     this.#waiting.splice(this.#waiting.indexOf(batch), 1);
     this.#wake();
-    const items: BatchItem[] = [];
-    for (const item of batch.items) {
-      if (this.#mayStart(item)) items.push(item);
-      else this.#giveBack(item);
-    }
-    if (items.length === 0) return;
-    if (batch.isSingle) this.#suspects.delete(positionOf(items[0]!.message));
-    for (const { original } of items) if (original !== undefined) original.awaitsBatch = false;
+    let items = this.#startable(batch.items, true);
+    const { length } = items;
+    if (length === 0) return;
     this.#running += 1;
-    this.#runningMessages += items.length;
-    if (this.#freeSlots === 0) this.#busy = { sinceMs: this.clock.monotonicMs(), untilMs: -Infinity };
+    this.#runningMessages += length;
+    if (this.freeSlots === 0) this.#busy = { sinceMs: this.clock.monotonicMs(), untilMs: -Infinity };
+    // The permit must know of the start before `resize` wakes further messages.
+    const paid = batch.permit?.pay(
+      items.reduce((sum, item) => sum + this.limits.admissionOf!(item.original!)!.cost, 0),
+    );
+    if (paid === undefined) this.#markStarted(batch, items);
     this.limits.resize();
+    if (paid !== undefined) {
+      items = this.#startable(items, await paid);
+      this.#markStarted(batch, items);
+    }
     // After a failure, the slot stays taken for one timer tick. The pipeline may open the circuit breaker or slow a
     // tenant in that time, and the next batch must see that.
-    if (!(await runBatch(batch.handler, items))) await sleep(this.clock, 0);
-    if (this.#freeSlots === 0) this.#busy.untilMs = this.clock.monotonicMs();
+    if (items.length > 0 && !(await runBatch(batch.handler, items))) await sleep(this.clock, 0);
+    if (this.freeSlots === 0) this.#busy.untilMs = this.clock.monotonicMs();
     this.#running -= 1;
-    this.#runningMessages -= items.length;
+    this.#runningMessages -= length;
     this.limits.resize();
     this.#wake();
+  }
+
+  /** Returns the items that may start, and gives the others back. */
+  #startable(items: readonly BatchItem[], isPermitted: boolean): BatchItem[] {
+    const startable: BatchItem[] = [];
+    for (const item of items) {
+      if (isPermitted && this.#mayStart(item)) startable.push(item);
+      else this.#giveBack(item);
+    }
+    return startable;
+  }
+
+  #markStarted({ isSingle }: Batch, items: readonly BatchItem[]): void {
+    for (const { message, original } of items) {
+      if (isSingle) this.#suspects.delete(positionOf(message));
+      if (original !== undefined) original.awaitsBatch = false;
+    }
   }
 
   #mayStart({ message, original }: BatchItem): boolean {

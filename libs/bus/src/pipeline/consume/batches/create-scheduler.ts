@@ -16,7 +16,9 @@ export function createBatchScheduler(
     isPaused: () => consumer().pauses.isPausedByUser,
     // A half-open breaker also pauses the subscription, but the batch with its probe must run.
     isBreakerOpen: () => consumer().pauses.has('breaker') && consumer().spec.breaker?.state === 'open',
-    isWithheld: ({ delivery }) => consumer().spec.source?.current?.tracker?.withholds?.(delivery) === true,
+    admissionOf: (message) => consumer().spec.limits?.policy?.admissionOf(message),
+    isWithheld: ({ delivery }) =>
+      consumer().pauses.has('slowed') || consumer().spec.source?.current?.tracker?.withholds?.(delivery) === true,
     resize: () => {
       consumer().resize();
       consumer().spec.limits?.rate?.wakeDue();

@@ -84,7 +84,9 @@ export class ConsumerReport {
   health(): HandlerHealth {
     const { name, spec, status } = this.consumer;
     const { channel, mode, breaker } = spec;
+    const { notice: hold, ...limitHealth } = spec.limits?.health() ?? {};
     const notice = joinConditions(
+      hold,
       spec.limits?.notice,
       this.#resizeNotice(status),
       status?.notice,
@@ -103,6 +105,7 @@ export class ConsumerReport {
       assigned: status?.assigned ?? [],
       ...(status !== undefined && spec.isWork === true && { sharing: status.sharing ?? 'partitions' }),
       ...(Object.keys(limits).length > 0 && { limits }),
+      ...limitHealth,
       ...(breaker !== undefined && { breaker: breaker.state }),
       ...(jobKinds.some((kind) => kind !== '') && { jobKinds }),
       ...this.counters,

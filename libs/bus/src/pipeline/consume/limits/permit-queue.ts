@@ -1,4 +1,5 @@
 import { JOB_LIMITS } from '@trunkline/job-store';
+import type { Message } from '../../../core/messages/message.js';
 import { type SendOrder, countEarlier } from './send-order.js';
 
 /** The waiters of one priority. */
@@ -67,6 +68,12 @@ export class PermitQueue {
     return waiter;
   }
 
+  /** All waiters with their priorities, the highest first. */
+  *entries(): Generator<readonly [priority: number, waiter: Waiter]> {
+    for (const [priority, { retrying, arrivals }] of [...this.#levels].sort(([a], [b]) => a - b))
+      for (const waiter of [...retrying, ...arrivals.waiters]) yield [priority, waiter];
+  }
+
   /** Call when a message of this priority has acquired a permit. */
   acquired(priority: number): void {
     if (priority === this.#favored) [this.#lastFavored, this.#favored] = [priority, undefined];
@@ -84,6 +91,7 @@ export class PermitQueue {
 
 interface Waiter extends SendOrder {
   readonly tenant: string;
+  readonly message: Message;
   readonly wake: () => void;
 }
 
@@ -98,6 +106,10 @@ class TenantRotation {
   #served = { tenant: '', count: 0 };
 
   constructor(private readonly weightOf: (tenant: string) => number) {}
+
+  get waiters(): Waiter[] {
+    return [...this.#byTenant.values()].flat();
+  }
 
   /**
    * How many waiters would be served before a job, if all tenants had the same weight. `postponed` is the number of

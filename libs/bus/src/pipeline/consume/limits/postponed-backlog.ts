@@ -68,7 +68,7 @@ export class PostponedBacklog {
   constructor(
     private readonly clock: Clock,
     /** The average time between two permits. */
-    private readonly intervalMs: number,
+    private readonly intervalMs: () => number,
   ) {}
 
   get isEmpty(): boolean {
@@ -94,7 +94,7 @@ export class PostponedBacklog {
     const horizonMs = Math.min(HORIZON_MS.max, DIRECT_MS + this.#remembered * HORIZON_MS.perJob);
     const delayMs = Math.max(1, Math.min(waitMs, horizonMs, Math.max(DIRECT_MS, waitMs / 2)));
     if (this.#remembered >= REMEMBERED_MAX) {
-      const spacedMs = Math.min(horizonMs, Math.max(delayMs, backlog.overflowMs + this.intervalMs / 2 - nowMs));
+      const spacedMs = Math.min(horizonMs, Math.max(delayMs, backlog.overflowMs + this.intervalMs() / 2 - nowMs));
       backlog.overflowMs = nowMs + spacedMs;
       return spacedMs;
     }
