@@ -73,6 +73,17 @@ export interface TenantStatus {
   readonly slowedUntilMs?: number;
 }
 
+/** What one call of `erase` has deleted. */
+export interface ErasedTenant {
+  readonly schedules: number;
+  /** The jobs in all states, and the final jobs that sets had not sent yet. */
+  readonly jobs: number;
+  /** The dead letters that were open, or that `job.retry()` could restore. */
+  readonly deadLetters: number;
+  /** The payloads and results in the claim store. A bus without `claims` deletes none. */
+  readonly claims: number;
+}
+
 /** Controls one tenant of a queue, in all processes. Its settings are stored, and apply to jobs that already wait. */
 export interface TenantHandle {
   readonly name: string;
@@ -85,6 +96,14 @@ export interface TenantHandle {
   slow(forMs: number): Promise<void>;
   /** Cancels its `delayed`, `waiting` and `retrying` jobs, and resolves with their number. */
   purge(): Promise<number>;
+  /**
+   * Deletes the tenant's stored schedules and its jobs in all states, with their results, output, checkpoints and large
+   * payloads, and closes its dead letters. Running jobs are aborted. Its settings stay, and later jobs run as usual. If
+   * the call rejects or the process crashes, call it again.
+   *
+   * @throws {TrunklineError} `MISUSE` for an untracked queue; `ENGINE_REFUSED` without the rights of `manages`.
+   */
+  erase(): Promise<ErasedTenant>;
   /** Undefined if it has neither unfinished jobs nor settings. */
   status(): Promise<TenantStatus | undefined>;
 }

@@ -40,6 +40,7 @@ import { describeReusedObjects } from './bus/reused-objects.js';
 import { describeRestarts } from './bus/restarts.js';
 import { describeUnfinishedJobs } from './bus/unfinished-jobs.js';
 import { describeDiscards } from './bus/discards.js';
+import { describeRemovedPayloads } from './bus/removed-payloads.js';
 import { describeVersions } from './bus/versions.js';
 import { describeOtherProducers } from './bus/other-producers.js';
 import { describeDuplicates } from './bus/duplicates.js';
@@ -107,6 +108,7 @@ export function describeEngine(name: string, tested: EngineUnderTest): void {
     if (tested.features.replay) describeTrackedJobs(kit);
     if (tested.features.replay) describeJobRepairs(kit);
     if (tested.features.replay) describeDiscards(kit);
+    if (tested.features.replay) describeRemovedPayloads(kit);
     if (tested.features.replay) describeJobRaces(kit);
     if (tested.features.partitionedBroadcast) {
       describeBusPausing(kit);
@@ -177,6 +179,7 @@ function describeQueues(kit: Kit): void {
   describeJobRepairs(kit);
   describeVersions(kit);
   describeDiscards(kit);
+  describeRemovedPayloads(kit);
   describeJobRaces(kit);
   describeRepairModel(kit);
   describeBusPausing(kit);

@@ -14,3 +14,9 @@ export function isNewer({ offset, epoch = 0 }: LogPosition, known: LogPosition |
 export function positionOf({ channel, partition, offset }: Pick<Delivery, 'channel' | 'partition' | 'offset'>): string {
   return `${channel}/${partition}/${offset}`;
 }
+
+/** The inverse of {@link positionOf}. Undefined for any other text. */
+export function parsePosition(position: string): Pick<Delivery, 'channel' | 'partition' | 'offset'> | undefined {
+  const [, channel, partition, offset] = /^(.+)\/(\d+)\/(\d+)$/.exec(position) ?? [];
+  return channel === undefined ? undefined : { channel, partition: Number(partition), offset: Number(offset) };
+}

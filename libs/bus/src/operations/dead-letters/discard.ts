@@ -1,15 +1,42 @@
 import type { GroupFailures } from './group-failures.js';
 import { type JobSource, ignorePermanent } from './job-source.js';
 import type { IndexedLetter } from './letter-index.js';
-import type { LockedMessage } from './letter-ledger.js';
+import type { LetterScope, LockedMessage } from './letter-ledger.js';
 import { pollWhile } from './polling.js';
+
+const TENANT_BATCH_SIZE = 500;
 
 /** Removes the failed jobs of dead letters, and closes those as discarded. Resolves with the number that were still open. */
 export async function discardLetters(failures: GroupFailures, letters: readonly IndexedLetter[]): Promise<number> {
   if (letters.length === 0) return 0;
-  const { ledger, deps } = failures;
   // Without the right to remove a job, the marker alone keeps it out of redrives and bulk retries.
-  const [index, jobs] = await Promise.all([ledger.letters.read(), failures.jobs().catch(ignorePermanent)]);
+  return await closeLetters(failures, letters, {}, await failures.jobs().catch(ignorePermanent));
+}
+
+/** Discards a tenant's dead letters so that none can be restored. Resolves with the number that were open or restorable. */
+export async function discardTenantLetters(
+  failures: GroupFailures,
+  tenant: string,
+  where: (letter: IndexedLetter) => boolean = () => true,
+): Promise<number> {
+  const [index, resolutions] = await failures.readLetters();
+  const isWhole = (letter: IndexedLetter): boolean =>
+    resolutions.isOpen(letter, {}) || resolutions.isRestorable(letter);
+  const letters = index.ofTenant(tenant).filter((letter) => isWhole(letter) && where(letter));
+  for (let at = 0; at < letters.length; at += TENANT_BATCH_SIZE)
+    await closeLetters(failures, letters.slice(at, at + TENANT_BATCH_SIZE), { includesDiscarded: true });
+  return letters.length;
+}
+
+/** With `jobs`, it also removes the failed jobs of the dead letters, which then become restorable. */
+async function closeLetters(
+  failures: GroupFailures,
+  letters: readonly IndexedLetter[],
+  scope: LetterScope,
+  jobs?: JobSource,
+): Promise<number> {
+  const { ledger, deps } = failures;
+  const index = await ledger.letters.read();
   /** By identity, because a message can have several dead letters. */
   const removals = new Map<string, Promise<boolean | undefined>>();
   let count = 0;
@@ -22,13 +49,18 @@ export async function discardLetters(failures: GroupFailures, letters: readonly 
   };
   let pending = letters;
   const attempt = (): Promise<void> =>
-    ledger.locking(index, pending, async (messages) => {
-      const discards = pending.map((letter, at) => discard(letter, messages[at]!));
-      pending = pending.filter((_, at) => messages[at]!.status === 'busy');
-      // Every removal must end within the lock, so that it gets its marker.
-      await Promise.allSettled(discards);
-      await Promise.all(discards);
-    });
+    ledger.locking(
+      index,
+      pending,
+      async (messages) => {
+        const discards = pending.map((letter, at) => discard(letter, messages[at]!));
+        pending = pending.filter((_, at) => messages[at]!.status === 'busy');
+        // Every removal must end within the lock, so that it gets its marker.
+        await Promise.allSettled(discards);
+        await Promise.all(discards);
+      },
+      scope,
+    );
   await pollWhile(deps.clock, () => pending.length > 0, attempt);
   if (pending.length > 0) throw failures.busy(`dead letter ${pending[0]!.offset}`);
   return count;

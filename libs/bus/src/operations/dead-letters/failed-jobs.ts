@@ -6,6 +6,7 @@ import { type JobSource, type KnownJob, type ListedJobs, isPermanent, lettersOf 
 import { KeySequence } from './key-sequence.js';
 import type { LetterIndex } from './letter-index.js';
 import type { KnownLetter, LetterScope, LockedMessage, RelatedLetters, Resolutions } from './letter-ledger.js';
+import { PayloadRemoval } from './payload-removal.js';
 import { pollWhile } from './polling.js';
 import { restoreJob } from './restore-job.js';
 
@@ -44,11 +45,15 @@ export class FailedJobs implements FailedJobActions {
   async change(id: string, change: 'retry' | 'remove', apply: () => Promise<boolean>): Promise<boolean> {
     const jobs = await this.failures.jobs();
     if (jobs === undefined) return await apply();
-    if (change === 'remove') {
-      const state = (await jobs.find(id))?.state;
-      if (state === 'completed' || state === 'cancelled') return await apply();
-    }
-    return (await this.#run(jobs, [id], { change, apply, includesDiscarded: change === 'retry' })).get(id) === true;
+    const applyWithLetters = async (): Promise<boolean> =>
+      (await this.#run(jobs, [id], { change, apply, includesDiscarded: change === 'retry' })).get(id) === true;
+    if (change === 'retry') return await applyWithLetters();
+    const job = await jobs.find(id);
+    const payloads = new PayloadRemoval(this.failures);
+    if (job !== undefined) await payloads.noteJobs(() => Promise.resolve(new Map([[id, job]])));
+    const isRemoved = await (job?.state === 'completed' || job?.state === 'cancelled' ? apply() : applyWithLetters());
+    if (isRemoved) await payloads.finish();
+    return isRemoved;
   }
 
   async retry(...[id, apply, correctionFor]: Parameters<FailedJobActions['retry']>): Promise<boolean> {
@@ -66,7 +71,7 @@ export class FailedJobs implements FailedJobActions {
   async retryAll(filter: JobScope): Promise<number> {
     const jobs = await this.failures.jobs();
     if (jobs === undefined) return 0;
-    const listed = await jobs.listFailed(filter);
+    const listed = await jobs.list(filter, ['failed']);
     const results = await this.#run(jobs, [...listed.keys()], RETRY, listed);
     return [...results.values()].filter(Boolean).length;
   }
@@ -78,7 +83,7 @@ export class FailedJobs implements FailedJobActions {
     await remove(Number.MAX_SAFE_INTEGER);
     const jobs = await this.failures.jobs();
     if (jobs === undefined) return await remove(olderThanMs);
-    const ids = [...(await jobs.listFailed(cleaning)).keys()];
+    const ids = [...(await jobs.list(cleaning, ['failed'])).keys()];
     const untilMs = olderThanMs > 0 ? ((await jobs.time?.()) ?? clock.nowMs()) - olderThanMs : Infinity;
     const listedMs = clock.monotonicMs();
     const apply: Action['apply'] = ({ finishedAtMs }) => Promise.resolve(finishedAtMs <= untilMs);

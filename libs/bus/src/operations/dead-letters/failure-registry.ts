@@ -1,10 +1,16 @@
+import type { JobCleaning } from '@trunkline/job-store';
 import { type Timer, workersGroup } from '@trunkline/kernel';
 import { deadLetterChannels } from '../../core/dead-letter-channels.js';
+import type { EngineQueue } from '../../core/port/job-store.js';
+import type { ErasedTenant } from '../../queues/feature-types.js';
 import type { FailedJobActions, FailureCheck, FailureRecords } from '../../queues/tracked/failure-records.js';
+import { discardTenantLetters } from './discard.js';
 import { FailedJobs } from './failed-jobs.js';
 import { type FailureDependencies, GroupFailures } from './group-failures.js';
 import { HookCheck } from './hook-check.js';
+import { PayloadRemoval } from './payload-removal.js';
 import { RunningRepairs } from './running-repairs.js';
+import { eraseTenant } from './tenant-erasure.js';
 
 /** How long a group's index is reused, so that a series of actions reads each dead letter once. */
 const KEEP_MS = 300_000;
@@ -30,6 +36,22 @@ export class FailureRegistry implements FailureRecords {
 
   failedJobs(queue: string): FailedJobActions {
     return new FailedJobs(this.of(workersGroup(queue)));
+  }
+
+  async cleanWithPayloads(queue: string, cleaning: JobCleaning, clean: () => Promise<number>): Promise<number> {
+    const payloads = new PayloadRemoval(this.of(workersGroup(queue)));
+    await payloads.noteJobs((jobs) => jobs.list(cleaning, [cleaning.state]), cleaning);
+    const count = await clean();
+    await payloads.finish();
+    return count;
+  }
+
+  eraseTenant(queue: string, stored: EngineQueue, tenant: string): Promise<ErasedTenant> {
+    return eraseTenant(this.of(workersGroup(queue)), stored, tenant);
+  }
+
+  discardLettersOf(queue: string, tenant: string, origin: string): Promise<number> {
+    return discardTenantLetters(this.of(workersGroup(queue)), tenant, (letter) => letter.origin === origin);
   }
 
   prepareRetries(queue: string): void {

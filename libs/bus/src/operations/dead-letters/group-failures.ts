@@ -5,8 +5,8 @@ import { isTracked } from '../../core/contracts/contract.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import type { StoreSelector } from '../../queues/store-selector.js';
 import { type JobSource, type KnownJob, isPermanent, lettersOf } from './job-source.js';
-import type { IndexedLetter } from './letter-index.js';
-import { type LedgerDependencies, LetterLedger } from './letter-ledger.js';
+import type { IndexedLetter, LetterIndex } from './letter-index.js';
+import { type LedgerDependencies, LetterLedger, type Resolutions } from './letter-ledger.js';
 import { LOCK_MS } from './letter-locks.js';
 import { LoggedJobSource } from './logged-job-source.js';
 import { pollWhile } from './polling.js';
@@ -14,7 +14,7 @@ import { StoredJobSource } from './stored-job-source.js';
 
 export const BUSY = `another redrive, retry or discard is in progress; if its process crashed, wait ${LOCK_MS / 1_000} s`;
 
-export interface FailureDependencies extends LedgerDependencies, Pick<BusContext, 'random' | 'logger'> {
+export interface FailureDependencies extends LedgerDependencies, Pick<BusContext, 'random' | 'logger' | 'claims'> {
   readonly stores: StoreSelector;
   /** Aborted when the bus closes. */
   readonly signal: AbortSignal;
@@ -66,6 +66,12 @@ export class GroupFailures {
       throw reason;
     });
     return logged;
+  }
+
+  /** Reads the dead letters and their markers. Rejects without the right to, instead of reporting none. */
+  async readLetters(): Promise<[LetterIndex, Resolutions]> {
+    await this.ledger.createChannels();
+    return await Promise.all([this.ledger.letters.read(), this.ledger.resolutions.read()]);
   }
 
   /** A worker writes the dead letter before it settles the job, so this waits briefly for a job that is running. */

@@ -1,5 +1,5 @@
 import type { JobScope, JobState, LetterPosition } from '@trunkline/job-store';
-import type { OutgoingMessage } from '../../core/engine.js';
+import type { MessageHeaders, OutgoingMessage } from '../../core/engine.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import type { IndexedLetter } from './letter-index.js';
 
@@ -11,6 +11,10 @@ export interface KnownJob {
   readonly finishedAtMs: number;
   /** Set if the store knows where the dead letter of a failed job is, and its worker knew of no other. */
   readonly onlyLetter?: LetterPosition | undefined;
+  /** Where its message was written, as `channel/partition/offset`. The log-based store knows that only after a start. */
+  readonly position: string;
+  /** Reads the headers of its message and of its result, as far as the store keeps them. */
+  keptHeaders(): Promise<{ readonly [Part in 'message' | 'result']?: MessageHeaders | undefined }>;
   /** Whether the dead letter names this job's current message. */
   isAt(letter: IndexedLetter): boolean;
   /** Reads the id of its message, if that is still stored. */
@@ -31,7 +35,7 @@ export interface JobSource {
   /** The time by which the store judges a job's age. Default: that of this process. */
   time?(): Promise<number>;
   /** Oldest first. */
-  listFailed(filter: JobScope): Promise<ListedJobs>;
+  list(filter: JobScope, states: readonly JobState[]): Promise<ListedJobs>;
   /** Adds a job, and resolves with the reason if it was not admitted. */
   add(id: string, message: OutgoingMessage): Promise<string | undefined>;
 }

@@ -1,4 +1,6 @@
 import type { Delivery } from '../../core/engine.js';
+import { nameInHeaders } from '../../core/jobs/job-names.js';
+import { type ClaimTicket, completeTicketOf } from '../../core/messages/claims.js';
 import { HEADER } from '../../core/messages/headers.js';
 import { headerText } from '../../core/messages/message.js';
 import { identityOf, jobIdOf, originOf } from './dead-letter-records.js';
@@ -19,6 +21,8 @@ export interface IndexedLetter {
   /** The position of its message. */
   readonly origin: string;
   readonly isTruncated: boolean;
+  readonly tenant: string | undefined;
+  readonly ticket: ClaimTicket | undefined;
 }
 
 export function indexed(record: Pick<Delivery, 'offset' | 'timestampMs' | 'key' | 'headers'>): IndexedLetter {
@@ -33,6 +37,8 @@ export function indexed(record: Pick<Delivery, 'offset' | 'timestampMs' | 'key' 
     enqueueId: headerText(headers, HEADER.jobRun),
     origin: originOf(headers),
     isTruncated: headers.has(HEADER.truncatedFrom),
+    tenant: nameInHeaders(headers, 'tenant'),
+    ticket: completeTicketOf(headers),
   };
 }
 
@@ -40,13 +46,17 @@ export function indexedLetter(letter: DeadLetter): IndexedLetter {
   return indexed({ ...letter, timestampMs: letter.diedAtMs });
 }
 
-/** Finds the dead letters of a job id or of a message. Each result is a copy, oldest first. */
+/** Finds the dead letters of a tenant, a job id or a message. Each result is a copy, with those of one id oldest first. */
 export class LetterIndex {
   readonly #byJobId = new Map<string, IndexedLetter[]>();
 
   add(record: Delivery): void {
     const letter = indexed(record);
     this.#byJobId.getOrInsert(letter.jobId, []).push(letter);
+  }
+
+  ofTenant(tenant: string): IndexedLetter[] {
+    return [...this.#byJobId.values()].flat().filter((letter) => letter.tenant === tenant);
   }
 
   withJobId(id: string): IndexedLetter[] {

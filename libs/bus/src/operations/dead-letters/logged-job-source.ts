@@ -1,9 +1,10 @@
-import type { JobScope } from '@trunkline/job-store';
+import type { JobScope, JobState } from '@trunkline/job-store';
 import { channelFor } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import type { OutgoingMessage } from '../../core/engine.js';
 import { HEADER } from '../../core/messages/headers.js';
 import { needsJobStore } from '../../core/contracts/job-kinds.js';
+import { parsePosition } from '../../core/messages/log-position.js';
 import { headerText } from '../../core/messages/message.js';
 import { propertyOf } from '../../core/errors/thrown-value.js';
 import { readHistory } from '../../engine-kit/read-history.js';
@@ -42,6 +43,11 @@ export class LoggedJobSource implements JobSource {
     return {
       state,
       finishedAtMs,
+      position,
+      keptHeaders: async () => {
+        const [message, result] = await Promise.all([this.#inspector.storedMessage(id), this.#inspector.result(id)]);
+        return { message: message?.headers, result: result?.headers };
+      },
       // The job of an untracked sender has its message id as its enqueue id.
       isAt: ({ origin, enqueueId, messageId }) => origin === position || (enqueueId ?? messageId) === run,
       messageId: () => this.#messageIdAt(position),
@@ -54,17 +60,17 @@ export class LoggedJobSource implements JobSource {
     };
   }
 
-  async listFailed(filter: JobScope): Promise<ListedJobs> {
+  async list(filter: JobScope, states: readonly JobState[]): Promise<ListedJobs> {
     const option = filterField(filter);
     if (option !== undefined) throw needsJobStore(this.queue, `selecting jobs by ${option}`);
     await this.load();
-    const failed = new Map<string, undefined>();
+    const listed = new Map<string, undefined>();
     for (let cursor: string | undefined = ''; cursor !== undefined;) {
-      const page = this.#inspector.list({ state: 'failed', order: 'oldest', limit: PAGE_SIZE, cursor });
-      for (const { id } of page.jobs) failed.set(id, undefined);
+      const page = this.#inspector.list({ state: states, order: 'oldest', limit: PAGE_SIZE, cursor });
+      for (const { id } of page.jobs) listed.set(id, undefined);
       cursor = page.cursor;
     }
-    return failed;
+    return listed;
   }
 
   async add(id: string, message: OutgoingMessage): Promise<string | undefined> {
@@ -72,10 +78,9 @@ export class LoggedJobSource implements JobSource {
   }
 
   async #messageIdAt(position: string): Promise<string | undefined> {
-    const [, channel, partition, at] = /^(.+)\/(\d+)\/(\d+)$/.exec(position) ?? [];
+    const { channel, partition = 0, offset = 0 } = parsePosition(position) ?? {};
     if (channel !== this.queue && channel !== channelFor(this.queue, 'high')) return undefined;
-    const offset = Number(at);
-    const range = { partition: Number(partition), since: { offset }, until: { offset: offset + 1 } };
+    const range = { partition, since: { offset }, until: { offset: offset + 1 } };
     for await (const record of readHistory(this.deps, channel, range)) {
       if (record.offset === offset) return headerText(record.headers, HEADER.ceId) || undefined;
     }

@@ -8,10 +8,13 @@ import {
 } from '@trunkline/job-store';
 import type { OutgoingMessage } from '../../core/engine.js';
 import { HEADER } from '../../core/messages/headers.js';
+import { positionOf } from '../../core/messages/log-position.js';
 import { headerText } from '../../core/messages/message.js';
 import type { EngineQueue, StoredJob } from '../../core/port/job-store.js';
 import { locateJob } from '../../engine-kit/job-positions.js';
 import type { AnyQueue, JobStoreBackend } from '../../queues/queue-backend.js';
+import { sightingOf } from '../../queues/job-store/stored-job.js';
+import { decodeResult } from '../../queues/job-store/stored-result.js';
 import { type JobSource, type KnownJob, type ListedJobs, idTaken } from './job-source.js';
 import type { IndexedLetter } from './letter-index.js';
 
@@ -33,16 +36,16 @@ export class StoredJobSource implements JobSource {
     return await this.store.open.stored.time();
   }
 
-  async listFailed({ kind, tenant, set }: JobScope): Promise<ListedJobs> {
+  async list({ kind, tenant, set }: JobScope, states: readonly JobState[]): Promise<ListedJobs> {
     const { stored } = this.store.open;
-    const query = { order: 'oldest', state: 'failed', kind, tenant, set, limit: JOB_LIMITS.pageSizeMax } as const;
-    const failed = new Map<string, KnownJob>();
+    const query = { order: 'oldest', states, kind, tenant, set, limit: JOB_LIMITS.pageSizeMax } as const;
+    const listed = new Map<string, KnownJob>();
     for (let after: number | undefined; ;) {
       const { jobs, hasMore } = await stored.list({ ...query, after });
       for (const job of jobs)
-        if (job.id !== undefined) failed.set(job.id, new KnownStoredJob(stored, this.queue, job.id, job));
+        if (job.id !== undefined) listed.set(job.id, new KnownStoredJob(stored, this.queue, job.id, job));
       after = jobs.at(-1)?.offset;
-      if (!hasMore || after === undefined) return failed;
+      if (!hasMore || after === undefined) return listed;
     }
   }
 
@@ -81,9 +84,26 @@ class KnownStoredJob implements KnownJob {
     this.#set = job.set;
   }
 
+  get position(): string {
+    return positionOf({ channel: this.queue, ...locateJob(this.#offset) });
+  }
+
   isAt({ origin }: IndexedLetter): boolean {
-    const { partition, offset } = locateJob(this.#offset);
-    return origin === `${this.queue}/${partition}/${offset}`;
+    return origin === this.position;
+  }
+
+  async keptHeaders(): ReturnType<KnownJob['keptHeaders']> {
+    const { stored, id } = this;
+    const job = await stored.lookup(id, { withRecord: true });
+    if (job?.offset !== this.#offset) return {};
+    // A lookup omits the result. A watch of a completed job has it, and does not wait even if the id is reused meanwhile.
+    const report =
+      job.state === 'completed' ? await stored.watch(id, sightingOf(job), new AbortController().signal) : undefined;
+    const result = report?.job.offset === job.offset ? report.job.result : undefined;
+    return {
+      message: job.record?.headers,
+      result: result?.length ? decodeResult(this.queue, result).headers : undefined,
+    };
   }
 
   async messageId(): Promise<string | undefined> {

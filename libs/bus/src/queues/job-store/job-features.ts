@@ -6,6 +6,7 @@ import { errorMessage, propertyOf } from '../../core/errors/thrown-value.js';
 import { checkContract } from '../../core/options/input-types.js';
 import { notTracked } from '../../core/options/tracking-options.js';
 import type { JobSet, QueueFeature, QueueSchedules, TenantHandle } from '../feature-types.js';
+import type { FailureRecords } from '../tracked/failure-records.js';
 import type { JobOutbox, StoredJobAccess } from '../tracked/job-access.js';
 import { jobName } from '../tracked/job-errors.js';
 import type { AnyTrackedQueue, JobHandle, QueueJobs } from '../tracked/job-types.js';
@@ -26,6 +27,7 @@ import { Watches } from './watches/watches.js';
 export interface FeatureDependencies extends ScheduleDependencies, Pick<BusContext, 'names' | 'engine' | 'logger'> {
   readonly channels: Channels;
   readonly stores: StoreSelector;
+  readonly failures: FailureRecords;
   readonly operations: PendingOperations;
   readonly jobEvents: typeof jobEvents;
 }
@@ -58,7 +60,8 @@ export class JobFeatures implements StoredJobAccess {
   tenant(contract: Contract, name: string): TenantHandle {
     const queue = requireQueue(contract, 'bus.tenant');
     checkJobName(queue.name, 'tenant', name);
-    return new StoredTenant(queue.name, this.#use(queue, 'a tenant'), name);
+    const failures = isTracked(queue) ? this.deps.failures : undefined;
+    return new StoredTenant(queue.name, this.#use(queue, 'a tenant'), name, failures);
   }
 
   schedules(contract: Contract): QueueSchedules {

@@ -131,8 +131,8 @@ export class StoredJobOperations implements JobOperations {
   }
 }
 
-/** It skips the job's output. */
-function sightingOf({ offset, state, starts, progress }: StoredJob): JobSighting {
+/** What a watch has seen of a job, so that its report omits the output. */
+export function sightingOf({ offset, state, starts, progress }: StoredJob): JobSighting {
   return { offset, state, starts, progress, outputs: JOB_LIMITS.outputItemsMax };
 }
 

@@ -3,8 +3,9 @@ import { shownNumber } from '@trunkline/kernel';
 import { TrunklineError } from '../../core/errors/error.js';
 import { limitProblem } from '../../core/options/group-limits.js';
 import { typeName, wrongType } from '../../core/options/input-types.js';
-import { checkInteger } from '../../core/options/tracking-options.js';
-import type { TenantHandle, TenantLimitChanges, TenantStatus } from '../feature-types.js';
+import { checkInteger, notTracked } from '../../core/options/tracking-options.js';
+import type { FailureRecords } from '../tracked/failure-records.js';
+import type { ErasedTenant, TenantHandle, TenantLimitChanges, TenantStatus } from '../feature-types.js';
 import { DELAY_MS_MAX } from '../../pipeline/send/job-options.js';
 import type { UseQueue } from './feature-access.js';
 
@@ -17,6 +18,8 @@ export class StoredTenant implements TenantHandle {
     queue: string,
     use: UseQueue,
     readonly name: string,
+    /** Undefined for an untracked queue. */
+    private readonly failures: FailureRecords | undefined,
   ) {
     this.#queue = queue;
     this.#use = use;
@@ -45,6 +48,12 @@ export class StoredTenant implements TenantHandle {
 
   purge(): Promise<number> {
     return this.#use(({ stored }) => stored.purge({ states: ['delayed', 'waiting', 'retrying'], tenant: this.name }));
+  }
+
+  async erase(): Promise<ErasedTenant> {
+    const { failures } = this;
+    if (failures === undefined) throw notTracked(this.#queue, 'erase');
+    return await this.#use(({ stored }) => failures.eraseTenant(this.#queue, stored, this.name));
   }
 
   async status(): Promise<TenantStatus | undefined> {

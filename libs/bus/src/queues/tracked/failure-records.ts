@@ -1,5 +1,7 @@
-import type { JobScope } from '@trunkline/job-store';
+import type { JobCleaning, JobScope } from '@trunkline/job-store';
 import type { Delivery } from '../../core/engine.js';
+import type { EngineQueue } from '../../core/port/job-store.js';
+import type { ErasedTenant } from '../feature-types.js';
 import type { Correction } from './job-correction.js';
 
 /** Changes the failed jobs of one queue together with their dead letters. */
@@ -30,6 +32,11 @@ export interface FailureCheck {
 /** Keeps the two records of a failure in agreement: the job's state and its dead letter. */
 export interface FailureRecords {
   failedJobs(queue: string): FailedJobActions;
+  /** Runs `clean`, which removes the selected jobs, and then deletes their large payloads. */
+  cleanWithPayloads(queue: string, cleaning: JobCleaning, clean: () => Promise<number>): Promise<number>;
+  eraseTenant(queue: string, stored: EngineQueue, tenant: string): Promise<ErasedTenant>;
+  /** Permanently discards the dead letters of the tenant's message at `origin`, as `channel/partition/offset`. */
+  discardLettersOf(queue: string, tenant: string, origin: string): Promise<number>;
   /** Creates the channel of the markers in the background, because that takes a broker longer than the retry itself. */
   prepareRetries(queue: string): void;
   /** For a hook that starts now. */

@@ -130,11 +130,13 @@ export class JobAccess {
   }
 
   async #clean(queue: string, jobs: JobsOperations, options: JobCleanOptions): Promise<number> {
-    if (options.state !== 'failed' || options.discardDeadLetters !== true) return await jobs.clean(options);
-    const cleaning = { ...scopeOf(options), olderThanMs: options.olderThanMs };
-    return await this.deps.failures
-      .failedJobs(queue)
-      .clean(cleaning, (olderThanMs) => jobs.clean({ ...options, olderThanMs }));
+    const { failures } = this.deps;
+    const cleaning = { ...scopeOf(options), state: options.state, olderThanMs: options.olderThanMs ?? 0 };
+    return await failures.cleanWithPayloads(queue, cleaning, () =>
+      options.state === 'failed' && options.discardDeadLetters === true
+        ? failures.failedJobs(queue).clean(cleaning, (olderThanMs) => jobs.clean({ ...options, olderThanMs }))
+        : jobs.clean(options),
+    );
   }
 
   #use<T>(queue: AnyQueue, operation: (store: QueueBackend) => Promise<T>): Promise<T> {

@@ -114,7 +114,10 @@ export interface JobHandle<Result = void, T = unknown, Output = unknown, In = un
    * @throws {TrunklineError} `INVALID_PAYLOAD` if the codec rejects the payload. The job then stays `failed`.
    */
   retry(options?: JobRetryOptions<In>): Promise<boolean>;
-  /** Removes a finished job, with its result and output, and discards its dead letter. False if the id has no finished job. */
+  /**
+   * Removes a finished job, with its result, output and large payloads, and discards its dead letter. False if the id has
+   * no finished job.
+   */
   remove(): Promise<boolean>;
   /**
    * Yields all the job's output, and its latest state and progress, and ends with its final state. Leaving early does not
@@ -187,7 +190,10 @@ export interface QueueJobs<T = unknown> {
   retry(filter?: JobFilter): Promise<number>;
   /** Cancels the jobs that wait to run, by default also the delayed ones, and resolves with their number. */
   purge(options?: JobPurgeOptions): Promise<number>;
-  /** Removes finished jobs, and resolves with their number. By default, a redrive can still run the failed ones. */
+  /**
+   * Removes finished jobs with their large payloads, and resolves with their number. By default, a redrive can still run
+   * the failed ones, so their payloads stay.
+   */
   clean(options: JobCleanOptions): Promise<number>;
   /** It needs the job store. */
   sets(options?: NamePageOptions): Promise<NamePage<JobSetStatus>>;

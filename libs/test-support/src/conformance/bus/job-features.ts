@@ -1,6 +1,7 @@
 import { describe } from '@jest/globals';
 import type { Kit } from '../kit.js';
 import { describeChangedContracts } from './changed-contracts.js';
+import { describeErasedTenants } from './erased-tenants.js';
 import { describeFailingEndpoints } from './failing-endpoints.js';
 import { describeJobAdmission } from './job-admission.js';
 import { describeJobKinds } from './job-kinds.js';
@@ -31,6 +32,7 @@ export function describeJobFeatures(kit: Kit): void {
     describeLongJobs(kit);
     describeKeyStalls(kit);
     describeTenants(kit);
+    describeErasedTenants(kit);
     describeFailingEndpoints(kit);
     describeJobHistory(kit);
     describeStoredSchedules(kit);

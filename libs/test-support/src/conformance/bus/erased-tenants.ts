@@ -1,0 +1,129 @@
+import { describe, expect, it } from '@jest/globals';
+import { type Bus, Reject, every, queue, text } from '@trunkline/bus';
+import { until } from '../../until.js';
+import { Gate, type Kit, WAIT_MS, atLeast } from '../kit.js';
+import { logBasedBus } from './job-kinds.js';
+import { MISUSE, UNSUPPORTED } from './job-names.js';
+import { TRACKED, reaches } from './job-repairs.js';
+import { queueWithClaims } from './removed-payloads.js';
+import { started } from './tracked-jobs.js';
+
+const HOUR_MS = 3_600_000;
+const NOTHING = { schedules: 0, jobs: 0, deadLetters: 0, claims: 0 };
+const ADA = { tenant: 'ada' };
+
+async function openLetters(box: ReturnType<Bus['deadLetters']>): Promise<string[]> {
+  return (await Array.fromAsync(box.list())).filter(({ isRedriven }) => !isRedriven).map(({ error }) => error.text);
+}
+
+export function describeErasedTenants(kit: Kit): void {
+  describe('erasing a tenant', () => {
+    describeStoredData(kit);
+    describeLaterEffects(kit);
+    describeLimits(kit);
+  });
+}
+
+function describeStoredData(kit: Kit): void {
+  it('removes its jobs, dead letters and large payloads, and those of no other tenant', async () => {
+    const { pages, admin, claims, warnings, jobs, box, work, run } = await queueWithClaims(kit);
+    const worker = work();
+    await run('bad cleaned', ADA);
+    await jobs.clean({ state: 'failed' });
+    const discarded = await run('bad discarded', ADA);
+    await box.discard(1);
+    for (const page of ['ask', 'bad']) await run(page, ADA);
+    await Promise.all([run('bad of adam', { tenant: 'adam' }), run('ask of nobody')]);
+    await worker.close(1_000);
+    await admin.enqueue(pages, 'delayed', { ...ADA, delayMs: HOUR_MS });
+    await admin.enqueue(pages, 'replaced', { ...ADA, id: 'same' });
+    await admin.enqueue(pages, 'waiting', { ...ADA, id: 'same', ifExists: 'replace' });
+    await admin.enqueue(pages, 'waiting of adam', { tenant: 'adam' });
+
+    expect(await admin.tenant(pages, 'ada').erase()).toEqual({ schedules: 0, jobs: 4, deadLetters: 3, claims: 8 });
+    expect(claims.texts).toEqual(['answer to ask of nobody', 'ask of nobody', 'bad of adam', 'waiting of adam']);
+    expect((await jobs.list(ADA)).jobs).toEqual([]);
+    expect(await jobs.counts()).toMatchObject({ waiting: 1, completed: 1, failed: 1, cancelled: 0, delayed: 0 });
+    expect(await openLetters(box)).toEqual(['cannot read bad of adam']);
+    expect(await discarded.retry()).toBe(false);
+    expect({ again: await admin.tenant(pages, 'ada').erase(), warnings }).toEqual({ again: NOTHING, warnings: [] });
+  });
+
+  it('deletes the large payloads in a second call, if the first one has only removed the jobs', async () => {
+    const { pages, admin, claims, work, run } = await queueWithClaims(kit);
+    work();
+    for (const page of ['done', 'bad']) await run(page, ADA);
+    const withoutClaims = await started(kit, 'tool');
+    expect(await withoutClaims.tenant(pages, 'ada').erase()).toEqual({ ...NOTHING, jobs: 2, deadLetters: 1 });
+    expect(await admin.tenant(pages, 'ada').erase()).toEqual({ ...NOTHING, claims: 2 });
+    expect(claims.texts).toEqual([]);
+  });
+
+  it('keeps a job that is sent after the cancellations, with its large payload', async () => {
+    const { pages, admin, claims, work, run } = await queueWithClaims(kit);
+    const worker = work();
+    await run('ask', ADA);
+    await worker.close(1_000);
+    claims.beforeRemoval = async () => void (await admin.enqueue(pages, 'ask later', { ...ADA, id: 'later' }));
+    await admin.tenant(pages, 'ada').erase();
+    work();
+    expect(await admin.job(pages, 'later').result()).toBe('answer to ask later');
+  });
+}
+
+function describeLaterEffects(kit: Kit): void {
+  it('aborts a running job, which leaves no output and no dead letter when it fails afterwards', async () => {
+    const pages = queue(kit.name('pages'), text(), { ...TRACKED, output: text(), concurrency: 1 });
+    const [admin, worker] = [await started(kit, 'admin'), await started(kit, 'worker')];
+    const [gate, signals] = [new Gate(), [] as AbortSignal[]];
+    worker.work(pages, async (page, message) => {
+      if (page === 'other') return;
+      await message.emit(page);
+      await message.saveCheckpoint(page);
+      signals.push(message.signal);
+      await gate.passed;
+      throw new Reject(`cannot read ${page}`);
+    });
+    await admin.enqueue(pages, 'running', { ...ADA, id: 'same' });
+    await atLeast(1, signals);
+    await admin.enqueue(pages, 'successor', { ...ADA, id: 'same', ifExists: 'after' });
+    await admin.enqueue(pages, 'waiting', ADA);
+    expect(await admin.tenant(pages, 'ada').erase()).toEqual({ ...NOTHING, jobs: 3 });
+    await until('the job is aborted', () => signals[0]!.aborted, WAIT_MS);
+    gate.open();
+    await reaches(admin.job(pages, (await admin.enqueue(pages, 'other')).id), 'completed');
+    expect({ runs: signals.length, jobs: (await admin.jobs(pages).list(ADA)).jobs }).toEqual({ runs: 1, jobs: [] });
+    await expect(Array.fromAsync(admin.job(pages, 'same').watch())).rejects.toMatchObject({ code: 'JOB_NOT_FOUND' });
+    expect(await Array.fromAsync(admin.deadLetters(`${pages.name}.workers`).list())).toEqual([]);
+  });
+
+  it('deletes its stored schedules and the final jobs that it would get, and lets those of others run', async () => {
+    const [pages, reports] = [queue(kit.name('pages'), text(), TRACKED), queue(kit.name('reports'), text(), TRACKED)];
+    const [bus, runs] = [await started(kit, 'admin'), [] as string[]];
+    for (const tenant of ['ada', 'adam'])
+      await bus.schedules(pages).set(tenant, { recurrence: every(HOUR_MS), payload: 'tick', tenant });
+    for (const [set, target, tenant] of [
+      ['own', pages, 'ada'],
+      ['elsewhere', reports, 'ada'],
+      ['shared', pages, 'adam'],
+    ] as const) {
+      await bus.enqueue(pages, 'member', { ...ADA, set });
+      await bus.jobSet(pages, set).seal({ queue: target, payload: `end of ${set}`, tenant });
+    }
+    expect(await bus.tenant(pages, 'ada').erase()).toEqual({ ...NOTHING, schedules: 1, jobs: 5 });
+    expect((await bus.schedules(pages).list()).items.map(({ id }) => id)).toEqual(['adam']);
+    bus.work(pages, (page) => void runs.push(page));
+    await atLeast(1, runs);
+    await until('no job is left', async () => (await bus.backlog(pages)).jobs === 0, WAIT_MS);
+    expect({ runs, reports: (await bus.jobs(reports).list()).jobs }).toEqual({ runs: ['end of shared'], reports: [] });
+  });
+}
+
+function describeLimits(kit: Kit): void {
+  it('needs a tracked queue of the job store', async () => {
+    const [bus, logBased] = [await started(kit, 'admin'), await logBasedBus(kit)];
+    await expect(bus.tenant(queue(kit.name('plain'), text()), 'ada').erase()).rejects.toMatchObject(MISUSE);
+    const logged = queue(kit.name('logged'), text(), TRACKED);
+    await expect(logBased.tenant(logged, 'ada').erase()).rejects.toMatchObject(UNSUPPORTED);
+  });
+}
