@@ -4,7 +4,9 @@ import { integer, lazyAction, orNone, rate, withPageOptions } from './run.js';
 const load = () => import('../jobs/tenants.js');
 
 export function addTenants(program: Command): void {
-  const tenants = program.command('tenants').description('list, limit, pause, resume and purge the tenants of a queue');
+  const tenants = program
+    .command('tenants')
+    .description('list, limit, pause, resume, purge and erase the tenants of a queue');
   withPageOptions(tenants.command('list <queue>'), 'name')
     .description('list the tenants that have unfinished jobs or settings')
     .action(lazyAction(async () => (await load()).list));
@@ -27,4 +29,8 @@ export function addTenants(program: Command): void {
     .command('purge <queue> <tenant>')
     .description("cancel a tenant's delayed, waiting and retrying jobs")
     .action(lazyAction(async () => (await load()).purge));
+  tenants
+    .command('erase <queue> <tenant>')
+    .description("delete a tenant's stored schedules and all its jobs, and close its dead letters")
+    .action(lazyAction(async () => (await load()).erase));
 }

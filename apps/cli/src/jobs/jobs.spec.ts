@@ -48,8 +48,19 @@ it('lists, shows, retries, runs, cancels and purges jobs', async () => {
   expect(await cli.json('queues', 'purge', 'reports', '--yes')).toEqual([{ queue: 'reports', cancelled: 1 }]);
 });
 
+it('erases a tenant, but only after a confirmation', async () => {
+  for (const tenant of ['ada', 'bob']) await bus.enqueue(Reports, tenant, { tenant, delayMs: 3_600_000 });
+  const erase = ['tenants', 'erase', 'reports', 'ada'];
+  expect(await cli.run(erase)).toMatchObject({ code: 1, stderr: expect.stringContaining('pass --yes') });
+  expect(await cli.json(...erase, '--yes')).toEqual([
+    { queue: 'reports', tenant: 'ada', schedules: 0, jobs: 1, deadLetters: 0 },
+  ]);
+  expect((await bus.jobs(Reports).tenants()).items).toMatchObject([{ name: 'bob' }]);
+});
+
 it.each([
   [['jobs', 'list', 'plain'], 'plain is not a tracked queue'],
+  [['tenants', 'erase', 'plain', 'ada', '--yes'], 'plain is not a tracked queue'],
   [['jobs', 'retry', 'reports', 'unknown'], 'reports has no job unknown'],
   [['queues', 'purge', 'reports'], 'pass --yes'],
 ])('%j fails', async (args, error) => {

@@ -6,6 +6,7 @@ import { requireStored } from '../queues/stored.js';
 import { printCancelled } from './jobs.js';
 import { type PageOptions, printPage } from './pages.js';
 import { rawQueue } from './raw-queue.js';
+import { requireTracked } from './tracked.js';
 
 export interface TenantLimitOptions {
   readonly weight?: number | 'none';
@@ -53,6 +54,16 @@ export async function purge(session: Session, queue: string, name: string): Prom
   const tenant = await tenantOf(session, queue, name);
   await session.confirm(`cancel every delayed, waiting and retrying job of tenant ${quoted(name)} in ${queue}`);
   printCancelled(session, queue, await tenant.purge());
+}
+
+export async function erase(session: Session, queue: string, name: string): Promise<void> {
+  const tenant = await tenantOf(session, queue, name);
+  await requireTracked(session, queue);
+  await session.confirm(`permanently delete every job, dead letter and schedule of tenant ${quoted(name)} in ${queue}`);
+  const { schedules, jobs, deadLetters } = await tenant.erase();
+  const counts = `jobs: ${jobs}, dead letters: ${deadLetters}, stored schedules: ${schedules}`;
+  session.print.result({ queue, tenant: name, schedules, jobs, deadLetters }, () => `erased ${counts}`);
+  session.print.note('payloads in a claim store stay until they expire; erase() in a service with claims deletes them');
 }
 
 async function tenantOf(session: Session, queue: string, name: string): Promise<TenantHandle> {
