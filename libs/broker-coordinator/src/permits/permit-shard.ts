@@ -5,11 +5,11 @@ import {
   PermitPool,
   type PermitUpdate,
   spendLimit,
+  unpaidMs,
 } from '@trunkline/kernel';
 import type { Now, Reply, StateMachine, Step } from '../state-machine.js';
-import { LimitDebts } from './limit-debts.js';
-import type { PermitHolderRecord, PermitRecord } from './permit-records.js';
-import { type RateRequest, RateWindows } from './rate-windows.js';
+import type { DebtRecord, PermitHolderRecord, PermitRecord } from './permit-records.js';
+import { type RateRequest, RateWindows, keyOf } from './rate-windows.js';
 
 interface HolderUpdate extends PermitUpdate {
   readonly groupId: string;
@@ -40,6 +40,7 @@ interface Outcome {
 const SWEEP_MS = 10_000;
 /** Includes a share of its pool, and ids of the maximum length. */
 const HOLDER_BYTES = 1_500;
+const DEBT_BYTES = 1_000;
 /** An update visits every holder of its group. */
 const GROUP_HOLDERS_MAX = 10_000;
 
@@ -51,7 +52,8 @@ const GROUP_HOLDERS_MAX = 10_000;
  */
 export class PermitShard implements StateMachine<PermitInput, PermitRecord> {
   readonly #rates = new RateWindows();
-  readonly #debts = new LimitDebts();
+  /** Debts use wall-clock times, so that they outlast a node. */
+  readonly #debts = new Map<string, DebtRecord>();
   readonly #pools = new Map<string, PermitPool>();
   #holderCount = 0;
   #isLoaded = false;
@@ -61,12 +63,12 @@ export class PermitShard implements StateMachine<PermitInput, PermitRecord> {
   constructor(private readonly isFull: () => boolean) {}
 
   get entries(): number {
-    return this.#rates.permitCount + this.#debts.count + this.#holderCount;
+    return this.#rates.permitCount + this.#debts.size + this.#holderCount;
   }
 
   /** The estimated heap. */
   get sizeBytes(): number {
-    return this.#rates.sizeBytes + this.#debts.sizeBytes + this.#holderCount * HOLDER_BYTES;
+    return this.#rates.sizeBytes + this.#debts.size * DEBT_BYTES + this.#holderCount * HOLDER_BYTES;
   }
 
   keyOf(input: PermitInput): string {
@@ -88,7 +90,7 @@ export class PermitShard implements StateMachine<PermitInput, PermitRecord> {
   replay(record: PermitRecord): void {
     if (this.#isLoaded) return; // `decide` has applied it.
     if (record.kind === 'rate') return void this.#rates.add(record);
-    if (record.kind === 'debt') return this.#debts.set(record);
+    if (record.kind === 'debt') return void this.#debts.set(keyOf(record), record);
     const { holders } = this.#poolOf(record.groupId);
     if (record.value === null) holders.delete(record.holderId);
     else holders.set(record.holderId, { ...record.value, updatedMs: 0 });
@@ -121,7 +123,7 @@ export class PermitShard implements StateMachine<PermitInput, PermitRecord> {
 
   *snapshot(): Generator<PermitRecord> {
     yield* this.#rates.records();
-    yield* this.#debts.records();
+    yield* this.#debts.values();
     for (const [groupId, pool] of this.#pools) {
       for (const [holderId, { held }] of pool.holders) if (held > 0) yield holderRecord(groupId, holderId, pool);
     }
@@ -133,13 +135,13 @@ export class PermitShard implements StateMachine<PermitInput, PermitRecord> {
   }
 
   #spend(request: SpendRequest, { wallMs }: Now): Outcome {
-    const stored = this.#debts.get(request);
+    const stored = this.#debts.get(keyOf(request));
     const { isAcquired, nextMs, changed } = spendLimit(stored, request, wallMs);
     const result = { granted: isAcquired ? 1 : 0, nextMs };
     if (changed === undefined) return { records: [], result };
     if (stored === undefined && this.isFull()) return { records: [], result: memoryFull() };
     const record = { kind: 'debt', groupId: request.groupId, name: request.name, ...changed } as const;
-    this.#debts.set(record);
+    this.#debts.set(keyOf(record), record);
     return { records: [record], result };
   }
 
@@ -173,7 +175,7 @@ export class PermitShard implements StateMachine<PermitInput, PermitRecord> {
 
   #sweep({ wallMs, monotonicMs }: Now): readonly PermitRecord[] {
     this.#rates.expire(wallMs);
-    this.#debts.expire(wallMs);
+    for (const [key, debt] of this.#debts) if (unpaidMs(debt, wallMs) === 0) this.#debts.delete(key);
     const records = [...this.#pools].flatMap(([groupId, pool]) => this.#expire(groupId, pool, monotonicMs));
     for (const [groupId, { holders }] of this.#pools) if (holders.size === 0) this.#pools.delete(groupId);
     this.#sweepAtMs = this.entries > 0 ? monotonicMs + SWEEP_MS : undefined;
