@@ -53,6 +53,7 @@ import { describeJobStore } from './port/job-store.js';
 import { describePoison } from './bus/poison-messages.js';
 import { describePublishing } from './port/publishing.js';
 import { describeRetries } from './port/retries.js';
+import { describeSpends } from './port/spends.js';
 import { describeClosedHandlers } from './bus/closed-handlers.js';
 import { describeLookAhead } from './bus/look-ahead.js';
 import { describeBlockedKeys } from './bus/blocked-keys.js';
@@ -83,6 +84,8 @@ export function describeEngine(name: string, tested: EngineUnderTest): void {
     describeGroups(kit);
     describeRetries(kit);
     describeBroadcast(kit);
+    // A crash makes the client repeat a spend, and these tests expect exact debts.
+    if (tested.features.globalRates && tested.crashes !== true) describeSpends(kit);
     if (tested.features.replay) describeHistory(kit);
     if (tested.features.replay) describeClosedHistory(kit);
     if (tested.features.replay) describeReplays(kit);
