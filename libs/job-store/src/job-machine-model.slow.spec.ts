@@ -157,6 +157,7 @@ class Run {
       { kind: 'fail', token, error: this.pick(ERROR, { code: 'EXPIRED', text: '' }), ...details },
       { kind: 'retry', token, delayMs: this.pick(0, 20), attempt: this.pick(2, 3), error: ERROR, ...details },
       { kind: 'retry', token, delayMs: 50, attempt: 4, failures: { count: 3, firstMs: this.nowMs } },
+      { kind: 'retry', token, delayMs: 20, attempt: 2, hasStarted: false },
       { kind: 'release', token, hasStarted: this.pick(true, false) },
       { kind: 'release', token, hasStarted: false, delayMs: this.pick(0, 20, 300) },
       { kind: 'expire', token },

@@ -236,6 +236,7 @@ export class Transitions {
         recordFailureDetails(this.table, slot, settlement);
         return this.finish(slot, FAILED, nowMs);
       case 'retry':
+        if (settlement.hasStarted === false) this.#refundRate(lease, nowMs);
         recordRetry(this.table, slot, settlement, nowMs);
         recordFailureDetails(this.table, slot, settlement);
         return this.#suspend(slot, RETRYING, nowMs + settlement.delayMs);

@@ -212,6 +212,8 @@ export type JobSettlement<Result = Uint8Array, Stack = string> = { readonly toke
   /** The job is `retrying` for `delayMs`, and later jobs with its key wait for it. */
   | ({
       readonly kind: 'retry';
+      /** If false, the handler has not run, so the lease does not count against the tenant's rate. Default: true. */
+      readonly hasStarted?: boolean | undefined;
       readonly delayMs: number;
       readonly attempt: number;
       readonly failures?: JobFailures | undefined;

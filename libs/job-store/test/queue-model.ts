@@ -336,6 +336,7 @@ export class QueueModel {
       else if (settlement.kind === 'retry') {
         Object.assign(job, { state: 'retrying', dueMs: nowMs + settlement.delayMs, attempt: settlement.attempt });
         [job.turn, job.crashes] = [0, 0];
+        if (settlement.hasStarted === false) this.tenants.refund(job.tenant, Math.floor(settlement.token / 1_000));
       } else {
         job.state = 'waiting';
         if (settlement.kind === 'release' && settlement.delayMs)

@@ -120,6 +120,7 @@ export function settlementOf(body: NonNullable<DecodedJobCall['settle']>[number]
         kind,
         delayMs,
         attempt,
+        hasStarted: !body.isUnstarted,
         failures: failures ?? undefined,
         error: error ?? undefined,
         stack,

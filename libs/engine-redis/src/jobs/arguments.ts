@@ -54,7 +54,7 @@ export function settlementArguments(settlements: readonly JobSettlement[]): Pack
         break;
       case 'retry': {
         const { delayMs, attempt, failures, error } = settlement;
-        args.push(6, integerOf(delayMs), integerOf(attempt));
+        args.push(settlement.hasStarted === false ? 8 : 6, integerOf(delayMs), integerOf(attempt));
         args.push(...(failures === undefined ? ['', ''] : [integerOf(failures.count), integerOf(failures.firstMs)]));
         args.push(...(error === undefined ? [0, 0, 0, 0] : errorArguments(error, settlement)));
       }

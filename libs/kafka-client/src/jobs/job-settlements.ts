@@ -56,6 +56,7 @@ function encode(settlement: JobSettlement): WireSettlement {
         token,
         kind: KIND.retry,
         retry,
+        isUnstarted: settlement.hasStarted === false,
         error: error === undefined ? null : truncated(error),
         ...detailsOf(settlement),
       };

@@ -163,6 +163,8 @@ const operations = {
         maxAttempts: tagged(1, int32),
         /** For a failure. */
         letter: tagged(2, letter),
+        /** For a retry of a job whose handler has not run. */
+        isUnstarted: tagged(3, bool),
       }),
     ),
   ),

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { SlowTenant, json, queue, topic } from '@trunkline/bus';
+import { SlowTenant, json, queue, topic, versioned } from '@trunkline/bus';
 import { until } from '../../until.js';
 import { Gate, type Kit, WAIT_MS, atLeast } from '../kit.js';
 import { logBasedBus } from './job-kinds.js';
@@ -67,6 +67,16 @@ function describeSharing(kit: Kit): void {
     expect(seen.toSorted()).toEqual(['a', 'b']);
     bus.work(jobs, (_, { tenant }) => void seen.push(tenant!));
     expect(await atLeast(4, seen)).toHaveLength(4);
+  });
+
+  it('uses no tenantRate for a job that waits for a newer version', async () => {
+    const jobs = queue(kit.name('jobs'), json<number>());
+    const newer = queue(jobs.name, versioned(json<number>()).next(json<string>(), String));
+    const [bus, api, seen] = [await started(kit, 'shop'), await started(kit, 'api'), [] as number[]];
+    for (const job of ['1', '2', '3']) await api.enqueue(newer, job, { tenant: 'a' });
+    await bus.enqueue(jobs, 4, { tenant: 'a' });
+    bus.work(jobs, (job) => void seen.push(job), { tenantRate: { count: 1, perMs: HOUR_MS } });
+    expect(await atLeast(1, seen)).toEqual([4]);
   });
 }
 

@@ -153,7 +153,7 @@ async function compareRun(server: RedisServer, seed: number, cleanups: (() => Pr
     oneOf([
       completion(),
       { kind: 'fail', error: error() },
-      { kind: 'retry', delayMs: 1_000 * below(4), attempt: 1 + below(5) },
+      { kind: 'retry', delayMs: 1_000 * below(4), attempt: 1 + below(5), hasStarted: chance(0.5) },
       { kind: 'retry', delayMs: below(1_000), attempt: 2, failures: { count: 0, firstMs: timeMs } },
       { kind: 'retry', delayMs: below(2_000), attempt: 2, failures: { count: 1, firstMs: timeMs }, error: error() },
       { kind: 'release', hasStarted: chance(0.5) },

@@ -153,6 +153,7 @@ export function jobSettlement(settlement: Settlement<LeasedJob>): JobSettlement 
         partition,
         token,
         kind: 'retry',
+        hasStarted,
         delayMs: Math.ceil(delayMs),
         attempt,
         failures,

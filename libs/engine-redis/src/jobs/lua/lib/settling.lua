@@ -2,7 +2,8 @@
 -- A list of settlements has for each its token, its kind and its values:
 --   1 complete; 2 complete, result; 3 fail, error, the seq and time of its dead letter (0 if unknown);
 --   4 release, 1 if it has started, delay ms; 5 expire;
---   6 retry, delay ms, attempt, failure count and first time ('' if none), error; 7 repeat, due time.
+--   6 retry, delay ms, attempt, failure count and first time ('' if none), error; 7 repeat, due time;
+--   8 retry of a job whose handler has not run, with the values of 6.
 -- An error is its code, text, stack trace and attempt limit, each 0 if there is none.
 local constants = require('constants')
 local features = require('lib.features')
@@ -18,8 +19,8 @@ local transitions = require('lib.transitions')
 
 local now = storage.now
 
-local COMPLETE, COMPLETE_WITH_RESULT, FAIL, RELEASE, EXPIRE, RETRY = 1, 2, 3, 4, 5, 6
-local VALUE_COUNTS = { 0, 1, 6, 2, 0, 8, 1 }
+local COMPLETE, COMPLETE_WITH_RESULT, FAIL, RELEASE, EXPIRE, RETRY, RETRY_UNSTARTED = 1, 2, 3, 4, 5, 6, 8
+local VALUE_COUNTS = { 0, 1, 6, 2, 0, 8, 1, 8 }
 
 local function complete(job, result)
   if result and job.id ~= '' then transitions.set_result(job, result) end
@@ -69,7 +70,8 @@ local function apply(job, kind, first, ...)
   if kind == FAIL then return fail(job, first, ...) end
   if kind == RELEASE then return leases.give_back(job, first == 1, ...) end
   if kind == EXPIRE then return leases.count_crash(job) end
-  if kind == RETRY then return retry(job, first, ...) end
+  if kind == RETRY_UNSTARTED and records.extra_of(job).tenant then features.tenants.refund_pick(job) end
+  if kind == RETRY or kind == RETRY_UNSTARTED then return retry(job, first, ...) end
   run_again(job, first)
 end
 
