@@ -74,7 +74,9 @@ export class TenantModel {
     const weight = (name: string) => this.#of(name, nowMs).weight ?? 1;
     const load = (name: string) => this.#leases(name) / weight(name);
     const pass = (name: string) => this.#passes.get(name) ?? 0;
-    const name = names.sort((a, b) => load(a) - load(b) || pass(a) - pass(b) || byBytes(a, b))[0]!;
+    const first = names.sort((a, b) => load(a) - load(b) || pass(a) - pass(b) || byBytes(a, b))[0]!;
+    const busy = names.find((name) => load(name) > 0) ?? first;
+    const name = pass(busy) < pass(first) && load(busy) < 1 / weight(first) ? busy : first;
     if (this.jobs().some((job) => job.tenant !== '' && !isFinished(job))) {
       this.#pass = Math.max(this.#pass, pass(name));
       this.#passes.set(name, this.#pass + 1 / weight(name));

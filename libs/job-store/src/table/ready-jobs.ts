@@ -1,7 +1,7 @@
 import { JOB_LIMITS } from '../limits.js';
 import { NONE, type Rows } from './rows.js';
 import { SlotHeap } from './slot-heap.js';
-import { goesBefore } from './tenant.js';
+import { goesBefore, overtakes } from './tenant.js';
 import type { Tenants } from './tenants.js';
 
 /** Where the rotation among priorities stands. */
@@ -67,9 +67,17 @@ export class ReadyJobs {
     const priority = this.#choose(priorities);
     const named = this.tenants.ready;
     let best = NONE;
+    let fractional = NONE;
     for (const kind of kinds) {
       best = this.#earlier(best, this.#kinds.get(kind)?.heaps[priority]?.first ?? NONE);
-      if (named.size > 0) best = this.#earlier(best, named.first(kind, priority));
+      if (named.size === 0) continue;
+      best = this.#earlier(best, named.first(kind, priority, false));
+      fractional = this.#earlier(fractional, named.first(kind, priority, true));
+    }
+    if (fractional !== NONE) {
+      const { tenant } = this.rows;
+      best = this.#earlier(best, fractional);
+      if (overtakes(this.tenants.at(tenant[fractional]!), this.tenants.at(tenant[best]!))) best = fractional;
     }
     this.remove(best);
     return best;

@@ -6,6 +6,7 @@ import type { Tenant, TenantJobs } from './tenant.js';
 interface EligibleKind {
   /** Bit `p` is set if priority `p` has an eligible tenant with a job. */
   priorities: number;
+  /** By `heapIndex`. */
   readonly heaps: TenantHeap[];
 }
 
@@ -13,7 +14,10 @@ const PRIORITY_BITS = 32;
 /** Bounds the cost of a queue's stats. Tenants take turns, so beyond this number they are a sample. */
 const FIRSTS_MAX = 100;
 
-/** The ready jobs of named tenants. Only eligible tenants are in a heap, so the others cost nothing to skip. */
+/**
+ * The ready jobs of named tenants. Only eligible tenants are in a heap, so the others cost nothing to skip. Tenants with a
+ * *fractional* load, above 0 and below 1, have heaps of their own, because only they can overtake a tenant without leases.
+ */
 export class ReadyTenants {
   /** The number of `TenantJobs`. */
   size = 0;
@@ -26,9 +30,9 @@ export class ReadyTenants {
     return this.size === 0 ? 0 : (this.#kinds.get(kind)?.priorities ?? 0);
   }
 
-  /** The next job of the tenant that goes first, or `NONE`. */
-  first(kind: number, priority: number): number {
-    return this.#kinds.get(kind)?.heaps[priority]?.first?.slots.first ?? NONE;
+  /** The next job of the first tenant with or without a fractional load, or `NONE`. */
+  first(kind: number, priority: number, isFractional: boolean): number {
+    return this.#kinds.get(kind)?.heaps[heapIndex(priority, isFractional)]?.first?.slots.first ?? NONE;
   }
 
   /** The next job of each eligible tenant, for each kind and priority. */
@@ -42,7 +46,7 @@ export class ReadyTenants {
     const priority = this.rows.priority[slot]!;
     let jobs = tenant.ready.get(kind * PRIORITY_BITS + priority);
     if (jobs === undefined) {
-      jobs = { tenant, kind, priority, slots: new SlotHeap(this.rows), handle: NONE };
+      jobs = { tenant, kind, priority, slots: new SlotHeap(this.rows), isFractional: false, handle: NONE };
       tenant.ready.set(kind * PRIORITY_BITS + priority, jobs);
       this.size += 1;
       if (tenant.isEligible) this.#put(jobs);
@@ -69,18 +73,26 @@ export class ReadyTenants {
   }
 
   #put(jobs: TenantJobs): void {
+    const isFractional = jobs.tenant.load > 0 && jobs.tenant.load < 1;
+    if (isFractional !== jobs.isFractional) this.#withdraw(jobs);
+    jobs.isFractional = isFractional;
     let kind = this.#kinds.get(jobs.kind);
     if (kind === undefined) this.#kinds.set(jobs.kind, (kind = { priorities: 0, heaps: [] }));
-    (kind.heaps[jobs.priority] ??= new TenantHeap()).put(jobs);
+    (kind.heaps[heapIndex(jobs.priority, isFractional)] ??= new TenantHeap()).put(jobs);
     kind.priorities |= 1 << jobs.priority;
   }
 
   #withdraw(jobs: TenantJobs): void {
     if (jobs.handle === NONE) return;
     const kind = this.#kinds.get(jobs.kind)!;
-    const heap = kind.heaps[jobs.priority]!;
+    const heap = kind.heaps[heapIndex(jobs.priority, jobs.isFractional)]!;
     heap.remove(jobs);
-    if (heap.size === 0) kind.priorities &= ~(1 << jobs.priority);
+    const other = kind.heaps[heapIndex(jobs.priority, !jobs.isFractional)];
+    if (heap.size + (other?.size ?? 0) === 0) kind.priorities &= ~(1 << jobs.priority);
     if (kind.priorities === 0 && jobs.kind !== 0) this.#kinds.delete(jobs.kind);
   }
+}
+
+function heapIndex(priority: number, isFractional: boolean): number {
+  return 2 * priority + Number(isFractional);
 }

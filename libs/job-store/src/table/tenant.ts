@@ -11,6 +11,8 @@ export interface TenantJobs {
   readonly kind: number;
   readonly priority: number;
   readonly slots: SlotHeap;
+  /** Belongs to `ReadyTenants`: which of its two heaps has this item. */
+  isFractional: boolean;
   /** Belongs to `TenantHeap`. `NONE` while it is in none. */
   handle: number;
 }
@@ -67,4 +69,13 @@ export class Tenant {
 export function goesBefore(a: Tenant, b: Tenant): boolean {
   if (a.load !== b.load) return a.load < b.load;
   return a.pass === b.pass ? a.sortKey < b.sortKey : a.pass < b.pass;
+}
+
+/**
+ * Whether a tenant that has leases gets the next one, although `first` has none. By load alone, every tenant would hold
+ * one lease before any had two, whatever their weights. So if one lease would give `first` a higher load than `busy` has,
+ * their passes decide. That never applies between tenants of equal weight.
+ */
+export function overtakes(busy: Tenant, first: Tenant): boolean {
+  return busy.pass < first.pass && busy.load < 1 / (first.settings?.weight ?? 1);
 }

@@ -39,6 +39,35 @@ function describeFairness(kit: Kit): void {
     expect(together.filter(({ id }) => id!.startsWith('heavy'))).toHaveLength(8);
   });
 
+  it('gives a heavy tenant its share although other tenants have no lease', async () => {
+    const queue = await TestQueue.open(kit);
+    const worker = await queue.join();
+    await queue.port.tenants.change('heavy', { weight: 16 });
+    await queue.admit(...jobsOf('heavy', 40), ...['a', 'b', 'c', 'd'].flatMap((name) => jobsOf(name, 10)));
+    let heavy = 0;
+    for (let round = 0; round < 10; round++) {
+      const jobs = await worker.claim({ count: 4 });
+      heavy += jobs.filter(({ id }) => id!.startsWith('heavy')).length;
+      await Promise.all(jobs.map((job) => worker.settle(job)));
+    }
+    expect(heavy).toBe(32);
+  });
+
+  it('gives two heavy tenants half of the leases each, although only the jobs of one end', async () => {
+    const queue = await TestQueue.open(kit);
+    const worker = await queue.join();
+    for (const name of ['fast', 'slow']) await queue.port.tenants.change(name, { weight: 100 });
+    await queue.admit(...jobsOf('fast', 20), ...jobsOf('slow', 20));
+    let slow = 0;
+    for (let round = 0; round < 4; round++) {
+      const jobs = await worker.claim({ count: 8 - slow });
+      const fast = jobs.filter(({ id }) => id!.startsWith('fast'));
+      slow += jobs.length - fast.length;
+      await Promise.all(fast.map((job) => worker.settle(job)));
+    }
+    expect(slow).toBe(4);
+  });
+
   it('keeps the keys of tenants apart', async () => {
     const queue = await TestQueue.open(kit);
     for (const [value, tenant] of [
@@ -80,6 +109,23 @@ function describeLimits(kit: Kit): void {
     const waiting = worker.claim();
     await queue.port.tenants.change(TENANT, { rate: { count: 1, perMs: 1_000 } });
     expect(valuesOf(await waiting)).toEqual(['second']);
+  });
+
+  it('counts a retry against the rate only if the job has started', async () => {
+    const queue = await TestQueue.open(kit);
+    const worker = await queue.join();
+    const retry = { kind: 'retry', delayMs: YEAR_MS, attempt: 2 } as const;
+    await queue.port.tenants.setDefaults({ rate: { count: 1, perMs: YEAR_MS } });
+    await queue.admit(...jobsOf(TENANT, 3));
+    const first = await worker.claimOne();
+    const second = worker.claimOne();
+    await worker.settle(first, { ...retry, hasStarted: false });
+    await worker.settle(await second, retry);
+    const [unstarted, started] = [await queue.port.lookup(`${TENANT} 0`), await queue.port.lookup(`${TENANT} 1`)];
+    expect(started!.startedAtMs - unstarted!.startedAtMs).toBeLessThan(YEAR_MS / 2);
+    await queue.send('other');
+    expect(valuesOf(await worker.claim())).toEqual(['other']);
+    expect((await queue.port.tenants.get(TENANT))!.counts).toMatchObject({ retrying: 2, waiting: 1 });
   });
 
   it('wakes a waiting claim when a rate permits a lease, and when a hold or a pause ends', async () => {

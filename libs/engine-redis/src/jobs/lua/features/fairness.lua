@@ -14,6 +14,8 @@ local fairness = {}
 
 -- A claim that reads further tenants of a lane will probably pick them, so their records are prefetched.
 local FIRST_PAGE = 16
+-- In the index of a lane, this sorts after the tenants without a lease and before the others.
+local AFTER_IDLE = struct.pack('>d', 0) .. '\255'
 
 -- By tenant, its number of picks in this claim. By prefix, the cursors over the tenants' jobs.
 local pick_counts, tenant_cursors = {}, {}
@@ -55,10 +57,14 @@ local function heap_pop(heap)
 end
 
 local function open_level(level, levels)
-  level.levels, level.heap, level.names, level.queues = levels, {}, {}, {}
+  level.levels, level.heap, level.names, level.queues, level.busy_queues = levels, {}, {}, {}, {}
   for at, lane in ipairs(level) do
     level.names[at] = string.sub(lane.prefix, 2)
     level.queues[at] = picking.open_cursor('q' .. level.names[at], FIRST_PAGE)
+    if ext.with_settings > 0 then
+      level.busy_queues[at] = picking.open_cursor('q' .. level.names[at], 1)
+      level.busy_queues[at].after = 'q' .. level.names[at] .. AFTER_IDLE
+    end
   end
 end
 
@@ -95,8 +101,9 @@ local function first_indexed(level, queue, wanted)
   return first
 end
 
-local function first_candidate(level, wanted)
-  local heap, queues, best = level.heap, level.queues, nil
+-- Returns the first named tenant among some cursors over the index, and the tenants that have had a pick.
+local function first_named(level, queues, wanted)
+  local heap, best = level.heap, nil
   for at = 1, #queues do
     local first = first_indexed(level, queues[at], wanted)
     if first and (not best or goes_before(first, best)) then best = first end
@@ -112,10 +119,24 @@ local function first_candidate(level, wanted)
     heap_pop(heap)
   end
   if heap[1] and (not best or goes_before(heap[1], best)) then best = heap[1] end
-  local lane = picking.first_lane(level, wanted)
-  if not lane then return best end
-  local unnamed = { name = '', load = ext.unnamed_leases, pass = ext.unnamed_pass, lane = lane, is_alone = not best }
-  return best and goes_before(best, unnamed) and best or unnamed
+  return best
+end
+
+-- Whether a tenant that has leases gets the next one, although `first` has none. It follows `overtakes` in the job store.
+local function overtakes(busy, first)
+  if busy.load >= 1 or busy.pass >= first.pass then return false end
+  return first.name == '' or busy.load < 1 / tenants.weight_of(tenants.open(first.name))
+end
+
+local function first_candidate(level, wanted)
+  local best, lane = first_named(level, level.queues, wanted), picking.first_lane(level, wanted)
+  if lane then
+    local unnamed = { name = '', load = ext.unnamed_leases, pass = ext.unnamed_pass, lane = lane, is_alone = not best }
+    best = best and goes_before(best, unnamed) and best or unnamed
+  end
+  if not best or best.load > 0 or not level.busy_queues[1] then return best end
+  local busy = first_named(level, level.busy_queues, wanted)
+  return busy and overtakes(busy, best) and busy or best
 end
 
 local function cursor_of(name, lane)

@@ -11,7 +11,8 @@ local state = require('lib.partition').state
 
 local NO_MEMBERS = {}
 
--- Returns a cursor over the members with a prefix, which reads them in growing pages.
+-- Returns a cursor over the members with a prefix, which reads them in growing pages. If the caller sets its `after`, it
+-- starts after that member.
 local function open_cursor(prefix, page)
   return { prefix = prefix, members = NO_MEMBERS, at = 1, page = page, has_more = true }
 end
@@ -50,7 +51,7 @@ local function peek(lane, wanted)
   if member then return member end
   if lane.has_more then
     local page = math.min(lane.page, wanted)
-    lane.members = storage.first_members(lane.prefix, page, lane.members[lane.at - 1])
+    lane.members = storage.first_members(lane.prefix, page, lane.members[lane.at - 1] or lane.after)
     lane.at, lane.page, lane.has_more = 1, 4 * page, #lane.members == page
     return peek(lane, wanted)
   end
