@@ -14,13 +14,13 @@ export function describeNamedLimits(kit: Kit): void {
   it('are not needed for SlowDown, which then pauses the handler and uses no attempt', async () => {
     const [jobs, bus, seen] = [jobsOf(), kit.bus('shop'), [] as number[]];
     const run = (): void => {
-      if (seen.push(performance.now()) === 1) throw new SlowDown(200);
+      if (seen.push(performance.now()) === 1) throw new SlowDown(100);
     };
     const worker = bus.work(jobs, run, { concurrency: 1 });
     await bus.start();
     await Promise.all([bus.enqueue(jobs, 1), bus.enqueue(jobs, 2)]);
     await atLeast(3, seen);
-    expect(seen[1]! - seen[0]!).toBeGreaterThanOrEqual(195);
+    expect(seen[1]! - seen[0]!).toBeGreaterThanOrEqual(95);
     expect(worker.health()).toMatchObject({ holds: 1, deadLettered: 0 });
   });
 
@@ -51,7 +51,7 @@ export function describeNamedLimits(kit: Kit): void {
 
   it('that are named pace a worker and a subscriber of two services together, by cost', async () => {
     const [jobs, events] = [jobsOf(), topic(kit.name('events'), json<number>())];
-    const rate = { limit: limit(kit.name('model'), { perMs: 200, cost: 100 }), cost };
+    const rate = { limit: limit(kit.name('model'), { perMs: 100, cost: 100 }), cost };
     const [[shop, search], seen] = [[kit.bus('shop'), kit.bus('search')], [] as number[]];
     shop.work(jobs, () => void seen.push(performance.now()), { rate });
     search.subscribe(events, () => void seen.push(performance.now()), { rate });
@@ -59,13 +59,13 @@ export function describeNamedLimits(kit: Kit): void {
     const startMs = performance.now(); // No permit is acquired before this.
     await Promise.all([1, 2, 3].flatMap(() => [shop.enqueue(jobs, 50), shop.publish(events, 50)]));
     await atLeast(6, seen);
-    // Each run pays 100 ms, and the slack is 20 ms.
-    for (const [at, atMs] of seen.entries()) expect(atMs - startMs).toBeGreaterThanOrEqual(at * 100 - 22);
+    // Each run pays 50 ms, and the slack is 10 ms.
+    for (const [at, atMs] of seen.entries()) expect(atMs - startMs).toBeGreaterThanOrEqual(at * 50 - 12);
   });
 
   it('that are named charge a batch its sum, and dead-letter a cost above the limit', async () => {
     const [jobs, bus, batches] = [jobsOf(), kit.bus('shop'), [] as { atMs: number; sum: number }[]];
-    const rate = { limit: limit(kit.name('model'), { perMs: 200, cost: 100 }), cost };
+    const rate = { limit: limit(kit.name('model'), { perMs: 100, cost: 100 }), cost };
     const run = (batch: number[]): void =>
       void batches.push({ atMs: performance.now(), sum: batch.reduce((sum, each) => sum + each, 0) });
     const worker = bus.work(jobs, run, { rate, batch: { size: 10 } });
@@ -75,7 +75,7 @@ export function describeNamedLimits(kit: Kit): void {
     await until('all have ended', () => worker.health().handled === 12 && worker.health().deadLettered === 1, WAIT_MS);
     expect(Math.max(...batches.map(({ sum }) => sum))).toBeLessThanOrEqual(100);
     // The last two batches may have been filling together. The others were paid for before the last one started.
-    expect(batches.at(-1)!.atMs - startMs).toBeGreaterThanOrEqual(180);
+    expect(batches.at(-1)!.atMs - startMs).toBeGreaterThanOrEqual(130);
   });
 
   it('that are named are held by SlowDown in every service, for one name only', async () => {
