@@ -2,6 +2,7 @@ import { FINISHED_STATES } from '@trunkline/job-store';
 import { channelFor, isFirstTime, queueOfWorkers } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
 import { isTracked } from '../../core/contracts/contract.js';
+import { engineOf } from '../../core/engine-roles.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import type { StoreSelector } from '../../queues/store-selector.js';
 import { type JobSource, type KnownJob, isPermanent, lettersOf } from './job-source.js';
@@ -71,6 +72,14 @@ export class GroupFailures {
   /** Reads the dead letters and their markers. Rejects without the right to, instead of reporting none. */
   async readLetters(): Promise<[LetterIndex, Resolutions]> {
     await this.ledger.createChannels();
+    for (const { channel } of Object.values(this.ledger.specs)) {
+      // A subscription to a channel without the right to read it would keep retrying.
+      if ((await engineOf(this.deps.engine, channel).capabilities.isReadDenied?.(channel)) === true)
+        throw new TrunklineError(
+          'ENGINE_REFUSED',
+          `${this.group}: cannot read its dead letters; allow Read on ${channel}`,
+        );
+    }
     return await Promise.all([this.ledger.letters.read(), this.ledger.resolutions.read()]);
   }
 
