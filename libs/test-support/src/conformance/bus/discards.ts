@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { Reject, queue, text } from '@trunkline/bus';
-import type { Kit } from '../kit.js';
+import { Reject, queue, text, topic } from '@trunkline/bus';
+import { type Kit, textOf } from '../kit.js';
 import { TRACKED, adminAndWorker, reaches } from './job-repairs.js';
 
 /** One failed job, whose next run succeeds unless its payload is `bad`. */
@@ -15,10 +15,49 @@ async function failedJob(kit: Kit) {
   const job = admin.job(payouts, 'a');
   await reaches(job, 'failed');
   const box = admin.deadLetters(`${payouts.name}.workers`);
-  return { runs, job, box, jobs: admin.jobs(payouts), elsewhere: worker.job(payouts, 'a') };
+  return { runs, job, box, admin, jobs: admin.jobs(payouts), elsewhere: worker.job(payouts, 'a') };
+}
+
+type FailedJob = Awaited<ReturnType<typeof failedJob>>;
+
+/** What `list` and the history of the dead letters' channel show of the only dead letter. */
+async function shownOf({ admin, box }: FailedJob) {
+  const { value, headers, error, isHidden, origin } = (await Array.fromAsync(box.list()))[0]!;
+  const raw = await Array.fromAsync(admin.history(topic(box.channel, text())), ({ payload }) => payload);
+  return { value: textOf(value), hasHeaders: headers.size > 0, error, isHidden, channel: origin.channel, raw };
+}
+
+function describeClosedLetters(kit: Kit): void {
+  it.each<[string, (failed: FailedJob) => Promise<unknown>]>([
+    ['a redrive', ({ box }) => box.redrive()],
+    ['a removal of its job', ({ job }) => job.remove()],
+    ['a discard and a retry', ({ box, job }) => box.discard(0).then(() => job.retry())],
+  ])('shows no payload, headers or error text after %s', async (_, close) => {
+    const failed = await failedJob(kit);
+    await close(failed);
+    expect(await shownOf(failed)).toEqual({
+      hasHeaders: false,
+      error: { code: 'REJECTED', name: expect.any(String), text: '' },
+      isHidden: true,
+      channel: failed.box.group.replace('.workers', ''),
+      raw: [],
+    });
+  });
+
+  it.each<[string, (failed: FailedJob) => Promise<unknown>]>([
+    ['it is open without its job', ({ jobs }) => jobs.clean({ state: 'failed' })],
+    ['a retry can restore its job', ({ box }) => box.discard(0)],
+  ])('stays whole while %s', async (_, change) => {
+    const failed = await failedJob(kit);
+    await change(failed);
+    const error = { text: expect.stringContaining('the bank is down') };
+    const whole = { value: 'rent', hasHeaders: true, error, isHidden: undefined, raw: ['rent'] };
+    expect(await shownOf(failed)).toMatchObject(whole);
+  });
 }
 
 export function describeDiscards(kit: Kit): void {
+  describe('a dead letter', () => describeClosedLetters(kit));
   describe('a failed job', () => {
     it('can be redriven after a cleaning', async () => {
       const { runs, job, jobs, box } = await failedJob(kit);

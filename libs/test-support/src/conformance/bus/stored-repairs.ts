@@ -2,6 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { Reject, json, queue, text } from '@trunkline/bus';
 import type { Kit } from '../kit.js';
 import { ERROR, NO_JOBS, TestQueue } from '../port/test-queue.js';
+import { describeHiddenPayloads } from './hidden-payloads.js';
 import { logBasedBus } from './job-kinds.js';
 import { TRACKED, adminAndWorker, reaches } from './job-repairs.js';
 import { describeStoredRequests } from './stored-requests.js';
@@ -12,6 +13,7 @@ export function describeStoredRepairs(kit: Kit): void {
     describeRuns(kit);
     describeSelections(kit);
     describeStoredRequests(kit);
+    describeHiddenPayloads(kit);
   });
 }
 
