@@ -1,5 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { Bus, json, queue, topic } from '@trunkline/bus';
+import { readHistory } from '@trunkline/bus/engine';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { until } from '@trunkline/test-support';
@@ -14,7 +15,8 @@ it.each([
   ['with a key', (order: number) => ({ key: `key-${order}` })],
 ])('jobs %s that a transactional handler enqueues under one id are one job', async (_, optionsOf) => {
   const broker = await EmbeddedBroker.start({ memory: true });
-  const bus = new Bus({ service: 'shop', engine: broker.engine(), clock: nodeClock, random: nodeRandom });
+  const engine = broker.engine();
+  const bus = new Bus({ service: 'shop', engine, clock: nodeClock, random: nodeRandom });
   bus.subscribe(
     Placed,
     async (order, cause) => void (await bus.enqueue(Reports, order, { id: 'same', cause, ...optionsOf(order) })),
@@ -26,7 +28,10 @@ it.each([
     for (let order = 0; order < EVENTS; order++) await bus.publish(Placed, order);
     let partitions: number[] = [];
     await until('all records are committed', async () => {
-      partitions = await Array.fromAsync(bus.history(Reports), ({ message }) => message.partition);
+      partitions = await Array.fromAsync(
+        readHistory({ engine, clock: nodeClock }, Reports.name),
+        (each) => each.partition,
+      );
       return partitions.length === EVENTS;
     });
     expect(new Set(partitions)).toEqual(new Set([0]));

@@ -35,6 +35,7 @@ export const SendEmail = queue('email.send', proto(SendEmailSchema), {
   retentionMs: WEEK_MS,
   keepFinishedMs: WEEK_MS,
   keepFinishedCount: 1_000_000,
+  keepPayloads: true,
   retry: { attempts: 8, backoff: exponential(1_000, 60_000) },
 });
 

@@ -1,7 +1,7 @@
 // `@trunkline/bus/internal`: what the Nest module, the outbox, the console and the CLI need beyond the API.
 export { groupOfRedriveChannel, redriveRecordKey } from './pipeline/redrives/records.js';
 export { busTopics } from './operations/admin/bus-topics.js';
-export { DEFAULT_MAX_REDRIVES, failedJobsOf } from './operations/dead-letters/dead-letter-box.js';
+export { DEFAULT_MAX_REDRIVES, failedJobsOf, ledgerOf } from './operations/dead-letters/dead-letter-box.js';
 export { busInternals, isStubBus } from './runtime/bus-internals.js';
 export { SHED_TEXT } from './calls/load-shedder.js';
 export { DRAINING_TEXT } from './operations/announcements/announcer.js';
@@ -39,7 +39,7 @@ export {
   throwIfStopped,
   topicRetentionMs,
 } from './core/messages/duplicate-checks.js';
-export { DeadLetterMarkers, toDeadLetter } from './operations/dead-letters/dead-letter-records.js';
+export { DeadLetterMarkers } from './operations/dead-letters/dead-letter-records.js';
 export { extendWhileResponding, probeServers, watchForOutage } from './runtime/lifecycle/outage-watch.js';
 export { SendBatcher } from './pipeline/send/send-batcher.js';
 export { checkKey, checkMessage } from './pipeline/send/send-checks.js';
@@ -62,6 +62,12 @@ export { COUNTED_DELAYS_MAX, DelayedJobCounter } from './operations/inspection/d
 export { GroupControls } from './operations/inspection/group-controls.js';
 export { channelsOf, lastTicks, logQueue } from './operations/inspection/log-queues.js';
 export { messageBytes, offsetsUnknown, sizeOf, storedRanges, tailsOf } from './operations/inspection/ranges.js';
+export {
+  HIDDEN_REASONS,
+  PayloadHider,
+  type ShownRecord,
+  withoutContent,
+} from './operations/inspection/payload-hider.js';
 export { Timestamps, earliest } from './operations/inspection/timestamps.js';
 export { subscriberGroup } from './operations/admin/subscriber-group.js';
 export { KEYWORD, isSchema, mapSubschemas, tolerating, undescribed } from './core/contracts/json-schema.js';

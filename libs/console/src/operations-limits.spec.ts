@@ -115,7 +115,7 @@ it('scans within its budget, says where the rest is, and stops when it is cancel
   const decoder = new PayloadDecoder({ contract: () => undefined, contracts: () => new Map() });
   const scan = async (budget: ScanBudget, fromOffset?: number, signal = context.signal) => {
     const request = { group: 'events.shop', fromOffset, untilOffset: undefined, error: undefined, q: undefined };
-    const reader = new DeadLetterReader(new Inventory(context), decoder, nodeClock, budget);
+    const reader = new DeadLetterReader(new Inventory(context), decoder, context, budget);
     let last: DeadLetterScan | undefined;
     for await (last of reader.scan({ ...request, includesResolved: false }, signal));
     return last;

@@ -18,7 +18,7 @@ import type { ServiceDirectory } from './services/directory.js';
 /** The API of the screens for queues, dead letters and the cluster. */
 export function operationsRoutes(context: ConsoleContext, directory: ServiceDirectory, inventory: Inventory): Route[] {
   const decoder = new PayloadDecoder(directory, context.redaction);
-  const reader = new DeadLetterReader(inventory, decoder, context.clock);
+  const reader = new DeadLetterReader(inventory, decoder, context);
   const deadLetters = new DeadLetterActions(context, inventory, reader);
   const queues = new QueueDirectory(context, inventory, directory, decoder);
   const jobs = new JobActions({ inventory, queues, deadLetters, decoder });

@@ -61,8 +61,8 @@ async function readEngine() {
 
   found.deadLetters = await Array.fromAsync(bus.deadLetters('jobs.workers').list(), (letter) => {
     const { origin, attempts, redrives, isRedriven, error } = letter;
-    const { id } = JSON.parse(Buffer.from(letter.value).toString());
-    return { id, channel: origin.channel, attempts, redrives, isRedriven, error: error.text };
+    const content = isRedriven ? {} : { id: JSON.parse(Buffer.from(letter.value).toString()).id, error: error.text };
+    return { ...content, channel: origin.channel, attempts, redrives, isRedriven };
   });
   found.status = bus.health().status;
 }

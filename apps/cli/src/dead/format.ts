@@ -1,4 +1,5 @@
 import type { DeadLetter, RedriveReport } from '@trunkline/bus';
+import { HIDDEN_REASONS } from '@trunkline/bus/internal';
 import { payloadText, shownVersion, versionLabel } from '../core/payload.js';
 import { type TableView, escapeControls } from '../core/table.js';
 import { formatTime } from '../core/time.js';
@@ -31,6 +32,7 @@ export function toDeadLetterView(letter: DeadLetter): object {
     redrives,
     isRedriven,
     ...(isDiscarded && { isDiscarded }),
+    ...(letter.isHidden && { hidden: HIDDEN_REASONS.letter }),
   };
 }
 
@@ -38,13 +40,14 @@ export function toDeadLetterView(letter: DeadLetter): object {
 export function formatDeadLetter(letter: DeadLetter): string {
   const { offset, key, value, diedAtMs, error, origin, attempts, isRedriven, isDiscarded } = letter;
   const outcome = isDiscarded === true ? ' (discarded)' : isRedriven ? ' (redriven)' : '';
+  const absence = letter.isHidden ? `(hidden: ${HIDDEN_REASONS.letter})` : '(tombstone)';
   const stack = error.stack?.split(/\r?\n/) ?? [];
   const from = `${origin.channel} ${origin.partition}/${origin.offset}`;
   const keySuffix = key === null ? '' : `, key ${escapeControls(payloadText(key) ?? '')}`;
   return [
     `${offset}  ${formatTime(diedAtMs)}  ${escapeControls(error.code)}: ${escapeControls(error.text.replace(`[${error.code}] `, ''))}${outcome}`,
     `  from ${escapeControls(from)}${keySuffix}, attempts: ${attempts}`,
-    `  ${versionLabel(shownVersion(letter.headers))}${escapeControls(payloadText(value) ?? '(tombstone)')}`,
+    `  ${versionLabel(shownVersion(letter.headers))}${escapeControls(payloadText(value) ?? absence)}`,
     ...stack.map((line) => `    ${escapeControls(line, true)}`),
   ].join('\n');
 }

@@ -2,6 +2,7 @@ import { offsetsAt } from '@trunkline/kafka-client';
 import type { Session } from '../core/session.js';
 import type { Position } from '../core/time.js';
 import { consumeInGroup } from './group.js';
+import { payloadFilter } from './hidden-payloads.js';
 import { recordPrinter } from './output.js';
 import { type ReadOptions, withStopSignal } from './read-options.js';
 import { topicPartitionsOf, readRecords, requireOffsets, stableEnds } from './read.js';
@@ -34,7 +35,8 @@ async function printMessages(
   const limit = (options.limit ?? (isUnlimited ? 0 : DEFAULT_LIMIT)) || Infinity;
   if (group !== undefined) return await consumeInGroup(session, { topic, group, from, limit, follow, stop, print });
   let shown = 0;
-  for await (const record of await recordsBetween(session, topic, options, stop)) {
+  const filter = await payloadFilter(session, topic, options);
+  for await (const record of filter(await recordsBetween(session, topic, options, stop))) {
     if (!hasKey(record, key)) continue;
     if (shown === limit) return session.print.note(`showing the first ${limit} messages; --limit 0 shows all`);
     shown += 1;

@@ -10,6 +10,8 @@ export interface ReadRecord extends Pick<
   'topic' | 'partition' | 'timestampMs' | 'key' | 'value' | 'headers'
 > {
   readonly offset: number;
+  /** Why the value is missing, if it must not be shown. */
+  readonly hidden?: string | undefined;
 }
 
 /** A message as it is printed. Bytes that are not UTF-8 become `base64:...`. Null is a tombstone or a missing key. */
@@ -20,6 +22,8 @@ export interface RecordView {
   readonly time: string;
   readonly key: string | null;
   readonly value: string | null;
+  /** Why `value` is null although the message is not a tombstone. */
+  readonly hidden?: string;
   /** The version of the value. Absent for version 1. */
   readonly version?: number;
   /** In their original order. Names may repeat. */
@@ -27,7 +31,7 @@ export interface RecordView {
 }
 
 export function toRecordView(record: ReadRecord): RecordView {
-  const { topic, partition, offset, timestampMs, key, value, headers } = record;
+  const { topic, partition, offset, timestampMs, key, value, headers, hidden } = record;
   const version = shownVersion(headersByName(headers));
   return {
     topic,
@@ -36,6 +40,7 @@ export function toRecordView(record: ReadRecord): RecordView {
     time: formatTime(timestampMs),
     key: payloadText(key),
     value: payloadText(value),
+    ...(hidden !== undefined && { hidden }),
     ...(version !== undefined && { version }),
     headers: headers.map((header) => ({ key: header.key, value: payloadText(header.value) })),
   };
@@ -48,10 +53,10 @@ export interface RecordStyle {
 
 /** Formats a message as `partition/offset time key value`. Headers and indented values go on the following lines. */
 export function formatRecord(record: RecordView, { pretty = false, headers = false }: RecordStyle): string {
-  const { partition, offset, time, key, value } = record;
+  const { partition, offset, time, key, value, hidden } = record;
   const valueText =
     value === null
-      ? '(tombstone)'
+      ? `(${hidden === undefined ? 'tombstone' : `hidden: ${hidden}`})`
       : versionLabel(record.version) + escapeControls(pretty ? prettyJson(value) : value, true);
   const topicPartition = `${partition}/${offset}  ${time}  ${key === null ? '-' : escapeControls(key)}`;
   const lines = headers

@@ -31,13 +31,20 @@ export async function recordPrinter(print: Printer, topic: string, options: Outp
   // A pipe or a file gets the exact bytes. A terminal must not interpret control characters from a message.
   const escape = (field: Uint8Array): Uint8Array =>
     print.isTerminal ? utf8(escapeControls(payloadText(field) ?? '', true)) : field;
-  return ({ partition, offset, timestampMs, key, value: payload, headers }) => {
+  const explained = new Set<string>();
+  return ({ partition, offset, timestampMs, key, value: payload, headers, hidden }) => {
     const warn = (problem: string): void => print.note(`${partition}/${offset}: ${problem}`);
     const value = converter?.display(payload, headers, warn) ?? payload;
-    const record = { topic, partition, offset, timestampMs, key, value, headers };
+    const record = { topic, partition, offset, timestampMs, key, value, headers, hidden };
     if (template === undefined) {
       const shown = toRecordView(record);
       return print.item(shown, () => formatRecord(shown, options));
+    }
+    if (hidden !== undefined) {
+      // A template would print a hidden value like an empty one, and a program would take that for data.
+      if (!explained.has(hidden)) print.note(`skipping ${partition}/${offset} and others like it: ${hidden}`);
+      explained.add(hidden);
+      return Promise.resolve();
     }
     const text = options.pretty === true && value !== null ? textOf(value) : undefined;
     const indented = text === undefined ? record : { ...record, value: utf8(prettyJson(text)) };

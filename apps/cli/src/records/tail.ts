@@ -1,6 +1,7 @@
 import type { TopicPartition } from '@trunkline/kafka-client';
 import { listOffsets } from '../core/lag.js';
 import type { Session } from '../core/session.js';
+import { payloadFilter } from './hidden-payloads.js';
 import { recordPrinter } from './output.js';
 import { type ReadOptions, withStopSignal } from './read-options.js';
 import { topicPartitionsOf, readRecords, stableEnds } from './read.js';
@@ -31,8 +32,9 @@ async function printLast(
   const last: ReadRecord[] = [];
   for await (const record of before) if (hasKey(record, key)) last.push(record);
   last.sort((left, right) => left.timestampMs - right.timestampMs);
-  for (const record of limit === 0 ? [] : last.slice(-limit)) await print(record);
-  for await (const record of after) if (hasKey(record, key)) await print(record);
+  const filter = await payloadFilter(session, topic, options);
+  for await (const record of filter(limit === 0 ? [] : last.slice(-limit))) await print(record);
+  for await (const record of filter(after)) if (hasKey(record, key)) await print(record);
 }
 
 /** The last messages of each partition, and the messages that arrive later if `--follow` is set. */

@@ -19,6 +19,8 @@ export function Payload({ payload, onLoadAll }: PayloadProps): ReactNode {
       return <Notice title="Tombstone">This message has no value. In a compacted topic it deletes its key.</Notice>;
     case 'undefined':
       return <Notice tone="neutral">No value.</Notice>;
+    case 'hidden':
+      return <Notice title="The payload is hidden">It is not shown, because {payload.reason}.</Notice>;
     case 'claim':
       return (
         <div className="payload">

@@ -184,9 +184,9 @@ function Times({ job }: { readonly job: JobView }): ReactNode {
 function JobMessage({ message, isInQueue }: JobMessageLookup): ReactNode {
   if (message === undefined) {
     return (
-      <EmptyState title="The message was not found">
-        It has expired, or the job has not started and is too deep in the backlog to search for. A queue with
-        keepPayloads: true keeps the payloads of its finished jobs.
+      <EmptyState title="The payload is not available">
+        The job store keeps the payload of a completed or cancelled job only if its queue has keepPayloads: true. On the
+        log-based store, the message has expired, or is too deep in the backlog to search for.
       </EmptyState>
     );
   }

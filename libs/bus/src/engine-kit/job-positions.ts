@@ -17,11 +17,14 @@ const ORDERS: Record<JobQuery['order'], (left: StoredJob, right: StoredJob) => n
 
 /** The job with the `offset` by which the port identifies it. */
 export function positionedJob(job: StoredJob, partition: number): StoredJob {
-  if (partition === 0) return job;
-  return { ...job, offset: OTHERS_FROM + (partition - 1) * OFFSETS_PER_PARTITION + job.offset };
+  return partition === 0 ? job : { ...job, offset: jobPosition(partition, job.offset) };
 }
 
-/** The inverse of {@link positionedJob}. */
+export function jobPosition(partition: number, offset: number): number {
+  return partition === 0 ? offset : OTHERS_FROM + (partition - 1) * OFFSETS_PER_PARTITION + offset;
+}
+
+/** The inverse of {@link jobPosition}. */
 export function locateJob(position: number): { readonly partition: number; readonly offset: number } {
   if (!(position >= OTHERS_FROM)) return { partition: 0, offset: position };
   const rest = position - OTHERS_FROM;

@@ -82,7 +82,7 @@ export class DeadLetterActions {
     if (untilOffset < fromOffset || untilOffset - fromOffset > letters) {
       throw new HttpError(400, `untilOffset must be from 0 to ${letters} offsets after fromOffset.`);
     }
-    await this.reader.logsOf(group); // The bus would create the channels of any group.
+    await this.reader.rangeOf(group); // The bus would create the channels of any group.
     return {
       fromOffset,
       untilOffset,

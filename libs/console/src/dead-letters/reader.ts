@@ -1,7 +1,8 @@
 import { type DeadLetter, HEADER, headerText } from '@trunkline/bus';
-import { DeadLetterMarkers, messageBytes, toDeadLetter } from '@trunkline/bus/internal';
+import { ledgerOf, messageBytes, withoutContent } from '@trunkline/bus/internal';
 import type { ChannelRange } from '@trunkline/bus/engine';
-import { type Clock, channelFor, queueOfWorkers } from '@trunkline/kernel';
+import { channelFor, queueOfWorkers } from '@trunkline/kernel';
+import type { ConsoleContext } from '../core/context.js';
 import { HttpError } from '../core/route.js';
 import type { Inventory } from '../inventory/inventory.js';
 import type { PayloadDecoder } from '../payloads/decoder.js';
@@ -16,8 +17,6 @@ export interface ScanBudget {
 }
 
 const BUDGET: ScanBudget = { letters: 50_000, bytes: 268_435_456 };
-/** Beyond this, an old dead letter may be shown as open although it is not. An action still skips it. */
-const MARKERS_MAX = 200_000;
 const PROGRESS_INTERVAL_MS = 250;
 
 export interface ScanRequest extends ScanFilter {
@@ -27,33 +26,26 @@ export interface ScanRequest extends ScanFilter {
   readonly untilOffset: number | undefined;
 }
 
-/** Reads dead letters. Unlike `bus.deadLetters`, it creates no channel. */
+/** Reads dead letters. Unlike `DeadLetterBox.list`, it creates no channel. */
 export class DeadLetterReader {
   constructor(
     private readonly inventory: Inventory,
     private readonly decoder: PayloadDecoder,
-    private readonly clock: Clock,
+    private readonly context: Pick<ConsoleContext, 'bus' | 'clock'>,
     readonly budget: ScanBudget = BUDGET,
   ) {}
 
-  /** The current offsets of a group's dead letters and markers. Responds with 404 if it has no dead-letter channel. */
-  async logsOf(group: string): Promise<{ readonly letters: ChannelRange; readonly markers: readonly ChannelRange[] }> {
-    const [[letters], markers] = await Promise.all([
-      this.inventory.currentRanges(channelFor(group, 'dead')),
-      this.inventory.currentRanges(channelFor(group, 'redriven')),
-    ]);
+  /** The current offsets of a group's dead letters. Responds with 404 if it has no dead-letter channel. */
+  async rangeOf(group: string): Promise<ChannelRange> {
+    const [letters] = await this.inventory.currentRanges(channelFor(group, 'dead'));
     if (letters === undefined) throw new HttpError(404, `The group ${group} has no dead letters.`);
-    return {
-      letters,
-      markers: markers.map((each) => ({ ...each, start: Math.max(each.start, each.end - MARKERS_MAX) })),
-    };
+    return letters;
   }
 
   async *scan(request: ScanRequest, signal: AbortSignal): AsyncGenerator<DeadLetterScan, void, undefined> {
-    const { budget, clock } = this;
+    const [{ budget }, { bus, clock }] = [this, this.context];
     const { group, error, q, tenant } = request;
-    const logs = await this.logsOf(group);
-    const stored = logs.letters;
+    const stored = await this.rangeOf(group);
     const limit = Math.min(request.untilOffset ?? Infinity, stored.end);
     const start = Math.min(limit, Math.max(stored.start, request.fromOffset ?? limit - budget.letters));
     const end = Math.min(limit, start + budget.letters);
@@ -67,11 +59,14 @@ export class DeadLetterReader {
       ...(isDone && untilOffset < stored.end && { newerOffset: untilOffset }),
     });
     yield state(start, false);
-    const markers = await this.#markers(logs.markers, signal);
+    const markers = await ledgerOf(bus.deadLetters(group)).storedResolutions();
     let bytes = 0;
     let reportedMs = clock.monotonicMs();
     for await (const record of this.inventory.inspector.read([{ ...stored, start, end }], signal)) {
-      result.add(this.searchable(toDeadLetter(record, markers)), () => this.decoder.summary(record));
+      const letter = await markers.decode(record);
+      result.add(this.searchable(letter), () =>
+        this.decoder.summary(letter.isHidden ? withoutContent(record) : record),
+      );
       bytes += messageBytes(record);
       if (bytes >= budget.bytes) return yield state(record.offset + 1, true);
       if (clock.monotonicMs() - reportedMs < PROGRESS_INTERVAL_MS) continue;
@@ -87,17 +82,16 @@ export class DeadLetterReader {
   }
 
   async details(group: string, offset: number, signal: AbortSignal): Promise<DeadLetterDetails> {
-    const logs = await this.logsOf(group);
-    const markers = await this.#markers(logs.markers, signal);
-    const { start, end } = logs.letters;
-    const range = { ...logs.letters, start: Math.max(start, offset), end: Math.min(end, offset + 1) };
+    const stored = await this.rangeOf(group);
+    const markers = await ledgerOf(this.context.bus.deadLetters(group)).storedResolutions();
+    const range = { ...stored, start: Math.max(stored.start, offset), end: Math.min(stored.end, offset + 1) };
     for await (const record of this.inventory.inspector.read([range], signal)) {
-      const letter = toDeadLetter(record, markers);
+      const letter = await markers.decode(record);
       const { error, origin, attempts, redrives, firstFailedMs, truncatedFromBytes } = letter;
       const id = headerText(record.headers, HEADER.jobId);
       const queue = queueOfWorkers(group);
       const job = id !== undefined && queue !== undefined ? { queue, id } : undefined;
-      const message = this.decoder.view(record);
+      const message = this.decoder.view(letter.isHidden ? withoutContent(record) : record);
       return {
         message,
         status: statusOf(letter),
@@ -111,11 +105,5 @@ export class DeadLetterReader {
       };
     }
     throw new HttpError(404, `${group} has no dead letter at offset ${offset}. It may have expired.`);
-  }
-
-  async #markers(ranges: readonly ChannelRange[], signal: AbortSignal): Promise<DeadLetterMarkers> {
-    const markers = new DeadLetterMarkers();
-    for await (const record of this.inventory.inspector.read(ranges, signal)) markers.add(record);
-    return markers;
   }
 }

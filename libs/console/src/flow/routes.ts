@@ -1,4 +1,3 @@
-import type { ConsoleContext } from '../core/context.js';
 import { HttpError, type Route } from '../core/route.js';
 import { channelParam, integerParam, textParam, timeParam } from '../messages/filter.js';
 import type { PayloadDecoder } from '../payloads/decoder.js';
@@ -7,7 +6,7 @@ import { FLOW_BUDGET, FlowReader } from './flow-reader.js';
 
 /** `asScan` runs a stream under the console's limit on concurrent scans. */
 export function flowRoute(
-  context: ConsoleContext,
+  context: ConstructorParameters<typeof FlowReader>[0],
   decoder: PayloadDecoder,
   asScan: (stream: AsyncIterable<FlowEvent>) => AsyncIterable<FlowEvent>,
 ): Route {

@@ -1,3 +1,4 @@
+import { PayloadHider, ledgerOf } from '@trunkline/bus/internal';
 import type { ConsoleContext } from '../core/context.js';
 import { HttpError, type Route, type RouteRequest } from '../core/route.js';
 import { flowRoute } from '../flow/routes.js';
@@ -19,7 +20,14 @@ const FULL_PAYLOAD_LENGTH = 4 * 1024 * 1024;
 /** The routes of the Messages and Message flow screens. */
 export function messageRoutes(context: ConsoleContext, directory: ServiceDirectory): Route[] {
   const decoder = new PayloadDecoder(directory, context.redaction);
-  const search = new MessageSearch(context, decoder);
+  const { bus, engine, clock, sharedTopicPrefix } = context;
+  const isTracked = (channel: string): boolean | undefined => {
+    const contract = directory.contract(channel);
+    return contract && contract.settings['tracked'] === true;
+  };
+  const hider = new PayloadHider({ engine, ledgerOf: (group) => ledgerOf(bus.deadLetters(group)), isTracked });
+  const scanning = { engine, clock, sharedTopicPrefix, hider };
+  const search = new MessageSearch(scanning, decoder);
   const scans = new StreamLimiter(MAX_SCANS, 'searches');
   const tails = new StreamLimiter(MAX_TAILS, 'live tails');
 
@@ -53,10 +61,10 @@ export function messageRoutes(context: ConsoleContext, directory: ServiceDirecto
       path: '/messages/tail',
       handle: ({ query, signal }) => {
         const request = { channel: channelParam(query), filter: parseFilter(query) };
-        return tails.run(withContracts(tailMessages(context, decoder, request, signal)));
+        return tails.run(withContracts(tailMessages(scanning, decoder, request, signal)));
       },
     },
-    flowRoute(context, decoder, (stream) => scans.run(withContracts(stream))),
+    flowRoute(scanning, decoder, (stream) => scans.run(withContracts(stream))),
     ...sendRoutes(context, directory, decoder),
   ];
 }

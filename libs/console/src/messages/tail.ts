@@ -1,7 +1,8 @@
 import type { Delivery } from '@trunkline/bus/engine';
 import { messageBytes } from '@trunkline/bus/internal';
-import { sleep } from '@trunkline/kernel';
+import { asError, sleep } from '@trunkline/kernel';
 import { HttpError } from '../core/route.js';
+import { untilAborted } from '../http/until-aborted.js';
 import type { PayloadDecoder } from '../payloads/decoder.js';
 import { listChannels, requireChannel } from '../scan/channels.js';
 import type { ScanContext } from '../scan/scan.js';
@@ -43,7 +44,7 @@ class TailBuffer {
 
 /** Streams new messages at a bounded rate. A slow client misses messages; it never slows the subscription down. */
 export async function* tailMessages(
-  { engine, clock }: ScanContext,
+  { engine, clock, hider }: ScanContext,
   decoder: PayloadDecoder,
   { channel, filter }: { readonly channel: string | undefined; readonly filter: MessageFilter },
   signal: AbortSignal,
@@ -72,10 +73,16 @@ export async function* tailMessages(
       const nowMs = clock.monotonicMs();
       permits = Math.min(MAX_BURST, permits + ((nowMs - refilledMs) * MESSAGES_PER_SECOND) / 1_000);
       refilledMs = nowMs;
-      const { messages, skipped } = buffer.drain(Math.floor(permits));
-      permits -= messages.length;
+      const drained = buffer.drain(Math.floor(permits));
+      permits -= drained.messages.length;
       const { state, reason } = subscription.status();
-      const problem = state === 'running' ? undefined : (reason ?? `the subscription is ${state}`);
+      let problem = state === 'running' ? undefined : (reason ?? `the subscription is ${state}`);
+      const shown = await untilAborted(hider.hide(drained.messages), signal).catch((error: unknown) => {
+        problem = asError(error).message;
+        return [];
+      });
+      const messages = shown.filter((message) => message.hidden === undefined || matcher.matches(message));
+      const skipped = drained.skipped + drained.messages.length - shown.length;
       if (messages.length === 0 && skipped === 0 && problem === reported) continue;
       reported = problem;
       const summaries = messages.map((message) => decoder.summary(message));

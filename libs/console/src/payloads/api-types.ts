@@ -19,6 +19,8 @@ export type PayloadView =
   | { readonly format: 'tombstone' }
   /** A request or reply without a value. */
   | { readonly format: 'undefined' }
+  /** The job store no longer keeps the job's payload, or the dead letter is closed permanently. */
+  | { readonly format: 'hidden'; readonly reason: string }
   /** The payload is in a claim store, which the console does not read. */
   | { readonly format: 'claim'; readonly key: string; readonly bytes?: number; readonly sha256: string };
 

@@ -1,6 +1,6 @@
 import { HEADER } from '@trunkline/bus';
-import type { AnnouncedCodec, AnnouncedContract, Delivery } from '@trunkline/bus/engine';
-import { messageVersion } from '@trunkline/bus/internal';
+import type { AnnouncedCodec, AnnouncedContract } from '@trunkline/bus/engine';
+import { type ShownRecord, messageVersion } from '@trunkline/bus/internal';
 import { baseOf, hasRole, isDelayLog } from '@trunkline/kernel';
 import type { MessageKind, MessageSummary, MessageView, PayloadView } from './api-types.js';
 import { bytesView, utf8Prefix } from './bytes-view.js';
@@ -15,10 +15,7 @@ export interface ContractSource {
   contracts(): ReadonlyMap<string, AnnouncedContract>;
 }
 
-export type StoredMessage = Pick<
-  Delivery,
-  'channel' | 'partition' | 'offset' | 'timestampMs' | 'key' | 'value' | 'headers'
->;
+export type StoredMessage = ShownRecord;
 
 type ChannelMessage = Pick<StoredMessage, 'channel' | 'headers'>;
 
@@ -103,12 +100,13 @@ export class PayloadDecoder {
 
   /** `maxLength` limits the text of the payload. */
   view(message: StoredMessage, maxLength = DEFAULT_PAYLOAD_LENGTH): MessageView {
-    const { key, headers } = message;
+    const { key, headers, hidden } = message;
     const rootId = shortHeader(headers, HEADER.rootId);
     const causeId = shortHeader(headers, HEADER.causeId);
     const contentType = shortHeader(headers, HEADER.contentType);
     const contract = this.contractOf(message)?.name;
-    const shown = [...(this.redaction?.headers(headers) ?? headers)].slice(0, MAX_HEADERS);
+    const all = hidden === 'letter' ? [] : [...(this.redaction?.headers(headers) ?? headers)];
+    const shown = all.slice(0, MAX_HEADERS);
     return {
       ...this.summary(message),
       key: key === null ? null : bytesView(key, MAX_HEADER_BYTES),
@@ -117,7 +115,7 @@ export class PayloadDecoder {
       ...(contract !== undefined && { contract }),
       ...(contentType !== undefined && { contentType }),
       headers: shown.map(([name, value]) => ({ name: name.slice(0, 256), ...bytesView(value, MAX_HEADER_BYTES) })),
-      omittedHeaders: headers.size - shown.length,
+      omittedHeaders: all.length - shown.length,
       payload: payloadView(message, this.codecOf(message), { maxLength, redaction: this.redaction }),
     };
   }
@@ -154,6 +152,8 @@ function previewOf(payload: PayloadView): string {
       return '(no value)';
     case 'claim':
       return '(in the claim store)';
+    case 'hidden':
+      return `(hidden: ${payload.reason})`;
     case 'hex':
       return `0x${payload.text}${payload.isTruncated ? '…' : ''}`;
     case 'json':

@@ -1,5 +1,6 @@
 import { HEADER, headerText } from '@trunkline/bus';
-import type { AnnouncedCodec, MessageHeaders } from '@trunkline/bus/engine';
+import type { AnnouncedCodec } from '@trunkline/bus/engine';
+import { HIDDEN_REASONS, type ShownRecord } from '@trunkline/bus/internal';
 import { asError, isJson, prettyJson } from '@trunkline/kernel';
 import type { PayloadContent, PayloadView } from './api-types.js';
 import { hexPrefix, utf8Prefix } from './bytes-view.js';
@@ -9,10 +10,7 @@ import type { Redaction } from './redaction.js';
 /** Parsing blocks the event loop, so a larger payload is shown as its first bytes. */
 export const MAX_DECODED_BYTES = 2 * 1024 * 1024;
 
-export interface PayloadSource {
-  readonly value: Uint8Array | null;
-  readonly headers: MessageHeaders;
-}
+export type PayloadSource = Pick<ShownRecord, 'value' | 'headers' | 'hidden'>;
 
 export interface PayloadOptions {
   /** The length at which the text is cut. */
@@ -26,10 +24,11 @@ type Content = Omit<PayloadContent, 'bytes'>;
 
 /** Decodes a payload with its codec, and falls back to JSON, text and hexadecimal. Never throws. */
 export function payloadView(
-  { value, headers }: PayloadSource,
+  { value, headers, hidden }: PayloadSource,
   codec: AnnouncedCodec | undefined,
   options: PayloadOptions,
 ): PayloadView {
+  if (hidden !== undefined) return { format: 'hidden', reason: HIDDEN_REASONS[hidden] };
   const sha256 = headerText(headers, HEADER.claimSha256);
   if (sha256 !== undefined) {
     const key = (headerText(headers, HEADER.ceDataRef) ?? '').slice(0, 1_024);

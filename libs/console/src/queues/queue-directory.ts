@@ -82,7 +82,7 @@ export class QueueDirectory {
     await this.stats(name);
     const entry = await this.inventory.storedQueue(name);
     if (entry === undefined) return new LogBackend(this.context, this.#inspectors, this.#messages, name);
-    return new StoredBackend(this.context.engine, this.decoder, this.#messages, entry);
+    return new StoredBackend(this.context.engine, this.decoder, entry);
   }
 
   async trackedBackend(name: string): Promise<QueueBackend> {

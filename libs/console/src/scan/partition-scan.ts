@@ -1,5 +1,7 @@
 import type { ChannelRange } from '@trunkline/bus/engine';
+import type { PayloadHider } from '@trunkline/bus/internal';
 import { asError } from '@trunkline/kernel';
+import { untilAborted } from '../http/until-aborted.js';
 import type { StoredMessage } from '../payloads/decoder.js';
 import type { Matcher, WindowReader } from './window-reader.js';
 
@@ -22,6 +24,8 @@ interface Match<T> {
 const WINDOW_GROWTH = 8;
 const MAX_WINDOW_MESSAGES = 100_000;
 const TARGET_WINDOW_BYTES = 8 * 1024 * 1024;
+/** Once a match has turned out to be in a hidden payload, a read looks up this many matches instead of a page. */
+const LOOKUP_BATCH = 1_000;
 
 /** Reads one partition from one end, in windows that start small for a fast first result and then grow. */
 export class PartitionScan<T> {
@@ -31,10 +35,12 @@ export class PartitionScan<T> {
   #matches: Match<T>[] = [];
   #unread: ChannelRange;
   #frontierMs: number | undefined;
+  #hasHiddenMatches = false;
 
   constructor(
     range: ChannelRange,
     private readonly query: ScanQuery<T>,
+    private readonly hider: Pick<PayloadHider, 'hide'>,
     private windowSize: number,
   ) {
     this.#unread = range;
@@ -75,9 +81,11 @@ export class PartitionScan<T> {
     const size = Math.min(this.windowSize, limits.messages, unread.end - unread.start);
     const window = isNewestFirst ? { ...unread, start: unread.end - size } : { ...unread, end: unread.start + size };
     // One match more than can be taken marks the position from which the rest must be read again.
-    const capacity = limits.results + 1;
+    const capacity = Math.max(limits.results, this.#hasHiddenMatches ? LOOKUP_BATCH : 0) + 1;
     let found: StoredMessage[] = [];
+    let matchCount = 0;
     const collect = (message: StoredMessage): void => {
+      matchCount += 1;
       if (isNewestFirst && found.length === 2 * capacity) found = found.slice(capacity);
       if (isNewestFirst || found.length < capacity) found.push(message);
     };
@@ -85,11 +93,16 @@ export class PartitionScan<T> {
       const { bytes, firstMs, lastMs } = await reader.read(window, matcher, collect, signal);
       const kept = isNewestFirst ? found.slice(-capacity) : found.toReversed();
       const overflow = kept.length === capacity ? kept.shift() : undefined;
-      this.#matches = kept.map((each) => ({ offset: each.offset, timestampMs: each.timestampMs, item: keep(each) }));
+      // A search must not find a message by its hidden content, which could otherwise be guessed.
+      const shown = await untilAborted(this.hider.hide(kept), signal);
+      const matches = shown.filter((each) => each.hidden === undefined || matcher.matches(each));
+      this.#hasHiddenMatches ||= matches.length < kept.length;
+      this.#matches = matches.map((each) => ({ offset: each.offset, timestampMs: each.timestampMs, item: keep(each) }));
       this.#unread = this.#from(overflow?.offset ?? (isNewestFirst ? window.start - 1 : window.end));
       this.#frontierMs = overflow?.timestampMs ?? (isNewestFirst ? firstMs : lastMs) ?? this.#frontierMs;
       const fitting = Math.ceil((size * TARGET_WINDOW_BYTES) / Math.max(1, bytes));
-      this.windowSize = Math.min(this.windowSize * WINDOW_GROWTH, fitting, MAX_WINDOW_MESSAGES);
+      const oneBatch = this.#hasHiddenMatches ? Math.ceil((size * LOOKUP_BATCH) / matchCount) : Infinity;
+      this.windowSize = Math.min(this.windowSize * WINDOW_GROWTH, fitting, oneBatch, MAX_WINDOW_MESSAGES);
       return { messages: size, bytes };
     } catch (reason) {
       if (!signal.aborted) this.error = asError(reason).message;

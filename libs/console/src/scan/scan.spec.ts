@@ -16,7 +16,10 @@ async function setUp(budget: Partial<ScanBudget> = {}, visit = () => {}, channel
   const ranges = channels.map((channel) => ({ channel, partition: 0, start: 0, end: COUNT }));
   const matcher = { mayMatch: () => true, matches: () => (visit(), true) };
   const query = { order: 'newest', matcher, keep: ({ offset }: { offset: number }) => offset } as const;
-  return new Scan({ engine, clock: nodeClock }, ranges, query, { ...BUDGET, ...budget });
+  return new Scan({ engine, clock: nodeClock, hider: { hide: async (records) => [...records] } }, ranges, query, {
+    ...BUDGET,
+    ...budget,
+  });
 }
 
 async function drain(scan: Scan<number>, signal = NEVER) {

@@ -1,14 +1,16 @@
 import { setMaxListeners } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
 import type { ChannelRange } from '@trunkline/bus/engine';
-import { sizeOf } from '@trunkline/bus/internal';
+import { type PayloadHider, sizeOf } from '@trunkline/bus/internal';
 import type { ConsoleContext } from '../core/context.js';
 import type { ScanProgress, ScanStop, UnreadChannel } from './api-types.js';
 import { routingReader } from './routing-reader.js';
 import { PartitionScan, type ScanQuery } from './partition-scan.js';
 import type { WindowReader } from './window-reader.js';
 
-export type ScanContext = Pick<ConsoleContext, 'engine' | 'clock'>;
+export interface ScanContext extends Pick<ConsoleContext, 'engine' | 'clock'> {
+  readonly hider: Pick<PayloadHider, 'hide'>;
+}
 
 /** A scan stops when it reaches any of these. `bytes` is checked between reads, so it may be exceeded by one round. */
 export interface ScanBudget {
@@ -41,7 +43,7 @@ export class Scan<T> {
     private readonly budget: ScanBudget,
   ) {
     const windowSize = Math.min(128, Math.max(8, Math.floor(FIRST_WINDOWS_MESSAGES / ranges.length)));
-    this.#partitions = ranges.map((range) => new PartitionScan(range, query, windowSize));
+    this.#partitions = ranges.map((range) => new PartitionScan(range, query, context.hider, windowSize));
     this.#total = sizeOf(ranges);
     this.#startedMs = context.clock.monotonicMs();
   }

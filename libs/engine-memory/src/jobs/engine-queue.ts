@@ -123,6 +123,14 @@ export class MemoryEngineQueue implements EngineQueue {
     return this.queue.record(offset);
   }
 
+  keeps(records: readonly Pick<JobRecord, 'partition' | 'offset'>[]): boolean[] {
+    this.#machine();
+    const offsets = new Set(records.map(({ offset }) => offset));
+    const kept = this.queue.records().filter(({ offset }) => offsets.has(offset));
+    const places = new Set(kept.map(({ partition, offset }) => `${partition}/${offset}`));
+    return records.map(({ partition, offset }) => places.has(`${partition}/${offset}`));
+  }
+
   async stats(): Promise<QueueStats> {
     return { ...this.#machine().stats(nowOf(this.host.clock)), workers: this.queue.members.size };
   }

@@ -97,6 +97,10 @@ export class MemoryQueue implements JobSink {
     return handle === undefined ? undefined : this.#records.get(handle);
   }
 
+  records(): MapIterator<Delivery> {
+    return this.#records.values();
+  }
+
   /** Returns a function that ends the wait. */
   onFinished(id: string, notify: (job: StoredJob) => void): () => void {
     const waiters = this.#finishWaiters.get(id) ?? new Set();

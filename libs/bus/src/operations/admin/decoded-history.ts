@@ -2,7 +2,7 @@ import { channelFor, hasRole, shownNumber } from '@trunkline/kernel';
 import { type Channels, channelsOf } from '../../core/channels.js';
 import type { Codec } from '../../core/contracts/codec.js';
 import { type BusContext, booleanOption } from '../../core/context.js';
-import type { Queue, Topic } from '../../core/contracts/contract.js';
+import { type Queue, type Topic, isTracked } from '../../core/contracts/contract.js';
 import { decodePayload } from '../../core/contracts/decoding.js';
 import type { Delivery, HistoryPoint } from '../../core/engine.js';
 import { engineOf } from '../../core/engine-roles.js';
@@ -17,6 +17,9 @@ import { type Message, DeliveredMessage } from '../../core/messages/message.js';
 import { readHistory } from '../../engine-kit/read-history.js';
 import { type StoreSelector } from '../../queues/store-selector.js';
 import { definedKinds, messageKind } from '../../core/contracts/kinds.js';
+import type { FailureRegistry } from '../dead-letters/failure-registry.js';
+import { PayloadHider } from '../inspection/payload-hider.js';
+import { messageBytes } from '../inspection/ranges.js';
 import { deletedEventsSince } from './deleted-events.js';
 import { keyHistory } from './key-history.js';
 
@@ -33,7 +36,7 @@ export interface HistoryOptions {
   readonly partition?: number;
   /** Decodes and yields only the messages with this key, in order even if partitions were added. Default: all keys. */
   readonly key?: string | Uint8Array;
-  /** Skips the messages whose payload is malformed, invalid or lost, instead of throwing. Default: false. */
+  /** Skips the messages whose payload is malformed, invalid, lost or removed, instead of throwing. Default: false. */
   readonly skipUndecodable?: boolean;
 }
 
@@ -48,6 +51,7 @@ export interface PastMessage<T> {
 interface HistoryDependencies extends Pick<BusContext, 'engine' | 'clock' | 'limits' | 'claims' | 'asBuffer'> {
   readonly channels: Channels;
   readonly stores: StoreSelector;
+  readonly failures: FailureRegistry;
 }
 
 type Source = Topic<unknown, never> | Queue<unknown, never>;
@@ -61,7 +65,10 @@ const HISTORY_OPTIONS: Names<HistoryOptions> = {
 };
 
 /** The errors that concern one message. Any other error, such as an outage, ends a history despite `skipUndecodable`. */
-const UNDECODABLE: readonly ErrorCode[] = ['DECODE_FAILED', 'INVALID_PAYLOAD', 'PAYLOAD_LOST'];
+const UNDECODABLE: readonly ErrorCode[] = ['DECODE_FAILED', 'INVALID_PAYLOAD', 'PAYLOAD_LOST', 'PAYLOAD_REMOVED'];
+
+/** This many jobs, or those with this many bytes, share the lookup of whether the store keeps their payloads. */
+const LOOKUP_BATCH = { messages: 1_000, bytes: 4_194_304 };
 
 /** The contract that a history reads, and the names of the kinds that it yields. Without names, it yields all kinds. */
 export function historySource(of: Source | readonly Source[]): { contract: Source; kinds: readonly string[] } {
@@ -87,8 +94,7 @@ export async function* decodedHistory(
   const skips = booleanOption(`history ${contract.name}: skipUndecodable`, options.skipUndecodable);
   // In a service's queue of schedules, the kind names the schedule, and all ticks have one type.
   const hasKinds = contract.kind === 'topic' || !hasRole(contract.name, 'schedules');
-  for await (const delivery of storedMessages(deps, contract, options)) {
-    if (contract.kind === 'queue' && isInternalRecord(delivery.headers)) continue;
+  for await (const delivery of shownMessages(deps, contract, options)) {
     // A topic may hold a redriven copy of an event, which is addressed to one group and is not a new event.
     if (contract.kind === 'topic' && delivery.headers.has(HEADER.forGroup)) continue;
     // A call with `record: 'headers'` leaves no payload to decode.
@@ -109,6 +115,36 @@ export async function* decodedHistory(
     if (contract.kind === 'topic') message.topic = contract;
     yield { payload, message };
   }
+}
+
+/** The stored messages without the store's own records, and without those whose payloads are hidden. */
+async function* shownMessages(
+  deps: HistoryDependencies,
+  contract: Source,
+  options: HistoryOptions,
+): AsyncGenerator<Delivery, void, undefined> {
+  const hider = new PayloadHider({
+    engine: deps.engine,
+    ledgerOf: (group) => deps.failures.of(group).ledger,
+    isTracked: () => contract.kind === 'queue' && isTracked(contract),
+  });
+  const batch: Delivery[] = [];
+  let bytes = 0;
+  const flush = async (): Promise<Delivery[]> => {
+    const shown = await hider.hide(batch);
+    bytes = 0;
+    return batch.splice(0).filter((_, at) => shown[at]!.hidden === undefined);
+  };
+  for await (const delivery of storedMessages(deps, contract, options)) {
+    if (contract.kind === 'queue' && isInternalRecord(delivery.headers)) continue;
+    if (batch.length === 0 && !hider.mayHide(delivery)) {
+      yield delivery;
+      continue;
+    }
+    bytes += messageBytes(delivery);
+    if (batch.push(delivery) === LOOKUP_BATCH.messages || bytes >= LOOKUP_BATCH.bytes) yield* await flush();
+  }
+  yield* await flush();
 }
 
 async function* storedMessages(

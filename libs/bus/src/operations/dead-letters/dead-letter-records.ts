@@ -6,10 +6,13 @@ import { JOB_ID_LENGTH_MAX } from '../../core/options/tracking-options.js';
 import type { DeadLetter } from './dead-letter.js';
 
 export type LetterOutcome = 'redriven' | 'discarded';
+/** `restorable` is a discard that has removed a failed job, which `job.retry()` can enqueue again. */
+export type Closure = LetterOutcome | 'restorable';
+type Position = Pick<Delivery, 'offset' | 'timestampMs'>;
 
 /** The markers of a group's dead letters that were redriven or discarded. */
 export class DeadLetterMarkers {
-  readonly #outcomes = new Map<string, LetterOutcome>();
+  readonly #closures = new Map<string, Closure>();
   /** By message identity. A tracked job does not carry its count, because the store retries its original record. */
   readonly #redrives = new Map<string, { readonly offset: number; readonly count: number }[]>();
 
@@ -18,7 +21,8 @@ export class DeadLetterMarkers {
     const offset = markedOffset({ value });
     if (offset === undefined) return;
     const id = markerId(offset, headerNumber(headers, HEADER.originTimestamp));
-    this.#outcomes.set(id, headers.has(HEADER.discarded) ? 'discarded' : 'redriven');
+    const discard = headerText(headers, HEADER.discarded);
+    this.#closures.set(id, discard === undefined ? 'redriven' : discard === 'restorable' ? discard : 'discarded');
     const identity = headerText(headers, HEADER.originMessage);
     const count = headerNumber(headers, HEADER.redrives);
     if (identity !== undefined && count !== undefined)
@@ -31,8 +35,22 @@ export class DeadLetterMarkers {
     return Math.max(marked?.count ?? 0, headerNumber(letter.headers, HEADER.redrives) ?? 0);
   }
 
-  outcomeOf({ offset, timestampMs }: Pick<Delivery, 'offset' | 'timestampMs'>): LetterOutcome | undefined {
-    return this.#outcomes.get(markerId(offset, timestampMs)) ?? this.#outcomes.get(markerId(offset));
+  outcomeOf(letter: Position): LetterOutcome | undefined {
+    const closure = this.#closureOf(letter);
+    return closure === 'restorable' ? 'discarded' : closure;
+  }
+
+  isRestorable(letter: Position): boolean {
+    return this.#closureOf(letter) === 'restorable';
+  }
+
+  /** Whether a dead letter is closed permanently. No action needs its content then, so no reader shows it. */
+  isFinal(letter: Position): boolean {
+    return this.#closureOf(letter) !== undefined && !this.isRestorable(letter);
+  }
+
+  #closureOf({ offset, timestampMs }: Position): Closure | undefined {
+    return this.#closures.get(markerId(offset, timestampMs)) ?? this.#closures.get(markerId(offset));
   }
 }
 
@@ -67,7 +85,7 @@ export function jobIdOf(headers: MessageHeaders): string {
   return given && given.length <= JOB_ID_LENGTH_MAX ? given : originOf(headers);
 }
 
-/** Decodes a record of `<group>.dead`. */
+/** Decodes a record of `<group>.dead`. One that is closed permanently has no value, headers or error text. */
 export function toDeadLetter(
   { offset, key, value, headers, timestampMs }: Delivery,
   markers: DeadLetterMarkers,
@@ -75,13 +93,15 @@ export function toDeadLetter(
   const outcome = markers.outcomeOf({ offset, timestampMs });
   const text = (name: string): string => headerText(headers, name) ?? '';
   const number = (name: string): number => headerNumber(headers, name) ?? 0;
-  const stack = headerText(headers, HEADER.errorStack);
+  const isHidden = markers.isFinal({ offset, timestampMs });
+  const stack = isHidden ? undefined : headerText(headers, HEADER.errorStack);
   const truncatedFromBytes = headerNumber(headers, HEADER.truncatedFrom);
   return {
     offset,
     key,
-    value,
-    headers: new Map(headers),
+    value: isHidden ? null : value,
+    headers: new Map(isHidden ? [] : headers),
+    ...(isHidden && { isHidden }),
     ...(truncatedFromBytes !== undefined && { truncatedFromBytes }),
     diedAtMs: timestampMs,
     isRedriven: outcome !== undefined,
@@ -91,7 +111,7 @@ export function toDeadLetter(
     error: {
       code: text(HEADER.errorCode),
       name: text(HEADER.errorClass),
-      text: text(HEADER.errorText),
+      text: isHidden ? '' : text(HEADER.errorText),
       ...(stack !== undefined && { stack }),
     },
     origin: {

@@ -21,7 +21,7 @@ export async function restoreJob(
 ): Promise<boolean> {
   if ((await jobs.find(id)) !== undefined) return false;
   const letter = await restorableLetter(failures, id).catch(ignorePermanent);
-  if (letter === undefined || destinationOf(failures, letter)?.kind !== 'job') return false;
+  if (letter === undefined || letter.isHidden || destinationOf(failures, letter)?.kind !== 'job') return false;
   const { ledger, group, deps } = failures;
   const message = redrivenMessage(group, letter, false);
   const correct = correctionFor?.(headerText(message.headers, JOB_HEADER.kind) ?? '');
@@ -29,6 +29,8 @@ export async function restoreJob(
     (await addFromLetter(jobs, id, letter, job)) === undefined;
   const restore = async (lock: LockedMessage): Promise<boolean | 'busy'> => {
     if (lock.status !== 'locked') return lock.status === 'busy' ? 'busy' : false;
+    // The dead letter may have been closed permanently since it was read.
+    if (!ledger.resolutions.cached.isRestorable(indexedLetter(letter))) return false;
     const isAdded = await (correct?.(message, add) ?? add(message));
     if (isAdded) lock.close('redriven');
     return isAdded;
