@@ -1,10 +1,10 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import type { Page } from 'playwright-core';
 import { type TestProcess, freePort, startProcess, until } from '@trunkline/test-support';
-import { fetchJson, newPage, screenshot } from './harness.js';
+import { PHONE, fetchJson, newPage, screenshot } from './harness.js';
 
 // These tests restart the demo and count its inbox, so they have a demo of their own, without traffic.
 const dir = mkdtempSync(join(tmpdir(), 'trunkline-samples-'));
@@ -13,8 +13,8 @@ const settings: Record<string, string> = { TRUNKLINE_DATA_DIR: dir, CONSOLE_PORT
 const url = (service: string) => `http://127.0.0.1:${settings[`${service}_PORT`]}`;
 let demo: TestProcess;
 
-async function start() {
-  demo = await startProcess('apps/demo/dist/main.js', [], { ...settings, QUERY_ROWS: '1000' });
+async function start(more = {}) {
+  demo = await startProcess('apps/demo/dist/main.js', [], { ...settings, QUERY_ROWS: '1000', ...more });
 }
 
 beforeAll(async () => {
@@ -59,6 +59,8 @@ it('previews the readers who would get an e-mail, and says why the others are le
   await page.getByText('Rows: 20 to send, 2 repeated, 1 suppressed after an unsubscribe or a bounce.').waitFor();
   expect(await page.locator('#mail').innerText()).toContain(`To: ${list[0]}`);
   await screenshot(page, 'email-left-out');
+  await click(page, 'Send');
+  await page.getByText('New e-mails: 20. Rows: 20 queued, 2 repeated, 1 suppressed after').waitFor({ timeout: 10_000 });
 });
 
 it('explains a cut unsubscribe link on a page', async () => {
@@ -103,8 +105,20 @@ it('keeps the inbox across a restart during a newsletter, and its links can be c
   await page.goto(url('EMAIL'));
   await page.getByText('900 sent, 0 waiting').waitFor();
   await page.goto(url('INBOX'));
-  const lines = await page.getByText(/^to restart@/).allTextContents();
-  expect(new Set(lines.map((line) => line.split(' ')[1])).size).toBe(900);
+  await page.setViewportSize(PHONE);
+  await page.getByLabel('Search').fill('Restart@');
+  await click(page, 'Search');
+  await page.waitForURL(/q=Restart/);
+  const lines: string[] = [];
+  for (const older = page.getByRole('link', { name: 'Older' }); ; await older.click()) {
+    await page.getByText(`E-mails ${lines.length + 1} to`).waitFor();
+    await page.waitForLoadState();
+    lines.push(...(await page.getByRole('article').getByText(/^to /).allTextContents()));
+    if ((await older.count()) === 0) break;
+  }
+  expect(new Set(lines.map((line) => line.split(' ')[1]))).toEqual(new Set(recipients));
+  await page.getByRole('link', { name: 'Newer' }).click();
+  await screenshot(page, 'inbox-phone');
   await page.locator('a[href*="/unsubscribe?"]').first().click();
   await click(page, 'Unsubscribe');
   await page.getByRole('heading', { name: 'Unsubscribed' }).waitFor();
@@ -122,6 +136,19 @@ it('runs the next query within the grace period after a restart during a slow on
   await page.getByLabel('SQL').fill("SELECT 'next'");
   await click(page, 'Run');
   await page.getByRole('cell', { name: 'next', exact: true }).waitFor({ timeout: 10_000 });
+});
+
+it('lists the table of a new file after a restart, without a reload', async () => {
+  const page = await newPage(url('QUERY'));
+  await page.goto(url('QUERY'));
+  await page.getByRole('button', { name: 'orders' }).waitFor();
+  const folder = join(dir, 'files');
+  mkdirSync(folder);
+  writeFileSync(join(folder, 'sales.csv'), 'item,amount\nbell,10.10\nanvil,5.5\n');
+  await demo.stop();
+  await start({ QUERY_FILES: folder });
+  await page.getByText('item VARCHAR, amount DOUBLE').waitFor({ timeout: 10_000 });
+  expect(await page.locator('#tables').innerText()).not.toContain('Warning');
 });
 
 it('calls an interrupted upload incomplete, and advises the same id', async () => {

@@ -1,6 +1,7 @@
 import { text } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it } from '@jest/globals';
-import type { Locator, Page } from 'playwright-core';
+import type { Locator, Page, Route } from 'playwright-core';
 import { MARKUP, PHONE, demo, fetchJson, newPage, screenshot } from './harness.js';
 
 async function open(): Promise<Page> {
@@ -104,4 +105,43 @@ it('keeps the line breaks of an SQL error', async () => {
   const job = await run(page, `SELECT missing_column, $$${MARKUP}$$ FROM orders`);
   expect(await job.getByText('Binder Error').innerText()).toMatch(/\nLINE 1: SELECT missing_column.*\n {15}\^/);
   await screenshot(page, 'query-error');
+});
+
+it('runs the query of one browser while the slow query of another is running', async () => {
+  const slow = await run(await open(), 'SELECT sum(hash(range) % 5) FROM range(1000000000000)');
+  await slow.locator('.RUNNING').waitFor();
+  try {
+    const quick = await run(await open(), 'SELECT 42 AS other_browser');
+    await quick.getByRole('cell', { name: '42' }).waitFor({ timeout: 15_000 });
+    expect(await slow.locator('.tag').innerText()).toBe('running');
+  } finally {
+    await slow.getByRole('button', { name: 'Cancel' }).click();
+    await slow.locator('.CANCELLED').waitFor();
+  }
+});
+
+it('keeps the table of a new query when an older response arrives late', async () => {
+  const page = await newPage(demo.queryUrl);
+  const [asked, delivered] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const respondLate = async (route: Route) => {
+    const response = await route.fetch();
+    asked.resolve();
+    await sleep(4_000); // Long enough for the query to finish, and for later polls to overtake this one.
+    delivered.resolve(route.fulfill({ response }));
+  };
+  await page.route(`${demo.queryUrl}/queries`, respondLate, { times: 1 });
+  await page.goto(demo.queryUrl);
+  await asked.promise;
+  const job = await run(page, "SELECT 'overtaken'");
+  await delivered.promise;
+  await startAsOtherCaller(page, 1, 'after_the_late_response');
+  await job.getByRole('cell', { name: 'overtaken', exact: true }).waitFor({ timeout: 5_000 });
+});
+
+it('shows a sum of floating-point amounts without its rounding error, and downloads every digit', async () => {
+  const page = await open();
+  const job = await run(page, 'SELECT 0.1::DOUBLE + 0.2 AS total');
+  expect(await job.locator('td').innerText()).toBe('0.3');
+  const [download] = await Promise.all([page.waitForEvent('download'), job.getByRole('link', { name: 'CSV' }).click()]);
+  expect(await text(await download.createReadStream())).toBe('total\r\n0.30000000000000004\r\n');
 });

@@ -38,6 +38,29 @@ it.each([
   await screenshot(page, `query-laptop-${cell}`);
 });
 
+it.each([PHONE.width, 320])('keeps large counters inside their boxes at a width of %i', async (width) => {
+  const page = await newPage(demo.emailUrl);
+  const counts = { waiting: 88_888, sent: 1_000_000, retried: 0, died: 20_000, leftOut: 300_000 };
+  const body = `data: ${JSON.stringify({ ...counts, awaySinceMs: null, listVersion: 0, steps: [] })}\n\n`;
+  await page.route(`${demo.emailUrl}/live`, (route) => route.fulfill({ contentType: 'text/event-stream', body }));
+  await page.setViewportSize({ ...PHONE, width });
+  await page.goto(demo.emailUrl);
+  await page.getByText('1,000,000').waitFor();
+  const overflows = await page
+    .locator('html, .numbers b')
+    .evaluateAll((nodes) => nodes.map((node) => node.scrollWidth - node.clientWidth));
+  expect(overflows).toEqual([0, 0, 0, 0, 0, 0]);
+  await screenshot(page, `email-counters-${width}`);
+});
+
+it('shows no counter as zero before the service has reported it', async () => {
+  const page = await newPage(demo.emailUrl);
+  await page.route(`${demo.emailUrl}/live`, (route) => route.abort());
+  await page.goto(demo.emailUrl);
+  await page.getByText('Lost the connection').waitFor();
+  expect(await page.locator('.numbers b').allInnerTexts()).toEqual(['–', '–', '–', '–', '–']);
+});
+
 it('says why a dead letter remains after a redrive', async () => {
   const page = await newPage(demo.emailUrl);
   const newest = [{ to: 'ada@example.com', reason: 'SMTP 554 rejected', attempts: 1, diedAtMs: 0 }];
@@ -49,19 +72,22 @@ it('says why a dead letter remains after a redrive', async () => {
 });
 
 it('shows a newsletter in the inbox, and unsubscribes through its link', async () => {
-  const to = 'leaving@example.com';
+  const to = "leaving&lt'@example.com";
   await fetchJson(`${demo.emailUrl}/newsletters`, { subject: 'Last issue', text: 'Goodbye.', recipients: [to] });
   const isDelivered = async () => JSON.stringify(await fetchJson(`${demo.inboxUrl}/mails`)).includes(to);
   await until('the newsletter arrives', isDelivered, 60_000);
   const inbox = await newPage(demo.inboxUrl);
-  await inbox.goto(demo.inboxUrl);
+  await inbox.goto(`${demo.inboxUrl}/?q=leaving`);
   const mail = await inbox.getByRole('article').filter({ hasText: to }).innerText();
   const link = new URL(/Unsubscribe: (\S+)/.exec(mail)![1]!);
   const page = await newPage(link.origin);
   await page.goto(link.href);
+  await page.setViewportSize(PHONE);
+  expect(await page.getByRole('main').innerText()).toContain(to);
   await screenshot(page, 'unsubscribe');
   await page.getByRole('button', { name: 'Unsubscribe' }).click();
   await page.getByRole('heading', { name: 'Unsubscribed' }).waitFor();
+  expect(await page.getByRole('main').innerText()).toContain(to);
 });
 
 /** Opens the e-mail page, and fills in its form with a list in Windows-1252. */
@@ -80,9 +106,10 @@ it('uploads a list, shows its bad rows as text, and cancels the newsletter after
   const rows = Array.from({ length: 5_000 }, (_, index) => `reader-${index}@list.example;Zoë`);
   const page = await fillList('uploaded', ['Email;Name', `x${MARKUP};Eve`, ...rows]);
   await page.getByRole('button', { name: 'Send', exact: true }).click();
-  await page.getByText('New e-mails: 5,000. Rows: 5,000 accepted, 1 rejected').waitFor();
+  await page.getByText('New e-mails: 5,000. Rows: 5,000 queued, 1 rejected').waitFor();
   expect(await page.locator('#badRows').innerText()).toMatch(/line 2[^]*<img/);
   await page.getByText('News for Zoë').first().waitFor();
+  await page.getByText('Only the last 100 e-mails of each outcome are counted here.').waitFor();
   await page.getByRole('progressbar', { name: 'Progress of uploaded' }).waitFor();
   await screenshot(page, 'email-sample');
   await page.reload();
@@ -94,7 +121,7 @@ it('previews a list on a phone without queueing it, and says when a newsletter r
   const page = await fillList('twice', ['Email;Name;Status', 'a@twice.example;Al;cleaned', 'b@twice.example;Zoë;']);
   await page.setViewportSize(PHONE);
   await page.getByRole('button', { name: 'Preview' }).click();
-  await page.getByText('Rows: 1 to send, 1 unsubscribed (read from Status)').waitFor();
+  await page.getByText('Rows: 1 to send, 1 unsubscribed or bounced (read from Status)').waitFor();
   expect(await page.locator('#mail').innerText()).toContain(`To: b@twice.example\nSubject: News for Zoë ${MARKUP}`);
   expect((await fetch(`${demo.emailUrl}/newsletters/twice`)).status).toBe(404);
   expect(await page.locator('html').evaluate((root) => root.scrollWidth)).toBe(PHONE.width);

@@ -33,3 +33,21 @@ it.each([
   const { concurrency } = emailConfig({ SMTP_URL: `smtp://mail.example.com${options}`, EMAIL_CONCURRENCY: given });
   expect(concurrency).toBe(expected);
 });
+
+it.each(['Shop', 'shop@', 'Shop <shop>', 'Shop <shop@exa mple.com>', '"Shop <shop@example.com>"', 'Shop <>'])(
+  'rejects the sender %s',
+  (from) => {
+    expect(() => emailConfig({ EMAIL_FROM: from })).toThrow(/Name <name@example.com>[^]*EMAIL_FROM/);
+  },
+);
+
+it.each([
+  'shop@example.com',
+  'root@localhost',
+  'shop@[127.0.0.1]',
+  'Bücher <shop@bücher.example>',
+  '"Shop, Inc." <shop@example.com>',
+  'Shop, Inc. <shop@example.com>',
+])('accepts the sender %s', (from) => {
+  expect(emailConfig({ EMAIL_FROM: from }).from).toBe(from);
+});

@@ -123,6 +123,13 @@ it.each([
   ['donotbulkemail', '0', '1'],
   ['Send Marketing Materials', 'Send', 'Do Not Send'],
   ['Can email', 'yes', 'no'],
+  ['CLEAN_TIME', '', '2024-03-23 17:30:05'],
+  ['Cleaned', 'no', 'yes'],
+  ['Bounced', 'no', 'yes'],
+  ['Hard bounce', 'FALSE', 'TRUE'],
+  ['bounced_at', '', '2024-01-02'],
+  ['Spam complaint', '0', '1'],
+  ['Status', 'soft bounce', 'Hard bounce'],
 ])('leaves out every row of an address that the column %s marks', async (name, stays, leaves) => {
   const list = `email,${name}\nB@a.example,${stays}\na@a.example,${stays}\nb@a.example,${leaves}`;
   expect(await read(list, 'Hi')).toMatchObject({
@@ -155,6 +162,44 @@ it('takes a "no" in a column about something else for no such mark', async () =>
   const list =
     'email,Paid subscription,Works in marketing,Photo consent,Do not allow Mails\na@a.example,no,no,no,Do Not Allow';
   expect((await read(list, 'Hi')).readers).toEqual(['a@a.example Hi']);
+});
+
+it('takes neither a soft bounce nor a cleaned name for such a mark', async () => {
+  const list = 'email,Soft bounced,Soft bounce,Bounce rate,Cleaned name,Complaint\na@a.example,yes,yes,0.4,Ada,late';
+  expect((await read(list, 'Hi')).readers).toEqual(['a@a.example Hi']);
+});
+
+it.each(['Email,Name', 'E-mail 1 - Value,Name', 'Work e-mail,Name', 'Name;Email'])(
+  'names the readers above the header %s as left out',
+  async (header) => {
+    const row = header.includes(';') ? 'Cy;c@a.example' : 'c@a.example,Cy';
+    const reason = 'the row is above the header in line 4; move it below';
+    expect(await read(`Readers\na@a.example,Ada\nb@a.example,Bo\n${header}\n${row}`, '{{name}}')).toMatchObject({
+      readers: ['c@a.example Cy'],
+      rejected: 2,
+      errors: [2, 3].map((line) => ({ line, reason })),
+    });
+  },
+);
+
+it('follows an opt-out in a row above the header', async () => {
+  const list = 'a@a.example,unsubscribed\nemail,status\na@a.example,\nb@a.example,';
+  expect(await read(list, 'Hi')).toMatchObject({ readers: ['b@a.example Hi'], unsubscribed: 2, rejected: 0 });
+});
+
+it.each([
+  ['First Name,Last Name,E-mail 1 - Value\nVoice,Mail,\nAda,L,a@a.example\nBob,M,b@a.example', 2],
+  ['First Name,Last Name,E-mail 1 - Value\nAda,L,a@a.example\nVoice,Mail,\nBob,M,b@a.example', 3],
+  ['Vorname;Name;Kontakt\nAda;L;a@a.example\nBob;M;b@a.example\nMail;Mail;', 4],
+  ['Ada,L,a@a.example\nVoice,Mail,\nBob,M,b@a.example', 2],
+  ['Ada,a@a.example\nCy,no e-mail\nBob,b@a.example', 2],
+  ['Ada,a@a.example\nCy,cy(at)gmail.com\nBob,b@a.example', 2],
+])('takes no contact in %j for the header', async (list, line) => {
+  expect(await read(list, 'Hi')).toMatchObject({ readers: ['a@a.example Hi', 'b@a.example Hi'], errors: [{ line }] });
+});
+
+it.each(['', 'Exported,2024-01-02\n'])('mails no other column if the column "email" is empty', async (title) => {
+  await expect(read(`${title}owner,email\no@a.example,`, 'Hi')).rejects.toThrow('no valid row');
 });
 
 it('reports a contact without an address', async () => {

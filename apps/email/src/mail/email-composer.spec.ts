@@ -92,3 +92,13 @@ it('the result of a query has its warnings', () => {
   expect(text).toContain('Warning: <b> is text\n');
   expect(html).toContain('Warning: &lt;b&gt; is text');
 });
+
+it('the result of a query is a table, with a link to a CSV file', () => {
+  const preview = ['["product","sold"]', '["<b>\\nanvil",12.5]', '[null,"3"]', '["cut by its sender…'];
+  const rowsUrl = 'https://q.example/queries/1/rows';
+  const { text, html } = composer.queryResult(create(QueryFinishedSchema, { preview, rowsUrl }));
+  expect(text).toContain('product    sold\n<b> anvil  12.5\n           3\n["cut by its sender…\n');
+  expect(text).toContain(`${rowsUrl}?format=csv\n`);
+  expect(html).toContain('&lt;b&gt; anvil  12.5');
+  expect(html).toContain(`href="${rowsUrl}?format=csv"`);
+});

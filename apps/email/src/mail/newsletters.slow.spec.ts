@@ -282,7 +282,7 @@ describe('on the job store', () => {
       'Your query q-2 has failed',
     ]);
     const [finished, failed] = server.mails;
-    expect(finished!.text).toBe(`${sql}\n\nRows: 1\n\n["<b>"]\n`);
+    expect(finished!.text).toBe(`${sql}\n\nRows: 1\n\n<b>\n`);
     expect(finished!.html).toContain('&lt;img src=x&gt;');
     expect(failed!.html).toContain('&lt;i&gt;no');
     expect(`${finished!.html}${failed!.html}`).not.toMatch(/<img|<b>|<i>|javascript/);
@@ -294,10 +294,13 @@ it.each([
   ['the log-based store', false],
 ])('with %s, a response counts the new e-mails, and warns of repeats', async (_, jobStore) => {
   await start(jobStore, PUBLIC);
-  expect((await newsletter(['ada@a.example', 'bob@a.example'])).json()).toEqual({ id: 'n-1', queued: 2, warnings: [] });
+  const first = await newsletter(['ada@a.example', 'bob@a.example']);
+  expect(first.json()).toEqual({ id: 'n-1', queued: 2, repeated: 0, suppressed: 0, warnings: [] });
   expect((await newsletter(['ADA@a.example', 'bob@a.example', 'cy@a.example', 'cy@a.example'])).json()).toEqual({
     id: 'n-1',
     queued: 1,
+    repeated: 3,
+    suppressed: 0,
     warnings: [expect.stringContaining('3 e-mails were skipped as repeated')],
   });
 });
@@ -319,6 +322,52 @@ it.each([
     });
     expect((await send()).json()).toMatchObject({ queued: 0, warnings: [expect.stringContaining('another id')] });
   }
+});
+
+it.each([
+  ['the job store', true],
+  ['the log-based store', false],
+])('with %s, a response has the numbers of the preview', async (_, jobStore) => {
+  await start(jobStore, PUBLIC);
+  const suppressions = app.get(SuppressionList);
+  const addresses = Array.from({ length: 47 }, (_, index) => `reader@${index}.example`);
+  for (const address of addresses.slice(0, 4)) await suppressions.add(address, SuppressionReason.UNSUBSCRIBED, '');
+  await until('they are suppressed', () => suppressions.find(addresses[3]!, false));
+  // With this text, a batch has five readers, so the repeated ones are in another batch.
+  const fields = { subject: 'Bells', text: 'x'.repeat(100_000) };
+  const list = [...addresses, addresses[0]!.toUpperCase(), addresses[9]].join('\n');
+  const counts = async (route: string) => (await upload(`/newsletters/${route}`, list, fields)).json();
+  expect(await counts('preview')).toMatchObject({ toSend: 43, suppressed: 4, repeated: 2 });
+  expect(await counts('csv')).toMatchObject({ queued: 43, suppressed: 4, repeated: 2 });
+  await until('nothing waits', async () => (await live()).waiting === 0, 30_000);
+  expect(server.mails).toHaveLength(43);
+  expect(await counts('csv')).toMatchObject({ queued: 0, suppressed: 4, repeated: 45 });
+  expect((await newsletter([addresses[0]!], { id: 'n-2' })).json()).toMatchObject({
+    queued: 0,
+    suppressed: 1,
+    warnings: [],
+  });
+});
+
+it.each([
+  [{ id: '..' }, 'id must not be'],
+  [{ id: '.' }, 'id must not be'],
+  [{ subject: ' \t\u00a0' }, 'not blank'],
+])('rejects a newsletter with %j on every route', async (fields, message) => {
+  await start(true);
+  const list = 'email,name\nada@a.example,Ada';
+  for (const response of [
+    await upload('/newsletters/preview', list, fields),
+    await upload('/newsletters/csv', list, fields),
+    await newsletter(['ada@a.example'], fields),
+  ]) {
+    expect(response.json()).toMatchObject({ statusCode: 400, message: [expect.stringContaining(message)] });
+  }
+});
+
+it('rejects an e-mail with a blank subject', async () => {
+  await start(true);
+  expect((await post('/emails', { to: 'ada@a.example', subject: ' ', text: 'Hi.' })).statusCode).toBe(400);
 });
 
 it('advises another id if a reused one has further readers', async () => {

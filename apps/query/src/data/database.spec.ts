@@ -64,6 +64,8 @@ describe('the query database', () => {
     ['a PIVOT without its values', 'PIVOT orders ON product USING sum(amount)', /ON product IN \(/],
     ['a syntax error', 'SELEC 1', /syntax error/],
     ['an empty query', '  ', /empty/],
+    ['a line comment alone', '-- SELECT 1', /the query is empty/],
+    ['a block comment alone', '/* SELECT /* 1 */ */;', /the query is empty/],
     ['an oversized query', `SELECT '${'x'.repeat(10_000)}'`, /the limit is 10,?000/],
   ])('rejects %s', async (_what, sql, message) => {
     const error = await errorOf(sql);

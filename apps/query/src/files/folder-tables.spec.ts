@@ -81,14 +81,14 @@ async function all(sql: string, from = database): Promise<unknown[]> {
 
 it.each(Object.keys(EQUIVALENT))('reads the same rows from %s', async (name) => {
   expect(await all(`SELECT name, zip, price FROM ${sqlName(name)}`)).toEqual([
-    ['Zoë', '01234', '1.5'],
-    ['A\n"B"', '99999', '-2.0'],
+    ['Zoë', '01234', 1.5],
+    ['A\n"B"', '99999', -2],
   ]);
 });
 
 it('guesses neither ambiguous values nor an encoding', async () => {
   expect(await all('FROM ambiguous')).toEqual([['1.234', '1,234', '01/02/2024', '12345678901234567890123']]);
-  expect(await all('FROM tabbed')).toEqual([['1.234', '1.5']]);
+  expect(await all('FROM tabbed')).toEqual([['1.234', 1.5]]);
   await expect(all('FROM stray')).rejects.toThrow(/stray.csv, line 5: not valid UTF-8.*QUERY_FILES_ENCODING/);
 });
 
@@ -107,7 +107,7 @@ it.each(['yearly', 'bank'])('skips the titles above the years of %s', async (nam
 });
 
 it('reads one column of decimal commas, and a file that declares its separator', async () => {
-  expect(await all('SELECT price FROM prices')).toEqual([['1.50'], ['-2.25']]);
+  expect(await all('SELECT price FROM prices')).toEqual([[1.5], [-2.25]]);
   expect(await all('SELECT a, b FROM declared')).toEqual([['x', 'y']]);
 });
 
@@ -161,12 +161,23 @@ it.each([
   await expect(all(`SELECT count(*) FROM ${name}`)).rejects.toThrow(reason);
 });
 
-it.each(['link.csv', '../outside.csv', '../orders-3-v2.parquet', '../*.parquet'])('does not read %s', async (path) => {
+it.each(['../outside.csv', '../orders-3-v2.parquet', '../*.parquet'])('does not read %s', async (path) => {
   await expect(all(`FROM '${folder}/${path}'`)).rejects.toThrow('Permission Error');
 });
 
-it('advises the table name for the path of a CSV file in the folder', async () => {
-  await expect(all(`FROM '${folder}/quoted.csv'`)).rejects.toThrow('by its table name');
+it.each([
+  ['SELECT * FROM quoted.csv', 'quoted'],
+  ["FROM 'Quoted.CSV'", 'quoted'],
+  ['FROM "quoted.csv"', 'quoted'],
+  [`FROM '${folder}/quoted.csv'`, 'quoted'],
+  [`FROM '${folder}/link.csv'`, 'link'],
+  ["FROM read_parquet('twin.parquet')", 'twin.parquet'],
+])('rejects %s with the name of the table', async (sql, table) => {
+  await expect(all(sql)).rejects.toThrow(`a query cannot read files; use the table's name: FROM "${table}"`);
+});
+
+it('says where the tables are listed if a query names an unknown file', async () => {
+  await expect(all('FROM unknown.csv')).rejects.toThrow('/tables lists');
 });
 
 it('keeps a line of spaces in a quoted field', async () => {

@@ -54,11 +54,20 @@ describe.each([
     const [silent, id] = [await start({ sql }), await start({ sql, email })];
     await done(id);
     const rows = Array.from({ length: 12 }, (_, n) => `["${n}"]`);
-    const { body } = await app.inject(`/queries/${id}/rows`);
+    const { body, headers } = await app.inject(`/queries/${id}/rows`);
+    expect(headers['content-disposition']).toContain('filename="rows.jsonl"');
     expect(body.trimEnd().split('\n')).toEqual(['[{"name":"n","type":"BIGINT"}]', ...rows]);
     const [preview, rowsUrl] = [['["n"]', ...rows.slice(0, 10)], `https://q.example/queries/${id}/rows`];
     expect(findEvent(id)).toMatchObject({ email, sql, error: '', rowCount: 12, preview, rowsUrl });
     expect(findEvent(silent)).toBeUndefined();
+  });
+
+  it('announce the values as the page shows them, in lines that stay JSON however wide the result is', async () => {
+    const sql = `SELECT 0.1::DOUBLE + 0.2, INTERVAL 2 DAY, NULL, repeat('🔔', 500), ${'7, '.repeat(500)} 8`;
+    const id = await start({ sql, email });
+    const { preview } = await until('the event', () => findEvent(id));
+    const cells = ['0.3', '2 days', null, `${'🔔'.repeat(60)}…`, ...Array.from({ length: 16 }, () => '7'), '…'];
+    expect(preview.map((line) => JSON.parse(line))).toEqual([expect.any(Array), cells]);
   });
 
   it('serve CSV in which formulas are text and negative numbers are numbers, as a call does', async () => {
