@@ -10,6 +10,7 @@ import { personalize } from '../lists/placeholders.js';
 import type { OrderPlacedEvent } from '../order.js';
 import type { UnsubscribeLinks } from '../recipients/unsubscribe-links.js';
 import type { Shipment } from '../shipment.js';
+import { tableLines } from './table-lines.js';
 import type { Templates } from './templates.js';
 
 /** A message to many recipients. Each recipient gets one e-mail per `id`. */
@@ -127,8 +128,8 @@ export class EmailComposer {
   }
 
   queryResult({ id, email, sql, error, rowCount, preview, rowsUrl, warnings }: QueryFinished): SendEmail {
-    const link = /^https?:\/\//.test(rowsUrl) ? rowsUrl : '';
-    const data: QueryData = { id, sql, error, rowCount, preview, rowsUrl: link, warnings };
+    const link = /^https?:\/\//.test(rowsUrl) ? `${rowsUrl}?format=csv` : '';
+    const data: QueryData = { id, sql, error, rowCount, preview: tableLines(preview), rowsUrl: link, warnings };
     return create(SendEmailSchema, { id: `query-${id}`, to: email, ...this.templates.render('query-result', data) });
   }
 }

@@ -10,7 +10,6 @@ const DATE_WITH_MONTH_NAME = String.raw`(?i:(\d\d?\.?[ /-]?)?(jan|feb|mar|apr|ma
 const SORTABLE = /\+?\d+|\d\d(:\d\d)+|\d{4}[-/]\d\d([-/]\d\d)?/;
 const GROUPED_INTEGER = /[+-]?(\d+|[1-9]\d{0,2}[.,]\d{3})/;
 const VERSION_COLUMN = /(^|[^a-z])(version|ver|release|revision|section|chapter)( ?_?(number|no))?$/;
-const MAX_AMOUNT_DECIMALS = 4;
 
 export interface TypedColumn {
   /** The expression that selects the column. */
@@ -29,8 +28,7 @@ export async function typedColumn(
   const column = await TextColumn.open(connection, source, name);
   if (!(await column.has('true'))) return { sql: sqlName(name) };
   for (const { type, pattern, needs, normalize } of VALUE_FORMATS) {
-    const text = normalize?.(column.value) ?? column.value;
-    const sql = `try_cast(${text} AS ${type})`;
+    const sql = `try_cast(${normalize?.(column.value) ?? column.value} AS ${type})`;
     if (await column.has(`NOT ${column.matches(pattern)} OR ${sql} IS NULL`)) continue;
     if (needs !== undefined && !(await column.has(column.matches(needs)))) continue;
     if (type === 'DOUBLE' && (await isAmbiguous(column, delimiter))) {
@@ -39,23 +37,9 @@ export async function typedColumn(
     }
     if (type !== 'DOUBLE') return { sql };
     const warning = delimiter === ',' ? await choicesWarning(column) : undefined;
-    if (warning !== undefined) return { sql, warning };
-    return await decimalsOrVersions(column, (await exactDecimals(column, text)) ?? sql);
+    return warning === undefined ? await decimalsOrVersions(column, sql) : { sql, warning };
   }
   return await unconverted(column);
-}
-
-/**
- * Returns the SQL that reads amounts as DECIMAL, whose sums are exact. Values with an exponent or many decimals are
- * measurements, and stay DOUBLE. With the width 38, a product of large amounts does not overflow. DuckDB parses text
- * 50 times faster to the width 18, so the values are parsed to that width first.
- */
-async function exactDecimals(column: TextColumn, text: string): Promise<string | undefined> {
-  for (let scale = 1; scale <= MAX_AMOUNT_DECIMALS; scale++) {
-    const fits = `regexp_full_match(${text}, ${sqlString(String.raw`[+-]?\d{0,${18 - scale}}(\.\d{1,${scale}})?`)})`;
-    if (!(await column.has(`NOT ${fits}`))) return `cast(${text} AS DECIMAL(18, ${scale}))::DECIMAL(38, ${scale})`;
-  }
-  return undefined;
 }
 
 /** Three decimals could be a group of thousands, except after a point in a file that commas separate. */
@@ -77,18 +61,15 @@ async function choicesWarning(column: TextColumn): Promise<string | undefined> {
 
 /**
  * Decides whether a column holds decimals or version numbers, which must stay text: as a number, the version 1.10 would
- * equal 1.1. Prices have trailing zeros too, but then every value has two decimals.
+ * equal 1.1. Amounts have trailing zeros too, so the warning needs a value such as 1.9 beside 1.10, and none such as 1.75.
  */
 async function decimalsOrVersions(column: TextColumn, sql: string): Promise<TypedColumn> {
   const example = await column.find(column.matches(/\d+\.[1-9]\d?0/));
   if (example === undefined) return { sql };
   const words = column.name.replaceAll(/(?<=[a-z])(?=[A-Z])/g, ' ').toLowerCase();
   if (VERSION_COLUMN.test(words)) return asText(column, `${example} is a version`);
-  if (
-    !(await column.has(column.matches(/\d+\.\d/))) ||
-    (await column.has(`NOT ${column.matches(/\d+(\.(0|[1-9]\d{0,2}))?/)}`))
-  )
-    return { sql };
+  const hasSibling = await column.has(column.matches({ source: String.raw`${/\d+/.exec(example)![0]}\.\d` }));
+  if (!hasSibling || (await column.has(`NOT ${column.matches(/\d+(\.[12]?\d)?/)}`))) return { sql };
   return {
     sql,
     warning: `is read as numbers, so the last zero of ${example} does not count; if these are versions, end the column's name with "version"`,

@@ -1,7 +1,7 @@
 import type { Json } from '@duckdb/node-api';
 import Papa from 'papaparse';
+import { cellText } from '../data/cell-text.js';
 import type { ResultColumn } from '../data/database.js';
-import { cellText } from './cell-text.js';
 
 /** How a result is written to an HTTP response. */
 export interface RowFormat {
@@ -17,7 +17,7 @@ const FORMULA = /^(\s*[=+\-@＝＋－＠]|[\t\r])/;
 
 export const ROW_FORMATS = {
   json: {
-    headers: { 'content-type': 'application/x-ndjson' },
+    headers: { 'content-type': 'application/x-ndjson', 'content-disposition': 'inline; filename="rows.jsonl"' },
     heading: (columns) => `${JSON.stringify(columns.map(({ name, type }) => ({ name, type })))}\n`,
     // Each row is already on its own line, so a large result is converted without parsing it.
     rows: (json) => json.slice('[\n'.length, -']'.length).replaceAll(',\n', '\n'),

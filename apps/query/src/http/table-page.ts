@@ -1,7 +1,7 @@
 import type { Json } from '@duckdb/node-api';
+import { shownRow } from '../data/cell-text.js';
 import type { ResultColumn } from '../data/database.js';
 import type { QueryPage } from '../gen/trunkline/query/v1/query_pb.js';
-import { cellText } from './cell-text.js';
 
 const PAGE_ROWS = 10;
 
@@ -24,8 +24,5 @@ export async function tablePage(result: AsyncIterable<QueryPage>, offset: number
     }
     toSkip = Math.max(0, toSkip - page.rowCount);
   }
-  return {
-    columns: columns.map(({ name }) => name),
-    rows: rows.map((row) => row.map((value, index) => cellText(value, columns[index]?.type))),
-  };
+  return { columns: columns.map(({ name }) => name), rows: rows.map((row) => shownRow(row, columns)) };
 }

@@ -1,14 +1,23 @@
 import { create } from '@bufbuild/protobuf';
+import type { Json } from '@duckdb/node-api';
 import { Inject, Injectable } from '@nestjs/common';
 import { Bus, type JobFailure, OnJobFailed } from 'trunkline';
 import { QUERY_CONFIG } from '../config.js';
 import type { QueryConfig } from '../config.js';
 import { QueryFinished, QueryJobs } from '../contracts.js';
-import { type QueryJob, type QueryPage, QueryFinishedSchema } from '../gen/trunkline/query/v1/query_pb.js';
+import { shownRow } from '../data/cell-text.js';
+import {
+  type QueryJob,
+  type QueryPage,
+  type QueryState,
+  QueryFinishedSchema,
+} from '../gen/trunkline/query/v1/query_pb.js';
 
 /** The column names and ten rows. */
 const PREVIEW_LINES = 11;
-const PREVIEW_LINE_LENGTH = 200;
+const PREVIEW_COLUMNS = 20;
+/** Captures the start of a cell that is too long for the preview. */
+const LONG_CELL = /^(.{60}).+/su;
 
 /** How a query has ended. */
 export interface QueryOutcome {
@@ -42,11 +51,14 @@ export class QueryNotifier {
 }
 
 /** Adds the lines of a page to the preview of a result, until that is full. */
-export function extendPreview(preview: string[], { columns, rowsJson }: QueryPage): void {
+export function extendPreview(preview: string[], { rowsJson, rowCount }: QueryPage, { columns }: QueryState): void {
   if (preview.length >= PREVIEW_LINES) return;
-  const heading = columns.length > 0 ? [JSON.stringify(columns.map(({ name }) => name))] : [];
-  const lines = [...heading, ...Buffer.from(rowsJson).toString().split(/,?\n/).slice(1, -1)];
-  for (const line of lines.slice(0, PREVIEW_LINES - preview.length)) {
-    preview.push(line.length > PREVIEW_LINE_LENGTH ? `${line.slice(0, PREVIEW_LINE_LENGTH)}…` : line);
+  const heading = preview.length === 0 ? [columns.map(({ name }) => name)] : [];
+  const rows = rowCount === 0 ? [] : (JSON.parse(Buffer.from(rowsJson).toString()) as Json[][]);
+  for (const row of [...heading, ...rows].slice(0, PREVIEW_LINES - preview.length)) {
+    const cells = shownRow(row.slice(0, PREVIEW_COLUMNS), columns).map(
+      (text) => text && text.replace(LONG_CELL, '$1…'),
+    );
+    preview.push(JSON.stringify(row.length > cells.length ? [...cells, '…'] : cells));
   }
 }

@@ -55,7 +55,7 @@ export class QueryWorker {
         if (page.columns.length > 0) state.columns = page.columns;
         state.warnings.push(...page.warnings);
         state.rowCount += page.rowCount;
-        extendPreview(preview, page);
+        extendPreview(preview, page, state);
         void report(state, message);
       }
       state.step = QueryStep.DONE;

@@ -393,14 +393,14 @@ export type QueryFinished = Message<"trunkline.query.v1.QueryFinished"> & {
   rowCount: number;
 
   /**
-   * The column names and the first rows, each as a JSON array. Long lines are truncated.
+   * The column names and the first rows, each as a JSON array of texts for display. Long cells and rows are truncated.
    *
    * @generated from field: repeated string preview = 6;
    */
   preview: string[];
 
   /**
-   * Where all rows can be downloaded.
+   * Where all rows can be downloaded, as JSON lines. Append `?format=csv` for CSV.
    *
    * @generated from field: string rows_url = 7;
    */
