@@ -13,7 +13,7 @@ export interface ColumnWarning {
   readonly text: string;
 }
 
-interface Table {
+export interface Table {
   readonly name: string;
   readonly warnings?: readonly ColumnWarning[];
 }

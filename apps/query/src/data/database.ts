@@ -8,7 +8,7 @@ import {
 } from '@duckdb/node-api';
 import type { QueryLimits } from '../config.js';
 import { type ColumnWarning, readWarnings, warningsFor } from './column-warnings.js';
-import { assertOnlyTableFiles } from './file-policy.js';
+import { assertOnlyTableFiles, fileError } from './file-policy.js';
 import { QueryError } from './query-error.js';
 import { QueryWatchdog } from './query-watchdog.js';
 import { limitedInstance } from './resource-limits.js';
@@ -109,18 +109,23 @@ export class QueryDatabase {
 
   async #prepare(connection: DuckDBConnection, sql: string) {
     const { maxSqlLength } = this.#limits;
-    if (sql.trim() === '') throw new QueryError('QUERY_REFUSED', 'the query is empty: send one SELECT statement');
     if (sql.length > maxSqlLength) {
       throw new QueryError('QUERY_REFUSED', `the query has ${sql.length} characters, and the limit is ${maxSqlLength}`);
     }
-    const statements = await connection.extractStatements(sql);
+    const statements = await connection.extractStatements(sql).catch((reason: Error) => {
+      // For text without a statement, such as a comment, the driver fails while it reads an error that does not exist.
+      const isEmpty = reason.message === 'Error in native callback';
+      throw isEmpty ? new QueryError('QUERY_REFUSED', 'the query is empty: send one SELECT statement') : reason;
+    });
     if (statements.count !== 1) {
       throw new QueryError('QUERY_REFUSED', `the query has ${statements.count} statements: send one SELECT statement`);
     }
     const nodes = await parseAllowed(connection, sql);
-    assertOnlyTableFiles(nodes, this.files);
+    assertOnlyTableFiles(nodes, this.files, this.tables);
     const warnings = warningsFor(nodes, this.tables);
     const statement = await statements.prepare(0).catch((reason: Error) => {
+      const path = /^Permission Error: Cannot access file "(.*?)"/.exec(reason.message)?.[1];
+      if (path !== undefined) throw fileError(path, this.tables);
       const missing = /Table with name (.*) does not exist/.exec(reason.message)?.[1]?.toLowerCase();
       const error = this.tables.find(({ name }) => name.toLowerCase() === missing)?.error;
       throw error === undefined ? reason : new QueryError('QUERY_REFUSED', error);

@@ -1,7 +1,9 @@
 import { homedir } from 'node:os';
-import { resolve } from 'node:path';
+import { parse, resolve } from 'node:path';
+import type { Table } from './column-warnings.js';
 import { QueryError } from './query-error.js';
 import { FILE_READERS, type SyntaxNode, field, functionName } from './sql-policy.js';
+import { sqlName } from './sql-text.js';
 
 /**
  * The table functions that read Parquet files. Their argument cannot be a column, so DuckDB treats a name in double
@@ -13,15 +15,26 @@ const SCANS: readonly string[] = ['read_parquet', 'parquet_scan'];
  * Throws `QUERY_REFUSED` if a query may read a file that is not a table's. DuckDB's `allowed_paths` is not enough, because
  * DuckDB always allows its temporary directory, which holds the rows of other queries.
  */
-export function assertOnlyTableFiles(query: readonly SyntaxNode[], files: readonly string[]): void {
+export function assertOnlyTableFiles(
+  query: readonly SyntaxNode[],
+  files: readonly string[],
+  tables: readonly Table[],
+): void {
   for (const path of query.flatMap(pathsIn)) {
     const expanded = path.replace(/^~/, () => homedir()).replace(/^file:\/\/(?=\/)/, '');
-    if (files.some((file) => resolve(file) === resolve(expanded))) continue;
-    throw new QueryError(
-      'QUERY_REFUSED',
-      `Permission Error: Cannot access file "${path}": query each file of the folder QUERY_FILES by its table name, which /tables lists`,
-    );
+    if (!files.some((file) => resolve(file) === resolve(expanded))) throw fileError(path, tables);
   }
+}
+
+/** The error for a query that reads a file. It names the table that the author probably meant. */
+export function fileError(path: string, tables: readonly Table[]): QueryError {
+  const file = parse(path.toLowerCase());
+  const table = tables.find(({ name }) => [file.base, file.name].includes(name.toLowerCase()));
+  const message =
+    table === undefined
+      ? `Permission Error: Cannot access file "${path}": query each file of the folder QUERY_FILES by its table name, which /tables lists`
+      : `a query cannot read files; use the table's name: FROM ${sqlName(table.name)}`;
+  return new QueryError('QUERY_REFUSED', message);
 }
 
 function pathsIn(node: SyntaxNode): string[] {
