@@ -1,4 +1,4 @@
-// Shows the jobs of all workers, and polls them once a second while the page is visible.
+// Shows the tables and the jobs of all workers, and polls them once a second while the page is visible.
 const byId = (id) => document.getElementById(id);
 const number = (value) => value.toLocaleString('en');
 const LABELS = { QUEUED: 'queued', RUNNING: 'running', DONE: 'done', FAILED: 'failed', CANCELLED: 'cancelled' };
@@ -10,6 +10,9 @@ const awaitedIds = new Set();
 /** The ids of the jobs that this browser has started, newest first. They have a list of their own. */
 const ownIds = () => JSON.parse(localStorage.getItem('queries') ?? '[]');
 const storeOwnIds = (ids) => localStorage.setItem('queries', JSON.stringify(ids.slice(0, MAX_OWN_JOBS)));
+/** Each caller runs one query at a time, so every browser needs a name of its own. */
+const caller = localStorage.getItem('caller') ?? `browser-${Math.random().toString(36).slice(2, 10)}`;
+localStorage.setItem('caller', caller);
 
 function element(name, text = '', className = '') {
   const node = document.createElement(name);
@@ -107,11 +110,11 @@ class JobEntry {
   }
 
   show(job) {
-    const { step, rows, tookMs, worker, caller, error, warnings = [] } = (this.job = job);
+    const { step, rows, tookMs, worker, error, warnings = [] } = (this.job = job);
     const details = [
       rows === 1 ? '1 row' : `${number(rows)} rows`,
       `${(tookMs / 1_000).toFixed(1)} s`,
-      `caller ${caller}`,
+      `caller ${job.caller}`,
     ];
     if (worker !== '') details.push(`worker ${worker}`);
     if (error === '') this.#details.textContent = details.join(' · ');
@@ -168,17 +171,16 @@ function fill(list, items, emptyText) {
 
 /** The service lists only the latest jobs. This adds the older ones of this browser, until they expire. */
 async function withOwnJobs(latest) {
-  const jobs = [...latest];
-  for (const id of ownIds().filter((ownId) => !latest.some((job) => job.id === ownId))) {
+  const olderIds = ownIds().filter((id) => !latest.some((job) => job.id === id));
+  const older = olderIds.map(async (id) => {
     const known = entries.get(id)?.job;
-    try {
-      jobs.push(known === undefined || isUnfinished(known.step) ? await request(`/queries/${id}`) : known);
-    } catch (reason) {
+    if (known !== undefined && !isUnfinished(known.step)) return known;
+    return await request(`/queries/${id}`).catch((reason) => {
       if (reason.cause !== 404) throw reason;
       if (!awaitedIds.has(id)) storeOwnIds(ownIds().filter((ownId) => ownId !== id));
-    }
-  }
-  return jobs;
+    });
+  });
+  return [...latest, ...(await Promise.all(older)).filter(Boolean)];
 }
 
 async function startJob(body) {
@@ -191,8 +193,13 @@ function setStatus(text, className = '') {
   Object.assign(byId('state'), { textContent: text, className });
 }
 
-async function refresh() {
+/** Refreshes run one after another, so that an older response never replaces a newer one. */
+let lastRefresh = Promise.resolve();
+const refresh = () => (lastRefresh = lastRefresh.then(load));
+
+async function load() {
   try {
+    showTables(await request('/tables'));
     show(await withOwnJobs(await request('/queries')));
     setStatus('Long-running SQL queries as background jobs. This page updates live.');
   } catch (reason) {
@@ -200,8 +207,10 @@ async function refresh() {
   }
 }
 
-async function showTables() {
-  const tables = await request('/tables');
+let shownTables = '';
+function showTables(tables) {
+  if (JSON.stringify(tables) === shownTables) return;
+  shownTables = JSON.stringify(tables);
   const items = tables.map(({ name, columns, error, warnings = [] }) => {
     const item = element('li');
     const select = element('button', name);
@@ -219,17 +228,20 @@ async function showTables() {
 }
 
 for (const [index, example] of document.querySelectorAll('[data-sql]').entries()) {
-  const body = { sql: example.dataset.sql, caller: `button-${index + 1}` };
+  const body = { sql: example.dataset.sql, caller: `${caller}-button-${index + 1}` };
   onClick(example, () => startJob(body));
 }
 onClick(byId('run'), async () => {
   if (!byId('own').reportValidity()) return;
-  await startJob({ sql: byId('sql').value, caller: 'you', email: byId('email').value || undefined });
+  await startJob({ sql: byId('sql').value, caller, email: byId('email').value || undefined });
 });
 byId('sql').addEventListener('keydown', (event) => {
   if (event.key !== 'Enter' || event.shiftKey || event.isComposing) return;
   event.preventDefault();
   if (!event.repeat) byId('run').click();
 });
-void attempt(showTables);
-setInterval(() => document.hidden || void refresh(), POLL_INTERVAL_MS);
+async function poll() {
+  if (!document.hidden) await refresh();
+  setTimeout(poll, POLL_INTERVAL_MS);
+}
+void poll();
