@@ -3,7 +3,7 @@ import { columnKey } from './placeholders.js';
 const NO = /^(no?|f|false|0+|off|☐|nein|falsch|non|faux|falso|n[ãa]o|nee|nej|nie)$/;
 const EMPTY = /^(|null|none|na[nt]?|never)$/;
 const OPTED_OUT =
-  /^(unsub|no[nt]subscribed|neversubscribed|opt(ed)?out|donot(e?mail|contact|allow|send)|cleaned|bounced|complained|suppressed|bl[ao]cklisted|abgemeldet|d[ée]sabonn|d[ée]sinscri)/;
+  /^(unsub|no[nt]subscribed|neversubscribed|opt(ed)?out|donot(e?mail|contact|allow|send)|cleaned|bounced|hardbounce|complained|suppressed|bl[ao]cklisted|abgemeldet|d[ée]sabonn|d[ée]sinscri)/;
 /**
  * Values of a status column that may or may not mean an opt-out, because they can describe an order as well as a
  * subscription.
@@ -23,8 +23,10 @@ const UNRELATED_COLUMN = /sms|phone|call|fax|whatsapp|tracking|(url|link|token|c
 const RULES: readonly (readonly [RegExp, (value: string) => boolean])[] = [
   [
     /unsub|opt(ed)?out|donot(e?mail|contact|(allow|send)?(bulk)?email)|e?mails?disabled|disabled?e?mail|suppressed|bl[ao]cklisted|abgemeldet|d[ée]sabonn|d[ée]sinscri/,
-    (value) => !NO.test(value) && !EMPTY.test(value) && !/^(subscribed|active|opt(ed)?in|allow(ed)?)$/.test(value),
+    isMarked,
   ],
+  // Mailchimp's file of cleaned addresses has the column CLEAN_TIME.
+  [/(?<!soft|not)bounced?(at|on|date|time)?$|^clean(ed(at)?|time)$|complained|spamcomplaint/, isMarked],
   [
     /^(is|accepts|gdpr|e?mail|marketing|newsletter)*(subscri(be[dr]?|ption)(to(e?mails?|newsletter))?|opt(ed)?in|consent|newsletter|marketing(e?mails?)?)$/,
     (value) => NO.test(value) || OPTED_OUT.test(value),
@@ -65,6 +67,10 @@ export function optOutColumns(names: readonly string[], addressIndex: number): O
       isDoubtful: (cell: string) => isStatus && DOUBTFUL.test(wordOf(cell)),
     };
   });
+}
+
+function isMarked(value: string): boolean {
+  return !NO.test(value) && !EMPTY.test(value) && !/^(subscribed|active|opt(ed)?in|allow(ed)?)$/.test(value);
 }
 
 function wordOf(text: string): string {

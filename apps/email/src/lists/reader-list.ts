@@ -2,7 +2,7 @@ import { TextFileError, readLineBatches } from '@trunkline/platform';
 import { isEmail } from 'class-validator';
 import type { Reader } from '../mail/email-composer.js';
 import { addressIn } from './addresses.js';
-import { type CsvRow, csvRows } from './csv-rows.js';
+import { type CsvRow, csvRows, parseRow } from './csv-rows.js';
 import { InvalidList, type ListLayout, listLayout } from './list-layout.js';
 import { type OptOutColumn, optOutColumns } from './opt-outs.js';
 import { type Placeholder, columnKey } from './placeholders.js';
@@ -52,7 +52,8 @@ export class ReaderList implements AsyncIterable<Reader> {
     const doubtful = new Map<OptOutColumn, { count: number; line: number; value: string }>();
     for await (const { line, cells } of this.#rows(layout)) {
       if (cells?.every((cell) => cell === '') === true) continue;
-      const reader = toReader(cells);
+      const reader =
+        line < layout.line ? `the row is above the header in line ${layout.line}; move it below` : toReader(cells);
       if (unsubscribed.has(addressKey(cells, layout))) this.report.unsubscribed += 1;
       else if (typeof reader === 'string') this.#reject({ line, reason: reader });
       else {
@@ -73,7 +74,8 @@ export class ReaderList implements AsyncIterable<Reader> {
     }
     if (this.report.accepted > 0) return;
     const { unsubscribed: marked, errors } = this.report;
-    const problem = marked > 0 ? 'every valid row of the list is marked as unsubscribed' : 'the list has no valid row';
+    const problem =
+      marked > 0 ? 'every valid row of the list is marked as unsubscribed or bounced' : 'the list has no valid row';
     const [first] = errors;
     throw new InvalidList(first ? `${problem}; line ${first.line}: ${first.reason}` : problem);
   }
@@ -113,10 +115,15 @@ export class ReaderList implements AsyncIterable<Reader> {
     return addresses;
   }
 
+  /** Yields the rows below the header, and those above it that may be readers instead of titles. */
   async *#rows({ line, delimiter }: ListLayout): AsyncGenerator<CsvRow, void, undefined> {
     const lines = this.#lines();
     try {
-      for (let skipped = 0; skipped < line; skipped++) await lines.next();
+      for (let above = 1; above <= line; above++) {
+        const text = (await lines.next()).value ?? '';
+        const cells = parseRow(text, delimiter);
+        if (above < line && text.includes('@')) yield { line: above, cells: Array.isArray(cells) ? cells : undefined };
+      }
       yield* csvRows(lines, delimiter, line + 1);
     } finally {
       await lines.return();
