@@ -19,16 +19,16 @@ async function requireUnchanged(input) {
     });
 }
 
-/** Says how many rows get an e-mail, and why the others do not. Only a preview has `toSend` and the reasons after it. */
-function countsText({ accepted, toSend, repeated, alreadyQueued, suppressed, unsubscribed, optOutColumns, rejected }) {
+/** Says how many rows get an e-mail, and why the others do not. Only a preview has `toSend` and `alreadyQueued`. */
+function countsText({ queued, toSend, repeated, alreadyQueued, suppressed, unsubscribed, optOutColumns, rejected }) {
   const leftOut = [
     [repeated, 'repeated'],
     [alreadyQueued, 'already queued with this id'],
     [suppressed, 'suppressed after an unsubscribe or a bounce'],
-    [unsubscribed, `unsubscribed (read from ${optOutColumns.join(', ')})`],
+    [unsubscribed, `unsubscribed or bounced (read from ${optOutColumns.join(', ')})`],
     [rejected, 'rejected'],
   ].filter(([count]) => count > 0);
-  const counts = [toSend === undefined ? [accepted, 'accepted'] : [toSend, 'to send'], ...leftOut];
+  const counts = [toSend === undefined ? [queued, 'queued'] : [toSend, 'to send'], ...leftOut];
   return `Rows: ${counts.map(([count, label]) => `${number(count)} ${label}`).join(', ')}.`;
 }
 

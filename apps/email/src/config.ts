@@ -1,6 +1,8 @@
 import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { isEmail } from 'class-validator';
+import parseAddresses from 'nodemailer/lib/addressparser';
 import type { PayloadStore } from 'trunkline/claims';
 import { z } from 'zod';
 import { attachmentStore } from './mail/attachment-store.js';
@@ -61,6 +63,11 @@ function isSmtpUrl(text: string): boolean {
   return !/%(?![\da-f]{2})/i.test(`${username}:${password}`);
 }
 
+function isSender(text: string): boolean {
+  const [sender] = parseAddresses(text, { flatten: true });
+  return isEmail(sender?.address, { require_tld: false, allow_ip_domain: true });
+}
+
 const Environment = z.object({
   EMAIL_HOST: z.string().default('127.0.0.1'),
   EMAIL_PORT: integer.min(0).max(65_535).default(3001),
@@ -77,7 +84,10 @@ const Environment = z.object({
       'expected smtp://host:port or smtps://user:password@host:port; percent-encode / ? # and % in the password, as %2F %3F %23 and %25',
     )
     .default('smtp://127.0.0.1:1025'),
-  EMAIL_FROM: z.string().default('Trunkline Shop <shop@example.com>'),
+  EMAIL_FROM: z
+    .string()
+    .refine(isSender, 'expected Name <name@example.com>')
+    .default('Trunkline Shop <shop@example.com>'),
   EMAIL_CONCURRENCY: integer.min(1).max(MAX_CONCURRENCY).optional(),
   EMAIL_DOMAIN_PER_SECOND: integer.min(1).max(100_000).default(100),
   EMAIL_ATTACHMENTS: z.string().optional(),

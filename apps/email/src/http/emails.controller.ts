@@ -36,7 +36,7 @@ export class SendEmailRequest extends WithAttachments {
   to!: string;
 
   @ApiProperty({ example: 'Your invoice' })
-  @Matches(/^[^\r\n]{1,200}$/, { message: 'subject must be 1 to 200 characters on one line' })
+  @Matches(/^(?!\s*$)[^\r\n]{1,200}$/, { message: 'subject must be 1 to 200 characters on one line, and not blank' })
   subject!: string;
 
   @ApiProperty({ example: 'Dear Ada, here it is.' })

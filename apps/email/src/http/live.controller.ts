@@ -1,12 +1,13 @@
 import { readFileSync } from 'node:fs';
-import { Controller, Get, Header, Inject, type MessageEvent, Sse } from '@nestjs/common';
+import { Controller, Get, Header, Inject, type MessageEvent, Req, Sse } from '@nestjs/common';
 import { ApiExcludeController } from '@nestjs/swagger';
+import type { FastifyRequest } from 'fastify';
 import { type Observable, map } from 'rxjs';
 import { EMAIL_CONFIG } from '../config.js';
 import type { EmailConfig } from '../config.js';
 import { LiveStatusReader } from '../mail/live-status.js';
 
-const JAVASCRIPT = 'text/javascript; charset=utf-8';
+const SCRIPTS = ['page.js', 'newsletters.js', 'helpers.js'];
 
 const file = (name: string): string => readFileSync(new URL(`../../page/${name}`, import.meta.url), 'utf8');
 
@@ -15,7 +16,7 @@ const file = (name: string): string => readFileSync(new URL(`../../page/${name}`
 @Controller()
 export class LiveController {
   readonly #page: string;
-  readonly #scripts = { page: file('page.js'), newsletters: file('newsletters.js'), helpers: file('helpers.js') };
+  readonly #scripts = new Map<string | undefined, string>(SCRIPTS.map((name) => [`/${name}`, file(name)]));
 
   constructor(
     private readonly status: LiveStatusReader,
@@ -34,22 +35,10 @@ export class LiveController {
     return this.#page;
   }
 
-  @Get('page.js')
-  @Header('content-type', JAVASCRIPT)
-  pageScript(): string {
-    return this.#scripts.page;
-  }
-
-  @Get('newsletters.js')
-  @Header('content-type', JAVASCRIPT)
-  newslettersScript(): string {
-    return this.#scripts.newsletters;
-  }
-
-  @Get('helpers.js')
-  @Header('content-type', JAVASCRIPT)
-  helpersScript(): string {
-    return this.#scripts.helpers;
+  @Get(SCRIPTS)
+  @Header('content-type', 'text/javascript; charset=utf-8')
+  script(@Req() { routeOptions }: FastifyRequest): string | undefined {
+    return this.#scripts.get(routeOptions.url);
   }
 
   @Sse('live')

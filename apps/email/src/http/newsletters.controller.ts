@@ -21,6 +21,7 @@ import { placeholdersOf } from '../lists/placeholders.js';
 import { InvalidList } from '../lists/list-layout.js';
 import { ReaderList } from '../lists/reader-list.js';
 import { Attachments } from '../mail/attachments.js';
+import type { Newsletter, Reader } from '../mail/email-composer.js';
 import { NewsletterPreviews } from '../mail/newsletter-previews.js';
 import { NewsletterClosed, type NewsletterStatus, Newsletters } from '../mail/newsletters.js';
 import { RecentNewsletters } from '../mail/recent-newsletters.js';
@@ -61,13 +62,7 @@ export class NewslettersController {
     const files = decodeAttachments(newsletter, this.config.maxAttachmentBytes);
     const attachments = await this.attachments.store(files, true).catch(throwUnavailable);
     const readers = recipients.map((to) => ({ to }));
-    const content = { id, subject, text, attachments };
-    const { queued, isReused } = await this.newsletters.send(content, readers, reportTo ?? '').catch(throwHttpError);
-    return {
-      id,
-      queued,
-      warnings: [...(await this.#skipWarnings(id, readers.length - queued, isReused)), ...this.links.warnings],
-    };
+    return await this.#queue({ id, subject, text, attachments }, readers, reportTo);
   }
 
   @Post('csv')
@@ -79,12 +74,10 @@ export class NewslettersController {
   async upload(@Req() request: FastifyRequest): Promise<ListAccepted> {
     this.#requireReachableLinks();
     const { form, path } = await receiveList(request);
-    const { id = randomUUID(), subject, text, reportTo = '', encoding } = form;
+    const { id = randomUUID(), subject, text, reportTo, encoding } = form;
     const list = new ReaderList(path, [subject, text].flatMap(placeholdersOf), encoding);
-    const content = { id, subject, text };
-    const { queued, isReused } = await this.newsletters.send(content, list, reportTo).catch(throwHttpError);
-    const skipped = await this.#skipWarnings(id, list.report.accepted - queued, isReused);
-    return { id, queued, ...list.report, warnings: [...skipped, ...list.warnings, ...this.links.warnings] };
+    const response = await this.#queue({ id, subject, text }, list, reportTo);
+    return { ...response, ...list.report, warnings: [...list.warnings, ...response.warnings] };
   }
 
   @Post('preview')
@@ -134,6 +127,12 @@ export class NewslettersController {
   #requireReachableLinks(): void {
     const [problem] = this.links.warnings;
     if (problem !== undefined && !isLocalUrl(this.config.smtpUrl)) throw new ConflictException(problem);
+  }
+
+  async #queue(newsletter: Newsletter, readers: ReaderList | Reader[], reportTo = ''): Promise<NewsletterAccepted> {
+    const { isReused, ...counts } = await this.newsletters.send(newsletter, readers, reportTo).catch(throwHttpError);
+    const skipped = await this.#skipWarnings(newsletter.id, counts.repeated, isReused);
+    return { id: newsletter.id, ...counts, warnings: [...skipped, ...this.links.warnings] };
   }
 
   async #skipWarnings(id: string, count: number, isReused: boolean): Promise<string[]> {

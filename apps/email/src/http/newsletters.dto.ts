@@ -1,5 +1,14 @@
 import { ApiProperty, ApiPropertyOptional, OmitType, PickType } from '@nestjs/swagger';
-import { ArrayMaxSize, ArrayMinSize, IsOptional, IsString, Matches, MaxLength, MinLength } from 'class-validator';
+import {
+  ArrayMaxSize,
+  ArrayMinSize,
+  IsNotIn,
+  IsOptional,
+  IsString,
+  Matches,
+  MaxLength,
+  MinLength,
+} from 'class-validator';
 import { IsAddress } from '../address.js';
 import type { RowError } from '../lists/reader-list.js';
 import type { NewsletterPreview } from '../mail/newsletter-previews.js';
@@ -17,10 +26,11 @@ export class SendNewsletter extends WithAttachments {
   })
   @IsOptional()
   @Matches(ID_PATTERN, { message: 'id must be 1 to 100 letters, digits, dots, dashes or underscores' })
+  @IsNotIn(['.', '..'], { message: 'id must not be . or .., which cannot be part of a URL' })
   id?: string;
 
   @ApiProperty({ example: 'New bells' })
-  @Matches(/^[^\r\n]{1,200}$/, { message: 'subject must be 1 to 200 characters on one line' })
+  @Matches(/^(?!\s*$)[^\r\n]{1,200}$/, { message: 'subject must be 1 to 200 characters on one line, and not blank' })
   subject!: string;
 
   @ApiProperty({ example: 'They ring.\n\nCome and hear them.', description: 'A blank line starts a new paragraph' })
@@ -50,6 +60,14 @@ export class NewsletterAccepted {
   @ApiProperty({ description: 'The new e-mails. An address that already has one with this id gets no other.' })
   queued!: number;
 
+  @ApiProperty({
+    description: 'The readers whose address came earlier in the list, or in an earlier request with this id',
+  })
+  repeated!: number;
+
+  @ApiProperty({ description: 'The readers whose address is on the suppression list' })
+  suppressed!: number;
+
   @ApiProperty({ type: [String], description: 'Likely mistakes that did not stop the newsletter' })
   warnings!: string[];
 }
@@ -71,7 +89,7 @@ export class ListAccepted extends NewsletterAccepted {
   @ApiProperty({ description: 'The valid rows. A repeated address gets one e-mail.' })
   accepted!: number;
 
-  @ApiProperty({ description: 'The rows whose address the list marks as unsubscribed' })
+  @ApiProperty({ description: 'The rows whose address the list marks as unsubscribed or bounced' })
   unsubscribed!: number;
 
   @ApiProperty({ type: [String], example: ['Status'], description: 'The columns that mark a row as unsubscribed' })
@@ -93,13 +111,9 @@ export class ListPreview extends OmitType(ListAccepted, ['id', 'queued']) implem
   @ApiProperty({ description: 'The accepted rows that would get an e-mail' })
   toSend!: number;
 
-  @ApiProperty({ description: 'The accepted rows that repeat the address of an earlier one' })
-  repeated!: number;
-
-  @ApiProperty({ description: 'The accepted rows whose address is on the suppression list' })
-  suppressed!: number;
-
-  @ApiProperty({ description: 'The accepted rows whose address already has an e-mail with this id' })
+  @ApiProperty({
+    description: 'The accepted rows whose address already has an e-mail with this id. They are not in `repeated`.',
+  })
   alreadyQueued!: number;
 
   @ApiPropertyOptional({

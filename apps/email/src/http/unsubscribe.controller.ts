@@ -17,6 +17,7 @@ import {
 import { HttpAdapterHost } from '@nestjs/core';
 import type { FastifyAdapter } from '@nestjs/platform-fastify';
 import { ApiOperation, ApiTags } from '@nestjs/swagger';
+import escapeHtml from 'escape-html';
 import type { FastifyReply } from 'fastify';
 import { SuppressionReason } from '../gen/trunkline/email/v1/email_pb.js';
 import { SuppressionList } from '../recipients/suppressions.js';
@@ -75,7 +76,10 @@ export class UnsubscribeController implements OnModuleInit {
   @ApiOperation({ summary: 'Shows the confirmation page' })
   confirmPage(@Query('address') address = '', @Query('signature') signature = ''): string {
     this.#check(address, signature);
-    return page('Unsubscribe from our newsletter?', '<form method="post"><button>Unsubscribe</button></form>');
+    return page(
+      'Unsubscribe from our newsletter?',
+      `<p>${escapeHtml(address)}</p><form method="post"><button>Unsubscribe</button></form>`,
+    );
   }
 
   @Post()
@@ -89,7 +93,7 @@ export class UnsubscribeController implements OnModuleInit {
       .catch(throwUnavailable);
     return page(
       'Unsubscribed',
-      '<p>You will receive no more newsletters. We will still e-mail you about your orders.</p>',
+      `<p>${escapeHtml(address)} will receive no more newsletters. We will still e-mail you about your orders.</p>`,
     );
   }
 
@@ -106,7 +110,7 @@ function page(title: string, body: string): string {
 <title>${title}</title>
 <style>
   :root { color-scheme: light dark; background: Canvas; }
-  body { font: 16px/1.5 system-ui, sans-serif; max-width: 30rem; margin: 4rem auto; padding: 0 1rem; }
+  body { font: 16px/1.5 system-ui, sans-serif; max-width: 30rem; margin: 4rem auto; padding: 0 1rem; overflow-wrap: anywhere; }
   button { font: inherit; padding: 0.4rem 1rem; }
 </style>
 <main>

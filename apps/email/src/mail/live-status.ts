@@ -6,7 +6,7 @@ import type { Suppression } from '../gen/trunkline/email/v1/email_pb.js';
 import type { EmailLabel } from './email.worker.js';
 
 const UPDATE_INTERVAL_MS = 500;
-/** The activity list covers this many jobs of each state. */
+/** The activity list covers this many jobs of each state. The page states the number. */
 const MAX_JOBS = 100;
 const MAX_LINES = 12;
 const STEPS: readonly (readonly [JobState, string])[] = [

@@ -4,6 +4,7 @@ import { Injectable } from '@nestjs/common';
 import { Bus, type JobSet, Work } from 'trunkline';
 import { NewsletterStarted, ReportNewsletter, SendEmail } from '../contracts.js';
 import { type NewsletterFinished, NewsletterFinishedSchema } from '../gen/trunkline/email/v1/email_pb.js';
+import { SuppressionList } from '../recipients/suppressions.js';
 import { EmailComposer, type Newsletter, type NewsletterCounts, type Reader } from './email-composer.js';
 import { EmailQueue } from './email-queue.js';
 
@@ -26,8 +27,10 @@ interface NewsletterBatch {
 }
 
 export interface QueuedNewsletter {
-  /** The number of new e-mails. */
+  /** The readers who get a new e-mail. Each other reader counts as repeated or as suppressed. */
   readonly queued: number;
+  readonly repeated: number;
+  readonly suppressed: number;
   /** Whether an earlier request queued its whole list with the id. Without the job store: whether no e-mail is new. */
   readonly isReused: boolean;
 }
@@ -46,6 +49,7 @@ export class Newsletters {
     private readonly bus: Bus,
     private readonly composer: EmailComposer,
     private readonly emails: EmailQueue,
+    private readonly suppressions: SuppressionList,
   ) {}
 
   /**
@@ -69,15 +73,21 @@ export class Newsletters {
     const announce = (): Promise<unknown> => this.bus.publish(NewsletterStarted, { id, subject }, { key: id });
     // A new newsletter is announced first, so that no e-mail is ever queued for one that is not listed.
     if (hasSet && earlier === undefined) await announce();
-    let queued = 0;
+    let [total, jobs, queued] = [0, 0, 0];
+    // A suppressed reader gets a job too. The worker cancels it, so that the newsletter's status counts that reader.
+    const suppressed = new Set<string>();
     for await (const batch of inBatches(readers, newsletter.text.length)) {
+      for (const { to } of batch) if (await this.suppressions.find(to, false)) suppressed.add(to.toLowerCase());
       const added = await this.queueBatch({ newsletter, readers: batch, hasSet });
-      if (earlier !== undefined && queued === 0 && added > 0) await announce();
-      queued += added;
+      if (earlier !== undefined && jobs === 0 && added.length > 0) await announce();
+      total += batch.length;
+      jobs += added.length;
+      queued += added.filter(({ to }) => !suppressed.has(to.toLowerCase())).length;
     }
     const payload = create(NewsletterFinishedSchema, { id, subject, reportTo });
     if (hasSet) await this.bus.jobSet(SendEmail, id).seal({ queue: ReportNewsletter, payload });
-    return { queued, isReused: earlier === undefined ? queued === 0 : earlier.isIncomplete !== true };
+    const isReused = earlier === undefined ? jobs === 0 : earlier.isIncomplete !== true;
+    return { queued, repeated: total - queued - suppressed.size, suppressed: suppressed.size, isReused };
   }
 
   /** Like {@link status}, but resolves with undefined instead of rejecting if the queue is log-based. */
@@ -134,14 +144,14 @@ export class Newsletters {
     if (status !== undefined) await this.emails.add(this.composer.newsletterReport(newsletter, status));
   }
 
-  /** Resolves with the number of new e-mails. Only the first reader with an address gets one. */
-  async queueBatch({ newsletter, readers, hasSet }: NewsletterBatch): Promise<number> {
+  /** Resolves with the readers whose e-mails are new. Only the first reader with an address gets one. */
+  async queueBatch({ newsletter, readers, hasSet }: NewsletterBatch): Promise<Reader[]> {
     const seen = new Set<string>();
     const distinct = readers.filter(({ to }) => !seen.has(to.toLowerCase()) && seen.add(to.toLowerCase()));
     const emails = distinct.map(({ to, fields }) => this.composer.newsletter(newsletter, to, fields));
     const set = hasSet ? newsletter.id : undefined;
     const areNew = await Promise.all(emails.map((email) => this.emails.addToNewsletter(email, set)));
-    return areNew.filter(Boolean).length;
+    return distinct.filter((_, index) => areNew[index]);
   }
 }
 
