@@ -110,14 +110,17 @@ it('keeps the inbox across a restart during a newsletter, and its links can be c
   await click(page, 'Search');
   await page.waitForURL(/q=Restart/);
   const lines: string[] = [];
-  for (const older = page.getByRole('link', { name: 'Older' }); ; await older.click()) {
-    await page.getByText(`E-mails ${lines.length + 1} to`).waitFor();
+  for (const older = page.getByRole('link', { name: 'Older' }).first(); ; await older.click()) {
+    await page
+      .getByText(`E-mails ${lines.length + 1} to`)
+      .first()
+      .waitFor();
     await page.waitForLoadState();
     lines.push(...(await page.getByRole('article').getByText(/^to /).allTextContents()));
     if ((await older.count()) === 0) break;
   }
   expect(new Set(lines.map((line) => line.split(' ')[1]))).toEqual(new Set(recipients));
-  await page.getByRole('link', { name: 'Newer' }).click();
+  await page.getByRole('link', { name: 'Newer' }).first().click();
   await screenshot(page, 'inbox-phone');
   await page.locator('a[href*="/unsubscribe?"]').first().click();
   await click(page, 'Unsubscribe');

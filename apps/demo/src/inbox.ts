@@ -160,12 +160,12 @@ export class Inbox {
   #handleHttp(request: IncomingMessage, response: ServerResponse): void {
     const hostError = this.sites.hostError(request.headers);
     if (hostError !== undefined) return void response.writeHead(403, { 'content-type': 'text/plain' }).end(hostError);
-    const { pathname } = new URL(request.url ?? '/', 'http://inbox');
+    const { pathname, searchParams } = new URL(request.url ?? '/', 'http://inbox');
     const [status, type, body] =
       pathname === '/mails'
         ? [200, 'application/json', JSON.stringify(this.mails)]
         : pathname === '/'
-          ? [200, 'text/html', inboxPage(this.mails, this.folder.count, this.header)]
+          ? [200, 'text/html', inboxPage(this.mails, this.folder.count, this.header, searchParams)]
           : [404, 'text/plain', 'not found; try / or /mails\n'];
     response.writeHead(status, {
       'content-type': `${type}; charset=utf-8`,
