@@ -126,10 +126,12 @@ it('keeps the table of a new query when an older response arrives late', async (
   const respondLate = async (route: Route) => {
     const response = await route.fetch();
     asked.resolve();
-    await sleep(4_000); // Long enough for the query to finish, and for later polls to overtake this one.
+    await sleep(6_000); // Long enough for the query to finish, and for later polls to overtake this one.
     delivered.resolve(route.fulfill({ response }));
   };
-  await page.route(`${demo.queryUrl}/queries`, respondLate, { times: 1 });
+  // The page looks up each of its earlier queries that the list of the latest ones lacks.
+  await page.addInitScript(`localStorage.setItem('queries', '["earlier"]')`);
+  await page.route(`${demo.queryUrl}/queries/earlier`, respondLate, { times: 1 });
   await page.goto(demo.queryUrl);
   await asked.promise;
   const job = await run(page, "SELECT 'overtaken'");
