@@ -26,6 +26,7 @@ it.each([
       'broadcast: version 1.0.0',
     ],
   ],
+  ['embeddings', ['embedded pages: 120', 'summary: 120 chapters', 'refused requests: 1']],
   ['job-kinds', ['resize: https://example.com/cat.png?width=200', 'failure hook: Invalid URL', 'caption: waiting']],
   ['job-sets', ['report for issue-12: 2 sent, 1 failed']],
   ['pipeline', ['playlist of intro: intro-360.mp4, intro-720.mp4, intro-1080.mp4', 'intro is ready']],
