@@ -27,6 +27,7 @@ import * as withDto from './guides/shipment.dto.js';
 import * as withZod from './guides/shipment.schema.js';
 import { StockReserved, WarehouseService } from './guides/warehouse.service.js';
 import { SendWebhook, WebhooksService } from './guides/webhooks.service.js';
+import * as limits from './limits.js';
 import { Mailer } from './mailer.js';
 import * as queues from './queues.js';
 import * as topics from './topics.js';
@@ -149,12 +150,27 @@ describe('queues', () => {
   });
 
   it('limits the rate of each key', async () => {
-    const { test, bus, recipients } = await start(queues.ThrottledWorker);
+    const { test, bus, recipients } = await start(limits.ThrottledWorker);
     for (let count = 0; count < 11; count++) await queues.enqueue(bus, email('ada@example.com'));
     await queues.enqueue(bus, email('bob@example.com'));
     await test.time.advance(500);
     expect(recipients()).toHaveLength(11);
     expect(recipients()).toContain('bob@example.com');
+  });
+
+  it("limits each customer's requests, and keeps their batches apart", async () => {
+    const requests: { customerId: string | undefined; contacts: limits.Contact[] }[] = [];
+    const crm: limits.CrmClient = {
+      upsert: async (customerId, contacts) => void requests.push({ customerId, contacts }),
+    };
+    const { test, bus } = await start(limits.ContactsWorker, { provide: limits.CrmClient, useValue: crm });
+    const send = (tenant: string) => bus.enqueue(limits.SyncContact, { email: `ada@${tenant}` }, { tenant });
+    await Promise.all(Array.from({ length: 400 }, (_, index) => send(index % 2 === 0 ? 'acme' : 'globex')));
+    await test.time.advance(2_000);
+    const sent = requests.flatMap(({ customerId, contacts }) => contacts.map(({ email }) => `${customerId} ${email}`));
+    expect(sent).toHaveLength(400);
+    expect(new Set(sent)).toEqual(new Set(['acme ada@acme', 'globex ada@globex']));
+    expect(requests.length).toBeLessThan(16);
   });
 
   it('retries only the failed jobs of a batch', async () => {

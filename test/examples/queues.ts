@@ -23,16 +23,6 @@ export class EmailWorker {
 }
 
 @Injectable()
-export class ThrottledWorker {
-  constructor(private readonly mailer: Mailer) {}
-
-  @Work(SendEmail, { rate: { count: 10, perMs: 1_000, by: ({ key }) => key ?? '' } })
-  async sendSlowly(job: Email) {
-    await this.mailer.send(job);
-  }
-}
-
-@Injectable()
 export class BatchWorker {
   constructor(private readonly mailer: Mailer) {}
 
@@ -76,15 +66,6 @@ export async function drainWorkers(bus: Bus) {
   await workers.pause();
   await workers.drain({ timeoutMs: 60_000 }); // resolves when no job is running in any process
   await workers.resume();
-}
-
-export async function limitWorkers(bus: Bus) {
-  const workers = bus.group(SendEmail);
-  await workers.setLimits({ concurrency: 4, globalConcurrency: 10, rate: { count: 100, perMs: 60_000 } });
-  await workers.setLimits({ rate: null }); // removes one limit, and keeps the others
-  const { concurrency } = await workers.getLimits();
-  await workers.clearLimits();
-  return concurrency;
 }
 
 export function pauseLocally(bus: Bus) {

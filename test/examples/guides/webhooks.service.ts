@@ -1,5 +1,5 @@
 import { Injectable } from '@nestjs/common';
-import { type Message, Reject, RetryLater, Work, exponential, json, queue } from 'trunkline';
+import { type Message, Reject, Work, exponential, json, queue } from 'trunkline';
 
 export interface Webhook {
   url: string;
@@ -15,8 +15,6 @@ export class WebhooksService {
     const response = await fetch(url, { method: 'POST', body, signal });
     await response.body?.cancel();
     if (response.status === 410) throw new Reject('the endpoint was removed');
-    const waitSeconds = Number(response.headers.get('retry-after')) || 30;
-    if (response.status === 429) throw new RetryLater(Math.min(waitSeconds, 3_600) * 1_000);
     if (!response.ok) throw new Error(`the endpoint responded with ${response.status}`);
   }
 }
