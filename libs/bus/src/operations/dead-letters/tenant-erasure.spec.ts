@@ -108,3 +108,21 @@ it('also erases a failed job that is retried during the erasure', async () => {
   await world.pass(1_000);
   expect(await remains()).toEqual({ jobs: 0, schedules: 0, letters: ['closed'] });
 });
+
+it('does not push the finished jobs of other tenants out of their retention', async () => {
+  const Brief = queue('brief', text(), { tracked: true, keepFinishedCount: 100 });
+  admin.work(Brief, () => {});
+  await admin.enqueue(Brief, 'page', { tenant: 'bob' });
+  await Promise.all(Array.from({ length: 150 }, () => admin.enqueue(Brief, 'page', { ...ADA, delayMs: 60_000 })));
+  await world.pass(10);
+  expect(await admin.tenant(Brief, 'ada').erase()).toMatchObject({ jobs: 150 });
+  expect((await admin.jobs(Brief).list()).jobs).toMatchObject([{ tenant: 'bob', state: 'completed' }]);
+});
+
+it('erases a waiting job whose sender gave it no id', async () => {
+  const sender = world.bus('sender');
+  await sender.start();
+  await sender.enqueue(queue('pages', text()), 'page', ADA);
+  expect(await admin.tenant(Pages, 'ada').erase()).toMatchObject({ jobs: 1 });
+  expect(await admin.jobs(Pages).counts()).toMatchObject({ waiting: 0 });
+});

@@ -10,6 +10,7 @@ import { pollWhile } from './polling.js';
 
 const UNFINISHED_STATES = [...PURGEABLE_STATES, 'running'] as const;
 const FINISHED_STATES = ['completed', 'failed', 'cancelled'] as const;
+const CANCEL_BATCH_SIZE = 50;
 
 /** See `TenantHandle.erase`. Each step finds its work in what is stored, so a call after a crash does the rest. */
 export async function eraseTenant(failures: GroupFailures, stored: EngineQueue, tenant: string): Promise<ErasedTenant> {
@@ -27,7 +28,7 @@ export async function eraseTenant(failures: GroupFailures, stored: EngineQueue, 
   const removeJobs = async (): Promise<boolean> => {
     // A cancelled job no longer has its message, so its ticket is read first.
     await payloads.noteJobs((source) => source.list({ tenant }, UNFINISHED_STATES), { readsLog: false });
-    await cancelJobs(stored, tenant);
+    await cancelJobs(stored, tenant, endOffset);
     await payloads.noteJobs((source) => source.list({ tenant }, FINISHED_STATES), { readsLog: false });
     await payloads.removeResults();
     for (const state of FINISHED_STATES) await stored.clean({ state, tenant, olderThanMs: 0 });
@@ -61,14 +62,21 @@ async function deleteCarriers(stored: EngineQueue, tenant: string): Promise<stri
   return deleted;
 }
 
-/** A purge skips running jobs, so the others are cancelled by id, in whichever state they are by then. */
-async function cancelJobs(stored: EngineQueue, tenant: string): Promise<void> {
-  await stored.purge({ states: PURGEABLE_STATES, tenant });
-  const { jobs } = await stored.list({
-    order: 'oldest',
-    tenant,
-    states: UNFINISHED_STATES,
-    limit: JOB_LIMITS.pageSizeMax,
-  });
-  await Promise.all(jobs.flatMap(({ id }) => (id === undefined ? [] : stored.change(id, 'cancel'))));
+/**
+ * Cancels and removes the unfinished jobs before `endOffset`, a few at a time. A purge would skip the running ones, and
+ * its cancelled jobs would push those of other tenants over `keepFinishedCount`.
+ */
+async function cancelJobs(stored: EngineQueue, tenant: string, endOffset: number): Promise<void> {
+  const query = { order: 'oldest', tenant, states: UNFINISHED_STATES, limit: CANCEL_BATCH_SIZE } as const;
+  let needsPurge = false;
+  for (let after: number | undefined, hasMore = true; hasMore;) {
+    const jobs = (await stored.list({ ...query, after })).jobs.filter(({ offset }) => offset < endOffset);
+    const removals = jobs.map(async ({ id }) => {
+      if (id === undefined) needsPurge = true;
+      else if (await stored.change(id, 'cancel')) await stored.admin.change(id, 'remove');
+    });
+    await Promise.all(removals);
+    [after, hasMore] = [jobs.at(-1)?.offset, jobs.length > 0];
+  }
+  if (needsPurge) await stored.purge({ states: PURGEABLE_STATES, tenant });
 }
