@@ -20,9 +20,7 @@ export async function discardTenantLetters(
   where: (letter: IndexedLetter) => boolean = () => true,
 ): Promise<number> {
   const [index, resolutions] = await failures.readLetters();
-  const isWhole = (letter: IndexedLetter): boolean =>
-    resolutions.isOpen(letter, {}) || resolutions.isRestorable(letter);
-  const letters = index.ofTenant(tenant).filter((letter) => isWhole(letter) && where(letter));
+  const letters = index.ofTenant(tenant).filter((letter) => !resolutions.isFinal(letter) && where(letter));
   for (let at = 0; at < letters.length; at += TENANT_BATCH_SIZE)
     await closeLetters(failures, letters.slice(at, at + TENANT_BATCH_SIZE), { includesDiscarded: true });
   return letters.length;

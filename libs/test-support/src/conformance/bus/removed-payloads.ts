@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
-import { type Bus, type ClaimCheck, Reject, TrunklineError, queue, text } from '@trunkline/bus';
+import { type Bus, type ClaimCheck, Reject, TrunklineError, queue, text, topic } from '@trunkline/bus';
 import { silentLogger } from '@trunkline/kernel';
-import { Gate, type Kit, textOf } from '../kit.js';
+import { Gate, type Kit, bytesOf, textOf } from '../kit.js';
 import { TRACKED, reaches } from './job-repairs.js';
 
 /** A claim check in memory, which takes every payload. */
@@ -100,6 +100,15 @@ function describeRemovals(kit: Kit): void {
     claims.beforeRemoval = () => Promise.reject(new TrunklineError('STORE_UNAVAILABLE', 'access denied'));
     expect({ isRemoved: await job.remove(), status: await job.status() }).toEqual({ isRemoved: true });
     expect({ left: claims.texts, warnings }).toEqual({ left: ['page'], warnings: [expect.stringContaining('large')] });
+  });
+
+  it('are skipped by a history with skipUndecodable', async () => {
+    const { admin, claims } = await queueWithClaims(kit);
+    const scanned = topic(kit.name('scanned'), text(), { partitions: 1 });
+    for (const page of ['first', 'second']) await admin.publish(scanned, page);
+    await claims.removeUnused({ key: '0', bytes: bytesOf('first').length, sha256: '' }, {});
+    const read = await Array.fromAsync(admin.history(scanned, { skipUndecodable: true }), ({ payload }) => payload);
+    expect(read).toEqual(['second']);
   });
 }
 
