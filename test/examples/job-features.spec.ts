@@ -58,6 +58,7 @@ it('slows the shop that responded with 429, and no other', async () => {
   await test.time.advance(2_000);
   expect(api.pushed.toSorted()).toEqual(['a 1', 'a 2', 'b 3']);
   expect((await bus.tenant(Sync, 'b').status())?.limits).toEqual({ weight: 5, concurrency: 10 });
+  expect(await shops.erase('a')).toEqual({ schedules: 0, jobs: 2, deadLetters: 0, claims: 0 });
 });
 
 it('runs a stored schedule daily, and once for all the times of a pause', async () => {

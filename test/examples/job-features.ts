@@ -2,7 +2,7 @@
 import { Injectable } from '@nestjs/common';
 import { Bus, type Message, SlowTenant, Work, cron, json, queue } from 'trunkline';
 
-export const Sync = queue('shops.sync', json<{ order: number }>());
+export const Sync = queue('shops.sync', json<{ order: number }>(), { tracked: true });
 export const Runs = queue('flows.run', json<{ flow: number }>(), { tracked: true });
 
 @Injectable()
@@ -36,6 +36,11 @@ export class Shops {
 
   async upgrade(shopId: string) {
     await this.bus.tenant(Sync, shopId).setLimits({ weight: 5, concurrency: 10, rate: null });
+  }
+
+  async erase(shopId: string) {
+    const { schedules, jobs, deadLetters, claims } = await this.bus.tenant(Sync, shopId).erase();
+    return { schedules, jobs, deadLetters, claims };
   }
 }
 
