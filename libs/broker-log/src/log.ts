@@ -66,8 +66,8 @@ export interface Log {
    */
   isFullyReplicated?: (() => boolean) | undefined;
   /**
-   * In the log of a queue, retention deletes nothing above the start offset. It reports the segments that it would
-   * delete, oldest first, and the listener decides how far to advance the start offset.
+   * In the log of a queue, retention deletes nothing above the start offset. Each check reports the segments that it
+   * would delete, oldest first, and the listener decides how far to advance the start offset.
    */
   onExpired?: ((segments: readonly ExpiredSegment[]) => void) | undefined;
 
@@ -163,6 +163,8 @@ export interface LogRead {
 export interface ExpiredSegment {
   readonly endOffset: Offset;
   readonly sizeBytes: number;
+  /** Whether the segment expired so long ago that its queue must delete it, however much it has to copy for that. */
+  readonly isOverdue: boolean;
 }
 
 export interface TimedOffset {

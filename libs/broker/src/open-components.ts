@@ -99,7 +99,7 @@ export async function openComponents(
   const platform = { config, clock, random, logger, crc32c, compression, scheduler };
   const coordinating = { ...platform, metadata, autoTopics, replicas, peers, markers, producerIds };
   const coordinators = await openCoordinators(coordinating, options, closeStack);
-  const jobs = new JobQueues({ ...coordinating, forwarding, bytesMax: limits.jobStoreBytesMax });
+  const jobs = new JobQueues({ ...coordinating, forwarding, directories, bytesMax: limits.jobStoreBytesMax });
   closeStack.add(async () => jobs.close());
   const jobSessions = new JobSessions(logger, options.onDefect, options.resources);
   const access = createAccessControl({ ...platform, metadata });

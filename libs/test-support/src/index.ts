@@ -16,6 +16,7 @@ export * from './fakes/lease-store.js';
 export * from './fakes/manual-clock.js';
 export * from './fakes/manual-link.js';
 export * from './fakes/recording-logger.js';
+export * from './files-with.js';
 export * from './ports.js';
 export * from './process-fixture.js';
 export * from './redis-sentinel.js';

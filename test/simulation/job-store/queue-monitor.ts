@@ -37,6 +37,7 @@ export class QueueMonitor {
     if (log === undefined || onExpired === undefined) return undefined;
     const started = new Promise<ClusterNode | undefined>((resolve) => {
       log.onExpired = (segments) => {
+        if (segments.length === 0) return onExpired(segments);
         log.onExpired = onExpired;
         onExpired(segments);
         resolve(node);

@@ -15,7 +15,7 @@ import { LogWriter, PENDING_BYTES_MAX, storageError } from './log-writer.js';
 import { encodeSnapshot } from '../producers/producer-snapshot.js';
 import { duplicateInfo } from '../producers/producer-entry.js';
 import type { ProducerState } from '../producers/producer-state.js';
-import { activeHasExpired, reportExpired, segmentsToDelete } from './retention.js';
+import { hasExpired, reportExpired, segmentsToDelete } from './retention.js';
 import { SegmentChain } from '../segment/segment-chain.js';
 import { emptyRead } from '../segment/segment-read.js';
 import { TailCache } from './tail-cache.js';
@@ -277,14 +277,17 @@ export class PartitionLog implements Log {
     const deletableEnd = (): number => Math.min(this.replicatedEnd?.() ?? this.durableEnd, this.durableEnd);
     await this.#runMaintenance(async () => {
       this.#producers.expire(nowMs, this.#config.producerIdExpirationMs);
-      if (this.#endOffset <= deletableEnd() && activeHasExpired(this.#chain.active, this.#config, nowMs)) this.#roll();
+      const { active } = this.#chain;
+      // The active segment cannot be removed, so the log rolls once all its records are deleted or expired.
+      const isObsolete = this.#startOffset === this.#endOffset || hasExpired(active, this.#config, nowMs);
+      if (active.sizeBytes > 0 && isObsolete && this.#endOffset <= deletableEnd()) this.#roll();
     });
     // This task is queued after the sealing of a segment that was rolled above.
     return this.#runMaintenance(async () => {
       const keptFrom = this.#config.keepsUnfinished === true ? Math.max(finishedEnd, this.#startOffset) : Infinity;
       const end = Math.min(deletableEnd(), keptFrom);
       const expired = segmentsToDelete(this.#chain.all, this.#config, nowMs, this.#startOffset, end);
-      const count = this.#config.isQueue === true ? reportExpired(this.#chain, expired, this) : expired;
+      const count = this.#config.isQueue === true ? reportExpired(this.#chain, expired, this, nowMs) : expired;
       if (count === 0) return 0;
       await this.#advanceStart(this.#chain.all[count]!.baseOffset);
       await this.#chain.removeFirst(count);

@@ -148,6 +148,36 @@ describe('a segment', () => {
     await log.close();
   });
 
+  it.each([
+    { hours: 20, config: { retentionMs: 168 * HOUR } },
+    { hours: 10, config: { retentionMs: 168 * HOUR, isQueue: true } },
+    { hours: 168, config: { retentionMs: 169 * HOUR } },
+    { hours: 168, config: { retentionMs: -1 } },
+    { hours: 168, config: { retentionMs: HOUR, deletes: false } },
+  ])('rolls after $hours hours with $config', async ({ hours, config }) => {
+    const { log, now } = await prepared({ segmentBytesMax: 1e6, segmentMs: 168 * HOUR, ...config });
+    append(log, now);
+    append(log, now + hours * HOUR);
+    expect(log.segmentCount).toBe(1);
+    append(log, now + hours * HOUR + 1);
+    expect(log.segmentCount).toBe(2);
+    await log.close();
+  });
+
+  it('is removed although it is active, once all its records are deleted', async () => {
+    const { log, now } = await prepared({});
+    append(log, now);
+    append(log, now);
+    await log.flush();
+    await log.advanceStartOffset(1 as Offset);
+    expect(await log.applyRetention(now)).toBe(0);
+    await log.advanceStartOffset(2 as Offset);
+    expect(await log.applyRetention(now)).toBe(1);
+    expect(await log.applyRetention(now)).toBe(0);
+    expect({ sizeBytes: log.sizeBytes, endOffset: log.endOffset }).toEqual({ sizeBytes: 0, endOffset: 2 });
+    await log.close();
+  });
+
   it('rolls when its index is full', async () => {
     const { log, now } = await prepared({ segmentBytesMax: 1e6, indexIntervalBytes: 0, indexBytesMax: 48 });
     for (let at = 0; at < 20; at++) append(log, now + at);

@@ -6,6 +6,9 @@ import { Segment } from './segment.js';
 import { type ReadRules, type SegmentSpan, verifiedBatches } from './segment-read.js';
 
 const RELATIVE_OFFSET_MAX = 0x7fff_ffff;
+export const WEEK_MS = 604_800_000;
+/** Less than a day, so that a record is deleted within a day of its expiry despite clock skew and the check interval. */
+const SHORT_SEGMENT_MS = 72_000_000;
 
 /** A log's segments, oldest first. The last one is the active segment, so the chain is never empty. */
 export class SegmentChain {
@@ -44,7 +47,7 @@ export class SegmentChain {
       active.sizeBytes + batch.sizeBytes > config.segmentBytesMax ||
       active.indexBytes + 12 > config.indexBytesMax ||
       at + batch.lastOffsetDelta - active.baseOffset > RELATIVE_OFFSET_MAX ||
-      ageMs(active, batch.maxTimestamp, this.deps.clock) > config.segmentMs
+      ageMs(active, batch.maxTimestamp, this.deps.clock) > rollAfterMs(config)
     );
   }
 
@@ -153,6 +156,15 @@ export class SegmentChain {
   async close(): Promise<void> {
     for (const segment of this.#segments) await segment.close();
   }
+}
+
+/**
+ * Retention deletes only entire segments, so a retention of up to a week shortens them. A queue's are half as long: its
+ * followers delete up to the leader's start offset, which can be in the middle of one of their own segments.
+ */
+function rollAfterMs({ segmentMs, deletes, retentionMs, isQueue }: LogConfig): number {
+  if (!deletes || retentionMs < 0 || retentionMs > WEEK_MS) return segmentMs;
+  return Math.min(segmentMs, isQueue === true ? SHORT_SEGMENT_MS / 2 : SHORT_SEGMENT_MS);
 }
 
 /** Returns a segment's age by record timestamps, as in Kafka, or by the broker's clock if there are none. */

@@ -6,6 +6,8 @@ import type { SendRequest } from '../../test/requests.js';
 import { TestQueue, YEAR_MS } from '../../test/test-queue.js';
 import type { JobLeader } from './job-leader.js';
 
+/** Past the retention, but not so far that segments are overdue. */
+const EXPIRED_MS = 10 * 86_400_000;
 const LARGE = 'o'.repeat(1_000);
 const SEAL = `${INTERNAL_ID_PREFIX}seal`;
 let stop: () => Promise<void>;
@@ -67,7 +69,7 @@ async function copyForward(queue: TestQueue) {
   await queue.add([{ id: 'filler', value: 'x'.repeat(500_000), dueAtMs: Date.now() + YEAR_MS }]);
   await queue.run((jobs, now) => jobs.change('filler', 'cancel', now));
   const { endOffset } = queue.partition.log;
-  await queue.applyRetention(Date.now() + YEAR_MS);
+  await queue.applyRetention(Date.now() + EXPIRED_MS);
   expect(queue.partition.log.startOffset).toBe(endOffset);
 }
 
@@ -100,7 +102,7 @@ describe('tenants, sets, checkpoints and output', () => {
     await queue.run((jobs) => jobs.checkpoint(filled.token, '1'.repeat(60_000)));
     await copyForward(queue);
     const { endOffset } = queue.partition.log;
-    await queue.applyRetention(Date.now() + 2 * YEAR_MS);
+    await queue.applyRetention(Date.now() + EXPIRED_MS);
     expect(queue.partition.log.endOffset).toBe(endOffset);
   });
 

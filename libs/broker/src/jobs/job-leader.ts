@@ -125,7 +125,7 @@ export class JobLeader implements JobPartition {
   }
 
   get problem(): string | undefined {
-    return this.#reader.problem;
+    return this.#reader.problem ?? this.#retention.problem;
   }
 
   stats(): JobStats {

@@ -1,7 +1,6 @@
 import type { JobStats } from '@trunkline/job-store';
-import { ApiError, type Logger } from '@trunkline/kernel';
+import { ApiError, type Logger, SerialQueue } from '@trunkline/kernel';
 import type { MetadataManager } from '@trunkline/broker-metadata';
-import type { BrokerConfig } from '../config/broker-config.js';
 import type { Partition } from '../replica/partition.js';
 import { RateLimitedLog } from '../core/rate-limited-log.js';
 import { QueueLoader, type QueueLoaderServices, mustLeadQueue } from './queue-loader.js';
@@ -10,10 +9,10 @@ import type { JobPartition, JobPartitions } from './job-partition.js';
 import type { JobPlatform } from './job-services.js';
 import { firstQueueOffset } from './load-journal.js';
 import { WindowCache } from './record-reader.js';
+import { type ReplicaSpaceOptions, spareBytes } from './replica-space.js';
 import { type UnmarkOptions, unmarkQueue } from './unmark-queue.js';
 
-export interface JobQueuesOptions extends JobPlatform, UnmarkOptions {
-  readonly config: BrokerConfig;
+export interface JobQueuesOptions extends JobPlatform, UnmarkOptions, ReplicaSpaceOptions {
   readonly logger: Logger;
   readonly metadata: Pick<MetadataManager, 'image'>;
   /** trunkline.job.store.max.bytes */
@@ -58,6 +57,8 @@ export class JobQueues implements JobPartitions {
       cache: new WindowCache(),
       memory: new JobMemory(options.bytesMax, (count) => this.#evicted(count)),
       silentMs: config.integer('broker.session.timeout.ms'),
+      forcedCopies: new SerialQueue('forced copies of queues', Infinity),
+      spareBytes: (partition) => spareBytes(partition, options),
       unmark: (topic) => unmarkQueue(topic, options),
       fullError: (queue) => this.#fullError(queue),
       onProblem: ({ name }, problem) => this.#log.warn(`queue ${name}: ${problem}`),

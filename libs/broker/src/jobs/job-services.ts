@@ -1,4 +1,4 @@
-import type { Clock, Compression, Crc32c, Random } from '@trunkline/kernel';
+import type { Clock, Compression, Crc32c, Random, SerialQueue } from '@trunkline/kernel';
 import type { Partition } from '../replica/partition.js';
 import type { Scheduler } from '../server/scheduler.js';
 import type { JobMemory } from './job-memory.js';
@@ -18,6 +18,9 @@ export interface JobServices extends JobPlatform {
   readonly memory: JobMemory;
   /** A leader that no follower has fetched from for this long may have been replaced. */
   readonly silentMs: number;
+  /** Queues take turns to copy their overdue segments, so that they do not count on the same free space. One task each. */
+  readonly forcedCopies: SerialQueue;
+  readonly spareBytes: (partition: Partition) => Promise<number>;
   /** Removes a topic's mark, and resolves once this broker has applied that. */
   readonly unmark: (topic: string) => Promise<void>;
   readonly onProblem: (partition: Partition, problem: string) => void;

@@ -62,7 +62,7 @@ export class QueueLoader implements QueueHooks, PartitionWatcher, MemoryUser {
     this.#startLoading();
   }
 
-  /** What keeps jobs of this partition from running. */
+  /** What keeps jobs of this partition from running, or removed ones from leaving the disk. */
   get problem(): string | undefined {
     const isSlow = !this.isLoaded && this.services.clock.monotonicMs() - this.#loadStartedMs >= SLOW_LOAD_MS;
     return this.#failure?.detail ?? (isSlow ? 'its jobs are being loaded, and requests wait' : this.leader?.problem);

@@ -6,7 +6,9 @@ import { valuesOf } from '../../test/requests.js';
 import { jobsOf, TestQueue, YEAR_MS } from '../../test/test-queue.js';
 import { loadJournal } from './load-journal.js';
 
-const WEEK_MS = 7 * 86_400_000;
+const DAY_MS = 86_400_000;
+/** Past the retention, but not so far that segments are overdue. */
+const EXPIRED_MS = 10 * DAY_MS;
 const SMALL_SEGMENTS = { 'segment.bytes': '1048576' };
 let node: TestBroker;
 afterEach(() => node.stop());
@@ -35,7 +37,7 @@ describe('retention in a queue', () => {
     for (const round of ['a record', 'its copy']) {
       await addLarge(queue, 2);
       await queue.drain();
-      await queue.applyRetention(Date.now() + 2 * WEEK_MS);
+      await queue.applyRetention(Date.now() + EXPIRED_MS);
       expect({ round, isFreed: queue.partition.log.sizeBytes < 5_000 }).toEqual({ round, isFreed: true });
       await node.restart();
     }
@@ -63,7 +65,7 @@ describe('retention in a queue', () => {
     await queue.settle({ token: retrying!.token, kind: 'retry', ...failure }, { token: done!.token, kind: 'complete' });
     await addLarge(queue, 2);
     await queue.drain();
-    await queue.applyRetention(Date.now() + 2 * WEEK_MS);
+    await queue.applyRetention(Date.now() + EXPIRED_MS);
     expect(queue.partition.log.sizeBytes).toBeLessThan(5_000);
     await node.restart();
     const job = (await queue.run((jobs) => jobs.lookup('retrying')))!;
@@ -83,7 +85,7 @@ describe('retention in a queue', () => {
       expect((await queue.lookup('done'))?.result).toBe(done.value);
       await addLarge(queue, 2);
       await queue.drain();
-      await queue.applyRetention(Date.now() + 2 * WEEK_MS);
+      await queue.applyRetention(Date.now() + EXPIRED_MS);
       expect({ round, isFreed: queue.partition.log.sizeBytes < 5_000 }).toEqual({ round, isFreed: true });
       await node.restart();
     }
@@ -99,7 +101,7 @@ describe('retention in a queue', () => {
     await queue.settle({ token: first!.token, kind: 'complete' });
     const { log } = queue.partition;
     const { endOffset } = log;
-    await queue.applyRetention(Date.now() + 2 * WEEK_MS);
+    await queue.applyRetention(Date.now() + EXPIRED_MS);
     expect({ startOffset: log.startOffset, endOffset: log.endOffset }).toEqual({ startOffset: 0, endOffset });
     expect(await queue.drain()).toHaveLength(7);
     await queue.applyRetention();
@@ -122,7 +124,7 @@ describe('retention in a queue', () => {
       queueMicrotask(() => expect(() => jobs.run(defect)).toThrow());
       return append(...batch);
     };
-    await queue.applyRetention(Date.now() + 2 * WEEK_MS);
+    await queue.applyRetention(Date.now() + EXPIRED_MS);
     log.appendAsLeader = append;
     expect({ startOffset: log.startOffset, appended: log.endOffset - endOffset }).toEqual({
       startOffset: 0,
@@ -138,9 +140,9 @@ describe('retention in a queue', () => {
     await queue.add([{ value: 'later', dueAtMs: Date.now() + YEAR_MS }]);
     await addLarge(queue, 1);
     await queue.drain();
-    await queue.applyRetention(Date.now() + 2 * WEEK_MS);
+    await queue.applyRetention(Date.now() + EXPIRED_MS);
     const { startOffset, endOffset } = queue.partition.log;
-    await queue.applyRetention(Date.now() + 4 * WEEK_MS);
+    await queue.applyRetention(Date.now() + EXPIRED_MS + DAY_MS);
     expect(startOffset).toBeGreaterThan(0);
     expect(queue.partition.log.endOffset).toBe(endOffset);
   });

@@ -4,13 +4,14 @@ import type { ExpiredSegment } from '@trunkline/broker-log';
 import { BATCH_HEADER_BYTES } from '@trunkline/kafka-records';
 import type { Partition } from '../replica/partition.js';
 import type { JobJournal } from './job-journal.js';
+import type { JobServices } from './job-services.js';
 import type { NextSlice } from './load-journal.js';
 import { encodeCopy } from './queue-records.js';
 import type { RecordReader } from './record-reader.js';
 import { runSliced } from './sliced-steps.js';
 import type { StoredRecord } from './stored-record.js';
 
-export interface QueueRetentionOptions {
+export interface QueueRetentionOptions extends Pick<JobServices, 'forcedCopies' | 'spareBytes'> {
   readonly partition: Partition;
   readonly machine: JobMachine;
   readonly journal: JobJournal;
@@ -21,7 +22,7 @@ export interface QueueRetentionOptions {
   readonly nextSlice: NextSlice;
 }
 
-/** Records are rewritten only to free this many times their size, so a backlog is not copied over and over. */
+/** Unless they are overdue, records are rewritten only to free this many times their size, which spares a backlog. */
 const GAIN_MIN = 2;
 const SAMPLE_SIZE = 32;
 const SNAPSHOT_BYTES = { fixed: 256, perJob: 64 } as const;
@@ -36,31 +37,64 @@ const MOVES_PER_RELOCATION = 32_768;
  * the latest snapshot. It moves only after the state that no longer needs the records is committed.
  */
 export class QueueRetention {
+  /** Set while an overdue segment stays for lack of space. */
+  problem: string | undefined;
   #isRunning = false;
 
   constructor(private readonly options: QueueRetentionOptions) {}
 
-  /** Deletes the segments as far as possible, after copying what is left in them to the log's end if that pays. */
+  /** Deletes the segments as far as that pays, and then the overdue ones whatever it costs. */
   async expire(segments: readonly ExpiredSegment[]): Promise<void> {
-    if (this.#isRunning) return;
+    if (segments[0]?.isOverdue !== true) this.problem = undefined;
+    if (this.#isRunning || segments.length === 0) return;
     this.#isRunning = true;
     try {
-      const { machine, partition, nextSlice } = this.options;
+      const { machine, partition, forcedCopies, nextSlice } = this.options;
       await nextSlice();
       const indexed = segments.filter(({ endOffset }) => endOffset <= machine.nextOffset);
-      const handles = await this.#handlesBefore(indexed.at(-1)?.endOffset ?? 0);
-      const averageBytes = await this.#averageBytes(handles);
-      const plan = this.#plan(indexed, handles, averageBytes);
-      if (plan === undefined) return;
-      await this.#copyForward(handles.subarray(0, plan.copyCount), averageBytes, plan.freedBytes);
-      const limit = await this.#firstNeeded(plan.endOffset);
-      const start = indexed.findLast(({ endOffset }) => endOffset <= limit)?.endOffset;
-      if (start === undefined) return;
-      await this.#release(start);
-      await partition.advanceStart(start);
+      await this.#delete(indexed, false);
+      // Each segment is deleted before the next is copied, so the disk never needs space for a second backlog.
+      for (const segment of indexed) {
+        if (segment.endOffset <= partition.log.startOffset) continue;
+        if (segment.isOverdue) await forcedCopies.run(() => this.#delete([segment], true));
+        if (segment.endOffset > partition.log.startOffset) return;
+      }
     } finally {
       this.#isRunning = false;
     }
+  }
+
+  /** Deletes the segments as far as possible, after copying what is left in them to the log's end. */
+  async #delete(segments: readonly ExpiredSegment[], isForced: boolean): Promise<void> {
+    const handles = await this.#handlesBefore(segments.at(-1)?.endOffset ?? 0);
+    const averageBytes = await this.#averageBytes(handles);
+    const plan = this.#plan(segments, handles, averageBytes, isForced);
+    if (plan === undefined) return;
+    // The estimate of the size can be so wrong that the copies would exceed what they free.
+    const mayContinue = (copiedBytes: number, leftBytes: number): boolean | Promise<boolean> =>
+      isForced ? this.#hasSpace(leftBytes) : copiedBytes < plan.freedBytes;
+    await this.#copyForward(handles.subarray(0, plan.copyCount), averageBytes, mayContinue);
+    const limit = await this.#firstNeeded(plan.endOffset);
+    const start = segments.findLast(({ endOffset }) => endOffset <= limit)?.endOffset;
+    if (start === undefined) return;
+    await this.#release(start);
+    await this.options.partition.advanceStart(start);
+    this.problem = undefined;
+  }
+
+  /** Copies are exempt from the disk reserve, so a forced one could otherwise fill the volume of a replica. */
+  async #hasSpace(copyBytes: number): Promise<boolean> {
+    const neededBytes = copyBytes + this.#snapshotBytes;
+    if (neededBytes <= (await this.options.spareBytes(this.options.partition))) return true;
+    const remedy = `free ${Math.ceil(neededBytes / 1e6)} MB above trunkline.disk.reserve.bytes on each replica`;
+    this.problem = `removed jobs stay on disk until the jobs beside them can be copied; ${remedy}`;
+    return false;
+  }
+
+  /** Tenants, sets, checkpoints and output can make a snapshot much larger than its jobs. */
+  get #snapshotBytes(): number {
+    const { machine, journal } = this.options;
+    return Math.max(SNAPSHOT_BYTES.fixed + SNAPSHOT_BYTES.perJob * machine.size, journal.snapshotBytes);
   }
 
   /** Prepares DeleteRecords. Rejects with POLICY_VIOLATION if a record below `offset` is still needed. */
@@ -100,15 +134,14 @@ export class QueueRetention {
     await nextSlice();
   }
 
-  /** Finds the longest prefix of the segments whose deletion is worth its copies and its snapshot. */
+  /** Finds the longest prefix of the segments whose deletion is forced, or worth its copies and its snapshot. */
   #plan(
     segments: readonly ExpiredSegment[],
     handles: Float64Array,
     averageBytes: number,
+    isForced: boolean,
   ): { readonly endOffset: number; readonly copyCount: number; readonly freedBytes: number } | undefined {
     const { machine, journal, partition } = this.options;
-    // Tenants, sets, checkpoints and output can make a snapshot much larger than its jobs.
-    const snapshotBytes = Math.max(SNAPSHOT_BYTES.fixed + SNAPSHOT_BYTES.perJob * machine.size, journal.snapshotBytes);
     let [copyCount, freedBytes] = [0, 0];
     let plan;
     for (const { endOffset, sizeBytes } of segments) {
@@ -116,8 +149,8 @@ export class QueueRetention {
       while ((handles[copyCount] ?? Infinity) < endOffset) copyCount++;
       // An untouched queue can still become a plain topic, whose consumers would not see copies.
       if (copyCount > 0 && machine.isUntouched && partition.config.moved === undefined) break;
-      const costBytes = copyCount * averageBytes + (journal.replayFrom < endOffset ? snapshotBytes : 0);
-      if (GAIN_MIN * costBytes <= freedBytes) plan = { endOffset, copyCount, freedBytes };
+      const costBytes = copyCount * averageBytes + (journal.replayFrom < endOffset ? this.#snapshotBytes : 0);
+      if (isForced || GAIN_MIN * costBytes <= freedBytes) plan = { endOffset, copyCount, freedBytes };
     }
     return plan;
   }
@@ -135,12 +168,17 @@ export class QueueRetention {
     return sizes.reduce((sum: number, size) => sum + (size ?? 0), 0) / Math.max(1, count);
   }
 
-  /** Stops early if the estimate was so wrong that the copies reach `bytesMax`. An unreadable record stays in place. */
-  async #copyForward(handles: Float64Array, averageBytes: number, bytesMax: number): Promise<void> {
+  /** Calls `mayContinue` before each step. An unreadable record stays in place. */
+  async #copyForward(
+    handles: Float64Array,
+    averageBytes: number,
+    mayContinue: (copiedBytes: number, leftBytes: number) => boolean | Promise<boolean>,
+  ): Promise<void> {
     const { machine, journal, reader, clock, nextSlice } = this.options;
     const count = Math.max(1, Math.min(COPY_STEP.records, Math.floor(COPY_STEP.bytes / averageBytes)));
     const moves = new Map<number, number>();
-    for (let [at, copiedBytes] = [0, 0]; at < handles.length && copiedBytes < bytesMax; at += count) {
+    for (let [at, copiedBytes] = [0, 0]; at < handles.length; at += count) {
+      if (!(await mayContinue(copiedBytes, (handles.length - at) * averageBytes))) break;
       const step = Array.from(handles.subarray(at, at + count));
       const copies = await reader.read(step, (record) => this.#copyOf(record));
       await nextSlice();
