@@ -58,7 +58,7 @@ export class Backups {
     return (await loadBackups()).restoreBackup({ ...this.#deps, disk }, options);
   }
 
-  /** Deletes all but the newest backups, and the data that only they needed. */
+  /** Deletes the oldest backups, and the data that only they needed. The newest backup always stays. */
   async prune(options: PruneOptions): Promise<PruneResult> {
     return (await loadBackups()).pruneBackups(this.#deps, options);
   }

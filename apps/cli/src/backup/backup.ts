@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { type BackupProgress, type BackupSummary, Backups } from '@trunkline/engine-embedded';
 import { formatBytes } from '../core/bytes.js';
-import { CliError } from '../core/errors.js';
+import { CliError, UsageError } from '../core/errors.js';
 import type { Session } from '../core/session.js';
 import { openLocation } from './location.js';
 import { progressPrinter } from './progress.js';
@@ -71,13 +71,14 @@ export async function restore(
 export async function prune(
   session: Session,
   location: string,
-  { keep, dryRun = false }: DryRun & { readonly keep: number },
+  { keep, olderThan: olderThanMs, dryRun = false }: DryRun & { readonly keep?: number; readonly olderThan?: number },
 ): Promise<void> {
+  if ((keep ?? olderThanMs) === undefined) throw new UsageError('backup prune needs --keep or --older-than');
   const result = await withBackups(session, location, async (backups, controls) => {
-    const plan = await backups.prune({ keep, dryRun: true });
+    const plan = await backups.prune({ keep, olderThanMs, dryRun: true });
     if (dryRun) return plan;
     if (plan.deletedIds.length > 0) await session.confirm(`delete all backups before backup ${plan.keptIds[0]}`);
-    return backups.prune({ ...controls, keep });
+    return backups.prune({ ...controls, keep, olderThanMs });
   });
   const { deletedIds, deletedChunks, keptIds } = result;
   const counts = `backups: ${deletedIds.length}, chunks: ${deletedChunks}; the oldest kept is backup ${keptIds[0]}`;

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { integer, lazyAction } from './run.js';
+import { duration, integer, lazyAction } from './run.js';
 
 const load = () => import('../backup/backup.js');
 
@@ -30,7 +30,8 @@ export function addBackup(program: Command): void {
     .option('--dry-run', 'check the directory and the backup, and write nothing')
     .action(lazyAction(async () => (await load()).restore));
   add('prune', 'delete older backups, and the data that only they need')
-    .requiredOption('--keep <count>', 'the number of newest backups to keep', integer(1))
+    .option('--keep <count>', 'the number of newest backups to keep, whatever their age', integer(1))
+    .option('--older-than <duration>', 'only backups that are at least this old; the newest always stays', duration)
     .option('--dry-run', 'show what would be deleted')
     .action(lazyAction(async () => (await load()).prune));
 }

@@ -2,13 +2,15 @@ import { systemCode } from '@trunkline/kernel';
 import { BackupError } from './backup-error.js';
 import { forEachLimited } from './for-each-limited.js';
 import { rejectConflicts, withLock } from './location-lock.js';
-import { chunksOf } from './manifest.js';
+import { DamagedManifest, chunksOf } from './manifest.js';
 import type { BackupDependencies, OperationOptions } from './ports.js';
 import { MANIFEST_BYTES_MAX, backupIds, chunkKey, listKeys, manifestKey, readManifest } from './repository.js';
 
 export interface PruneOptions extends OperationOptions {
-  /** The number of newest backups to keep; at least 1. */
-  readonly keep: number;
+  /** The number of newest backups to keep, whatever their age; at least 1. Default with `olderThanMs`: 1. */
+  readonly keep?: number | undefined;
+  /** Deletes only backups that are at least this old. Default with `keep`: any age. */
+  readonly olderThanMs?: number | undefined;
   /** Reports what would be deleted, and deletes nothing. */
   readonly dryRun?: boolean;
 }
@@ -24,11 +26,14 @@ const CHUNK_OR_PART = /^chunk-[0-9a-f]{64}(\.[\w-]{22}\.new)?$/;
 
 /** Deletes the older backups, and the chunks that no kept backup needs. Other objects in the location are left alone. */
 export async function pruneBackups(deps: BackupDependencies, options: PruneOptions): Promise<PruneResult> {
-  const { keep, dryRun = false } = options;
+  const { keep = 1, olderThanMs = 0, dryRun = false } = options;
+  if ((options.keep ?? options.olderThanMs) === undefined) throw new BackupError('prune needs keep or olderThanMs');
+  if (!Number.isFinite(olderThanMs) || olderThanMs < 0)
+    throw new BackupError(`olderThanMs must be a non-negative number, got ${olderThanMs}`);
   if (!Number.isSafeInteger(keep) || keep < 1) throw new BackupError(`keep must be a positive integer, got ${keep}`);
   const before = await listKeys(deps.store);
   if (backupIds(before).length === 0) throw new BackupError('there is no backup in this location');
-  if (dryRun) return (await planPrune(deps, keep, before)).result;
+  if (dryRun) return (await planPrune(deps, options, before)).result;
   return (
     (await pruneUnderLock(deps, options).catch(ignoreFullVolume)) ?? (await pruneFullVolume(deps, options, before))
   );
@@ -40,7 +45,7 @@ async function pruneFullVolume(
   options: PruneOptions,
   before: Set<string>,
 ): Promise<PruneResult> {
-  const { result, unused } = await planPrune(deps, options.keep, before);
+  const { result, unused } = await planPrune(deps, options, before);
   for (const key of [...result.deletedIds.map(manifestKey), ...unused]) {
     options.signal?.throwIfAborted();
     await deleteWithoutLock(deps, key, result.keptIds.at(-1)!);
@@ -83,9 +88,10 @@ function ignoreFullVolume(reason: unknown): undefined {
   throw reason;
 }
 
-function pruneUnderLock(deps: BackupDependencies, { keep, onProgress, signal }: PruneOptions): Promise<PruneResult> {
+function pruneUnderLock(deps: BackupDependencies, options: PruneOptions): Promise<PruneResult> {
+  const { onProgress, signal } = options;
   return withLock(deps, 'prune', async ({ keys, assertHeld }) => {
-    const { result, unused } = await planPrune(deps, keep, keys);
+    const { result, unused } = await planPrune(deps, options, keys);
     const total = result.deletedIds.length + unused.length;
     let done = 0;
     const remove = async (key: string): Promise<void> => {
@@ -105,11 +111,13 @@ function pruneUnderLock(deps: BackupDependencies, { keep, onProgress, signal }: 
 /** Rejects if a kept backup is unreadable or lacks a chunk, because an older one may then be the only usable one. */
 async function planPrune(
   deps: BackupDependencies,
-  keep: number,
+  { keep = 1, olderThanMs }: PruneOptions,
   keys: ReadonlySet<string>,
 ): Promise<{ readonly result: PruneResult; readonly unused: readonly string[] }> {
   const ids = backupIds(keys);
-  const keptIds = ids.slice(-keep);
+  const surplus = ids.slice(0, -keep);
+  const deletedIds = olderThanMs === undefined ? surplus : await oldPrefix(deps, surplus, olderThanMs);
+  const keptIds = ids.slice(deletedIds.length);
   const needed = new Set<string>();
   for (const id of keptIds) {
     for (const key of chunksOf(await readManifest(deps, id)).map(chunkKey)) {
@@ -118,5 +126,19 @@ async function planPrune(
     }
   }
   const unused = [...keys].filter((key) => CHUNK_OR_PART.test(key) && !needed.has(key));
-  return { result: { keptIds, deletedIds: ids.slice(0, -keep), deletedChunks: unused.length }, unused };
+  return { result: { keptIds, deletedIds, deletedChunks: unused.length }, unused };
+}
+
+/** The backups before the first that is younger than `ageMs`. A damaged one counts as old only if a later one is. */
+async function oldPrefix(deps: BackupDependencies, ids: readonly number[], ageMs: number): Promise<readonly number[]> {
+  let count = 0;
+  for (const [index, id] of ids.entries()) {
+    try {
+      if (deps.clock.nowMs() - (await readManifest(deps, id)).timestampMs < ageMs) break;
+      count = index + 1;
+    } catch (reason) {
+      if (!(reason instanceof DamagedManifest)) throw reason;
+    }
+  }
+  return ids.slice(0, count);
 }
