@@ -90,7 +90,7 @@ function selectSuites() {
 }
 
 const selected = selectSuites();
-const runsOf = (name) => (name === 'network' ? 1 : isTimed ? DOCUMENTED[name] : runs);
+const runsOf = (name) => (['network', 'provider-limits'].includes(name) ? 1 : isTimed ? DOCUMENTED[name] : runs);
 const options = {
   headline,
   documented: values.documented,

@@ -47,11 +47,16 @@ export async function waitForPort(port, sinceMs, hasExited, timeoutMs = READY_TI
 
 /** Starts a program, and waits for its port. Stopping it removes `dir`. */
 export async function serve(command, argv, port, dir, { readyTimeoutMs, ...options } = {}) {
-  const sinceMs = nowMs();
-  const child = spawn(command, argv, { cwd: ROOT, stdio: 'ignore', ...options });
-  let code;
-  const exited = new Promise((resolve) => child.once('exit', (status) => resolve((code = status ?? 1))));
-  child.once('error', () => (code = 1));
+  let child;
+  let exited;
+  const start = () => {
+    const sinceMs = nowMs();
+    child = spawn(command, argv, { cwd: ROOT, stdio: 'ignore', ...options });
+    let code;
+    exited = new Promise((resolve) => child.once('exit', (status) => resolve((code = status ?? 1))));
+    child.once('error', () => (code = 1));
+    return waitForPort(port, sinceMs, () => code !== undefined, readyTimeoutMs);
+  };
   const remove = () => rmSync(dir, { recursive: true, force: true, maxRetries: 5 });
   // Clean up even if the benchmark exits on an error or a signal.
   const cleanUpOnExit = () => {
@@ -59,11 +64,18 @@ export async function serve(command, argv, port, dir, { readyTimeoutMs, ...optio
     remove();
   };
   process.once('exit', cleanUpOnExit);
-  const readyMs = await waitForPort(port, sinceMs, () => code !== undefined, readyTimeoutMs);
+  const readyMs = await start();
   return {
     port,
-    pid: child.pid,
+    get pid() {
+      return child.pid;
+    },
     readyMs,
+    async crashAndRestart() {
+      child.kill('SIGKILL');
+      await exited;
+      await start();
+    },
     async stop() {
       child.kill('SIGTERM');
       const timer = setTimeout(() => child.kill('SIGKILL'), 10_000);

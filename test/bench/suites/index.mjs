@@ -28,6 +28,7 @@ import { meteredRedisSuite } from './metered-redis.mjs';
 import { networkSuite } from './network.mjs';
 import { ormAdaptersSuite, outboxSuite } from './outbox.mjs';
 import { jobLatencySuite } from './job-latency.mjs';
+import { providerLimitsSuite } from './provider-limits.mjs';
 import { recoveryCostSuite } from './recovery-cost.mjs';
 import { redisCommandsSuite } from './redis-commands.mjs';
 import { redisInstructionsSuite } from './redis-instructions.mjs';
@@ -122,6 +123,7 @@ export const suites = {
   'delayed-growth': delayedGrowthSuite,
   'tenant-latency': tenantLatencySuite,
   'tenant-throughput': tenantThroughputSuite,
+  'provider-limits': providerLimitsSuite,
   'stored-schedules': storedSchedulesSuite,
   'job-set': jobSetSuite,
   'job-watchers': jobWatchersSuite,
