@@ -76,6 +76,30 @@ describe('with default settings', () => {
     expect([...logger.messages('warn'), ...logger.messages('error')]).toEqual([]);
   });
 
+  it('an erased tenant leaves the claim store immediately and the broker within 15 days, and others stay', async () => {
+    const { start, holders, untilGone, moveTo } = await setUp();
+    const work = (bus: Bus) =>
+      bus.work(Reports, (text) => (text.startsWith('fails') ? Promise.reject(new Error(SECRET)) : text), {
+        retry: { attempts: 1 },
+      });
+    const bus = await start(work);
+    const send = async (tenant: string, text: string, delayMs = 0) =>
+      bus.job(Reports, (await bus.enqueue(Reports, text, { tenant, delayMs })).id);
+    for (const text of [SECRET, SECRET.padEnd(LARGE_BYTES)]) {
+      await (await send('ada', text)).result();
+      await expect((await send('ada', `fails ${text}`)).result()).rejects.toThrow(SECRET);
+      await send('ada', text, 300 * DAY_MS);
+    }
+    for (const bytes of [100_000, LARGE_BYTES]) await send('bob', 'still needed'.padEnd(bytes), 300 * DAY_MS);
+    expect(holders().toSorted()).toEqual(['claims', 'data/reports-0', 'data/reports.workers.dead-0']);
+    await bus.tenant(Reports, 'ada').erase();
+    expect(holders().toSorted()).toEqual(['data/reports-0', 'data/reports.workers.dead-0']);
+    moveTo(15 * DAY_MS - HOUR_MS);
+    await start(work);
+    await untilGone();
+    expect(holders('still needed').toSorted()).toEqual(['claims', 'data/reports-0']);
+  });
+
   it("a completed job's large payload leaves the claim store with the scans of its workers", async () => {
     const { start, holders, untilGone, moveTo } = await setUp();
     const work = (bus: Bus) => bus.work(Reports, () => 'done');
