@@ -3,8 +3,9 @@ import { baseOf, hasRole } from '@trunkline/kernel';
 import type { BusEngine } from '../../core/engine.js';
 import { HEADER, headerNumber } from '../../core/messages/headers.js';
 import { headerText } from '../../core/messages/message.js';
-import type { JobRecord } from '../../core/port/job-store.js';
+import type { EngineQueue, JobRecord } from '../../core/port/job-store.js';
 import { type JobPlace, keptRecords } from '../../queues/job-store/kept-records.js';
+import { isPermanent } from '../dead-letters/job-source.js';
 import type { LetterLedger } from '../dead-letters/letter-ledger.js';
 
 /** What a reader tells its user instead of a payload. */
@@ -41,6 +42,9 @@ export interface HiderDependencies {
  * deletes them, which is long after the job store has dropped a job's payload, or a dead letter was closed.
  */
 export class PayloadHider {
+  /** The queues that were found in the job store, which saves a request for each later lookup. */
+  readonly #queues = new Map<string, EngineQueue>();
+
   constructor(private readonly deps: HiderDependencies) {}
 
   /** False for a record that is shown without a lookup. */
@@ -74,8 +78,21 @@ export class PayloadHider {
   }
 
   async #droppedJobs(queue: string, records: readonly JobRecord[]): Promise<JobRecord[]> {
-    const stored = await this.deps.engine.capabilities.jobs?.find(queue);
+    const known = this.#queues.get(queue);
+    const stored = known ?? (await this.deps.engine.capabilities.jobs?.find(queue));
     if (stored === undefined) return [];
+    this.#queues.set(queue, stored);
+    try {
+      return await this.#droppedFrom(stored, queue, records);
+    } catch (reason) {
+      this.#queues.delete(queue);
+      // A known queue may have left the job store since.
+      if (known === undefined || !isPermanent(reason)) throw reason;
+      return await this.#droppedJobs(queue, records);
+    }
+  }
+
+  async #droppedFrom(stored: EngineQueue, queue: string, records: readonly JobRecord[]): Promise<JobRecord[]> {
     const withIds = records.filter(({ headers }) => headers.has(HEADER.jobId));
     const isTracked =
       withIds.length < records.length &&
