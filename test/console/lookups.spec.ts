@@ -4,7 +4,7 @@ import { kafka } from '@trunkline/engine-kafka';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import { until } from '@trunkline/test-support';
 import { Resources, WAIT_MS } from '../../libs/console/test/overview-scenario.js';
-import { api, button, demo, openConsole, screenshot } from './harness.js';
+import { button, demo, openConsole, screenshot } from './harness.js';
 
 const resources = new Resources();
 afterAll(() => resources.close());
@@ -116,8 +116,6 @@ it('counts a process with two buses as one instance of a call', async () => {
   const Stock = call('lookups.stock', { request: json<number>(), reply: json<number>() });
   await (await startService('warehouse')).respond(Stock, () => 5).ready();
   for (const bus of [await startService('storefront'), await startService('storefront')]) await bus.request(Stock, 1);
-  // The page does not reload after a 404, which the console returns until its next sample.
-  await until('the console knows the call', () => api(`/call/${Stock.name}`), WAIT_MS);
   const page = await openConsole(`/calls/${Stock.name}`);
   await page.getByText('2 in total').waitFor();
   const row = page.getByRole('table', { name: 'Services' }).getByRole('row', { name: 'storefront' });

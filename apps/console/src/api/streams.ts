@@ -48,7 +48,9 @@ export function useStream<T>(target: string, options: StreamOptions<T>): Stream 
     const finish = (error?: ApiError): void => {
       if (closed.signal.aborted) return;
       setProgress(error ? { key, state: 'failed', error } : { key, state: 'done' });
-      if (isLive && error?.isTransient === true) timer = window.setTimeout(connect, RECONNECT_MS);
+      // What a live page shows may appear later, so a 404 is not final.
+      if (isLive && (error?.isTransient === true || error?.status === 404))
+        timer = window.setTimeout(connect, RECONNECT_MS);
     };
     const opened = (): void => {
       setProgress({ key, state: 'open' });

@@ -9,9 +9,11 @@ const AGE_PER_LOAD_MS = 4;
 export class Cached<T> {
   #current: { readonly value: Promise<T>; expiresAtMs: number } | undefined;
 
+  /** `isWaiting` says whether a load is slow because it waits for a timeout, which puts no load on the engine. */
   constructor(
     private readonly clock: Clock,
     private readonly load: () => Promise<T>,
+    private readonly isWaiting = (): boolean => false,
   ) {}
 
   get(): Promise<T> {
@@ -21,7 +23,8 @@ export class Cached<T> {
     current.value.then(
       () => {
         const nowMs = this.clock.monotonicMs();
-        current.expiresAtMs = nowMs + Math.min(MAX_AGE_MS, Math.max(MIN_AGE_MS, (nowMs - startMs) * AGE_PER_LOAD_MS));
+        const loadMs = this.isWaiting() ? 0 : nowMs - startMs;
+        current.expiresAtMs = nowMs + Math.min(MAX_AGE_MS, Math.max(MIN_AGE_MS, loadMs * AGE_PER_LOAD_MS));
       },
       () => (current.expiresAtMs = -Infinity),
     );

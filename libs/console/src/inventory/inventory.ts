@@ -41,6 +41,8 @@ export class Inventory {
   readonly #queues: Cached<QueueList>;
   readonly #subscribers: Cached<SubscriberState>;
   readonly #controls: GroupControls;
+  /** Whether a broker failed to respond during the latest load of the cluster. */
+  #isUnresponsive = false;
 
   /**
    * `announcedQueues` gives the queues that running processes use, `activityOf` what their workers report, and
@@ -62,14 +64,15 @@ export class Inventory {
     this.#controls = new GroupControls(this.inspector, sharedChannels(context.sharedTopicPrefix).pauses.channel);
     const counter = new DeadLetterCounter(this.inspector);
     const statistics = new QueueStatistics(context, this.inspector, activityOf);
-    this.#cluster = new Cached(clock, () => this.#loadCluster());
-    this.#deadLetters = new Cached(clock, async () => await counter.count(await this.cluster(), signal));
+    const cached = <T>(load: () => Promise<T>): Cached<T> => new Cached(clock, load, () => this.#isUnresponsive);
+    this.#cluster = cached(() => this.#loadCluster());
+    this.#deadLetters = cached(async () => await counter.count(await this.cluster(), signal));
     const subscribers = new SubscriberStatistics(context, this.inspector);
-    this.#subscribers = new Cached(clock, async () => {
+    this.#subscribers = cached(async () => {
       const state = await this.cluster();
       return await subscribers.compute(state, await this.queueNames(state), announcedGroups());
     });
-    this.#stored = new Cached(clock, async () => {
+    this.#stored = cached(async () => {
       const state = await this.cluster();
       return await loadStoredQueues(
         context,
@@ -78,7 +81,7 @@ export class Inventory {
         (name) => activityOf(name).announced ?? 0,
       );
     });
-    this.#queues = new Cached(clock, async () => {
+    this.#queues = cached(async () => {
       const [state, stored, deadLetters] = await Promise.all([this.cluster(), this.#stored.get(), this.deadLetters()]);
       if (state.groupsError !== undefined && state.isGroupListPartial !== true) {
         throw new HttpError(503, `the workers of the queues cannot be listed: ${state.groupsError}`);
@@ -172,6 +175,7 @@ export class Inventory {
 
   async #loadCluster(): Promise<ServerState> {
     const state = await this.inspector.state({ offsets: (topic) => hasRole(topic, ...MEASURED) });
+    this.#isUnresponsive = state.groupsError !== undefined && state.isGroupListPartial !== true;
     const queues = [...(await this.queueNames(state))].flatMap((name) => channelsOf(state, name));
     const measured = await this.inspector.withOffsets(queues.map((name) => state.topics.get(name)!));
     const internal = busTopics([...state.topics.keys()], [...state.groups.keys()]);

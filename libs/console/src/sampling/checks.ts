@@ -1,6 +1,7 @@
 import type { ServerState } from '@trunkline/bus/engine';
 import { type Clock, sleep } from '@trunkline/kernel';
 import type { DeadLetterCount } from '../dead-letters/api-types.js';
+import { Cached } from '../inventory/cached.js';
 import type { Inventory } from '../inventory/inventory.js';
 import { sumIfKnown } from '../inventory/figures.js';
 import type { SubscriberState } from '../inventory/subscriber-statistics.js';
@@ -33,6 +34,7 @@ export class Checks {
   readonly #deadLetters: Probe<readonly DeadLetterCount[]>;
   readonly #subscribers: Probe<SubscriberState>;
   readonly #offsets: Probe<void>;
+  readonly #measurement: Cached<void>;
   readonly #offsetRates = new OffsetRates();
 
   constructor(
@@ -46,14 +48,15 @@ export class Checks {
     this.#deadLetters = new Probe(clock);
     this.#subscribers = new Probe(clock);
     this.#offsets = new Probe(clock);
+    this.#measurement = new Cached(clock, () => this.#measureOffsets());
   }
 
-  /** Runs the checks that are due. */
+  /** Runs the checks. The caches of their results bound the load on the server. */
   refresh(): Progress {
     const progress = this.refreshWithoutRates();
     void progress.done
       .then(() => sleep(this.clock, OFFSETS_AFTER_MS))
-      .then(() => this.#offsets.refresh(() => this.#measureOffsets()));
+      .then(() => this.#offsets.refresh(() => this.#measurement.get()));
     return progress;
   }
 
