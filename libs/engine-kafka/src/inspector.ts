@@ -53,14 +53,15 @@ export class KafkaInspector implements Inspector {
 
   async state(selection: StateSelection = {}): Promise<ServerState> {
     const { channels = () => true, groups: filter = () => true, offsets = () => true } = selection;
-    const first = await this.#cluster();
+    const isListed = typeof filter === 'function';
+    const isNeeded = (name: string): boolean => isSelected(channels, name) || (isListed && name === OFFSETS_TOPIC);
+    const first = await this.#cluster(isNeeded);
     const { found, error } = await this.#groups(filter, first.silent);
     // The groups may have waited for a broker that had just died, and which the first read still lists as running.
     const isOutdated = error !== undefined && first.silent.length === 0;
-    const { clusterId, brokers, described } = isOutdated ? await this.#cluster() : first;
+    const { clusterId, brokers, described } = isOutdated ? await this.#cluster(isNeeded) : first;
     const selected = described.filter(({ name }) => isSelected(channels, name));
     // A queue that was moved into the job store may have left a group in the list, whose offsets no longer advance.
-    const isListed = typeof filter === 'function';
     const candidates = isListed && this.hasJobStore ? selected.map(({ name }) => name) : [];
     const stored = await jobStoreTopics(this.admin, candidates);
     const all = selected.map((topic) => (stored.has(topic.name) ? { ...topic, isWork: true } : topic));
@@ -134,21 +135,21 @@ export class KafkaInspector implements Inspector {
   }
 
   /** Without a quorum, the metadata keeps listing dead brokers as leaders and in sync. Only a ping shows otherwise. */
-  async #cluster(): Promise<ProbedCluster> {
+  async #cluster(isNeeded: (topic: string) => boolean): Promise<ProbedCluster> {
     const { clusterId, brokers } = await this.admin.cluster.describe();
     const nodeIds = brokers.map(({ nodeId }) => nodeId).sort((a, b) => a - b);
     const pings = await Promise.allSettled(
       nodeIds.map(async (viaNodeId) => await this.#pings?.cluster.describeFeatures({ viaNodeId })),
     );
     const silent = nodeIds.filter((_, at) => pings[at]!.status === 'rejected');
-    const described = await this.#topics(silent);
+    const described = await this.#topics(isNeeded, silent);
     return { clusterId, silent, brokers: brokersOf(brokers, silent, described), described };
   }
 
   /** The `silent` brokers neither lead a partition nor count as in sync. */
-  async #topics(silent: readonly number[]): Promise<TopicState[]> {
+  async #topics(isNeeded: (topic: string) => boolean, silent: readonly number[]): Promise<TopicState[]> {
     const isUp = (nodeId: number | null): boolean => nodeId !== null && !silent.includes(nodeId);
-    const names = (await this.admin.topics.list({ includeInternal: true })).map(({ name }) => name);
+    const names = (await this.admin.topics.list({ includeInternal: true })).map(({ name }) => name).filter(isNeeded);
     if (names.length === 0) return [];
     return [...(await this.admin.topics.describe(names))].flatMap(([name, { value, error }]) => {
       if (error?.is('UNKNOWN_TOPIC_OR_PARTITION') === true) return []; // It was deleted after the listing.

@@ -48,7 +48,7 @@ export interface ChannelRange {
 export interface ServerState {
   readonly takenAtMs: number;
   readonly clusterId?: string | undefined;
-  /** Empty unless it is a Kafka-protocol cluster. */
+  /** Empty unless it is a Kafka-protocol cluster. Their counts may omit the channels that were not selected. */
   readonly brokers: readonly BrokerState[];
   readonly topics: ReadonlyMap<string, TopicState>;
   readonly groups: ReadonlyMap<string, GroupState>;
