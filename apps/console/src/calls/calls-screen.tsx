@@ -39,7 +39,7 @@ function Calls({ list: { calls, windowMs, unchecked } }: { readonly list: CallLi
   const errors = total(({ outcomes }) => outcomes?.errors);
   const missing = total(({ responders }) => (responders === undefined ? undefined : Number(responders === 0)));
   const empty = (
-    <EmptyState icon={ArrowLeftRight} title={calls.length === 0 ? 'No calls found' : 'No calls match the filter'}>
+    <EmptyState icon={ArrowLeftRight} title={calls.length === 0 ? 'No calls are known' : 'No calls match the filter'}>
       {calls.length === 0 && 'A call appears when a service sends a request or starts a responder.'}
     </EmptyState>
   );
@@ -50,7 +50,7 @@ function Calls({ list: { calls, windowMs, unchecked } }: { readonly list: CallLi
         <Stat
           label="Requests"
           value={formatRate(total(({ perSecond }) => perSecond))}
-          hint={`to ${plural(calls.length, 'call')}`}
+          hint={calls.length > 0 && `to ${plural(calls.length, 'call')}`}
         />
         <Stat label="Timeouts" value={formatCount(timeouts)} hint={period} tone={timeouts ? 'danger' : undefined} />
         <Stat label="Errors" value={formatCount(errors)} hint={period} tone={errors ? 'danger' : undefined} />

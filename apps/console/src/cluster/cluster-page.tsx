@@ -115,7 +115,9 @@ function Cluster({ summary }: { readonly summary: ClusterSummary }): ReactNode {
           {groupsError}
         </Notice>
       )}
-      {tab !== 'topics' && (groupsError === undefined || isGroupListPartial) && <Groups />}
+      {tab !== 'topics' && (groupsError === undefined || isGroupListPartial) && (
+        <Groups isPartial={isGroupListPartial} />
+      )}
       {topic !== '' && <TopicDrawer name={topic} onClose={() => setFilters({ topic: '' })} />}
       {group !== '' && <GroupDrawer name={group} onClose={() => setFilters({ group: '' })} />}
     </>

@@ -89,6 +89,7 @@ export function GroupDrawer({ name, onClose }: GroupDrawerProps): ReactNode {
 
 function Details({ group }: { readonly group: GroupView }): ReactNode {
   const { type, lag, memberCount, members, partitions, error } = group;
+  const none = error === undefined ? 'The group has not stored any offsets' : 'Its offsets are unknown';
   return (
     <>
       {error !== undefined && (
@@ -122,15 +123,7 @@ function Details({ group }: { readonly group: GroupView }): ReactNode {
           columns={PARTITION_COLUMNS}
           rowKey={({ topic, partition }) => `${topic}/${partition}`}
           pageSize={12}
-          empty={
-            <EmptyState
-              title={
-                type === 'job-store'
-                  ? 'The job store keeps no offsets for its workers'
-                  : 'The group has not stored any offsets'
-              }
-            />
-          }
+          empty={<EmptyState title={type === 'job-store' ? 'The job store keeps no offsets for its workers' : none} />}
         />
       </Card>
     </>

@@ -62,7 +62,8 @@ export function ListingNote({ listing }: { readonly listing: Listing<unknown> | 
   );
 }
 
-export function Groups(): ReactNode {
+export function Groups({ isPartial }: { readonly isPartial: boolean }): ReactNode {
+  const none = isPartial ? 'None could be listed' : 'No group has read anything yet';
   const [{ q, group }, setFilters] = useFilters({ q: '', group: '' });
   const query = useApi<Listing<GroupSummary>>('/cluster/groups', { params: { q }, keepPrevious: true });
   return (
@@ -81,7 +82,7 @@ export function Groups(): ReactNode {
               rowKey={({ name }) => name}
               selectedKey={group}
               onRowClick={({ name }) => setFilters({ group: name })}
-              empty={<EmptyState title={q === '' ? 'No group has read anything yet' : 'No group matches the filter'} />}
+              empty={<EmptyState title={q === '' ? none : 'No group matches the filter'} />}
             />
           )}
         </Loaded>

@@ -60,7 +60,7 @@ interface ChartsProps extends Pick<HistoryCardProps, 'of' | 'deadLetters'> {
   readonly history: History;
 }
 
-function Charts({ history, of, deadLetters = 0 }: ChartsProps): ReactNode {
+function Charts({ history, of, deadLetters }: ChartsProps): ReactNode {
   const { fromMs, stepMs, succeeded, failed, waitMs } = history;
   const { unit, wait, peak } = WORDS[of];
   // A further point ends the last step.
@@ -87,8 +87,9 @@ function Charts({ history, of, deadLetters = 0 }: ChartsProps): ReactNode {
   );
   const total = (values: Values): string => formatCount(known(values).reduce((sum, value) => sum + value, 0));
   // Dead letters come from the server. They may be events, precede this period, or follow a worker's latest report.
-  const missesDeadLetters = deadLetters > 0 && total(failed) === '0';
-  const failures = missesDeadLetters ? 'The open dead letters are not in this chart' : `${total(failed)} failed`;
+  const missesDeadLetters = of === 'queue' && deadLetters !== 0 && total(failed) === '0';
+  const missing = deadLetters === undefined ? 'No failure was reported' : 'The open dead letters are not in this chart';
+  const failures = missesDeadLetters ? missing : `${total(failed)} failed`;
   return (
     <div className="history-charts">
       {chart('Throughput', `${total(succeeded)} succeeded`, `Successful ${unit} per minute`, succeeded, 'success')}

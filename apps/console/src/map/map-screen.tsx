@@ -32,6 +32,7 @@ function MapView({ map }: { readonly map: ServiceMap }): ReactNode {
   const matches = (unread === '' ? map.nodes : unreadNodes).filter(({ name }) => name.toLowerCase().includes(text));
   const centers = selected !== undefined && map.nodes.length > DIMMED_NODES_MAX ? [selected] : matches;
   const graph = neighborhood(map, new Set(centers.map(({ id }) => id)));
+  const hasGroups = !map.unchecked.some(({ area }) => /groups/i.test(area));
   const services = map.nodes.filter(({ kind }) => kind === 'service').length;
   return (
     <>
@@ -43,12 +44,13 @@ function MapView({ map }: { readonly map: ServiceMap }): ReactNode {
           onChange={(value) => setFilters({ q: value, node: '' })}
         />
         <Checkbox
-          label={`Only unread contracts (${formatCount(unreadNodes.length)})`}
+          label={`Only unread contracts (${formatCount(hasGroups ? unreadNodes.length : undefined)})`}
           value={unread !== ''}
           onChange={(isOn) => setFilters({ unread: isOn ? '1' : '', node: '' })}
         />
         <span className="muted small">
-          {plural(services, 'service')}, {plural(map.nodes.filter((each) => 'isUnread' in each).length, 'contract')}
+          {services > 0 &&
+            `${plural(services, 'service')}, ${plural(map.nodes.filter((each) => 'isUnread' in each).length, 'contract')}`}
         </span>
       </div>
       <div className="map" onKeyDown={({ key }) => key === 'Escape' && select(undefined)}>
@@ -72,7 +74,7 @@ function MapView({ map }: { readonly map: ServiceMap }): ReactNode {
 function placeholder(map: MapGraph, { nodes, edges }: MapGraph): ReactNode {
   if (map.nodes.length === 0) {
     return (
-      <EmptyState icon={Waypoints} title="No services have announced themselves">
+      <EmptyState icon={Waypoints} title="No services are known">
         The map is drawn from announcements. A service appears within seconds of its start, if it may write to the
         announcements topic. <code>trunkline plan</code> lists the rights that it needs.
       </EmptyState>

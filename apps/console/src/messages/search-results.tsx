@@ -20,6 +20,7 @@ import { UnreadNotice } from './unread-notice.js';
 
 const STOP_TEXTS = {
   complete: 'search complete',
+  incomplete: 'not everything could be read',
   results: 'older messages remain',
   messages: 'stopped at the message limit',
   bytes: 'stopped at the size limit',
@@ -94,7 +95,8 @@ interface StatusProps {
 
 function SearchStatus({ found: { messages, total = 0, last }, stream, isRunning, onRestart }: StatusProps): ReactNode {
   const scanned = total - (last?.remaining ?? 0);
-  const outcome = stream.state === 'cancelled' ? 'cancelled' : last?.stop && STOP_TEXTS[last.stop];
+  const stop = last?.stop === 'complete' && last.unreadCount ? 'incomplete' : last?.stop;
+  const outcome = stream.state === 'cancelled' ? 'cancelled' : stop && STOP_TEXTS[stop];
   const details = [
     last && `scanned ${formatCount(scanned)} of ${plural(total, 'message')}`,
     last?.reachedMs !== undefined && `back to ${formatDateTime(last.reachedMs)}`,

@@ -63,7 +63,11 @@ function Totals({ totals }: { readonly totals: OverviewTotals }): ReactNode {
   const { services, instances, eventsPerSecond, jobsPerSecond, callsPerSecond, waitingJobs, deadLetters } = totals;
   return (
     <Stats>
-      <Stat label="Services" value={formatCount(services)} hint={plural(instances, 'instance')} />
+      <Stat
+        label="Services"
+        value={formatCount(services)}
+        hint={instances !== undefined && plural(instances, 'instance')}
+      />
       <Stat label="Events" value={formatRate(eventsPerSecond)} hint="published" />
       <Stat label="Jobs" value={formatRate(jobsPerSecond)} hint={`added, ${formatCount(waitingJobs)} waiting`} />
       <Stat label="Requests" value={formatRate(callsPerSecond)} hint="to all calls" />
@@ -91,7 +95,7 @@ function Contracts({ overview: { topics, queues, calls, unchecked } }: { readonl
     const none = unchecked.length > 0 ? `No ${kind} found so far.` : `No ${kind} yet. ${hint}`;
     return <p className="card-body muted">{text === '' ? none : `No ${kind} match the filter.`}</p>;
   };
-  const count = (rows: readonly unknown[]): ReactNode => <Badge>{formatCount(rows.length)}</Badge>;
+  const count = (rows: readonly unknown[]): ReactNode => rows.length > 0 && <Badge>{formatCount(rows.length)}</Badge>;
   return (
     <>
       <div className="toolbar overview-toolbar">

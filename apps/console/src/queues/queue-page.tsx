@@ -130,11 +130,7 @@ function Details({ stats, workers, waitReasons }: QueueDetails): ReactNode {
   const waitedMs = Date.now() - (stats.oldestWaiting?.sinceMs ?? stats.oldestAtMs ?? Infinity);
   return (
     <>
-      {stats.groupError !== undefined && (
-        <Notice tone="warning" title="The backlog and the number of workers are unknown">
-          {stats.groupError}
-        </Notice>
-      )}
+      <UnknownNotice stats={stats} />
       {stats.deadLetters !== undefined && stats.deadLetters > 0 && (
         <Notice
           tone="warning"
@@ -193,6 +189,22 @@ function Details({ stats, workers, waitReasons }: QueueDetails): ReactNode {
   );
 }
 
+function UnknownNotice({ stats }: { readonly stats: QueueStats }): ReactNode {
+  const reasons = [
+    stats.groupError && `The backlog and the workers: ${stats.groupError}`,
+    stats.pausesError && `Pauses and limits: ${stats.pausesError}`,
+    stats.deadLetters === undefined && 'Dead letters: a partition is offline or does not respond',
+  ].filter((reason) => typeof reason === 'string');
+  if (reasons.length === 0) return null;
+  return (
+    <Notice tone="warning" title="Some of this is unknown">
+      {reasons.map((reason) => (
+        <div key={reason}>{reason}</div>
+      ))}
+    </Notice>
+  );
+}
+
 function QueueFigures({ stats }: { readonly stats: QueueStats }): ReactNode {
   const { unfinished, delayed, nextDueAtMs, addedPerSecond, finishedPerSecond, workers } = stats;
   const next = nextDueAtMs !== undefined && (
@@ -203,7 +215,7 @@ function QueueFigures({ stats }: { readonly stats: QueueStats }): ReactNode {
   return (
     <Stats>
       <Stat label="Unfinished" value={formatCount(unfinished)} hint="Waiting, running or retrying" />
-      <Stat label="Delayed" value={formatCount(delayed)} hint={delayed === undefined ? 'Too many to count' : next} />
+      <Stat label="Delayed" value={formatCount(delayed)} hint={delayed === undefined ? 'Could not be counted' : next} />
       <Stat label="Oldest job" value={formatDuration(ageOf(stats))} />
       <Stat
         label="Time to drain"

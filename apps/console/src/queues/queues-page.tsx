@@ -129,7 +129,8 @@ export function QueuesPage(): ReactNode {
   const [{ q }, setFilters] = useFilters({ q: '' });
   const matching = <Row extends QueueStats>(rows: readonly Row[]): Row[] =>
     rows.filter(({ name }) => name.toLowerCase().includes(q.trim().toLowerCase()));
-  const noMatch = <EmptyState title="No name matches the filter" />;
+  const isIncomplete = query.data?.warnings !== undefined;
+  const noMatch = <EmptyState title={isIncomplete ? 'None could be listed' : 'No name matches the filter'} />;
   return (
     <Page
       title="Queues and schedules"
@@ -153,7 +154,7 @@ export function QueuesPage(): ReactNode {
                 rowKey={({ name }) => name}
                 rowHref={({ name }) => queueHref(name)}
                 empty={
-                  queues.length > 0 ? (
+                  queues.length > 0 || isIncomplete ? (
                     noMatch
                   ) : (
                     <EmptyState icon={ListChecks} title="No queues yet">
@@ -171,7 +172,7 @@ export function QueuesPage(): ReactNode {
                 rowKey={({ name }) => name}
                 rowHref={({ name }) => queueHref(name)}
                 empty={
-                  schedules.length > 0 ? (
+                  schedules.length > 0 || isIncomplete ? (
                     noMatch
                   ) : (
                     <EmptyState title="No schedules">Register a recurring handler with bus.schedule().</EmptyState>

@@ -85,6 +85,7 @@ export class QueueStatistics {
         name,
         group,
         isPaused,
+        pausesError,
         ...(controls?.limits.has(group) && { limits: controls.limits.get(group) }),
         deadLetters: openLetters.has(group) ? openLetters.get(group) : 0,
         ...(hasRates && { running }),

@@ -55,8 +55,9 @@ export interface Problem {
 }
 
 export interface OverviewTotals {
-  readonly services: number;
-  readonly instances: number;
+  /** Both are absent while the announcements cannot be read. */
+  readonly services?: number | undefined;
+  readonly instances?: number | undefined;
   readonly eventsPerSecond?: number | undefined;
   readonly jobsPerSecond?: number | undefined;
   readonly callsPerSecond?: number | undefined;

@@ -44,7 +44,10 @@ export const overview = oncePerSample((sample): Overview => {
   const processes = directory.processes();
   const total = (values: readonly (number | undefined)[]): number | undefined => {
     const known = values.filter((value) => value !== undefined);
-    return known.length === 0 && (values.length > 0 || sample.cluster === undefined) ? undefined : sum(known);
+    return known.length === 0 &&
+      (values.length > 0 || sample.cluster === undefined || sample.cluster.groupsError !== undefined)
+      ? undefined
+      : sum(known);
   };
   return {
     sampledAtMs: takenAtMs,
@@ -52,8 +55,10 @@ export const overview = oncePerSample((sample): Overview => {
     problems,
     unchecked,
     totals: {
-      services: new Set(processes.map(({ announcement }) => announcement.service)).size,
-      instances: instanceCount(processes),
+      ...(['following', 'absent'].includes(directory.status().state) && {
+        services: new Set(processes.map(({ announcement }) => announcement.service)).size,
+        instances: instanceCount(processes),
+      }),
       eventsPerSecond: total(topics.filter(({ isInternal }) => !isInternal).map(({ perSecond }) => perSecond)),
       jobsPerSecond: total(queues.map(({ addedPerSecond }) => addedPerSecond)),
       callsPerSecond: total(calls.map(({ perSecond }) => perSecond)),

@@ -50,6 +50,8 @@ export interface QueueStats {
   readonly isStored?: true;
   /** Why the queue's jobs or workers could not be read. The backlog, its rates and the workers are then absent. */
   readonly groupError?: string | undefined;
+  /** Why `isPaused` and `limits` are unknown. */
+  readonly pausesError?: string | undefined;
   /** Jobs that are waiting, running or retrying. Delayed ones are not included. */
   readonly unfinished?: number | undefined;
   /** How many of them are running. On the log-based store, this is what the workers have announced. */
