@@ -10,8 +10,8 @@ const TEST_KIT = 'nest/testing';
 const ENTRY_SUBPATHS = [TEST_KIT, 'nest/transport', 'nest/api', 'bus/api', 'console/nest'];
 /** The console's page is bundled, so its packages are development dependencies. */
 const PAGE = 'apps/console/';
-/** The page shares with its server only types, and this file without imports. */
-const MASKING = 'libs/console/src/payloads/mask-fields.js';
+/** The page shares with its server only types, and these files without imports. */
+const SHARED = ['libs/console/src/payloads/mask-fields.js', 'libs/console/src/core/copied-text.js'];
 const API_TYPES = /^libs\/console\/src\/[\w/-]+\/[\w-]*api-types\.js$/;
 
 /** Yields a message for each import that the layer table does not allow. */
@@ -39,7 +39,7 @@ function pathViolation(path: string, location: PackageLocation, imported: string
   const own = `${location.kind}/${location.name}/`;
   if (!target.startsWith(own)) {
     if (!location.isShipped && !/^(libs|apps)\//.test(target)) return undefined; // A spec may import fixtures from test/.
-    if (own === PAGE && (API_TYPES.test(target) || target === MASKING)) return undefined;
+    if (own === PAGE && (API_TYPES.test(target) || SHARED.includes(target))) return undefined;
     const other = packageOf(target)?.name;
     return `reaches into ${other ?? target} by a path; import it by its package name`;
   }

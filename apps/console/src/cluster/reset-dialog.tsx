@@ -50,8 +50,9 @@ export function ResetDialog({ group, topics, onClose }: ResetDialogProps): React
   const [text, setText] = useState('');
   const [topic, setTopic] = useState('');
   const needsValue = to === 'time' || to === 'offset';
-  const value = to === 'time' ? new Date(text).getTime() : text;
-  const enabled = !needsValue || text !== '';
+  const value = to === 'time' ? new Date(text).getTime() : text.trim();
+  const enabled = !needsValue || /^\d{1,15}$/.test(String(value));
+  const advice = to === 'time' ? 'Enter a time after 1970.' : 'Enter an integer of 0 or more.';
   const params = { group, to, topic, ...(needsValue && { value }) };
   const preview = useApi<ResetPreview>('/cluster/reset-preview', { params, enabled, refreshMs: false });
   const { moves = [], keepsUnfinished, isPaused } = preview.data ?? {};
@@ -88,10 +89,9 @@ export function ResetDialog({ group, topics, onClose }: ResetDialogProps): React
           </select>
         </Field>
         {needsValue && (
-          <Field label={to === 'time' ? 'Local time' : 'Offset'}>
+          <Field label={to === 'time' ? 'Local time' : 'Offset'} error={enabled || text === '' ? undefined : advice}>
             <input
-              type={to === 'time' ? 'datetime-local' : 'number'}
-              step={1}
+              {...(to === 'time' ? { type: 'datetime-local', step: 1 } : { inputMode: 'numeric' })}
               value={text}
               onChange={({ target }) => setText(target.value)}
             />

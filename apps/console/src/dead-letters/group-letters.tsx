@@ -1,4 +1,5 @@
 import { type ReactNode, useState } from 'react';
+import { typedName } from '../../../../libs/console/src/core/copied-text.js';
 import type { DeadLetterScan, DeadLetterSelection } from '../../../../libs/console/src/dead-letters/api-types.js';
 import { useReadOnly } from '../api/index.js';
 import { CircleCheck, RefreshCw, Redo2, Trash2, X } from '../ui/icons.js';
@@ -28,7 +29,7 @@ const FILTERS = { q: '', tenant: '', error: '', resolved: '', from: '', offset: 
 /** The dead letters of one group, by error. */
 export function GroupLetters({ group }: { readonly group: string }): ReactNode {
   const [{ q, tenant, error, resolved, from, offset }, setFilters] = useFilters(FILTERS);
-  const scan = useScan({ group, q, tenant, error, resolved, fromOffset: from });
+  const scan = useScan({ group, q, tenant: typedName(tenant), error, resolved, fromOffset: from });
   const [pending, setPending] = useState<{ kind: Resolution; selection: DeadLetterSelection }>();
   const { data } = scan;
   const resolve = (kind: Resolution): void => setPending(data && { kind, selection: data.selection });

@@ -16,10 +16,13 @@ interface BulkActionsProps {
   readonly isStored: boolean;
   /** Separated by commas. Empty for all. */
   readonly state: string;
+  /** As they are typed, so that an action never covers more than the fields show. */
   readonly names: Names;
   /** The jobs that match the names, if that is known. */
   readonly matching: JobList['matching'];
   readonly selection: JobSelection;
+  /** Called when an action on the jobs that match `names` is opened. */
+  readonly onUseNames: () => void;
 }
 
 type Scope = { readonly ids?: readonly string[]; readonly state?: string };
@@ -43,10 +46,15 @@ export function BulkActions(props: BulkActionsProps): ReactNode {
       {label}
     </Button>
   );
-  const Buttons = selection.states.size > 0 ? SelectionButtons : FilterButtons;
   return (
     <>
-      <Buttons {...props} button={button} />
+      {selection.states.size > 0 ? (
+        <SelectionButtons {...props} button={button} />
+      ) : (
+        <div className="contents" onClickCapture={props.onUseNames}>
+          <FilterButtons {...props} button={button} />
+        </div>
+      )}
       {pending && (
         <BulkDialog
           {...pending}

@@ -5,6 +5,7 @@ import { Pencil } from '../ui/icons.js';
 import { ActionDialog, DialogButton, Field, Loaded } from '../ui/index.js';
 import { aboutName } from './named-list.js';
 import { PayloadField } from './payload-field.js';
+import { recurrenceOf } from './queue-controls.js';
 
 interface ScheduleProps {
   readonly queue: string;
@@ -45,7 +46,7 @@ function EditDialog({ queue, id, onClose }: ScheduleProps & { readonly onClose: 
             <Field label="Recurrence" hint="Such as “0 3 * * * Europe/Berlin” or “every 1m 30s”.">
               <input
                 spellCheck={false}
-                value={recurrence ?? stored.recurrence ?? ''}
+                value={recurrence ?? recurrenceOf({ when: stored.recurrence }) ?? ''}
                 onChange={({ target }) => setRecurrence(target.value)}
               />
             </Field>

@@ -1,5 +1,6 @@
 import { type ReactNode, useState } from 'react';
 import { useLocation } from 'wouter';
+import { typedName } from '../../../../libs/console/src/core/copied-text.js';
 import type { JobList, JobStateName } from '../../../../libs/console/src/queues/api-types.js';
 import { getJson, path, useApi, withParams } from '../api/index.js';
 import { useReadOnly } from '../api/queries.js';
@@ -7,7 +8,7 @@ import { Card, DataTable, EmptyState, Loaded, SearchInput, Tabs, formatCount, us
 import { BulkActions } from './bulk-actions.js';
 import { jobColumns } from './job-columns.js';
 import { JOB_STATES } from './job-controls.js';
-import { JobFilters } from './job-filters.js';
+import { JobFilters, useNameDraft } from './job-filters.js';
 import { isSelectable, selectionColumn, useJobSelection } from './job-selection.js';
 import { jobHref } from './links.js';
 import { Pager } from './pager.js';
@@ -25,6 +26,8 @@ export function JobBrowser({ queue, isStored }: { readonly queue: string; readon
   const [filters, setFilters] = useFilters({ state: '', offset: '0', kind: '', tenant: '', set: '' });
   const { state, offset, ...names } = filters;
   const query = useApi<JobList>(path`/queues/${queue}/jobs`, { params: filters, keepPrevious: true });
+  const draft = useNameDraft(names, (next) => setFilters({ ...next, offset: '0' }));
+  const isApplied = JSON.stringify(draft.names) === JSON.stringify(names);
   const selection = useJobSelection(JSON.stringify([queue, state, names]));
   const { jobs = [], matching } = query.data ?? {};
   const canSelect = !useReadOnly() && jobs.some(isSelectable);
@@ -35,10 +38,11 @@ export function JobBrowser({ queue, isStored }: { readonly queue: string; readon
       <BulkActions
         queue={queue}
         state={state}
-        names={names}
+        names={draft.names}
         isStored={isStored}
-        matching={query.isPlaceholderData ? undefined : matching}
+        matching={isApplied && !query.isPlaceholderData ? matching : undefined}
         selection={selection}
+        onUseNames={() => isApplied || draft.apply()}
       />
       <JobLookup queue={queue} />
     </>
@@ -50,13 +54,7 @@ export function JobBrowser({ queue, isStored }: { readonly queue: string; readon
   }));
   return (
     <Card title="Jobs" className="job-browser" actions={actions} flush>
-      {isStored && (
-        <JobFilters
-          key={JSON.stringify(names)}
-          names={names}
-          onChange={(next) => setFilters({ ...next, offset: '0' })}
-        />
-      )}
+      {isStored && <JobFilters {...draft} />}
       <div className="card-tabs">
         <Tabs label="Job state" tabs={tabs} value={state} onChange={(id) => setFilters({ state: id, offset: '0' })} />
       </div>
@@ -121,11 +119,11 @@ function JobPager({ page: { cursor, total }, offset, onChange }: JobPagerProps):
 function JobLookup({ queue }: { readonly queue: string }): ReactNode {
   const [id, setId] = useState('');
   const [, navigate] = useLocation();
-  // Spaces around an id usually come from copying it, unless a job has exactly this id.
+  // Spaces and quotes around an id usually come from copying it, unless a job has exactly this id.
   const open = async (): Promise<void> => {
     const exact =
-      id !== id.trim() && (await getJson(withParams(path`/queues/${queue}/job`, { id })).catch(() => false));
-    navigate(jobHref(queue, exact === false ? id.trim() || id : id));
+      id !== typedName(id) && (await getJson(withParams(path`/queues/${queue}/job`, { id })).catch(() => false));
+    navigate(jobHref(queue, exact === false ? typedName(id) : id));
   };
   return (
     <form

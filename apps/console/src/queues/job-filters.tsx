@@ -1,5 +1,6 @@
 import { type ReactNode, useState } from 'react';
 import { Link } from 'wouter';
+import { typedName } from '../../../../libs/console/src/core/copied-text.js';
 import { Button, Field } from '../ui/index.js';
 import { filteredJobsHref } from './links.js';
 
@@ -24,20 +25,39 @@ export function JobNameLink({ queue, field, name }: JobNameLinkProps): ReactNode
   );
 }
 
-export function JobFilters({
-  names,
-  onChange,
-}: {
+export interface NameDraft {
+  /** The text of the fields, which may not be applied yet. */
+  readonly texts: Names;
   readonly names: Names;
-  readonly onChange: (names: Names) => void;
-}): ReactNode {
-  const [draft, setDraft] = useState(names);
+  readonly edit: (field: NameField, text: string) => void;
+  readonly apply: (names?: Names) => void;
+}
+
+/** What the user types into the filters. It starts again from `applied` whenever that changes. */
+export function useNameDraft(applied: Names, onApply: (names: Names) => void): NameDraft {
+  const key = JSON.stringify(applied);
+  const [draft, setDraft] = useState<{ key: string; texts: Names }>();
+  if (draft !== undefined && draft.key !== key) setDraft(undefined);
+  const texts = draft?.texts ?? mapNames(applied, (name) => (typedName(name) === name ? name : `"${name}"`));
+  const typed = mapNames(texts, typedName);
+  const apply = (names = typed): void => {
+    setDraft(undefined);
+    onApply(names);
+  };
+  return { texts, names: typed, edit: (field, text) => setDraft({ key, texts: { ...texts, [field]: text } }), apply };
+}
+
+function mapNames({ kind, tenant, set }: Names, convert: (name: string) => string): Names {
+  return { kind: convert(kind), tenant: convert(tenant), set: convert(set) };
+}
+
+export function JobFilters({ texts, edit, apply }: NameDraft): ReactNode {
   return (
     <form
       className="toolbar"
       onSubmit={(event) => {
         event.preventDefault();
-        onChange(draft);
+        apply();
       }}
     >
       {NAME_FIELDS.map((field) => (
@@ -45,14 +65,14 @@ export function JobFilters({
           <input
             placeholder="Any"
             spellCheck={false}
-            value={draft[field]}
-            onChange={({ target }) => setDraft({ ...draft, [field]: target.value })}
+            value={texts[field]}
+            onChange={({ target }) => edit(field, target.value)}
           />
         </Field>
       ))}
       <Button type="submit">Filter</Button>
-      {Object.values(names).some((name) => name !== '') && (
-        <Button onClick={() => onChange({ kind: '', tenant: '', set: '' })}>Clear</Button>
+      {Object.values(texts).some((name) => name !== '') && (
+        <Button onClick={() => apply({ kind: '', tenant: '', set: '' })}>Clear</Button>
       )}
     </form>
   );

@@ -1,4 +1,5 @@
 import { type ReactNode, useState } from 'react';
+import { typedName } from '../../../../libs/console/src/core/copied-text.js';
 import { path } from '../api/index.js';
 import { Pause } from '../ui/icons.js';
 import { ActionDialog, DialogButton, Field } from '../ui/index.js';
@@ -24,7 +25,7 @@ function PauseDialog({ queue, suggestion, onClose }: PauseTenantProps & { readon
       title="Pause a tenant"
       confirmLabel="Pause tenant"
       path={path`/queues/${queue}/tenant/pause`}
-      body={{ tenant }}
+      body={{ tenant: typedName(tenant) }}
       disabled={tenant === ''}
       success="Paused the tenant"
       onClose={onClose}

@@ -2,7 +2,7 @@ import type { ReactNode } from 'react';
 import type { QueueStats, ScheduleStats } from '../../../../libs/console/src/queues/api-types.js';
 import { path } from '../api/index.js';
 import { Pause, Play, Zap } from '../ui/icons.js';
-import { ActionButton, Badge, formatDuration } from '../ui/index.js';
+import { ActionButton, Badge } from '../ui/index.js';
 
 export function isSchedule(stats: QueueStats | ScheduleStats): stats is ScheduleStats {
   return 'title' in stats;
@@ -12,20 +12,32 @@ export function titleOf(stats: QueueStats | ScheduleStats): string {
   return isSchedule(stats) ? stats.title : stats.name;
 }
 
-/** Shortens `every 60000 ms` to `every 1m`. */
+/** Shortens `every 90000 ms` to `every 1m 30s`. Nothing is rounded, because the editor starts with this text. */
 export function recurrenceOf({ when }: Pick<ScheduleStats, 'when'>): string | undefined {
-  return when?.replace(/^every (\d+) ms$/, (_, ms: string) => `every ${formatDuration(Number(ms))}`);
+  return when?.replace(/^every (\d+) ms$/, (_, digits: string) => {
+    const ms = Number(digits);
+    if (ms < 60_000) return `every ${ms / 1_000} s`;
+    const minutes = Math.floor(ms / 60_000);
+    const parts = {
+      d: Math.floor(minutes / 1_440),
+      h: Math.floor(minutes / 60) % 24,
+      m: minutes % 60,
+      s: (ms % 60_000) / 1_000,
+    };
+    return ['every', ...Object.entries(parts).flatMap(([unit, count]) => (count > 0 ? count + unit : []))].join(' ');
+  });
 }
 
 export function QueueStatus({ stats }: { readonly stats: QueueStats }): ReactNode {
-  const { isPaused, workers, unfinished = 0, groupError } = stats;
+  const { isPaused, workers, unfinished = 0, groupError, pausesError } = stats;
   if (isPaused)
     return (
       <Badge dot tone="warning">
         Paused
       </Badge>
     );
-  if (groupError !== undefined || isPaused === undefined) return <Badge title={groupError}>Unknown</Badge>;
+  if (groupError !== undefined || isPaused === undefined)
+    return <Badge title={groupError ?? pausesError}>Unknown</Badge>;
   if (workers === 0)
     return (
       <Badge dot tone={unfinished > 0 ? 'danger' : 'warning'}>

@@ -111,7 +111,7 @@ function ScheduleDetails({ queue, id }: { readonly queue: string; readonly id: s
                   {id}
                 </span>,
               ],
-              ['Recurrence', recurrence ?? UNREADABLE],
+              ['Recurrence', recurrenceOf({ when: recurrence }) ?? UNREADABLE],
               ['Next run', formatDateTime(nextRunAtMs)],
               ['Kind', kind],
               ['Tenant', tenant],

@@ -39,12 +39,13 @@ interface ActionDialogProps<Result> {
   readonly children: ReactNode;
 }
 
-/** A form that posts its body. After an error it stays open, with what the user typed. */
+/** A form that posts its body, also on Enter. After an error it stays open, with what the user typed. */
 export function ActionDialog<Result = unknown>({
   path,
   body,
   success,
   labels,
+  children,
   ...dialog
 }: ActionDialogProps<Result>): ReactNode {
   const action = useAction<object, Result>(path, { success, inlineError: true });
@@ -58,7 +59,19 @@ export function ActionDialog<Result = unknown>({
       busy={action.isPending}
       error={action.error && labels ? withLabels(action.error, labels) : action.error}
       onConfirm={() => void confirm()}
-    />
+    >
+      <form
+        className="stack"
+        onSubmit={(event) => {
+          event.preventDefault();
+          void confirm();
+        }}
+      >
+        {children}
+        {/* Enter submits a form with several fields only if it has an enabled submit button. */}
+        <button hidden disabled={dialog.disabled === true || action.isPending} />
+      </form>
+    </ConfirmDialog>
   );
 }
 

@@ -22,7 +22,7 @@ export interface Column<Row> {
   readonly cell?: (row: Row) => ReactNode;
   /** Aligns to the right, and sorts in descending order first. */
   readonly numeric?: boolean;
-  /** Keeps the cell on one line and cuts what does not fit. Such columns share the free width. */
+  /** Keeps the cell on one line and cuts what does not fit, except on a narrow screen. Such columns share the free width. */
   readonly truncate?: boolean;
   readonly width?: number | string;
 }
@@ -148,7 +148,7 @@ function TableRow<Row>({ table, row, isFirst }: TableRowProps<Row>): ReactNode {
   return (
     <tr {...interaction} aria-current={rowKey(row) === selectedKey || undefined}>
       {columns.map((column) => (
-        <td key={column.id} className={classOf(column)}>
+        <td key={column.id} className={classOf(column)} data-column={column.id}>
           {column.cell ? column.cell(row) : (column.value?.(row) ?? '–')}
         </td>
       ))}

@@ -32,14 +32,15 @@ interface ErrorStateProps {
 }
 
 export function ErrorState({ error, title = 'This could not be loaded', onRetry }: ErrorStateProps): ReactNode {
+  const isInvalid = Reflect.get(error, 'status') === 400;
   return (
     <div className="state" role="alert">
       <span className="state-icon tone-danger">
         <CircleAlert />
       </span>
-      <strong>{title}</strong>
+      <strong>{isInvalid ? 'The input is invalid' : title}</strong>
       <div className="muted">{error.message}</div>
-      {onRetry && (
+      {onRetry && !isInvalid && (
         <Button icon={RotateCw} onClick={onRetry}>
           Try again
         </Button>

@@ -1,6 +1,7 @@
 import { type DeadLetter, HEADER, headerText } from '@trunkline/bus';
 import { jobOptionsOf } from '@trunkline/bus/engine';
 import { fromUtf8 } from '@trunkline/kernel';
+import { typedName } from '../core/copied-text.js';
 import { shownTextSearch } from '../payloads/shown-text.js';
 import type { DeadLetterSelection, DeadLetterStatus } from './api-types.js';
 import { errorGroupId } from './error-pattern.js';
@@ -12,7 +13,8 @@ const SEARCHED_BYTES = 65_536;
 function contains({ error, key, value, headers }: DeadLetter, text: string | undefined): boolean {
   if (text === undefined) return true;
   const isShownIn = shownTextSearch(text, true);
-  const has = (field: string | undefined): boolean => field !== undefined && isShownIn(field);
+  const name = typedName(text); // Only JSON stores the quotes that were copied with a key or an id.
+  const has = (field: string | undefined): boolean => field !== undefined && (field === name || isShownIn(field));
   const ids = [headerText(headers, HEADER.ceId), headerText(headers, HEADER.jobId)];
   const { kind, tenant, set } = jobOptionsOf(headers);
   if ([error.text, error.name, error.code, ...ids, kind, tenant, set].some(has)) return true;

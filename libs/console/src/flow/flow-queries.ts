@@ -1,6 +1,6 @@
 import { HEADER } from '@trunkline/bus';
 import { baseOf, channelFor, fromUtf8, hasRole } from '@trunkline/kernel';
-import { anyHeaderIs } from '../messages/matcher.js';
+import { anyHeaderIs, anyOf } from '../messages/matcher.js';
 import { asBuffer } from '../payloads/bytes-view.js';
 import type { StoredMessage } from '../payloads/decoder.js';
 import { shortHeader } from '../payloads/message-identity.js';
@@ -29,13 +29,6 @@ export function idMatcher(id: string): Matcher {
 /** Matches every message of a flow. */
 export function flowMatcher(rootId: string): Matcher {
   return anyOf(anyHeaderIs([HEADER.rootId], [rootId]), idMatcher(rootId));
-}
-
-function anyOf(first: Matcher, second: Matcher): Matcher {
-  return {
-    mayMatch: (channel, records) => first.mayMatch(channel, records) || second.mayMatch(channel, records),
-    matches: (message) => first.matches(message) || second.matches(message),
-  };
 }
 
 /** Finds the attempts of a flow in the journal. */

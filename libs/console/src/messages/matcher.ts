@@ -1,5 +1,7 @@
+import { isDeepStrictEqual } from 'node:util';
 import { HEADER, headerText } from '@trunkline/bus';
 import { bytesEqual, fromUtf8 } from '@trunkline/kernel';
+import { unquoted } from '../core/copied-text.js';
 import { asBuffer } from '../payloads/bytes-view.js';
 import type { PayloadDecoder, StoredMessage } from '../payloads/decoder.js';
 import { MAX_DECODED_BYTES } from '../payloads/payload-view.js';
@@ -31,12 +33,11 @@ export function createMatcher(filter: MessageFilter, decoder: PayloadDecoder): M
 function allConditions(filter: MessageFilter, decoder: Codecs): Matcher {
   const { id, key, text, headers = [], fields = [], sinceMs = -Infinity, untilMs = Infinity } = filter;
   const conditions: Matcher[] = [];
-  if (key !== undefined) conditions.push(keyIs(key));
-  if (id !== undefined)
-    conditions.push(anyHeaderIs([HEADER.ceId, HEADER.correlationId, HEADER.jobId], [id, id.trim()]));
-  conditions.push(...headers.map(headerIs));
+  if (key !== undefined) conditions.push(either(keyIs, key, unquoted(key)));
+  if (id !== undefined) conditions.push(either(idIs, id, unquoted(id)));
+  conditions.push(...headers.map((header) => either(headerIs, header, unquotedPair(header))));
   if (text !== undefined) conditions.push(containsText(text, decoder));
-  if (fields.length > 0) conditions.push(fieldsAre(fields, decoder));
+  if (fields.length > 0) conditions.push(either((each) => fieldsAre(each, decoder), fields, fields.map(unquotedPair)));
   return {
     mayMatch: (channel, records) => conditions.every((each) => each.mayMatch(channel, records)),
     matches: (message) =>
@@ -44,6 +45,27 @@ function allConditions(filter: MessageFilter, decoder: Codecs): Matcher {
       message.timestampMs < untilMs &&
       conditions.every((each) => each.matches(message)),
   };
+}
+
+/** Spaces and quotes around a value usually come from copying it, but a stored value may have them too. */
+function either<Value>(matcherOf: (value: Value) => Matcher, typed: Value, cleaned: Value): Matcher {
+  return isDeepStrictEqual(typed, cleaned) ? matcherOf(typed) : anyOf(matcherOf(typed), matcherOf(cleaned));
+}
+
+/** Matches if one of the two does. */
+export function anyOf(first: Matcher, second: Matcher): Matcher {
+  return {
+    mayMatch: (channel, records) => first.mayMatch(channel, records) || second.mayMatch(channel, records),
+    matches: (message) => first.matches(message) || second.matches(message),
+  };
+}
+
+function unquotedPair({ name, value }: NamedValue): NamedValue {
+  return { name: unquoted(name), value: value && unquoted(value) };
+}
+
+function idIs(id: string): Matcher {
+  return anyHeaderIs([HEADER.ceId, HEADER.correlationId, HEADER.jobId], [id]);
 }
 
 /** Matches if one of these headers has one of these values. */

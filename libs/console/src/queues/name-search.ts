@@ -1,4 +1,5 @@
 import { JOB_LIMITS } from '@trunkline/bus/engine';
+import { unquoted } from '../core/copied-text.js';
 import type { NamedPage } from './api-types.js';
 
 /** One request reads at most this many of the store's pages. */
@@ -16,7 +17,7 @@ export async function searchNames<Item extends { readonly name: string }>(
   text: string | undefined,
 ): Promise<NamedPage<Item>> {
   if (text === undefined) return await source.list(query);
-  const wanted = text.trim().toLowerCase();
+  const wanted = unquoted(text).toLowerCase();
   const items: Item[] = [];
   let { after } = query;
   for (let pages = 0; pages < PAGES_MAX; pages++) {

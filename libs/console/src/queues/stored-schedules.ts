@@ -1,3 +1,4 @@
+import { TrunklineError } from '@trunkline/bus';
 import { type EngineQueue, jobOptionsOf } from '@trunkline/bus/engine';
 import { SCHEDULE_PREFIX, carriedJob, scheduleRecords, storedRecurrence } from '@trunkline/bus/internal';
 import { nodeRandom } from '@trunkline/platform';
@@ -36,7 +37,7 @@ export class StoredSchedules {
     if ((recurrence ?? payload) === undefined) throw new HttpError(400, 'recurrence or payload is required.');
     const encoded = payload === undefined ? undefined : await (await this.#editor(id)).encode(payload);
     const changes = { recurrence: recurrence && inMilliseconds(recurrence.trim()), value: encoded?.bytes };
-    if (!(await this.#records().edit(id, changes))) this.#unknown(id);
+    if (!(await this.#records().edit(id, changes).catch(explainRecurrence))) this.#unknown(id);
     return { notes: encoded?.notes ?? [] };
   }
 
@@ -75,6 +76,17 @@ export class StoredSchedules {
   #unknown(id: string): never {
     throw new HttpError(404, `${this.queue} has no stored schedule ${id}.`);
   }
+}
+
+/** Rewords the errors of `every()` and `cron()`, which address a programmer and may quote the parser of cron fields. */
+function explainRecurrence(reason: unknown): never {
+  const detail = reason instanceof TrunklineError ? reason.detail : '';
+  if (/^(every\(\)|an interval) /.test(detail))
+    throw new HttpError(400, 'Write an interval from 1 second to 365 days, such as “every 2h” or “every 1m 30s”.');
+  const [, problem] = /^cron\(.*?"\): (.*)/s.exec(detail) ?? [];
+  if (problem === undefined) throw reason;
+  const syntax = 'write five or six cron fields and optionally an IANA time zone, such as “0 3 * * * Europe/Berlin”';
+  throw new HttpError(400, `The recurrence is invalid: ${problem.includes('five or six fields') ? syntax : problem}.`);
 }
 
 /** The page writes an interval as `every 1m 30s`, and the bus reads only `every 90000 ms`. Other text is unchanged. */
