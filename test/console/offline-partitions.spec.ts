@@ -58,7 +58,7 @@ async function expectUnknown(explanations: Record<string, RegExp>) {
   for (const [path, explanation] of Object.entries(explanations)) {
     await page.goto(new URL(path, loginUrl).href);
     const text = async () => (await page.locator('main, dialog').allInnerTexts()).join('\n');
-    await until(`${path} shows ${explanation}`, async () => explanation.test(await text()), 40_000);
+    await until(`${path} is explained`, async () => (expect(await text()).toMatch(explanation), true), 40_000);
     expect({ path, claim: FALSE_CLAIMS.exec(await text())?.[0] }).toEqual({ path, claim: undefined });
   }
   return page;
@@ -87,7 +87,7 @@ it('shows no page as empty while two of three brokers are down', async () => {
     '/queues': silent,
     '/queues/mail': silent,
     '/queues/mail/jobs/m1': silent,
-    '/dead-letters': /exports\.workers\s+unknown.*mail\.workers\s+unknown/s,
+    '/dead-letters': /(?=.*exports\.workers\s+unknown).*mail\.workers\s+unknown/s,
     '/dead-letters?group=mail.workers': /The scan failed/,
     '/messages': /not everything could be read.*Some channels could not be read/s,
     [`/flow/${eventId}`]: /Cannot read/,

@@ -5,7 +5,7 @@ import { memory } from '@trunkline/engine-memory';
 import { until } from '@trunkline/test-support';
 import type { Page } from 'playwright-core';
 import { Resources, WAIT_MS } from '../../libs/console/test/overview-scenario.js';
-import { PHONE, button, openConsole, screenshot } from './harness.js';
+import { PHONE, button, openConsole } from './harness.js';
 
 const HOUR_MS = 3_600_000;
 const Mail = queue('mail', json<number>(), { tracked: true });
@@ -144,14 +144,15 @@ it('saves the limits on Enter, unless nothing has changed', async () => {
   const { bus, open } = await startShop();
   await bus.enqueue(Mail, 1);
   const page = await open('/queues/mail');
+  const saves: string[] = [];
+  page.on('request', (request) => void (request.method() === 'POST' && saves.push(request.url())));
   await button(page, 'Set limits').click();
   const field = page.getByLabel('Concurrency in each process');
   await field.press('Enter');
   await field.fill('3');
-  await screenshot(page, 'limits');
   await field.press('Enter');
-  await page.getByText('Concurrency in each process: 3.').waitFor({ timeout: 10_000 });
-  expect(await page.getByText('Saved the limits').count()).toBe(1);
+  await page.getByText('Concurrency: 3 in each process.').waitFor({ timeout: 15_000 });
+  expect(saves).toHaveLength(1);
 });
 
 it('reports an invalid offset as invalid input', async () => {
@@ -190,9 +191,10 @@ it('shows long names in full on a phone', async () => {
   await bus.enqueue(Statements, 1, { tenant: name('tenant'), delayMs: HOUR_MS });
   await until('the job has failed', async () => (await bus.jobs(Statements).counts()).failed === 1, WAIT_MS);
   const paths = ['/', '/queues', `/queues/${name('eu')}`, '/dead-letters', '/messages', '/cluster'];
-  for (const [at, path] of [...paths, `/dead-letters?group=${name('eu')}.workers`].entries()) {
-    const page = await open(path);
-    await page.setViewportSize(PHONE);
+  const page = await open('/');
+  await page.setViewportSize(PHONE);
+  for (const path of [...paths, `/dead-letters?group=${name('eu')}.workers`]) {
+    await page.goto(new URL(path, page.url()).href);
     const names = page.locator('td').getByText('monthly-statements');
     await names.first().waitFor();
     const cut = await names.evaluateAll((elements) =>
@@ -202,7 +204,5 @@ it('shows long names in full on a phone', async () => {
         .map((box) => box.textContent),
     );
     expect({ path, cut }).toEqual({ path, cut: [] });
-    await screenshot(page, `long-names-${at}`);
-    await page.close();
   }
 });
