@@ -1,6 +1,5 @@
 import type { GlobalConcurrency, GlobalRate, GlobalSpend, RatePermit } from '@trunkline/bus/engine';
 import { type Cluster, PermitClient } from '@trunkline/kafka-client';
-import type { RatePermitRequest } from '@trunkline/kafka-protocol';
 import { PERMIT_GRACE_MS_MIN, utf8 } from '@trunkline/kernel';
 import { asTrunklineError } from '../errors.js';
 import { digestOf } from './digest.js';
@@ -28,7 +27,7 @@ export class GlobalLimits {
     return this.#client.updatePermits(group, update, endsWithProcess === true ? graceMs : 0).catch(rethrow);
   }
 
-  async #request(request: RatePermitRequest): Promise<RatePermit> {
+  async #request(request: Parameters<PermitClient['acquireRatePermit']>[0]): Promise<RatePermit> {
     const name = request.name === '' ? '' : digestOf(utf8(request.name));
     const { acquired, nextMs } = await this.#client.acquireRatePermit({ ...request, name }).catch(rethrow);
     return { isAcquired: acquired, nextMs };
