@@ -79,7 +79,7 @@ export class PayloadRemoval {
     return this.#attempt(() => inBatches(this.#results.splice(0), ({ ticket }) => this.#remove(ticket, undefined)));
   }
 
-  /** Call it after the store has confirmed the removal. Resolves with the number of payloads and results deleted. */
+  /** Deletes the unused payloads and results once the job store has confirmed the removal. Resolves with their number. */
   async finish(): Promise<number> {
     await this.#attempt(async (jobs) => {
       const unused: Payload[] = [];

@@ -33,7 +33,7 @@ function describeStoredData(kit: Kit): void {
     const discarded = await run('bad discarded', ADA);
     await box.discard(1);
     for (const page of ['ask', 'bad']) await run(page, ADA);
-    await Promise.all([run('bad of adam', { tenant: 'adam' }), run('ask of nobody')]);
+    await Promise.all([run('bad of adam', { tenant: 'adam' }), run('ask of no tenant')]);
     await worker.close(1_000);
     await admin.enqueue(pages, 'delayed', { ...ADA, delayMs: HOUR_MS });
     await admin.enqueue(pages, 'replaced', { ...ADA, id: 'same' });
@@ -41,7 +41,7 @@ function describeStoredData(kit: Kit): void {
     await admin.enqueue(pages, 'waiting of adam', { tenant: 'adam' });
 
     expect(await admin.tenant(pages, 'ada').erase()).toEqual({ schedules: 0, jobs: 4, deadLetters: 3, claims: 8 });
-    expect(claims.texts).toEqual(['answer to ask of nobody', 'ask of nobody', 'bad of adam', 'waiting of adam']);
+    expect(claims.texts).toEqual(['answer to ask of no tenant', 'ask of no tenant', 'bad of adam', 'waiting of adam']);
     expect((await jobs.list(ADA)).jobs).toEqual([]);
     expect(await jobs.counts()).toMatchObject({ waiting: 1, completed: 1, failed: 1, cancelled: 0, delayed: 0 });
     expect(await openLetters(box)).toEqual(['cannot read bad of adam']);
