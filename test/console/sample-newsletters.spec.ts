@@ -29,7 +29,9 @@ afterAll(async () => {
 /** Each reader has a domain of their own, so no rate limit applies. */
 const readers = (count: number, id: string) => Array.from({ length: count }, (_, n) => `${id}@d${n}.example`);
 const inbox = async (id: string) =>
-  (await fetchJson<{ subject: string; text: string }[]>(`${url('INBOX')}/mails`)).filter((mail) => mail.subject === id);
+  (await fetchJson<{ to: string; subject: string; text: string }[]>(`${url('INBOX')}/mails`)).filter(
+    (mail) => mail.subject === id,
+  );
 const click = (page: Page, name: string) => page.getByRole('button', { name, exact: true }).click();
 
 async function fillList(id: string, addresses: readonly string[]): Promise<Page> {
@@ -104,9 +106,10 @@ it('keeps the inbox across a restart during a newsletter, and its links can be c
   const page = await newPage(url('EMAIL'), url('INBOX'));
   await page.goto(url('EMAIL'));
   await page.getByText('900 sent, 0 waiting').waitFor();
+  expect(new Set((await inbox('restart')).map(({ to }) => to))).toEqual(new Set(recipients));
   await page.goto(url('INBOX'));
   await page.setViewportSize(PHONE);
-  await page.getByLabel('Search').fill('Restart@');
+  await page.getByLabel('Search').fill('Restart@d1');
   await click(page, 'Search');
   await page.waitForURL(/q=Restart/);
   const lines: string[] = [];
@@ -119,7 +122,9 @@ it('keeps the inbox across a restart during a newsletter, and its links can be c
     lines.push(...(await page.getByRole('article').getByText(/^to /).allTextContents()));
     if ((await older.count()) === 0) break;
   }
-  expect(new Set(lines.map((line) => line.split(' ')[1]))).toEqual(new Set(recipients));
+  expect(new Set(lines.map((line) => line.split(' ')[1]))).toEqual(
+    new Set(recipients.filter((to) => to.startsWith('restart@d1'))),
+  );
   await page.getByRole('link', { name: 'Newer' }).first().click();
   await screenshot(page, 'inbox-phone');
   await page.locator('a[href*="/unsubscribe?"]').first().click();

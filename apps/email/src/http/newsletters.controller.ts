@@ -76,8 +76,8 @@ export class NewslettersController {
     const { form, path } = await receiveList(request);
     const { id = randomUUID(), subject, text, reportTo, encoding } = form;
     const list = new ReaderList(path, [subject, text].flatMap(placeholdersOf), encoding);
-    const response = await this.#queue({ id, subject, text }, list, reportTo);
-    return { ...response, ...list.report, warnings: [...list.warnings, ...response.warnings] };
+    const { warnings, ...counts } = await this.#queue({ id, subject, text }, list, reportTo);
+    return { ...counts, ...list.report, warnings: [...list.warnings, ...warnings] };
   }
 
   @Post('preview')

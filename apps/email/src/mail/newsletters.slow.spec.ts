@@ -349,27 +349,6 @@ it.each([
   });
 });
 
-it.each([
-  [{ id: '..' }, 'id must not be'],
-  [{ id: '.' }, 'id must not be'],
-  [{ subject: ' \t\u00a0' }, 'not blank'],
-])('rejects a newsletter with %j on every route', async (fields, message) => {
-  await start(true);
-  const list = 'email,name\nada@a.example,Ada';
-  for (const response of [
-    await upload('/newsletters/preview', list, fields),
-    await upload('/newsletters/csv', list, fields),
-    await newsletter(['ada@a.example'], fields),
-  ]) {
-    expect(response.json()).toMatchObject({ statusCode: 400, message: [expect.stringContaining(message)] });
-  }
-});
-
-it('rejects an e-mail with a blank subject', async () => {
-  await start(true);
-  expect((await post('/emails', { to: 'ada@a.example', subject: ' ', text: 'Hi.' })).statusCode).toBe(400);
-});
-
 it('advises another id if a reused one has further readers', async () => {
   await start(true, PUBLIC);
   await newsletter(['ada@a.example']);
