@@ -19,7 +19,7 @@ export interface ShownRecord extends JobRecord {
   readonly hidden?: keyof typeof HIDDEN_REASONS;
 }
 
-/** These identify a message and place it in its flow. The others may hold an application's data. */
+/** The headers that identify a message and place it in its flow. Any other header may hold an application's data. */
 const FLOW_HEADERS: readonly string[] = [
   ...[HEADER.ceId, HEADER.ceType, HEADER.ceSource, HEADER.ceTime, HEADER.rootId, HEADER.causeId],
   ...[HEADER.jobId, JOB_HEADER.kind, HEADER.eventKind, HEADER.delayFor, HEADER.notBefore, HEADER.forGroup],
