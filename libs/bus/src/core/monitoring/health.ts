@@ -80,7 +80,7 @@ export interface BusHealth {
   readonly status: 'up' | 'down';
   /** `new`, `starting`, `running`, `draining`, `closed` or `failed`. */
   readonly state: 'new' | 'starting' | 'running' | 'draining' | 'closed' | 'failed';
-  /** The health of each handler. */
+  /** The health of each handler. A lane is one handler in this process. */
   readonly lanes: readonly HandlerHealth[];
   /** This process's reader of its reply topic. Absent until it is first needed. */
   readonly inbox?: { readonly state: HandlerHealth['state']; readonly reason?: string; readonly partition: number };
