@@ -1,4 +1,4 @@
-// The examples of docs/tenants.md and docs/stored-schedules.md.
+// The examples of docs/tenants.md and docs/schedules.md.
 import { Injectable } from '@nestjs/common';
 import { Bus, type Message, SlowTenant, Work, cron, json, queue } from 'trunkline';
 

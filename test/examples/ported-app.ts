@@ -1,4 +1,4 @@
-// The examples of docs/importing-jobs.md, of allKinds in docs/job-kinds.md, and of the observer in docs/observability.md.
+// The examples of docs/migrating/bullmq.md, of allKinds in docs/job-kinds.md, and of the observer in docs/observability.md.
 import { Injectable, type Logger } from '@nestjs/common';
 import {
   Bus,
