@@ -144,7 +144,10 @@ export const HEADER = {
   originTopic: 'tl-origin-topic',
   /** On a marker in `<group>.redriven`: identifies the message whose redrives its `tl-redrives` counts. */
   originMessage: 'tl-origin-message',
-  /** The group that a redriven message is for. Other groups skip it. */
+  /**
+   * The group that a redriven message is for. Other groups skip it. A redriven event does not return to its topic, so
+   * there only old stored events have this header.
+   */
   forGroup: 'tl-for-group',
   /** How many times the message was redriven. */
   redrives: 'tl-redrives',
