@@ -10,7 +10,11 @@ type Plans = Record<string, { weight: number; tenants?: number; jobMs?: number }
  * Runs jobs of random lengths in virtual time. Like a worker, it settles all jobs that have ended within a tick, and then
  * claims for the free slots. Returns each plan's percentage of the starts, and of the time of the slots.
  */
-function run(slots: number, plans: Plans, { forMs = Infinity, startsMax = 2_400, tickMs = 1 } = {}) {
+function run(
+  slots: number,
+  plans: Plans,
+  { forMs = Infinity, startsMax = Math.max(2_400, 60 * slots), tickMs = 1 } = {},
+) {
   const [machine, random] = [new JobMachine({ isJournaled: false }), new SimRandom(1)];
   const jobs: { plan: string; tenant: string }[] = [];
   const enqueue = (job: (typeof jobs)[number]) => {
@@ -86,6 +90,20 @@ describe("a tenant's share", () => {
   it.each([1, 3, 100])('is half of the slots for two of weight %i, with jobs of 10 s and 10 ms', (weight) => {
     const { slots } = run(16, { slow: { weight, jobMs: 10_000 }, fast: { weight, jobMs: 10 } }, SLOW_AND_FAST);
     expectNear(slots.slow, 50);
+  });
+
+  it.each([
+    { paid: 1, weight: 100, free: 20, freeWeight: 1, percent: 17 },
+    { paid: 1, weight: 1_000, free: 20, freeWeight: 10, percent: 17 },
+    { paid: 3, weight: 10, free: 30, freeWeight: 1, percent: 50 },
+  ])('is $percent % of the slots for $free light tenants, beside the long jobs of $paid of weight $weight', (each) => {
+    const paid = { weight: each.weight, tenants: each.paid, jobMs: 10_000 };
+    const { slots } = run(
+      16,
+      { paid, free: { weight: each.freeWeight, tenants: each.free, jobMs: 10 } },
+      SLOW_AND_FAST,
+    );
+    expect(Math.abs(slots.free! - each.percent)).toBeLessThanOrEqual(100 / 16);
   });
 
   it('does not pass from short jobs to long ones because a third tenant waits', () => {

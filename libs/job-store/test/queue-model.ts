@@ -298,7 +298,7 @@ export class QueueModel {
     if (jobs.length === 0) return undefined;
     const priority = this.#choose([...new Set(jobs.map((job) => job.priority))].sort((a, b) => a - b));
     const candidates = jobs.filter((job) => job.priority === priority);
-    const tenant = this.tenants.pick([...new Set(candidates.map((job) => job.tenant))], nowMs);
+    const tenant = this.tenants.pick(candidates, nowMs);
     return candidates.find((job) => job.tenant === tenant);
   }
 

@@ -70,13 +70,17 @@ export class TenantModel {
     return name === '' || !(isLimited || isPaused === true || heldUntilMs !== undefined);
   }
 
-  pick(names: string[], nowMs: number): string {
+  pick(candidates: readonly { tenant: string; kind: string }[], nowMs: number): string {
+    const names = [...new Map(candidates.map(({ tenant, kind }) => [JSON.stringify([tenant, kind]), tenant])).values()];
     const weight = (name: string) => this.#of(name, nowMs).weight ?? 1;
     const load = (name: string) => this.#leases(name) / weight(name);
     const pass = (name: string) => this.#passes.get(name) ?? 0;
     const first = names.sort((a, b) => load(a) - load(b) || pass(a) - pass(b) || byBytes(a, b))[0]!;
     const busy = names.find((name) => load(name) > 0) ?? first;
-    const name = pass(busy) < pass(first) && load(busy) < 1 / weight(first) ? busy : first;
+    const leased = names.filter((name) => name !== '' && load(name) >= 1 / weight(first)).length;
+    const idle = names.filter((name) => name !== '' && load(name) === 0).length + (first === '' ? 1 : 0);
+    const lightLoad = (leased + (pass(busy) < pass(first) ? 1 : 0)) / ((idle + leased) * weight(first));
+    const name = load(busy) < lightLoad ? busy : first;
     if (this.jobs().some((job) => job.tenant !== '' && !isFinished(job))) {
       this.#pass = Math.max(this.#pass, pass(name));
       this.#passes.set(name, this.#pass + 1 / weight(name));

@@ -77,7 +77,8 @@ export class ReadyJobs {
     if (fractional !== NONE) {
       const { tenant } = this.rows;
       best = this.#earlier(best, fractional);
-      if (overtakes(this.tenants.at(tenant[fractional]!), this.tenants.at(tenant[best]!))) best = fractional;
+      const [busy, first] = [this.tenants.at(tenant[fractional]!), this.tenants.at(tenant[best]!)];
+      if (overtakes(busy, first, (load) => named.countLight(kinds, priority, load))) best = fractional;
     }
     this.remove(best);
     return best;

@@ -1,7 +1,7 @@
 import { NONE, type Rows } from './rows.js';
 import { SlotHeap } from './slot-heap.js';
 import { TenantHeap } from './tenant-heap.js';
-import type { Tenant, TenantJobs } from './tenant.js';
+import type { LightTenants, Tenant, TenantJobs } from './tenant.js';
 
 interface EligibleKind {
   /** Bit `p` is set if priority `p` has an eligible tenant with a job. */
@@ -33,6 +33,19 @@ export class ReadyTenants {
   /** The next job of the first tenant with or without a fractional load, or `NONE`. */
   first(kind: number, priority: number, isFractional: boolean): number {
     return this.#kinds.get(kind)?.heaps[heapIndex(priority, isFractional)]?.first?.slots.first ?? NONE;
+  }
+
+  /** A tenant counts once for each of the kinds in which it has a job. `load` is at most 1. */
+  countLight(kinds: readonly number[], priority: number, load: number): LightTenants {
+    let [idle, leased] = [0, 0];
+    for (const kind of kinds) {
+      const heaps = this.#kinds.get(kind)?.heaps ?? [];
+      const [whole, fractional] = [heaps[heapIndex(priority, false)], heaps[heapIndex(priority, true)]];
+      idle += whole?.idle ?? 0;
+      if (whole !== undefined) leased += whole.size - whole.idle;
+      if (fractional !== undefined) leased += fractional.size - fractional.countBelow(load);
+    }
+    return { idle, leased };
   }
 
   /** The next job of each eligible tenant, for each kind and priority. */

@@ -21,6 +21,8 @@ const MOVING = 0;
  */
 export class TenantHeap {
   size = 0;
+  /** The number of items whose load is 0. */
+  idle = 0;
   #entries = new Float64Array(2 * ENTRY_SIZE);
   /** By handle. An item keeps its handle while it is in the heap. */
   #positions = new Int32Array(2);
@@ -36,9 +38,17 @@ export class TenantHeap {
     return Array.from({ length: Math.min(count, this.size) }, (_, at) => this.#itemAt(at + 1));
   }
 
+  /** The number of items whose load is below `load`. It takes time in proportion to that number. */
+  countBelow(load: number, position = 1): number {
+    if (position > this.size || this.#loadAt(position) >= load) return 0;
+    return 1 + this.countBelow(load, 2 * position) + this.countBelow(load, 2 * position + 1);
+  }
+
   /** Adds the item, or moves it after its tenant's load or pass has changed. */
   put(item: TenantJobs): void {
     if (item.handle === NONE) this.#append(item);
+    else if (this.#loadAt(this.#positions[item.handle]!) === 0) this.idle -= 1;
+    if (item.tenant.load === 0) this.idle += 1;
     const position = this.#positions[item.handle]!;
     this.#entries[position * ENTRY_SIZE + LOAD] = item.tenant.load;
     this.#entries[position * ENTRY_SIZE + PASS] = item.tenant.pass;
@@ -49,6 +59,7 @@ export class TenantHeap {
   remove(item: TenantJobs): void {
     const position = this.#positions[item.handle]!;
     const last = this.size--;
+    if (this.#loadAt(position) === 0) this.idle -= 1;
     if (position !== last) this.#place(last, position);
     this.#items[item.handle] = undefined;
     this.#unusedHandles.push(item.handle);
@@ -105,6 +116,10 @@ export class TenantHeap {
       if (first !== second) return first < second;
     }
     return this.#itemAt(a).tenant.sortKey < this.#itemAt(b).tenant.sortKey;
+  }
+
+  #loadAt(position: number): number {
+    return this.#entries[position * ENTRY_SIZE + LOAD]!;
   }
 
   #itemAt(position: number): TenantJobs {

@@ -71,11 +71,22 @@ export function goesBefore(a: Tenant, b: Tenant): boolean {
   return a.pass === b.pass ? a.sortKey < b.sortKey : a.pass < b.pass;
 }
 
+/** The named tenants that compete for a job, without those whose load is above 0 and below a given one. */
+export interface LightTenants {
+  readonly idle: number;
+  readonly leased: number;
+}
+
 /**
  * Whether a tenant that has leases gets the next one, although `first` has none. By load alone, every tenant would hold
- * one lease before any had two, whatever their weights. So if one lease would give `first` a higher load than `busy` has,
- * their passes decide. That never applies between tenants of equal weight.
+ * one lease before any had two, whatever their weights. So `busy` is compared with the light tenants together, as if each
+ * had the weight of `first`. It wins if its load is below theirs. If it is so only after their next lease, the passes
+ * decide. That never applies between tenants of equal weight.
  */
-export function overtakes(busy: Tenant, first: Tenant): boolean {
-  return busy.pass < first.pass && busy.load < 1 / (first.settings?.weight ?? 1);
+export function overtakes(busy: Tenant, first: Tenant, countLight: (load: number) => LightTenants): boolean {
+  const weight = first.settings?.weight ?? 1;
+  if (first.load > 0 || busy.load >= 1 / weight) return false;
+  const { idle, leased } = countLight(1 / weight);
+  const total = (idle + leased + (first.name === '' ? 1 : 0)) * weight;
+  return busy.load < (busy.pass < first.pass ? leased + 1 : leased) / total;
 }

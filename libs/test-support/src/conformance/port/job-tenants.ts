@@ -53,6 +53,22 @@ function describeFairness(kit: Kit): void {
     expect(heavy).toBe(32);
   });
 
+  it('leaves light tenants their share of the leases, although only their jobs end', async () => {
+    const queue = await TestQueue.open(kit);
+    const worker = await queue.join();
+    await queue.port.tenants.change('heavy', { weight: 4 });
+    await queue.admit(...jobsOf('heavy', 10), ...['a', 'b', 'c', 'd'].flatMap((name) => jobsOf(name, 10)));
+    let heavy = 0;
+    for (let round = 0; round < 8; round++) {
+      const jobs = await worker.claim({ count: 4 - heavy });
+      const light = jobs.filter(({ id }) => !id!.startsWith('heavy'));
+      heavy += jobs.length - light.length;
+      await Promise.all(light.map((job) => worker.settle(job)));
+      if (heavy === 4) break;
+    }
+    expect(heavy).toBe(2);
+  });
+
   it('gives two heavy tenants half of the leases each, although only the jobs of one end', async () => {
     const queue = await TestQueue.open(kit);
     const worker = await queue.join();

@@ -122,10 +122,38 @@ local function first_named(level, queues, wanted)
   return best
 end
 
+local function count_members(lane, from, to)
+  return redis.call('ZLEXCOUNT', storage.index_key, '[q' .. lane .. from, '(q' .. lane .. to)
+end
+
+-- Returns how many named tenants of a level have no lease, and how many have at least `load`. A tenant counts in each lane.
+local function count_light(level, load)
+  local idle, leased = 0, 0
+  local function count(tenant_load, change)
+    if tenant_load == 0 then idle = idle + change end
+    if tenant_load and tenant_load >= load then leased = leased + change end
+  end
+  for _, lane in ipairs(level.names) do
+    idle = idle + count_members(lane, '', AFTER_IDLE)
+    leased = leased + count_members(lane, struct.pack('>d', load), '\255')
+    for name in pairs(pick_counts) do
+      local tenant = tenants.open(name)
+      local competes = (tenant[tenants.LANES][lane] or 0) > 0 and tenants.is_eligible(tenant)
+      count(tenants.indexed_load(tenant, lane), -1)
+      count(competes and tenant[tenants.LEASES] / tenants.weight_of(tenant), 1)
+    end
+  end
+  return idle, leased
+end
+
 -- Whether a tenant that has leases gets the next one, although `first` has none. It follows `overtakes` in the job store.
-local function overtakes(busy, first)
-  if busy.load >= 1 or busy.pass >= first.pass then return false end
-  return first.name == '' or busy.load < 1 / tenants.weight_of(tenants.open(first.name))
+local function overtakes(busy, first, level)
+  if busy.load >= 1 then return false end
+  local weight = first.name == '' and 1 or tenants.weight_of(tenants.open(first.name))
+  if busy.load >= 1 / weight then return false end
+  local idle, leased = count_light(level, 1 / weight)
+  local total = (idle + leased + (first.name == '' and 1 or 0)) * weight
+  return busy.load < (busy.pass < first.pass and leased + 1 or leased) / total
 end
 
 local function first_candidate(level, wanted)
@@ -136,7 +164,7 @@ local function first_candidate(level, wanted)
   end
   if not best or best.load > 0 or not level.busy_queues[1] then return best end
   local busy = first_named(level, level.busy_queues, wanted)
-  return busy and overtakes(busy, best) and busy or best
+  return busy and overtakes(busy, best, level) and busy or best
 end
 
 local function cursor_of(name, lane)

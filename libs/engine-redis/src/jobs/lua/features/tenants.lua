@@ -213,6 +213,12 @@ function tenants.set_ready(job, is_ready)
     is_ready, is_ready or nil, true
 end
 
+-- Returns the load with which the index of a lane has the tenant, or nil if it lacks the tenant.
+function tenants.indexed_load(tenant, lane)
+  if tenant[RANK] == '' or not tenant[LANES][lane] or tenant[NEW_LANES] and tenant[NEW_LANES][lane] then return nil end
+  return (struct.unpack('>d', tenant[RANK]))
+end
+
 function tenants.purged_token(job)
   local name = records.extra_of(job).tenant
   return name and tenants.open(name)[PURGED_TOKEN] or ext.unnamed_purged_token or 0
