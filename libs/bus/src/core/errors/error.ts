@@ -216,7 +216,7 @@ export class SlowTenant extends RetryLater {
 /**
  * A {@link RetryLater} that also holds the handler's `rate.limit` for `delayMs`, up to a day: in all processes, and for
  * the message's name under `rate.by`. Starts then resume at the limit's pace. Without a named limit, it pauses the handler
- * in this process. Throw it after a response such as HTTP 429.
+ * in this process. It never dead-letters the message. Throw it after a response such as HTTP 429.
  */
 export class SlowDown extends RetryLater {
   constructor(delayMs: number, reason = `slowed down for ${delayMs} ms`, options?: ErrorOptions) {

@@ -1,6 +1,13 @@
 import { UnknownVersion } from '../../../core/contracts/message-version.js';
 import type { Delivery } from '../../../core/engine.js';
-import { type ErrorCode, Reject, RetryLater, TrunklineError, isStoreUnavailable } from '../../../core/errors/error.js';
+import {
+  type ErrorCode,
+  Reject,
+  RetryLater,
+  SlowDown,
+  TrunklineError,
+  isStoreUnavailable,
+} from '../../../core/errors/error.js';
 import { serverFullError } from '../../../core/errors/server-full.js';
 import type { DeliveredMessage } from '../../../core/messages/message.js';
 import type { ErrorClass } from '../../../core/options/retry.js';
@@ -9,7 +16,8 @@ import { OutsideTransaction } from '../../send/transaction-check.js';
 
 /**
  * `RetryLater` is final in every delivery whose number is a multiple of this. The number includes the deliveries of an
- * outage, so under a plain maximum the first `RetryLater` after a long outage would be final.
+ * outage, so under a plain maximum the first `RetryLater` after a long outage would be final. `SlowDown` is
+ * never final, because it blames the provider, and health names its hold.
  */
 const DELIVERIES_MAX = 1_000;
 
@@ -73,7 +81,8 @@ export function decideOutcome(failure: Failure): FailureOutcome {
   if (breakerDelayMs !== undefined) return retry;
   const usedAttempts = cause === 'error' ? usedBefore + 1 : usedBefore;
   const delayMs = reason instanceof RetryLater ? reason.delayMs : undefined;
-  const isPostponedTooOften = cause === 'postponed' && delivery.attempt % DELIVERIES_MAX === 0;
+  const isPostponedTooOften =
+    cause === 'postponed' && !(reason instanceof SlowDown) && delivery.attempt % DELIVERIES_MAX === 0;
   const isFinal = cause === 'permanent' || usedAttempts >= maxAttempts || isPostponedTooOften;
   if (!isFinal) return { ...retry, usedAttempts, delayMs };
   // Another message may have caused the error of a whole batch, so only a run alone leads to a dead letter. The batch's

@@ -27,6 +27,19 @@ import { parseAnnouncement } from '../../../operations/announcements/parse-annou
 useLimitWorld();
 
 describe('SlowDown', () => {
+  it('dead-letters nothing in an outage of over 1,000 deliveries', async () => {
+    const bus = processOf();
+    const handler = (tokens: number, message: Message) => {
+      if (message.attempt <= 1_001) throw new SlowDown(1);
+      record(tokens, message);
+    };
+    bus.work(Embed, handler);
+    await started(bus);
+    await bus.enqueue(Embed, 7);
+    await world.pass(2_000);
+    expect(runs).toMatchObject([{ costs: [7] }]);
+  });
+
   it('holds every handler of the limit, is named in health, and starts then resume paced', async () => {
     const [shop, search, Indexed] = [processOf(), processOf('search'), topic('indexed', json<number>())];
     const worker = shop.work(Embed, refusedOnce(120_000), { rate, retry: { attempts: 1 } });
