@@ -1,7 +1,7 @@
 import 'reflect-metadata';
-import { Injectable } from '@nestjs/common';
+import { Injectable, Logger } from '@nestjs/common';
 import { Test, type TestingModule } from '@nestjs/testing';
-import { afterEach, expect, it } from '@jest/globals';
+import { afterEach, expect, it, jest } from '@jest/globals';
 import { memory } from '@trunkline/engine-memory';
 import {
   Bus,
@@ -53,7 +53,7 @@ async function setUp(options: TestBusOptions = {}) {
   return { testBus, bus: app.get(Bus), embedder: app.get(Embedder), health: app.get(TrunklineHealthIndicator) };
 }
 
-it('holds a limit in virtual time, stays up, and counts the waits and holds', async () => {
+it('holds a limit in virtual time, stays up, logs nothing, and counts the waits and holds', async () => {
   const { testBus, bus, embedder, health } = await setUp();
   const read = (name: string) => METRICS.find((metric) => metric.name === name)!.read(bus.metrics());
   const sample = (channel: string, value: number) =>
@@ -61,6 +61,7 @@ it('holds a limit in virtual time, stays up, and counts the waits and holds', as
       labels: expect.objectContaining({ trunkline_limit: 'model', messaging_destination_name: channel }),
       value,
     });
+  const logged = jest.spyOn(Logger.prototype, 'error');
   embedder.retryAfterMs = 600_000;
   await Promise.all([1, 2].map((tokens) => bus.enqueue(Embed, { tokens })));
   await testBus.idle();
@@ -73,6 +74,7 @@ it('holds a limit in virtual time, stays up, and counts the waits and holds', as
   expect(await read('trunkline_limit_waits_total')).toContainEqual(sample('edited', 1));
   await testBus.time.advance(5_000);
   expect(embedder.tokens.toSorted((a, b) => a - b)).toEqual([1, 2, 3]);
+  expect(logged).not.toHaveBeenCalled();
 });
 
 it('rejects a limit on the test bus that stands in for Apache Kafka', async () => {
