@@ -43,6 +43,7 @@ import * as logLoss from './scenarios/log-loss.mjs';
 import * as migratedQueue from './scenarios/migrated-queue.mjs';
 import * as movedQueue from './scenarios/moved-queue.mjs';
 import * as namedBroadcast from './scenarios/named-broadcast.mjs';
+import * as namedLimits from './scenarios/named-limits.mjs';
 import * as numberedCheckpoints from './scenarios/numbered-checkpoints.mjs';
 import * as numberedCommits from './scenarios/numbered-commits.mjs';
 import * as offloadedValues from './scenarios/offloaded-values.mjs';
@@ -188,4 +189,5 @@ export const VERSIONS = {
   // Each scenario of PostgreSQL loads the whole dump, so the second one of version 26 has its own fixture.
   'v26-outbox': { stores: { postgres: { outboxTopic } } },
   v27: { stores: { 'single-node': { letterPositions }, redis: { letterPositions } } },
+  v28: { stores: { 'single-node': { namedLimits }, cluster: { namedLimits } } },
 };
