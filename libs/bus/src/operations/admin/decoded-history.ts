@@ -13,15 +13,14 @@ import { checkContract, isBytes, typeName, wrongType } from '../../core/options/
 import { type Names, checkOptionNames } from '../../core/options/option-names.js';
 import { kindNameOf, payloadCodec, withoutKind } from '../../core/contracts/job-kinds.js';
 import { isInternalRecord } from '../../core/jobs/job-names.js';
-import { type Message, DeliveredMessage } from '../../core/messages/message.js';
+import { type Message, DeliveredMessage, messageBytes } from '../../core/messages/message.js';
 import { readHistory } from '../../engine-kit/read-history.js';
 import { type StoreSelector } from '../../queues/store-selector.js';
 import { definedKinds, messageKind } from '../../core/contracts/kinds.js';
 import type { FailureRegistry } from '../dead-letters/failure-registry.js';
-import { PayloadHider } from '../inspection/payload-hider.js';
-import { messageBytes } from '../inspection/ranges.js';
 import { deletedEventsSince } from './deleted-events.js';
 import { keyHistory } from './key-history.js';
+import { PayloadHider } from './payload-hider.js';
 
 /** The messages to read. */
 export interface HistoryOptions {

@@ -1,7 +1,8 @@
 import { channelFor, forwardersGroup, hasRole, isDelayLog } from '@trunkline/kernel';
+import { messageBytes } from '../../core/messages/message.js';
 import type { ChannelRange, DelayedJobs, Inspector, ServerState } from '../../core/port/inspection.js';
 import { type DelayedMessage, delayedMessage } from './delayed-message.js';
-import { messageBytes, sizeOf, unfinishedRanges } from './ranges.js';
+import { sizeOf, unfinishedRanges } from './ranges.js';
 import { earliest } from './timestamps.js';
 
 /** A delay log with more pending records is not counted. */

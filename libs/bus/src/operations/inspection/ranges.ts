@@ -1,5 +1,4 @@
 import { TrunklineError } from '../../core/errors/error.js';
-import type { Delivery } from '../../core/engine.js';
 import type { ChannelRange, GroupState, TopicState } from '../../core/port/inspection.js';
 
 /** A range from a group's position on. `lag` is the number of its unfinished messages. */
@@ -39,11 +38,4 @@ export function sizeOf(ranges: readonly ChannelRange[]): number {
 /** The last `count` offsets of each range. */
 export function tailsOf(ranges: readonly ChannelRange[], count: number): ChannelRange[] {
   return ranges.map((range) => ({ ...range, start: Math.max(range.start, range.end - count) }));
-}
-
-/** What a message counts against a budget. Its key and headers can be as large as its payload. */
-export function messageBytes({ key, value, headers }: Pick<Delivery, 'key' | 'value' | 'headers'>): number {
-  let bytes = (key?.byteLength ?? 0) + (value?.byteLength ?? 0);
-  for (const [name, header] of headers) bytes += name.length + header.byteLength;
-  return bytes;
 }
