@@ -24,10 +24,12 @@ interface Account {
   readyAtMs: number;
   heldUntilMs: number;
   isStoringHold: boolean;
-  /** The share of the limit that the handler has used recently, and the horizon of that average, as of `usageAtMs`. */
-  usage: number;
+  /** What the handler has spent since `usedSinceMs`. Each spend moves that time to one horizon ago, at the same average. */
+  usedMs: number;
+  usedSinceMs: number;
+  /** The horizon as of `horizonAtMs`. */
   horizonMs: number;
-  usageAtMs: number;
+  horizonAtMs: number;
 }
 
 export interface AccountDependencies {
@@ -132,15 +134,20 @@ export class LimitAccounts {
     account.readyAtMs = Math.max(account.readyAtMs, nowMs + permit.nextMs);
     // The wait for the next permit shows the spends of other handlers too.
     const longestMs = Math.min(perMs, Math.max(this.slackMs, spendMs, permit.nextMs));
-    const shrunkMs = account.horizonMs - (nowMs - account.usageAtMs) * HORIZON.shrinkRate;
+    const shrunkMs = account.horizonMs - (nowMs - account.horizonAtMs) * HORIZON.shrinkRate;
     const horizonMs = Math.max(shrunkMs, longestMs * HORIZON.spends);
-    const usage = this.#usageOf(account) + (permit.isAcquired && spendMs > 0 ? spendMs / horizonMs : 0);
-    Object.assign(account, { usage, horizonMs, usageAtMs: nowMs });
+    Object.assign(account, { horizonMs, horizonAtMs: nowMs });
+    if (permit.isAcquired && spendMs > 0)
+      Object.assign(account, { usedMs: this.#usageOf(account) * horizonMs + spendMs, usedSinceMs: nowMs - horizonMs });
     return permit;
   }
 
-  #usageOf({ usage, horizonMs, usageAtMs }: Account): number {
-    return usage === 0 ? 0 : usage * Math.exp((usageAtMs - this.deps.clock.monotonicMs()) / horizonMs);
+  /**
+   * The share of the limit that the handler has used recently. It includes all time since the handler's last spend, because
+   * with many processes, an expensive handler's turns are further apart than the horizon.
+   */
+  #usageOf({ usedMs, usedSinceMs }: Account): number {
+    return usedMs / (this.deps.clock.monotonicMs() - usedSinceMs);
   }
 
   #accountOf(name: string): Account {
@@ -148,9 +155,10 @@ export class LimitAccounts {
       readyAtMs: -Infinity,
       heldUntilMs: -Infinity,
       isStoringHold: false,
-      usage: 0,
+      usedMs: 0,
+      usedSinceMs: -Infinity,
       horizonMs: 0,
-      usageAtMs: -Infinity,
+      horizonAtMs: -Infinity,
     };
     this.#accounts.delete(name);
     this.#accounts.set(name, account);

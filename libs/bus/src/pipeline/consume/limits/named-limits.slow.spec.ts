@@ -41,8 +41,8 @@ describe('a named limit', () => {
       await Promise.all([send(buses[0]!, Embed, 700, cheap), send(buses[0]!, Summarize, 100, expensive)]);
       await world.pass(300_000);
       const cheapShare = (runs.filter(({ costs }) => costs[0] === cheap).length * cheap) / spent();
-      expect(cheapShare).toBeGreaterThan(0.3);
-      expect(cheapShare).toBeLessThan(0.7);
+      expect(cheapShare).toBeGreaterThan(0.4);
+      expect(cheapShare).toBeLessThan(0.6);
       expect(spent()).toBeGreaterThan(295_000);
       expect({ refusals: refusals(), warnings }).toEqual({ refusals: 0, warnings: [] });
     },
