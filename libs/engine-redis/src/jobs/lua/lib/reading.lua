@@ -91,8 +91,9 @@ local function count_in_block(job_states, block)
   return count
 end
 
--- Calls `visit` with the seqs of the jobs in the given states, in order from `from` on, until it returns true or a
--- step is full. Returns the seq to continue from, or 0 if there is none. The state of an internal job counts as 0.
+-- Calls `visit` with the seq and the stored job or span of each job in the given states, in order from `from` on, until
+-- it returns true or a step is full. Returns the seq to continue from, or 0 if there is none. The state of an internal
+-- job counts as 0.
 -- The optional `skips` is asked before each whole block, with its number of such jobs. If true, they are not visited.
 local function scan(job_states, from, is_descending, visit, skips)
   local is_wanted, step, count = {}, is_descending and -1 or 1, math.floor(storage.STEP_JOBS / records.BLOCK)
@@ -115,7 +116,9 @@ local function scan(job_states, from, is_descending, visit, skips)
       from = seq + step
       local job_state = job and job.state
       if job and job.lane == records.INTERNAL_LANE then job_state = 0 end
-      if job and is_wanted[job_state] and not records.extra_of(job).is_dropped and visit(seq) then return from end
+      if job and is_wanted[job_state] and not records.extra_of(job).is_dropped and visit(seq, job) then
+        return from
+      end
     end
   end
   return #blocks == count and math.max(from, 0) or 0

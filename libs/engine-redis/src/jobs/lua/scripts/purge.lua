@@ -37,14 +37,16 @@ return request.respond(function()
   if last == 0 then last = state.cursor end
   if tenant == 0 and includes_leased then state.purged_token = state.token end
   if tenant ~= 0 and not features.tenants.start_purge(tenant, job_states, includes_leased) then return { 0, 0, last } end
-  local from = reading.scan(job_states, first, false, function(seq)
+  local from = reading.scan(job_states, first, false, function(seq, job)
     if seq > last then return true end
-    local stored = spans.find_stored(seq)
-    if not matches(stored) then return false end
-    local size = records.size_of(stored)
-    if size > 1 and stored.seq == seq and seq + size - 1 <= last then dissolve(stored) end
-    local job = spans.get_job(seq)
-    if includes[states.DELAYED] and features.successors.matches(job, matches) then count = count + 1 end
+    if tenant ~= 0 and not matches(job) then return false end
+    -- Only a job with `extra` can be a span, or have a successor.
+    if job.extra then
+      local size = records.size_of(job)
+      if size > 1 and job.seq == seq and seq + size - 1 <= last then dissolve(job) end
+      job = spans.get_job(seq)
+      if includes[states.DELAYED] and features.successors.matches(job, matches) then count = count + 1 end
+    end
     transitions.finish(job, states.CANCELLED)
     count = count + 1
   end)
