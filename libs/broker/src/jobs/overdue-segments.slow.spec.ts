@@ -186,3 +186,36 @@ describe('a removed job behind a backlog', () => {
     await until('no replica has the secret', () => nodesWithSecret().length === 0);
   });
 });
+
+describe('an active segment whose records are all deleted', () => {
+  it('leaves every replica, and a restarted follower keeps its offsets and recognizes a repeated batch', async () => {
+    cluster = await startTestCluster({ nodes: 3, config: { 'log.retention.check.interval.ms': '50' } });
+    await queueAt(1).create({ 'trunkline.job.store': 'false' }, [2, 3, 1]);
+    await until('the topic has its leader', () => state()?.leader === 2);
+    const send = (baseSequence: number, value: string): Promise<number> =>
+      queueAt(state()!.leader).add([{ value }], { producerId: 7n, producerEpoch: 0, baseSequence });
+    await until('the batch is stored', () =>
+      send(0, SECRET).then(
+        () => true,
+        () => false,
+      ),
+    );
+    await queueAt(2).deleteRecords(1);
+    await until('no replica has the secret', () => nodesWithSecret().length === 0);
+    await cluster.crash(3);
+    await cluster.restart(3);
+    await until(
+      'the follower is in sync',
+      () => cluster.node(3).broker.problems().length === 0 && state()!.isr.length === 3,
+    );
+    await cluster.crash(2);
+    await until('the follower leads', () => state()!.leader === 3);
+    await until('it serves', () =>
+      send(0, SECRET).then(
+        () => true,
+        () => false,
+      ),
+    );
+    expect([await send(0, SECRET), await send(1, 'next'), nodesWithSecret()]).toEqual([0, 1, []]);
+  });
+});

@@ -98,6 +98,9 @@ describe('with default settings', () => {
     await start(work);
     await untilGone();
     expect(holders('still needed').toSorted()).toEqual(['claims', 'data/reports-0']);
+    // The log now has only copies of these jobs, which `history` skips.
+    await bus.tenant(Reports, 'bob').erase();
+    expect(holders('still needed')).toEqual(['data/reports-0']);
   });
 
   it("a completed job's large payload leaves the claim store with the scans of its workers", async () => {
