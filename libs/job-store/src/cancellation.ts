@@ -42,13 +42,27 @@ export function cancelMembers(transitions: Transitions, name: string, nowMs: num
   return cancelAll(transitions, (slot) => rows.set[slot] === number && !isFinished(rows.state[slot]!), nowMs, countMax);
 }
 
+export function eraseJobs(transitions: Transitions, name: string, nowMs: number, slice: PurgeSlice): number {
+  const { rows, tenants } = transitions.table;
+  const tenant = tenants.find(name)?.number;
+  const matches = (slot: number): boolean =>
+    rows.tenant[slot] === tenant && rows.offset[slot]! < slice.endOffset && !isFinished(rows.state[slot]!);
+  return cancelAll(transitions, matches, nowMs, slice.countMax, (slot) => transitions.erase(slot, nowMs));
+}
+
 /** Cancels jobs in the order of their offsets, except for internal ones. */
-function cancelAll(transitions: Transitions, test: (slot: number) => boolean, nowMs: number, countMax: number): number {
+function cancelAll(
+  transitions: Transitions,
+  test: (slot: number) => boolean,
+  nowMs: number,
+  countMax: number,
+  cancel = (slot: number): void => transitions.finish(slot, CANCELLED, nowMs),
+): number {
   const { rows, counters } = transitions.table;
   const slots = rows.select((slot) => test(slot) && !rows.isInternal(slot), countMax);
   for (const slot of slots.sort((a, b) => rows.offset[a]! - rows.offset[b]!)) {
     // A successor is cancelled and removed with the job that it follows.
-    if (rows.state[slot] !== FREE) transitions.finish(slot, CANCELLED, nowMs);
+    if (rows.state[slot] !== FREE) cancel(slot);
     applyRetention(transitions, nowMs);
   }
   if (slots.length > 0) counters.touched = 1;

@@ -10,7 +10,7 @@ import {
   uncountFailure,
   yieldsId,
 } from './admission.js';
-import { cancelMembers, purgeJobs } from './cancellation.js';
+import { cancelMembers, eraseJobs, purgeJobs } from './cancellation.js';
 import { type MachineLease, claimJobs } from './claim.js';
 import { ClockSteps } from './clock-steps.js';
 import { handlesBefore, relocate } from './handles.js';
@@ -272,6 +272,11 @@ export class JobMachine extends MachineView {
    */
   purge(purge: JobPurge, now: Now, countMax = Infinity, endOffset = Infinity): number {
     return purgeJobs(this.#transitions, purge, now.wallMs, { countMax, endOffset });
+  }
+
+  /** Cancels and removes a tenant's unfinished jobs, including running ones, in slices like {@link purge}. */
+  eraseJobs(tenant: string, now: Now, countMax = Infinity, endOffset = Infinity): number {
+    return eraseJobs(this.#transitions, tenant, now.wallMs, { countMax, endOffset });
   }
 
   /** Ends `isUntouched`, and returns its former value. */

@@ -162,6 +162,16 @@ export class Transitions {
     else this.#promote(successor, slot, nowMs);
   }
 
+  /** Cancels and removes an unfinished job. Its successor is cancelled only if it has the same tenant. */
+  erase(slot: number, nowMs: number): void {
+    const { rows } = this.table;
+    const tenant = rows.tenant[slot];
+    const successor = this.#finishAlone(slot, CANCELLED, nowMs);
+    if (successor !== undefined && rows.tenant[successor] !== tenant) return this.#promote(successor, slot, nowMs);
+    if (successor !== undefined) this.finish(successor, CANCELLED, nowMs);
+    if (rows.idAt[slot] !== 0) this.forget(slot);
+  }
+
   /**
    * Finishes a job, but not its successor, which is a later job that waits to take over its id. Returns the successor's
    * slot, if there is one. The caller must cancel or promote that job.

@@ -268,6 +268,7 @@ class FuzzedSession {
       { skipBacklog: { endOffset: round.between([-1, 8]) } },
       { disownDrained: { endOffset: -1 } },
       { purgeStates: { attemptId, states: [round.between([0, 3])] } },
+      { eraseJobs: { attemptId, tenant: scope.tenant ?? '' } },
       { cleanScope: { attemptId, ...scope, state: round.between([4, 6]), olderThanMs: 0 } },
     ]);
   }

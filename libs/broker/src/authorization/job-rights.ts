@@ -37,6 +37,7 @@ const RULES: Readonly<Record<JobOperationName, Rule>> = {
   changeFinished: write,
   retryEach: write,
   cancelSet: write,
+  eraseJobs: write,
   read,
   lookup: (call, access) => (call.lookup?.withRecord === true ? read : inspect)(call, access),
   stats: (call, access) => (call.stats?.keys.length === 0 ? describe : read)(call, access),

@@ -61,7 +61,7 @@ export async function runOperation(call: JobCall, queue: QueueEndpoint): Promise
 
 /** Starts a change of any number of jobs, if the call is one. */
 function changeInSlices({ body }: JobCall, queue: QueueEndpoint): Promise<number> | undefined {
-  const { cleanScope, cancelSet } = body;
+  const { cleanScope, cancelSet, eraseJobs } = body;
   const purge = body.purge ?? body.purgeStates;
   const clean = body.clean ?? cleanScope;
   if (purge !== null) {
@@ -82,6 +82,13 @@ function changeInSlices({ body }: JobCall, queue: QueueEndpoint): Promise<number
       const elapsedMs = Math.max(0, now.wallMs - (startedMs ??= now.wallMs));
       return jobs.clean({ ...scope, state, olderThanMs: clean.olderThanMs + elapsedMs }, now, countMax);
     });
+  }
+  if (eraseJobs !== null) {
+    const { attemptId, tenant } = eraseJobs;
+    const { endOffset } = queue.jobs.partition.log;
+    return queue
+      .onceInSlices(attemptId, (jobs, now, countMax) => jobs.eraseJobs(tenant, now, countMax, endOffset))
+      .then(() => 1);
   }
   if (cancelSet === null) return undefined;
   return queue.onceInSlices(cancelSet.attemptId, (jobs, now, countMax) =>

@@ -131,6 +131,8 @@ function validateQueueCall(call: DecodedJobCall): void {
     for (const offset of admissions) requireInteger('an offset', offset);
   }
   if (purge !== null) requireText('a tenant', purge.tenant ?? '', JOB_LIMITS.tenantBytesMax);
+  if (call.eraseJobs !== null)
+    requireRange('the length of a tenant', utf8(call.eraseJobs.tenant).length, 1, JOB_LIMITS.tenantBytesMax);
   if (clean !== null) {
     if (!FINISHED_STATES.includes(JOB_STATES[clean.state])) {
       throw new ApiError('INVALID_REQUEST', 'only completed, failed and cancelled jobs can be cleaned');

@@ -56,6 +56,7 @@ export function jobOperations(
     admission: machine.admission.bind(machine),
     keyTimes: machine.keyTimes.bind(machine),
     purge: machine.purge.bind(machine),
+    eraseJobs: machine.eraseJobs.bind(machine),
     clean: machine.clean.bind(machine),
     tenant: machine.tenant.bind(machine),
     listTenants: machine.listTenants.bind(machine),

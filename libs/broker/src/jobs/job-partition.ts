@@ -111,6 +111,7 @@ type UnchangedOperation =
   | 'admission'
   | 'keyTimes'
   | 'purge'
+  | 'eraseJobs'
   | 'clean'
   | 'tenant'
   | 'listTenants'

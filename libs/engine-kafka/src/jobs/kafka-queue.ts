@@ -79,6 +79,7 @@ export class KafkaQueue implements EngineQueue {
       list: (query) => tenants.list(query).catch(rethrow),
       change: (name, change) => tenants.change(name, change).catch(rethrow),
       setDefaults: (defaults) => tenants.setDefaults(defaults).catch(rethrow),
+      eraseJobs: (name) => tenants.eraseJobs(name).catch(rethrow),
     };
     this.sets = {
       get: (name) => sets.get(name).catch(rethrow),

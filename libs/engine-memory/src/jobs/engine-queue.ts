@@ -43,6 +43,7 @@ export class MemoryEngineQueue implements EngineQueue {
     list: async (query) => this.#machine().listTenants(query),
     change: async (name, change) => this.#change((machine, now) => machine.changeTenant(name, change, now)),
     setDefaults: async (defaults) => this.#change((machine, now) => machine.setTenantDefaults(defaults, now)),
+    eraseJobs: async (name) => void this.#change((machine, now) => machine.eraseJobs(name, now)),
   };
 
   readonly sets: EngineQueue['sets'] = {

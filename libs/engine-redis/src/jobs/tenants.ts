@@ -35,6 +35,10 @@ export class RedisTenants implements StoredTenants {
     checkTenantDefaults({ concurrency, rate });
     await this.partition.requestDurably('change_tenant', ['', ...changeArguments({ concurrency, rate })]);
   }
+
+  async eraseJobs(name: string): Promise<void> {
+    await this.partition.removeInSteps('erase_jobs', [name]);
+  }
 }
 
 /** The arguments of change_tenant.lua after the name. */

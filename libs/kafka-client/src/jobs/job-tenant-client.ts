@@ -6,6 +6,7 @@ import {
   type TenantInfo,
 } from '@trunkline/job-store';
 import { type DecodedJobResult, JOB_TENANT_SETTINGS } from '@trunkline/kafka-protocol';
+import { KafkaError } from '../error.js';
 import type { TopicPartition } from '../topic-partition.js';
 import type { JobClient } from './job-client.js';
 import { countsOf } from './job-results.js';
@@ -60,6 +61,13 @@ export class JobTenantClient {
     const attemptId = this.client.cluster.ports.random.uuid();
     const tenantDefaults = { attemptId, concurrency: optionalNumber(concurrency), rate: rate ?? null };
     await this.client.request(this.at, { tenantDefaults });
+  }
+
+  async eraseJobs(tenant: string): Promise<void> {
+    requireFit('a tenant', tenant, JOB_LIMITS.tenantBytesMax);
+    const eraseJobs = { attemptId: this.client.cluster.ports.random.uuid(), tenant };
+    if ((await this.client.request(this.at, { eraseJobs })).value === 0)
+      throw new KafkaError('UNSUPPORTED_BROKER', 'the broker cannot erase a tenant; upgrade it');
   }
 }
 

@@ -104,6 +104,8 @@ const adminOperations = {
   purgeStates: tagged(6, optional(struct({ attemptId: uuid, states: array(int8), tenant: optional(string) }))),
   /** Retries, in order, each job that is failed at its offset. `counts` has 1 or 0 for each, or is empty from 0.10.0. */
   retryEach: tagged(7, optional(struct({ attemptId: uuid, jobs: array(struct({ id: string, offset: float64 })) }))),
+  /** Cancels and removes a tenant's unfinished jobs. `value` is 1, or 0 from a broker of 0.10.0, which ignores it. */
+  eraseJobs: tagged(8, optional(struct({ attemptId: uuid, tenant: string }))),
 };
 
 /** At most one is set. A call without an operation only checks that the partition belongs to the job store. */

@@ -86,7 +86,8 @@ export class PayloadRemoval {
       await inBatches([...this.#payloads.values()], async (payload) => {
         const holder = await jobs.find(payload.jobId);
         const message = (await holder?.keptHeaders())?.message;
-        if (holder === undefined || (message && completeTicketOf(message)?.key !== payload.ticket.key))
+        const isOver = holder === undefined || holder.state === 'completed' || holder.state === 'cancelled';
+        if (message === undefined ? isOver : completeTicketOf(message)?.key !== payload.ticket.key)
           unused.push(payload);
       });
       await inBatches(this.#results, async ({ jobId, ticket }) => {

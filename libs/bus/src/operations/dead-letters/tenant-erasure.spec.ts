@@ -35,22 +35,25 @@ async function remains() {
   };
 }
 
-it('leaves no dead letter of a job that fails before its worker is notified of the cancellation', async () => {
-  await startWorker(createRemoteBus(world, { joinOptions: { onRevoked: () => {} } }));
+it.each([
+  { when: 'before its job fails', eraseAtMs: 50 },
+  { when: 'while it is being written', eraseAtMs: 150 },
+])('closes a dead letter if its worker misses an erasure $when', async ({ eraseAtMs }) => {
+  const faults = { joinOptions: { onRevoked: () => {} }, beforePublish: () => sleep(world.clock, 200) };
+  await startWorker(createRemoteBus(world, faults));
   await admin.enqueue(Pages, 'page', ADA);
-  await world.pass(50);
-  await admin.tenant(Pages, 'ada').erase();
-  await world.pass(1_000);
-  expect(await remains()).toEqual({ jobs: 0, schedules: 0, letters: [] });
+  await world.pass(eraseAtMs);
+  expect(await admin.tenant(Pages, 'ada').erase()).toMatchObject({ jobs: 1, deadLetters: 0 });
+  await world.pass(2_000);
+  expect(await remains()).toEqual({ jobs: 0, schedules: 0, letters: ['closed'] });
 });
 
-it('closes a dead letter that was being written during the erasure', async () => {
-  await startWorker(createRemoteBus(world, { beforePublish: () => sleep(world.clock, 200) }));
-  await admin.enqueue(Pages, 'page', ADA);
-  await world.pass(150);
-  expect(await admin.tenant(Pages, 'ada').erase()).toMatchObject({ jobs: 1, deadLetters: 0 });
-  await world.pass(1_000);
-  expect(await remains()).toEqual({ jobs: 0, schedules: 0, letters: ['closed'] });
+it('keeps the dead letter of a job open if the store cannot confirm its lease', async () => {
+  await startWorker(createRemoteBus(world, { worker: () => ({ renew: unavailable }) }));
+  await admin.enqueue(Pages, 'page', { ...ADA, id: 'a' });
+  await world.pass(200);
+  expect(await remains()).toEqual({ jobs: 1, schedules: 0, letters: ['open'] });
+  expect(await admin.jobs(Pages).counts()).toMatchObject({ failed: 1 });
 });
 
 it('erases the rest in a second call, whichever request of the first one has failed', async () => {
@@ -64,7 +67,7 @@ it('erases the rest in a second call, whichever request of the first one has fai
     queue: (inner) => ({
       list: failing(inner.list.bind(inner)),
       change: failing(inner.change.bind(inner)),
-      purge: failing(inner.purge.bind(inner)),
+      tenants: { ...inner.tenants, eraseJobs: failing((name: string) => inner.tenants.eraseJobs(name)) },
       clean: failing(inner.clean.bind(inner)),
     }),
   });
@@ -109,14 +112,29 @@ it('also erases a failed job that is retried during the erasure', async () => {
   expect(await remains()).toEqual({ jobs: 0, schedules: 0, letters: ['closed'] });
 });
 
-it('does not push the finished jobs of other tenants out of their retention', async () => {
-  const Brief = queue('brief', text(), { tracked: true, keepFinishedCount: 100 });
-  admin.work(Brief, () => {});
-  await admin.enqueue(Brief, 'page', { tenant: 'bob' });
-  await Promise.all(Array.from({ length: 150 }, () => admin.enqueue(Brief, 'page', { ...ADA, delayMs: 60_000 })));
-  await world.pass(10);
-  expect(await admin.tenant(Brief, 'ada').erase()).toMatchObject({ jobs: 150 });
-  expect((await admin.jobs(Brief).list()).jobs).toMatchObject([{ tenant: 'bob', state: 'completed' }]);
+it.each([
+  { what: 'its job fails', startAtMs: 50, before: () => sleep(world.clock, 100) },
+  { what: 'its dead letter is redriven', startAtMs: 150, after: () => admin.deadLetters('pages.workers').redrive() },
+])('leaves nothing of a tenant if $what during the erasure', async ({ startAtMs, before, after }) => {
+  await startWorker(world.bus('worker'));
+  await admin.enqueue(Pages, 'page', { ...ADA, id: 'a' });
+  await world.pass(startAtMs);
+  await admin.jobs(Pages).clean({ state: 'failed' }); // A redrive then adds a new job.
+  const racing = createRemoteBus(world, {
+    queue: ({ tenants }) => ({
+      tenants: {
+        ...tenants,
+        eraseJobs: async (name) => {
+          await before?.();
+          await tenants.eraseJobs(name);
+          await after?.();
+        },
+      },
+    }),
+  });
+  await racing.start();
+  await Promise.all([racing.tenant(Pages, 'ada').erase(), world.pass(1_000)]);
+  expect(await remains()).toEqual({ jobs: 0, schedules: 0, letters: ['closed'] });
 });
 
 it('erases a waiting job whose sender gave it no id', async () => {

@@ -10,7 +10,6 @@ import { pollWhile } from './polling.js';
 
 const UNFINISHED_STATES = [...PURGEABLE_STATES, 'running'] as const;
 const FINISHED_STATES = ['completed', 'failed', 'cancelled'] as const;
-const CANCEL_BATCH_SIZE = 50;
 
 /** See `TenantHandle.erase`. Each step finds its work in what is stored, so a call after a crash does the rest. */
 export async function eraseTenant(failures: GroupFailures, stored: EngineQueue, tenant: string): Promise<ErasedTenant> {
@@ -26,18 +25,18 @@ export async function eraseTenant(failures: GroupFailures, stored: EngineQueue, 
   const jobs = Object.values(await stored.admin.counts({ tenant })).reduce((sum, count) => sum + count, finalJobs);
   const payloads = new PayloadRemoval(failures);
   const removeJobs = async (): Promise<boolean> => {
-    // A cancelled job no longer has its message, so its ticket is read first.
+    // The tickets are read first, while the store still has the messages.
     await payloads.noteJobs((source) => source.list({ tenant }, UNFINISHED_STATES), { readsLog: false });
-    await cancelJobs(stored, tenant, endOffset);
+    await stored.tenants.eraseJobs(tenant);
     await payloads.noteJobs((source) => source.list({ tenant }, FINISHED_STATES), { readsLog: false });
     await payloads.removeResults();
     for (const state of FINISHED_STATES) await stored.clean({ state, tenant, olderThanMs: 0 });
     const [oldest] = (await stored.list({ order: 'oldest', tenant, limit: 1 })).jobs;
     return oldest === undefined || oldest.offset >= endOffset;
   };
-  // A job survives a pass if it is retried meanwhile, or if its sender gave it no id and a worker has leased it.
+  // A job survives a pass if it is retried meanwhile.
   if (!(await pollWhile(deps.clock, (isDone) => !isDone, removeJobs))) {
-    const detail = 'a worker holds a job that has no id and cannot be cancelled yet; erase the tenant again';
+    const detail = 'its failed jobs keep being retried; erase the tenant again';
     throw new TrunklineError('OVERLOADED', `${queue}, tenant ${JSON.stringify(tenant)}: ${detail}`);
   }
   deadLetters += await discardTenantLetters(failures, tenant);
@@ -60,23 +59,4 @@ async function deleteCarriers(stored: EngineQueue, tenant: string): Promise<stri
     [after, hasMore] = [page.jobs.at(-1)?.id, page.hasMore];
   }
   return deleted;
-}
-
-/**
- * Cancels and removes the unfinished jobs before `endOffset`, a few at a time. A purge would skip the running ones, and
- * its cancelled jobs would push those of other tenants over `keepFinishedCount`.
- */
-async function cancelJobs(stored: EngineQueue, tenant: string, endOffset: number): Promise<void> {
-  const query = { order: 'oldest', tenant, states: UNFINISHED_STATES, limit: CANCEL_BATCH_SIZE } as const;
-  let needsPurge = false;
-  for (let after: number | undefined, hasMore = true; hasMore;) {
-    const jobs = (await stored.list({ ...query, after })).jobs.filter(({ offset }) => offset < endOffset);
-    const removals = jobs.map(async ({ id }) => {
-      if (id === undefined) needsPurge = true;
-      else if (await stored.change(id, 'cancel')) await stored.admin.change(id, 'remove');
-    });
-    await Promise.all(removals);
-    [after, hasMore] = [jobs.at(-1)?.offset, jobs.length > 0];
-  }
-  if (needsPurge) await stored.purge({ states: PURGEABLE_STATES, tenant });
 }

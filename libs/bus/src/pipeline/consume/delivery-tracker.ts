@@ -25,8 +25,6 @@ export interface DeliveryTracker {
   run(message: DeliveredMessage, handle: () => unknown): Promise<boolean>;
   /** Whether the store confirms that this process still has the job. Never rejects. */
   holds?(delivery: Delivery): Promise<boolean>;
-  /** Whether a job that is about to be dead-lettered was cancelled before this process was notified. Never rejects. */
-  wasCancelled?(delivery: Delivery): false | Promise<boolean>;
   /**
    * Whether a job that has waited in a batch must go back to its store instead of starting, because its tenant was
    * slowed meanwhile.

@@ -20,6 +20,7 @@ export function describeErasedTenants(kit: Kit): void {
   describe('erasing a tenant', () => {
     describeStoredData(kit);
     describeLaterEffects(kit);
+    describeOtherTenants(kit);
     describeLimits(kit);
   });
 }
@@ -57,6 +58,16 @@ function describeStoredData(kit: Kit): void {
     expect(await withoutClaims.tenant(pages, 'ada').erase()).toEqual({ ...NOTHING, jobs: 2, deadLetters: 1 });
     expect(await admin.tenant(pages, 'ada').erase()).toEqual({ ...NOTHING, claims: 2 });
     expect(claims.texts).toEqual([]);
+  });
+
+  it('deletes a large result before its job, because a second call could not find it', async () => {
+    const { pages, admin, claims, jobs, work, run } = await queueWithClaims(kit);
+    work();
+    await run('ask', ADA);
+    const listed: number[] = [];
+    claims.beforeRemoval = async () => void listed.push((await jobs.list(ADA)).jobs.length);
+    await admin.tenant(pages, 'ada').erase();
+    expect({ listed, texts: claims.texts }).toEqual({ listed: [1, 0], texts: [] });
   });
 
   it('keeps a job that is sent after the cancellations, with its large payload', async () => {
@@ -116,6 +127,68 @@ function describeLaterEffects(kit: Kit): void {
     await atLeast(1, runs);
     await until('no job is left', async () => (await bus.backlog(pages)).jobs === 0, WAIT_MS);
     expect({ runs, reports: (await bus.jobs(reports).list()).jobs }).toEqual({ runs: ['end of shared'], reports: [] });
+  });
+}
+
+function describeOtherTenants(kit: Kit): void {
+  it('keeps the finished jobs of others in a queue that is at its keepFinishedCount', async () => {
+    const pages = queue(kit.name('pages'), text(), { ...TRACKED, keepFinishedCount: 2 });
+    const [bus, sender] = [await started(kit, 'admin'), await started(kit, 'sender')];
+    bus.work(pages, () => {});
+    for (const id of ['a', 'b'])
+      await reaches(bus.job(pages, (await bus.enqueue(pages, 'page', { tenant: 'bob', id })).id), 'completed');
+    for (const page of ['one', 'two']) await bus.enqueue(pages, page, { ...ADA, delayMs: HOUR_MS });
+    await sender.enqueue(queue(pages.name, text()), 'without an id', { ...ADA, delayMs: HOUR_MS });
+    expect(await bus.tenant(pages, 'ada').erase()).toEqual({ ...NOTHING, jobs: 3 });
+    expect(await bus.jobs(pages).counts()).toMatchObject({ completed: 2, cancelled: 0, delayed: 0 });
+  });
+
+  it.each([
+    { erased: 'ada', expected: { runs: ['ada', 'bob'], aborted: [true, false], tenant: 'bob' } },
+    { erased: 'bob', expected: { runs: ['ada'], aborted: [false], tenant: 'ada' } },
+  ])('erases only $erased, if a job of bob waits for the id of a running job of ada', async ({ erased, expected }) => {
+    const pages = queue(kit.name('pages'), text(), TRACKED);
+    const bus = await started(kit, 'admin');
+    const [gate, runs, signals] = [new Gate(), [] as string[], [] as AbortSignal[]];
+    bus.work(pages, async (page, { signal }) => {
+      runs.push(page);
+      signals.push(signal);
+      await gate.passed;
+    });
+    await bus.enqueue(pages, 'ada', { ...ADA, id: 'same' });
+    await atLeast(1, runs);
+    await bus.enqueue(pages, 'bob', { tenant: 'bob', id: 'same', ifExists: 'after' });
+    const result = await bus.tenant(pages, erased).erase();
+    await until('the job is aborted', () => signals[0]!.aborted === expected.aborted[0], WAIT_MS);
+    gate.open();
+    expect({ result, left: (await bus.jobs(pages).list()).jobs.length }).toEqual({
+      result: { ...NOTHING, jobs: 1 },
+      left: 1,
+    });
+    await reaches(bus.job(pages, 'same'), 'completed');
+    const { tenant } = (await bus.jobs(pages).list()).jobs[0]!;
+    expect({ runs, aborted: signals.map(({ aborted }) => aborted), tenant }).toEqual(expected);
+  });
+
+  it('keeps the failed job, the dead letter and the large payload of another tenant that has reused an id', async () => {
+    const { pages, admin, claims, box, work, run, fix } = await queueWithClaims(kit);
+    work();
+    await run('bad of ada', { ...ADA, id: 'same' });
+    const job = await run('bad of bob', { tenant: 'bob', id: 'same' });
+    expect(await admin.tenant(pages, 'ada').erase()).toEqual({ ...NOTHING, deadLetters: 1, claims: 1 });
+    expect([await openLetters(box), claims.texts]).toEqual([['cannot read bad of bob'], ['bad of bob']]);
+    fix();
+    expect(await job.retry()).toBe(true);
+    await reaches(job, 'completed');
+  });
+
+  it('deletes the large payload of a job whose id a completed job of another tenant has taken', async () => {
+    const { pages, admin, claims, work, run } = await queueWithClaims(kit);
+    work();
+    await run('ada', { ...ADA, id: 'same' });
+    await run('bob', { tenant: 'bob', id: 'same' });
+    await admin.tenant(pages, 'ada').erase();
+    expect(claims.texts).toEqual(['bob']);
   });
 }
 

@@ -72,13 +72,11 @@ export class FailedDeliveries {
   }
 
   /** Gives up a message whose handler has run `runs` times. */
-  async deadLetter(attempt: Attempt, reason: unknown, runs: number): Promise<void> {
-    const wasCancelled = this.options.tracker?.wasCancelled?.(attempt.message.delivery) ?? false;
-    if (wasCancelled !== false && (await wasCancelled)) return this.recorder.record(attempt, { kind: 'cancelled' });
+  deadLetter(attempt: Attempt, reason: unknown, runs: number): Promise<void> {
     this.recorder.record(attempt, { kind: 'dead-letter', reason });
     const lastFailedMs = this.deps.clock.nowMs();
     const firstFailedMs = attempt.message.delivery.failures?.firstMs ?? lastFailedMs;
-    await this.writeLetter(attempt, { reason, attempts: runs, firstFailedMs, lastFailedMs });
+    return this.writeLetter(attempt, { reason, attempts: runs, firstFailedMs, lastFailedMs });
   }
 
   /** If the write fails, the next delivery of the message has `failure` in its state, and only tries the write again. */

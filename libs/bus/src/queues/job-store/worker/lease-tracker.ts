@@ -121,16 +121,6 @@ export class LeaseTracker implements DeliveryTracker {
     }
   }
 
-  /** Only the job of a tenant is checked, because a dead letter that followed the tenant's `erase` would stay open. */
-  wasCancelled(delivery: Delivery): false | Promise<boolean> {
-    if (this.#tracked === undefined || !delivery.headers.has(JOB_HEADER.tenant)) return false;
-    const job = LeasedJob.of(delivery);
-    return job.worker.renew([job]).then(
-      ({ revoked }) => revoked.length > 0,
-      () => job.isRevoked,
-    );
-  }
-
   withholds(delivery: Delivery): boolean {
     return this.worker?.slowed.withholds(LeasedJob.of(delivery)) === true;
   }
@@ -160,13 +150,18 @@ export class LeaseTracker implements DeliveryTracker {
     if (job.letter !== undefined && isFirstTime(this, 'letter')) this.worker?.failures.prepareRetries(this.queue.name);
     job.outcome = 'fail';
     this.#noteError(job, reason, maxAttempts);
-    return job.isRevoked ? this.#discardLateLetter(delivery) : DONE;
+    const tenant = this.#tracked && nameInHeaders(delivery.headers, 'tenant');
+    return tenant === undefined ? DONE : this.#discardLateLetter(job, tenant);
   }
 
-  /** The job was cancelled while its dead letter was being written, so an `erase` of its tenant may have missed that. */
-  async #discardLateLetter(delivery: Delivery): Promise<void> {
-    const [tenant, { name }, place] = [nameInHeaders(delivery.headers, 'tenant'), this.queue, positionOf(delivery)];
-    if (tenant === undefined) return;
+  /**
+   * Closes the dead letter of a job that was cancelled before it was written, because an `erase` of its tenant may have
+   * missed it. The store is asked, since its notification can be late or lost.
+   */
+  async #discardLateLetter(job: LeasedJob, tenant: string): Promise<void> {
+    const renewal = job.isRevoked ? undefined : await job.worker.renew([job]).catch(() => undefined);
+    if (!job.isRevoked && !renewal?.revoked.length) return;
+    const [{ name }, place] = [this.queue, positionOf(job.delivery)];
     await this.worker?.failures.discardLettersOf(name, tenant, place).catch((reason: unknown) => {
       const text = `${name}: the dead letter of a cancelled job stays open; if its tenant was erased, erase it again`;
       this.worker?.logger.warn(text, { tenant, place, error: errorMessage(reason) });
