@@ -1,4 +1,4 @@
-import { HttpError } from '../core/route.js';
+import { notListed } from '../core/route.js';
 import { type CatalogEntry, consumerCount } from '../sampling/catalog.js';
 import { perSecond, reportedSteps, writeRate } from '../sampling/rates.js';
 import { type Sample, oncePerSample, uncheckedTopology } from '../sampling/sample.js';
@@ -24,9 +24,8 @@ export function callDetail(sample: Sample, name: string): CallDetail {
   const call = sample.catalog.get(name);
   const { unchecked } = callList(sample);
   if (call?.kind !== 'call') {
-    const isLoading = sample.directory.status().state === 'starting';
-    if (isLoading || sample.cluster === undefined) throw new HttpError(503, 'The list of calls could not be loaded.');
-    throw new HttpError(404, `There is no call named ${JSON.stringify(name)}.`);
+    const clusterError = sample.cluster === undefined ? 'the topics have not been read' : sample.cluster.groupsError;
+    throw notListed(`call named ${JSON.stringify(name)}`, sample.directory.whyIncomplete ?? clusterError);
   }
   const steps = reportedSteps(sample);
   const series = seriesOf(call);

@@ -12,7 +12,7 @@ import { type Admin, KafkaError, type OffsetTarget, offsetsAt } from '@trunkline
 import { channelFor } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
 import { missingRight } from '../core/denial.js';
-import { HttpError } from '../core/route.js';
+import { HttpError, notListed } from '../core/route.js';
 import type { Inventory } from '../inventory/inventory.js';
 import { sum } from '../inventory/figures.js';
 import { STORE_GROUP_TYPE } from '../inventory/stored-groups.js';
@@ -150,9 +150,8 @@ async function alterOffsets(admin: Admin, { name, type }: GroupView, moves: read
 /** Responds with 404 if the group does not exist. */
 export function requireGroup({ groups, groupsError }: ServerState, name: string): GroupView {
   const group = groups.get(name);
-  if (group !== undefined) return group;
-  if (groupsError !== undefined) throw new HttpError(503, `The groups cannot be listed: ${groupsError}`);
-  throw new HttpError(404, `There is no group ${name}.`);
+  if (group === undefined) throw notListed(`group ${name}`, groupsError);
+  return group;
 }
 
 async function currentGroup({ context, inventory }: ResetDependencies, name: string): Promise<CurrentGroup> {

@@ -47,3 +47,9 @@ export class HttpError extends Error {
     super(message, options);
   }
 }
+
+/** The error for a subject that a list lacks: 404, or 503 if the list is incomplete and the subject may exist. */
+export function notListed(subject: string, whyIncomplete: string | undefined): HttpError {
+  if (whyIncomplete === undefined) return new HttpError(404, `There is no ${subject}.`);
+  return new HttpError(503, `The ${subject} cannot be looked up: ${whyIncomplete}`);
+}

@@ -1,4 +1,4 @@
-import { HttpError } from '../core/route.js';
+import { notListed } from '../core/route.js';
 import { sum } from '../inventory/figures.js';
 import { type KnownHandler, type KnownProcess, type ServiceDirectory, totalRate } from '../services/directory.js';
 import { leastHealthy, uptimeMs } from '../services/handler-state.js';
@@ -8,10 +8,10 @@ import type { ServiceDetail, ServiceHandler, ServiceInstance } from './api-types
 /** A service that restarts in a loop leaves many departed instances. */
 const DEPARTED_MAX = 5;
 
-/** Throws 404 unless the service is running or has recently stopped. */
+/** Throws 404 unless the service is running or has recently stopped, and 503 if that cannot be told. */
 export function serviceDetail(directory: ServiceDirectory, name: string, nowMs: number): ServiceDetail {
   const service = recentServices(directory, nowMs).find((each) => each.name === name);
-  if (service === undefined) throw new HttpError(404, `No service named ${JSON.stringify(name)} has announced itself.`);
+  if (service === undefined) throw notListed(`announced service ${JSON.stringify(name)}`, directory.whyIncomplete);
   const live = service.live.map((process) => instanceOf(process, true));
   const departed = service.departed.slice(-DEPARTED_MAX).map((process) => instanceOf(process, false));
   const handlers = directory.handlers().filter((handler) => handler.service === name);

@@ -55,7 +55,7 @@ export const overview = oncePerSample((sample): Overview => {
     problems,
     unchecked,
     totals: {
-      ...(['following', 'absent'].includes(directory.status().state) && {
+      ...(directory.whyIncomplete === undefined && {
         services: new Set(processes.map(({ announcement }) => announcement.service)).size,
         instances: instanceCount(processes),
       }),

@@ -1,6 +1,7 @@
 import type { EngineQueue } from '@trunkline/bus/engine';
+import { hasRole } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
-import { HttpError } from '../core/route.js';
+import { HttpError, notListed } from '../core/route.js';
 import type { Inventory } from '../inventory/inventory.js';
 import type { PayloadDecoder } from '../payloads/decoder.js';
 import type { ServiceDirectory } from '../services/directory.js';
@@ -36,14 +37,14 @@ export class QueueDirectory {
     };
   }
 
-  /** Responds with 404 unless `name` is a queue or a schedule. */
+  /** Responds with 404 unless `name` is a queue or a schedule, and with 503 if that cannot be told. */
   async stats(name: string): Promise<QueueStats | ScheduleStats> {
     let stats = await this.#find(name);
     if (stats === undefined) {
       this.inventory.invalidate(); // It may have been created just now.
       stats = await this.#find(name);
     }
-    if (stats === undefined) throw new HttpError(404, `There is no queue ${name}.`);
+    if (stats === undefined) throw notListed(`queue ${name}`, await this.#whyIncomplete(name));
     return stats;
   }
 
@@ -108,6 +109,13 @@ export class QueueDirectory {
   async #find(name: string): Promise<QueueStats | ScheduleStats | undefined> {
     const { queues, schedules } = await this.#measured();
     return [...queues, ...schedules].find((each) => each.name === name);
+  }
+
+  /** Only its group or an announcement may show that a topic is a queue. The job store lists a service's schedules. */
+  async #whyIncomplete(name: string): Promise<string | undefined> {
+    const [{ groupsError }, { queues }] = await Promise.all([this.inventory.cluster(), this.inventory.queues()]);
+    const unread = queues.find((each) => hasRole(name, 'schedule') && hasRole(each.name, 'schedules'));
+    return groupsError ?? this.services.whyIncomplete ?? unread?.groupError;
   }
 
   #withRecurrence(stats: ScheduleStats): ScheduleStats {

@@ -1,7 +1,7 @@
 import type { AnnouncedCodec, AnnouncedContract } from '@trunkline/bus/engine';
 import { hasRole } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
-import { HttpError, type Route, type RouteRequest } from '../core/route.js';
+import { HttpError, type Route, type RouteRequest, notListed } from '../core/route.js';
 import { isRecord } from '../core/values.js';
 import type { PayloadDecoder } from '../payloads/decoder.js';
 import type { ServiceDirectory } from '../services/directory.js';
@@ -25,7 +25,7 @@ export function sendRoutes(context: ConsoleContext, directory: ServiceDirectory,
     const { contract: name, payload, ...options } = parseSendRequest(body);
     await directory.ready();
     const announced = isSchedule(name) ? undefined : directory.contract(name);
-    if (announced === undefined) throw new HttpError(404, `No service announces a contract named ${name}.`);
+    if (announced === undefined) throw notListed(`announced contract ${name}`, directory.whyIncomplete);
     const contract =
       options.kind === undefined ? announced : { ...announced, payload: kindCodec(announced, options.kind) };
     const unsupported = whyUnsupported(contract.kind, contract.payload);

@@ -77,6 +77,12 @@ export class ServiceDirectory {
     return this.#reader.status();
   }
 
+  /** Why processes and their contracts may be missing. Undefined once the announcements are read, or if there are none. */
+  get whyIncomplete(): string | undefined {
+    const { state, reason = 'the announcements are still loading' } = this.status();
+    return state === 'starting' || state === 'unavailable' ? reason : undefined;
+  }
+
   /** Why an announcement was recently ignored or dropped, if one was. */
   get ignoredReason(): string | undefined {
     const ignored = this.#ignored;
