@@ -52,7 +52,8 @@ function byName(lines: readonly string[], tables: readonly Table[]): ListLayout 
       const [addressIndex, ...others] = [...names.keys()].filter((at) => ADDRESS_COLUMN.test(columnKey(names[at]!)));
       if (addressIndex === undefined) continue;
       // A contact such as "Voice,Mail," is not a header: its cell is empty in the column with more addresses.
-      if (names.some((name, at) => !name && countAddresses(rows, at) > countAddresses(rows, addressIndex))) continue;
+      const unnamed = rows.filter(({ cells }) => cells.some((cell, at) => !names[at] && isAddress(cell)));
+      if (unnamed.length > countAddresses(rows, addressIndex)) continue;
       if (others.length === 0) return { line: index + 1, delimiter, names, addressIndex };
       throw new InvalidList(`line ${index + 1}: expected one column "email", found ${others.length + 1}`);
     }

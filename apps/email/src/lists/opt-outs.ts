@@ -26,7 +26,10 @@ const RULES: readonly (readonly [RegExp, (value: string) => boolean])[] = [
     isMarked,
   ],
   // Mailchimp's file of cleaned addresses has the column CLEAN_TIME.
-  [/(?<!soft|not)bounced?(at|on|date|time)?$|^clean(ed(at)?|time)$|complained|spamcomplaint/, isMarked],
+  [
+    /(?<!soft|not)bounce[ds]?(at|on|date|time|e?mail|status|type|reason)?$|^clean(ed(at)?|time)$|complained|spamcomplaint/,
+    (value) => isMarked(value) && !/^(soft|no(t?bounce|complaint)|ok$|valid$|deliver(ed|able)$)/.test(value),
+  ],
   [
     /^(is|accepts|gdpr|e?mail|marketing|newsletter)*(subscri(be[dr]?|ption)(to(e?mails?|newsletter))?|opt(ed)?in|consent|newsletter|marketing(e?mails?)?)$/,
     (value) => NO.test(value) || OPTED_OUT.test(value),

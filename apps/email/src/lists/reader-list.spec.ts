@@ -128,6 +128,11 @@ it.each([
   ['Bounced', 'no', 'yes'],
   ['Hard bounce', 'FALSE', 'TRUE'],
   ['bounced_at', '', '2024-01-02'],
+  ['Bounced email', 'Not bounced', 'yes'],
+  ['Bounce type', 'soft', 'hard'],
+  ['Bounce', 'delivered', 'yes'],
+  ['Hard bounces', '0', '1'],
+  ['Email hard bounce reason', '', 'UNKNOWN_USER'],
   ['Spam complaint', '0', '1'],
   ['Status', 'soft bounce', 'Hard bounce'],
 ])('leaves out every row of an address that the column %s marks', async (name, stays, leaves) => {
@@ -190,6 +195,7 @@ it('follows an opt-out in a row above the header', async () => {
 it.each([
   ['First Name,Last Name,E-mail 1 - Value\nVoice,Mail,\nAda,L,a@a.example\nBob,M,b@a.example', 2],
   ['First Name,Last Name,E-mail 1 - Value\nAda,L,a@a.example\nVoice,Mail,\nBob,M,b@a.example', 3],
+  ['First Name,Last Name,E-mail 1 - Value\nVoice,Mail\nAda,L,a@a.example\nBob,M,b@a.example', 2],
   ['Vorname;Name;Kontakt\nAda;L;a@a.example\nBob;M;b@a.example\nMail;Mail;', 4],
   ['Ada,L,a@a.example\nVoice,Mail,\nBob,M,b@a.example', 2],
   ['Ada,a@a.example\nCy,no e-mail\nBob,b@a.example', 2],
