@@ -41,7 +41,7 @@ export class Inventory {
   readonly #queues: Cached<QueueList>;
   readonly #subscribers: Cached<SubscriberState>;
   readonly #controls: GroupControls;
-  /** Whether a broker failed to respond during the latest load of the cluster. */
+  /** Whether the latest load of the cluster found a broker down, or could not list all groups. */
   #isUnresponsive = false;
 
   /**
@@ -175,7 +175,7 @@ export class Inventory {
 
   async #loadCluster(): Promise<ServerState> {
     const state = await this.inspector.state({ offsets: (topic) => hasRole(topic, ...MEASURED) });
-    this.#isUnresponsive = state.groupsError !== undefined && state.isGroupListPartial !== true;
+    this.#isUnresponsive = state.groupsError !== undefined || state.brokers.some(({ address }) => !address);
     const queues = [...(await this.queueNames(state))].flatMap((name) => channelsOf(state, name));
     const measured = await this.inspector.withOffsets(queues.map((name) => state.topics.get(name)!));
     const internal = busTopics([...state.topics.keys()], [...state.groups.keys()]);

@@ -16,12 +16,13 @@ async function slowCluster(isDown: boolean) {
   const context = { bus, engine, clock, signal: closed.signal } as unknown as ConsoleContext;
   const inventory = new Inventory(context);
   const empty = await inventory.inspector.state();
-  const cluster = { isDown, reads: 0 };
+  const cluster = { isDown, reads: 0, brokers: empty.brokers };
   inventory.inspector.state = async () => {
     const groupsError = cluster.isDown ? 'no response from broker 2, 3' : undefined;
+    const { brokers } = cluster;
     cluster.reads++;
     await sleep(clock, 2_000);
-    return { ...empty, groupsError };
+    return { ...empty, brokers, groupsError };
   };
   const isQuorumLost = async () => cluster.isDown && (await sleep(clock, 5_000).then(() => true));
   const checks = new Checks(
@@ -51,6 +52,15 @@ it('clears a lost quorum and the failed checks as soon as the brokers are back',
     groupsError: undefined,
     queues: [],
   });
+});
+
+it('shows the last broker as up soon after it has registered again', async () => {
+  await using checks = await slowCluster(false);
+  const broker = { nodeId: 3, leaders: 0, replicas: 1 };
+  checks.cluster.brokers = [broker];
+  await checks.run(2_500);
+  checks.cluster.brokers = [{ ...broker, address: 'b3:9092' }];
+  expect((await checks.run(4_000)).cluster?.brokers).toEqual(checks.cluster.brokers);
 });
 
 it('spends at most a fifth of the time reading a healthy cluster that is slow', async () => {
