@@ -17,13 +17,8 @@ export function recurrenceOf({ when }: Pick<ScheduleStats, 'when'>): string | un
   return when?.replace(/^every (\d+) ms$/, (_, digits: string) => {
     const ms = Number(digits);
     if (ms < 60_000) return `every ${ms / 1_000} s`;
-    const minutes = Math.floor(ms / 60_000);
-    const parts = {
-      d: Math.floor(minutes / 1_440),
-      h: Math.floor(minutes / 60) % 24,
-      m: minutes % 60,
-      s: (ms % 60_000) / 1_000,
-    };
+    const whole = (unitMs: number): number => Math.floor(ms / unitMs);
+    const parts = { d: whole(86_400_000), h: whole(3_600_000) % 24, m: whole(60_000) % 60, s: (ms % 60_000) / 1_000 };
     return ['every', ...Object.entries(parts).flatMap(([unit, count]) => (count > 0 ? count + unit : []))].join(' ');
   });
 }

@@ -2,7 +2,6 @@
 export interface History {
   /** The start of the first step, in milliseconds since the epoch. */
   readonly fromMs: number;
-  readonly untilMs: number;
   readonly stepMs: number;
   /** The attempts of jobs, or the requests of a call. A report that spans two steps is divided between them. */
   readonly succeeded: readonly (number | null)[];

@@ -77,7 +77,6 @@ export class DayHistory {
     const column = (field: Field): (number | null)[] => steps.map((step) => rounded(series.get(step, field)));
     return {
       fromMs: (steps[0] ?? stepOf(nowMs)) * STEP_MS,
-      untilMs: nowMs,
       stepMs: STEP_MS,
       succeeded: column('succeeded'),
       failed: column('failed'),

@@ -3,7 +3,6 @@ import type { Rate, UncheckedAreas } from '../services/api-types.js';
 
 /** The response of `/api/overview`, and each event of `/api/overview/live`. A value that is unknown is absent. */
 export interface Overview extends UncheckedAreas {
-  readonly sampledAtMs: number;
   /** `healthy` only if every check has run and found nothing. */
   readonly status: 'healthy' | 'problems' | 'unknown';
   /** Critical ones first. */

@@ -20,7 +20,7 @@ import { groupProblems } from './group-problems.js';
 import { serviceProblems } from './service-problems.js';
 
 export const overview = oncePerSample((sample): Overview => {
-  const { takenAtMs, unchecked, directory, deadLetters } = sample;
+  const { unchecked, directory, deadLetters } = sample;
   const steps = reportedSteps(sample);
   const entries = [...sample.catalog.values()];
   const statistics = new Map(sample.queues?.queues.map((queue) => [queue.name, queue]));
@@ -42,15 +42,12 @@ export const overview = oncePerSample((sample): Overview => {
     ...groupProblems(sample),
   ].sort((left, right) => Number(right.severity === 'critical') - Number(left.severity === 'critical'));
   const processes = directory.processes();
+  const isListed = sample.cluster !== undefined && sample.cluster.groupsError === undefined;
   const total = (values: readonly (number | undefined)[]): number | undefined => {
     const known = values.filter((value) => value !== undefined);
-    return known.length === 0 &&
-      (values.length > 0 || sample.cluster === undefined || sample.cluster.groupsError !== undefined)
-      ? undefined
-      : sum(known);
+    return known.length > 0 || (values.length === 0 && isListed) ? sum(known) : undefined;
   };
   return {
-    sampledAtMs: takenAtMs,
     status: problems.length > 0 ? 'problems' : unchecked.length > 0 ? 'unknown' : 'healthy',
     problems,
     unchecked,

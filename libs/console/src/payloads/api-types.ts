@@ -60,8 +60,6 @@ export interface MessageSummary {
 
 /** A stored message in full. */
 export interface MessageView extends MessageSummary {
-  readonly rootId?: string;
-  readonly causeId?: string;
   /** The name of its announced contract. */
   readonly contract?: string;
   readonly contentType?: string;

@@ -101,8 +101,6 @@ export class PayloadDecoder {
   /** `maxLength` limits the text of the payload. */
   view(message: StoredMessage, maxLength = DEFAULT_PAYLOAD_LENGTH): MessageView {
     const { key, headers, hidden } = message;
-    const rootId = shortHeader(headers, HEADER.rootId);
-    const causeId = shortHeader(headers, HEADER.causeId);
     const contentType = shortHeader(headers, HEADER.contentType);
     const contract = this.contractOf(message)?.name;
     const all = hidden === 'letter' ? [] : [...(this.redaction?.headers(headers) ?? headers)];
@@ -110,8 +108,6 @@ export class PayloadDecoder {
     return {
       ...this.summary(message),
       key: key === null ? null : bytesView(key, MAX_HEADER_BYTES),
-      ...(rootId !== undefined && { rootId }),
-      ...(causeId !== undefined && { causeId }),
       ...(contract !== undefined && { contract }),
       ...(contentType !== undefined && { contentType }),
       headers: shown.map(([name, value]) => ({ name: name.slice(0, 256), ...bytesView(value, MAX_HEADER_BYTES) })),

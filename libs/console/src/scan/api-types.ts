@@ -13,7 +13,6 @@ export interface ScanProgress {
   readonly scanned: number;
   readonly remaining: number;
   readonly bytes: number;
-  readonly elapsedMs: number;
   /** The message time up to which every readable partition has been scanned, if known. */
   readonly reachedMs?: number;
 }

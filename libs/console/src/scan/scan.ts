@@ -33,7 +33,6 @@ export class Scan<T> {
   stop: ScanStop | undefined;
   readonly #partitions: readonly PartitionScan<T>[];
   readonly #total: number;
-  readonly #startedMs: number;
   readonly #used = { results: 0, messages: 0, bytes: 0 };
 
   constructor(
@@ -45,7 +44,6 @@ export class Scan<T> {
     const windowSize = Math.min(128, Math.max(8, Math.floor(FIRST_WINDOWS_MESSAGES / ranges.length)));
     this.#partitions = ranges.map((range) => new PartitionScan(range, query, context.hider, windowSize));
     this.#total = sizeOf(ranges);
-    this.#startedMs = context.clock.monotonicMs();
   }
 
   /** One range for each that the scan was given. Scanning them finds the matches that have not been yielded. */
@@ -66,7 +64,6 @@ export class Scan<T> {
       scanned: this.#total - remaining,
       remaining,
       bytes: this.#used.bytes,
-      elapsedMs: Math.round(this.context.clock.monotonicMs() - this.#startedMs),
       ...(reachedMs !== undefined && { reachedMs }),
     };
   }

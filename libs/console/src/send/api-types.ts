@@ -13,7 +13,6 @@ export interface SendableContract {
   readonly isTracked: boolean;
   /** 1 without priorities. */
   readonly priorityLevels: number;
-  readonly hasPriorities: boolean;
   readonly hasTombstones: boolean;
   /** The announced kinds of a topic, if any. Each has the kind's name. */
   readonly eventKinds?: readonly SendableContract[];

@@ -19,7 +19,6 @@ export function describeContract({ name, kind, payload, settings, eventKinds }: 
     example: input === 'json' ? exampleText(payload) : '',
     ...(unsupported !== undefined && { unsupported }),
     priorityLevels: priorityLevels(settings),
-    hasPriorities: settings['priorities'] === true,
     isTracked: settings['tracked'] === true,
     hasTombstones: settings['tombstones'] === true,
     ...(eventKinds && { eventKinds: eventKinds.map((each) => describeContract({ ...each, kind, settings: {} })) }),
