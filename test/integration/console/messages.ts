@@ -132,6 +132,8 @@ export function describeConsoleMessages(
       const query = { channel: 'invoices.workers.dead', field: 'order=order-7' };
       const letter = await until('the dead letter', async () => (await shop.search(query)).matches[0]);
       expect(letter).toMatchObject({ kind: 'dead-letter', preview: '{"order":"order-7","cents":"1250"}' });
+      const whileOpen = (await shop.flow({ id: letter.id })).nodes.flatMap(({ steps }) => steps);
+      expect(whileOpen.find(({ type }) => type === 'dead-letter')?.error?.message).toBe('printer on fire');
       shop.state.failingOrder = '';
       await shop.bus.deadLetters('invoices.workers').redrive();
 
@@ -149,8 +151,9 @@ export function describeConsoleMessages(
       expect(flow.gaps).toEqual(isNative ? [expect.stringContaining('delayed job')] : []);
       expect(flow.nodes.flatMap(({ steps }) => steps).find(({ type }) => type === 'dead-letter')).toMatchObject({
         attempt: 2,
-        error: { message: 'printer on fire' },
+        error: { message: '' },
       });
+      expect(JSON.stringify(flow)).not.toContain('printer on fire');
       const request = flow.nodes.find(({ kind }) => kind === 'request')!;
       for (const id of [flow.rootId, request.id]) expect((await shop.flow({ id })).nodes).toEqual(flow.nodes);
       const partial = await shop.flow({ ...fromLetter, maxMessages: 2 });

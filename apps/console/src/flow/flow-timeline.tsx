@@ -4,7 +4,7 @@ import { positionOf } from '../messages/links.js';
 import { Timestamp } from '../messages/message-table.js';
 import { type Column, DataTable, formatDuration, Masked } from '../ui/index.js';
 import type { FlowViewProps } from './flow-tree.js';
-import { styleOf } from './steps.js';
+import { errorLine, styleOf } from './steps.js';
 
 interface Row {
   readonly key: string;
@@ -24,9 +24,7 @@ const COLUMNS: readonly Column<Row>[] = [
     truncate: true,
     width: '80%',
     cell: ({ step: { error, message, handler } }) => (
-      <code className="muted">
-        {error ? `${error.code}: ${error.message}` : message ? <Masked json={message.preview} /> : handler}
-      </code>
+      <code className="muted">{error ? errorLine(error) : message ? <Masked json={message.preview} /> : handler}</code>
     ),
   },
   {

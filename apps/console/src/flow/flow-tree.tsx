@@ -6,7 +6,7 @@ import { positionOf } from '../messages/links.js';
 import { KINDS, KindBadge } from '../messages/message-kind.js';
 import { bytesText } from '../messages/payload.js';
 import { Badge, type Tone, formatDuration } from '../ui/index.js';
-import { type TimeSpan, spanOf, styleOf } from './steps.js';
+import { type TimeSpan, errorLine, spanOf, styleOf } from './steps.js';
 
 const TICKS = [0, 0.25, 0.5, 0.75, 1];
 /** Deeper effects are not indented further, so that their names stay visible. */
@@ -108,7 +108,7 @@ function StepRow({ node, step, span, onOpen }: RowProps & { readonly step: FlowS
           </div>
           {error && (
             <div className="flow-error small muted" title={error.message}>
-              {error.code}: {error.message}
+              {errorLine(error)}
             </div>
           )}
         </div>

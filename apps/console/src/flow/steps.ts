@@ -97,3 +97,8 @@ export function openDeadLetters({ steps }: FlowNode): readonly FlowStep[] {
   }
   return open;
 }
+
+/** An error has no text if that is hidden with its dead letter or job. */
+export function errorLine({ code, message }: NonNullable<FlowStep['error']>): string {
+  return message === '' ? code : `${code}: ${message}`;
+}

@@ -15,6 +15,7 @@ export interface FlowRecord {
   readonly id: string;
   readonly message: MessageSummary;
   readonly step: FlowStep;
+  readonly isHidden: boolean;
   readonly rootId: string | undefined;
   readonly causeId: string | undefined;
   /** The channel that the message was sent to, and its kind there. */
@@ -41,6 +42,7 @@ export function flowRecord(stored: StoredMessage, decoder: PayloadDecoder): Flow
     id: message.id ?? originPosition ?? positionOf(message),
     message,
     step: stepOf(stored, message),
+    isHidden: stored.hidden !== undefined,
     rootId: header(HEADER.rootId),
     causeId: header(HEADER.causeId),
     destination,

@@ -61,7 +61,8 @@ function nodeOf(id: string, records: readonly FlowRecord[], linked: readonly Lin
   // A redrive that wrote a copy of the message would otherwise appear again for its marker.
   const isShown = ({ type, group }: FlowStep): boolean =>
     type === 'redrive' && records.some(({ step }) => step.type === type && step.group === group);
-  const steps = [...stepsOf(records), ...linked.map(({ step }) => step).filter((step) => !isShown(step))];
+  const others = linked.map(({ step }) => withoutHiddenError(step, records)).filter((step) => !isShown(step));
+  const steps = [...stepsOf(records), ...others];
   return {
     id,
     depth: 0,
@@ -73,6 +74,17 @@ function nodeOf(id: string, records: readonly FlowRecord[], linked: readonly Lin
     ...(jobId !== undefined && { job: { queue: baseOf(channel, 'high'), id: jobId } }),
     steps: steps.toSorted((left, right) => left.atMs - right.atMs || rankOf(left) - rankOf(right)),
   };
+}
+
+/**
+ * An attempt's error may quote the payload. So its text is hidden with the dead letters of the attempt's group, or if
+ * there are none, with the message itself.
+ */
+function withoutHiddenError(step: FlowStep, records: readonly FlowRecord[]): FlowStep {
+  if (step.error === undefined) return step;
+  const letters = records.filter(({ step: { type, group } }) => type === 'dead-letter' && group === step.group);
+  const isHidden = (letters.length > 0 ? letters : records).every((record) => record.isHidden);
+  return isHidden ? { ...step, error: { ...step.error, message: '' } } : step;
 }
 
 /** A delayed job passes through several tiers, and a stream has many frames. Each becomes one step. */

@@ -39,13 +39,15 @@ function useServer(isBroker: boolean): void {
   beforeAll(async () => {
     server = await (isBroker ? startBroker() : startRedis());
     const connect = () => (isBroker ? kafka({ brokers: [server.url] }) : redis({ url: server.url }));
-    app = await startBus(connect(), { service: 'api', announcements: { intervalMs: 200 } });
+    app = await startBus(connect(), { service: 'api', journal: true, announcements: { intervalMs: 200 } });
     await app.onJobFailed(Pages, () => {}).ready();
     await app.enqueue(Pages, 'secret expired', { id: 'expired', expiresAt: new Date(Date.now() + 50), delayMs: 40 });
     await app.enqueue(Pages, 'later', { id: 'later', ...LATER });
     const schedules = app.schedules(Pages);
     for (const payload of ['secret schedule', 'yearly'])
       await schedules.set('s', { recurrence: cron('0 0 1 1 *'), payload });
+    await schedules.set('deleted', { recurrence: cron('0 0 1 1 *'), payload: 'secret deleted schedule' });
+    await schedules.delete('deleted');
     const expiredMs = Date.now() + 60;
     await until('the job has expired', () => Date.now() > expiredMs);
     app.work(Pages, async (page) => {
@@ -55,7 +57,8 @@ function useServer(isBroker: boolean): void {
     const headers = { note: 'secret header' };
     await app.enqueue(Pages, 'secret done', { id: 'done', headers });
     await app.enqueue(Pages, 'secret bad', { id: 'removed', headers });
-    await reaches('removed', 'failed');
+    await app.jobSet(Pages, 'set').seal({ queue: Pages, payload: 'secret final', id: 'final' });
+    await Promise.all([reaches('removed', 'failed'), reaches('final', 'completed')]);
     await app.enqueue(Pages, 'open bad', { id: 'open' });
     await Promise.all([reaches('done', 'completed'), reaches('open', 'failed'), reaches('expired', 'failed')]);
     for (const id of ['removed', 'expired']) await app.job(Pages, id).remove();
@@ -117,13 +120,16 @@ function theConsole(): void {
       const [job] = await search(`channel=pages&id=${id}`);
       return (await events<FlowEvent>(`/flow?id=${job!.id}`)).at(-1)!.nodes;
     };
+    const attemptsOf = async (id: string) => (await flowOf(id))[0]!.steps.filter(({ type }) => type === 'attempt');
+    await until('the journal is written', async () => (await attemptsOf('open')).length > 0, WAIT_MS);
+    expect(await attemptsOf('open')).toMatchObject([{ error: { message: expect.stringContaining('open bad') } }]);
     const [done, removed] = [await flowOf('done'), await flowOf('removed')];
     expect(JSON.stringify([done, removed])).not.toContain('secret');
     expect(done).toMatchObject([
       { channel: 'pages', source: 'api', job: { id: 'done' } },
       { channel: 'indexed', depth: 1 },
     ]);
-    expect(removed[0]!.steps.map(({ type }) => type)).toEqual(['sent', 'dead-letter', 'discard']);
+    expect(removed[0]!.steps.map(({ type }) => type)).toEqual(['sent', 'attempt', 'dead-letter', 'discard']);
   });
 
   it('shows a closed dead letter without its content', async () => {
