@@ -1,5 +1,8 @@
 // Opens a copy of a fixture, runs the unfinished work, and prints what it found. The specs check the result.
 import { readFileSync } from 'node:fs';
+import { HEADER, headerText } from '@trunkline/bus';
+import { readHistory } from '@trunkline/bus/engine';
+import { nodeClock } from '@trunkline/platform';
 import { waitFor } from '../wait.mjs';
 import {
   Archive,
@@ -59,10 +62,14 @@ async function readEngine() {
   // The stored failure counts, so a second one exhausts the retry policy.
   await waitForExpected(() => !found.jobs.some(({ id }) => id === 'retrying') || worker.health().deadLettered > 0);
 
+  // `list` hides the content of a redriven dead letter, so that is read from its record.
+  const records = await Array.fromAsync(readHistory({ engine, clock: nodeClock }, 'jobs.workers.dead'));
   found.deadLetters = await Array.fromAsync(bus.deadLetters('jobs.workers').list(), (letter) => {
     const { origin, attempts, redrives, isRedriven, error } = letter;
-    const content = isRedriven ? {} : { id: JSON.parse(Buffer.from(letter.value).toString()).id, error: error.text };
-    return { ...content, channel: origin.channel, attempts, redrives, isRedriven };
+    const { value, headers } = isRedriven ? records.find(({ offset }) => offset === letter.offset) : letter;
+    const { id } = JSON.parse(Buffer.from(value).toString());
+    const text = isRedriven ? headerText(headers, HEADER.errorText) : error.text;
+    return { id, channel: origin.channel, attempts, redrives, isRedriven, error: text };
   });
   found.status = bus.health().status;
 }

@@ -31,7 +31,7 @@ const deadLetter = (id, fields) => {
   return { id, channel: 'jobs', attempts: 1, redrives: 0, isRedriven: false, error, ...fields };
 };
 const DEAD_LETTERS = [
-  { channel: 'jobs', attempts: 1, redrives: 0, isRedriven: true },
+  deadLetter('dead-redriven', { isRedriven: true }),
   deadLetter('dead-redriven', { redrives: 1 }),
   deadLetter('dead'),
 ];
