@@ -60,6 +60,9 @@ export function listJobs(call: JobCall, queue: QueueEndpoint, body: Body<'list' 
       body.withStacks ? withStacks(queue, page.jobs) : withNotes(queue, page.jobs),
       recordsOf(call, queue, page.jobs.slice(0, page.recordCount ?? 0)),
     ]);
+    for (const [at, { state, payload }] of page.jobs.entries())
+      if (state === 'completed' || state === 'cancelled')
+        jobs[at] = { ...jobs[at]!, hasRecord: { value: payload !== undefined } };
     return { jobs, ...records, value: page.hasMore ? 1 : 0, skipped: page.skipped ?? 0 };
   });
 }

@@ -37,6 +37,7 @@ export interface ReceivedLease extends JobLease {
 /** @internal */
 export interface ReceivedJob extends JobInfo {
   readonly record?: ReceivedJobRecord;
+  readonly hasRecord?: boolean;
   readonly result?: Uint8Array;
   readonly stack?: string;
 }
@@ -102,7 +103,7 @@ export function listedJobsOf(result: DecodedJobResult, at: TopicPartition, crc32
 
 export function jobOf(received: DecodedJobResult['jobs'][number]): ReceivedJob {
   const { offset, priority, kind, starts, enqueuedAtMs, dueAtMs, startedAtMs, finishedAtMs, failedAttempts } = received;
-  const { result, tenant, set, stack, maxAttempts, retryAtMs, letter } = received;
+  const { result, tenant, set, stack, maxAttempts, retryAtMs, letter, hasRecord } = received;
   return {
     id: received.id ?? undefined,
     offset,
@@ -124,6 +125,7 @@ export function jobOf(received: DecodedJobResult['jobs'][number]): ReceivedJob {
     ...(maxAttempts > 0 && { maxAttempts }),
     ...(retryAtMs > 0 && { retryAtMs }),
     ...(letter !== null && { letter }),
+    ...(hasRecord !== null && { hasRecord: hasRecord.value }),
   };
 }
 

@@ -296,6 +296,8 @@ const job = struct({
   maxAttempts: tagged(1, int32),
   retryAtMs: tagged(2, float64),
   letter: tagged(3, letter),
+  /** Only for a completed or cancelled job in a list. A broker of 0.10.0 omits it. */
+  hasRecord: tagged(4, optional(struct({ value: bool }))),
 });
 
 // `counts` is by state.

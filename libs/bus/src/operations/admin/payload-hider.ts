@@ -44,6 +44,8 @@ export interface HiderDependencies {
 export class PayloadHider {
   /** The queues that were found in the job store, which saves a request for each later lookup. */
   readonly #queues = new Map<string, EngineQueue>();
+  /** The channels that were not found there. Only a job id or a tracked contract makes it look for them again. */
+  readonly #plain = new Set<string>();
 
   constructor(private readonly deps: HiderDependencies) {}
 
@@ -52,7 +54,8 @@ export class PayloadHider {
     const { channel, headers } = record;
     if (isDeadLetter(record)) return true;
     if (hasRole(channel, 'schedules')) return false; // Ticks have no data of an application.
-    return headers.has(HEADER.jobId) || this.deps.isTracked(placeOf(record).channel) !== false;
+    const queue = placeOf(record).channel;
+    return headers.has(HEADER.jobId) || (this.deps.isTracked(queue) ?? !this.#plain.has(queue));
   }
 
   /**
@@ -80,7 +83,11 @@ export class PayloadHider {
   async #droppedJobs(queue: string, records: readonly JobRecord[]): Promise<JobRecord[]> {
     const known = this.#queues.get(queue);
     const stored = known ?? (await this.deps.engine.capabilities.jobs?.find(queue));
-    if (stored === undefined) return [];
+    if (stored === undefined) {
+      this.#plain.add(queue);
+      return [];
+    }
+    this.#plain.delete(queue);
     this.#queues.set(queue, stored);
     try {
       return await this.#droppedFrom(stored, queue, records);

@@ -47,6 +47,11 @@ export class LogReplay<State extends ReplayedState> {
     return this.#state;
   }
 
+  /** Whether the state already has the records before the offset `end`, and no others. */
+  endsAt(end: number): boolean {
+    return this.#last?.offset === end - 1;
+  }
+
   /** Like `read`, but once there is a state, it reads nothing and so may lack the latest records. */
   async readCached(): Promise<State> {
     return this.#last === undefined ? await this.read() : this.#state;

@@ -43,10 +43,10 @@ async function keptPositions(stored: EngineQueue, run: readonly number[]): Promi
   const [first, last, wanted] = [run[0]!, run.at(-1)!, new Set(run)];
   const after = first === 0 ? undefined : first - 1;
   const { jobs } = await stored.list({ order: 'oldest', after, limit: last - first + 1 });
-  const checks = jobs.map(async ({ offset, state }) => {
+  const checks = jobs.map(async ({ offset, state, hasRecord }) => {
     if (!wanted.has(offset)) return [];
     const needsRecord = state !== 'completed' && state !== 'cancelled';
-    return needsRecord || (await stored.record(offset)) !== undefined ? [offset] : [];
+    return needsRecord || (hasRecord ?? (await stored.record(offset)) !== undefined) ? [offset] : [];
   });
   return (await Promise.all(checks)).flat();
 }
