@@ -21,6 +21,8 @@ local AFTER_IDLE = struct.pack('>d', 0) .. '\255'
 local pick_counts, tenant_cursors = {}, {}
 -- The tenants whose latest pick the heaps do not show yet, and the lowest load among them.
 local picked, picked_load = {}, storage.NEVER
+-- The tenant of each pick in this claim.
+local all_picks = {}
 
 -- Lua's own order of strings depends on the server's locale.
 local function is_name_before(a, b)
@@ -58,6 +60,7 @@ end
 
 local function open_level(level, levels)
   level.levels, level.heap, level.names, level.queues, level.busy_queues = levels, {}, {}, {}, {}
+  level.lights = {}
   for at, lane in ipairs(level) do
     level.names[at] = string.sub(lane.prefix, 2)
     level.queues[at] = picking.open_cursor('q' .. level.names[at], FIRST_PAGE)
@@ -126,24 +129,35 @@ local function count_members(lane, from, to)
   return redis.call('ZLEXCOUNT', storage.index_key, '[q' .. lane .. from, '(q' .. lane .. to)
 end
 
+local function add_light(light, load, change)
+  if load == 0 then light.idle = light.idle + change end
+  if load and load >= light.load then light.leased = light.leased + change end
+end
+
 -- Returns how many named tenants of a level have no lease, and how many have at least `load`. A tenant counts in each lane.
+-- The index is counted once in a claim, and each call then applies the picks since the previous one.
 local function count_light(level, load)
-  local idle, leased = 0, 0
-  local function count(tenant_load, change)
-    if tenant_load == 0 then idle = idle + change end
-    if tenant_load and tenant_load >= load then leased = leased + change end
-  end
-  for _, lane in ipairs(level.names) do
-    idle = idle + count_members(lane, '', AFTER_IDLE)
-    leased = leased + count_members(lane, struct.pack('>d', load), '\255')
-    for name in pairs(pick_counts) do
-      local tenant = tenants.open(name)
-      local competes = (tenant[tenants.LANES][lane] or 0) > 0 and tenants.is_eligible(tenant)
-      count(tenants.indexed_load(tenant, lane), -1)
-      count(competes and tenant[tenants.LEASES] / tenants.weight_of(tenant), 1)
+  local light = level.lights[load]
+  if not light then
+    light = { load = load, idle = 0, leased = 0, applied = 0, loads = {} }
+    level.lights[load] = light
+    for _, lane in ipairs(level.names) do
+      light.idle = light.idle + count_members(lane, '', AFTER_IDLE)
+      light.leased = light.leased + count_members(lane, struct.pack('>d', load), '\255')
     end
   end
-  return idle, leased
+  for at = light.applied + 1, #all_picks do
+    local tenant = all_picks[at]
+    local current = tenants.is_eligible(tenant) and tenant[tenants.LEASES] / tenants.weight_of(tenant)
+    for _, lane in ipairs(level.names) do
+      local key = lane .. tenant[tenants.NAME]
+      add_light(light, light.loads[key] == nil and tenants.indexed_load(tenant, lane) or light.loads[key], -1)
+      light.loads[key] = (tenant[tenants.LANES][lane] or 0) > 0 and current or false
+      add_light(light, light.loads[key], 1)
+    end
+  end
+  light.applied = #all_picks
+  return light.idle, light.leased
 end
 
 -- Whether a tenant that has leases gets the next one, although `first` has none. It follows `overtakes` in the job store.
@@ -195,6 +209,7 @@ local function pick_named(candidate, wanted)
   local tenant = tenants.open(name)
   local weight = tenants.weight_of(tenant)
   tenants.count_pick(tenant)
+  all_picks[#all_picks + 1] = tenant
   ext.pass = math.max(ext.pass, tenant[tenants.PASS])
   tenant[tenants.PASS], pick_counts[name] = ext.pass + 1 / weight, (pick_counts[name] or 0) + 1
   picked[#picked + 1], picked_load = tenant, math.min(picked_load, (tenant[tenants.LEASES] + 1) / weight)
