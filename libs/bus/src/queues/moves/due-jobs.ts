@@ -8,6 +8,7 @@ import { forwarderSubscription } from '../log-store/delays/delay-log.js';
 export const DUE_SOON_MS = 60_000;
 
 type Dependencies = Pick<BusContext, 'engine' | 'clock'>;
+type JobFilter = (job: Delivery) => boolean;
 
 export function dueAtMsOf({ headers }: Delivery): number {
   return headerNumber(headers, HEADER.notBefore) ?? 0;
@@ -21,18 +22,24 @@ export async function readDueJobs(deps: Dependencies, log: string, signal?: Abor
   const ranges = await unfinishedRanges(deps, log);
   const { group } = forwarderSubscription(log).mode;
   if (ranges.length === 0 || (await deps.engine.capabilities.members.count(log, group)) !== 0) return [];
-  return await readDue(deps, log, ranges, deps.clock.nowMs() + DUE_SOON_MS, signal);
+  const untilMs = deps.clock.nowMs() + DUE_SOON_MS;
+  return await readRanges(deps, log, ranges, (job) => dueAtMsOf(job) <= untilMs, signal);
+}
+
+/** The unfinished jobs of a delay log that `isWanted` accepts, the earliest first. */
+export async function readUnfinished(deps: Dependencies, log: string, isWanted: JobFilter): Promise<Delivery[]> {
+  return await readRanges(deps, log, await unfinishedRanges(deps, log), isWanted);
 }
 
 async function unfinishedRanges({ engine }: Dependencies, log: string): Promise<readonly PartitionRange[]> {
   return (await engine.capabilities.jobs?.moves.unfinished?.(log, forwarderSubscription(log).mode.group)) ?? [];
 }
 
-async function readDue(
+async function readRanges(
   deps: Dependencies,
   log: string,
   ranges: readonly PartitionRange[],
-  untilMs: number,
+  isWanted: JobFilter,
   signal?: AbortSignal,
 ): Promise<Delivery[]> {
   const readPartition = async (partition: number): Promise<Delivery[]> => {
@@ -40,7 +47,7 @@ async function readDue(
     const mode = { partition, since: { offset: own[0]!.start }, until: { offset: own.at(-1)!.end } };
     const found: Delivery[] = [];
     for await (const job of readHistory(deps, log, mode, signal)) {
-      if (dueAtMsOf(job) <= untilMs && own.some((range) => contains(range, job))) found.push(job);
+      if (isWanted(job) && own.some((range) => contains(range, job))) found.push(job);
     }
     return found;
   };

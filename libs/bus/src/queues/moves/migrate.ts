@@ -2,21 +2,27 @@ import { channelFor, hasRole, parseChannel, workersGroup } from '@trunkline/kern
 import { channelsOf } from '../../core/channels.js';
 import { bytes } from '../../core/contracts/codec.js';
 import { isTracked, queue as defineQueue } from '../../core/contracts/contract.js';
-import type { BusEngine } from '../../core/engine.js';
+import type { BusContext } from '../../core/context.js';
+import type { BusEngine, Delivery } from '../../core/engine.js';
+import { engineOf } from '../../core/engine-roles.js';
 import { TrunklineError, USE_COMBINED } from '../../core/errors/error.js';
+import { HEADER } from '../../core/messages/headers.js';
+import { headerText } from '../../core/messages/message.js';
 import type { QueueMoves } from '../../core/port/queue-moves.js';
 import { hasHadSubscriber } from '../../core/topic-of-group.js';
+import type { Delays } from '../log-store/delays/delays.js';
 import type { AnyQueue } from '../queue-backend.js';
-import type { SelectorDependencies, StoreSelector } from '../store-selector.js';
-import { DUE_SOON_MS } from './due-jobs.js';
+import type { StoreSelector } from '../store-selector.js';
+import { DUE_SOON_MS, readUnfinished } from './due-jobs.js';
 import { type ImportDependencies, importJobs } from './job-import.js';
 import type { Leftovers } from './leftovers.js';
 import { StageGate } from '../stage-gate.js';
 import { findTaken, takeQueue } from '../take-queue.js';
 
-interface Dependencies extends ImportDependencies, Pick<SelectorDependencies, 'uniqueId'> {
+interface Dependencies extends ImportDependencies, Pick<BusContext, 'uniqueId' | 'shared'> {
   readonly stores: StoreSelector;
   readonly leftovers: Leftovers;
+  readonly delays: Delays;
 }
 
 /**
@@ -31,6 +37,7 @@ export async function migrateToJobStore(deps: Dependencies, name: string): Promi
   const { moves } = jobs;
   const stage = await new StageGate(clock, moves, name).afterHold();
   if (stage === 'stored') return 'unchanged';
+  await requireVisible(engineOf(engine, name), name);
   if (stage === 'log') await requireQueue(engine, name);
   const queue = await storedContract(deps, name);
   if (stage === 'log') await take(deps, moves, queue);
@@ -39,8 +46,9 @@ export async function migrateToJobStore(deps: Dependencies, name: string): Promi
     await findTaken(clock, jobs, name);
     const store = (await stores.find(name))!;
     // A due job may have run on a worker without `tracked`. If it has not, `copyAll` copies it with its state,
-    // except from the shared delay log.
-    const dueAfterMs = (await leftovers.hasSharedJobs().catch(() => false)) ? 0 : clock.nowMs() + DUE_SOON_MS;
+    // except on `memory()`, where every queue uses the shared delay log.
+    const isInSharedLog = deps.delays.logOf(name) === deps.shared.delays && (await leftovers.hasSharedJobs());
+    const dueAfterMs = isInSharedLog ? 0 : clock.nowMs() + DUE_SOON_MS;
     if (isTracked(queue)) await importJobs(deps, moves, queue, store, dueAfterMs);
     await leftovers.copyAll(queue, store);
   }
@@ -51,6 +59,7 @@ export async function migrateToJobStore(deps: Dependencies, name: string): Promi
 async function take(deps: Dependencies, moves: QueueMoves, queue: AnyQueue): Promise<void> {
   const { name } = queue;
   await requireDrained(deps.engine, queue);
+  if (isTracked(queue)) await requireNoSharedJobs(deps, queue);
   const obstacle = await moves.obstacle?.(name);
   if (obstacle !== undefined) throw blocked(name, obstacle);
   if (await takeQueue(deps, moves, name, () => requireDrained(deps.engine, queue).then(() => true))) return;
@@ -65,6 +74,41 @@ async function requireDrained({ capabilities }: BusEngine, queue: AnyQueue): Pro
   const lags = await Promise.all(channelsOf(queue).map(({ channel }) => capabilities.lag(channel, group)));
   const waiting = lags.reduce((sum, lag) => sum + lag, 0);
   if (waiting > 0) throw blocked(name, `it has ${waiting} waiting job(s); let its workers finish them, then try again`);
+}
+
+/** Any process may forward the shared delay log, at any time, so an imported job that is also there could run twice. */
+async function requireNoSharedJobs(deps: Dependencies, queue: AnyQueue): Promise<void> {
+  if (!(await deps.leftovers.hasSharedJobs())) return;
+  const log = deps.shared.delays;
+  await requireReadable(engineOf(deps.engine, queue.name), queue.name, log);
+  const channels = channelsOf(queue).map(({ channel }) => channel);
+  const isOwn = ({ headers }: Delivery): boolean =>
+    headers.has(HEADER.jobRun) && channels.includes(headerText(headers, HEADER.delayFor) ?? '');
+  const { length } = await readUnfinished(deps, log, isOwn);
+  if (length > 0)
+    throw blocked(queue.name, `${length} delayed job(s) wait in ${log}; let its workers run them, then try again`);
+}
+
+/** A channel that ACLs hide looks like a missing one, so its states, jobs or subscribers would be ignored. */
+async function requireVisible(engine: BusEngine, name: string): Promise<void> {
+  const { admin, isReadDenied } = engine.capabilities;
+  if (isReadDenied === undefined) return;
+  const high = channelFor(name, 'high');
+  const read = [channelFor(name, 'jobs'), high, channelFor(name, 'delays'), channelFor(high, 'delays')];
+  // The probe stands for the dead letters of subscribers, whose names are unknown.
+  for (const channel of [...read, channelFor(channelFor(name, 'probe'), 'dead')]) {
+    await admin.offsetRanges(channel).catch((reason: unknown) => {
+      if (TrunklineError.from(reason, 'ENGINE_UNAVAILABLE').code !== 'ENGINE_REFUSED') throw reason;
+      throw blocked(name, `ACLs hide ${channel}; allow Describe on the topic prefix "${name}."`);
+    });
+  }
+  for (const channel of read) await requireReadable(engine, name, channel);
+}
+
+/** A subscription to a channel without the right to read it would keep retrying. */
+async function requireReadable({ capabilities }: BusEngine, name: string, channel: string): Promise<void> {
+  if ((await capabilities.isReadDenied?.(channel)) === true)
+    throw blocked(name, `its jobs cannot be read; allow Read on ${channel}`);
 }
 
 /** What the server shows of a queue's contract. The retention of its finished jobs is that of its latest worker. */
