@@ -89,8 +89,7 @@ async function purgeTopics(
     }),
   );
   if (group.lag === undefined) failIfUnknown([group.error]);
-  const isThirdParty = !(await hasJobStore((await session.client()).cluster));
-  if (type === 'share' && isThirdParty) await requireNoReaders(admin, groupId, targets, 'nothing was purged');
+  if (type === 'share') await requireNoReaders(admin, groupId, targets, 'nothing was purged');
   try {
     // A share group can be reset only without members, but it follows the start of the log at any time.
     if (type === 'share') (await admin.topics.deleteRecords(targets)).check();
@@ -99,7 +98,8 @@ async function purgeTopics(
     if (!(reason instanceof KafkaError && reason.is('UNKNOWN_MEMBER_ID', 'NON_EMPTY_GROUP'))) throw reason;
     throw new CliError(`cannot purge group ${groupId}: its workers own partitions; stop them, then try again`);
   }
-  if (type !== 'share' && isThirdParty) await deleteSkipped(admin, groupId, topics, targets);
+  if (type !== 'share' && !(await hasJobStore((await session.client()).cluster)))
+    await deleteSkipped(admin, groupId, topics, targets);
   return sum(targets.map(({ count }) => count));
 }
 

@@ -3,15 +3,34 @@ import { Bus, Reject, RetryLater, json, queue, topic } from '@trunkline/bus';
 import { EmbeddedBroker } from '@trunkline/engine-embedded';
 import { kafka } from '@trunkline/engine-kafka';
 import { redis } from '@trunkline/engine-redis';
+import { KafkaClient } from '@trunkline/kafka-client';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { describeUnless, startRedis, until, whyLeftOut } from '@trunkline/test-support';
 import { TestCli } from '../../../../apps/cli/src/in-process.js';
 
 describe.each([true, false])('the queue commands on the broker with jobStore: %s', (jobStore) => {
-  queueCommands(jobStore, async () => {
+  const { cli, start } = queueCommands(jobStore, async () => {
     const broker = await EmbeddedBroker.start({ memory: true, listeners: 'PLAINTEXT://127.0.0.1:0' });
     return { url: broker.bootstrap, close: () => broker.close() };
   });
+
+  if (!jobStore)
+    it('purges a share group only after the other groups have read its jobs', async () => {
+      const Audited = queue('audited', json<number>(), { partitions: 1 });
+      const bus = await start();
+      const worker = bus.work(Audited, () => {}, { order: 'none' });
+      await worker.ready();
+      await worker.close();
+      await bus.enqueue(Audited, 1);
+      const { groups } = bus.native(KafkaClient).admin();
+      const readUntil = (offset: number) =>
+        groups.alterOffsets('auditor', [{ topic: 'audited', partition: 0, offset }]);
+      (await readUntil(0)).check();
+      expect((await cli.run(['queues', 'purge', 'audited', '--yes'])).stderr).toMatch(/nothing was purged.*auditor/);
+      expect(await Array.fromAsync(bus.history(Audited))).toHaveLength(1);
+      (await readUntil(1)).check();
+      expect(await cli.json('queues', 'purge', 'audited', '--yes')).toEqual([{ queue: 'audited', discarded: 1 }]);
+    });
 });
 
 for (const jobStore of [true, false])
