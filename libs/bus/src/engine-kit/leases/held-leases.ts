@@ -1,3 +1,4 @@
+import { JOB_HEADER } from '@trunkline/job-store';
 import { type Timer, InFlight } from '@trunkline/kernel';
 import type { LookAheadAccount } from '../../core/port/look-ahead.js';
 import type { Delivery } from '../../core/engine.js';
@@ -102,6 +103,13 @@ export class HeldLeases<L extends Lease> {
   usedShare(): number {
     const inBudget = this.#waitingBytes / (this.account?.maxBytes ?? Infinity);
     return Math.max(inBudget, this.bytes / this.bytesMax);
+  }
+
+  /** Whether a job has been running since `beforeMs`, and any job has a tenant. */
+  hasLongJobAmongTenants(beforeMs: number): boolean {
+    const all = [...this.#all];
+    const hasLongJob = all.some(({ state, sinceMs }) => state === 'running' && sinceMs <= beforeMs);
+    return hasLongJob && all.some(({ delivery }) => delivery.headers.has(JOB_HEADER.tenant));
   }
 
   /** A snapshot, in offset order. */

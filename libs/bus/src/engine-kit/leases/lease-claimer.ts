@@ -100,6 +100,8 @@ export class PrefetchWindow {
   #durationMs = 0;
   #roundTripMs = 0;
   #finishedJobs = 0;
+  #longJobSeenMs = -Infinity;
+  #isSuspended = false;
 
   constructor(
     public concurrency: number,
@@ -107,7 +109,7 @@ export class PrefetchWindow {
   ) {}
 
   get size(): number {
-    return Math.min(this.#perSlot() * this.concurrency, this.#finishedJobs, this.sizeMax);
+    return this.#isSuspended ? 0 : Math.min(this.#perSlot() * this.concurrency, this.#finishedJobs, this.sizeMax);
   }
 
   /** How long a prefetched message may wait before it is given back. */
@@ -128,6 +130,15 @@ export class PrefetchWindow {
 
   roundTrip(durationMs: number): void {
     this.#roundTripMs += (durationMs - this.#roundTripMs) * WEIGHT;
+  }
+
+  /**
+   * The store shares out leases among tenants, so with more leases than slots, one tenant's long jobs would fill every slot.
+   * Prefetch therefore stops while such a job runs, and until the next job in its slot has had time to turn out long too.
+   */
+  review(nowMs: number, hasLongJobAmongTenants: boolean): void {
+    if (hasLongJobAmongTenants) this.#longJobSeenMs = nowMs;
+    this.#isSuspended = nowMs - this.#longJobSeenMs < 2 * this.staleMs;
   }
 
   /** Starts again from no prefetch. */

@@ -1,4 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
+import { JOB_HEADER } from '@trunkline/job-store';
 import { SeededRandom } from '@trunkline/platform';
 import type { ModelLease } from '@trunkline/test-support';
 import { Cluster, LEASE_MS, NEVER, done } from '../../../test/lease-cluster.js';
@@ -52,6 +53,17 @@ describe('prefetch', () => {
     await cluster.finish();
     expect(started).toHaveLength(5_000);
     expect(cluster.store.requests.length).toBeLessThan(40);
+  });
+
+  it('stops while a long job runs beside those of tenants, and then resumes', async () => {
+    const cluster = new Cluster();
+    const headers = new Map([[JOB_HEADER.tenant, Buffer.from('a')]]);
+    for (let index = 0; index < 3_000; index++) cluster.store.add(undefined, { headers });
+    cluster.member(({ offset }) => cluster.sleep(offset === 0 ? 1_000 : 5), { concurrency: 4 });
+    await cluster.pass(500);
+    expect(cluster.store.leased).toBeLessThanOrEqual(4);
+    await cluster.pass(1_500);
+    expect(cluster.store.leased).toBeGreaterThan(4);
   });
 
   it('never holds more long jobs than it runs', async () => {
