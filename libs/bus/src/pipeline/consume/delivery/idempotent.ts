@@ -79,8 +79,9 @@ export function idempotentWithin(
 }
 
 const STORE_REQUIRED =
-  'idempotent needs a store. Pass redisDedupeStore({ url }), or new MemoryDedupeStore(nodeClock) if the ids may be ' +
-  'forgotten at each restart and need not be shared. Without Redis, use dedupeMs or the PostgreSQL inbox instead';
+  "idempotent needs a store. Pass redisDedupeStore({ url }) from 'trunkline/redis'. If the ids may be forgotten at " +
+  "each restart and need not be shared, pass new MemoryDedupeStore(nodeClock), with nodeClock from 'trunkline/bus'. " +
+  'Without Redis, use dedupeMs or the PostgreSQL inbox instead';
 const DUPLICATE_RUNNING_DELAY_MS = 500;
 /** Past this many unrecorded outcomes, a key stays claimed until its `ttlMs` has passed. */
 const UNWRITTEN_MAX = 100_000;
