@@ -117,3 +117,15 @@ it("repeats no job of an outdated state log while the shared delay log has anoth
   await migrate('root', 'scans');
   expect((await (await start('root', true)).jobs(Before).list()).jobs).toMatchObject([{ id: 'soon' }]);
 }, 60_000);
+
+it("migrates with the planned rights of the queue's workers, and Describe on its prefix", async () => {
+  const Renders = queue('renders', text(), { tracked: true, priorities: true });
+  const worker = await start('root', false, (bus) => bus.work(Renders, () => {}));
+  await worker.enqueue(Renders, 'later', { id: 'later', delayMs: HOUR_MS, priority: 'high' });
+  for (const { resourceType, resourceName, patternType, operation } of worker.plan({ brokerType: 'trunkline' }).acls)
+    await addAcl({ resourceType, resourceName, patternType, operation });
+  await worker.close();
+  await addAcl({ resourceName: 'renders.', operation: 'describe' });
+  expect(await migrate('limited', 'renders')).toBe('migrated');
+  expect(await (await start('root', true)).job(Renders, 'later').status()).toMatchObject({ state: 'delayed' });
+}, 60_000);

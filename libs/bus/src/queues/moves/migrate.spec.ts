@@ -101,6 +101,18 @@ it('leaves topics alone, also one that is named like the high priority of the qu
   expect(await (await start()).backlog(Alerts)).toMatchObject({ jobs: 0 });
 });
 
+it('takes no job of another queue that is named like its high priority', async () => {
+  const [Alerts, Urgent] = [queue('alerts', json<string>()), queue('alerts.high', json<string>())];
+  await leave(
+    async () => {},
+    (bus) => [Alerts, Urgent].forEach((each) => bus.work(each, () => {})),
+  );
+  await leave((bus) => bus.enqueue(Urgent, 'job'));
+  expect(await migrate('alerts')).toBe('migrated');
+  const bus = await start();
+  expect([(await bus.backlog(Alerts)).jobs, (await bus.backlog(Urgent)).jobs]).toEqual([0, 1]);
+});
+
 it("leaves calls and the bus's own channels alone, but migrates a queue with such a suffix", async () => {
   await leave(
     async () => {},

@@ -113,13 +113,13 @@ async function requireReadable({ capabilities }: BusEngine, name: string, channe
 
 /** What the server shows of a queue's contract. The retention of its finished jobs is that of its latest worker. */
 async function storedContract({ engine, logStore }: Dependencies, name: string): Promise<AnyQueue> {
-  const { hasChannel, hasPosition } = engine.capabilities;
+  const { hasChannel } = engine.capabilities;
   const high = channelFor(name, 'high');
-  // A topic or another queue may have that name too.
+  // A topic or another queue may have that name too. Their dead letters show that without any right on their groups.
   const priorities =
     (await hasChannel(high)) &&
     !(await hasHadSubscriber(engine, high)) &&
-    !(await hasPosition(high, workersGroup(high)));
+    !(await hasChannel(channelFor(workersGroup(high), 'dead')));
   if (!(await hasChannel(channelFor(name, 'jobs')))) return defineQueue(name, bytes(), { priorities });
   const tracked = defineQueue(name, bytes(), { priorities, tracked: true });
   const reader = logStore.tracked.readerOf(tracked);
