@@ -21,10 +21,25 @@ export interface ShownRecord extends JobRecord {
 
 /** The headers that identify a message and place it in its flow. Any other header may hold an application's data. */
 const FLOW_HEADERS: readonly string[] = [
-  ...[HEADER.ceId, HEADER.ceType, HEADER.ceSource, HEADER.ceTime, HEADER.rootId, HEADER.causeId],
-  ...[HEADER.jobId, JOB_HEADER.kind, HEADER.eventKind, HEADER.delayFor, HEADER.notBefore, HEADER.forGroup],
-  ...[HEADER.originChannel, HEADER.originPartition, HEADER.originOffset, HEADER.originTimestamp, HEADER.originGroup],
-  ...[HEADER.errorCode, HEADER.errorAttempts],
+  HEADER.ceId,
+  HEADER.ceType,
+  HEADER.ceSource,
+  HEADER.ceTime,
+  HEADER.rootId,
+  HEADER.causeId,
+  HEADER.jobId,
+  JOB_HEADER.kind,
+  HEADER.eventKind,
+  HEADER.delayFor,
+  HEADER.notBefore,
+  HEADER.forGroup,
+  HEADER.originChannel,
+  HEADER.originPartition,
+  HEADER.originOffset,
+  HEADER.originTimestamp,
+  HEADER.originGroup,
+  HEADER.errorCode,
+  HEADER.errorAttempts,
 ];
 
 export interface HiderDependencies {
