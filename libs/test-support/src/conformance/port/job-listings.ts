@@ -18,8 +18,9 @@ function describeRecords(kit: Kit): void {
     for (const id of ['0', '37', '75']) await queue.port.change(id, 'cancel');
     const { jobs } = await queue.port.list({ order, limit: 145, withRecords: true });
     const lookups = jobs.map(({ id }) => queue.port.lookup(id!, { withRecord: true }));
-    const summaryOf = ({ record, ...job }: (typeof jobs)[number]): object => ({
+    const summaryOf = ({ record, hasRecord, ...job }: (typeof jobs)[number]): object => ({
       ...job,
+      hasRecord: hasRecord ?? record !== undefined,
       record: record && {
         position: [record.channel, record.partition, record.offset, record.timestampMs],
         content: [record.key, record.value, ...record.headers.values()].map(textOf),
