@@ -112,6 +112,11 @@ export class PrefetchWindow {
     return this.#isSuspended ? 0 : Math.min(this.#perSlot() * this.concurrency, this.#finishedJobs, this.sizeMax);
   }
 
+  /** Whether a long job of a queue with tenants has stopped the prefetch. See `review`. */
+  get isSuspended(): boolean {
+    return this.#isSuspended;
+  }
+
   /** How long a prefetched message may wait before it is given back. */
   get staleMs(): number {
     return this.#horizonMs() * STALE_HORIZONS;

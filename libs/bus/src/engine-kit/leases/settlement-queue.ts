@@ -34,6 +34,11 @@ export class SettlementQueue<L extends Lease> {
     return this.#waiting.length + this.#sent.length;
   }
 
+  /** The settlements that wait for a later call. */
+  get unsent(): number {
+    return this.#waiting.length;
+  }
+
   get failure(): string | undefined {
     return this.#call.failure;
   }
