@@ -64,7 +64,7 @@ it('masks secrets until they are revealed, and never shows redacted values', asy
 });
 
 it("corrects a failed job of the app's own handler, and tails it through the app's server", async () => {
-  const Invoices = queue('invoices', json<{ cents: number }>(), { tracked: true });
+  const Invoices = queue('invoices', json<{ cents: number }>(), { tracked: true, keepPayloads: true });
   const booked: number[] = [];
   @Controller()
   class Ledger {

@@ -137,10 +137,10 @@ it('runs the next query within the grace period after a restart during a slow on
   await page.goto(url('QUERY'));
   await page.getByLabel('SQL').fill('SELECT sum(hash(range) % 7) FROM range(1000000000000)');
   await click(page, 'Run');
-  await page.locator('.RUNNING').waitFor();
+  await page.locator('#jobs .RUNNING').waitFor();
   await demo.stop();
   await start();
-  await click(page, 'Cancel');
+  await page.locator('#jobs').getByRole('button', { name: 'Cancel' }).click();
   await page.getByLabel('SQL').fill("SELECT 'next'");
   await click(page, 'Run');
   await page.getByRole('cell', { name: 'next', exact: true }).waitFor({ timeout: 10_000 });
