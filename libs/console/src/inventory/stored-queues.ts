@@ -6,10 +6,13 @@ import {
   serviceOfSchedules,
   summarizeQueue,
 } from '@trunkline/bus/internal';
-import { asError, hasRole } from '@trunkline/kernel';
+import { asError, hasRole, sleep } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
 import type { OldestWaiting } from '../queues/api-types.js';
 import { isOffline, sum } from './figures.js';
+
+/** While brokers are down, a leader that has lost its replicas holds requests. No page waits longer for it than this. */
+const OUTAGE_TIMEOUT_MS = 3_000;
 
 /** The number of live processes that announce a schedule. */
 type AnnouncedWorkers = (schedule: string) => number;
@@ -32,8 +35,8 @@ export interface StoredQueues {
 
 /** Describes those of `channels` that the job store owns. A schedule gets the name that it has on the log-based store. */
 export async function loadStoredQueues(
-  { engine }: Pick<ConsoleContext, 'engine'>,
-  { topics }: ServerState,
+  { engine, clock }: Pick<ConsoleContext, 'engine' | 'clock'>,
+  { topics, brokers, groupsError }: ServerState,
   candidates: Iterable<string>,
   announced: AnnouncedWorkers,
 ): Promise<StoredQueues> {
@@ -53,7 +56,11 @@ export async function loadStoredQueues(
       return [[channel, asError(reason).message]];
     }
   };
-  const loaded = jobs === undefined ? [] : await Promise.all([...candidates].map((channel) => load(jobs, channel)));
+  const isOutage = groupsError !== undefined && brokers.some(({ address }) => address === undefined);
+  const overdue = isOutage ? sleep(clock, OUTAGE_TIMEOUT_MS) : new Promise<void>(() => {});
+  const loadInTime = (channel: string): ReturnType<typeof load> =>
+    Promise.race([load(jobs!, channel), overdue.then(() => [[channel, 'the job store does not respond'] as const])]);
+  const loaded = jobs === undefined ? [] : await Promise.all([...candidates].map(loadInTime));
   return { entries: new Map(loaded.flat()), channels };
 }
 
