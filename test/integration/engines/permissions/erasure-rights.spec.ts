@@ -32,9 +32,11 @@ afterAll(async () => {
 }, WAIT_MS);
 
 /** A tenant has a completed job and a failed one. `admin` has the planned rights, except `denied` on the dead letters. */
-async function setUp(name: string, denied: readonly string[]) {
+async function setUp(name: string, denied: readonly string[], role: 'manages' | 'reads' | 'sends' = 'manages') {
   const Pages = queue(name, text(), { tracked: true });
   const path = join(root, name);
+  const warnings: string[] = [];
+  const logger = { debug() {}, info() {}, warn: (message: string) => void warnings.push(message), error() {} };
   const connect = (username: string) => {
     const sasl = { mechanism: 'PLAIN', username, password: 'secret' } as const;
     const engine = kafka({ brokers: [broker.bootstrap], sasl });
@@ -43,6 +45,7 @@ async function setUp(name: string, denied: readonly string[]) {
       service: username,
       engine,
       claims,
+      logger,
       clock: nodeClock,
       random: nodeRandom,
       announcements: false,
@@ -57,7 +60,7 @@ async function setUp(name: string, denied: readonly string[]) {
   await expect(owner.bus.job(Pages, 'bad').result()).rejects.toThrow('unreadable');
   await owner.bus.job(Pages, 'good').result();
   await Array.fromAsync(owner.bus.deadLetters(`${name}.workers`).list());
-  bus.declare({ manages: [Pages] });
+  bus.declare({ [role]: [Pages] });
   const { acls } = owner.engine.native().admin();
   const subject = { principal: 'User:admin', host: '*', permission: 'allow' } as const;
   const planned = bus.plan({ brokerType: 'trunkline' }).acls.map((acl) => ({ ...acl, ...subject }));
@@ -74,7 +77,7 @@ async function setUp(name: string, denied: readonly string[]) {
     readdirSync(path)
       .map((file) => readFileSync(join(path, file), 'utf8'))
       .toSorted();
-  return { Pages, bus, stored };
+  return { Pages, bus, stored, warnings };
 }
 
 it(
@@ -95,6 +98,27 @@ it.each(['read', 'all'])(
     expect(await bus.jobs(Pages).clean({ state: 'failed' })).toBe(1);
     expect(await bus.job(Pages, 'good').remove()).toBe(true);
     expect(stored()).toEqual(['bad', 'good']);
+  },
+  WAIT_MS,
+);
+
+it(
+  "with the rights of sends, names the declaration that deletes a removed job's payload",
+  async () => {
+    const { Pages, bus, stored, warnings } = await setUp('sender', [], 'sends');
+    expect(await bus.job(Pages, 'good').remove()).toBe(true);
+    expect(stored()).toEqual(['bad', 'good']);
+    expect(warnings).toContainEqual(expect.stringContaining('declare the queue in reads, and apply the plan again'));
+  },
+  WAIT_MS,
+);
+
+it(
+  "deletes a removed job's payload with the rights of reads",
+  async () => {
+    const { Pages, bus, stored } = await setUp('reader', [], 'reads');
+    expect(await bus.job(Pages, 'good').remove()).toBe(true);
+    expect(stored()).toEqual(['bad', 'removed']);
   },
   WAIT_MS,
 );

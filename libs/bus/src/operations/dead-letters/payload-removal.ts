@@ -1,3 +1,4 @@
+import { isRefusal } from '../../core/errors/engine-errors.js';
 import { errorMessage } from '../../core/errors/thrown-value.js';
 import { nameInHeaders } from '../../core/jobs/job-names.js';
 import { type ClaimTicket, completeTicketOf } from '../../core/messages/claims.js';
@@ -148,7 +149,8 @@ export class PayloadRemoval {
     } catch (reason) {
       this.#hasFailed = true;
       const text = `${queue}: the large payloads of removed jobs could not be deleted, and stay until they expire`;
-      deps.logger.warn(text, { error: errorMessage(reason) });
+      const advice = isRefusal(reason) ? '; with ACLs, declare the queue in reads, and apply the plan again' : '';
+      deps.logger.warn(text + advice, { error: errorMessage(reason) });
     }
   }
 }
