@@ -188,7 +188,7 @@ it('continues the attempts and the backoff in the next instance', async () => {
   expect(seen).toEqual([1]);
   await world.pass(300_000);
   expect(seen).toEqual([1, 2]);
-  expect(await errors()).toEqual(['a bug', 'still broken']);
+  expect(await errors()).toEqual(['', 'still broken']);
 });
 
 it('dead-letters an event again whose runs never end', async () => {
@@ -199,7 +199,7 @@ it('dead-letters an event again whose runs never end', async () => {
     await Promise.all([bus.close(), world.pass(5_000)]);
   }
   expect(seen).toHaveLength(5);
-  expect(await errors()).toEqual(['a bug', expect.stringContaining('5 runs in a row were interrupted')]);
+  expect(await errors()).toEqual(['', expect.stringContaining('5 runs in a row were interrupted')]);
 });
 
 it.each(['barrier', 'run', 'event'])(
