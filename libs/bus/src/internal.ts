@@ -63,12 +63,7 @@ export { GroupControls } from './operations/inspection/group-controls.js';
 export { channelsOf, lastTicks, logQueue } from './operations/inspection/log-queues.js';
 export { messageBytes } from './core/messages/message.js';
 export { offsetsUnknown, sizeOf, storedRanges, tailsOf } from './operations/inspection/ranges.js';
-export {
-  HIDDEN_REASONS,
-  PayloadHider,
-  type ShownRecord,
-  withoutContent,
-} from './operations/admin/payload-hider.js';
+export { HIDDEN_REASONS, PayloadHider, type ShownRecord, withoutContent } from './operations/admin/payload-hider.js';
 export { Timestamps, earliest } from './operations/inspection/timestamps.js';
 export { subscriberGroup } from './operations/admin/subscriber-group.js';
 export { KEYWORD, isSchema, mapSubschemas, tolerating, undescribed } from './core/contracts/json-schema.js';
