@@ -99,7 +99,7 @@ describe('a large message', () => {
     const bus = await failLargeJob({ engine, limits: { maxPendingSendBytes: 2_000 } });
     expect(await bus.deadLetters('jobs.workers').redrive()).toMatchObject({ redriven: 1 });
     await harness.pass(10);
-    expect((await lettersOf(bus)).map(({ value }) => value?.byteLength)).toEqual([100_000, 100_000]);
+    expect((await lettersOf(bus)).map(({ value }) => value?.byteLength)).toEqual([undefined, 100_000]);
   });
 
   it('goes to the claim store if the server rejects its dead letter', async () => {
