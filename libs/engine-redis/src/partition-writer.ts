@@ -75,7 +75,8 @@ export class PartitionWriter {
 
   send(pending: PendingMessage): void {
     this.#waiting.push(pending);
-    if (this.#isSending && this.#waiting.length <= MAX_PIPELINED_MESSAGES) queueMicrotask(() => this.#pipeline());
+    if (this.#inFlight.length > 0 && this.#config.isStored && this.#waiting.length <= MAX_PIPELINED_MESSAGES)
+      queueMicrotask(() => this.#pipeline());
     if (this.#isSending) return;
     this.#isSending = true;
     queueMicrotask(() => void this.#sendAll()); // Batches the sends of one tick.
