@@ -204,7 +204,8 @@ describe.each([true, false])('with jobStore: %s', (jobStore) => {
       'a retry',
       '/queues/reports/job/retry',
       { id: 'failed' },
-      ['create topic reports.workers.redriven', ...repairRights],
+      // On the job store, the worker has created the topic with its first dead letter.
+      [...either([], ['create topic reports.workers.redriven']), ...repairRights],
     ],
     ['a correction', '/queues/reports/job/correct', { id: 'corrected', payload: '"valid"' }, repairRights],
     [

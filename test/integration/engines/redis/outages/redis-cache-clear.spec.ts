@@ -74,7 +74,7 @@ describeUnless(whyLeftOut('redis-server'), 'a Redis whose string keys are delete
     const sender = await fixture.engine({ url: relay.url });
     await sender.ensure([{ channel: 'orders' }]);
     await publish(sender, 'orders', ['first']);
-    relay.lose = ':0\r\n';
+    relay.lose = '*3\r\n:1\r\n:1\r\n'; // The first offset and the count, which start the append's result.
     relay.onLoss = () => clearCache(server);
     await publish(sender, 'orders', ['second']);
     expect(relay.lose).toBeUndefined();
