@@ -68,8 +68,12 @@ const PROGRAMS = {
  * @returns {void}
  */
 export function extendPath() {
-  const folders = Object.values(PROGRAMS).flatMap(({ conda }) => (conda ? [join(CONDA_FOLDER, conda, 'bin')] : []));
-  process.env.PATH = ['/usr/lib/rabbitmq/bin', ...folders, process.env.PATH, '/usr/sbin'].join(delimiter);
+  const folderOf = (conda) => join(CONDA_FOLDER, conda, 'bin');
+  const folders = Object.values(PROGRAMS).flatMap(({ conda }) => (conda ? [folderOf(conda)] : []));
+  // Valkey's package also has a `redis-server`, which must not replace Redis in the other tests.
+  const valkey = folderOf('valkey-server');
+  const first = folders.filter((folder) => folder !== valkey);
+  process.env.PATH = ['/usr/lib/rabbitmq/bin', ...first, process.env.PATH, '/usr/sbin', valkey].join(delimiter);
 }
 
 /** @type {(name: string) => boolean} */
