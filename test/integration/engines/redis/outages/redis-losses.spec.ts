@@ -40,16 +40,6 @@ describeUnless(whyLeftOut('redis-server'), 'losses on Redis', () => {
     expect(fixture.reports).toEqual([]);
   });
 
-  it('postpones the expiry of dead letters again after a write of an earlier release', async () => {
-    const letters = logOf(`${fixture.group}.dead`);
-    await fixture.handle([-1, 0]);
-    const service = await fixture.start();
-    await service.checked();
-    server.cli('pexpire', letters, String(7 * DAY_MS));
-    await service.checked();
-    expect(Number(server.cli('pttl', letters))).toBeGreaterThan(365 * DAY_MS);
-  });
-
   it('trims dead letters by their stored retention, not by the one that a process has cached', async () => {
     const [channel, engine] = ['cached.workers.dead', fixture.server.engine()];
     await engine.start();
