@@ -51,7 +51,7 @@ const DECLINED = {
 };
 
 const MISTAKES = [
-  { ...PIPELINE, mistake: 'no dedupeMs', points: ['sent: encode 720'], fault: 'enqueued twice: encode 720' },
+  { ...PIPELINE, mistake: 'no dedupe', points: ['sent: encode 720'], fault: 'enqueued twice: encode 720' },
   { ...LATE, mistake: 'no key', points: ['effect: charge'], fault: 'after the cancellation: charge' },
   { ...LATE, mistake: 'no check of the outcome', points: ['effect: refund'], fault: 'after the cancellation: charge' },
   { ...DECLINED, mistake: 'undo only if undecided', points: ['effect: refund'], fault: 'missing: release' },
