@@ -143,6 +143,9 @@ const trackedQueue: Feature = (prefix, isStored) => {
   };
 };
 
+/** A repair reads dead letters and markers only if it lacks their positions, but a list always does. */
+const lettersOf = (bus: Bus, name: string) => Array.fromAsync(bus.deadLetters(`${name}.workers`).list());
+
 const readTrackedQueue: Feature = (prefix) => {
   const reports = queue(`${prefix}reports`, json<string>(), { tracked: true });
   let worker: RegisteredHandler;
@@ -163,6 +166,7 @@ const readTrackedQueue: Feature = (prefix) => {
       for await (const { payload } of client.history(reports)) past.push(payload);
       expect(past).toEqual(['a']);
       expect(await client.job(reports, 'a').cancel()).toBe(true);
+      expect(await lettersOf(client, reports.name)).toHaveLength(1);
     },
   };
 };
@@ -211,6 +215,7 @@ const workForAnotherService: Feature = (prefix) => {
       await probe.written(done.name);
       await probe.until('the schedule and the hook have run', () => seen.has(3) && failed.size === 2);
       expect(await client.job(jobs, failing.id).remove()).toBe(true);
+      expect(await lettersOf(client, jobs.name)).toHaveLength(1);
     },
   };
 };
@@ -352,7 +357,11 @@ export const largePayloads: Feature = (prefix) => {
     put: async (key, payload) => void objects.set(key, payload),
     get: async (key) => objects.get(key),
     delete: async (key) => void objects.delete(key),
-    list: async (limit) => [...objects.keys()].toSorted().slice(0, limit),
+    list: async (limit, after = '') =>
+      [...objects.keys()]
+        .filter((key) => key > after)
+        .toSorted()
+        .slice(0, limit),
   };
   const has = (job: number): boolean =>
     [...objects.values()].some((bytes) => Buffer.from(bytes).toString() === `${job}`);
