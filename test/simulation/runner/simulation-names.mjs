@@ -2,7 +2,7 @@
 export const SIMULATION_NAMES = ['broker', 'raft', 'partitions', 'cluster', 'system', 'jobs', 'calls'];
 
 /** The default number of seeds. A seed of these three is expensive, and reaches most of its situations. */
-export const defaultRuns = (simulation) => ({ cluster: 50, jobs: 15, calls: 24 })[simulation] ?? 100;
+export const defaultRuns = (simulation) => ({ cluster: 70, jobs: 15, calls: 24 })[simulation] ?? 100;
 
 /** Returns the named simulations, or all if none is named. Exits the process if a name is unknown. */
 export function selectSimulations(names) {
