@@ -27,9 +27,7 @@ const journalHandlers = (journal) => (next) => async (exchange) => {
 /** Wraps the bus instead of using a send interceptor, in order to see when a seal is stored. */
 function journalSends(bus, journal, mistake) {
   const send = (method) => async (contract, payload, options) => {
-    const kept = Object.entries(options).filter(
-      ([option]) => !mistake?.startsWith('no ') || !option.startsWith(mistake.slice(3)),
-    );
+    const kept = Object.entries(options).filter(([option]) => !(mistake && `no ${option}`.startsWith(mistake)));
     const result = await bus[method](contract, payload, Object.fromEntries(kept));
     const step = options.at ? 'deadline' : stepName(contract.name, contract.kindName, payload);
     if (result?.created) journal.write(payload.id, `created: ${step}`);
