@@ -5,7 +5,7 @@ import { Subscribe, json, topic } from 'trunkline';
 import { PostgresInbox, PostgresOutbox, type Transaction, pgTransactions } from 'trunkline/postgres';
 import { handleConnectionErrors } from 'trunkline/postgres';
 import { sql } from 'drizzle-orm';
-import type { NodePgDatabase } from 'drizzle-orm/node-postgres';
+import { type NodePgDatabase, drizzle } from 'drizzle-orm/node-postgres';
 import type { Knex } from 'knex';
 import type { Pool } from 'pg';
 import { QueryTypes, type Sequelize, type Transaction as SequelizeTransaction } from 'sequelize';
@@ -116,7 +116,14 @@ const ofDrizzle = (tx: Tx) => ({
 
 export function onDrizzle(db: NodePgDatabase & { $client: Pool }) {
   handleConnectionErrors(db.$client); // or a dropped connection crashes the process
-  const transaction: Transaction<ReturnType<typeof ofDrizzle>> = (run) => db.transaction((tx) => run(ofDrizzle(tx)));
+  const transaction: Transaction<ReturnType<typeof ofDrizzle>> = async (run) => {
+    const client = await db.$client.connect();
+    try {
+      return await drizzle({ client }).transaction((tx) => run(ofDrizzle(tx)));
+    } finally {
+      client.release();
+    }
+  };
   return transaction;
 }
 

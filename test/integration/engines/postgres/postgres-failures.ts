@@ -119,6 +119,26 @@ export function describeFailedTransactions(libraries: Libraries): void {
         },
       );
 
+      it('frees the place in the pool of a connection that was dropped before BEGIN', async () => {
+        // No pool has more than 10 connections by default.
+        for (let round = 0; round < 11; round++) {
+          const dropping = dropConnections();
+          // The thread is blocked, so that the pool lends the connection before it reads of the drop.
+          Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20);
+          await Promise.allSettled([library.transaction((sql) => sql.query('SELECT 1', [])), dropping]);
+          await until('a transaction commits', () =>
+            inbox
+              .once('books', message, async () => {})
+              .then(
+                () => true,
+                () => false,
+              ),
+          );
+        }
+        await library.transaction((sql) => book(sql));
+        expect(await ledger()).toEqual(['a']);
+      });
+
       it('reports a rejected login as a store outage', async () => {
         await admin.query('ALTER ROLE shop NOLOGIN');
         await dropConnections();
