@@ -129,6 +129,8 @@ export class FaultInjector {
 
   #stop(node: ClusterNode): void {
     if (!node.shouldRun || this.#isStopping.has(node)) return;
+    // A partition that does not sync does not wait for a stopped node, which may have the only copy of the lost data.
+    if (!this.#isSynced && !this.#mayStopAbruptly(node)) return;
     this.#isStopping.add(node);
     const { lifetime } = node;
     const onStopped = (): void => {

@@ -97,6 +97,9 @@ export class Committer {
     const offset = found?.offset ?? -1;
     this.#rounds += 1;
     if (offset === this.#offset || this.#abandoned.has(offset)) return;
+    // The offsets are not those of records, so the broker may limit one to the end of a log that has had a loss. Only
+    // then does a commit without a leader epoch come back with one.
+    if (found !== undefined && found.leaderEpoch >= 0 && offset < this.#offset) return;
     const text = `${this.host.name} committed offset ${this.#offset}, but the coordinator has ${offset}`;
     this.#suspect = { nodeId: this.#responders.get('OffsetFetch'), text };
   }
