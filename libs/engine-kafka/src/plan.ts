@@ -81,9 +81,11 @@ function deletionRights({ channels, mode }: GroupSubscription): Right[] {
   ]);
   rights.push(literal('group', '*', 'describe'));
   const queue = queueOfWorkers(mode.group);
-  return queue === undefined
-    ? rights
-    : [...rights, { ...literal('topic', `${queue}.`, 'describe'), patternType: 'prefixed' }];
+  return queue === undefined ? rights : [...rights, describeCompanions(queue)];
+}
+
+function describeCompanions(queue: string): Right {
+  return { ...literal('topic', `${queue}.`, 'describe'), patternType: 'prefixed' };
 }
 
 /** What `applyStatedRetention` needs to compare a topic's retention with its contract, and to raise it. */
@@ -105,6 +107,8 @@ function rightsFor(use: ResourceUse, brokerType: 'kafka' | 'trunkline'): Right[]
       return [literal('topic', use.channel, 'write')];
     case 'delete':
       return [literal('topic', use.channel, 'delete')];
+    case 'companions':
+      return [describeCompanions(use.queue)];
     case 'count':
       return [literal('group', use.group, 'describe')];
     case 'permits':

@@ -10,9 +10,9 @@ import {
 import { silentLogger, shellCommand } from '@trunkline/kernel';
 import { nodeClock } from '@trunkline/platform';
 import { CliError } from '../core/errors.js';
+import { serverOf } from '../core/inspection.js';
 import type { Session } from '../core/session.js';
 import type { Position } from '../core/time.js';
-import { channelExists } from '../queues/channels.js';
 import { checkPrefix, pausedGroups } from '../queues/paused.js';
 import { type OffsetChange, offsetChangesTable } from './format.js';
 import { type GroupPositions, activeGroup, positionsOf } from './positions.js';
@@ -45,10 +45,7 @@ export async function reset(
   const paused = await pausedSubscribers(session, name, { ...positions, topics: topic ?? positions.topics });
   const skipUnfinished = !resetKeepsUnfinished(to, paused !== undefined);
   // Only deleted jobs lie before the earliest offset.
-  const problem =
-    to === 'earliest'
-      ? undefined
-      : await skippedJobsProblem(name, changes, (channel) => channelExists(session, channel));
+  const problem = to === 'earliest' ? undefined : await skippedJobsProblem(name, changes, await serverOf(session));
   if (problem !== undefined) {
     if (!dryRun) throw new CliError(`${problem}; cancel them with "trunkline jobs cancel" or "trunkline queues purge"`);
     session.print.note(`warning: this reset would be rejected: ${problem}`);

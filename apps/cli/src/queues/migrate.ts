@@ -35,9 +35,10 @@ async function toPartitions(session: Session, name: string): Promise<void> {
   await requireTopic(session, name);
   const { admin } = (await session.engine()).capabilities;
   const stored = await findStored(session, name);
+  const channels = await channelsOf(session, name);
   // An interrupted migration can leave a queue that only looks plain.
   await leaveJobStore(session, name, stored);
-  const ofLog = await admin.migrateToPartitions?.(await channelsOf(session, name), workersGroup(name));
+  const ofLog = await admin.migrateToPartitions?.(channels, workersGroup(name));
   const outcome = stored === undefined ? (ofLog ?? 'unchanged') : 'migrated';
   const text =
     outcome === 'migrated'

@@ -31,7 +31,7 @@ export async function purge(session: Session, name: string): Promise<void> {
   }
   await requireTopic(session, name);
   if ((await isTracked(session, name)) === true) return await cancelTracked(session, name);
-  const [redis, channels] = [await session.redis(), await channelsOf(session, name)];
+  const redis = await session.redis();
   const group = workersGroup(name);
   const confirm = (): Promise<void> => session.confirm(`discard the waiting and retrying jobs of ${name}`);
   const stored = await findStored(session, name);
@@ -42,12 +42,13 @@ export async function purge(session: Session, name: string): Promise<void> {
   } else if (redis === undefined) {
     const admin = await session.admin();
     const type = await workerGroupType(admin, name, group);
+    const channels = await channelsOf(session, name);
     await confirm();
     discarded = await purgeTopics(session, channels, group, type);
   } else {
     await requireRedisQueue(session, name);
     await confirm();
-    discarded = await redis.purge(channels, group);
+    discarded = await redis.purge(await channelsOf(session, name), group);
   }
   session.print.result({ queue: name, discarded }, () => `discarded ${discarded} ${discarded === 1 ? 'job' : 'jobs'}`);
   session.print.note('delayed jobs are kept, because the queue is not tracked');

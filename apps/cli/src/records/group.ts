@@ -1,9 +1,9 @@
 import { takenJobsProblem } from '@trunkline/bus/internal';
 import { channelFor, queueOfWorkers, shellCommand } from '@trunkline/kernel';
 import { CliError, UsageError } from '../core/errors.js';
+import { serverOf } from '../core/inspection.js';
 import type { Session } from '../core/session.js';
 import type { Position } from '../core/time.js';
-import { channelExists } from '../queues/channels.js';
 import { findStored, holdsSchedules, isLeftover, storedQueues } from '../queues/stored.js';
 import type { GroupRead } from './group-read.js';
 import { consumeKafkaGroup } from './kafka-group.js';
@@ -31,7 +31,7 @@ export async function consumeInGroup(session: Session, { from, ...rest }: GroupR
   if (isWorkers && isLeftover(topic, await storedQueues(session, (name) => channelFor(name, 'high') === topic)))
     throw new CliError(`${topic} is no longer used; the job store keeps all priorities in ${queue}`);
   if (isWorkers && stored === undefined) {
-    const problem = await takenJobsProblem(queue, (name) => channelExists(session, name));
+    const problem = await takenJobsProblem(queue, await serverOf(session));
     if (problem !== undefined)
       throw new CliError(`${problem}; remove --group to read them, or cancel them with "trunkline queues purge"`);
   }

@@ -68,7 +68,7 @@ export async function previewReset(
     skipped: keepsUnfinished ? 0 : sum(moves.map(({ from, to }) => Math.max(0, to - from))),
     keepsUnfinished,
     isPaused: subscribers && isPaused,
-    blocker: await blockerOf(current, moves),
+    blocker: await blockerOf(deps, current, moves),
     ...(warnings.length > 0 && { warnings }),
   };
 }
@@ -84,7 +84,7 @@ export async function applyReset(
   const { state, group, subscribers, isPaused } = current;
   if (keepsUnfinished && !isPaused)
     throw new HttpError(409, `The group ${name} is no longer paused. Nothing was changed.`);
-  const blocker = await blockerOf(current, moves);
+  const blocker = await blockerOf(deps, current, moves);
   if (blocker !== undefined) throw new HttpError(409, blocker);
   const positions = new Map(group.partitions.map((each) => [`${each.topic}/${each.partition}`, each.position]));
   for (const { topic, partition, from, to } of moves) {
@@ -184,14 +184,15 @@ async function currentGroup({ context, inventory }: ResetDependencies, name: str
 }
 
 async function blockerOf(
-  { state: { topics }, group, subscribers, isPaused }: CurrentGroup,
+  { context }: ResetDependencies,
+  { group, subscribers, isPaused }: CurrentGroup,
   moves: readonly OffsetMove[],
 ): Promise<string | undefined> {
   if (isPaused) return undefined;
   if (group.memberCount !== 0 && subscribers !== undefined)
     return `The group ${group.name} has active members. Pause it before you reset its offsets.`;
   if (group.memberCount !== 0) return activeGroupText(group.name);
-  const problem = await skippedJobsProblem(group.name, moves, (channel) => topics.has(channel));
+  const problem = await skippedJobsProblem(group.name, moves, context.engine);
   return problem === undefined ? undefined : `${problem}. Cancel them instead.`;
 }
 

@@ -1,3 +1,6 @@
+import { mkdtempDisposableSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
 import { Bus, queue, text } from '@trunkline/bus';
 import { busInternals } from '@trunkline/bus/internal';
@@ -6,6 +9,7 @@ import { type KafkaEngine, kafka } from '@trunkline/engine-kafka';
 import type { AclBinding } from '@trunkline/kafka-client';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { until } from '@trunkline/test-support';
+import { TestCli } from '../../../../apps/cli/src/in-process.js';
 
 const WAIT_MS = 30_000;
 const HOUR_MS = 3_600_000;
@@ -95,6 +99,41 @@ it('does not migrate a queue whose waiting high-priority jobs are hidden', async
   await expect(migrate('limited', 'mails')).rejects.toThrow('ACLs hide mails.high');
   expect(await stageOf('mails')).toBe('log');
 }, 60_000);
+
+it.each([
+  ['queues purge QUEUE', 'tl-jobs'],
+  ['queues purge QUEUE', 'high'],
+  ['queues migrate QUEUE --to partitions', 'high'],
+  ['groups reset QUEUE.workers --to latest', 'tl-jobs'],
+  ['consume QUEUE --group QUEUE.workers --limit 1', 'tl-jobs'],
+])(
+  'rejects "%s" while the channel %s is hidden',
+  async (command, suffix) => {
+    const name = `${command.split(' ', 2).join('-').toLowerCase()}-${suffix}`;
+    const Jobs = queue(name, text(), {
+      tracked: suffix === 'tl-jobs',
+      priorities: true,
+      sharing: 'partitions',
+    } as object);
+    const worker = await start('root', false, (bus) => bus.work(Jobs, () => {}));
+    await worker.enqueue(Jobs, 'done');
+    await until('the job has run', async () => (await worker.backlog(Jobs)).jobs === 0, WAIT_MS);
+    await worker.drain(WAIT_MS);
+    await (await start('root', false)).enqueue(Jobs, 'waiting');
+    await allowQueue(name, 'prefixed');
+    await addAcl({ resourceName: `${name}.${suffix}`, patternType: 'literal', permission: 'deny' });
+    using folder = mkdtempDisposableSync(join(tmpdir(), 'trunkline-login-'));
+    const login = join(folder.path, 'client.properties');
+    writeFileSync(
+      login,
+      'security.protocol=SASL_PLAINTEXT\nsasl.mechanisms=PLAIN\nsasl.username=limited\nsasl.password=secret',
+    );
+    const args = [...command.replaceAll('QUEUE', name).split(' '), '--yes', '--command-config', login];
+    const result = await new TestCli(() => broker.bootstrap).run(args);
+    expect(result).toMatchObject({ code: 1, stderr: expect.stringContaining(`ACLs hide ${name}.${suffix}`) });
+  },
+  60_000,
+);
 
 it('does not migrate a tracked queue with a job in the shared delay log, which could run twice', async () => {
   const Exports = tracked('exports');

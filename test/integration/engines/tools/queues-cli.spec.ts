@@ -150,6 +150,22 @@ function queueCommands(jobStore: boolean, startServer: () => Promise<{ url: stri
     expect(await listed('owned')).toMatchObject({ open: 0, sharing: 'partitions' });
   });
 
+  it.each(['topic', 'queue'])('does not purge a %s that is named like the high-priority channel', async (kind) => {
+    const Own = queue(`beside-${kind}`, json<string>(), { sharing: 'partitions', partitions: 1 });
+    const [Events, Jobs] = [topic(`${Own.name}.high`, json<string>()), queue(`${Own.name}.high`, json<string>())];
+    const bus = await start();
+    const handle = (handler: (payload: string) => void) =>
+      kind === 'topic' ? bus.subscribe(Events, handler) : bus.work(Jobs, handler);
+    for (const handler of [bus.work(Own, () => {}), handle(() => {})]) {
+      await handler.ready();
+      await handler.close(1_000);
+    }
+    await bus.enqueue(Own, 'own');
+    await (kind === 'topic' ? bus.publish(Events, 'other') : bus.enqueue(Jobs, 'other'));
+    expect(await cli.json('queues', 'purge', Own.name, '--yes')).toEqual([{ queue: Own.name, discarded: 1 }]);
+    expect(await new Promise(handle)).toBe('other');
+  });
+
   it('does not purge a topic', async () => {
     await (await start()).publish(topic('orders', json()), 1);
     const result = await cli.run(['queues', 'purge', 'orders', '--yes']);

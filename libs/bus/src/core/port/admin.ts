@@ -88,6 +88,7 @@ export type ResourceUse = { readonly by: string } & (
   // The bus writes to a channel that another bus creates, such as a caller's reply inbox.
   | { readonly kind: 'reply'; readonly channel: string }
   | { readonly kind: 'delete'; readonly channel: string } // The bus uses `deleteBefore`.
+  | { readonly kind: 'companions'; readonly queue: string } // The bus looks for the channels `<queue>.*`.
   | { readonly kind: 'join'; readonly subscription: GroupSubscription }
   | { readonly kind: 'count'; readonly group: string } // The bus reads the group's member count or lag.
   // The bus purges the group's queue in the job store, or moves the group's positions.

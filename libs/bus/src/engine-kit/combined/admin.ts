@@ -43,6 +43,7 @@ function usesTopics({ roleOf }: EngineCombination, use: ResourceUse): boolean {
     case 'count':
     case 'purge':
       return isTopicGroup(use.group);
+    case 'companions':
     case 'permits':
       return false;
   }

@@ -1,14 +1,14 @@
 // The rules by which the CLI and the console reset a group's offsets.
 import { channelFor, queueOfWorkers } from '@trunkline/kernel';
+import { hiddenChannelProblem } from '../../core/companion-channels.js';
 import type { BusContext } from '../../core/context.js';
 import type { BusEngine } from '../../core/engine.js';
+import { TrunklineError } from '../../core/errors/error.js';
 import type { PositionTarget } from '../../core/port/positions.js';
 import { replayWarnings } from './replay-warnings.js';
 
 /** A timestamp is in milliseconds since the epoch. */
 type ResetTarget = 'earliest' | 'latest' | { readonly offset: number } | { readonly timestampMs: number };
-
-type HasChannel = (channel: string) => boolean | Promise<boolean>;
 
 interface PartitionMove {
   readonly topic: string;
@@ -54,19 +54,24 @@ export async function resetWarnings(
 export async function skippedJobsProblem(
   group: string,
   moves: readonly PartitionMove[],
-  hasChannel: HasChannel,
+  engine: BusEngine,
 ): Promise<string | undefined> {
   const queue = queueOfWorkers(group);
   if (queue === undefined || moves.every(({ from = 0, to }) => to <= from)) return undefined;
-  return await takenJobsProblem(queue, hasChannel);
+  return await takenJobsProblem(queue, engine);
 }
 
 /**
  * Why a tool must not commit past the jobs of a queue on the log-based store, if that queue is tracked. There, only a
  * worker records that a job has finished.
  */
-export async function takenJobsProblem(queue: string, hasChannel: HasChannel): Promise<string | undefined> {
-  if (!(await hasChannel(channelFor(queue, 'jobs')))) return undefined;
+export async function takenJobsProblem(queue: string, engine: BusEngine): Promise<string | undefined> {
+  const states = channelFor(queue, 'jobs');
+  if (!(await engine.capabilities.hasChannel(states))) {
+    const hidden = await hiddenChannelProblem(engine, queue, [states]);
+    if (hidden === undefined) return undefined;
+    throw new TrunklineError('ENGINE_REFUSED', `cannot check whether ${queue} is a tracked queue: ${hidden}`);
+  }
   return `${queue} is a tracked queue, so skipped jobs would stay waiting indefinitely`;
 }
 

@@ -1,9 +1,13 @@
+import { hiddenChannelProblem, subscriberProbe } from '../../core/companion-channels.js';
 import { isRefusal } from '../../core/errors/engine-errors.js';
+import { TrunklineError } from '../../core/errors/error.js';
 import { errorMessage } from '../../core/errors/thrown-value.js';
 import { nameInHeaders } from '../../core/jobs/job-names.js';
 import { type ClaimTicket, completeTicketOf } from '../../core/messages/claims.js';
 import { parsePosition, positionOf } from '../../core/messages/log-position.js';
+import { hasHadSubscriber } from '../../core/topic-of-group.js';
 import { readHistory } from '../../engine-kit/read-history.js';
+import { expirySpec } from '../../pipeline/consume/delivery/expiry-notices.js';
 import { jobIdOf } from './dead-letter-records.js';
 import type { GroupFailures } from './group-failures.js';
 import type { JobSource, ListedJobs } from './job-source.js';
@@ -80,8 +84,11 @@ export class PayloadRemoval {
     return this.#attempt(() => inBatches(this.#results.splice(0), ({ ticket }) => this.#remove(ticket, undefined)));
   }
 
-  /** Deletes the unused payloads and results once the job store has confirmed the removal. Resolves with their number. */
-  async finish(): Promise<number> {
+  /**
+   * Deletes the unused payloads and results once the job store has confirmed the removal. Resolves with their number.
+   * Only an erasure deletes payloads that a failure hook or a subscriber may still read.
+   */
+  async finish({ isErasure = false }: { readonly isErasure?: boolean } = {}): Promise<number> {
     await this.#attempt(async (jobs) => {
       const unused: Payload[] = [];
       await inBatches([...this.#payloads.values()], async (payload) => {
@@ -96,6 +103,8 @@ export class PayloadRemoval {
         if ((result && completeTicketOf(result)?.key) !== ticket.key) await this.#remove(ticket, undefined);
       });
       if (unused.length === 0) return;
+      const shared = isErasure ? 'none' : await this.#sharedPayloads();
+      if (shared === 'all') return;
       // The dead letters are read after the jobs, because a job that fails has its dead letter before it can be forgotten.
       const [index, resolutions] = await this.failures.readLetters();
       const mayRun = (letter: IndexedLetter): boolean =>
@@ -103,11 +112,26 @@ export class PayloadRemoval {
           ? resolutions.isRestorable(letter)
           : !this.#redriven.has(letter.offset);
       await inBatches(unused, async ({ jobId, ticket }) => {
-        const isNeeded = index.withJobId(jobId).some((letter) => letter.ticket?.key === ticket.key && mayRun(letter));
+        const isNeeded = index
+          .withJobId(jobId)
+          .some((letter) => letter.ticket?.key === ticket.key && (shared === 'dead-lettered' || mayRun(letter)));
         if (!isNeeded) await this.#remove(ticket, this.failures.queue);
       });
     });
     return this.#count;
+  }
+
+  /** The payloads that readers other than the workers may need: subscribers of the queue's topic, and failure hooks. */
+  async #sharedPayloads(): Promise<'all' | 'dead-lettered' | 'none'> {
+    const [{ engine }, queue] = [this.failures.deps, this.failures.queue!];
+    const { channel } = expirySpec(queue);
+    const hidden = await hiddenChannelProblem(engine, queue, [channel, subscriberProbe(queue)]);
+    if (hidden !== undefined) throw new TrunklineError('ENGINE_REFUSED', hidden);
+    if (await hasHadSubscriber(engine, queue)) return 'all';
+    // Only a hook creates the channel of expiry notices. They have no index, so each may refer to any payload.
+    if (!(await engine.capabilities.hasChannel(channel))) return 'none';
+    const notices = await engine.capabilities.admin.offsetRanges(channel);
+    return notices.some(({ start, end }) => start < end) ? 'all' : 'dead-lettered';
   }
 
   /** Notes the payloads of jobs whose messages only the queue's log still has. `ids` is keyed by their positions. */

@@ -41,7 +41,12 @@ export async function eraseTenant(failures: GroupFailures, stored: EngineQueue, 
   }
   deadLetters += await discardTenantLetters(failures, tenant);
   await payloads.noteTenant(tenant, endOffset);
-  return { schedules: carriers.length - finalJobs, jobs, deadLetters, claims: await payloads.finish() };
+  return {
+    schedules: carriers.length - finalJobs,
+    jobs,
+    deadLetters,
+    claims: await payloads.finish({ isErasure: true }),
+  };
 }
 
 /** Deletes the stored schedules and the seals of sets that would send a job of the tenant, and resolves with their ids. */

@@ -54,7 +54,13 @@ export function useSources(
  * function that the running bus uses for it.
  */
 export function usesOf(sources: UseSources): ResourceUse[] {
-  return [...essentialUses(sources), ...redriveUses(sources), ...repairUses(sources), ...moveUses(sources)];
+  return [
+    ...essentialUses(sources),
+    ...redriveUses(sources),
+    ...repairUses(sources),
+    ...removalUses(sources),
+    ...moveUses(sources),
+  ];
 }
 
 /** The uses without which a bus does not start. */
@@ -103,6 +109,13 @@ function repairUses(sources: UseSources): ResourceUse[] {
   });
   const managed = [...declarations.manages].filter(([, { name }]) => !isStored(name));
   return [...hooks, ...handles, ...managed.flatMap(([group, contract]) => jobStateUses(`manage ${group}`, contract))];
+}
+
+/** The large payload of a removed job is deleted only if no failure hook or subscriber may need it. */
+function removalUses(sources: UseSources): ResourceUse[] {
+  if (!keepsJobPayloads(sources)) return [];
+  const queues = [...sources.declarations.reads, ...sources.declarations.manages.values()].filter(isTracked);
+  return queues.map(({ name }) => ({ by: `large payloads of ${name}`, kind: 'companions', queue: name }));
 }
 
 /** A move commits the positions of a group, which takes the rights of its members. */

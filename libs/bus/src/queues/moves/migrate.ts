@@ -1,5 +1,6 @@
 import { channelFor, hasRole, parseChannel, workersGroup } from '@trunkline/kernel';
 import { channelsOf } from '../../core/channels.js';
+import { hasPriorities, hiddenChannelProblem, subscriberProbe } from '../../core/companion-channels.js';
 import { bytes } from '../../core/contracts/codec.js';
 import { isTracked, queue as defineQueue } from '../../core/contracts/contract.js';
 import type { BusContext } from '../../core/context.js';
@@ -91,17 +92,10 @@ async function requireNoSharedJobs(deps: Dependencies, queue: AnyQueue): Promise
 
 /** A channel that ACLs hide looks like a missing one, so its states, jobs or subscribers would be ignored. */
 async function requireVisible(engine: BusEngine, name: string): Promise<void> {
-  const { admin, isReadDenied } = engine.capabilities;
-  if (isReadDenied === undefined) return;
   const high = channelFor(name, 'high');
   const read = [channelFor(name, 'jobs'), high, channelFor(name, 'delays'), channelFor(high, 'delays')];
-  // The probe stands for the dead letters of subscribers, whose names are unknown.
-  for (const channel of [...read, channelFor(channelFor(name, 'probe'), 'dead')]) {
-    await admin.offsetRanges(channel).catch((reason: unknown) => {
-      if (TrunklineError.from(reason, 'ENGINE_UNAVAILABLE').code !== 'ENGINE_REFUSED') throw reason;
-      throw blocked(name, `ACLs hide ${channel}; allow Describe on the topic prefix "${name}."`);
-    });
-  }
+  const problem = await hiddenChannelProblem(engine, name, [...read, subscriberProbe(name)]);
+  if (problem !== undefined) throw blocked(name, problem);
   for (const channel of read) await requireReadable(engine, name, channel);
 }
 
@@ -114,12 +108,7 @@ async function requireReadable({ capabilities }: BusEngine, name: string, channe
 /** What the server shows of a queue's contract. The retention of its finished jobs is that of its latest worker. */
 async function storedContract({ engine, logStore }: Dependencies, name: string): Promise<AnyQueue> {
   const { hasChannel } = engine.capabilities;
-  const high = channelFor(name, 'high');
-  // A topic or another queue may have that name too. Their dead letters show that without any right on their groups.
-  const priorities =
-    (await hasChannel(high)) &&
-    !(await hasHadSubscriber(engine, high)) &&
-    !(await hasChannel(channelFor(workersGroup(high), 'dead')));
+  const priorities = await hasPriorities(engine, name);
   if (!(await hasChannel(channelFor(name, 'jobs')))) return defineQueue(name, bytes(), { priorities });
   const tracked = defineQueue(name, bytes(), { priorities, tracked: true });
   const reader = logStore.tracked.readerOf(tracked);

@@ -65,6 +65,7 @@ export function describeRemovedPayloads(kit: Kit): void {
   describe('the large payloads of a removed job', () => {
     describeRemovals(kit);
     describeSharedPayloads(kit);
+    describeOtherReaders(kit);
   });
 }
 
@@ -153,5 +154,39 @@ function describeSharedPayloads(kit: Kit): void {
     await Promise.all([jobs.clean({ state: 'completed' }), gate.passed]);
     worker.work(pages, (page) => page);
     expect(await admin.job(pages, 'same').result()).toBe('bad');
+  });
+}
+
+function describeOtherReaders(kit: Kit): void {
+  it.each(['bad', 'expired'])('stay for a failure hook that is stopped, if the job is %s', async (page) => {
+    const { pages, admin, claims, work, run } = await queueWithClaims(kit);
+    const billing = kit.bus('billing', { claims });
+    await billing.start();
+    const stopped = billing.onJobFailed(pages, () => {});
+    await stopped.ready();
+    await stopped.close(1_000);
+    work();
+    await (await run('good')).remove();
+    await admin.enqueue(pages, page, { id: page, ...(page === 'expired' && { expiresAt: new Date(1) }) });
+    await reaches(admin.job(pages, page), 'failed');
+    await admin.job(pages, page).remove();
+    expect(claims.texts).toEqual([page]);
+    expect(await new Promise((resolve) => billing.onJobFailed(pages, resolve))).toBe(page);
+  });
+
+  it("stay for a subscriber of the queue's topic", async () => {
+    const { pages, claims, jobs, work, run } = await queueWithClaims(kit);
+    work();
+    await run('first');
+    const [audit, events] = [kit.bus('audit', { claims }), topic(pages.name, text())];
+    await audit.start();
+    const stopped = audit.subscribe(events, () => {}, { from: 'earliest' });
+    await stopped.ready();
+    await stopped.close(1_000);
+    await run('second');
+    await jobs.clean({ state: 'completed' });
+    // A combined engine has the topic on the other server, so its subscriber receives no jobs.
+    const isCombined = (await kit.engine()).capabilities.combination !== undefined;
+    expect(claims.texts).toEqual(isCombined ? [] : ['first', 'second']);
   });
 }
