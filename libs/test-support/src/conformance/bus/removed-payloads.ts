@@ -143,7 +143,8 @@ function describeSharedPayloads(kit: Kit): void {
   });
 
   it('stay for a redriven job that has not run, while an earlier job with its id is removed', async () => {
-    const { pages, admin, worker, claims, jobs, box, work, run } = await queueWithClaims(kit);
+    // On Apache Kafka, a worker that closes deletes the records of its finished jobs, and with them their tickets.
+    const { pages, admin, worker, claims, jobs, box, work, run } = await queueWithClaims(kit, { keepPayloads: true });
     const first = work();
     await run('bad', { id: 'same' });
     await jobs.clean({ state: 'failed' });
