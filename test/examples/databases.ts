@@ -4,7 +4,7 @@ import type { Bus, Message } from 'trunkline/bus';
 import { Subscribe, json, topic } from 'trunkline';
 import { PostgresInbox, PostgresOutbox, type Transaction, pgTransactions } from 'trunkline/postgres';
 import { handleConnectionErrors } from 'trunkline/postgres';
-import { sql } from 'drizzle-orm';
+import { type DrizzleConfig, sql } from 'drizzle-orm';
 import { type NodePgDatabase, drizzle } from 'drizzle-orm/node-postgres';
 import type { Knex } from 'knex';
 import type { Pool } from 'pg';
@@ -114,12 +114,12 @@ const ofDrizzle = (tx: Tx) => ({
   },
 });
 
-export function onDrizzle(db: NodePgDatabase & { $client: Pool }) {
+export function onDrizzle(db: NodePgDatabase & { $client: Pool }, options: DrizzleConfig = {}) {
   handleConnectionErrors(db.$client); // or a dropped connection crashes the process
   const transaction: Transaction<ReturnType<typeof ofDrizzle>> = async (run) => {
     const client = await db.$client.connect();
     try {
-      return await drizzle({ client }).transaction((tx) => run(ofDrizzle(tx)));
+      return await drizzle({ client, ...options }).transaction((tx) => run(ofDrizzle(tx)));
     } finally {
       client.release();
     }
