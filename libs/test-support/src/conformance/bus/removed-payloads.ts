@@ -41,7 +41,9 @@ export class TestClaims implements ClaimCheck {
 export async function queueWithClaims(kit: Kit, options: { readonly keepPayloads?: boolean } = {}) {
   const pages = queue(kit.name('pages'), text(), { ...TRACKED, ...options, result: text() });
   const [claims, warnings, runs] = [new TestClaims(), [] as string[], [] as string[]];
-  const logger = { ...silentLogger, warn: (line: string) => void warnings.push(line) };
+  // A broker's crash causes warnings of its own.
+  const isRelevant = (line: string): boolean => kit.tested.crashes !== true || line.includes('large payloads');
+  const logger = { ...silentLogger, warn: (line: string) => void (isRelevant(line) && warnings.push(line)) };
   const [admin, worker] = [kit.bus('admin', { claims, logger }), kit.bus('worker', { claims })];
   await Promise.all([admin.start(), worker.start()]);
   let isFixed = false;

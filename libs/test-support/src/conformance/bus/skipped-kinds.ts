@@ -66,6 +66,7 @@ export function describeSkippedKinds(kit: Kit): void {
         await refund();
         const next = await deploy('billing', (bus) => bus.subscribe(Refunded, (id) => void seen.push(id), options));
         await atLeast(sent.length, seen);
+        if (kit.tested.crashes) await until('health is up', () => next.health().status === 'up', WAIT_MS);
         expect(next.health()).toMatchObject({ status: 'up', lanes: [{ deadLettered: 0 }] });
         await next.drain(WAIT_MS);
       }
