@@ -100,6 +100,9 @@ async function library(fixture) {
     const { role } = await fixture.start('round-trips.mjs', { port: (await fixture.broker()).port, pattern });
     assertPositive(await role.request({ sendMs: 20 }), 'perSecond');
   }
+  const payload = { id: 1, email: 'a', total: 1, isPaid: true, address: { city: 'b', street: 'c' } };
+  const coded = { port: (await fixture.broker()).port, pattern: 'topic', codec: 'dto', payload };
+  assertPositive(await (await fixture.start('codec-round-trips.mjs', coded)).role.request({ sendMs: 20 }), 'perSecond');
   const scraped = await fixture.start('scraped-round-trips.mjs', {
     port,
     pattern: 'queue',
@@ -129,6 +132,9 @@ async function jobs(fixture) {
   await fixture.measure('job-queue.mjs', { ...backlog, role: 'producer' }, 'perSecond');
   assert.equal(await worker.request({ action: 'resume' }), 'working');
   assertPositive(await worker.request({ action: 'measure', killedAtMs: Date.now() }), 'seconds');
+  const queues = [{ name: 'pages', jobs: 2, tokensMin: 1, tokensMax: 2 }];
+  const limited = { port, role: 'producer', policy: 'limit', queues, tokensPerMinute: 60 };
+  assert.equal((await fixture.start('provider-client.mjs', limited)).message, 'up');
 }
 
 async function tenantsAndSets(fixture) {
