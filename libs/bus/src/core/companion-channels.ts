@@ -33,7 +33,7 @@ export async function hiddenChannelProblem(
 export async function hasPriorities(engine: BusEngine, queue: string): Promise<boolean> {
   const { hasChannel } = engine.capabilities;
   const high = channelFor(queue, 'high');
-  // Their dead letters show that without any right on their groups.
+  // A subscriber or worker of that channel is found by its dead letters, which needs no right on its group.
   return (
     (await hasChannel(high)) &&
     !(await hasHadSubscriber(engine, high)) &&
