@@ -47,7 +47,7 @@ export { propagatedHeaders } from './pipeline/send/propagated-headers.js';
 export { FlowIds } from './pipeline/telemetry/flow-ids.js';
 export { retryWithValue } from './queues/job-store/corrected-job.js';
 export { listJobsFrom } from './queues/job-store/job-list.js';
-export { hasPriorities, hiddenChannelProblem, subscriberProbe } from './core/companion-channels.js';
+export { hasPriorities, hiddenChannelProblem } from './core/companion-channels.js';
 export { writeReplayMark } from './pipeline/consume/replay-marks.js';
 export {
   resetKeepsUnfinished,

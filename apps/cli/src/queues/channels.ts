@@ -1,4 +1,5 @@
-import { hasPriorities, hiddenChannelProblem, subscriberProbe } from '@trunkline/bus/internal';
+import { subscriberProbe } from '@trunkline/bus/engine';
+import { hasPriorities, hiddenChannelProblem } from '@trunkline/bus/internal';
 import { channelFor } from '@trunkline/kernel';
 import { CliError } from '../core/errors.js';
 import { serverOf } from '../core/inspection.js';

@@ -1,4 +1,4 @@
-import { TrunklineError, findSubscriber } from '@trunkline/bus/engine';
+import { TrunklineError, findSubscriber, subscriberProbe } from '@trunkline/bus/engine';
 import type { Admin } from '@trunkline/kafka-client';
 import { type Logger, channelFor, hasRole, isDelayLog } from '@trunkline/kernel';
 
@@ -61,7 +61,7 @@ export class JobTopics {
 
   /** Rejects if ACLs hide the dead-letter topics of a queue's subscribers from {@link withoutSubscribers}. */
   async requireVisibleSubscribers(queue: string): Promise<void> {
-    const probe = channelFor(channelFor(queue, 'probe'), 'dead');
+    const probe = subscriberProbe(queue);
     const error = (await this.admin.topics.describe([probe])).get(probe)?.error;
     if (error?.is('TOPIC_AUTHORIZATION_FAILED') !== true) return;
     throw new TrunklineError('ENGINE_REFUSED', `${error.code}: Describe on the prefix "${queue}." is denied`);

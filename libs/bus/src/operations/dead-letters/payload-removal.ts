@@ -1,4 +1,5 @@
 import { hiddenChannelProblem, subscriberProbe } from '../../core/companion-channels.js';
+import { engineOf } from '../../core/engine-roles.js';
 import { isRefusal } from '../../core/errors/engine-errors.js';
 import { TrunklineError } from '../../core/errors/error.js';
 import { errorMessage } from '../../core/errors/thrown-value.js';
@@ -129,8 +130,8 @@ export class PayloadRemoval {
     if (hidden !== undefined) throw new TrunklineError('ENGINE_REFUSED', hidden);
     if (await hasHadSubscriber(engine, queue)) return 'all';
     // Only a hook creates the channel of expiry notices. They have no index, so each may refer to any payload.
-    if (!(await engine.capabilities.hasChannel(channel))) return 'none';
-    const notices = await engine.capabilities.admin.offsetRanges(channel);
+    const notices = await engineOf(engine, queue).capabilities.admin.offsetRanges(channel);
+    if (notices.length === 0) return 'none';
     return notices.some(({ start, end }) => start < end) ? 'all' : 'dead-lettered';
   }
 
