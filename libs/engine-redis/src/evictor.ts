@@ -34,8 +34,8 @@ interface Partition {
 type EvictionStep = (partition: Partition, ageMs: number, count: number) => Promise<number>;
 
 /**
- * Makes space in a full Redis, in all channels of the prefix. It deletes telemetry, then finished work before its time,
- * and last the unhandled events that are past their retention.
+ * Makes space in a full Redis, in all channels of the prefix. It deletes telemetry and copies, then the unhandled events
+ * that are past their retention, and last finished work before its time. A forgotten group thus displaces no result.
  */
 export class Evictor {
   readonly deadLetters: DeadLetterSpace;
@@ -83,8 +83,8 @@ export class Evictor {
     return (
       (await evictOldest(queues, (...step) => this.#evictMessages(...step), hasSpace, [...AGES_MS, 0])) ||
       (letters.length > 0 && (await this.deadLetters.free(letters).then(hasSpace))) ||
-      (await evictOldest(partitions, (...step) => this.#evictFinished(...step), hasSpace)) ||
       (await evictOldest(topics, (...step) => this.#evictMessages(...step, { evictsUnhandled: true }), hasSpace)) ||
+      (await evictOldest(partitions, (...step) => this.#evictFinished(...step), hasSpace)) ||
       (await hasSpace())
     );
   }
@@ -146,7 +146,8 @@ export class Evictor {
   async #partitionsBeside(target: PartitionKeys): Promise<readonly Partition[]> {
     const { settings, logger } = this.context;
     if (settings.clock.monotonicMs() - this.#listedMs >= LIST_INTERVAL_MS) {
-      logger.warn(`Redis at ${settings.where} is full, so finished jobs and acknowledged events are deleted early`);
+      const deleted = 'unhandled events past their retention, finished jobs and acknowledged events';
+      logger.warn(`Redis at ${settings.where} is full, so ${deleted} are deleted early`);
       this.#channels = await this.context.lister.names().catch(() => this.#channels);
       this.#listedMs = settings.clock.monotonicMs();
     }

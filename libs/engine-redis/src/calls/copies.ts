@@ -1,5 +1,6 @@
 import { HEADER } from '@trunkline/bus/engine';
 import { FIXED_FIELDS } from '../delivery.js';
+import { MEMORY_INFO } from '../memory-info.js';
 import { senderScript, workerScript } from '../script.js';
 import { appendBody } from '../scripts.js';
 
@@ -12,14 +13,9 @@ const USED_SHARE_MAX = 0.75;
 /** Like `APPEND`, but drops the batch if memory is scarce. Without the right to run INFO, it cannot tell. */
 export const APPEND_COPIES = senderScript(
   appendBody({
-    beforeWriting: `
-local is_known, may_inspect = pcall(redis.acl_check_cmd, 'INFO', 'memory')
-local memory = is_known and may_inspect and redis.pcall('INFO', 'memory')
-if type(memory) == 'string' then
-  local function bytes(name) return tonumber(string.match(memory, '%s' .. name .. ':(%d+)') or 0) end
-  local limit = bytes('maxmemory')
-  if limit > 0 and bytes('used_memory') > limit * ${USED_SHARE_MAX} then return 0 end
-end`,
+    beforeWriting: `${MEMORY_INFO}
+local limit, used = memory_info()
+if limit > 0 and used > limit * ${USED_SHARE_MAX} then return 0 end`,
   }),
 );
 

@@ -1,4 +1,4 @@
-import { expect, it } from '@jest/globals';
+import { describe, expect, it } from '@jest/globals';
 import { type Bus, type Topic, json, queue, topic } from '@trunkline/bus';
 import type { RedisOptions } from '@trunkline/engine-redis';
 import { type RedisServer, describeUnless, startRedisCluster, until, whyLeftOut } from '@trunkline/test-support';
@@ -92,6 +92,57 @@ describeUnless(whyLeftOut('redis-server'), 'events on Redis that a group has not
     for (const [count, days] of batches) addEvents(server, count, days);
     await run(server, send(Plain));
     expect(lengthOf(server)).toBe(kept);
+  });
+
+  describe('that are large', () => {
+    const LARGE = { bytes: 100_000 };
+    const megabytesOf = (count: number) => (count * LARGE.bytes) / 2 ** 20;
+
+    async function serverWithBacklog(...command: string[]): Promise<RedisServer> {
+      const server = await fixture.server();
+      if (command.length > 0) server.cli(...command);
+      await run(server, join(Plain));
+      addEvents(server, 4_000, 30, LARGE);
+      addEvents(server, 300, 6, LARGE);
+      await run(server, send(Plain));
+      return server;
+    }
+
+    it.each([
+      { redis: 'without maxmemory', command: [] },
+      { redis: 'that denies MEMORY USAGE', command: ['acl', 'setuser', 'default', '-memory'] },
+    ])('take about 256 MiB beyond the retention, on a Redis $redis', async ({ command }) => {
+      const server = await serverWithBacklog(...command);
+      const overdue = lengthOf(server) - 301;
+      expect(megabytesOf(overdue)).toBeGreaterThan(200);
+      expect(megabytesOf(overdue)).toBeLessThan(300);
+      await run(server, async (bus) => {
+        bus.subscribe(Plain, () => {});
+        await until('the loss is logged', () => fixture.logger.messages('error').length > 0);
+      });
+      expect(fixture.logger.messages('error')[0]).toContain(String(4_000 - overdue));
+    });
+
+    it('stay while Redis is below its maxmemory', async () => {
+      expect(lengthOf(await serverWithBacklog('config', 'set', 'maxmemory', '1gb'))).toBe(4_301);
+    });
+
+    it('stay within the retention, whatever their size', async () => {
+      const server = await fixture.server();
+      await run(server, join(Plain));
+      addEvents(server, 3_200, 6, LARGE);
+      await run(server, send(Plain));
+      expect(lengthOf(server)).toBe(3_201);
+    });
+
+    it('do not count as the size of the small ones after them', async () => {
+      const server = await fixture.server();
+      await run(server, join(Plain));
+      addEvents(server, 10, 31, { bytes: 900_000 });
+      addEvents(server, 10_000, 30, { bytes: 2_000 });
+      await run(server, send(Plain));
+      expect(lengthOf(server)).toBe(10_011);
+    });
   });
 
   it.each([
@@ -216,17 +267,17 @@ describeUnless(whyLeftOut('redis-server'), 'a full Redis', () => {
     await addHandled(server, 'old', 20_000, 28);
     await addHandled(server, 'recent', 1_000, 9);
     await run(server, join(Plain));
-    addEvents(server, 1_000, 100, KILOBYTE);
+    addEvents(server, 1_000, 6, KILOBYTE);
     await sendWhenFull(server);
     expect(lengthOf(server, 'old')).toBeGreaterThan(15_000);
     expect(lengthOf(server, 'old')).toBeLessThan(20_000);
-    expect({ recent: lengthOf(server, 'recent'), overdue: lengthOf(server) }).toEqual({
+    expect({ recent: lengthOf(server, 'recent'), unhandled: lengthOf(server) }).toEqual({
       recent: 1_000,
-      overdue: 1_000,
+      unhandled: 1_000,
     });
   });
 
-  it('takes overdue events last, spares newer ones, and the subscriber reports the loss', async () => {
+  it('takes overdue events before handled ones, and the subscriber reports the loss', async () => {
     const server = await fixture.server();
     await addHandled(server, 'recent', 100, 1);
     await run(server, async (bus) => {
@@ -237,7 +288,7 @@ describeUnless(whyLeftOut('redis-server'), 'a full Redis', () => {
     addEvents(server, 1_000, 30, { ...KILOBYTE, channel: 'unread' });
     await sendWhenFull(server);
     expect({ handled: lengthOf(server, 'recent'), unread: lengthOf(server, 'unread') }).toEqual({
-      handled: 0,
+      handled: 100,
       unread: 1_000,
     });
     const missed = 10_000 - lengthOf(server);
@@ -247,6 +298,32 @@ describeUnless(whyLeftOut('redis-server'), 'a full Redis', () => {
       await until('the loss is logged', () => fixture.logger.messages('error').length > 0);
     });
     expect(fixture.logger.messages('error')[0]).toContain(String(missed));
+  });
+
+  it('takes overdue events before the result of a job', async () => {
+    const server = await fixture.server();
+    const Reports = queue('reports', json<string>(), { tracked: true, result: json<string>() });
+    await run(server, join(Plain));
+    addEvents(server, 10_000, 30, KILOBYTE);
+    const bus = fixture.bus({ url: server.url, jobTimeMs: () => Date.now() - DAY_MS / 2 });
+    bus.work(Reports, (month) => `report of ${month}`);
+    await bus.start();
+    const job = bus.job(Reports, (await bus.enqueue(Reports, 'May')).id);
+    await job.result();
+    await sendWhenFull(server);
+    expect(await job.result()).toBe('report of May');
+    expect(lengthOf(server)).toBeLessThan(10_000);
+  });
+
+  it('goes on to handled events if the overdue ones free too little', async () => {
+    const server = await fixture.server();
+    await addHandled(server, 'old', 5_000, 28);
+    await run(server, join(Plain));
+    addEvents(server, 10, 30, KILOBYTE);
+    addEvents(server, 20, 6, KILOBYTE);
+    await sendWhenFull(server);
+    expect(lengthOf(server)).toBe(20);
+    expect(lengthOf(server, 'old')).toBeLessThan(5_000);
   });
 
   it.each([
