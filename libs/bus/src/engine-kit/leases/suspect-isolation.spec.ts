@@ -1,6 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { Cluster, LEASE_MS, NEVER, done } from '../../../test/lease-cluster.js';
 import type { Deliver } from '../../core/engine.js';
+import { RedeliverAfter } from '../../core/errors/engine-errors.js';
 
 describe('crashes', () => {
   it('are charged to the poison jobs, and at most twice to the others', async () => {
@@ -72,6 +73,32 @@ describe('crashes', () => {
     cluster.store.add(undefined, { crashes });
     await cluster.pass(10_000);
     expect(offsets()).toEqual(expected);
+  });
+
+  it('let suspects wait idly for a permit, and then run each while no other is leased', async () => {
+    const cluster = new Cluster();
+    for (let index = 0; index < 3; index++) cluster.store.add(undefined, { crashes: 2 });
+    const permitAtMs = cluster.clock.monotonicMs() + 60_000;
+    const waiting = new Set<number>();
+    const waitingBesideRuns: number[] = [];
+    const deliver: Deliver = async ({ offset }) => {
+      const waitMs = permitAtMs - cluster.clock.monotonicMs();
+      waiting.delete(offset);
+      if (waitMs <= 0) return void waitingBesideRuns.push(waiting.size);
+      const until = (again: () => void) => {
+        const timer = cluster.clock.after(waitMs, again);
+        waiting.add(offset);
+        return { cancel: () => (waiting.delete(offset), timer.cancel()) };
+      };
+      throw new RedeliverAfter(waitMs, { until });
+    };
+    const { started } = cluster.member(deliver, { concurrency: 4 });
+    await cluster.pass(5_000);
+    expect(started).toHaveLength(3);
+    await cluster.pass(54_000);
+    expect(started.length).toBeLessThan(15);
+    expect(await cluster.finish()).toBeLessThan(3_000);
+    expect(waitingBesideRuns).toEqual([0, 0, 0]);
   });
 
   it('leave a suspect to an idle member while a long job runs', async () => {
