@@ -8,9 +8,4 @@
  */
 
 /** @type {readonly Difference[]} */
-export const DIFFERENCES = ['dto', 'schema'].map((codec) => ({
-  test: `with ${codec} restores the date, and drops unknown properties only on receipt`,
-  error: /Expected substring: "fragile"/,
-  reason:
-    'A sender now omits the fields that its contract does not declare. They were stored, so a database row left its password hash in the log.',
-}));
+export const DIFFERENCES = [];

@@ -1,7 +1,7 @@
 // This file has no imports, so that the runner of parts can load it before `npm ci`.
 
-/** The commit of 0.10.0, whose documented programs must keep working. */
-export const LAST_RELEASE = 'd2ef9e0f0';
+/** The commit of 0.11.0, whose documented programs must keep working. */
+export const LAST_RELEASE = '71aa0f793';
 
 /** The libraries that 0.9.0 and earlier commits name differently, by their names there. Such commits wrote fixtures. */
 export const RENAMED_LIBS = {

@@ -34,7 +34,7 @@ describeUnless(whyUnavailable(), 'named limits beside a broker of the release', 
     rates.spend({ group: 'trunkline.limit.model', name: 'ada', mode, spendMs, slackMs: 1_000 });
   const acquire = (rates) => rates.acquire({ group: 'trunkline.limit.model', name: 'bob', count: 2, perMs: HOUR_MS });
 
-  it('are absent after a rollback, which keeps the rates, and continue after the next upgrade', async () => {
+  it('keep their holds and the rates through a rollback and the next upgrade', async () => {
     const port = await freePort();
     const brokers = [`127.0.0.1:${port}`];
     deployment.formatNode('old', 1);
@@ -47,25 +47,13 @@ describeUnless(whyUnavailable(), 'named limits beside a broker of the release', 
 
     broker = await deployment.startBroker('old', 1, port);
     const released = await connect(brokers);
-    expect(released.spend).toBeUndefined();
     expect(await until('the permits are loaded', () => acquire(released), WAIT_MS)).toMatchObject({ isAcquired: true });
     expect(await acquire(released)).toMatchObject({ isAcquired: false });
-    await expect(spend(rates, 'try', 1)).rejects.toThrow(/RatePermit/);
+    expect((await spend(released, 'try', 1)).nextMs).toBeGreaterThan(0.9 * HOUR_MS);
     await broker.stop();
 
     await deployment.startBroker('new', 1, port);
     const { nextMs } = await until('the debts are loaded', () => spend(rates, 'try', 1), WAIT_MS);
     expect(nextMs).toBeGreaterThan(0.9 * HOUR_MS);
-  });
-
-  it('are absent until every node of a cluster is upgraded', async () => {
-    const cluster = await deployment.startCluster();
-    const supported = [];
-    for (const id of [1, 2, 3]) {
-      await cluster.stop(id);
-      await cluster.start('new', id);
-      supported.push((await connect([cluster.brokers[id - 1]])).spend !== undefined);
-    }
-    expect(supported).toEqual([false, false, true]);
   });
 });

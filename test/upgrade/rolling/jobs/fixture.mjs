@@ -113,16 +113,6 @@ export class JobsFixture {
     return status;
   }
 
-  /** Waits until the workers have copied everything that was left in the delays of these moved queues. */
-  async waitForCopies(service, queues) {
-    let left;
-    await this.deployment.waitFor(
-      () => `the delayed jobs of ${queues.join(', ')} to be copied, with ${left?.join(', ')} left`,
-      async () =>
-        (left = await Promise.all(queues.map((queue) => service.run('leftovers', queue)))).every((jobs) => jobs === 0),
-    );
-  }
-
   async waitUntilUp(services) {
     for (const { version, run } of services) {
       let health;

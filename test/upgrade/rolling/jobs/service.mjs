@@ -16,7 +16,6 @@ import { kafka } from 'trunkline/kafka';
 import { redis } from 'trunkline/redis';
 import { minInSync } from '../in-sync.mjs';
 import { serveCommands } from '../serve-commands.mjs';
-import { killAt } from './move-steps.mjs';
 
 const settings = JSON.parse(process.argv[2]);
 const {
@@ -30,7 +29,6 @@ const {
   hasOutput,
   hasSubscriber,
   jobStore,
-  killedAt,
 } = settings;
 const RESULT_TIMEOUT_MS = 60_000;
 
@@ -141,12 +139,8 @@ if (hasSchedule) {
 }
 
 serveCommands({
-  start: async () => {
-    await bus.start();
-    if (killedAt !== undefined) killAt(engine, killedAt);
-  },
+  start: () => bus.start(),
   stage: (name) => engine.capabilities.jobs.moves.stageOf(name),
-  workers: (name) => engine.capabilities.members.count(name, `${name}.workers`),
   delayedJobs: async (name) => (await (await engine.capabilities.jobs.find(name)).stats()).counts.delayed,
   /** Creates a queue's topic as another producer would. */
   createTopic: (channel) => engine.ensure([{ channel, partitions: 3 }]),

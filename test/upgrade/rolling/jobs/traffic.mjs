@@ -10,13 +10,10 @@ export class Traffic {
   ids = [];
   #senders;
   #queues;
-  #afterRound;
   #stopped = new AbortController();
   #sending;
 
-  /** `afterRound` gets the ids so far, and the next round waits for it. */
-  constructor(senders, queues, afterRound = async () => {}) {
-    this.#afterRound = afterRound;
+  constructor(senders, queues) {
     this.#senders = senders;
     this.#queues = queues;
     this.#sending = this.#sendRounds();
@@ -32,7 +29,6 @@ export class Traffic {
   async #sendRounds() {
     for (let round = 0; !this.#stopped.signal.aborted; round++) {
       await Promise.all([sleep(ROUND_MS), ...this.#queues.map((queue) => this.#sendRound(queue, round))]);
-      await this.#afterRound(this.ids);
     }
   }
 
