@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
+import { JOB_STATES } from '@trunkline/job-store';
 import * as apis from '@trunkline/kafka-protocol';
 import { ManualClock, type TestBroker, startTestBroker, until } from '@trunkline/test-support';
 import {
@@ -100,7 +101,7 @@ describe('a session', () => {
     ['a checkpoint must be JSON', { checkpoint: { token: 1, sequence: 1, json: Uint8Array.of(123) } }],
     ['the size of a checkpoint', { checkpoint: { token: 1, sequence: 1, json: new Uint8Array(65_537).fill(49) } }],
     ['the size of the items', { emit: { token: 1, index: 0, items: Array(3).fill(new Uint8Array(200_000)) } }],
-    ['can be cleaned', { clean: { attemptId: WORKER, state: 1, olderThanMs: 0 } }],
+    ['can be cleaned', { cleanScope: { attemptId: WORKER, kind: null, state: 1, olderThanMs: 0 } }],
     ['weight', { changeTenant: { attemptId: WORKER, name: 'a', weight: { value: 1_001 } } }],
     ['rate', { tenantDefaults: { attemptId: WORKER, rate: { count: NaN, perMs: 1 } } }],
     ['set', { cancelSet: { attemptId: WORKER, name: 'é'.repeat(129) } }],
@@ -123,7 +124,7 @@ describe('a session', () => {
   it('returns the first outcome of a repeated purge or cancellation', async () => {
     await enqueue(test, { value: 'a', id: 'a' }, { value: 'b' }, { value: 'c' });
     const cancel = (attemptId: string) => ({ change: { attemptId, id: 'a', kind: 0, retriedForMs: 0 } });
-    const purge = { purge: { attemptId: OTHER_WORKER, includesDelayed: false } };
+    const purge = { purgeStates: { attemptId: OTHER_WORKER, states: [JOB_STATES.indexOf('waiting')] } };
     const values = [];
     for (const operation of [cancel(WORKER), cancel(WORKER), cancel('AAAAAAAAAAAAAAAAAAAABA'), purge, purge]) {
       values.push((await connect().call(operation)).value);

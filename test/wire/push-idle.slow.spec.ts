@@ -20,7 +20,7 @@ const SECURED = {
 const idleFramesOf = (client: PushClient) => client.framesOf(apis.IDLE_FRAME_ID).map(apis.decodeIdleFrame);
 
 async function subscribeUntilIdle(client: PushClient, topic: TestTopic, ids = [-1]): Promise<void> {
-  await client.send(apis.OpenPush, 1, { windowBytes: 1_048_576, acceptsIdleFrames: true });
+  await client.send(apis.OpenPush, 1, { windowBytes: 1_048_576 });
   for (const id of ids) client.subscribe(id, topic, WAIT);
   await until('one frame lists them all', () => idleFramesOf(client).some((idle) => idle!.length === ids.length));
 }

@@ -222,7 +222,7 @@ class FuzzedSession {
     }
     if (roll < 75) return round.chance(50) ? this.#outputOperation(id, token()) : this.#groupOperation(attemptId);
     if (roll < 80) return this.#adminOperation(attemptId, id);
-    const page = { order: round.below(3), state: round.below(8) - 1, limit: round.between([1, 5]) };
+    const page = { order: round.below(3), states: round.pick([[], [round.below(7)]]), limit: round.between([1, 5]) };
     return round.pick<Partial<apis.EncodableJobCall>>([
       {},
       { renew: [token(), token()] },
@@ -231,7 +231,7 @@ class FuzzedSession {
       { lookup: { id, withRecord: false, waits: true } },
       { read: { offset: round.below(500) } },
       {
-        list: {
+        listStates: {
           ...page,
           kind: round.pick([null, 'k']),
           tenant: round.pick([null, '', ...NAMES]),
@@ -245,9 +245,6 @@ class FuzzedSession {
       { mark: { token: token(), isRunning: round.chance(50) } },
       { adopt: { attemptId, token: token(), id } },
       { change: { attemptId, id, kind: round.below(3), retriedForMs: round.below(2) } },
-      round.chance(10)
-        ? { purge: { attemptId, includesDelayed: round.chance(50), tenant: round.pick([null, ...NAMES]) } }
-        : {},
       known.tokens.length > 0 ? { disown: {} } : {},
       { watchQueue: {} },
       this.#moveOperation(),
@@ -267,7 +264,7 @@ class FuzzedSession {
       { countScope: scope },
       { skipBacklog: { endOffset: round.between([-1, 8]) } },
       { disownDrained: { endOffset: -1 } },
-      { purgeStates: { attemptId, states: [round.between([0, 3])] } },
+      { purgeStates: { attemptId, states: [round.between([0, 3])], tenant: scope.tenant } },
       { eraseJobs: { attemptId, tenant: scope.tenant ?? '' } },
       { cleanScope: { attemptId, ...scope, state: round.between([4, 6]), olderThanMs: 0 } },
     ]);
@@ -313,7 +310,7 @@ class FuzzedSession {
       { sets: query },
       { changeTenant: { attemptId, name, ...limits, ...settings } },
       { tenantDefaults: { attemptId, ...limits } },
-      { clean: { attemptId, state: round.between([4, 6]), olderThanMs: round.below(100) } },
+      { cleanScope: { attemptId, kind: null, state: round.between([4, 6]), olderThanMs: round.below(100) } },
       round.chance(10) ? { cancelSet: { attemptId, name } } : {},
     ]);
   }

@@ -48,7 +48,7 @@ export async function fuzzPush(round: Round): Promise<void> {
 
 async function openPush(fuzzed: FuzzedBroker, round: Round): Promise<RawConnection> {
   const connection = new RawConnection(await fuzzed.network.connect({ host: '127.0.0.1', port: 9092 }));
-  const terms = { windowBytes: round.pick(WINDOWS_BYTES), acceptsIdleFrames: round.chance(70) };
+  const terms = { windowBytes: round.pick(WINDOWS_BYTES) };
   connection.link.write([framed(requestFrame(apis.OpenPush, 1, terms))]);
   await fuzzed.until('push mode is open', () => connection.responses.length > 0);
   deepStrictEqual(apis.decodeResponse(apis.OpenPush, 1, connection.responses.pop()!).body.errorCode, 0);

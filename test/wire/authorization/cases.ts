@@ -130,8 +130,6 @@ export const CASES: readonly Case[] = [
       'adopt',
       'checkpoint',
       'emit',
-      'purge',
-      'clean',
       'cleanScope',
       'purgeStates',
       'changeTenant',
@@ -151,15 +149,12 @@ export const CASES: readonly Case[] = [
   jobCall('cancelSet', ['Topic:Write']),
   jobCall('read', ['Topic:Read']),
   jobCall('lookup', ['Topic:Read'], 'lookup with its record', { withRecord: true }),
-  jobCall('list', ['Topic:Read'], 'list with records', {
-    list: { ...TAGGED_JOB_CALLS.listStates, state: -1, withRecords: true },
-  }),
   jobCall('listStates', ['Topic:Read'], 'listStates with records', {
     listStates: { ...TAGGED_JOB_CALLS.listStates, withRecords: true },
   }),
   jobCall('lookup', [['Topic:Read', 'Topic:Write']]),
-  ...(['list', 'listStates', 'countScope', 'watchJob', 'updates', 'admissions', 'tenants', 'sets'] as const).map(
-    (name) => jobCall(name, [['Topic:Read', 'Topic:Write']]),
+  ...(['listStates', 'countScope', 'watchJob', 'updates', 'admissions', 'tenants', 'sets'] as const).map((name) =>
+    jobCall(name, [['Topic:Read', 'Topic:Write']]),
   ),
   jobCall('stats', ['Topic:Describe'], 'stats', { keys: [] }),
   jobCall('stats', ['Topic:Read'], 'stats with keys', { keys: [Uint8Array.of(1)] }),

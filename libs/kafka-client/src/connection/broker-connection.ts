@@ -335,7 +335,7 @@ export class BrokerConnection {
     const version = this.versions.pick(OpenPush, ...OpenPush.versions);
     if (version === undefined) return;
     const windowBytes = this.config.pushWindowBytes ?? CLIENT_DEFAULTS.pushWindowBytes;
-    const { body } = await this.#sendHandshake(OpenPush, version, { windowBytes, acceptsIdleFrames: true }, deadlineMs);
+    const { body } = await this.#sendHandshake(OpenPush, version, { windowBytes }, deadlineMs);
     if (body.errorCode !== 0) return;
     this.#connection.enterPushMode({ windowBytes, subscriptionsMax: body.maxSubscriptions });
   }

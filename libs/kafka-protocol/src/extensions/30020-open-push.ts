@@ -1,11 +1,10 @@
 import { api } from '../api.js';
-import { bool, int16, int32, struct, tagged } from '../schema.js';
+import { int16, int32, struct } from '../schema.js';
 
 const request = struct({
   /** The credit with which each subscription starts. */
   windowBytes: int32,
-  /** Always true. Only a broker of 0.10.0 reads it, and sends no idle frames without it. */
-  acceptsIdleFrames: tagged(0, bool),
+  // Tag 0 is retired.
 });
 
 const response = struct({

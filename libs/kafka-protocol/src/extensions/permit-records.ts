@@ -21,7 +21,7 @@ export const RatePermitValue = recordMessage({
   name: 'RatePermitValue',
   type: struct({
     expiresAtMs: int64,
-    /** For a debt: when it last changed. A snapshot of release 0.10.0 keeps the record, but drops this field. */
+    /** For a debt: when it last changed. Absent in a record that a snapshot of release 0.10.0 has rewritten. */
     changedAtMs: tagged(0, int64),
   }),
 });
