@@ -2,17 +2,8 @@ import type { BusContext } from '../../../core/context.js';
 import type { LogGap } from '../../../core/engine.js';
 import type { HandlerHealth } from '../../../core/monitoring/health.js';
 
-/**
- * The part of a handler's notice that reports missed messages. Consoles of every release recognize it by `pattern`, so
- * its wording must not change.
- */
-export const MISSED_NOTICE = {
-  text: (count: number): string => `missed ${counted(count, 'message')}`,
-  pattern: /\bmissed \d+ message/,
-};
-
-/** How long the notice in health mentions a loss. The count in health stays for as long as the process runs. */
-const NOTICE_MS = 86_400_000;
+/** How long health's notice and the console mention a loss. The count in health stays for as long as the process runs. */
+export const LOSS_NOTICE_MS = 86_400_000;
 /**
  * The minimum time between two log lines about one partition. A subscriber that is slower than retention finds a gap at
  * every read.
@@ -77,7 +68,7 @@ export class HandlerLosses {
 
   expiredLetters(channel: string, count: number): void {
     this.#expiredLetters += count;
-    this.#expiredAtMs = this.deps.clock.monotonicMs();
+    this.#expiredAtMs = this.deps.clock.nowMs();
     this.deps.logger.error(
       `${this.handler.name}: ${counted(count, 'dead letter')} expired unresolved; ` +
         `redrive or discard dead letters sooner, or raise the retention of ${channel}`,
@@ -85,21 +76,24 @@ export class HandlerLosses {
   }
 
   get notices(): (string | undefined)[] {
-    const sinceMs = this.deps.clock.monotonicMs() - NOTICE_MS;
+    const sinceMs = this.deps.clock.nowMs() - LOSS_NOTICE_MS;
     return [
-      this.#missedAtMs > sinceMs ? MISSED_NOTICE.text(this.#missed) : undefined,
+      this.#missedAtMs > sinceMs ? `missed ${counted(this.#missed, 'message')}` : undefined,
       this.#expiredAtMs > sinceMs ? `${counted(this.#expiredLetters, 'dead letter')} expired unresolved` : undefined,
     ];
   }
 
-  health(): Pick<HandlerHealth, 'missed' | 'expiredDeadLetters'> {
+  health(): Pick<HandlerHealth, 'missed' | 'missedAtMs' | 'expiredDeadLetters'> {
     const [missed, expiredDeadLetters] = [this.#missed, this.#expiredLetters];
-    return { ...(missed > 0 && { missed }), ...(expiredDeadLetters > 0 && { expiredDeadLetters }) };
+    return {
+      ...(missed > 0 && { missed, missedAtMs: this.#missedAtMs }),
+      ...(expiredDeadLetters > 0 && { expiredDeadLetters }),
+    };
   }
 
   #addMissed(count: number): void {
     this.#missed += count;
-    this.#missedAtMs = this.deps.clock.monotonicMs();
+    this.#missedAtMs = this.deps.clock.nowMs();
   }
 
   #logDeleted(partition: string, count: number, offsets?: Readonly<Record<string, number>>): void {
