@@ -53,6 +53,15 @@ describe('against the packed package,', () => {
   }, 300_000);
   afterAll(() => rmSync(dir, { recursive: true, force: true }));
 
+  it('the declarations have no internal member, and are complete without them', () => {
+    const files = globSync(join(installed, 'dist/esm/types/**/*.d.ts'));
+    expect(files.filter((file) => readFileSync(file, 'utf8').includes('@internal'))).toEqual([]);
+    const project = { compilerOptions: { ...compilerOptions, skipLibCheck: false }, files };
+    writeFileSync(join(dir, 'tsconfig.json'), JSON.stringify(project));
+    const errors = compile(dir).output.split(/^(?=\S)/m);
+    expect(errors.filter((error) => error !== '' && !error.includes('Cannot find module'))).toEqual([]);
+  });
+
   it.each([
     ['commonjs', 'typescript', ['ported-app.ts']], // It awaits at the top level.
     ['module', 'typescript-native', []],

@@ -1,7 +1,5 @@
-import type { Clock } from '@trunkline/kernel';
-import { DeliveredMessage, type Message } from './messages/message.js';
+import type { Message } from './messages/message.js';
 import type { SendOptions } from './options/send-options.js';
-import { handlerTimedOut } from './options/timeouts.js';
 
 /** The kind of a handler. */
 export type HandlerKind = 'subscribe' | 'work' | 'respond' | 'respondStream' | 'respondUpload';
@@ -57,27 +55,3 @@ export interface SendExchange {
  */
 export type SendNext = (exchange: SendExchange) => Promise<unknown>;
 export type SendInterceptor = (next: SendNext) => SendNext;
-
-/**
- * Limits a handler to `limitMs`. Its signal is then aborted, and the attempt fails with `TIMED_OUT`. The handler itself
- * keeps running unless it observes `message.signal`.
- */
-export function timeout(limitMs: number, clock: Clock): Interceptor {
-  return (next) => async (exchange) => {
-    const signals = exchange.message instanceof DeliveredMessage ? exchange.message.signals : undefined;
-    const linked = signals?.owns(exchange.signal) === true ? signals.create(exchange.signal) : undefined;
-    const limit = linked ?? new AbortController();
-    const { promise: expired, reject: expire } = Promise.withResolvers<never>();
-    const timer = clock.after(limitMs, () => {
-      const error = handlerTimedOut(`${exchange.channel}: the handler timed out after ${limitMs} ms`);
-      limit.abort(error);
-      expire(error);
-    });
-    try {
-      const signal = linked?.signal ?? AbortSignal.any([exchange.signal, limit.signal]);
-      return await Promise.race([next({ ...exchange, signal }), expired]);
-    } finally {
-      timer.cancel();
-    }
-  };
-}

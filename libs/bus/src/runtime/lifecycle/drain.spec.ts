@@ -5,7 +5,6 @@ import { until } from '@trunkline/test-support';
 import { Bus } from '../../bus.js';
 import { json, text } from '../../core/contracts/codec.js';
 import { call, queue, topic } from '../../core/contracts/contract.js';
-import { timeout } from '../../core/interceptor.js';
 import { fixed } from '../../core/options/retry.js';
 
 const Job = queue('job', json<number>(), { partitions: 1, retry: { attempts: 2, backoff: fixed(1) } });
@@ -133,7 +132,7 @@ describe('a drain', () => {
 });
 
 describe('a handler', () => {
-  it('receives the signal of a timeout interceptor', async () => {
+  it('receives the signal that an interceptor passes on', async () => {
     const { bus } = setUp();
     const shop = bus();
     const reasons: unknown[] = [];
@@ -141,13 +140,14 @@ describe('a handler', () => {
       Job,
       async (_, { signal }) => {
         reasons.push(await abortOf(signal));
+        throw signal.reason;
       },
-      { interceptors: [timeout(20, nodeClock)] },
+      { interceptors: [(next) => (exchange) => next({ ...exchange, signal: AbortSignal.timeout(20) })] },
     );
     await shop.start();
     await shop.enqueue(Job, 1);
     await until('both attempts timed out', () => worker.health().deadLettered === 1);
-    expect(reasons).toMatchObject([{ code: 'TIMED_OUT' }, { code: 'TIMED_OUT' }]);
+    expect(reasons).toMatchObject([{ name: 'TimeoutError' }, { name: 'TimeoutError' }]);
     await shop.close();
   });
 });

@@ -16,7 +16,7 @@ function exchange(headers: Record<string, string>, position: Partial<Message> = 
 function setUp(handler: Next, maxKeys?: number) {
   const clock = new ManualClock();
   const store = new MemoryDedupeStore(clock, maxKeys);
-  return { clock, store, run: idempotent({ ttlMs: 1_000, store })(handler) };
+  return { clock, store, run: idempotent({ ttlMs: 1_000, store }, 'work q')(handler) };
 }
 
 describe('an idempotent handler', () => {
@@ -38,7 +38,7 @@ describe('an idempotent handler', () => {
     const claimed = new Set<string>();
     const store = new MemoryDedupeStore(new ManualClock());
     store.claim = (key) => (claimed.add(Buffer.from(key).toString()), Promise.resolve('new'));
-    const run = idempotent({ ttlMs: 1_000, store, key: (message) => message.key! })(async () => {});
+    const run = idempotent({ ttlMs: 1_000, store, key: (message) => message.key! }, 'work q')(async () => {});
     for (const byte of [0x80, 0x81]) await run(exchange({}, { key: keyText(Uint8Array.of(byte)) }));
     await run(exchange({}, { key: '💩' }));
     expect([...claimed]).toEqual(['q/\ufffd80', 'q/\ufffd81', 'q/💩']);

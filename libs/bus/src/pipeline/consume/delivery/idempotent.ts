@@ -16,15 +16,10 @@ import { reportDuplicateCheck } from '../../../core/messages/duplicate-checks.js
  *
  * This is not exactly-once processing: a crash between the handler's work and `done` repeats the message.
  */
-export function idempotent(options: IdempotentOptions): Interceptor {
-  return idempotentWithin({}, options, 'idempotent()');
-}
-
-/** Like {@link idempotent}, for a handler whose `leaseMs` is known. */
-export function idempotentWithin(
-  lease: Pick<Claimant, 'leaseMs'>,
+export function idempotent(
   options: IdempotentOptions,
   handlerName: string,
+  lease: Pick<Claimant, 'leaseMs'> = {},
 ): Interceptor {
   const { store, ttlMs } = options;
   if (typeof store?.claim !== 'function') throw new TrunklineError('MISUSE', `${handlerName}: ${STORE_REQUIRED}`);
