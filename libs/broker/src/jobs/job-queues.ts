@@ -9,7 +9,7 @@ import type { JobPartition, JobPartitions } from './job-partition.js';
 import type { JobPlatform } from './job-services.js';
 import { firstQueueOffset } from './load-journal.js';
 import { WindowCache } from './record-reader.js';
-import { type ReplicaSpaceOptions, spareBytes } from './replica-space.js';
+import { type ReplicaSpaceOptions, replicaSpaces } from './replica-space.js';
 import { type UnmarkOptions, unmarkQueue } from './unmark-queue.js';
 
 export interface JobQueuesOptions extends JobPlatform, UnmarkOptions, ReplicaSpaceOptions {
@@ -58,7 +58,7 @@ export class JobQueues implements JobPartitions {
       memory: new JobMemory(options.bytesMax, (count) => this.#evicted(count)),
       silentMs: config.integer('broker.session.timeout.ms'),
       forcedCopies: new SerialQueue('forced copies of queues', Infinity),
-      spareBytes: (partition) => spareBytes(partition, options),
+      replicaSpaces: (partition) => replicaSpaces(partition, options),
       unmark: (topic) => unmarkQueue(topic, options),
       fullError: (queue) => this.#fullError(queue),
       onProblem: ({ name }, problem) => this.#log.warn(`queue ${name}: ${problem}`),

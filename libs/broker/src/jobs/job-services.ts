@@ -3,6 +3,7 @@ import type { Partition } from '../replica/partition.js';
 import type { Scheduler } from '../server/scheduler.js';
 import type { JobMemory } from './job-memory.js';
 import type { WindowCache } from './record-reader.js';
+import type { ReplicaSpace } from './replica-space.js';
 
 export interface JobPlatform {
   readonly clock: Clock;
@@ -20,7 +21,7 @@ export interface JobServices extends JobPlatform {
   readonly silentMs: number;
   /** Queues take turns to copy their overdue segments, so that they do not count on the same free space. One task each. */
   readonly forcedCopies: SerialQueue;
-  readonly spareBytes: (partition: Partition) => Promise<number>;
+  readonly replicaSpaces: (partition: Partition) => Promise<readonly ReplicaSpace[]>;
   /** Removes a topic's mark, and resolves once this broker has applied that. */
   readonly unmark: (topic: string) => Promise<void>;
   readonly onProblem: (partition: Partition, problem: string) => void;

@@ -8,17 +8,20 @@ import { jobsOf, TestQueue, YEAR_MS } from '../../test/test-queue.js';
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
+const GIB = 2 ** 30;
 const RESERVE_BYTES = 64 * 1024 * 1024;
 const SECRET = 'the diagnosis of the customer';
 
 let cluster: TestCluster;
 let shiftMs: number;
 let freeBytes: Map<number, number>;
+let totalBytes: Map<number, number>;
 const clock = { ...nodeClock, nowMs: () => Date.now() + shiftMs };
 
 beforeEach(() => {
   shiftMs = 0;
   freeBytes = new Map();
+  totalBytes = new Map();
 });
 afterEach(() => cluster.stop());
 
@@ -29,7 +32,9 @@ const nodesWithSecret = () =>
 async function start(nodes: number, configs = {}): Promise<TestQueue> {
   const config = { 'broker.heartbeat.interval.ms': '100' };
   const disk = (id: number) =>
-    Object.assign(new NodeDisk(), { space: async () => ({ freeBytes: freeBytes.get(id) ?? 1e12, totalBytes: 1e12 }) });
+    Object.assign(new NodeDisk(), {
+      space: async () => ({ freeBytes: freeBytes.get(id) ?? 1e12, totalBytes: totalBytes.get(id) ?? 1e12 }),
+    });
   cluster = await startTestCluster({ nodes, config, clock, disk });
   await queueAt(1).create(configs, nodes === 1 ? [1] : [2, 3, 1]);
   return leaderAfter(-1);
@@ -134,16 +139,32 @@ describe('a removed job behind a backlog', () => {
     await addRemovedJob(queue);
     const backlog = await addBacklog(queue, 3_000);
     const { endOffset } = queue.partition.log;
-    freeBytes.set(id, RESERVE_BYTES + 2_000_000);
+    freeBytes.set(id, RESERVE_BYTES + 10 * GIB + 2_000_000);
     await pass(queue, 15 * DAY_MS);
     expect({ endOffset: queue.partition.log.endOffset, problems: queue.problems }).toEqual({
       endOffset,
-      problems: [expect.stringMatching(/^queue q-0: removed jobs stay on disk.*free 4 MB/)],
+      problems: [expect.stringMatching(/^queue q-0: removed jobs stay on disk.*free 10742 MB/)],
     });
     freeBytes.delete(id);
     await pass(queue, 0);
     expect(queue.problems).toEqual([]);
     await expectBacklog(queue, backlog);
+    await until('no replica has the secret', () => nodesWithSecret().length === 0);
+  });
+
+  it.each([
+    ['leader', 2],
+    ['follower', 3],
+  ])('leaves only if its copies keep a fifth of the small volume of the %s free', async (_role, id) => {
+    const queue = await start(3);
+    await addRemovedJob(queue);
+    await addBacklog(queue, 3_000);
+    totalBytes.set(id, 1e9);
+    freeBytes.set(id, RESERVE_BYTES + 202e6);
+    await pass(queue, 15 * DAY_MS);
+    expect(queue.partition.log.startOffset).toBe(0);
+    freeBytes.set(id, RESERVE_BYTES + 204e6);
+    await pass(queue, 0);
     await until('no replica has the secret', () => nodesWithSecret().length === 0);
   });
 

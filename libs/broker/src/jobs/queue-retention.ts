@@ -11,7 +11,7 @@ import type { RecordReader } from './record-reader.js';
 import { runSliced } from './sliced-steps.js';
 import type { StoredRecord } from './stored-record.js';
 
-export interface QueueRetentionOptions extends Pick<JobServices, 'forcedCopies' | 'spareBytes'> {
+export interface QueueRetentionOptions extends Pick<JobServices, 'forcedCopies' | 'replicaSpaces'> {
   readonly partition: Partition;
   readonly machine: JobMachine;
   readonly journal: JobJournal;
@@ -53,7 +53,8 @@ export class QueueRetention {
       await nextSlice();
       const indexed = segments.filter(({ endOffset }) => endOffset <= machine.nextOffset);
       await this.#delete(indexed, false);
-      // Each segment is deleted before the next is copied, so the disk never needs space for a second backlog.
+      // Each segment is deleted before the next is copied, so the disk needs space for the copies of only one. Those can
+      // be a whole backlog, because an earlier round may have merged up to `segment.bytes` of it into one segment.
       for (const segment of indexed) {
         if (segment.endOffset <= partition.log.startOffset) continue;
         if (segment.isOverdue) await forcedCopies.run(() => this.#delete([segment], true));
@@ -85,8 +86,10 @@ export class QueueRetention {
   /** Copies are exempt from the disk reserve, so a forced one could otherwise fill the volume of a replica. */
   async #hasSpace(copyBytes: number): Promise<boolean> {
     const neededBytes = copyBytes + this.#snapshotBytes;
-    if (neededBytes <= (await this.options.spareBytes(this.options.partition))) return true;
-    const remedy = `free ${Math.ceil(neededBytes / 1e6)} MB above trunkline.disk.reserve.bytes on each replica`;
+    const spaces = await this.options.replicaSpaces(this.options.partition);
+    if (spaces.every(({ spareBytes, headroomBytes }) => neededBytes + headroomBytes <= spareBytes)) return true;
+    const requiredBytes = neededBytes + Math.max(...spaces.map(({ headroomBytes }) => headroomBytes));
+    const remedy = `free ${Math.ceil(requiredBytes / 1e6)} MB above trunkline.disk.reserve.bytes on each replica`;
     this.problem = `removed jobs stay on disk until the jobs beside them can be copied; ${remedy}`;
     return false;
   }
