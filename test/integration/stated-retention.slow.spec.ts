@@ -64,3 +64,22 @@ it('a stated retention is raised even if the brokers did not respond to the firs
   await bus.publish(Ledger, 1);
   expect(await configOf('ledger', 'retention.ms')).toBe(String(35 * DAY_MS));
 });
+
+describe('a process that may not change a topic', () => {
+  beforeEach(async () => {
+    (await fixture.admin.topics.create([{ name: 'ledger', partitions: 3 }])).check();
+  });
+
+  it.each([1, 7])('warns that unhandled events outlast its stated %d day(s)', async (days) => {
+    const Brief = topic('ledger', json<number>(), { retentionMs: days * DAY_MS });
+    await (await started('shop', { createTopics: false })).publish(Brief, 1);
+    expect(fixture.logged).toEqual([
+      expect.stringMatching(`unhandled events for up to 366 days.* --set retention.ms=${days * DAY_MS}`),
+    ]);
+  });
+
+  it('names both remedies for a retention that is too short', async () => {
+    const sent = (await started('shop', { createTopics: false })).publish(Ledger, 1);
+    await expect(sent).rejects.toThrow(/cannot be raised.*lower the contract's retentionMs, or run: .*=3024000000$/);
+  });
+});
