@@ -1,12 +1,14 @@
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
-import { Bus, type SubscribeOptions, type Topic, json, topic } from '@trunkline/bus';
-import { EmbeddedCluster } from '@trunkline/engine-embedded';
+import { Bus, type SubscribeOptions, type Topic, json, queue, topic } from '@trunkline/bus';
+import { EmbeddedCluster, MemoryDisk } from '@trunkline/engine-embedded';
 import { KafkaEngine } from '@trunkline/engine-kafka';
 import { utf8 } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { RecordingLogger, until } from '@trunkline/test-support';
 
 const DAY_MS = 86_400_000;
+const MIB = 2 ** 20;
+const GIB = 2 ** 30;
 const WAIT_MS = 30_000;
 const CHECKS = { 'log.retention.check.interval.ms': '50', 'offsets.retention.check.interval.ms': '50' };
 const topicNamed = (name: string, options = {}) => topic(name, json<number>(), { partitions: 1, ...options });
@@ -18,8 +20,9 @@ afterEach(async () => {
   jest.restoreAllMocks();
 }, WAIT_MS);
 
-async function startCluster(nodes = 1, set = {}) {
-  const cluster = await EmbeddedCluster.start({ nodes, memory: true, set: { ...CHECKS, ...set } });
+async function startCluster(nodes = 1, set = {}, memory = {}) {
+  const brokerLogger = new RecordingLogger();
+  const cluster = await EmbeddedCluster.start({ nodes, memory, logger: brokerLogger, set: { ...CHECKS, ...set } });
   cleanups.push(() => cluster.close());
   const logger = new RecordingLogger();
   let shiftMs = 0;
@@ -59,7 +62,8 @@ async function startCluster(nodes = 1, set = {}) {
       await untilKept(Witness, 0);
     }
   }
-  return { cluster, logger, start, api, client, admin, kept, untilKept, handle, pass };
+  const deletions = () => brokerLogger.messages('warn').filter((line) => line.includes('is low on space'));
+  return { cluster, logger, deletions, start, api, client, admin, kept, untilKept, handle, pass };
 }
 
 describe('events on the broker that a group has not handled', () => {
@@ -123,6 +127,20 @@ describe('events on the broker that a group has not handled', () => {
     expect(await Promise.all(all.map(kept))).toEqual([[], [], [], [], [], [1]]);
   });
 
+  it('expire after a week once a contract states a shorter retention, which is left to an operator', async () => {
+    const { api, handle, pass, kept, start, logger } = await startCluster();
+    await handle('retired', Orders);
+    await (await start('newer')).bus.publish(topicNamed('orders', { retentionMs: DAY_MS }), 1);
+    await pass(6);
+    await api.publish(Orders, 2);
+    expect(await kept(Orders)).toEqual([1, 2]);
+    await pass(2);
+    expect(await kept(Orders)).toEqual([2]);
+    expect(logger.messages('warn')).toEqual([
+      expect.stringMatching(/states 86400000; .* --set retention.ms=86400000$/),
+    ]);
+  });
+
   it("expire by the broker's own log.retention.hours", async () => {
     const { api, handle, pass, untilKept } = await startCluster(1, { 'log.retention.hours': '168' });
     await handle('billing', Orders);
@@ -159,5 +177,84 @@ describe('events on the broker that a group has not handled', () => {
     await cluster.crash(cluster.running.find((node) => node !== cluster.controller)!);
     expect(await handle('audit', Orders, 1)).toEqual([2]);
     await untilKept(Orders, 0);
+  }, 120_000);
+});
+
+describe('events on a broker that is low on space', () => {
+  const setSpace = (freeBytes: number, totalBytes: number) =>
+    jest.spyOn(MemoryDisk.prototype, 'space').mockResolvedValue({ freeBytes, totalBytes });
+
+  it.each([1, 3])(
+    'expire by the plain retention before %d broker(s) reject a send, and their subscriber reports the loss',
+    async (nodes) => {
+      const { client, admin, start, handle, pass, kept, logger, deletions } = await startCluster(
+        nodes,
+        {},
+        { maxBytes: 64 * MIB },
+      );
+      await handle('retired', Orders);
+      const producer = client.producer();
+      const send = async (megabytes: number, topic = 'orders') => {
+        for (let at = 0; at < 2 * megabytes; at++) await producer.send({ topic, value: utf8('1'.padEnd(MIB / 2)) });
+      };
+      await send(30);
+      await pass(10);
+      await send(2);
+      await pass(1);
+      expect({ kept: (await kept(Orders)).length, deletions: deletions() }).toEqual({ kept: 64, deletions: [] });
+
+      (await admin.topics.create([{ name: 'uploads', partitions: 1 }])).check();
+      await send(19, 'uploads');
+      await until('a replica has deleted events', () => deletions().length > 0, WAIT_MS);
+      await pass(0);
+      await send(20, 'uploads');
+      expect(await kept(Orders)).toHaveLength(4);
+      expect(deletions()[0]).toMatch(/topic orders .*orders\.retired.*groups delete/);
+
+      const handler = (await start('retired')).bus.subscribe(Orders, () => {});
+      await until('the loss is reported', () => handler.health().missed === 60, WAIT_MS);
+      expect(logger.messages('error')).toEqual([expect.stringContaining('60')]);
+    },
+    90_000,
+  );
+
+  it.each([
+    { freeGiB: 5.1, totalGiB: 1_000, left: [1] },
+    { freeGiB: 5, totalGiB: 1_000, left: [] },
+    { freeGiB: 1.1, totalGiB: 10, left: [1] },
+    { freeGiB: 1, totalGiB: 10, left: [] },
+  ])('leave $left with $freeGiB of $totalGiB GiB free', async ({ freeGiB, totalGiB, left }) => {
+    setSpace(freeGiB * GIB, totalGiB * GIB);
+    const { api, handle, pass, kept } = await startCluster();
+    await handle('retired', Orders);
+    await api.publish(Orders, 1);
+    await pass(8);
+    expect(await kept(Orders)).toEqual(left);
+  });
+
+  it('cause no warning if they were handled, and unfinished jobs stay', async () => {
+    setSpace(GIB, 100 * GIB);
+    const { api, start, handle, pass, kept, deletions } = await startCluster();
+    const Mails = queue('mails', json<number>(), { sharing: 'partitions' });
+    const sent: number[] = [];
+    const worker = (await start('mailer')).bus.work(Mails, (id) => void sent.push(id));
+    await worker.ready();
+    worker.pause();
+    await api.enqueue(Mails, 1);
+    await api.publish(Orders, 1);
+    await handle('billing', Orders, 1);
+    await pass(30);
+    expect({ kept: await kept(Orders), deletions: deletions() }).toEqual({ kept: [], deletions: [] });
+    expect(await Array.fromAsync(api.history(Mails), ({ payload }) => payload)).toEqual([1]);
+  });
+
+  it('expire although the coordinators of their groups are unavailable', async () => {
+    const { cluster, api, handle, pass, deletions } = await startCluster(3);
+    await Promise.all(['audit', 'billing', 'mail', 'search', 'stock'].map((service) => handle(service, Orders)));
+    await api.publish(Orders, 1);
+    await pass(10);
+    for (const node of cluster.running.slice(1)) await cluster.crash(node);
+    setSpace(GIB, 100 * GIB);
+    await until('the last replica has deleted events', () => deletions().length > 0, 60_000);
   }, 120_000);
 });
