@@ -34,15 +34,17 @@ describeUnless(whyLeftOut('postgresql'), 'an existing HTTP application', () => {
     const script = `import { createNamespace } from 'cls-hooked';
       import { PostgresInbox } from 'trunkline/postgres';
       const namespace = createNamespace('transactions');
-      const transaction = async () => {
+      const sql = { query: async () => ({ rows: [] }) };
+      let calls = 0;
+      const transaction = async (run) => {
+        if (++calls === 1) return await run(sql);
         console.log(namespace.get('transaction') ?? 'no transaction');
         process.exit();
       };
       const inbox = new PostgresInbox({ transaction });
-      const sql = { query: async () => ({ rows: [{}] }) };
       await namespace.runAndReturn(() => {
         namespace.set('transaction', 'of the caller');
-        return inbox.claim(sql, 'stock', { id: '1', channel: 'orders', header: () => undefined });
+        return inbox.once('stock', { id: '1', channel: 'orders', header: () => undefined }, async () => {});
       });`;
     expect(await project.runScript('dist/inbox.mjs', script)).toBe('no transaction');
   });

@@ -4,9 +4,6 @@ import { subscriberService } from '@trunkline/bus/internal';
 /** The entries of an owner are dated a century ahead, so that the cleanup keeps them. */
 const OWNER_AHEAD_MS = 36_525 * 86_400_000;
 
-/** Another service uses the same inbox name for the same events, so each service would skip those of the other. */
-export class NameInUse extends Error {}
-
 /**
  * The two entries that record which service uses an inbox name for one topic and kind. They are inserted together, so
  * if only the second is new, the first was written by another service.
@@ -34,8 +31,9 @@ export function ownerEntries({ topicId, serviceId }: Ownership): { id: string; a
   return [topicId, serviceId].map((id) => ({ id, aheadMs: OWNER_AHEAD_MS }));
 }
 
-export function nameInUse(handler: string, { topic, service }: Ownership, owner: string): NameInUse {
-  return new NameInUse(
+/** Another service uses the same inbox name for the same events, so each service would skip those of the other. */
+export function nameInUse(handler: string, { topic, service }: Ownership, owner: string): Error {
+  return new Error(
     `the name ${handler} is used for ${topic} by the service ${owner}, whose events ${service} would skip; ` +
       `give this handler another inbox name, or set groupService to ${owner} if that service was renamed`,
   );

@@ -108,21 +108,14 @@ describeUnless(whyLeftOut('postgresql'), 'the inbox skips only real duplicates',
         /name .*orders.* the service billing.*groupService/.test(JSON.stringify(bus.health())),
       );
 
-    it.each(['once', 'batch', 'claim'])('makes the second wait until it has its own name: %s', async (style) => {
+    it.each(['once', 'batch'])('makes the second wait until it has its own name: %s', async (style) => {
       await startBilling();
       const { bus, inbox, once, inBatch } = deploy('shipping');
       const options = { from: 'earliest', retry: { attempts: 1 } } as const;
-      const claim = async (_: number, message: Message) => {
-        // This transaction commits although `claim` throws.
-        const [claimed] = await pgTransactions(pool)((sql) =>
-          Promise.allSettled([inbox.claim(sql, 'orders', message)]),
-        );
-        if (claimed.status === 'rejected') throw claimed.reason;
-      };
       const handler =
         style === 'batch'
           ? bus.subscribe(Orders, inBatch, { ...options, batch: { size: 5 } })
-          : bus.subscribe(Orders, style === 'once' ? once : claim, options);
+          : bus.subscribe(Orders, once, options);
       await bus.start();
       await blocked(bus);
       await until('each event has been retried', () => handler.health().retried > 20);

@@ -144,10 +144,10 @@ describeUnless(whyLeftOut('postgresql'), "the settings of an application's sessi
     it("the inbox and outbox.publish use the tenant's tables", async () => {
       await createTenant();
       const bus = await db.startBus();
-      await asTenant(async () => {
-        await inboxOf(bus).claim(db.current()!, 'stock', messageOf(1));
-        await outboxOf(bus).publish(db.current()!, Events, 'a');
-      });
+      const transaction: Transaction = (run) => asTenant(() => run(db.current()!));
+      const tenantInbox = new PostgresInbox({ transaction });
+      await tenantInbox.once('stock', messageOf(1), (sql) => outboxOf(bus).publish(sql, Events, 'a'));
+      await tenantInbox.close();
       const [inbox, outbox] = [await db.count('tenant.trunkline_inbox'), await db.count('tenant.trunkline_outbox')];
       expect({ inbox, outbox }).toEqual({ inbox: 1, outbox: 1 });
     });

@@ -202,13 +202,11 @@ describeUnless(whyLeftOut('postgresql'), 'the inbox table', () => {
         await until('it is handled', () => handler.health().handled === 1).finally(() => bus.close());
         await inbox.close();
         await pool.query(`UPDATE trunkline_inbox SET handled_at = handled_at - $1 * interval '1 day'`, [days]);
-        await addExpired(1);
-        await createInbox().once('new');
-        await until('the cleanup has run', async () => !(await ids()).includes('old-1'));
-        expect(
-          (await pool.query(`SELECT 1 FROM trunkline_inbox WHERE handler = 'usage' AND id NOT LIKE 'owner:%'`))
-            .rowCount,
-        ).toBe(left);
+        const other = new PostgresInbox({ transaction: pgTransactions<pg.PoolClient>(pool) });
+        await other.once('usage', messageOf('new'), async () => {}).finally(() => other.close());
+        expect((await pool.query(`SELECT 1 FROM trunkline_inbox WHERE id NOT SIMILAR TO 'new|owner:%'`)).rowCount).toBe(
+          left,
+        );
       },
     );
 
@@ -224,7 +222,7 @@ describeUnless(whyLeftOut('postgresql'), 'the inbox table', () => {
       expect([await releasedClaim('new'), await releasedClaim('other')]).toEqual([false, true]);
     });
 
-    it('also runs for an inbox that is used only through claim(), outside the context of its caller', async () => {
+    it('runs outside the context of its caller', async () => {
       const caller = new AsyncLocalStorage<string>();
       const contexts = new Set<string | undefined>();
       const transaction: Transaction = (run) => {
@@ -234,9 +232,9 @@ describeUnless(whyLeftOut('postgresql'), 'the inbox table', () => {
       const inbox = new PostgresInbox({ transaction });
       await pool.query(inbox.definition);
       await addExpired(3);
-      await caller.run('request', () => inbox.claim(pool, 'stock', messageOf('new')));
+      await caller.run('request', () => inbox.once('stock', messageOf('new'), async () => {}));
       await cleanedUp();
-      expect([...contexts]).toEqual([undefined]);
+      expect([...contexts]).toEqual(['request', undefined]);
       expect(await ids()).toEqual(['new']);
     });
 
