@@ -104,13 +104,14 @@ export function onKnex(knex: Knex, bus: Bus) {
 }
 
 type Tx = Parameters<Parameters<NodePgDatabase['transaction']>[0]>[0];
-const ofDrizzle = (tx: Tx) => ({
+const ofDrizzle = (tx: Tx, failed: AbortSignal) => ({
   tx,
-  query: (text: string, parameters: unknown[]) => {
+  query: async (text: string, parameters: unknown[]) => {
+    failed.throwIfAborted(); // Drizzle would run it after the rollback
     const parts = text.split(/\$\d+/).flatMap((part, index) => {
       return index < parameters.length ? [sql.raw(part), sql.param(parameters[index])] : [sql.raw(part)];
     });
-    return tx.execute(sql.join(parts));
+    return await tx.execute(sql.join(parts));
   },
 });
 
@@ -118,8 +119,16 @@ export function onDrizzle(db: NodePgDatabase & { $client: Pool }, options: Drizz
   handleConnectionErrors(db.$client); // or a dropped connection crashes the process
   const transaction: Transaction<ReturnType<typeof ofDrizzle>> = async (run) => {
     const client = await db.$client.connect();
+    const failed = new AbortController();
     try {
-      return await drizzle({ client, ...options }).transaction((tx) => run(ofDrizzle(tx)));
+      return await drizzle({ client, ...options }).transaction(async (tx) => {
+        try {
+          return await run(ofDrizzle(tx, failed.signal));
+        } catch (error) {
+          failed.abort(error);
+          throw error;
+        }
+      });
     } finally {
       client.release();
     }

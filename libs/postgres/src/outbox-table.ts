@@ -1,3 +1,4 @@
+import { TrunklineError } from '@trunkline/bus';
 import { channelFor } from '@trunkline/kernel';
 import { SERVER_MARK, encodeHeaders } from './outbox-headers.js';
 import { COLUMNS, type NewRow, type OutboxRow, encodeRow, toOutboxRow } from './outbox-row.js';
@@ -88,9 +89,15 @@ export class OutboxTable {
 )`;
   }
 
-  async add(sql: Sql, row: NewRow): Promise<void> {
+  /** With `transactionId`, it rejects unless the statement runs in that transaction. */
+  async add(sql: Sql, row: NewRow, transactionId?: string): Promise<void> {
     const { values, parameters } = encodeRow(row);
-    await sql.query(`INSERT INTO ${this.name} (${COLUMNS}) VALUES (${values})`, parameters);
+    const insert = `INSERT INTO ${this.name} (${COLUMNS})`;
+    if (transactionId === undefined) return void (await sql.query(`${insert} VALUES (${values})`, parameters));
+    const text = `${insert} SELECT ${values} WHERE ${TRANSACTION_ID} = $7 RETURNING 1`;
+    if ((await rowsOf(sql, text, [...parameters, transactionId])).length > 0) return;
+    const detail = 'the transaction ended before the message was stored, so it will not be sent; await the send';
+    throw new TrunklineError('MISUSE', `${row.message.channel}: ${detail}`);
   }
 
   /** Like `add`, but needs the SELECT privilege. With `beside`, it writes only while its transaction has that row. */

@@ -12,27 +12,46 @@ export interface PgClient extends Sql {
 
 /**
  * Runs transactions on a `pg` pool. A transaction rejects if its connection is dropped, or if PostgreSQL rolls it back at
- * COMMIT. Applies {@link handleConnectionErrors} to the pool.
+ * COMMIT. Once it has failed, its client rejects all queries. Applies {@link handleConnectionErrors} to the pool.
  */
 export function pgTransactions<Client extends PgClient>(pool: PgPool<Client>): Transaction<Client> {
   handleConnectionErrors(pool);
   return async (run) => {
     const client = await pool.connect();
     ignoreErrorEvents(client); // `pool` may be a wrapper that emits no events.
-    let isReusable = true;
+    let [isReusable, hasFailed] = [true, false];
     try {
       await client.query('BEGIN', []);
-      const result = await run(client);
+      const result = await run(guarded(client, () => hasFailed));
       const response = await client.query('COMMIT', []);
       if (Reflect.get(Object(response) as object, 'command') !== 'ROLLBACK') return result;
       throw new TrunklineError('HANDLER_FAILED', `the transaction was rolled back: ${SWALLOWED_ERROR_ADVICE}`);
     } catch (reason) {
+      hasFailed = true;
       isReusable = await tryRollback(client);
       throw reason;
     } finally {
       client.release(!isReusable);
     }
   };
+}
+
+/**
+ * One branch of a `Promise.all` may still be running when another has failed their transaction. Its statements would then
+ * commit by themselves, or with the next transaction on the connection.
+ */
+function guarded<Client extends PgClient>(client: Client, hasFailed: () => boolean): Client {
+  const query = (...args: Parameters<Sql['query']>): unknown =>
+    hasFailed()
+      ? Promise.reject(new TrunklineError('MISUSE', 'the transaction of this statement has already failed'))
+      : client.query(...args);
+  return new Proxy(client, {
+    get(target, name): unknown {
+      if (name === 'query') return query;
+      const value: unknown = Reflect.get(target, name);
+      return typeof value === 'function' && name !== 'constructor' ? value.bind(target) : value;
+    },
+  });
 }
 
 /**

@@ -7,7 +7,10 @@ export interface PostgresOutboxOptions<S extends Sql = Sql> extends Pick<
   OutboxOptions,
   'table' | 'pollMs' | 'batchSize'
 > {
-  /** Returns the transaction that is open in the caller's async context, or undefined. It is called often. */
+  /**
+   * Returns the transaction that is open in the caller's async context, or undefined. Once that transaction has failed, it
+   * must return one whose queries reject, or a send that is still running would be delivered. It is called often.
+   */
   readonly current: () => S | undefined;
   /** Runs `run` in a new transaction, which `current` returns meanwhile. `run` needs no argument. */
   readonly transaction: <T>(run: (sql?: unknown) => Promise<T>) => Promise<T>;

@@ -37,7 +37,7 @@ export interface PostgresOutboxConfig extends OutboxOption {
  * @throws {TrunklineError} `MISUSE` for an invalid option.
  * @example
  * outbox: postgresOutbox({
- *   current: () => storage.getStore()?.client,
+ *   current: () => storage.getStore()?.client, // after a rollback, its queries must reject
  *   transaction: (run) => runInNewTransaction(run),
  * });
  */

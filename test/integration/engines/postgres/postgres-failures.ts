@@ -1,8 +1,9 @@
+import { setImmediate as nextTick } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { Bus, type Message, RetryLater, fixed, queue, text } from '@trunkline/bus';
 import { MemoryEngine } from '@trunkline/engine-memory';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
-import { PostgresInbox, type Sql, type Transaction } from '@trunkline/postgres';
+import { PostgresInbox, PostgresOutbox, type Sql, type Transaction } from '@trunkline/postgres';
 import { type PostgresServer, startPostgres, until } from '@trunkline/test-support';
 import pg from 'pg';
 
@@ -17,7 +18,7 @@ export interface Library {
 
 export type Libraries = Record<string, (url: string, bus: Bus) => Promise<Library>>;
 
-/** Tests the inbox with aborted transactions, dropped connections and rejected logins, on each SQL library. */
+/** Tests the inbox and the outbox with aborted transactions, dropped connections and rejected logins, on each SQL library. */
 export function describeFailedTransactions(libraries: Libraries): void {
   describe('failed PostgreSQL transactions', () => {
     let server: PostgresServer;
@@ -67,6 +68,25 @@ export function describeFailedTransactions(libraries: Libraries): void {
         expect(await ledger()).toEqual([]);
         expect(await inbox.once('books', message, async (sql) => void (await book(sql)))).toBe(true);
         expect(await ledger()).toEqual(['a']);
+      });
+
+      it.each([
+        ['while the rollback is in flight', () => nextTick()],
+        ['after the rollback', (failed: Promise<unknown>) => failed],
+      ])('rejects the send of a parallel branch %s', async (_, wait) => {
+        const outbox = new PostgresOutbox({ bus, transaction: library.transaction });
+        await admin.query(outbox.definition);
+        const ended = Promise.withResolvers<void>();
+        let late: Promise<void> | undefined;
+        const failing = library.transaction((sql) => {
+          late = wait(ended.promise).then(() => outbox.publish(sql, Book, 'rolled back'));
+          return Promise.all([late, Promise.reject(new Error('out of stock'))]);
+        });
+        await expect(failing).rejects.toThrow('out of stock');
+        ended.resolve();
+        const [sent] = await Promise.allSettled([late]);
+        const { rowCount } = await admin.query('DELETE FROM trunkline_outbox');
+        expect({ status: sent.status, rowCount }).toEqual({ status: 'rejected', rowCount: 0 });
       });
 
       it('once() rejects when the handler rolled the transaction back', async () => {

@@ -1,3 +1,4 @@
+import { setImmediate as nextTick } from 'node:timers/promises';
 import { afterEach, expect, it } from '@jest/globals';
 import { until } from '@trunkline/test-support';
 import { type TestBus, createTestBus } from 'trunkline/testing';
@@ -43,6 +44,8 @@ export function testSends(recipe: Recipe, database: Database): void {
   const start = useShop(recipe, database);
   testAtomicity(start, database);
   testLateSends(start);
+  // nestjs-cls and typeorm-transactional forget a transaction that has failed, so the manual uses the adapters with them.
+  if (recipe.usesFunctions !== true) testParallelBranches(start);
   testResults(start, database);
 }
 
@@ -116,6 +119,20 @@ function testLateSends(start: ReturnType<typeof useShop>): void {
     finish();
     await Promise.allSettled(sends);
     expect([...(await delivered()), ...problems.filter((line) => line.includes(Noted.name))]).toHaveLength(1);
+  });
+}
+
+function testParallelBranches(start: ReturnType<typeof useShop>): void {
+  it('rejects the send of a parallel branch during and after the rollback', async () => {
+    const { transactional, note, delivered } = await start();
+    const ended = Promise.withResolvers<void>();
+    let sends: Promise<PromiseSettledResult<unknown>[]> | undefined;
+    await rollBack(transactional, async () => {
+      sends = Promise.allSettled([nextTick(), ended.promise].map((wait) => wait.then(() => note('late'))));
+    });
+    ended.resolve();
+    const outcomes = (await sends!).map(({ status }) => status);
+    expect({ outcomes, events: await delivered() }).toEqual({ outcomes: ['rejected', 'rejected'], events: [] });
   });
 }
 
