@@ -31,6 +31,7 @@ import { describeRepairModel } from './bus/repair-model.js';
 import { describeStoredQueues } from './bus/stored-queues.js';
 import { describeTelemetry } from './bus/telemetry.js';
 import { describeJobRepairs } from './bus/job-repairs.js';
+import { describeJobStatuses } from './bus/job-statuses.js';
 import { describeTrackedJobs } from './bus/tracked-jobs.js';
 import { describeEventLoop } from './bus/event-loop.js';
 import { describeOverloadedResponders } from './bus/overloaded-responders.js';
@@ -109,6 +110,7 @@ export function describeEngine(name: string, tested: EngineUnderTest): void {
     if (tested.features.replay) describeEventKinds(kit);
     if (tested.features.replay) describeBusTables(kit);
     if (tested.features.replay) describeTrackedJobs(kit);
+    if (tested.features.replay) describeJobStatuses(kit);
     if (tested.features.replay) describeJobRepairs(kit);
     if (tested.features.replay) describeDiscards(kit);
     if (tested.features.replay) describeRemovedPayloads(kit);
@@ -179,6 +181,7 @@ function describeQueues(kit: Kit): void {
   describeBatches(kit);
   describeBusDeadLetters(kit);
   describeTrackedJobs(kit);
+  describeJobStatuses(kit);
   describeJobRepairs(kit);
   describeVersions(kit);
   describeDiscards(kit);
