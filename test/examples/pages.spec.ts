@@ -55,6 +55,12 @@ it('every page of the manual is within two clicks of the README', () => {
   expect(findPages('docs/').filter((page) => !reached.has(page))).toEqual([]);
 });
 
+it("the manual's index lists every guide once", () => {
+  const listed = Array.from(read('docs/README.md').matchAll(/^- \[.+?\]\((.+?)\)/gm), ([, link]) => `docs/${link}`);
+  const isGuide = (page: string) => !/^docs\/(README|reference\/|internals\/|\.\.)/.test(page);
+  expect(listed.filter(isGuide).toSorted()).toEqual(findPages('docs/').filter(isGuide).toSorted());
+});
+
 it('no guide redefines a contract of getting started, to whose app a reader adds its file', () => {
   const namesIn = (folder: string): string[] =>
     readSources(`test/examples/${folder}`).flatMap((code) => code.match(/(?<=(topic|queue|call)\(')[^']+/g) ?? []);

@@ -49,8 +49,8 @@ void test('the first screen shows a handler and both commands, and use precedes 
     const { y, height } = await page.locator('main pre', { hasText: text }).first().boundingBox();
     assert.ok(y + height <= page.viewportSize().height, `${text} is below the first screen`);
   }
-  const sections = await page.locator('.VPSidebar h2', { hasText: /Use|Migrating/ }).allTextContents();
-  assert.deepEqual(sections, ['Use', 'Migrating']);
+  const sections = await page.locator('.VPSidebar h2', { hasText: /Events|Migrating/ }).allTextContents();
+  assert.deepEqual(sections, ['Events', 'Migrating']);
 });
 
 void test('every diagram is drawn', async () => {
