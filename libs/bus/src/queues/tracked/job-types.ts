@@ -101,9 +101,7 @@ export interface JobHandle<Result = void, T = unknown, Output = unknown, In = un
   cancel(): Promise<boolean>;
   /**
    * Makes a `delayed` job available now, after the waiting jobs with its key, or ends the backoff of a `retrying` one.
-   * False in any other state.
-   *
-   * @throws {TrunklineError} `UNSUPPORTED` for a `retrying` job on the log-based store.
+   * False in any other state, and for a `retrying` job on the log-based store.
    */
   runNow(): Promise<boolean>;
   /**
