@@ -3,7 +3,7 @@ import Papa from 'papaparse';
 const DELIMITERS = ['\t', ';', ',', '|'];
 const SAMPLE_ROWS = 100;
 /** Spreadsheets do not quote decimal commas in a file with one column. */
-const DECIMAL_COLUMN = /^([^\n,;\t|]+)\n(?:(?:-?\d+(?:,\d+)?)?\n)+[-\d,]*$/;
+const DECIMAL_COLUMN = /^[^\n,;\t|]+\n(?:(?:-?\d+(?:,\d+)?)?\n)+[-\d,]*$/;
 const NUMBER_OR_DATE = /^-?\d[\d.,/-]*$/;
 /** A date with the name of its month, in any language, or with a time. */
 const LONG_DATE =
@@ -14,6 +14,8 @@ const AMOUNT = /^[+-]?\d+([.,]\d{3})*[.,]\d\d$/;
 const NUMERIC_NAME = /^(0[.,]\d\d|(19|20)\d\d\.(0[1-9]|1[0-2]))$/;
 /** A year or a month, which may name any column but the first. */
 const PERIOD = /^(19|20)\d\d([-/]\d\d)?$/;
+/** Digits with any signs but no letter, or an e-mail address. */
+const SINGLE_VALUE = /^[^\p{L}\d]*\d\P{L}*$|^[^\s@]+@[^\s@]+\.\p{L}+$/u;
 
 export interface CsvLayout {
   readonly delimiter: string;
@@ -31,8 +33,7 @@ export interface CsvLayout {
  */
 export function csvLayout(start: string): CsvLayout {
   if (start.trim() === '') throw new Error('the file is empty');
-  const [, name] = DECIMAL_COLUMN.exec(start) ?? [];
-  if (name !== undefined) return { delimiter: ';', skippedRows: 0, names: uniqueNames(parse(name, ';').flat()) };
+  if (DECIMAL_COLUMN.test(start)) return singleColumn(start, ';');
   const candidates = DELIMITERS.flatMap((delimiter) => {
     const rows = parse(start, delimiter);
     const skippedRows = rows.findIndex((cells, index) => hasText(cells.slice(1)) && !isTitle(rows, index));
@@ -48,12 +49,17 @@ export function csvLayout(start: string): CsvLayout {
     assertClearHeader(rows, best.skippedRows);
     return { ...best, isPadded: rows[best.skippedRows]?.slice(1).every((cell) => cell.startsWith(' ')) === true };
   }
-  const rows = parse(start, ',');
-  return {
-    delimiter: ',',
-    skippedRows: Math.max(0, rows.findIndex(hasText)),
-    names: uniqueNames(rows.find(hasText) ?? ['']),
-  };
+  return singleColumn(start, ',');
+}
+
+/** The layout of a file in which no delimiter separates columns. Its first row with text must be a header. */
+function singleColumn(start: string, delimiter: string): CsvLayout {
+  const rows = parse(start, delimiter);
+  const skippedRows = Math.max(0, rows.findIndex(hasText));
+  const header = rows[skippedRows] ?? [''];
+  if (header.some((cell) => SINGLE_VALUE.test(cell.trim()))) throw unclearHeader(skippedRows);
+  assertClearHeader(rows, skippedRows);
+  return { delimiter, skippedRows, names: uniqueNames(header) };
 }
 
 /** A title can be rows of a label and a value. An empty row then follows, and another title or a row that names more columns. */

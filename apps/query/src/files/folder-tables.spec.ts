@@ -51,6 +51,12 @@ const OTHERS = {
   quantiles: 'Region,0.25,0.75\nNorth,1,2\n',
   yearly: 'Report,Sales by region,\n,,\nRegion,2023,2024\nNorth,10,20\nSouth,30,40\n',
   bank: 'Source,Statistics,\n\nUpdated,2026-04-15,\n\nRegion,Code,2023,2024,\nNorth,N,10,20,\nSouth,S,30,40,\n',
+  tips: '10.50\n20.25\n',
+  counts: '10\n20\n',
+  fees: '\n$10.50\n$20.25\n',
+  days: '26 Feb 2026\n27 Feb 2026\n',
+  readers: 'ada@example.com\nbob@example.com\n',
+  quarter: 'Q1 2026\n10\n20\n',
   twin: 'a\nx\n',
 };
 let database: QueryDatabase;
@@ -111,6 +117,10 @@ it('reads one column of decimal commas, and a file that declares its separator',
   expect(await all('SELECT a, b FROM declared')).toEqual([['x', 'y']]);
 });
 
+it('takes a name with digits for the header of a single column', async () => {
+  expect(await all('SELECT sum("Q1 2026") FROM quarter')).toEqual([['30']]);
+});
+
 it('takes months with a point for names', async () => {
   expect(await all('SELECT region FROM monthly')).toEqual([['North']]);
 });
@@ -153,6 +163,11 @@ it.each([
   ['timed', /row 1 could be the header or data/],
   ['payees', /row 1 could be the header or data/],
   ['accounts', /row 1 could be the header or data/],
+  ['tips', /row 1 could be the header or data/],
+  ['counts', /row 1 could be the header or data/],
+  ['fees', /row 2 could be the header or data/],
+  ['days', /row 1 could be the header or data/],
+  ['readers', /row 1 could be the header or data/],
   ['broken', /cannot be read as Parquet/],
   ['budget', /budget.xlsx cannot be read: .*save each sheet as CSV/],
   ['old', /Old.XLS cannot be read: .*save each sheet as CSV/],
