@@ -197,12 +197,17 @@ function setStatus(text, className = '') {
 let lastRefresh = Promise.resolve();
 const refresh = () => (lastRefresh = lastRefresh.then(load));
 
+let isUnreachable = false;
 async function load() {
   try {
     showTables(await request('/tables'));
     show(await withOwnJobs(await request('/queries')));
     setStatus('Long-running SQL queries as background jobs. This page updates live.');
+    // The error of a request that failed during an outage is outdated once the service responds again.
+    if (isUnreachable) byId('error').hidden = true;
+    isUnreachable = false;
   } catch (reason) {
+    isUnreachable = true;
     setStatus(`Cannot reach the service. Retrying … (${reason.message})`, 'error');
   }
 }
