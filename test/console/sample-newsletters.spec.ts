@@ -155,7 +155,7 @@ it('lists the table of a new file after a restart, without a reload', async () =
   writeFileSync(join(folder, 'sales.csv'), 'item,amount\nbell,10.10\nanvil,5.5\n');
   await demo.stop();
   await start({ QUERY_FILES: folder });
-  await page.getByText('item VARCHAR, amount DOUBLE').waitFor({ timeout: 10_000 });
+  await page.getByText('item VARCHAR, amount DECIMAL(24,6)').waitFor({ timeout: 10_000 });
   expect(await page.locator('#tables').innerText()).not.toContain('Warning');
 });
 

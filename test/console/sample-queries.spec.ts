@@ -47,7 +47,7 @@ it('sums amounts exactly', async () => {
   const job = await run(await open(), 'SELECT sum(amount), sum((amount * 100)::BIGINT) FROM orders');
   await job.getByRole('table').waitFor();
   const [sum, cents] = await job.locator('td').allInnerTexts();
-  expect(sum).toBe(cents!.replace(/\d\d$/, '.$&'));
+  expect(sum).toBe(cents!.replace(/\d\d$/, '.$&').replace(/\.?0+$/, ''));
 });
 
 it('downloads an interval as the text that the page shows', async () => {

@@ -1,14 +1,8 @@
-import {
-  type DuckDBConnection,
-  type DuckDBDataChunk,
-  type DuckDBInstance,
-  type DuckDBResult,
-  type Json,
-  JsonDuckDBValueConverter,
-} from '@duckdb/node-api';
+import type { DuckDBConnection, DuckDBDataChunk, DuckDBInstance, DuckDBResult, Json } from '@duckdb/node-api';
 import type { QueryLimits } from '../config.js';
 import { type ColumnWarning, readWarnings, warningsFor } from './column-warnings.js';
 import { assertOnlyTableFiles, fileError } from './file-policy.js';
+import { toJson } from './json-values.js';
 import { QueryError } from './query-error.js';
 import { QueryWatchdog } from './query-watchdog.js';
 import { limitedInstance } from './resource-limits.js';
@@ -160,7 +154,7 @@ async function* rowsOf(
 
 /** Converts column by column. Converting by row asks DuckDB for the column type and count again for every value. */
 function rowsOfChunk(chunk: DuckDBDataChunk): readonly (readonly Json[])[] {
-  const columns = chunk.convertColumns(JsonDuckDBValueConverter);
+  const columns = chunk.convertColumns(toJson);
   return Array.from({ length: chunk.rowCount }, (_, row) => columns.map((column) => column[row] ?? null));
 }
 

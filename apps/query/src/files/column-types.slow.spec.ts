@@ -13,9 +13,24 @@ afterAll(() => {
 async function read(cells: string, name = 'amount') {
   const source = `unnest(string_split(${sqlString(cells)}, '|')) AS cells(${sqlName(name)})`;
   const { sql, warning } = await typedColumn(connection, source, name, ',');
-  const values = (await connection.runAndReadAll(`SELECT ${sql} FROM ${source}`)).getRows().flat();
+  const values = (await connection.runAndReadAll(`SELECT ${sql} FROM ${source}`)).getRowsJS().flat();
   return { values, warning };
 }
+
+it.each([
+  ['999999999999.9999|-.5|+7|NA', 'DECIMAL(24,6)'],
+  ['999.999.999.999,99|1,5', 'DECIMAL(24,6)'],
+  ['12.500000|0.123400', 'DECIMAL(24,6)'],
+  ['4|1,3|2,10', 'DECIMAL(24,6)'],
+  ['1.5|1000000000000.5', 'DOUBLE'],
+  ['1.5|0.12345', 'DOUBLE'],
+  ['1.5|1.5e3', 'DOUBLE'],
+  ['1.5|-Inf', 'DOUBLE'],
+])('reads %s as %s', async (cells, type) => {
+  const source = `unnest(string_split(${sqlString(cells)}, '|')) AS cells(amount)`;
+  const { sql } = await typedColumn(connection, source, 'amount', ',');
+  expect(String((await connection.runAndReadAll(`SELECT ${sql} FROM ${source}`)).columnType(0))).toBe(type);
+});
 
 it.each<[string, unknown[]]>([
   ['1.234,50|99,90|1.000', [1234.5, 99.9, 1000]],

@@ -10,6 +10,8 @@ const DATE_WITH_MONTH_NAME = String.raw`(?i:(\d\d?\.?[ /-]?)?(jan|feb|mar|apr|ma
 const SORTABLE = /\+?\d+|\d\d(:\d\d)+|\d{4}[-/]\d\d([-/]\d\d)?/;
 const GROUPED_INTEGER = /[+-]?(\d+|[1-9]\d{0,2}[.,]\d{3})/;
 const VERSION_COLUMN = /(^|[^a-z])(version|ver|release|revision|section|chapter)( ?_?(number|no))?$/;
+/** At most 12 integer digits and four decimals, apart from trailing zeros. */
+const AMOUNT = /[+-]?\d{0,12}(\.\d{1,4}0*)?/;
 
 export interface TypedColumn {
   /** The expression that selects the column. */
@@ -28,7 +30,8 @@ export async function typedColumn(
   const column = await TextColumn.open(connection, source, name);
   if (!(await column.has('true'))) return { sql: sqlName(name) };
   for (const { type, pattern, needs, normalize } of VALUE_FORMATS) {
-    const sql = `try_cast(${normalize?.(column.value) ?? column.value} AS ${type})`;
+    const text = normalize?.(column.value) ?? column.value;
+    const sql = `try_cast(${text} AS ${type})`;
     if (await column.has(`NOT ${column.matches(pattern)} OR ${sql} IS NULL`)) continue;
     if (needs !== undefined && !(await column.has(column.matches(needs)))) continue;
     if (type === 'DOUBLE' && (await isAmbiguous(column, delimiter))) {
@@ -37,9 +40,22 @@ export async function typedColumn(
     }
     if (type !== 'DOUBLE') return { sql };
     const warning = delimiter === ',' ? await choicesWarning(column) : undefined;
-    return warning === undefined ? await decimalsOrVersions(column, sql) : { sql, warning };
+    const numbers = (await exactAmounts(column, text)) ?? sql;
+    return warning === undefined ? await decimalsOrVersions(column, numbers) : { sql: numbers, warning };
   }
   return await unconverted(column);
+}
+
+/**
+ * Returns the SQL that reads a column as DECIMAL if all its values are amounts, so that sums and comparisons are exact.
+ *
+ * Every such column gets the same type, whatever its own number of decimals. With different scales, DuckDB would round
+ * in a CASE or UNION over sums, and without the two spare decimals it would round a median. The width 24 keeps a
+ * product from overflowing. DuckDB parses text much faster to the width 18, so the values are parsed to that first.
+ */
+async function exactAmounts(column: TextColumn, text: string): Promise<string | undefined> {
+  if (await column.has(`NOT regexp_full_match(${text}, ${sqlString(AMOUNT.source)})`)) return undefined;
+  return `cast(${text} AS DECIMAL(18, 6))::DECIMAL(24, 6)`;
 }
 
 /** Three decimals could be a group of thousands, except after a point in a file that commas separate. */

@@ -13,7 +13,7 @@ import { importCsv } from './import-csv.js';
 const DATA_FILE = /^[^.~].*\.(csv|tsv|parquet)$/i;
 const WORKBOOK = /^[^.~].*\.(xls[xmb]?|ods|numbers)$/i;
 /** Raise it when the rules for CSV files change, so that unchanged files are converted again. */
-const RULES_VERSION = 6;
+const RULES_VERSION = 7;
 
 /** Returns a table for each data file of the configured folder. A file that cannot be read does not affect the others. */
 export async function folderTables(config: QueryConfig, workDir?: string): Promise<Tables> {

@@ -30,8 +30,10 @@ export const ROW_FORMATS = {
     rows: (json, columns) => {
       const isNumeric = columns.map(({ type }) => NUMERIC_TYPE.test(type));
       const rows = JSON.parse(json) as Json[][];
-      const cell = (value: Json, index: number): Json =>
-        isNumeric[index] ? value : asText(cellText(value, columns[index]?.type));
+      const cell = (value: Json, index: number): Json => {
+        const text = cellText(value, columns[index]?.type);
+        return isNumeric[index] ? text : asText(text);
+      };
       return csvLines(rows.map((row) => row.map(cell)));
     },
     error: (error) => csvLines([[`error: ${error}`]]),

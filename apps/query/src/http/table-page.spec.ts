@@ -19,3 +19,15 @@ it.each([
   expect(ROW_FORMATS.csv.rows(json, columns)).toBe(`${value}\r\n`);
   expect(ROW_FORMATS.json.rows(json)).toBe(`[${value}]\n`);
 });
+
+it.each([
+  [1_234_567_890_123.45, '1234567890123.45'],
+  [999_999_999_999_999, '999999999999999'],
+  [-1.25e-7, '-0.000000125'],
+  ['-1123456789012.3449', '-1123456789012.3449'],
+])('the page and a download show the DECIMAL %j as %s', async (value, text) => {
+  const [columns, json] = [[{ name: 'total', type: 'DECIMAL(38,12)' }], `[\n${JSON.stringify([value])}\n]`];
+  const page = create(QueryPageSchema, { columns, rowsJson: Buffer.from(json), rowCount: 1 });
+  expect((await tablePage(Readable.from([page]), 0)).rows).toEqual([[text]]);
+  expect(ROW_FORMATS.csv.rows(json, columns)).toBe(`${text}\r\n`);
+});
