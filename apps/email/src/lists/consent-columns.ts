@@ -1,0 +1,57 @@
+// Recognizes columns about consent by their names. The patterns down to EMAIL match a name without its spaces.
+
+const SUBJECT =
+  /consent(?:ement|imiento|ed|s)?|permissions?|newsletters?|mail(?:ing)?lists?|opt(?:ed)?in|einwilligung|zustimmung/;
+/** The words that may surround a subject without making it about something else, as "photo" would. */
+const NEUTRAL =
+  /marketing|e?mail(?:ing|s)?|contact(?:ed)?|communications?|gdpr|dsgvo|double|explicit|customer|user|given|gave|granted|obtained|confirmed|status|state|member|flag|send|from|has|for|the|our|is|on|to|in|be|do/;
+const ONLY_KNOWN_WORDS = new RegExp(`^(?:${SUBJECT.source}|subscribed?|${NEUTRAL.source})+$`);
+/** A name with a word of each of these two patterns asks whether the reader wants e-mail, whatever else it says. */
+const AGREEMENT =
+  /consent|permi(ssion|t)|opt(ed)?in|agree|accept|allow|want|wish|like|receive(?!d)|sign(ed|me)?up|join|add(me)?to|subscri(be(?!r)|ption)/;
+const EMAIL = /email|newsletter|mailing|maillist|marketing/;
+const REVERSAL =
+  /withdr[ae]wn?(?:al)?|revoked?|denied|refus(?:ed|al)|declined?|rejected|removed?|excluded?|disabled|blocked|stop(?:ped)?|cancell?ed|widerrufen/;
+/** A "no" counts only at the start of a name, because at the end it abbreviates "number". */
+const NEGATION = new RegExp(
+  String.raw`^non?\b|^no(?=consent|news|marketing|e?mail)|\b(?:not|dont|never|without|keine?n?)\b|donot|${REVERSAL.source}`,
+  'g',
+);
+const DOUBLE_NEGATION = new RegExp(String.raw`\b(?:not|never) (?:${REVERSAL.source})`, 'g');
+/** The end of a name whose column says when or how a reader has decided, and may be empty for one who has agreed. */
+const DETAIL = / (date|time|timestamp|at|on|source|method|ip|text|version|level|reason)$/;
+/** Columns about what happened to an earlier e-mail. */
+const DELIVERY = /\b(open(ed|s)?|click(ed|s)?|sent|bounce[ds]?|complain(ed|ts?))\b/;
+
+export interface ConsentColumn {
+  /** Whether a yes in the column is a refusal, as in "Consent withdrawn". */
+  readonly isNegated: boolean;
+  /** False if the column may be about something other than e-mail, as "Photo consent" is. */
+  readonly isCertain: boolean;
+}
+
+/** Returns undefined unless the name is about consent, permission or a mailing list. */
+export function consentColumn(name: string): ConsentColumn | undefined {
+  const words = wordsOf(name).replaceAll(DOUBLE_NEGATION, '');
+  if (DELIVERY.test(words)) return undefined;
+  const affirmed = words.replaceAll(NEGATION, '');
+  const isNegated = affirmed !== words;
+  // In a negated column, a date or a reason marks the refusal.
+  const topic = (isNegated ? affirmed.replace(DETAIL, '') : affirmed).replaceAll(' ', '');
+  const isPlain = ONLY_KNOWN_WORDS.test(topic);
+  const asksForEmail = AGREEMENT.test(topic) && EMAIL.test(topic);
+  const isPlainRefusal = isNegated && isPlain && (EMAIL.test(topic) || topic.includes('subscribe'));
+  if (!SUBJECT.test(topic) && !asksForEmail && !isPlainRefusal) return undefined;
+  return { isNegated, isCertain: (isPlain || asksForEmail) && (isNegated || !DETAIL.test(words)) };
+}
+
+/** The words of a name in lower case, without a hint at its values such as "(yes/no)". */
+function wordsOf(name: string): string {
+  return name
+    .replaceAll(/(?<=\p{Ll})(?=\p{Lu})/gu, ' ')
+    .toLowerCase()
+    .replaceAll(/['’]/g, '')
+    .replaceAll(/[^\p{L}\d]+/gu, ' ')
+    .replaceAll(/\b(yes (or )?no|y n|true false)\b/g, '')
+    .trim();
+}
