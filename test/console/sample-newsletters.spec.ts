@@ -97,6 +97,34 @@ it('counts as sent exactly the e-mails of a cancelled newsletter that are in the
   expect(counts).toContain(`${length} sent, 0 waiting, 0 failed, ${990 - length} left out`);
 });
 
+it('ends a running upload when its newsletter is cancelled', async () => {
+  const page = await fillList('stopped', readers(60_000, 'stopped'));
+  await click(page, 'Send');
+  await click(page, 'Cancel stopped');
+  await page.getByRole('alert').filter({ hasText: 'was cancelled while its list' }).waitFor({ timeout: 10_000 });
+  expect(await page.getByRole('button', { name: 'Send', exact: true }).isEnabled()).toBe(true);
+  await page
+    .locator('#steps li')
+    .filter({ hasText: /cancelled.*Newsletter stopped.*\d+ e-mails/ })
+    .waitFor();
+  await click(page, 'Preview');
+  await page.getByRole('alert').filter({ hasText: 'stopped was cancelled; use another id' }).waitFor();
+});
+
+it('hides the error of a lost connection once the service is back', async () => {
+  const email = await fillList('offline', readers(1, 'offline'));
+  const query = await newPage(url('QUERY'));
+  await query.goto(url('QUERY'));
+  await query.getByLabel('SQL').fill('SELECT 1');
+  await demo.stop();
+  await click(email, 'Preview');
+  await click(query, 'Run');
+  const alerts = [email, query].map((page) => page.getByRole('alert').filter({ hasText: 'Failed to fetch' }));
+  for (const alert of alerts) await alert.waitFor();
+  await start();
+  for (const alert of alerts) await alert.waitFor({ state: 'hidden', timeout: 15_000 });
+});
+
 it('keeps the inbox across a restart during a newsletter, and its links can be clicked', async () => {
   const recipients = readers(900, 'restart');
   await fetchJson(`${url('EMAIL')}/newsletters`, { id: 'restart', subject: 'restart', text: 'Hello', recipients });

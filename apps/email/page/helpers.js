@@ -32,6 +32,14 @@ export async function request(path, method = 'GET', body) {
   });
 }
 
+/** `fetch` rejects with a TypeError if the connection is lost. */
+export const isConnectionError = (error) => error instanceof TypeError;
+
+/** Hides the errors that only said that the service could not be reached. */
+export function hideConnectionErrors() {
+  for (const alert of document.querySelectorAll('[data-disconnected]')) alert.hidden = true;
+}
+
 /** Runs an action when the button is clicked, once for a double click, and shows its error if it fails. */
 export function onClick(button, run, alert = byId('error')) {
   button.addEventListener('click', async ({ detail: clickCount }) => {
@@ -39,11 +47,12 @@ export function onClick(button, run, alert = byId('error')) {
     button.disabled = true;
     alert.hidden = true;
     const error = await run().then(
-      () => '',
-      ({ message }) => message,
+      () => undefined,
+      (reason) => reason,
     );
-    alert.textContent = `Request failed: ${error}`;
-    alert.hidden = error === '';
+    alert.textContent = `Request failed: ${error?.message}`;
+    alert.hidden = error === undefined;
+    alert.toggleAttribute('data-disconnected', isConnectionError(error));
     alert.scrollIntoView({ block: 'nearest' });
     button.disabled = false;
   });

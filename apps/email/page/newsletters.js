@@ -1,5 +1,5 @@
 // The form for a list, and the recent newsletters.
-import { byId, element, fill, number, onClick, request, row } from './helpers.js';
+import { byId, element, fill, isConnectionError, number, onClick, request, row } from './helpers.js';
 
 const MIN_REFRESH_MS = 1_000;
 /** The rows are updated in place, because replacing one would swallow a click on its button. */
@@ -108,8 +108,8 @@ const sendHeadline = ({ queued }) => `New e-mails: ${number(queued)}.`;
 onClick(byId('preview'), () => submit('/newsletters/preview', previewHeadline), byId('formError'));
 const send = () =>
   submit('/newsletters/csv', sendHeadline).catch((error) => {
-    // `fetch` rejects with a TypeError if the connection is lost.
-    const mayBePartial = error instanceof TypeError || error.cause >= 500;
-    throw mayBePartial ? new Error(`${error.message}. When the service is back, ${RESUME_ADVICE}.`) : error;
+    // The list may be queued in part, so this advice stays on the page after the connection is back.
+    if (isConnectionError(error)) throw new Error(`the upload was interrupted; ${RESUME_ADVICE}.`);
+    throw error.cause >= 500 ? new Error(`${error.message}. When the service is back, ${RESUME_ADVICE}.`) : error;
   });
 onClick(byId('send'), send, byId('formError'));

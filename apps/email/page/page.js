@@ -1,8 +1,8 @@
 // Shows the status that the service pushes over /live. The two lists are fetched again when they change.
-import { byId, element, fill, number, onClick, request, row, timeElement } from './helpers.js';
+import { byId, element, fill, hideConnectionErrors, number, onClick, request, row, timeElement } from './helpers.js';
 import { showNewsletters } from './newsletters.js';
 
-const LABELS = { RETRIED: 'retrying', SENT: 'sent', DIED: 'failed', LEFT_OUT: 'left out' };
+const LABELS = { RETRIED: 'retrying', SENT: 'sent', DIED: 'failed', LEFT_OUT: 'left out', CANCELLED: 'cancelled' };
 let lastStatus = {};
 
 /** Resolves with the number of dead letters. */
@@ -32,6 +32,11 @@ function setStatus(text, className = '') {
   Object.assign(byId('state'), { textContent: text, className });
 }
 
+function recipientsText(to, others) {
+  if (to === '') return others > 0 ? `${number(others + 1)} e-mails` : '1 e-mail';
+  return others > 0 ? `${to} and ${number(others)} more` : to;
+}
+
 function show(status) {
   for (const name of ['waiting', 'sent', 'retried', 'died', 'leftOut']) {
     byId(name).textContent = number(status[name]);
@@ -41,7 +46,7 @@ function show(status) {
   byId('outage').textContent =
     `The mail server has not accepted e-mails since ${new Date(status.awaySinceMs).toLocaleTimeString('en-GB')}. E-mails stay in the queue and use no retry attempts.`;
   const rows = status.steps.map(({ step, to, others, subject, detail, atMs }) => {
-    const recipients = others > 0 ? `${to} and ${number(others)} more` : to;
+    const recipients = recipientsText(to, others);
     return row(
       LABELS[step] ?? step,
       step,
@@ -65,6 +70,7 @@ function invalidateLists() {
 
 const live = new EventSource('/live');
 live.onmessage = ({ data }) => show(JSON.parse(data));
+live.onopen = hideConnectionErrors;
 live.onerror = () => setStatus('Lost the connection to the service. Reconnecting …', 'error');
 
 const items = [{ product: 'bell', quantity: 2, price: 7.25 }];

@@ -17,7 +17,6 @@ import { ApiAcceptedResponse, ApiBody, ApiConsumes, ApiOkResponse, ApiOperation,
 import type { FastifyRequest } from 'fastify';
 import { EMAIL_CONFIG } from '../config.js';
 import type { EmailConfig } from '../config.js';
-import { placeholdersOf } from '../lists/placeholders.js';
 import { InvalidList } from '../lists/list-layout.js';
 import { ReaderList } from '../lists/reader-list.js';
 import { Attachments } from '../mail/attachments.js';
@@ -75,7 +74,7 @@ export class NewslettersController {
     this.#requireReachableLinks();
     const { form, path } = await receiveList(request);
     const { id = randomUUID(), subject, text, reportTo, encoding } = form;
-    const list = new ReaderList(path, [subject, text].flatMap(placeholdersOf), encoding);
+    const list = new ReaderList(path, { subject, text }, encoding);
     const { warnings, ...counts } = await this.#queue({ id, subject, text }, list, reportTo);
     return { ...counts, ...list.report, warnings: [...list.warnings, ...warnings] };
   }
@@ -89,8 +88,8 @@ export class NewslettersController {
   async preview(@Req() request: FastifyRequest): Promise<ListPreview> {
     const { form, path } = await receiveList(request);
     const { id = randomUUID(), subject, text, encoding } = form;
-    const list = new ReaderList(path, [subject, text].flatMap(placeholdersOf), encoding);
-    const earlier = await this.newsletters.statusIfKnown(id).catch(throwUnavailable);
+    const list = new ReaderList(path, { subject, text }, encoding);
+    const earlier = await this.newsletters.requireOpen({ id, subject }).catch(throwHttpError);
     const preview = await this.previews
       .create({ id, subject, text }, list, earlier !== undefined)
       .catch(throwHttpError);
@@ -131,23 +130,20 @@ export class NewslettersController {
 
   async #queue(newsletter: Newsletter, readers: ReaderList | Reader[], reportTo = ''): Promise<NewsletterAccepted> {
     const { isReused, ...counts } = await this.newsletters.send(newsletter, readers, reportTo).catch(throwHttpError);
-    const skipped = await this.#skipWarnings(newsletter.id, counts.repeated, isReused);
+    const skipped = skipWarnings(newsletter.id, counts.repeated, isReused);
     return { id: newsletter.id, ...counts, warnings: [...skipped, ...this.links.warnings] };
-  }
-
-  async #skipWarnings(id: string, count: number, isReused: boolean): Promise<string[]> {
-    if (count === 0) return [];
-    const skipped = count === 1 ? '1 e-mail was skipped' : `${count} e-mails were skipped`;
-    const status = await this.newsletters.statusIfKnown(id).catch(throwUnavailable);
-    if (status?.isCancelled === true) return [`${skipped}, because newsletter ${id} was cancelled`];
-    // If the list only repeats an address, sending it with another id would mail every reader twice.
-    const advice = isReused ? '; if this is a new newsletter, give it another id' : '';
-    return [`${skipped} as repeated: each address gets one e-mail with the id ${id}${advice}`];
   }
 }
 
-function reuseWarning(id: string, { isCancelled = false, isIncomplete = false }: NewsletterStatus): string {
-  if (isCancelled) return `newsletter ${id} was cancelled; give a new newsletter another id`;
+function skipWarnings(id: string, count: number, isReused: boolean): string[] {
+  if (count === 0) return [];
+  const skipped = count === 1 ? '1 e-mail was skipped' : `${count} e-mails were skipped`;
+  // If the list only repeats an address, sending it with another id would mail every reader twice.
+  const advice = isReused ? '; if this is a new newsletter, give it another id' : '';
+  return [`${skipped} as repeated: each address gets one e-mail with the id ${id}${advice}`];
+}
+
+function reuseWarning(id: string, { isIncomplete = false }: NewsletterStatus): string {
   return isIncomplete
     ? `newsletter ${id} is incomplete; send the whole list again with the same id, and each reader gets only one e-mail`
     : `newsletter ${id} exists, and its readers will be skipped; keep the id to continue it, and change it only for a new newsletter`;

@@ -1,14 +1,5 @@
 import { ApiProperty, ApiPropertyOptional, OmitType, PickType } from '@nestjs/swagger';
-import {
-  ArrayMaxSize,
-  ArrayMinSize,
-  IsNotIn,
-  IsOptional,
-  IsString,
-  Matches,
-  MaxLength,
-  MinLength,
-} from 'class-validator';
+import { ArrayMaxSize, ArrayMinSize, IsNotIn, IsOptional, IsString, Matches, MaxLength } from 'class-validator';
 import { IsAddress } from '../address.js';
 import type { RowError } from '../lists/reader-list.js';
 import type { NewsletterPreview } from '../mail/newsletter-previews.js';
@@ -35,7 +26,7 @@ export class SendNewsletter extends WithAttachments {
 
   @ApiProperty({ example: 'They ring.\n\nCome and hear them.', description: 'A blank line starts a new paragraph' })
   @IsString()
-  @MinLength(1)
+  @Matches(/\S/, { message: 'text must not be blank' })
   @MaxLength(100_000)
   text!: string;
 

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from '@jest/globals';
 import { InvalidList } from './list-layout.js';
-import { personalize, placeholdersOf } from './placeholders.js';
+import { personalize } from './placeholders.js';
 import { ReaderList } from './reader-list.js';
 
 const dir = mkdtempSync(join(tmpdir(), 'trunkline-lists-'));
@@ -11,7 +11,7 @@ afterAll(() => rmSync(dir, { recursive: true }));
 
 async function read(content: string | Buffer, text = '{{first_name}}', encoding?: string) {
   writeFileSync(join(dir, 'list.csv'), content);
-  const list = new ReaderList(join(dir, 'list.csv'), placeholdersOf(text), encoding);
+  const list = new ReaderList(join(dir, 'list.csv'), { subject: 'News', text }, encoding);
   const readers: string[] = [];
   for await (const { to, fields = {} } of list) readers.push(`${to} ${personalize(text, fields)}`);
   return { readers, ...list.report, warnings: [...list.warnings] };
@@ -50,7 +50,7 @@ it.each([
   ['a line over the limit', 'x'.repeat(100_001), /line 20002: the line is longer than 100000 characters/],
 ])('rejects a list with %s before its first reader', async (_, row, message) => {
   writeFileSync(join(dir, 'list.csv'), `email\n${'a@a.example\n'.repeat(20_000)}${row}`, 'latin1');
-  const first = new ReaderList(join(dir, 'list.csv'), [])[Symbol.asyncIterator]().next();
+  const first = new ReaderList(join(dir, 'list.csv'), { subject: 'News', text: 'Hi' })[Symbol.asyncIterator]().next();
   await expect(first).rejects.toThrow(InvalidList);
   await expect(first).rejects.toThrow(message);
 });
@@ -77,7 +77,6 @@ it.each([
   ['BEGIN:VCARD\nEMAIL;TYPE=HOME:a@a.example', 'vCard'],
   ['email,first name,status\na@a.example,Ada,unsubscribed', 'marked as unsubscribed'],
   ['email,first name,status\na@a.example,Ada,unsubscribed\nb@a.example,,', 'line 3: "first_name" is empty'],
-  ['PK\x03\x04\0\0', 'not a text file'],
   ['email,name\na@a.example,Ada', 'expected one column "first_name", found 0 among email, name'],
   ['email,E-Mail,first name', 'expected one column "email", found 2'],
   ['email,first name\nada,Ada', 'no valid row; line 2'],
@@ -135,6 +134,31 @@ it.each([
   ['Email hard bounce reason', '', 'UNKNOWN_USER'],
   ['Spam complaint', '0', '1'],
   ['Status', 'soft bounce', 'Hard bounce'],
+  ['Status', 'delivered', '5.1.1'],
+  ['Consent', 'granted', 'denied'],
+  ['Email Marketing Consent', 'given', 'withdrawn'],
+  ['Consent given', 'yes', 'no'],
+  ['Consent (yes/no)', 'Yes', 'No'],
+  ['Consent status', 'Granted', 'Not granted'],
+  ['Marketing permission', 'TRUE', 'FALSE'],
+  ['hasPermissionToEmail', '1', '0'],
+  ['Newsletter signup', 'Y', 'N'],
+  ['Wants newsletter', 'yes', 'no'],
+  ['Mailing list', 'x', 'no'],
+  ['Would you like to join the Acme mailing list?', 'Yes please', 'No thanks'],
+  ['I agree to receive e-mails from Acme', 'I agree', 'I do not agree'],
+  ['Einwilligung', 'ja', 'widerrufen'],
+  ['Marketing', 'yes', 'declined'],
+  ['Tags', 'vip', 'consent withdrawn'],
+  ['Consent withdrawn', 'no', 'yes'],
+  ['consent_revoked_at', '', '2024-01-02'],
+  ['No newsletter', 'FALSE', 'TRUE'],
+  ['NoMarketing', '0', '1'],
+  ["I don't want the newsletter", '', 'x'],
+  ['Removed from mailing list', 'N', 'Y'],
+  ['Newsletter opt-out', 'no', 'yes'],
+  ['Consent not withdrawn', 'yes', 'no'],
+  ['Not opted out', 'TRUE', 'FALSE'],
 ])('leaves out every row of an address that the column %s marks', async (name, stays, leaves) => {
   const list = `email,${name}\nB@a.example,${stays}\na@a.example,${stays}\nb@a.example,${leaves}`;
   expect(await read(list, 'Hi')).toMatchObject({
@@ -156,6 +180,35 @@ it('keeps a reader whose status may describe an order, with a warning', async ()
     accepted: 3,
     warnings: [expect.stringMatching(/^line 3: "Cancelled" in the column "Status".*rows like it: 2/)],
   });
+});
+
+it.each([
+  ['Consent', 'granted', 'pending'],
+  ['Wants newsletter', 'yes', ''],
+  ['Photo consent', 'yes', 'no'],
+  ['Photo consent withdrawn', 'no', 'yes'],
+  ['E-mail and SMS consent', 'yes', 'no'],
+  ['Status', 'active', 'withdrawn'],
+  ['Status', '250', '550'],
+])('keeps a reader with a warning if the column %s has %j and %j', async (name, clear, doubtful) => {
+  expect(await read(`email,${name}\na@a.example,${clear}\nb@a.example,${doubtful}`, 'Hi')).toMatchObject({
+    accepted: 2,
+    warnings: [expect.stringMatching(`^line 3: "${doubtful}" in the column "${name}".*rows like it: 1`)],
+  });
+});
+
+it.each([
+  ['SMS consent', 'denied'],
+  ['Permission to call', 'no'],
+  ['Consent ID', '0'],
+  ['Email Marketing Consent Timestamp', ''],
+  ['OPTIN_IP', ''],
+  ['Consent source', 'web form'],
+  ['Newsletter no.', '12'],
+  ['Opened last newsletter', 'no'],
+  ['Newsletter not opened', 'yes'],
+])('neither leaves out a reader nor warns if the column %s has %j', async (name, value) => {
+  expect(await read(`email,${name}\na@a.example,${value}`, 'Hi')).toMatchObject({ accepted: 1, warnings: [] });
 });
 
 it('takes no other column for such a mark', async () => {
@@ -225,4 +278,32 @@ it('guesses no encoding for a Czech list, whose bytes are also valid Windows-125
   const list = Buffer.from('email;first name\na@a.example;Ji\xf8\xed', 'latin1');
   await expect(read(list)).rejects.toThrow('name its encoding');
   expect((await read(list, undefined, 'windows-1250')).readers).toEqual(['a@a.example Jiří']);
+});
+
+it.each(['{{name}', '{name}', '{name}}', 'name}}', '{{ Name | reader }', '{{name, welcome', '{email}'])(
+  'rejects the mistyped field %s',
+  async (text) => {
+    await expect(read('email,name\na@a.example,Ada', `{{name}}: ${text}`)).rejects.toThrow(
+      /is not a field; write \{\{/,
+    );
+  },
+);
+
+it.each(['{{nmae}', '{frist name}', 'Dear nmae}}'])('warns that %s is sent as written', async (text) => {
+  expect(await read('email,name\na@a.example,Ada', text)).toMatchObject({
+    readers: [`a@a.example ${text}`],
+    warnings: [expect.stringContaining('is sent as written')],
+  });
+});
+
+it('takes braces around other text for no field', async () => {
+  const text = 'Post {"name": {"first": 1}} or {}.';
+  expect(await read('email,name\na@a.example,Ada', text)).toMatchObject({ accepted: 1, warnings: [] });
+});
+
+it.each([
+  ['xlsx', 'PK\x03\x04\x14\0'],
+  ['xls', '\xd0\xcf\x11\xe0\xa1\xb1'],
+])('advises saving an %s workbook as CSV', async (_, start) => {
+  await expect(read(Buffer.from(start, 'latin1'))).rejects.toThrow(/^the list is a workbook.*as CSV$/);
 });

@@ -1,17 +1,24 @@
+import { createReadStream } from 'node:fs';
+import { buffer } from 'node:stream/consumers';
 import { TextFileError, readLineBatches } from '@trunkline/platform';
 import { isEmail } from 'class-validator';
-import type { Reader } from '../mail/email-composer.js';
+import type { Newsletter, Reader } from '../mail/email-composer.js';
 import { addressIn } from './addresses.js';
 import { type CsvRow, csvRows, parseRow } from './csv-rows.js';
 import { InvalidList, type ListLayout, listLayout } from './list-layout.js';
 import { type OptOutColumn, optOutColumns } from './opt-outs.js';
-import { type Placeholder, columnKey } from './placeholders.js';
+import { type Placeholder, columnKey, nearMissesOf, personalize, placeholdersOf } from './placeholders.js';
 
 /** The lines in which the column of addresses is looked for. */
 const SAMPLE_LINES = 500;
 const MAX_LINE_LENGTH = 100_000;
 const MAX_FIELD_LENGTH = 1_000;
 const MAX_LISTED_ERRORS = 1_000;
+/** The first bytes of a ZIP archive, such as .xlsx or .ods, and of an .xls file. */
+const WORKBOOK_SIGNATURES = new Set(['504b0304', 'd0cf11e0']);
+
+/** The parts of a newsletter that can have placeholders. */
+type Content = Pick<Newsletter, 'subject' | 'text'>;
 
 export interface RowError {
   readonly line: number;
@@ -37,16 +44,16 @@ export class ReaderList implements AsyncIterable<Reader> {
 
   constructor(
     private readonly path: string,
-    private readonly placeholders: readonly Placeholder[],
+    private readonly content: Content,
     private readonly encoding?: string,
   ) {}
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Reader, void, undefined> {
     const layout = await this.#readLayout();
-    const toReader = rowReader(
-      layout,
-      this.placeholders.map((placeholder) => this.#columnOf(placeholder, layout)),
-    );
+    const texts = [this.content.subject, this.content.text];
+    this.#checkBraces(texts, layout);
+    const columns = texts.flatMap(placeholdersOf).map((placeholder) => this.#columnOf(placeholder, layout));
+    const toReader = rowReader(layout, columns, this.content);
     const marks = optOutColumns(layout.names, layout.addressIndex);
     const unsubscribed = await this.#readUnsubscribed(layout, marks);
     const doubtful = new Map<OptOutColumn, { count: number; line: number; value: string }>();
@@ -69,7 +76,7 @@ export class ReaderList implements AsyncIterable<Reader> {
     }
     for (const [{ name }, { count, line, value }] of doubtful) {
       this.warnings.add(
-        `line ${line}: "${value}" in the column "${name}" does not count as an opt-out (rows like it: ${count}); if it is one, replace it with "unsubscribed"`,
+        `line ${line}: "${value.slice(0, 100)}" in the column "${name}" does not count as an opt-out (rows like it: ${count}); if it is one, replace it with "unsubscribed"`,
       );
     }
     if (this.report.accepted > 0) return;
@@ -82,6 +89,10 @@ export class ReaderList implements AsyncIterable<Reader> {
 
   /** Reads to the end of the file, so that invalid text rejects the list before its first reader. */
   async #readLayout(): Promise<ListLayout> {
+    const signature = await buffer(createReadStream(this.path, { end: 3 }));
+    if (WORKBOOK_SIGNATURES.has(signature.toString('hex'))) {
+      throw new InvalidList('the list is a workbook or an archive; save the sheet with the readers as CSV');
+    }
     const sample: string[] = [];
     for await (const line of this.#lines()) if (sample.length < SAMPLE_LINES) sample.push(line);
     return await listLayout(sample);
@@ -130,6 +141,17 @@ export class ReaderList implements AsyncIterable<Reader> {
     }
   }
 
+  /** Rejects a column's name with missing braces, which every reader would see. Other names may be meant as text. */
+  #checkBraces(texts: readonly string[], { names }: ListLayout): void {
+    const keys = new Set(['email', ...names.map(columnKey)]);
+    const misses = texts.flatMap(nearMissesOf);
+    const mistyped = misses.find(({ name }) => keys.has(columnKey(name)));
+    if (mistyped !== undefined)
+      throw new InvalidList(`"${mistyped.written}" is not a field; write {{${mistyped.name}}}`);
+    const [first] = misses;
+    if (first !== undefined) this.warnings.add(`"${first.written}" is sent as written; a field is written {{column}}`);
+  }
+
   #columnOf({ name, hasDefault }: Placeholder, { line, names, addressIndex }: ListLayout): Column {
     const [key, keys] = [columnKey(name), names.map(columnKey)];
     const count = keys.filter((other) => other === key).length;
@@ -157,8 +179,12 @@ function addressKey(cells: CsvRow['cells'], { addressIndex }: ListLayout): strin
 function rowReader(
   { names, addressIndex }: ListLayout,
   columns: readonly Column[],
+  content: Content,
 ): (cells: CsvRow['cells']) => Reader | string {
   const width = names.length;
+  const isBlank = (part: keyof Content, fields = {}): boolean => personalize(content[part], fields).trim() === '';
+  // Only a part that consists of placeholders is rendered for each row, because a text can be long.
+  const mayBeBlank = (['subject', 'text'] as const).filter((part) => isBlank(part));
   return (cells) => {
     if (cells === undefined) return 'a quote is not closed, or text follows a closing quote';
     if (cells.slice(width).some(Boolean)) return `the row has ${cells.length} fields, and the header has ${width}`;
@@ -175,6 +201,9 @@ function rowReader(
       if (value.length > MAX_FIELD_LENGTH) return `"${name}" has more than ${MAX_FIELD_LENGTH} characters`;
       fields[key] = value;
     }
-    return { to, fields };
+    const blank = mayBeBlank.find((part) => isBlank(part, fields));
+    return blank === undefined
+      ? { to, fields }
+      : `the ${blank} would be blank; fill in its fields, or give one a default`;
   };
 }

@@ -16,7 +16,7 @@ const STEPS: readonly (readonly [JobState, string])[] = [
   ['cancelled', 'LEFT_OUT'],
 ];
 
-/** One line of the activity list. */
+/** One line of the activity list. `to` is empty for e-mails that were cancelled before their first attempt. */
 export interface ActivityLine extends EmailLabel {
   readonly step: string;
   /** The number of other recent e-mails with the same step, subject and detail. This makes a newsletter one line. */
@@ -87,10 +87,13 @@ export class LiveStatusReader implements OnModuleDestroy {
   }
 }
 
-function toLine({ progress, error, times }: JobStatus, step: string): ActivityLine | undefined {
-  if (progress === undefined) return undefined; // The handler has not run, as for a duplicate.
+function toLine({ state, set, progress, error, times }: JobStatus, step: string): ActivityLine | undefined {
   const atMs = times.finishedAtMs ?? times.startedAtMs ?? times.enqueuedAtMs;
-  return { ...(progress as EmailLabel), step, others: 0, detail: error?.text ?? '', atMs };
+  if (progress !== undefined) return { ...(progress as EmailLabel), step, others: 0, detail: error?.text ?? '', atMs };
+  // Only the handler labels a job. It has run neither for a duplicate, nor for an e-mail that was cancelled as it waited.
+  if (state !== 'cancelled') return undefined;
+  const subject = set === undefined ? 'Waiting e-mails' : `Newsletter ${set}`;
+  return { to: '', subject, step: 'CANCELLED', others: 0, detail: '', atMs };
 }
 
 function mergeSimilar(lines: readonly ActivityLine[]): ActivityLine[] {

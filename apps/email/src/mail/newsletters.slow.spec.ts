@@ -1,61 +1,15 @@
 import 'reflect-metadata';
 import { create } from '@bufbuild/protobuf';
-import { ValidationPipe } from '@nestjs/common';
-import { FastifyAdapter, type NestFastifyApplication } from '@nestjs/platform-fastify';
-import { Test } from '@nestjs/testing';
-import { afterEach, describe, expect, it, jest } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import { Bus } from 'trunkline';
 import { embedded } from 'trunkline/embedded';
-import { createTestBus } from 'trunkline/testing';
 import { until } from '@trunkline/test-support';
-import { MailServer } from '../../test/mail-server.js';
-import { AppModule } from '../app.module.js';
-import { emailConfig } from '../config.js';
+import { PUBLIC, app, live, newsletter, post, server, start, upload } from '../../test/newsletter-service.js';
 import { QueryFinished, SendEmail } from '../contracts.js';
 import { SuppressionReason } from '../gen/trunkline/email/v1/email_pb.js';
 import { QueryFinishedSchema } from '../gen/trunkline/query/v1/query_pb.js';
 import { SuppressionList } from '../recipients/suppressions.js';
-import { LiveStatusReader } from './live-status.js';
 import { Newsletters } from './newsletters.js';
-
-const PUBLIC = { EMAIL_PUBLIC_URL: 'https://news.example.com' };
-
-let server: MailServer;
-let app: NestFastifyApplication;
-
-async function start(
-  jobStore: boolean | ReturnType<typeof embedded>,
-  environment = {},
-  smtpOptions = '',
-): Promise<void> {
-  server = await MailServer.start();
-  const engine = typeof jobStore === 'boolean' ? embedded({ memory: true, client: { jobStore } }) : jobStore;
-  const bus = await createTestBus({ engine });
-  const config = emailConfig({ SMTP_URL: server.url + smtpOptions, EMAIL_CONCURRENCY: '1', ...environment });
-  const module = await bus.override(Test.createTestingModule({ imports: [AppModule.with(config)] })).compile();
-  app = module.createNestApplication<NestFastifyApplication>(new FastifyAdapter());
-  app.useGlobalPipes(new ValidationPipe({ transform: true, whitelist: true, forbidNonWhitelisted: true }));
-  await app.init();
-}
-afterEach(async () => {
-  await app.close();
-  await server.close();
-});
-
-const post = (url: string, payload: object) => app.inject({ method: 'POST', url, payload });
-const newsletter = (recipients: string[], more = {}) =>
-  post('/newsletters', { id: 'n-1', subject: 'Bells', text: 'Ding.', recipients, ...more });
-async function upload(url: string, list: string, fields = {}) {
-  const form = new FormData();
-  form.set('list', new Blob([list]));
-  for (const [name, value] of Object.entries({ id: 'n-1', subject: 'For {{name}}', text: 'Ding.', ...fields })) {
-    form.set(name, value);
-  }
-  const body = new Response(form);
-  const request = { headers: Object.fromEntries(body.headers), payload: Buffer.from(await body.arrayBuffer()) };
-  return await app.inject({ method: 'POST', url, ...request });
-}
-const live = () => app.get(LiveStatusReader).read();
 
 describe('on the job store', () => {
   it('a confirmation overtakes a newsletter', async () => {
@@ -149,11 +103,11 @@ describe('on the job store', () => {
     await newsletter(['late@a.example'], { id: 'slow' });
     const ids = Array.from({ length: 12 }, (_, index) => `n-${index}`);
     for (const id of ids) await newsletter(['ada@a.example'], { id, subject: `Issue ${id}` });
-    await newsletter(['ada@a.example'], { id: 'n-11', subject: 'Never sent' });
-    await newsletter(['bob@a.example'], { id: 'n-0', subject: 'Continued' });
+    await newsletter(['ada@a.example'], { id: 'n-3', subject: 'Issue n-3' });
+    await newsletter(['bob@a.example'], { id: 'n-0', subject: 'Issue n-0' });
     await until('the others are sent', async () => (await live()).sent === 13);
     expect((await app.inject('/newsletters')).json()).toMatchObject([
-      { id: 'n-0', subject: 'Continued', sent: 2 },
+      { id: 'n-0', subject: 'Issue n-0', sent: 2 },
       ...ids
         .slice(3)
         .toReversed()
@@ -177,10 +131,17 @@ describe('on the job store', () => {
     expect((await newsletter(['ada@a.example'])).statusCode).toBe(409);
   });
 
-  it('an id is rejected while its cancellation outlives its counts', async () => {
+  it('no e-mail has a blank subject or text', async () => {
     await start(true);
-    await app.get(Bus).jobSet(SendEmail, 'n-1/cancelled').cancel();
-    expect((await newsletter(['ada@a.example'])).statusCode).toBe(409);
+    const preview = async (fields: object) =>
+      (await upload('/newsletters/preview', 'email,name\nada@a.example,Ada\nbob@a.example,', fields)).json();
+    expect(await preview({ text: ' \n ' })).toMatchObject({ message: ['text must not be blank'] });
+    for (const part of ['subject', 'text']) {
+      expect(await preview({ subject: 'Bells', [part]: ' {{name|}}' })).toMatchObject({
+        toSend: 1,
+        errors: [{ line: 3, reason: expect.stringContaining(`the ${part} would be blank`) }],
+      });
+    }
   });
 
   it('a list with an unknown encoding is a bad request', async () => {

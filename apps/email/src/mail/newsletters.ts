@@ -15,7 +15,7 @@ const MAX_BATCH_CHARACTERS = 500_000;
 const CANCEL_WAIT_MS = 15_000;
 const CANCEL_POLL_MS = 50;
 
-/** The newsletter's id takes no more readers. */
+/** The id takes no more readers, because its newsletter was cancelled or has another subject. */
 export class NewsletterClosed extends Error {}
 
 /** The readers whose e-mails are queued together. */
@@ -55,6 +55,7 @@ export class Newsletters {
   /**
    * Queues an e-mail for each reader who has none with the newsletter's id.
    *
+   * @throws {NewsletterClosed} as {@link requireOpen} does, and if the newsletter is cancelled during the call.
    * @throws {TrunklineError} `UNSUPPORTED`, before anything is queued, if `reportTo` asks for a report and the queue is
    *   log-based.
    */
@@ -65,34 +66,59 @@ export class Newsletters {
   ): Promise<QueuedNewsletter> {
     const { id, subject } = newsletter;
     const hasSet = reportTo !== '' || (await this.bus.supports(SendEmail, 'jobStore'));
-    const earlier = hasSet ? await this.status(id) : undefined;
-    // The stop signal of a newsletter that had already finished expires later than its counts.
-    if (earlier?.isCancelled === true || (hasSet && (await this.isCancelled(id)))) {
-      throw new NewsletterClosed(`newsletter ${id} was cancelled; use another id`);
-    }
+    const earlier = hasSet ? await this.#requireOpenSet(newsletter) : undefined;
     const announce = (): Promise<unknown> => this.bus.publish(NewsletterStarted, { id, subject }, { key: id });
-    // A new newsletter is announced first, so that no e-mail is ever queued for one that is not listed.
-    if (hasSet && earlier === undefined) await announce();
+    let isCancelled = false;
     let [total, jobs, queued] = [0, 0, 0];
     // A suppressed reader gets a job too. The worker cancels it, so that the newsletter's status counts that reader.
     const suppressed = new Set<string>();
     for await (const batch of inBatches(readers, newsletter.text.length)) {
+      // A new newsletter is announced first, so that no e-mail is ever queued for one that is not listed. Another request
+      // may have taken the id while the start of a long list was read, so the id is checked again.
+      if (hasSet && earlier === undefined && total === 0) await this.#requireOpenSet(newsletter).then(announce);
       for (const { to } of batch) if (await this.suppressions.find(to, false)) suppressed.add(to.toLowerCase());
       const added = await this.queueBatch({ newsletter, readers: batch, hasSet });
       if (earlier !== undefined && jobs === 0 && added.length > 0) await announce();
       total += batch.length;
       jobs += added.length;
       queued += added.filter(({ to }) => !suppressed.has(to.toLowerCase())).length;
+      // A cancelled set adds no job, so the rest of the list would count as repeated.
+      isCancelled = hasSet && (await this.isCancelled(id));
+      if (isCancelled) break;
     }
     const payload = create(NewsletterFinishedSchema, { id, subject, reportTo });
     if (hasSet) await this.bus.jobSet(SendEmail, id).seal({ queue: ReportNewsletter, payload });
+    if (isCancelled) {
+      throw new NewsletterClosed(
+        `newsletter ${id} was cancelled while its list was being queued; the rest is not sent`,
+      );
+    }
     const isReused = earlier === undefined ? jobs === 0 : earlier.isIncomplete !== true;
     return { queued, repeated: total - queued - suppressed.size, suppressed: suppressed.size, isReused };
   }
 
-  /** Like {@link status}, but resolves with undefined instead of rejecting if the queue is log-based. */
-  async statusIfKnown(id: string): Promise<NewsletterStatus | undefined> {
-    return (await this.bus.supports(SendEmail, 'jobStore')) ? await this.status(id) : undefined;
+  /**
+   * Resolves with the status of the newsletter that already has this id, if there is one and the queue has sets.
+   *
+   * @throws {NewsletterClosed} if that newsletter was cancelled or has another subject.
+   */
+  async requireOpen(newsletter: Pick<Newsletter, 'id' | 'subject'>): Promise<NewsletterStatus | undefined> {
+    return (await this.bus.supports(SendEmail, 'jobStore')) ? await this.#requireOpenSet(newsletter) : undefined;
+  }
+
+  async #requireOpenSet({ id, subject }: Pick<Newsletter, 'id' | 'subject'>): Promise<NewsletterStatus | undefined> {
+    const earlier = await this.status(id);
+    // The stop signal of a newsletter that had already finished expires later than its counts.
+    if (earlier?.isCancelled === true || (await this.isCancelled(id))) {
+      throw new NewsletterClosed(`newsletter ${id} was cancelled; use another id`);
+    }
+    if (earlier === undefined) return undefined;
+    const announcements = await Array.fromAsync(this.bus.history(NewsletterStarted, { key: id }));
+    const earlierSubject = announcements.at(-1)?.payload.subject ?? subject;
+    if (earlierSubject === subject) return earlier;
+    throw new NewsletterClosed(
+      `newsletter ${id} has the subject "${earlierSubject}"; keep that subject to continue it, or give a new newsletter another id`,
+    );
   }
 
   /**
