@@ -82,6 +82,6 @@ export function monitoringQueries(): string[] {
 
 /** The metric names in an expression: the identifiers that are not functions, operators, labels or durations. */
 export function metricsIn(query: string): string[] {
-  const bare = query.replace(/\{[^}]*\}|\[[^\]]*\]|\bby \([^)]*\)|\bor\b/g, '');
+  const bare = query.replace(/\{[^}]*\}|\[[^\]]*\]|\bby \([^)]*\)|\b(?:or|and)\b/g, '');
   return [...bare.matchAll(/\b[a-z_]\w*\b(?!\s*\()/g)].map(([name]) => name);
 }

@@ -3,8 +3,8 @@ import { readFileSync } from 'node:fs';
 import { expect, it } from '@jest/globals';
 import { parse } from 'yaml';
 import { anchorsOf } from '../../examples/markdown.js';
-import { RULES_FILE } from './prometheus.js';
-import { type Scenario, type Values, testRules } from './promtool.js';
+import { BROKER_RULES_FILE, RULES_FILE } from './prometheus.js';
+import { type Case, type Values, during, one, testRules } from './promtool.js';
 
 interface Rule {
   readonly alert: string;
@@ -12,15 +12,6 @@ interface Rule {
   readonly annotations: { readonly description?: string; readonly runbook_url?: string };
 }
 
-interface Case extends Scenario {
-  readonly name: string;
-}
-
-const one: Values = () => 1;
-const during =
-  (from: number, until: number, value = 1): Values =>
-  (minute) =>
-    minute >= from && minute < until ? value : undefined;
 const ORDERS = 'messaging_destination_name="orders",messaging_consumer_group_name="orders.billing"';
 const EMAILS = 'messaging_destination_name="emails",messaging_consumer_group_name="emails.workers"';
 const QUOTE = 'messaging_destination_name="quote",messaging_consumer_group_name="quote.responders"';
@@ -33,7 +24,6 @@ const dueRun = (schedule: string) =>
   `trunkline_console_queue_oldest_waiting_seconds{messaging_destination_name="${schedule}"}`;
 const BEHIND = 'trunkline_problem{kind="subscriber-behind",severity="warning",subject="orders.billing"}';
 const LAG = `trunkline_console_group_lag_messages{${ORDERS}}`;
-const BROKER_RULES_FILE = 'apps/broker/deploy/prometheus-alerts.yaml';
 const LOSSES: Case['series'] = {
   'trunkline_server_full{service_name="shop"}': one,
   [`trunkline_messages_missed_total{${ORDERS}}`]: () => 3,

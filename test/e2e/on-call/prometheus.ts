@@ -7,6 +7,7 @@ import { freePort, until } from '@trunkline/test-support';
 import { stringify } from 'yaml';
 
 export const RULES_FILE = 'apps/console/deploy/service-alerts.yaml';
+export const BROKER_RULES_FILE = 'apps/broker/deploy/prometheus-alerts.yaml';
 export const DASHBOARD_FILE = 'apps/console/deploy/service-dashboard.json';
 /** The rules' waits and windows, and their longest scrape interval of 30 s, are this many times shorter. Their thresholds are unchanged. */
 export const SPEED = 4;

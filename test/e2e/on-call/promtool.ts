@@ -15,6 +15,16 @@ export interface Scenario {
   readonly fired: Record<number, readonly string[]>;
 }
 
+export interface Case extends Scenario {
+  readonly name: string;
+}
+
+export const one: Values = () => 1;
+export const during =
+  (from: number, until: number, value = 1): Values =>
+  (minute) =>
+    minute >= from && minute < until ? value : undefined;
+
 /** One scrape in every three minutes is disturbed, so that each wait of that length includes one. */
 const isDisturbed = (minute: number) => minute % 3 === 2.5;
 
