@@ -30,6 +30,7 @@ export function asTrunklineError(reason: unknown): TrunklineError {
   return new TrunklineError(code, detail + advice, {
     cause: reason,
     ...(isDiskFull && { details: { isServerFull: true } }),
+    ...(reason.isLeaderChange && { details: { isLeaderChange: true } }),
   });
 }
 

@@ -114,6 +114,12 @@ export class Membership implements TransactionalMember {
     return this.#failure?.message ?? this.#member.lastError ?? this.#assignError ?? this.#commitError;
   }
 
+  /** For health: like `lastError`, but without a brief change of coordinator. */
+  get problem(): string | undefined {
+    if (!this.#member.isChangingCoordinator) return this.lastError;
+    return this.#failure?.message ?? this.#assignError ?? this.#commitError;
+  }
+
   /** Whether a completed rebalance has left this member without partitions. */
   get isIdle(): boolean {
     return this.#member.state === 'stable' && this.#granted.size === 0;

@@ -134,7 +134,7 @@ export class PartitionReader {
       if (state.lastError && this.#fetcher.hasResponse(state.topic, state.partition)) state.lastError = undefined;
     }
     const errors = Array.from(this.#states.values(), ({ lastError }) => lastError);
-    return joinConditions(joinConditions(errors), this.#fetcher.lastError?.message, this.#blockedError());
+    return joinConditions(joinConditions(errors), this.#fetcher.failure?.message, this.#blockedError());
   }
 
   has(partition: TopicPartition): boolean {

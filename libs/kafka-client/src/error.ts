@@ -1,3 +1,4 @@
+import { LEADER_CHANGE_MS } from '@trunkline/kernel';
 import { ERROR_CODES, type ErrorName, errorName } from '@trunkline/kafka-protocol';
 
 /** Errors that the client raises itself. Brokers never send them, and they have no numeric code. */
@@ -69,6 +70,19 @@ export class KafkaError extends Error {
 
   is(...codes: readonly KafkaErrorName[]): boolean {
     return codes.includes(this.code);
+  }
+
+  /** @internal Whether the error only says that a partition's leader or a group's coordinator is changing. */
+  get isLeaderChange(): boolean {
+    return (
+      this.is('NOT_LEADER_OR_FOLLOWER', 'FENCED_LEADER_EPOCH', 'UNKNOWN_LEADER_EPOCH') ||
+      this.is('NOT_COORDINATOR', 'COORDINATOR_LOAD_IN_PROGRESS')
+    );
+  }
+
+  /** @internal Whether health reports the error, if attempts have failed without interruption for `failingForMs`. */
+  isFailureAfter(failingForMs: number): boolean {
+    return !this.isLeaderChange || failingForMs >= LEADER_CHANGE_MS;
   }
 
   /** Creates the error for a code from a broker, with the broker's own message if it sent one. Undefined for 0. */

@@ -3,6 +3,12 @@ export type ConditionTexts = string | undefined | readonly (string | undefined)[
 
 const LISTED_MAX = 10;
 
+/**
+ * How long the errors with which brokers redirect a client to a new leader or coordinator must last to count as a
+ * failure. Every graceful restart of a broker causes them for some seconds.
+ */
+export const LEADER_CHANGE_MS = 10_000;
+
 /** Joins conditions into one text for health, in their order and without repeats. Undefined if none holds. */
 export function joinConditions(...texts: readonly ConditionTexts[]): string | undefined {
   const distinct = [...new Set(texts.flat())].filter(Boolean);

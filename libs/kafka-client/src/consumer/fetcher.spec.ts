@@ -114,6 +114,27 @@ describe('Fetcher', () => {
     expect(fixture.count(1)).toBe(3);
   });
 
+  it('counts a change of leader as a failure only once it has lasted 10 s', async () => {
+    fixture = new FetcherHarness();
+    fixture.harness.broker(1).on(Fetch, () => response([{ errorCode: errorCode('NOT_LEADER_OR_FOLLOWER') }]));
+    await fixture.cluster.refresh(['t']);
+    fixture.fetcher.add('t', 0, 0);
+    await fixture.run(9_000);
+    expect(fixture.fetcher).toMatchObject({ lastError: { code: 'NOT_LEADER_OR_FOLLOWER' }, failure: undefined });
+    await fixture.run(1_500);
+    expect(fixture.fetcher.failure?.code).toBe('NOT_LEADER_OR_FOLLOWER');
+  });
+
+  it("counts another error as a failure immediately, also behind another partition's change of leader", async () => {
+    fixture = new FetcherHarness();
+    const codes = ['FENCED_LEADER_EPOCH', 'KAFKA_STORAGE_ERROR'] as const;
+    fixture.respond(1, [response(codes.map((code) => ({ errorCode: errorCode(code) })))]);
+    await fixture.cluster.refresh(['t']);
+    for (const partition of [0, 1]) fixture.fetcher.add('t', partition, 0);
+    await fixture.run();
+    expect(fixture.fetcher.failure?.code).toBe('KAFKA_STORAGE_ERROR');
+  });
+
   it('follows a leader hint without a metadata request', async () => {
     fixture = new FetcherHarness();
     const currentLeader = { leaderId: 2, leaderEpoch: 2 };

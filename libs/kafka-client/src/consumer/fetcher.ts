@@ -198,6 +198,13 @@ export class Fetcher {
     return undefined;
   }
 
+  /** @internal Like {@link lastError}, but without a brief change of leader. */
+  get failure(): KafkaError | undefined {
+    for (const { lastError, failingSinceMs } of this.#machine.states())
+      if (lastError?.isFailureAfter(this.#now() - failingSinceMs) === true) return lastError;
+    return undefined;
+  }
+
   /** Stops fetching and closes the fetcher's connections. Nothing is delivered after this call. */
   stop(): void {
     if (this.#isStopped) return;

@@ -131,6 +131,12 @@ export class GroupMember {
     return { groupId: this.#settings.groupId, ...this.#machine.identity };
   }
 
+  /** @internal Whether `lastError` only reports a change of coordinator that has not lasted long. */
+  get isChangingCoordinator(): boolean {
+    const { lastError, failingSinceMs } = this.#machine;
+    return lastError?.isFailureAfter(this.#nowMs() - failingSinceMs) === false;
+  }
+
   /** A description of the member's current problem; undefined while it is healthy. */
   get lastError(): string | undefined {
     const { lastError } = this.#machine;

@@ -16,6 +16,8 @@ export interface MembershipOptions {
 
 /** The pure base of both protocols' state machines: ownership, one request at a time, and session expiry. */
 export abstract class MembershipMachine<Request, Response> implements Membership<Request, Response> {
+  /** While there is a `lastError`: when the uninterrupted errors began. */
+  failingSinceMs = 0;
   protected readonly ownership = new Ownership();
   protected readonly backoff: ExponentialBackoff;
   protected effects: MembershipEffect<Request>[] = [];
@@ -56,6 +58,7 @@ export abstract class MembershipMachine<Request, Response> implements Membership
   step(input: MembershipInput<Response>): readonly MembershipEffect<Request>[] {
     this.effects = [];
     this.#nowMs = input.nowMs;
+    if (this.currentError === undefined) this.failingSinceMs = input.nowMs;
     if (this.state !== 'closed' && this.state !== 'failed') this.handle(input);
     return this.effects;
   }

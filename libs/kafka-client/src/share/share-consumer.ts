@@ -78,6 +78,12 @@ export class ShareConsumer implements AsyncIterable<ShareRecord> {
     return this.#membership.lastError ?? this.#sessions.lastError;
   }
 
+  /** @internal Like {@link lastError}, but without a brief change of leader or coordinator. */
+  get failure(): KafkaError | undefined {
+    const [{ lastError, failingSinceMs }, nowMs] = [this.#membership, this.#nowMs()];
+    return lastError?.isFailureAfter(nowMs - failingSinceMs) === true ? lastError : this.#sessions.failure(nowMs);
+  }
+
   /** The subscribed topics. */
   get subscription(): readonly string[] {
     return this.#topics ?? [];

@@ -54,6 +54,8 @@ export class ShareMembership {
   error: KafkaError | undefined;
   /** The error of the latest heartbeat, also if it is retried. */
   lastError: KafkaError | undefined;
+  /** While there is a `lastError`: when the uninterrupted errors began. */
+  failingSinceMs = 0;
 
   constructor(readonly options: MembershipOptions) {}
 
@@ -142,6 +144,7 @@ export class ShareMembership {
       if (this.#failures === 1) this.#dueAtMs = nowMs;
       return 'lost';
     }
+    if (this.lastError === undefined) this.failingSinceMs = nowMs;
     this.lastError = error;
     if (error.retriable) return 'none';
     this.#rejoin();

@@ -52,6 +52,8 @@ export class ShareSession {
   version = 0;
   /** Why the latest request failed. */
   lastError: KafkaError | undefined;
+  /** While there is a `lastError`: when the uninterrupted errors began. */
+  failingSinceMs = 0;
   /** No request is sent before this time. */
   notBeforeMs = 0;
   /** Consecutive failures and early empty responses. */

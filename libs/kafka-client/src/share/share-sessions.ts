@@ -80,6 +80,13 @@ export class ShareSessions {
     return [...this.#sessions.values()].find(({ lastError }) => lastError !== undefined)?.lastError;
   }
 
+  /** Like `lastError`, but without a brief change of leader. */
+  failure(nowMs: number): KafkaError | undefined {
+    const sessions = this.#sessions.values();
+    return sessions.find(({ lastError, failingSinceMs }) => lastError?.isFailureAfter(nowMs - failingSinceMs))
+      ?.lastError;
+  }
+
   get isClosed(): boolean {
     return this.#closing && this.#sessions.size === 0;
   }
@@ -316,6 +323,7 @@ export class ShareSessions {
   ): boolean {
     const about = `share group ${this.options.groupId}, node ${session.nodeId}`;
     const error = KafkaError.ofCode(errorCode, about, errorMessage);
+    if (session.lastError === undefined) session.failingSinceMs = nowMs;
     session.lastError = undefined;
     if (error === undefined) return false;
     for (const partition of session.wanted) this.events.invalidateLeader(partition);

@@ -1,5 +1,6 @@
-import { type Clock, type Timer, backoffDelayMs } from '@trunkline/kernel';
+import { type Clock, LEADER_CHANGE_MS, type Timer, backoffDelayMs } from '@trunkline/kernel';
 import { TrunklineError } from '../../core/errors/error.js';
+import { propertyOf } from '../../core/errors/thrown-value.js';
 
 export type LeaseOperation = 'claim' | 'settle' | 'renew';
 
@@ -15,9 +16,10 @@ const BACKOFF = { initialMs: 50, maxMs: 1_000 };
 /** Runs one operation of a `LeaseSource`: one call at a time, with a backoff after a failure. */
 export class LeaseOperationRunner {
   isInFlight = false;
-  /** The error of the last call, for the subscription's status. */
+  /** The error of the last call, for the subscription's status. A brief change of leader is left out. */
   failure: string | undefined;
   #failures = 0;
+  #failingSinceMs = 0;
   #backoff: Timer | undefined;
 
   constructor(
@@ -27,6 +29,11 @@ export class LeaseOperationRunner {
 
   get canStart(): boolean {
     return !this.isInFlight && this.#backoff === undefined;
+  }
+
+  /** Whether the last call has failed, also if `failure` leaves its error out. */
+  get hasFailed(): boolean {
+    return this.#failures > 0;
   }
 
   /** Calls `call` synchronously. */
@@ -65,12 +72,16 @@ export class LeaseOperationRunner {
 
   #failed(error: TrunklineError): void {
     this.isInFlight = false;
-    this.failure = `cannot ${this.operation} leases: ${error.message}`;
+    const nowMs = this.deps.clock.monotonicMs();
+    if (!this.hasFailed) this.#failingSinceMs = nowMs;
     this.#failures += 1;
     this.#backoff = this.deps.clock.after(backoffDelayMs(BACKOFF, this.#failures), () => {
       this.#backoff = undefined;
       this.deps.changed();
     });
+    const isLeaderChange = propertyOf(error.details, 'isLeaderChange') === true;
+    if (isLeaderChange && nowMs - this.#failingSinceMs < LEADER_CHANGE_MS) return;
+    this.failure = `cannot ${this.operation} leases: ${error.message}`;
     this.deps.onError?.(this.operation, error);
   }
 }

@@ -43,6 +43,10 @@ export class SettlementQueue<L extends Lease> {
     return this.#call.failure;
   }
 
+  get hasFailed(): boolean {
+    return this.#call.hasFailed;
+  }
+
   add(settlement: Settlement<L>): void {
     const { clock, changed, lingerMs } = this.deps;
     const isLarge = this.#waiting.push(settlement) >= LARGE_BATCH;
@@ -56,7 +60,7 @@ export class SettlementQueue<L extends Lease> {
 
   flush(): void {
     // After a failure at the end of `close`, the remaining leases are left to expire.
-    if (this.#isClosed && this.failure !== undefined) return this.#call.endBackoff();
+    if (this.#isClosed && this.hasFailed) return this.#call.endBackoff();
     if (!this.#isDue || !this.#call.canStart) return;
     const { clock, source } = this.deps;
     const batch = this.#waiting;

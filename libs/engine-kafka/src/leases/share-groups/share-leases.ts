@@ -93,7 +93,7 @@ export class ShareLeases implements LeaseSource<ShareJob> {
 
   /** Why the member cannot consume at the moment. */
   get lastError(): string | undefined {
-    const error = this.#unreadable ?? this.#consumer.lastError;
+    const error = this.#unreadable ?? this.#consumer.failure;
     return this.#parked.copyError ?? (error && asTrunklineError(error).detail);
   }
 

@@ -186,6 +186,7 @@ export class OffsetValidator {
 
   /** Records a transient error and delays the next attempt. */
   backOff(state: PartitionState, error: KafkaError, nowMs: number): void {
+    if (state.lastError === undefined) state.failingSinceMs = nowMs;
     state.failures += 1;
     state.lastError = error;
     state.notBeforeMs = nowMs + this.dependencies.delayMs(state.failures);

@@ -35,6 +35,8 @@ export class PartitionState {
   /** Leader changes since the last successful response. */
   leaderHops = 0;
   lastError: KafkaError | undefined;
+  /** When the partition last went from no error to a backoff. */
+  failingSinceMs = 0;
   /** The code of the error that was last reported without stopping the partition. */
   reportedCode: KafkaError['code'] | undefined;
   /** Whether a fetch has succeeded since the last seek, even one without records. */
