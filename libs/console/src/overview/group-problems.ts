@@ -1,3 +1,4 @@
+import { hasRole, workersGroup } from '@trunkline/kernel';
 import { sum } from '../inventory/figures.js';
 import type { CatalogEntry, Reader } from '../sampling/catalog.js';
 import type { Sample } from '../sampling/sample.js';
@@ -8,10 +9,20 @@ import { counted, duration, openGroup } from './wording.js';
 /** A subscriber is behind if messages are waiting and its oldest unfinished one is older than this. */
 const BEHIND_MS = 60_000;
 
-/** Reports the subscriber groups that have stopped consuming their topic, or are behind. */
+/** Reports the groups of subscribers and failure hooks that have stopped consuming, or are behind. */
 export function groupProblems(sample: Sample): readonly Problem[] {
-  const topics = [...sample.catalog.values()].filter(({ kind, isInternal }) => kind === 'topic' && !isInternal);
-  return topics.flatMap((topic) => [...topic.readers.values()].flatMap((reader) => problemOf(sample, topic, reader)));
+  return [...sample.catalog.values()].flatMap((entry) =>
+    subscribersOf(entry).flatMap((reader) => problemOf(sample, entry, reader)),
+  );
+}
+
+/**
+ * The groups for which the server keeps a channel's messages, apart from a queue's workers. Failure hooks read dead
+ * letters. The groups on other internal channels are the bus's own, and may be idle.
+ */
+function subscribersOf({ name, kind, isInternal, readers }: Readonly<CatalogEntry>): readonly Reader[] {
+  if (kind === 'call' || (isInternal && !hasRole(name, 'dead'))) return [];
+  return [...readers.values()].filter(({ group }) => group !== workersGroup(name));
 }
 
 function problemOf(sample: Sample, { name, handlers }: Readonly<CatalogEntry>, reader: Reader): readonly Problem[] {

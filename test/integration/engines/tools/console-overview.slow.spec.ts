@@ -17,6 +17,7 @@ import { KafkaInspector } from '../../../../libs/engine-kafka/src/inspector.js';
 import type { Overview } from '../../../../libs/console/src/overview/api-types.js';
 import { ANNOUNCEMENTS, announce, announcement } from '../../../../libs/console/test/announcements.js';
 import { runFailingHandlers } from '../../../../libs/console/test/failing-handlers.js';
+import { runIdleReaders } from '../../../../libs/console/test/idle-readers.js';
 import {
   Resources,
   WAIT_MS,
@@ -47,6 +48,15 @@ it(
   async () => {
     const broker = resources.add(await EmbeddedBroker.start({ memory: true }));
     await runFailingHandlers(() => broker.engine(), resources);
+  },
+  TEST_MS,
+);
+
+it(
+  'reports a stopped failure hook, and a stopped subscriber of a queue',
+  async () => {
+    const broker = resources.add(await EmbeddedBroker.start({ memory: true }));
+    await runIdleReaders(() => broker.engine(), resources);
   },
   TEST_MS,
 );
@@ -179,6 +189,15 @@ it(
 );
 
 describeUnless(whyLeftOut('redis-server'), 'on Redis', () => {
+  it(
+    'reports a stopped failure hook, and a stopped subscriber of a queue',
+    async () => {
+      const { url } = resources.add(await startRedis());
+      await runIdleReaders(() => redis({ url }), resources);
+    },
+    TEST_MS,
+  );
+
   it(
     'shows problems, rates, calls and the map',
     async () => {
