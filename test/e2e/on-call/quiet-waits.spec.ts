@@ -11,7 +11,15 @@ const HANDLED = `trunkline_messages_handled_total{${SYNC}}`;
 const HOLDS = `trunkline_limit_holds_total{${SYNC},trunkline_limit="crm"}`;
 const SENT =
   'messaging_client_sent_messages_total{service_name="shop",messaging_operation_name="enqueue",messaging_destination_name="sync"';
-const SILENT = 'trunkline_problem{kind="service-silent",severity="warning",subject="shop",service_name="shop"}';
+const shopProblem = (kind: string, severity: string, subject = 'orders.shop') =>
+  `trunkline_problem{kind="${kind}",severity="${severity}",subject="${subject}",service_name="shop"}`;
+const SILENT = shopProblem('service-silent', 'warning', 'shop');
+const KIND_DEPLOY: Case['series'] = {
+  trunkline_console_up: one,
+  [shopProblem('handler-not-consuming', 'warning')]: one,
+  [shopProblem('group-kinds-differ', 'warning')]: one,
+  'trunkline_up{service_name="shop"}': () => 0,
+};
 const KEYSTORE = '{job="trunkline",listener="SSL",store="keystore"}';
 
 const CASES: readonly Case[] = [
@@ -84,6 +92,26 @@ const CASES: readonly Case[] = [
     name: 'a service that is no longer scraped either is reported as silent',
     series: { trunkline_console_up: one, [SILENT]: during(2, 11), 'trunkline_up{service_name="shop"}': during(0, 2) },
     fired: { 8: ['ServiceSilent shop'] },
+  },
+  {
+    name: 'a slow deploy of a kind does not page, and warns after a quarter of an hour',
+    series: KIND_DEPLOY,
+    fired: { 14: [], 17: ['Problem orders.shop'] },
+  },
+  {
+    name: 'another failure of the handler pages during that deploy',
+    series: { ...KIND_DEPLOY, [shopProblem('handler-not-consuming', 'critical')]: one },
+    fired: { 5: ['HandlerDown orders.shop'] },
+  },
+  {
+    name: 'another failure of the service pages during that deploy',
+    series: { ...KIND_DEPLOY, [shopProblem('service-down', 'critical', 'shop')]: one },
+    fired: { 5: ['ServiceDown shop'] },
+  },
+  {
+    name: "a table's invalid value warns",
+    series: { trunkline_console_up: one, [shopProblem('invalid-table-key', 'warning', 'prices')]: one },
+    fired: { 17: ['Problem prices'] },
   },
   {
     name: 'a certificate pages on its last day',

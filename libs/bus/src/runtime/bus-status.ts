@@ -124,8 +124,9 @@ export class BusStatus {
   }
 }
 
-function isFailed(status: Pick<HandlerHealth, 'state'> | undefined): boolean {
-  return status?.state === 'failed';
+/** Whether a reader has failed in a way that its server may have caused. */
+function isFailed(status: Pick<HandlerHealth, 'state' | 'waitsOnlyForKind'> | undefined): boolean {
+  return status?.state === 'failed' && status.waitsOnlyForKind !== true;
 }
 
 function isInactive(status: Pick<HandlerHealth, 'state'> | undefined): boolean {

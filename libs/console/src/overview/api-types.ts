@@ -20,6 +20,7 @@ export type ProblemKind =
   | 'handler-rejecting'
   | 'handler-paused'
   | 'messages-missed'
+  | 'invalid-table-key'
   | 'outbox-stalled'
   | 'group-kinds-differ'
   | 'service-down'

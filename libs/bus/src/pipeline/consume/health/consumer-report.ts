@@ -93,12 +93,14 @@ export class ConsumerReport {
       this.#read('notice'),
     );
     const limits = spec.limits?.stored ?? {};
+    const state = this.#state(status);
+    const invalidKeys = spec.invalidKeys?.() ?? 0;
     const jobKinds = spec.source?.kinds?.names ?? [];
     return {
       name,
       channel,
       ...(mode.kind === 'group' && { group: mode.group }),
-      ...this.#state(status),
+      ...state,
       ...(notice !== undefined && { notice }),
       inFlight: status?.inFlight ?? 0,
       stalledMs: Math.max(status?.stalledMs ?? 0, spec.slots?.stalledMs ?? 0),
@@ -112,7 +114,8 @@ export class ConsumerReport {
       ...(this.duplicates > 0 && { duplicates: this.duplicates }),
       ...(this.#rejected > 0 && { rejected: this.#rejected }),
       ...this.skippedRuns?.health(),
-      ...spec.eventKinds?.health(),
+      ...spec.eventKinds?.health(state.reason),
+      ...(invalidKeys > 0 && { invalidKeys }),
       ...this.losses.health(),
     };
   }
