@@ -184,6 +184,8 @@ export class Reject extends Error {
  * Thrown by a handler to have its message redelivered after at least `delayMs`. It does not count as an attempt of the
  * retry policy, but in a message's 1,000th delivery, or a multiple of that, it dead-letters the message.
  *
+ * After a run that has changed its job's checkpoint, it never does, and the job has all its attempts again.
+ *
  * A `cause` with the code `STORE_UNAVAILABLE` marks an outage. That bound then does not apply, and health is `down`.
  */
 export class RetryLater extends Error {
@@ -215,8 +217,9 @@ export class SlowTenant extends RetryLater {
 
 /**
  * A {@link RetryLater} that also holds the handler's `rate.limit` for `delayMs`, up to a day: in all processes, and for
- * the message's name under `rate.by`. Starts then resume at the limit's pace. Without a named limit, it pauses the handler
+ * the message's name under `rate.by`. Starts then resume at the limit's pace. Without a named limit, it holds the handler
  * in this process. It never dead-letters the message. Throw it after a response such as HTTP 429.
+ * `bus.hold()` reads and ends the hold of a named limit.
  */
 export class SlowDown extends RetryLater {
   constructor(delayMs: number, reason = `slowed down for ${delayMs} ms`, options?: ErrorOptions) {

@@ -41,6 +41,7 @@ export class AttemptWriter {
   /** The last write, until it starts. Further items may join its items, and a newer checkpoint replaces its checkpoint. */
   #open: Write | undefined;
   #last: Promise<void> = Promise.resolve();
+  readonly #firstCheckpoint: string | undefined;
 
   constructor(
     private readonly clock: Clock,
@@ -48,7 +49,14 @@ export class AttemptWriter {
     private readonly job: WrittenJob,
     private readonly message: DeliveredMessage,
     private readonly hasEnded: () => boolean,
-  ) {}
+  ) {
+    this.#firstCheckpoint = job.checkpoint;
+  }
+
+  /** Whether the stored checkpoint differs from the one that the attempt started with. */
+  get hasAdvanced(): boolean {
+    return this.job.checkpoint !== this.#firstCheckpoint;
+  }
 
   emit(item: unknown): Promise<void> {
     return this.#add(() => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { type JobEvent, type JobMessage, type QueueEvent, fixed, json, queue } from '@trunkline/bus';
+import { type JobEvent, type JobMessage, type QueueEvent, RetryLater, fixed, json, queue } from '@trunkline/bus';
 import { busInternals } from '@trunkline/bus/internal';
 import { until } from '../../until.js';
 import { Gate, type Kit, WAIT_MS, atLeast, rejection } from '../kit.js';
@@ -112,6 +112,17 @@ function describeOutput(kit: Kit): void {
 }
 
 function describeFailures(kit: Kit): void {
+  it('has its attempts again after it yields with a changed checkpoint', async () => {
+    const [reports, bus, failed] = [reportsOf(kit, 2), await started(kit, 'shop'), new Set<number>()];
+    bus.work(reports, async (pages, { checkpoint: page = 0, saveCheckpoint }: JobMessage<unknown, number>) => {
+      if (!failed.has(page)) throw (failed.add(page), new Error('503'));
+      await saveCheckpoint(page + 1);
+      if (page + 1 < pages) throw new RetryLater(0);
+    });
+    const events = await collect(bus.job(reports, (await bus.enqueue(reports, 3)).id).watch());
+    expect({ end: events.at(-1)?.value, failed: [...failed] }).toEqual({ end: 'completed', failed: [0, 1, 2] });
+  });
+
   it('fails an attempt whose item or checkpoint is over its limit, and stores nothing after it', async () => {
     const reports = reportsOf(kit, 1);
     const bus = await started(kit, 'shop');

@@ -34,6 +34,10 @@ export class JobAttempt implements RunningJob {
     private readonly invalid: InvalidValues,
   ) {}
 
+  get hasAdvanced(): boolean {
+    return this.output?.hasAdvanced === true;
+  }
+
   saveCheckpoint(checkpoint: unknown): Promise<void> {
     return this.output?.saveCheckpoint(checkpoint) ?? this.#unavailable('message.saveCheckpoint');
   }
