@@ -28,7 +28,8 @@ it.each<[Partial<AnnouncedHandler>[], string]>([
     'A SlowDown holds the limit model for 30 seconds.',
   ],
   [[{ state: 'paused', heldUntilMs: 31_000 }], 'A SlowDown holds its workers for 30 seconds.'],
-  [[{ state: 'paused', heldUntilMs: 31_000 }, busy], 'Its workers are fully occupied with 2 jobs.'],
+  [[{ heldUntilMs: 31_000 }], 'A SlowDown holds its workers for 30 seconds.'],
+  [[{ heldUntilMs: 31_000 }, busy], 'Its workers are fully occupied with 2 jobs.'],
 ])('names the limit or the hold of the workers %j', (announced, text) => {
   const handlers = announced.map((changes) => announcedHandler('exports', { kind: 'work', ...changes }));
   const facts = { stats: { isPaused: false, workers: handlers.length }, handlers, nowMs: 1_000 };

@@ -135,8 +135,8 @@ function eligibleWorkers({ handlers }: QueueFacts, { kind = '' }: JobFacts): Ann
 }
 
 /** The state `failed` is not enough: a worker that reports a problem may still take jobs. */
-function isStopped({ state, breaker = 'closed' }: AnnouncedHandler): boolean {
-  return state === 'paused' || breaker !== 'closed';
+function isStopped({ state, breaker = 'closed', heldUntilMs, limitName }: AnnouncedHandler): boolean {
+  return state === 'paused' || breaker !== 'closed' || (heldUntilMs !== undefined && limitName === undefined);
 }
 
 function runningIn(handlers: readonly AnnouncedHandler[]): number {

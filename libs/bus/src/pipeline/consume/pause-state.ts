@@ -24,6 +24,11 @@ export class PauseState {
     return this.has('handler') || this.has('group');
   }
 
+  /** Whether only a `SlowDown` stops the consumer. Health shows that as a hold, because `resume` does not end it. */
+  get isOnlySlowed(): boolean {
+    return this.#reasons.size === 1 && this.has('slowed');
+  }
+
   has(reason: PauseReason): boolean {
     return this.#reasons.has(reason);
   }

@@ -144,7 +144,8 @@ export class ConsumerReport {
       tripped,
     );
     const isWaiting = pauses.has('held') || isDeferred || start.state === 'new';
-    const current = isWaiting ? 'waiting' : (status?.state ?? 'starting');
+    const subscribed = status?.state === 'paused' && pauses.isOnlySlowed ? 'running' : status?.state;
+    const current = isWaiting ? 'waiting' : (subscribed ?? 'starting');
     const state = isClosed ? 'closed' : failure !== undefined ? 'failed' : current;
     const pausedBy = state === 'paused' && pauses.has('group') ? 'its group is paused in all processes' : undefined;
     const reason = failure ?? (isWaiting ? start.error?.detail : (status?.reason ?? pausedBy));

@@ -96,7 +96,7 @@ describe('SlowDown', () => {
     expect(times().map((atMs) => Math.round(atMs / 1_000))).toEqual([60, 60]);
   });
 
-  it('without a limit pauses only this process, and stops its filling batches', async () => {
+  it('without a limit holds only this process, and stops its filling batches', async () => {
     const [first, second] = [processOf(), processOf()];
     const refusing = async (costs: number[], messages: Message[]): Promise<void> => {
       if (costs[0] !== 0) return recordBatch(costs, messages);
@@ -108,7 +108,11 @@ describe('SlowDown', () => {
     for (const tokens of [0, 0, 1]) await first.enqueue(Embed, tokens);
     await world.pass(5_000);
     expect(runs).toEqual([]);
-    expect(worker.health()).toMatchObject({ state: 'paused', notice: expect.stringContaining('holds this handler') });
+    expect(worker.health()).toMatchObject({ state: 'running', notice: expect.stringContaining('holds this handler') });
+    worker.pause();
+    expect(worker.health().state).toBe('paused');
+    worker.resume();
+    expect(worker.health()).toMatchObject({ state: 'running', heldUntilMs: expect.any(Number) });
     second.work(Embed, record);
     await world.pass(1_000);
     expect(runs).toMatchObject([{ costs: [1] }]);
