@@ -8,6 +8,7 @@ import {
   processOf,
   recordBatch,
   send,
+  record,
   started,
   refusedOnce,
   useLimitWorld,
@@ -32,6 +33,21 @@ describe('the batches under a named limit', () => {
     await world.pass(40_000);
     expect(runs.map(({ costs }) => costs)).toEqual([[10, 20_000, 10_000], [1]]);
     expect(runs[1]!.atMs).toBeGreaterThan(29_000);
+  });
+
+  it('make other processes wait for a message that joined while they filled', async () => {
+    const [shop, search] = [processOf(), processOf('search')];
+    shop.work(Embed, recordBatch, { rate, batch: { size: 10, waitMs: 1_000 } });
+    search.work(Summarize, record, { rate });
+    await started(shop, search);
+    await shop.enqueue(Embed, 1);
+    await world.pass(500);
+    await shop.enqueue(Embed, 20_000);
+    await world.pass(1_000);
+    await shop.enqueue(Summarize, 2);
+    await world.pass(30_000);
+    expect(runs.map(({ costs }) => costs)).toEqual([[1, 20_000], [2]]);
+    expect(runs[1]!.atMs - runs[0]!.atMs).toBeGreaterThan(20_000);
   });
 
   it('count each message that must run alone as a run', async () => {
