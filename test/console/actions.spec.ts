@@ -1,6 +1,6 @@
 import { setTimeout } from 'node:timers/promises';
 import { afterEach, expect, it } from '@jest/globals';
-import { Reject, every, json, queue, topic } from '@trunkline/bus';
+import { Reject, SlowDown, every, json, limit, queue, topic } from '@trunkline/bus';
 import { memory } from '@trunkline/engine-memory';
 import { until } from '@trunkline/test-support';
 import type { Locator, Page } from 'playwright-core';
@@ -84,6 +84,27 @@ it('leads from the warning about a paused subscriber to its badge and its Resume
   await until('the event is handled', () => handled.length === 1, WAIT_MS);
   await drawer.getByText('Paused', { exact: true }).waitFor({ state: 'detached' });
   expect(await button(drawer, 'Resume').count()).toBe(0);
+});
+
+it("shows a customer's hold in a form, and ends it", async () => {
+  const { bus, open } = await startShop();
+  const Crm = limit('crm');
+  const rate = { limit: Crm, by: ({ tenant }: { tenant?: string | undefined }) => tenant ?? '' };
+  bus.work(Mail, () => Promise.reject(new SlowDown(3_600_000)), { rate });
+  await bus.enqueue(Mail, 1, { tenant: '<b>acme</b>' });
+  const page = await open('/queues/mail');
+  await page.getByText('trunkline queues hold --end crm "<b>acme</b>"').first().waitFor();
+  await button(page, 'End a hold').click();
+  const dialog = page.getByRole('dialog', { name: 'Hold of the limit crm' });
+  await dialog.getByText('There is no hold without a name.').waitFor();
+  expect(await button(dialog, 'End hold').isDisabled()).toBe(true);
+  await dialog.getByLabel('Name').fill('<b>acme</b>');
+  await dialog.getByText('Held until').waitFor();
+  await screenshot(page, 'limit-hold');
+  await bus.group(Mail).pause();
+  await button(dialog, 'End hold').click();
+  await page.getByText('Ended the hold').waitFor();
+  expect(await bus.hold(Crm, '<b>acme</b>').untilMs()).toBeUndefined();
 });
 
 it("resumes a paused queue from its group's drawer", async () => {

@@ -12,6 +12,7 @@ import { JobExplainer } from './queues/job-explainer.js';
 import { JobPreviews } from './queues/job-previews.js';
 import { QueueActions } from './queues/queue-actions.js';
 import { QueueDirectory } from './queues/queue-directory.js';
+import { holdRoutes } from './queues/hold-routes.js';
 import { queueActionRoutes, queueQueryRoutes } from './queues/routes.js';
 import type { ServiceDirectory } from './services/directory.js';
 
@@ -26,6 +27,7 @@ export function operationsRoutes(context: ConsoleContext, directory: ServiceDire
   return [
     ...queueQueryRoutes({ queues, explainer, jobs, decoder, directory }),
     ...queueActionRoutes(new QueueActions(context, { inventory, queues }), jobs, queues),
+    ...holdRoutes(context),
     ...featureRoutes(context, { queues, inventory, decoder }),
     ...deadLetterRoutes(inventory, reader, deadLetters),
     ...clusterRoutes(context, inventory),

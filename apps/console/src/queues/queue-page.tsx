@@ -31,6 +31,7 @@ import {
 import { Backlog } from './backlog.js';
 import { drainText } from './drain-text.js';
 import { JobBrowser } from './job-browser.js';
+import { LimitHoldButton } from './limit-hold.js';
 import { LimitsNotice } from './limits-notice.js';
 import { QUEUES_LINK, deadLettersHref } from './links.js';
 import {
@@ -108,6 +109,7 @@ export function QueuePage(): ReactNode {
               Search messages
             </ButtonLink>
             {isSchedule(stats) ? <RunScheduleButton stats={stats} /> : <QueueLimitsButton stats={stats} />}
+            <LimitHoldButton workers={query.data?.workers ?? []} />
             <PauseButton stats={stats} />
           </>
         )

@@ -22,8 +22,8 @@ const STREAMS_MAX = 32;
 const QUERY_TIMEOUT_MS = 30_000;
 /** This keeps the console out of the start-up of an app. It then reads the announcements that it has missed. */
 const START_DELAY_MS = 10_000;
-/** Fields of an action's body that may hold a message's content, which must stay out of the log. */
-const UNLOGGED_FIELDS = new Set(['payload', 'value', 'headers']);
+/** Fields of an action's body that may hold a message's content or an API key, which must stay out of the log. */
+const UNLOGGED_FIELDS = new Set(['payload', 'value', 'headers', 'byName']);
 
 /** An authenticated request. `path` is relative to `/api`. */
 export interface ApiExchange {

@@ -107,10 +107,21 @@ export interface WorkerView {
   readonly reason?: string | undefined;
   /** Such as the kinds that wait for a handler. */
   readonly notice?: string | undefined;
+  /** The name of its `rate.limit`. */
+  readonly limitName?: string | undefined;
   readonly breaker?: 'closed' | 'open' | 'half-open' | undefined;
   readonly running: number;
   readonly concurrency?: number | undefined;
   readonly perSecond?: number | undefined;
+}
+
+export interface HoldView {
+  /** Absent if nothing delays the limit's next run. */
+  readonly untilMs?: number | undefined;
+}
+
+export interface EndedHold {
+  readonly wasHeld: boolean;
 }
 
 export interface QueueDetails {

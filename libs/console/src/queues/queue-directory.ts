@@ -52,7 +52,7 @@ export class QueueDirectory {
     const stats = await withTrackedDelays(this.#inspectors, await this.inventory.cluster(), await this.stats(name));
     const hosts = new Map(this.services.processes().map(({ announcement: { instance, host } }) => [instance, host]));
     const workers = this.services.handlers(name).map(({ service, instance, handler, rate }): WorkerView => {
-      const { state, reason, notice, breaker, inFlight: running, settings } = handler;
+      const { state, reason, notice, limitName, breaker, inFlight: running, settings } = handler;
       const concurrency = typeof settings['concurrency'] === 'number' ? settings['concurrency'] : undefined;
       const host = hosts.get(instance);
       return {
@@ -62,6 +62,7 @@ export class QueueDirectory {
         state,
         reason,
         notice,
+        limitName,
         breaker,
         running,
         concurrency,

@@ -28,8 +28,9 @@ beforeAll(async () => {
 afterEach(() => Promise.all(buses.splice(0).map((bus) => bus.close())));
 afterAll(() => broker.stop());
 
-function createBus(): Bus {
-  const engine = kafka({ brokers: [address], sasl: { mechanism: 'PLAIN', username: 'app', password: 'pw' } });
+const connect = () => kafka({ brokers: [address], sasl: { mechanism: 'PLAIN', username: 'app', password: 'pw' } });
+
+function createBus(engine = connect()): Bus {
   buses.push(new Bus({ service: 'app', engine, clock: nodeClock, random: nodeRandom }));
   return buses.at(-1)!;
 }
@@ -59,4 +60,22 @@ it('keeps jobs waiting under the rights of a plan without the limit, and runs th
   await applyPlan(bus);
   await until('the job has run', () => runs.length > 0, WAIT_MS);
   expect(runs).toEqual([{ page: 'first', attempt: 1 }]);
+}, 90_000);
+
+it('reads and ends a hold only under a plan that manages the limit', async () => {
+  const [Crm, engine] = [limit('crm'), connect()];
+  const bus = createBus(engine);
+  await bus.start();
+  await expect(bus.hold(Crm).untilMs()).rejects.toMatchObject({
+    code: 'ENGINE_REFUSED',
+    message: expect.stringContaining('trunkline.limit.crm'),
+  });
+
+  const planned = createBus();
+  planned.declare({ manages: [Crm] });
+  await applyPlan(planned);
+  await until('the right applies', async () => (await bus.hold(Crm).untilMs()) === undefined, WAIT_MS);
+  const { spend } = engine.capabilities.rates!;
+  await spend!({ group: 'trunkline.limit.crm', name: 'paid/', mode: 'hold', spendMs: 3_600_000, slackMs: 0 });
+  expect(await bus.hold(Crm).end()).toBe(true);
 }, 90_000);

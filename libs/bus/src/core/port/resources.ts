@@ -1,4 +1,5 @@
 import type { Contract } from '../contracts/contract.js';
+import type { Limit } from '../options/named-limit.js';
 
 /** A group of a topic's subscribers. `group` is `<service>` or `<service>.<group>`, as in `bus.group`. */
 export interface NamedGroup {
@@ -22,9 +23,9 @@ export interface ContractUsage {
   readonly reads?: readonly Contract[];
   /**
    * The groups that the process pauses, resumes or drains, whose dead letters it reads and redrives, or whose jobs it
-   * purges.
+   * purges, and the named limits whose holds it reads or ends.
    */
-  readonly manages?: readonly (Contract | NamedGroup)[];
+  readonly manages?: readonly (Contract | NamedGroup | Limit)[];
 }
 
 export interface PlanOptions {

@@ -14,6 +14,8 @@ export class Declarations {
   readonly finalJobs: Contract[] = [];
   /** The contract of each group, by its full name. */
   readonly manages = new Map<string, Contract>();
+  /** The named limits of `manages`, by their names under the option `channelNames`. */
+  readonly limits = new Set<string>();
 
   constructor(private readonly deps: Pick<BusContext, 'groupService' | 'names'> & { readonly channels: Channels }) {}
 
@@ -35,7 +37,10 @@ export class Declarations {
         throw new TrunklineError('MISUSE', `${contract.name}: finalJobs takes queues, got a ${contract.kind}`);
       this.finalJobs.push(this.#claimed(contract));
     }
-    for (const managed of usage.manages ?? []) this.#addGroup(managed);
+    for (const managed of usage.manages ?? []) {
+      if ('kind' in managed && managed.kind === 'limit') this.limits.add(this.deps.names.channelOf(managed.name));
+      else this.#addGroup(managed);
+    }
   }
 
   #addGroup(managed: Contract | NamedGroup): void {

@@ -32,6 +32,7 @@ export function onLogStore(sources: UseSources, name: string): UseSources {
       reads: reads.filter(isOwn),
       finalJobs: finalJobs.filter(isOwn),
       manages: new Map([...manages].filter(([, contract]) => isOwn(contract))),
+      limits: new Set(),
     },
   };
 }

@@ -1,4 +1,4 @@
-import { channelFor, respondersGroup, workersGroup } from '@trunkline/kernel';
+import { channelFor, limitGroup, respondersGroup, workersGroup } from '@trunkline/kernel';
 import { expirySpec } from '../../pipeline/consume/delivery/expiry-notices.js';
 import type { ConsumerSpec } from '../../pipeline/consume/consumer-spec.js';
 import type { HandlerConsumer } from '../../pipeline/consume/handler-consumer.js';
@@ -30,7 +30,7 @@ export interface UseSources extends Pick<BusContext, 'service' | 'groupService' 
   readonly schedules: ReadonlySet<string>;
   readonly inbox: { readonly spec: ChannelSpec };
   readonly consumers: readonly ConsumerSpec[];
-  readonly declarations: Pick<Declarations, 'sends' | 'reads' | 'manages' | 'finalJobs'>;
+  readonly declarations: Pick<Declarations, 'sends' | 'reads' | 'manages' | 'finalJobs' | 'limits'>;
   readonly telemetry: TelemetrySettings;
 }
 
@@ -60,6 +60,7 @@ export function usesOf(sources: UseSources): ResourceUse[] {
     ...repairUses(sources),
     ...removalUses(sources),
     ...moveUses(sources),
+    ...holdUses(sources),
   ];
 }
 
@@ -126,6 +127,11 @@ function moveUses(sources: UseSources): ResourceUse[] {
       ? [{ by, kind: 'purge', group }, ...contractUses(sources, by, 'read', contract)]
       : [];
   });
+}
+
+/** Reading or ending a hold takes the right of the limit's handlers. */
+function holdUses({ declarations }: UseSources): ResourceUse[] {
+  return [...declarations.limits].map((name) => ({ by: `holds of ${name}`, kind: 'permits', group: limitGroup(name) }));
 }
 
 /** The uses that a bus can do without. */
@@ -209,7 +215,7 @@ function contractUses(sources: UseSources, by: string, kind: 'read' | 'write', c
 }
 
 function handlerUses(sources: UseSources, consumer: ConsumerSpec): ResourceUse[] {
-  const { name: by, channel, mode, permitGroup, limitGroup } = consumer;
+  const { name: by, channel, mode, permitGroup } = consumer;
   const contract = sources.channels.contractOf(channel);
   const uses = writes(by, consumer.deadLetters === undefined ? [] : [consumer.deadLetters]);
   if (contract?.kind === 'queue')
@@ -223,7 +229,8 @@ function handlerUses(sources: UseSources, consumer: ConsumerSpec): ResourceUse[]
     uses.push(...reads(by, own), ...groupUses(consumer));
   }
   if (mode.kind === 'group') uses.push(...reads(by, [sources.shared.pauses]));
-  for (const group of [permitGroup, limitGroup]) if (group !== undefined) uses.push({ by, kind: 'permits', group });
+  for (const group of [permitGroup, consumer.limitGroup])
+    if (group !== undefined) uses.push({ by, kind: 'permits', group });
   if (contract?.kind === 'stream' || contract?.kind === 'upload') uses.push(...reads(by, [sources.inbox.spec]));
   return uses;
 }

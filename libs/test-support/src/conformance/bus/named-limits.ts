@@ -11,7 +11,7 @@ const customerOf = ({ key }: Message): string => key?.split('/')[0] ?? '';
 export function describeNamedLimits(kit: Kit): void {
   const jobsOf = () => queue(kit.name('jobs'), json<number>(), { partitions: 1, retry: { attempts: 1 } });
 
-  it('are not needed for SlowDown, which then pauses the handler and uses no attempt', async () => {
+  it('are not needed for SlowDown, which then holds the handler and uses no attempt', async () => {
     const [jobs, bus, seen] = [jobsOf(), kit.bus('shop'), [] as number[]];
     const run = (): void => {
       if (seen.push(performance.now()) === 1) throw new SlowDown(100);
@@ -78,7 +78,7 @@ export function describeNamedLimits(kit: Kit): void {
     expect(batches.at(-1)!.atMs - startMs).toBeGreaterThanOrEqual(130);
   });
 
-  it('that are named are held by SlowDown in every service, for one name only', async () => {
+  it('that are named are held by SlowDown in every service, for one name only, until that is ended', async () => {
     const [refused, others] = [jobsOf(), jobsOf()];
     const rate = { limit: limit(kit.name('model')), by: customerOf };
     const [[shop, search], seen] = [[kit.bus('shop'), kit.bus('search')], [] as string[]];
@@ -96,5 +96,10 @@ export function describeNamedLimits(kit: Kit): void {
     expect(await atLeast(1, seen)).toEqual(['bob']);
     expect([shop.health().status, search.health().status]).toEqual(['up', 'up']);
     expect(first.health().deadLettered).toBe(0);
+
+    const [ada, bob] = [search.hold(rate.limit, 'ada'), search.hold(rate.limit, 'bob')];
+    expect(Math.round(((await ada.untilMs())! - Date.now()) / HOUR_MS)).toBe(1);
+    expect({ ada: await ada.end(), bob: await bob.end() }).toEqual({ ada: true, bob: false });
+    expect(await ada.untilMs()).toBeUndefined();
   });
 }

@@ -62,6 +62,15 @@ export function describeSpends(kit: Kit): void {
       expect(inHours(await spend('hold', 4 * HOUR_MS))).toEqual({ isAcquired: true, nextHours: 4 });
     });
 
+    it('is cleared for one name, and then grows as usual', async () => {
+      const spend = await connect(newGroup());
+      for (const name of ['', 'other']) await spend('hold', 3 * HOUR_MS, { name });
+      for (const name of ['', 'unknown'])
+        expect(await spend('clear', 0, { name })).toEqual({ isAcquired: true, nextMs: 0 });
+      expect(inHours(await spend('try', 3 * HOUR_MS))).toEqual({ isAcquired: true, nextHours: 1 });
+      expect(inHours(await spend('try', 0, { name: 'other' }))).toEqual({ isAcquired: false, nextHours: 3 });
+    });
+
     it('admits no burst after a hold', async () => {
       const spend = await connect(newGroup());
       await spend('hold', 5);
@@ -81,10 +90,13 @@ export function describeSpends(kit: Kit): void {
       const group = newGroup();
       const before = await connect(group);
       await before('hold', 3 * HOUR_MS);
+      await before('hold', 3 * HOUR_MS, { name: 'ended' });
+      await before('clear', 0, { name: 'ended' });
       await kit.restart();
       const after = await connect(group);
       const permit = await until('the server responds', () => after('try', 0), WAIT_MS);
       expect(inHours(permit)).toEqual({ isAcquired: false, nextHours: 3 });
+      expect(await after('try', 0, { name: 'ended' })).toEqual({ isAcquired: true, nextMs: 0 });
     });
   });
 }
