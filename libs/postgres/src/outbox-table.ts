@@ -27,8 +27,10 @@ export interface TableView {
 }
 
 export interface Poll extends TableView {
-  /** The position of the oldest waiting row. */
+  /** The position of the oldest waiting row that this bus may send. */
   readonly oldest: number | undefined;
+  /** The position of the oldest waiting row of all, if that belongs to another server. */
+  readonly oldestForeign: number | undefined;
   /** Whether this transaction has the relay lock. */
   readonly isLocked: boolean;
   /** Whether this transaction is REPEATABLE READ or SERIALIZABLE. */
@@ -160,30 +162,33 @@ LATERAL (SELECT ${IS_WAITING} AS waits FROM ${this.#table} WHERE position BETWEE
   }
 
   /**
-   * If a row is waiting, takes the relay lock until the transaction ends. Only its holder sends, which preserves the order.
+   * If a row without a `foreign` label is waiting, takes the relay lock until the transaction ends. Only its holder sends, which preserves the order.
    * The rows need a statement of their own, because this one may still see those that the previous holder has sent.
-   * `withRejected` also reads the rows before the oldest waiting one, which are all rejected.
+   * `withRejected` also reads the rejected rows before the oldest waiting one.
    */
-  async poll(sql: Sql, lock: RelayLock, withRejected: boolean): Promise<Poll> {
+  async poll(sql: Sql, lock: RelayLock, foreign: readonly string[], withRejected: boolean): Promise<Poll> {
     await this.location?.find(sql);
     const tryLock = tryRelayLock(this.name, lock);
     const rejected = `array_to_string(ARRAY(SELECT position FROM ${this.#table}
-  WHERE position < coalesce(oldest, ${Number.MAX_SAFE_INTEGER})
+  WHERE position < coalesce(oldest, ${Number.MAX_SAFE_INTEGER}) AND NOT ${IS_WAITING}
   ORDER BY position DESC LIMIT ${POLLED_REJECTED_MAX}), ',')`;
     const [row = {}] = await rowsOf(
       sql,
-      `SELECT oldest::text AS oldest, ${SNAPSHOT} AS snapshot, ${withRejected ? rejected : `''`} AS rejected,
+      `SELECT oldest::text AS oldest, CASE WHEN first IS DISTINCT FROM oldest THEN first::text END AS other,
+  ${SNAPSHOT} AS snapshot, ${withRejected ? rejected : `''`} AS rejected,
   CASE WHEN oldest IS NOT NULL THEN ${tryLock.text} END AS taken, current_setting('transaction_isolation') AS level,
   NOT has_table_privilege(outbox, 'DELETE') OR row_security_active(outbox) AS restricted,
   ${this.location?.restoreSearchPath('outbox') ?? `''`} AS path
-FROM (SELECT min(position) AS oldest FROM ${this.#table} WHERE ${IS_WAITING}) AS waiting,
-  (SELECT $${tryLock.parameters.length + 1}::text AS outbox) AS named`,
-      [...tryLock.parameters, this.#table],
+FROM (SELECT min(position) AS first FROM ${this.#table} WHERE ${IS_WAITING}) AS waiting,
+  (SELECT (SELECT position FROM ${this.#table} WHERE ${IS_WAITING}
+    AND ${LABEL} !~ ALL(string_to_array($${tryLock.parameters.length + 1}, ' ')) ORDER BY position LIMIT 1) AS oldest OFFSET 0) AS own,
+  (SELECT $${tryLock.parameters.length + 2}::text AS outbox) AS named`,
+      [...tryLock.parameters, labelPatterns(foreign), this.#table],
     );
-    const oldest = typeof row['oldest'] === 'string' ? Number(row['oldest']) : undefined;
+    const [[oldest], [oldestForeign]] = [toNumbers(row['oldest']), toNumbers(row['other'])];
     const [isLocked, isRestricted] = [row['taken'] === true, row['restricted'] === true];
     const isAboveReadCommitted = !String(row['level']).startsWith('read ');
-    return { oldest, isLocked, isRestricted, isAboveReadCommitted, ...toView(row) };
+    return { oldest, oldestForeign, isLocked, isRestricted, isAboveReadCommitted, ...toView(row) };
   }
 
   /** The oldest waiting messages, in order, except those of the `skipped` channels and the `foreign` labels. */
@@ -201,9 +206,10 @@ FROM (SELECT min(position) AS oldest FROM ${this.#table} WHERE ${IS_WAITING}) AS
     return this.#select(sql, 'channel = $1', channel, foreign, 1);
   }
 
-  /** The statement with which an operator lets any relay send the existing rows. */
-  get unlabelStatement(): string {
-    return `UPDATE ${this.#table} SET headers = replace(headers, '${SERVER_MARK}', '","')`;
+  /** The statement with which an operator gives the rows of the label `from` to the server of the label `to`. */
+  relabelStatement(from: string, to: string): string {
+    const [before, after] = [from, to].map((label) => `'${SERVER_MARK}${label}"'`);
+    return `UPDATE ${this.#table} SET headers = replace(headers, ${before}, ${after}) WHERE strpos(${LABEL}, ${before}) > 0`;
   }
 
   /** Every result column is one word, so that a library that converts names to camel case cannot hide one. */
@@ -239,15 +245,12 @@ FROM (SELECT min(position) AS oldest FROM ${this.#table} WHERE ${IS_WAITING}) AS
 
   // The statements below are the relay's. They follow a `poll`, which has set the transaction's `search_path`.
 
-  /** The channel of the oldest waiting message, if that has a `foreign` label and is older than `ageMs`. */
-  async strandedChannel(sql: Sql, foreign: readonly string[], ageMs: number): Promise<string | undefined> {
-    const [row] = await rowsOf(
-      sql,
-      `SELECT channel FROM (SELECT * FROM ${this.name} WHERE refused IS NULL ORDER BY position LIMIT 1) AS oldest
-WHERE ${LABEL} ~ ANY(string_to_array($1, ' ')) AND written_at < now() - interval '${ageMs} milliseconds'`,
-      [labelPatterns(foreign)],
-    );
-    return row?.['channel'] as string | undefined;
+  /** The channel and the label of a row. Undefined if the row has been sent, or has no label. */
+  async destinationOf(sql: Sql, position: number): Promise<{ channel: string; label: string } | undefined> {
+    const text = `SELECT channel, ${LABEL} AS start FROM ${this.name} WHERE ${HAS_POSITION}`;
+    const [row] = await rowsOf(sql, text, [String(position)]);
+    const label = new RegExp(`${SERVER_MARK}([\\w:/]+)"`).exec(String(row?.['start']))?.[1];
+    return label === undefined ? undefined : { channel: String(row?.['channel']), label };
   }
 
   async updateHeaders(sql: Sql, row: OutboxRow): Promise<void> {

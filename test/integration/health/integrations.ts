@@ -3,14 +3,16 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text, topic } from '@trunkline/bus';
 import { claimCheck, folder } from '@trunkline/claims';
+import type { Clock } from '@trunkline/kernel';
 import { type Bus, Subscribe } from '@trunkline/nest';
-import { VirtualClock } from '@trunkline/platform';
+import { VirtualClock, nodeClock } from '@trunkline/platform';
 import { PostgresOutbox, handleConnectionErrors, pgTransactions } from '@trunkline/postgres';
 import { schemaRegistry } from '@trunkline/schema-registry';
 import { type PostgresServer, startPostgres } from '@trunkline/test-support';
 import pg from 'pg';
 import { MockRegistry } from '../../../libs/schema-registry/test/mock-registry.js';
 import { startTcpRelay } from '../engines/outages/tcp-relay.js';
+import { SkippingClock } from '../engines/postgres/skipping-clock.js';
 import { HANDLING, SENDING, type Scene, type Situation, handler } from './scene.js';
 import { operatorOf, startServer } from './servers.js';
 
@@ -38,8 +40,8 @@ async function startDatabase(scene: Scene) {
   const pool = new pg.Pool({ host: url.hostname, port: relay.port, user: url.username, database: name });
   handleConnectionErrors(pool);
   scene.defer(() => pool.end());
-  const outboxOf = async (bus: Bus) => {
-    const outbox = new PostgresOutbox({ bus, transaction: pgTransactions(pool) });
+  const outboxOf = async (bus: Bus, clock: Clock = nodeClock) => {
+    const outbox = new PostgresOutbox({ bus, transaction: pgTransactions(pool), clock });
     scene.defer(() => outbox.close());
     await pool.query(outbox.definition);
     return outbox;
@@ -140,9 +142,11 @@ export const INTEGRATION_SITUATIONS: readonly Situation[] = [
       const left = await outboxOf(writer);
       await left.publish(pool, Orders, 'order');
       await left.close().then(() => writer.close());
-      await pool.query(`UPDATE trunkline_outbox SET written_at = now() - interval '2 minutes'`);
       await scene.start([handler(Subscribe(Orders))]);
-      const outbox = await outboxOf(scene.bus);
+      const clock = new SkippingClock();
+      const outbox = await outboxOf(scene.bus, clock);
+      const skipping = setInterval(() => clock.skip(30_000), 500);
+      scene.defer(() => clearInterval(skipping));
       const end = async () => await pool.query(/UPDATE.*/s.exec((await scene.check()).message!)![0]);
       return { cause: 'written by a bus on another server', begin: () => outbox.start(), end };
     },

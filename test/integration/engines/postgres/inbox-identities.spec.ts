@@ -110,7 +110,7 @@ describeUnless(whyLeftOut('postgresql'), 'the inbox skips only real duplicates',
 
     it.each(['once', 'batch'])('makes the second wait until it has its own name: %s', async (style) => {
       await startBilling();
-      const { bus, inbox, once, inBatch } = deploy('shipping');
+      const { bus, once, inBatch } = deploy('shipping');
       const options = { from: 'earliest', retry: { attempts: 1 } } as const;
       const handler =
         style === 'batch'

@@ -11,10 +11,12 @@ import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { PostgresOutbox, pgTransactions } from '@trunkline/postgres';
 import { describeUnless, freePort, startBrokerProcess, until, whyLeftOut } from '@trunkline/test-support';
 import { Database, Events, WAIT_MS } from './outbox-option-fixture.js';
+import { SkippingClock } from './skipping-clock.js';
 
 // Each writer closes before the next bus is created, so that the buses know as little of each other as two processes do.
 describeUnless(whyLeftOut('postgresql'), 'an outbox table that engines in several processes share', () => {
   const db = new Database();
+  const clock = new SkippingClock();
 
   function newDirectory() {
     const path = mkdtempSync(join(tmpdir(), 'trunkline-outbox-'));
@@ -23,7 +25,7 @@ describeUnless(whyLeftOut('postgresql'), 'an outbox table that engines in severa
   }
   function create(engine: BusEngine) {
     const bus = new Bus({ service: 'shop', engine, clock: nodeClock, random: nodeRandom });
-    const outbox = new PostgresOutbox({ bus, transaction: pgTransactions(db.pool) });
+    const outbox = new PostgresOutbox({ bus, transaction: pgTransactions(db.pool), clock });
     db.open.push(bus, outbox);
     return { bus, outbox };
   }
@@ -105,8 +107,8 @@ describeUnless(whyLeftOut('postgresql'), 'an outbox table that engines in severa
     const dataDir = newDirectory();
     await leaveRow(embedded({ dataDir }), 'a');
     rmSync(dataDir, { recursive: true });
-    await db.pool.query(`UPDATE trunkline_outbox SET written_at = now() - interval '2 minutes'`);
     const { bus, seen } = await relay(embedded({ dataDir }));
+    clock.skip(60_000);
     const reason = await until('health has the reason', () => bus.health().reason);
     await db.pool.query(reason.slice(reason.indexOf('UPDATE')));
     await until('the row has arrived, and health is up', () => seen.length === 2 && bus.health().status === 'up');
