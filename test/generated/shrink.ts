@@ -36,7 +36,7 @@ function smallerPrograms(program: Program): Program[] {
 }
 
 /** Removes each half, then each quarter, and so on down to single items. */
-function withoutEachPart<T>(items: readonly T[]): T[][] {
+export function withoutEachPart<T>(items: readonly T[]): T[][] {
   const results: T[][] = [];
   for (let size = items.length >> 1; size > 0; size >>= 1)
     for (let at = 0; at < items.length; at += size) results.push(items.toSpliced(at, size));
