@@ -27,8 +27,9 @@ export function newGroupCheck(
   handler: string,
   channels: readonly GroupChannel[],
   what: 'events' | 'failures' = 'events',
+  registeredMs = deps.clock.nowMs(),
 ): Check {
-  const find = oldMessageFinder(deps, channels, what === 'events');
+  const find = oldMessageFinder(deps.engine, channels, what === 'events', registeredMs);
   return async () => {
     const found = await find();
     if (found === undefined) return;
@@ -45,7 +46,12 @@ export function newGroupCheck(
 
 /** The check of a log-based queue's workers. Old jobs may wait for their first worker, so only a subscriber shows a topic. */
 export function formerTopicCheck(deps: Dependencies, queue: string): Check {
-  const find = oldMessageFinder(deps, [{ channel: queue, group: workersGroup(queue) }], true);
+  const find = oldMessageFinder(
+    deps.engine,
+    [{ channel: queue, group: workersGroup(queue) }],
+    true,
+    deps.clock.nowMs(),
+  );
   return async () => {
     try {
       if ((await find()) === undefined || !(await hasHadSubscriber(deps.engine, queue))) return;
@@ -67,12 +73,13 @@ export function formerTopicCheck(deps: Dependencies, queue: string): Check {
  * only recent events, so `countsDeleted` also accepts one that has messages and has deleted earlier ones.
  */
 function oldMessageFinder(
-  { engine, clock }: Dependencies,
+  engine: Dependencies['engine'],
   channels: readonly GroupChannel[],
   countsDeleted: boolean,
+  registeredMs: number,
 ): () => Promise<{ readonly group: string; readonly isOld: boolean } | undefined> {
   // The age counts from the registration, so that a start that waits out an outage has the same outcome.
-  const untilMs = clock.nowMs() - RECENT_MINUTES * 60_000;
+  const untilMs = registeredMs - RECENT_MINUTES * 60_000;
   return async () => {
     if (await hasAnyPosition(engine, channels)) return undefined;
     for (const { channel, group, hasEventBefore } of channels) {

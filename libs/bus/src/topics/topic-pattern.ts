@@ -94,6 +94,16 @@ export function matches({ pattern, names }: MappedPattern, channel: string): boo
   return name !== undefined && name.search(pattern) >= 0;
 }
 
+/** The pattern with the name of a stored one, such as `/^orders/i`. Undefined if the name is not a regular expression. */
+export function patternNamed(like: MappedPattern, name: string): MappedPattern | undefined {
+  const [, source, flags] = /^\/(.+)\/([a-z]*)$/.exec(name) ?? [];
+  try {
+    return source === undefined ? undefined : { ...like, name, pattern: new RegExp(source, flags) };
+  } catch {
+    return undefined;
+  }
+}
+
 /** The literal text that an anchored pattern starts with, such as `tenant.` for `/^tenant\.\w+$/`. */
 export function literalPrefix({ pattern, names }: MappedPattern): string {
   const [, literal = ''] = /^\^((?:(?:[\w-]|\\[.-])(?![?*{]))*)/.exec(pattern.source) ?? [];
