@@ -5,7 +5,8 @@ import { type KindSource, eventKindIn } from '../core/messages/event-kind.js';
 import { HEADER } from '../core/messages/headers.js';
 import { readHistory } from '../engine-kit/read-history.js';
 import { redriveSpec, skippedEventRecord } from '../pipeline/redrives/records.js';
-import { type SkippedRange, includes } from './skipped-ranges.js';
+import { skippedFilter } from './skipped-filter.js';
+import type { SkippedRange } from './skipped-ranges.js';
 
 /** After an interruption, the next owner reads at most this many offsets again. A redrive ignores the second copies. */
 const STEP_OFFSETS = 5_000;
@@ -43,17 +44,18 @@ export async function* redriveSkipped(
   const recent = range.isRecentPart === true ? await startAt({ sinceMs }) : 0;
   let from = recent > range.from && recent > (await startAt()) ? recent : range.from;
   if (from >= until) return yield { reached: until, deleted: undefined };
-  const wasFinished = owned.finishedBefore();
+  const { wasSkipped, firstOffset } = await skippedFilter(deps, { group, owned }, range);
+  let unread = Math.min(from, firstOffset);
   while (from < until && owned.isOwned) {
     const end = Math.min(until, from + STEP_OFFSETS);
     const batch: OutgoingMessage[] = [];
     let bytes = 0;
     for await (const event of readHistory(deps, topic.name, {
       partition,
-      since: { offset: from },
+      since: { offset: unread },
       until: { offset: end },
     })) {
-      if (!wasFinished(event) || !includes(range, event) || event.headers.has(HEADER.forGroup)) continue;
+      if (!wasSkipped(event) || event.headers.has(HEADER.forGroup)) continue;
       if (eventKindIn(event.headers, topic) !== range.kind) continue;
       bytes += event.value?.byteLength ?? 0;
       if (batch.push(skippedEventRecord(spec.channel, event)) < BATCH.events && bytes < BATCH.bytes) continue;
@@ -63,7 +65,7 @@ export async function* redriveSkipped(
     if (batch.length > 0) await deps.engine.publish(batch);
     const start = Math.min(until, await startAt());
     const deleted = start > from ? { channel: topic.name, partition, from, until: start } : undefined;
-    from = Math.max(end, start);
+    from = unread = Math.max(end, start);
     yield { reached: from, deleted };
   }
 }

@@ -11,6 +11,7 @@ import { readHistory } from '../engine-kit/read-history.js';
 import { busInternals } from '../runtime/bus-internals.js';
 
 const MINUTE_MS = 60_000;
+const DAY_MS = 86_400_000;
 const CHECKPOINTS = 'trunkline.tl-checkpoints';
 const storeMessages = Reflect.get(MemoryEngine.prototype, 'publish');
 
@@ -167,10 +168,21 @@ it("gives them to the topic's own handler", async () => {
   expect(refunds).toEqual(['refunded a']);
 });
 
-describe('events that are older than 15 minutes', () => {
+it.each([{}, { from: 'latest' }] as const)('runs them all if the handler comes within a day, with %j', async (from) => {
+  const old = await deploy('unaware', from);
+  await publish('Refunded', 'first');
+  await old.close();
+  await world.pass(DAY_MS - MINUTE_MS);
+  const next = await deploy('handling', from);
+  expect({ refunds, logged, status: next.health().status }).toEqual({ refunds: ['first'], logged: [], status: 'up' });
+});
+
+describe('events that are older than 15 minutes, of a kind that is older than a day', () => {
   async function skipOldAndRecent(old: Bus): Promise<Bus> {
     await publish('Refunded', 'old');
-    await world.pass(20 * MINUTE_MS);
+    await old.close();
+    await world.pass(DAY_MS + 20 * MINUTE_MS);
+    old = await deploy('unaware');
     await publish('Refunded', 'recent');
     return old;
   }
@@ -208,9 +220,9 @@ describe('events that are older than 15 minutes', () => {
     ['earliest', 1],
     ['latest', undefined],
   ] as const)('count as missed after their deletion only if wanted, with from: %s', async (from, missed) => {
-    const old = await deploy('unaware');
+    const first = await deploy('unaware');
     await publish('Refunded', 'deleted');
-    await skipOldAndRecent(old);
+    const old = await skipOldAndRecent(first);
     await busInternals(shop).connection.engine.capabilities.admin.deleteBefore!('orders', 0, 1);
     const next = await replace(old, 'handling', { from });
     expect({ missed: healthOf(next).missed, last: refunds.at(-1) }).toEqual({ missed, last: 'recent' });
@@ -289,8 +301,9 @@ describe('a write that reaches the server after its process has lost the partiti
     await arrive();
     const restored = await replace(handling, 'unaware');
     await publish('Refunded', 'a');
-    await world.pass(20 * MINUTE_MS);
-    await replace(restored, 'handling', { from: 'latest' });
+    await restored.close();
+    await world.pass(2 * DAY_MS);
+    await deploy('handling', { from: 'latest' });
     expect(refunds).toEqual(['a']);
   });
 });

@@ -2,7 +2,7 @@ import type { BusContext } from '../core/context.js';
 import type { OwnedPartition } from '../core/engine.js';
 import { TrunklineError } from '../core/errors/error.js';
 import { waitAtMost } from '../core/waiting.js';
-import type { KindsCheckpoint, SkippedRange } from './skipped-ranges.js';
+import { type KindsCheckpoint, type SkippedRange, fitted } from './skipped-ranges.js';
 
 /** How long an event waits for the checkpoint of its partition while it holds a slot. */
 const WAIT_MS = 2_000;
@@ -10,11 +10,17 @@ const WAIT_MS = 2_000;
 const STUCK_MS = 10_000;
 /** A process that may not use the checkpoints tries again after this time. */
 const DENIED_MS = 60_000;
+/** Half of Kafka's default limit on a message, which the channel of checkpoints has whatever the client's limit is. */
+const RANGES_BYTES_MAX = 524_288;
 
 /** The part of `CheckpointStore` that holds the checkpoints of kinds. */
 export interface KindsCheckpoints {
   readAll(name: string): Promise<ReadonlyMap<string, KindsCheckpoint>>;
   write(checkpoints: readonly (readonly [key: string, checkpoint: KindsCheckpoint | null])[]): Promise<void>;
+}
+
+interface PartitionDependencies extends Pick<BusContext, 'engine' | 'clock' | 'uniqueId'> {
+  readonly kindsCheckpoints: KindsCheckpoints;
 }
 
 type PartitionCheckpoint = Required<Pick<KindsCheckpoint, 'ranges' | 'redriven'>>;
@@ -41,7 +47,7 @@ export class SkippedPartition {
   #lastWrite: Promise<unknown> = Promise.resolve();
 
   constructor(
-    private readonly deps: Pick<BusContext, 'clock' | 'uniqueId'> & { readonly kindsCheckpoints: KindsCheckpoints },
+    private readonly deps: PartitionDependencies,
     private readonly name: string,
     readonly owned: OwnedPartition,
   ) {
@@ -98,7 +104,8 @@ export class SkippedPartition {
     const writing = this.#lastWrite.then(async () => {
       if (!this.owned.isOwned) throw new TrunklineError('CLOSED', `${this.name}: the partition was revoked`);
       const next = { ranges: change(this.stored?.ranges ?? []), redriven: redriven ?? this.stored?.redriven ?? [] };
-      await this.deps.kindsCheckpoints.write([[this.#key, next]]);
+      const maxBytes = Math.min(RANGES_BYTES_MAX, this.deps.engine.capabilities.maxMessageBytes / 2);
+      await this.deps.kindsCheckpoints.write([[this.#key, { ...next, ranges: fitted(next.ranges, maxBytes) }]]);
       await this.deps.kindsCheckpoints.write(this.#formerKeys.map((key) => [key, null]));
       this.#formerKeys = [];
       this.stored = next;

@@ -1,9 +1,14 @@
-import type { Delivery } from '../core/engine.js';
+import type { Delivery, OwnedPartition } from '../core/engine.js';
+import type { FinishedMessages } from '../core/port/finished-messages.js';
 
 /** An open range covers this much time in advance, so that its partition writes at most once in this time. */
 const RESERVED_MS = 300_000;
 
-/** The events of one kind that a group has skipped in a partition: those within both the offsets and the times. */
+/**
+ * The events of one kind that a group has skipped in a partition: those within both the offsets and the times, which it
+ * finished between the range's opening and its closing. Keys finish out of order, so the offsets alone would also cover
+ * events that a handler runs.
+ */
 export interface SkippedRange {
   readonly kind: string;
   readonly from: number;
@@ -14,6 +19,12 @@ export interface SkippedRange {
   readonly untilMs: number;
   /** The range is the recent part of a longer one, so the event at `from` may be too old to belong to it. */
   readonly isRecentPart?: true;
+  /** The kind got its first handler within a day of the range's first event, so all run, whatever `from` is. */
+  readonly isNewKind?: true;
+  /** What was finished before the range was opened, and so was not skipped in it. Absent if no such event is in it. */
+  readonly atOpen?: FinishedMessages | undefined;
+  /** What was finished when the range was closed. The handler gets the other events from the topic. Absent if none is in it. */
+  readonly atClose?: FinishedMessages | undefined;
 }
 
 /** The checkpoint of a group's partition, or of a kind that the group has had a handler for. */
@@ -27,10 +38,14 @@ export interface KindsCheckpoint {
 }
 
 type EventPosition = Pick<Delivery, 'offset' | 'timestampMs'>;
+type Owner = Pick<OwnedPartition, 'finishedUntil' | 'inherited'>;
 
 export function isKindsCheckpoint({ ranges = [], redriven = [], wantedSinceMs = 0 }: KindsCheckpoint): boolean {
   const numbers = ranges.flatMap(({ from, until = 0, sinceMs, untilMs }) => [from, until, sinceMs, untilMs]);
-  return Array.isArray(redriven) && [...numbers, wantedSinceMs].every(Number.isFinite);
+  const states = ranges.flatMap(({ atOpen, atClose }) => [atOpen ?? [], atClose ?? []].flat());
+  const lists = [redriven, ...states.flatMap(({ finished, summary }) => [finished, summary?.unfinished ?? []])];
+  const positions = states.map(({ position }) => position);
+  return lists.every(Array.isArray) && [...numbers, ...positions, wantedSinceMs].every(Number.isFinite);
 }
 
 export function includes(range: SkippedRange, { offset, timestampMs }: EventPosition): boolean {
@@ -47,22 +62,44 @@ export function widened(
   kind: string,
   { offset, timestampMs }: EventPosition,
   nowMs: number,
+  { finishedUntil, inherited }: Owner,
 ): SkippedRange[] {
   const untilMs = Math.max(nowMs, timestampMs) + RESERVED_MS;
-  const open = openRangeOf(ranges, kind) ?? { kind, from: offset, sinceMs: timestampMs, untilMs };
-  const own = { ...open, from: Math.min(open.from, offset), sinceMs: Math.min(open.sinceMs, timestampMs) };
+  const atOpen = inherited.position < finishedUntil ? inherited : undefined;
+  const open = openRangeOf(ranges, kind) ?? { kind, from: offset, sinceMs: timestampMs, untilMs, atOpen };
+  const own = {
+    ...open,
+    from: Math.min(open.from, offset),
+    sinceMs: Math.min(open.sinceMs, timestampMs),
+    // Only a replay goes back before that position, and it wants the finished events again.
+    ...(offset < (open.atOpen?.position ?? 0) && { atOpen: undefined }),
+  };
   return [...ranges.filter((range) => range !== open), own].map((range) =>
     range.until === undefined ? { ...range, untilMs: Math.max(range.untilMs, untilMs) } : range,
   );
 }
 
-/** Closes a range before the offset `end`, and divides it into the events before `cutMs` and the others. */
-export function closed(range: SkippedRange, end: number, cutMs: number): SkippedRange[] {
-  const whole = { ...range, until: Math.min(range.until ?? end, end) };
-  if (whole.from >= whole.until) return [];
-  if (whole.sinceMs >= cutMs || whole.untilMs < cutMs) return [whole];
+/** Ends a range at what the partition's earlier owners have finished. The result is empty if that leaves no offset. */
+export function closed(range: SkippedRange, { finishedUntil, inherited }: Owner): SkippedRange[] {
+  const until = Math.min(range.until ?? Infinity, finishedUntil);
+  const hasUnfinished = range.until === undefined && inherited.position < until;
+  return range.from < until ? [{ ...range, until, ...(hasUnfinished && { atClose: inherited }) }] : [];
+}
+
+/** Divides a range into the events before `cutMs` and the others. */
+export function divided(range: SkippedRange, cutMs: number): SkippedRange[] {
+  if (range.sinceMs >= cutMs || range.untilMs < cutMs) return [range];
   return [
-    { ...whole, untilMs: cutMs - 1 },
-    { ...whole, sinceMs: cutMs, isRecentPart: true },
+    { ...range, untilMs: cutMs - 1 },
+    { ...range, sinceMs: cutMs, isRecentPart: true },
   ];
+}
+
+/**
+ * Leaves out `atOpen` and `atClose` if the ranges exceed `maxBytes` with them. A later owner may then repeat events,
+ * whereas a checkpoint that cannot be stored would lose them.
+ */
+export function fitted(ranges: readonly SkippedRange[], maxBytes: number): readonly SkippedRange[] {
+  if (JSON.stringify(ranges).length <= maxBytes) return ranges;
+  return ranges.map((range) => ({ ...range, atOpen: undefined, atClose: undefined }));
 }

@@ -1,4 +1,7 @@
 import type { Failures } from '../../core/engine.js';
+import type { OffsetRange, ProgressSummary } from '../../core/port/finished-messages.js';
+
+export type { OffsetRange, ProgressSummary, UnfinishedMessage } from '../../core/port/finished-messages.js';
 
 /** The state of a partition's messages after its position. It lets the next owner continue where this one stopped. */
 export interface Progress {
@@ -13,37 +16,6 @@ export interface Progress {
    * A message there starts only if a commit can then say that it has finished.
    */
   readonly importedUntil?: number;
-}
-
-/**
- * Describes the finished messages by their exceptions. A key's messages finish in order, so one entry covers all that wait
- * for it, however many they are.
- */
-export interface ProgressSummary {
-  /** Every message before this offset is finished, except for `unfinished`. */
-  readonly until: number;
-  /** In offset order. */
-  readonly unfinished: readonly UnfinishedMessage[];
-  /** The number of finished offsets after the position, for the group's lag. */
-  readonly finishedCount: number;
-}
-
-/** An unfinished message without a key, or the first unfinished one of its key. */
-export interface UnfinishedMessage {
-  readonly offset: number;
-  /** Whether all messages of the key from `offset` on are unfinished. */
-  readonly blocksKey: boolean;
-  /**
-   * With `blocksKey`: the key's `fnv1a`, which identifies it after the message was deleted. An engine that lacks the space
-   * may omit it, unless `offset` is the position.
-   */
-  readonly keyHash?: number;
-}
-
-/** The offsets from `from` up to, but not including, `until`. */
-export interface OffsetRange {
-  readonly from: number;
-  readonly until: number;
 }
 
 /** A message that is waiting for a retry, or is being retried. */
