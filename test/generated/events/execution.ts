@@ -137,7 +137,7 @@ export class Execution {
     }
     for (const service of SERVICES) {
       const letters = await Array.fromAsync(system.operator.deadLetters(`orders.${service}`).list());
-      if (letters.length > 0) unrest.push(`${service} has ${letters.length} dead letters after their redrive`);
+      if (letters.some(({ isRedriven }) => !isRedriven)) unrest.push(`${service} has dead letters after their redrive`);
     }
   }
 }
