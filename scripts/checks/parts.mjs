@@ -184,6 +184,15 @@ export const NIGHTLY = [
     command: withKafka('npm run test:fleet -- --systems apache,combined --kills no'),
     programs: ['redis-server', ...KAFKA],
   },
+  {
+    // The gate's fixed seeds soon stop finding anything.
+    name: 'generated-new-seeds',
+    command: [
+      `export SEED=$(node -p 'crypto.randomInt(1e6, 1e9)') RUNS=2000`,
+      'echo "Seeds start at $SEED. To repeat one: SEED=N npm test -- PATH_OF_THE_FAILED_SPEC"',
+      'npm run test:slow -- test/generated/memory test/generated/events/memory',
+    ].join(' && '),
+  },
   { name: 'simulation', command: 'npm run test:sim' },
   { name: 'fuzz', command: 'npm run test:fuzz' },
   { name: 'smoke', command: withKafka('npm run test:smoke'), programs: [...STORES, 'nats-server', ...KAFKA] },
