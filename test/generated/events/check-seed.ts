@@ -32,7 +32,8 @@ export async function checkSeed(seed: number): Promise<void> {
   while (candidates.length > 0 && performance.now() < untilMs) {
     const candidate = candidates.shift()!;
     const next = await runProgram(candidate);
-    if (next.promise === outcome.promise) [program, outcome, candidates] = [candidate, next, smallerPrograms(candidate)];
+    if (next.promise === outcome.promise)
+      [program, outcome, candidates] = [candidate, next, smallerPrograms(candidate)];
   }
   const { steps, ...settings } = program;
   const lines = [settings, ...steps].map((each) => JSON.stringify(each));
