@@ -56,7 +56,8 @@ export class Execution {
       case 'stop':
         return await this.#stop(step.service);
       case 'redrive':
-        return void (await system.operator.deadLetters(`orders.${step.service}`).redrive());
+        // A redrive before the deploy of the handler fails again, and by default the fourth would be left out.
+        return void (await system.operator.deadLetters(`orders.${step.service}`).redrive({ maxRedrives: 100 }));
       case 'wait':
         return await system.sleep(step.ms);
       case 'jump':
