@@ -16,6 +16,7 @@ import {
   whyLeftOut,
 } from '@trunkline/test-support';
 import { RedisFixture, publish } from '../../redis-fixture.js';
+import { Endpoint } from './endpoint.js';
 
 const WAIT_MS = 30_000;
 const Invoices = queue('invoices', json<number>(), { tracked: true });
@@ -156,6 +157,19 @@ describeUnless(whyLeftOut('redis-server'), 'the replicas of Redis', () => {
     expect(fixture.logger.messages('warn')).toEqual([expect.stringContaining('only 0 of 1 replicas respond')]);
     const waits = waitsOn(primary);
     await until('a send waits', () => send().then(() => waitsOn(primary) > waits), WAIT_MS);
+  });
+
+  it.each([0, 42])('delay sends only once if a placeholder stays at the offset %d', async (offset) => {
+    const endpoint = new Endpoint((await start()).port);
+    const info = `connected_slaves:1\r\nslave0:ip=0.0.0.0,port=0,state=online,offset=${offset},lag=0\r\nmaster_repl_offset:${offset}\r\n`;
+    endpoint.rewrite = (request) =>
+      request.replaceAll('$4\r\ninfo\r\n$11\r\nreplication\r\n', () => `$4\r\necho\r\n$${info.length}\r\n${info}\r\n`);
+    await endpoint.listen();
+    fixture.defer(() => endpoint.close());
+    const send = await senderOn({ url: endpoint.url });
+    // This spans two further counts of the replicas.
+    for (let count = 0; count < 25; count++) await send().then(() => sleep(200));
+    expect(fixture.logger.messages('warn')).toEqual([expect.stringContaining('only 0 of 1 replicas respond')]);
   });
 
   it('are skipped with one warning if the user may not run WAIT', async () => {
