@@ -10,7 +10,8 @@ const TRANSIENT_ERRORS: readonly (readonly [RegExp, string])[] = [
   [CLIENT_LIMIT, 'raise its maxclients, or close other connections'],
   [new RegExp(STILL_LOADING), 'try again when it has finished'],
   [/^MISCONF /, 'Redis cannot write to its disk; see its log'],
-  [/^(LOADING|BUSY|TRYAGAIN|CLUSTERDOWN|MASTERDOWN|READONLY|MOVED|ASK|NOREPLICAS|UNBLOCKED) ?/, 'try again'],
+  [/^(LOADING|BUSY|TRYAGAIN|CLUSTERDOWN|MASTERDOWN|READONLY|NOREPLICAS|UNBLOCKED) ?/, 'try again'],
+  [/^(MOVED|ASK) /, 'try again; if url names a node of a Redis Cluster, use redis({ nodes }) instead'],
 ];
 
 const REBUILD_ADVICE =
@@ -55,6 +56,11 @@ export function isOutOfMemory(reason: unknown): boolean {
 /** Whether Redis rejected a write because it is a replica. */
 export function isReplicaError(reason: unknown): boolean {
   return asError(reason).message.includes(': READONLY ');
+}
+
+/** Whether a sharded Redis rejected a command because its keys are in several hash slots. */
+export function isCrossSlotError(reason: unknown): boolean {
+  return /: (ERR )?CROSSSLOT /.test(asError(reason).message);
 }
 
 /** Whether the ACL of Redis denied a command to a user who is logged in. */

@@ -1,6 +1,7 @@
 import { TrunklineError } from '@trunkline/bus/engine';
 import type { Argument, Connection } from './connection.js';
 import { slotPrefix } from './slot-guard.js';
+import { isCrossSlotError } from '../errors.js';
 import type { Script } from '../script.js';
 
 /** Limits how long one script blocks Redis. */
@@ -20,12 +21,14 @@ export interface BatchItem {
 }
 
 /**
- * Runs a script once for all items that are added in one event-loop tick; in a cluster, once per hash tag. The script
- * gets their keys, and their arguments followed by the shared ones. It returns a result for each item, as an array or as
- * its JSON, which this process decodes much faster.
+ * Runs a script once for all items that are added in one event-loop tick; on a sharded Redis, once per hash tag. The
+ * script gets their keys, and their arguments followed by the shared ones. It returns a result for each item, as an array
+ * or as its JSON, which this process decodes much faster.
  */
 export class BatchedScript {
   #pending: BatchItem[] = [];
+  /** A managed service may hide its shards behind one address. Only its `CROSSSLOT` error reveals them. */
+  #hasHiddenShards = false;
 
   constructor(
     private readonly connection: Connection,
@@ -41,7 +44,8 @@ export class BatchedScript {
     const pending = this.#pending;
     this.#pending = [];
     this.connection.combineWrites();
-    for (const items of this.connection.client.isCluster ? bySlot(pending) : [pending]) {
+    const isSharded = this.connection.client.isCluster || this.#hasHiddenShards;
+    for (const items of isSharded ? bySlot(pending) : [pending]) {
       for (let at = 0; at < items.length; at += MAX_BATCH_ITEMS) void this.#send(items.slice(at, at + MAX_BATCH_ITEMS));
     }
   }
@@ -56,6 +60,10 @@ export class BatchedScript {
     } catch (reason) {
       const error = TrunklineError.from(reason, 'ENGINE_UNAVAILABLE');
       if (error.code !== 'ENGINE_REFUSED') return items.forEach((item) => item.onError(error));
+      if (isCrossSlotError(error) && keys.some((key) => slotPrefix(key) !== slotPrefix(keys[0]!))) {
+        this.#hasHiddenShards = true;
+        return items.forEach((item) => this.add(item));
+      }
     }
     items.forEach((item, at) => item.onResult(results[at]));
   }

@@ -44,8 +44,8 @@ export class AnnouncedChannels {
     const announced = await Promise.all(sources.map((channel) => this.#read(channel).catch(() => [])));
     const unknown = [...new Set([ANNOUNCEMENTS, ...announced.flat()])].filter((name) => !known.has(name));
     const keys = unknown.map((name) => this.keys.config(name));
-    const batches = this.connection.client.isCluster || keys.length === 0 ? keys.map((key) => [key]) : [keys];
-    const counts = await Promise.all(batches.map((batch) => this.connection.command('exists', batch).catch(() => 0)));
+    // On a sharded Redis, each of these keys has its own hash slot.
+    const counts = await Promise.all(keys.map((key) => this.connection.command('exists', [key]).catch(() => 0)));
     return counts.some((count) => count !== 0);
   }
 

@@ -1,5 +1,6 @@
 import { type DelayedMessages, type MoveStage, type QueueMoves, TrunklineError } from '@trunkline/bus/engine';
 import { channelFor, workersGroup } from '@trunkline/kernel';
+import { BatchedScript } from '../../connection/batched-script.js';
 import type { RedisContext } from '../../context.js';
 import { countLag, hasPosition } from '../../group-stats.js';
 import { integerOf } from '../arguments.js';
@@ -7,20 +8,19 @@ import { jobKeys, leaseIndexKeys } from '../../keys.js';
 import type { Script } from '../../script.js';
 import { gatherDedupeIds } from './dedupe-ids.js';
 import { readDelayed } from './delayed.js';
-import { FINISH_MOVE, HOLD, RELEASE_HOLD, TAKE_CHANNEL, TAKE_PARTITION } from './scripts.js';
+import { FINISH_MOVE, HOLD, RELEASE_HOLD, STAGES, TAKE_CHANNEL, TAKE_PARTITION } from './scripts.js';
 import { checkSpace, discardState, missingSpace } from './space.js';
-import { StageReader } from './stages.js';
 
 /** Moves plain channels into the job store. See docs/internals/job-store-redis.md. */
 export class RedisQueueMoves implements QueueMoves {
-  readonly #stages: StageReader;
+  readonly #stages: BatchedScript;
 
   /** `find` is that of the store, which takes the partitions of a taken channel. */
   constructor(
     private readonly context: RedisContext,
     private readonly find: (channel: string) => Promise<unknown>,
   ) {
-    this.#stages = new StageReader(context);
+    this.#stages = new BatchedScript(context.reads, STAGES);
   }
 
   get takesQueues(): boolean {
@@ -28,7 +28,7 @@ export class RedisQueueMoves implements QueueMoves {
   }
 
   async stageOf(channel: string): Promise<MoveStage> {
-    const stage = await this.#stages.stageOf(channel);
+    const stage = await this.#readStage(channel);
     const isNews = (stage === 'importing' || stage === 'stored') && !this.context.channels.known(channel)?.isStored;
     if (isNews) await this.find(channel);
     return stage;
@@ -87,9 +87,9 @@ export class RedisQueueMoves implements QueueMoves {
       names.push(keys.config(channelFor(queue, 'high')));
       for (let index = 0; index < config.partitions; index++) names.push(keys.partition(queue, index).due);
     }
-    // In a cluster, each of these keys has its own hash slot.
-    const batches = reads.client.isCluster || names.length === 0 ? names.map((name) => [name]) : [names];
-    const counts = await Promise.all(batches.map((batch) => reads.command('exists', batch)));
+    // On a sharded Redis, each of these keys has its own hash slot.
+    reads.combineWrites();
+    const counts = await Promise.all(names.map((name) => reads.command('exists', [name])));
     return counts.some((count) => count !== 0);
   }
 
@@ -101,7 +101,7 @@ export class RedisQueueMoves implements QueueMoves {
   async takePartitions(channel: string, partitions: number): Promise<void> {
     const { keys, reads } = this.context;
     const group = workersGroup(channel);
-    const args = [group, Number((await this.#stages.stageOf(channel)) === 'importing')];
+    const args = [group, Number((await this.#readStage(channel)) === 'importing')];
     await Promise.all(
       Array.from({ length: partitions }, (_, index) => {
         const partition = keys.partition(channel, index);
@@ -116,7 +116,7 @@ export class RedisQueueMoves implements QueueMoves {
    */
   async prepareToLeave(channel: string): Promise<boolean> {
     const { context } = this;
-    if ((await this.#stages.stageOf(channel)) === 'importing') return false;
+    if ((await this.#readStage(channel)) === 'importing') return false;
     const high = channelFor(channel, 'high');
     const delayed = await Promise.all([channel, high].map((name) => this.delayed(name, 1)));
     if (delayed.some(({ messages }) => messages.length > 0)) return false;
@@ -124,6 +124,12 @@ export class RedisQueueMoves implements QueueMoves {
     if (hasHigh && (await countLag(context, high, workersGroup(channel))) > 0) return false;
     await this.discardState(channel, 0);
     return true;
+  }
+
+  async #readStage(channel: string): Promise<MoveStage> {
+    const key = this.context.keys.config(channel);
+    const batched = await new Promise((onResult, onError) => this.#stages.add({ key, onResult, onError }));
+    return (batched ?? ((await this.context.reads.run(STAGES, [key], [])) as readonly unknown[])[0]) as MoveStage;
   }
 
   async #runDurably(script: Script, keys: readonly string[], args: readonly string[]): Promise<unknown> {

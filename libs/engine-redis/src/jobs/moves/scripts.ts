@@ -8,10 +8,10 @@ local function stage_of(about, hold)
   return redis.call('EXISTS', hold) == 1 and 'held' or 'log'
 end`;
 
-/** Keys: about and hold, for each channel. Returns their stages. */
+/** Keys: each channel's about. Returns their stages. */
 export const STAGES = script(`${STAGE_LUA}
 local stages = {}
-for at = 1, #KEYS / 2 do stages[at] = stage_of(KEYS[2 * at - 1], KEYS[2 * at]) end
+for at, about in ipairs(KEYS) do stages[at] = stage_of(about, string.sub(about, 1, -6) .. 'hold') end
 return stages`);
 
 /** Takes or extends a hold. Keys: about, hold. Arguments: holder, ms. Returns 1 if the holder has it. */
