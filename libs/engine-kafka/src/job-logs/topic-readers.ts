@@ -12,8 +12,9 @@ type Positions = ReadonlyMap<string, ReadonlyMap<string, readonly GroupPosition[
 
 /** Finds the groups that read a topic, so that no record is deleted before all of them have read it. */
 export class TopicReaders {
-  /** The lookup in flight, which the deletions of all queues share. */
-  #lookup: Promise<Positions> | undefined;
+  /** The lookup that has not requested any offsets yet. The deletions of all queues add their topics to it. */
+  #next: { readonly topics: Map<string, TopicPartition[]>; readonly positions: Promise<Positions> } | undefined;
+  #lastLookup: Promise<unknown> = Promise.resolve();
   /** A group that does not exist. Its name is random, so only an ACL for all groups covers it. */
   readonly #probe: string;
 
@@ -32,7 +33,7 @@ export class TopicReaders {
     ownGroup: string,
     wanted: readonly Deletion[],
   ): Promise<{ readonly ends: Deletion[]; readonly behind: string[] }> {
-    const positions = await (this.#lookup ??= this.#lookUp().finally(() => (this.#lookup = undefined)));
+    const positions = await this.#positionsIn([...new Set(wanted.map(({ topic }) => topic))]);
     const behind = new Set<string>();
     const ends = wanted.map((end) => {
       let { before } = end;
@@ -48,11 +49,31 @@ export class TopicReaders {
     return { ends, behind: [...behind] };
   }
 
-  async #lookUp(): Promise<Positions> {
+  /** Reads all partitions of the topics, because an offset in any of them makes a group a reader of the others. */
+  async #positionsIn(names: readonly string[]): Promise<Positions> {
+    if (names.length === 0) return new Map();
+    const described = await this.admin.topics.describe(names);
+    described.check();
+    if (this.#next === undefined) {
+      const topics = new Map<string, TopicPartition[]>();
+      this.#next = { topics, positions: this.#lastLookup.then(() => this.#lookUp(topics)) };
+      this.#lastLookup = this.#next.positions.catch(() => {});
+    }
+    for (const topic of names)
+      this.#next.topics.set(
+        topic,
+        described.value(topic).partitions.map(({ partition }) => ({ topic, partition })),
+      );
+    return await this.#next.positions;
+  }
+
+  async #lookUp(topics: ReadonlyMap<string, readonly TopicPartition[]>): Promise<Positions> {
+    const listed = await this.admin.groups.list().finally(() => (this.#next = undefined));
+    const partitions = [...topics.values()].flat();
     // A listing omits the groups that ACLs hide, without an error. The probe's error shows that some may be hidden.
-    const groups = [{ groupId: this.#probe, type: 'classic' }, ...(await this.admin.groups.list())];
+    const groups = [{ groupId: this.#probe, type: 'classic' }, ...listed];
     const positions = new Map<string, Map<string, GroupPosition[]>>();
-    for (const [groupId, { value = [], error }] of await groupPositions(this.admin, groups)) {
+    for (const [groupId, { value = [], error }] of await groupPositions(this.admin, groups, partitions)) {
       if (groupId === this.#probe && error?.is('GROUP_AUTHORIZATION_FAILED') === true)
         throw new TrunklineError('ENGINE_REFUSED', `${error.code}: Describe on all groups ("*") is denied`);
       if (error !== undefined && !error.is('GROUP_ID_NOT_FOUND')) throw error;

@@ -1,6 +1,6 @@
 import type { TopicPartition } from '../../topic-partition.js';
 import type { Admin } from '../admin.js';
-import { type Outcome, succeeded } from '../core/outcome.js';
+import { type Outcome, failed, succeeded } from '../core/outcome.js';
 import { partitionOffsets } from './partition-offsets.js';
 
 /** A group, and its type as `groups.list` reports it. */
@@ -25,13 +25,19 @@ export interface PartitionLag extends TopicPartition {
   readonly lag: number;
 }
 
-/** The positions of groups of any type, by group ID. */
+/**
+ * The positions of groups of any type, by group ID. With `partitions`, it reads only those, and a group fails if one of
+ * them does.
+ */
 export async function groupPositions(
   admin: Admin,
   groups: readonly TypedGroup[],
+  partitions?: readonly TopicPartition[],
 ): Promise<ReadonlyMap<string, Outcome<readonly GroupPosition[]>>> {
   const queries = (isShare: boolean): { groupId: string }[] =>
-    groups.filter(({ type }) => (type === 'share') === isShare).map(({ groupId }) => ({ groupId }));
+    groups
+      .filter(({ type }) => (type === 'share') === isShare)
+      .map(({ groupId }) => ({ groupId, ...(partitions && { partitions }) }));
   const [committing, sharing] = [queries(false), queries(true)];
   const [commits, shares] = await Promise.all([
     committing.length === 0 ? [] : admin.groups.listOffsets(committing),
@@ -51,6 +57,10 @@ export async function groupPositions(
         : [{ topic, partition, committed: value.startOffset, unfinished: value.lag }],
     );
     positions.set(groupId, outcome.ok ? succeeded(known) : outcome);
+  }
+  for (const [groupId, { value }] of partitions === undefined ? [] : [...commits, ...shares]) {
+    const [failure] = value?.failures ?? [];
+    if (failure !== undefined) positions.set(groupId, failed(failure[1]));
   }
   return positions;
 }
