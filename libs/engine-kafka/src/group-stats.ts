@@ -5,18 +5,15 @@ import {
   type KafkaClient,
   type ShareGroupOffsets,
   type TopicPartition,
-  readRecords,
 } from '@trunkline/kafka-client';
 import { asTrunklineError } from './errors.js';
 import { countUnfinished, positionOf, survivingProgress } from './group-progress.js';
 import { findShareGroup } from './leases/group-type.js';
+import { oldestRecord } from './oldest-record.js';
 import { READY_TIMEOUT_MS } from './readiness.js';
 
 const TIMEOUT_MS = 5_000;
 const OPTIONS = { timeoutMs: TIMEOUT_MS };
-/** The record at a position may be preceded by a few offsets without one, such as transaction markers. */
-const LOOKAHEAD = 8;
-const HEAD_FETCH_BYTES = 4_096;
 
 /** `lag` records from the offset `position` up to `end` are unfinished. */
 interface PartitionLag extends TopicPartition {
@@ -76,27 +73,7 @@ export async function oldestUnfinished(
   groupId: string,
 ): Promise<number | undefined> {
   const behind = (await partitionLags(client.cluster, admin, channel, groupId)).filter(({ lag }) => lag > 0);
-  const read = (parts: readonly PartitionLag[], count: number): ReturnType<typeof readRecords> =>
-    readRecords(client, parts, {
-      startOffsets: new Map(parts.map(({ partition, position }) => [`${channel}/${partition}`, position])),
-      ends: new Map(parts.map((each) => [`${channel}/${each.partition}`, Math.min(each.end, each.position + count)])),
-      idleTimeoutMs: TIMEOUT_MS,
-      signal: new AbortController().signal,
-      partitionMaxBytes: HEAD_FETCH_BYTES,
-    });
-  const firsts = new Map<number, number>();
-  for await (const { partition, timestampMs } of read(behind, LOOKAHEAD))
-    if (!firsts.has(partition)) firsts.set(partition, timestampMs);
-  // Compaction, or many transactions that end together, can leave a longer gap.
-  for (const each of behind.filter(
-    ({ partition, position, end }) => !firsts.has(partition) && position + LOOKAHEAD < end,
-  )) {
-    for await (const { timestampMs } of read([each], Infinity)) {
-      firsts.set(each.partition, timestampMs);
-      break;
-    }
-  }
-  return firsts.size === 0 ? undefined : Math.min(...firsts.values());
+  return (await oldestRecord(client, behind))?.timestampMs;
 }
 
 async function partitionLags(

@@ -9,6 +9,7 @@ import {
   type Admin,
   type Cluster,
   type GroupPosition,
+  type KafkaClient,
   KafkaError,
   type TypedGroup,
   groupPositions,
@@ -17,6 +18,8 @@ import {
   type Timer,
   channelFor,
   forwardersGroup,
+  hasRole,
+  isDelayLog,
   joinConditions,
   queueOfWorkers,
   workersGroup,
@@ -25,6 +28,7 @@ import { asTrunklineError } from '../errors.js';
 import { groupTypeOf } from '../leases/group-type.js';
 import { offsetRanges } from '../offset-ranges.js';
 import { READY_TIMEOUT_MS } from '../readiness.js';
+import { foreignTopicProblem } from './foreign-topics.js';
 import { JobTopics } from './job-topics.js';
 import { JOB_LOG_REMEDIES } from './remedies.js';
 import { type Deletion, TopicReaders } from './topic-readers.js';
@@ -58,6 +62,7 @@ interface JobLog {
  * waiting one. The topics keep everything, and the records below the positions of all their groups are deleted.
  */
 export class JobRetention {
+  readonly #cluster: Cluster;
   readonly #topics: JobTopics;
   readonly #readers: TopicReaders;
   /** By group. A log stays after its subscription has closed, so that a deletion that failed is repeated. */
@@ -67,9 +72,10 @@ export class JobRetention {
   #isClosed = false;
 
   constructor(
-    private readonly cluster: Cluster,
+    private readonly client: KafkaClient,
     private readonly admin: Admin,
   ) {
+    const cluster = (this.#cluster = client.cluster);
     this.#topics = new JobTopics(admin, cluster.ports.logger);
     this.#readers = new TopicReaders(admin, cluster.ports.random);
   }
@@ -111,13 +117,13 @@ export class JobRetention {
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#timer?.cancel();
-    await waitAtMost(this.cluster.ports.clock, WAIT_MS, this.#deleteAllFinished());
+    await waitAtMost(this.#cluster.ports.clock, WAIT_MS, this.#deleteAllFinished());
   }
 
   /** Whether workers have deleted from one of the topics: it has no retention, and yet its first records are missing. */
   async #hasDeletedJobs(topics: readonly string[]): Promise<boolean> {
     const unlimited = await this.#topics.withoutRetention(topics);
-    const ranges = await Promise.all(unlimited.map((topic) => offsetRanges(this.cluster, topic, {})));
+    const ranges = await Promise.all(unlimited.map((topic) => offsetRanges(this.#cluster, topic, {})));
     return ranges.flat().some(({ start }) => start > 0);
   }
 
@@ -133,29 +139,26 @@ export class JobRetention {
     const foreign = await this.#findForeignTopic(channels).catch((reason: unknown) => {
       throw isRefusal(reason) ? refusal(reason) : asTrunklineError(reason);
     });
-    if (foreign !== undefined) {
-      const [topic, settings] = foreign;
-      throw new TrunklineError(
-        'ENGINE_REFUSED',
-        `queue ${queue}: the topic ${topic} has a retention and records that no worker has read, so it may belong to ` +
-          `another application; set ${settings} on it to let the workers delete finished jobs, or set ` +
-          'kafka({ expireJobs: true }) to keep its retention, which then also deletes waiting jobs',
-      );
-    }
+    if (foreign !== undefined) throw new TrunklineError('ENGINE_REFUSED', `queue ${queue}: ${foreign}`);
     const checked = this.#keepJobs(workersGroup(queue), topics);
-    if (!(await waitAtMost(this.cluster.ports.clock, WAIT_MS, checked))) return;
+    if (!(await waitAtMost(this.#cluster.ports.clock, WAIT_MS, checked))) return;
     await checked.catch((reason: unknown) => {
       if (isRefusal(reason)) throw refusal(reason);
     });
   }
 
-  /** Finds a topic of a queue whose retention its workers may not turn off: it has records, and they have no position. */
-  async #findForeignTopic(channels: readonly string[]): Promise<readonly [string, string] | undefined> {
-    const groupId = workersGroup(channels[0]!);
-    for (const found of await this.#topics.withForeignRetention(await this.#topics.withoutSubscribers(channels))) {
-      const type = await groupTypeOf(this.cluster, this.admin, groupId, READY_TIMEOUT_MS);
-      if ((await this.#positionsOf({ groupId, type })).some(({ topic }) => topic === found[0])) continue;
-      if ((await offsetRanges(this.cluster, found[0], {})).some(({ start, end }) => start < end)) return found;
+  /** Explains why one of a queue's topics, in which its workers have no position, may belong to another application. */
+  async #findForeignTopic(channels: readonly string[]): Promise<string | undefined> {
+    const queue = channels[0]!;
+    const candidates = channels.filter((name) => !isDelayLog(name) && !hasRole(name, 'schedule', 'schedules'));
+    const groupId = workersGroup(queue);
+    for (const topic of await this.#topics.withoutSubscribers(candidates)) {
+      const ranges = (await offsetRanges(this.#cluster, topic, {})).filter(({ start, end }) => start < end);
+      if (ranges.length === 0) continue;
+      const type = await groupTypeOf(this.#cluster, this.admin, groupId, READY_TIMEOUT_MS);
+      if ((await this.#positionsOf({ groupId, type })).some((position) => position.topic === topic)) continue;
+      const problem = await foreignTopicProblem(this.client, this.#topics, { queue, topic, ranges });
+      if (problem !== undefined) return problem;
     }
     return undefined;
   }
@@ -177,7 +180,7 @@ export class JobRetention {
 
   #schedule(): void {
     if (this.#isClosed) return;
-    this.#timer = this.cluster.after(INTERVAL_MS, () => void this.#deleteAllFinished().then(() => this.#schedule()));
+    this.#timer = this.#cluster.after(INTERVAL_MS, () => void this.#deleteAllFinished().then(() => this.#schedule()));
   }
 
   async #deleteAllFinished(): Promise<void> {
@@ -205,7 +208,7 @@ export class JobRetention {
       log.notice = isRefusal(reason)
         ? problemOf(log.topics[0]!, reason)
         : `topic ${log.topics[0]} grows, because deleting its finished jobs keeps failing: ${asTrunklineError(reason).detail}`;
-      if (log.hasWarned !== true) this.cluster.ports.logger.warn(log.notice);
+      if (log.hasWarned !== true) this.#cluster.ports.logger.warn(log.notice);
       log.hasWarned = true;
     }
   }

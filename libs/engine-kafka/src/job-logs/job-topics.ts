@@ -1,6 +1,6 @@
 import { TrunklineError, findSubscriber, subscriberProbe } from '@trunkline/bus/engine';
 import type { Admin } from '@trunkline/kafka-client';
-import { type Logger, channelFor, hasRole, isDelayLog } from '@trunkline/kernel';
+import { type Logger, channelFor } from '@trunkline/kernel';
 
 const UNLIMITED = { 'retention.ms': '-1', 'retention.bytes': '-1' } as const;
 
@@ -42,21 +42,16 @@ export class JobTopics {
     return topics.filter((name) => configs.get({ type: 'topic', name })?.value?.get('retention.ms')?.value === '-1');
   }
 
-  /**
-   * Returns the topics whose retention may belong to another application, each with the settings that would turn it
-   * off. The bus's own logs are never among them.
-   */
-  async withForeignRetention(topics: readonly string[]): Promise<(readonly [topic: string, settings: string])[]> {
-    const candidates = topics.filter((name) => !isDelayLog(name) && !hasRole(name, 'schedule', 'schedules'));
-    const resources = candidates.map((name) => ({ type: 'topic', name }) as const);
-    const configs = await this.admin.configs.describe(resources, { names: Object.keys(UNLIMITED) });
-    return resources.flatMap((topic) => {
-      const { value, error } = configs.get(topic)!;
-      // A broker may not yet know a topic that was just created.
-      if (error !== undefined && !error.is('UNKNOWN_TOPIC_OR_PARTITION')) throw error;
-      const settings = limitsOf(value ?? new Map()).map((limit) => limit.join('='));
-      return settings.length === 0 ? [] : [[topic.name, settings.join(' and ')] as const];
-    });
+  /** The settings that would turn off a topic's retention. Empty if it has none. */
+  async retentionRemedy(name: string): Promise<string> {
+    const topic = { type: 'topic', name } as const;
+    const { value, error } = (await this.admin.configs.describe([topic], { names: Object.keys(UNLIMITED) })).get(
+      topic,
+    )!;
+    if (error !== undefined) throw error;
+    return limitsOf(value)
+      .map((limit) => limit.join('='))
+      .join(' and ');
   }
 
   /** Rejects if ACLs hide the dead-letter topics of a queue's subscribers from {@link withoutSubscribers}. */
