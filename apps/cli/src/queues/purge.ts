@@ -59,7 +59,8 @@ async function requireRedisQueue(session: Session, name: string): Promise<void> 
   const base = baseOf(name, 'high');
   const found = await (await session.redis())!.overview([name, base]);
   if (!found.some(({ channel, isWork }) => channel === name && isWork)) throw new CliError(`${name} is not a queue`);
-  if (found.some(({ channel, isWork }) => channel !== name && isWork))
+  const hasBase = found.some(({ channel, isWork }) => channel !== name && isWork);
+  if (hasBase && (await channelsOf(session, base)).includes(name))
     throw new CliError(`${name} holds the high-priority jobs of ${base}; purge that queue instead`);
 }
 

@@ -166,6 +166,48 @@ function queueCommands(jobStore: boolean, startServer: () => Promise<{ url: stri
     expect(await new Promise(handle)).toBe('other');
   });
 
+  it.each(['topic', 'queue'])('does not purge such a %s before its first handler', async (kind) => {
+    const Own = queue(`before-${kind}`, json<string>(), { sharing: 'partitions', partitions: 1 });
+    const name = `${Own.name}.high`;
+    const [Events, Jobs] = [topic(name, json<string>()), queue(name, json<string>(), { sharing: 'partitions' })];
+    const bus = await start();
+    const worker = bus.work(Own, () => {});
+    await worker.ready();
+    await worker.close(1_000);
+    await bus.enqueue(Own, 'own');
+    await (kind === 'topic' ? bus.publish(Events, 'other') : bus.enqueue(Jobs, 'other'));
+    expect(await cli.json('queues', 'purge', Own.name, '--yes')).toEqual([{ queue: Own.name, discarded: 1 }]);
+    const received = new Promise((resolve) =>
+      kind === 'topic' ? bus.subscribe(Events, resolve, { from: 'earliest' }) : bus.work(Jobs, resolve),
+    );
+    expect(await received).toBe('other');
+  });
+
+  it('purges a queue that is named like the high-priority channel of another', async () => {
+    const bus = await start();
+    for (const name of ['pages', 'pages.high']) {
+      const Jobs = queue(name, json<string>(), { sharing: 'partitions' });
+      const worker = bus.work(Jobs, () => {});
+      await worker.ready();
+      await worker.close(1_000);
+      await bus.enqueue(Jobs, name);
+    }
+    for (const name of ['pages.high', 'pages'])
+      expect(await cli.json('queues', 'purge', name, '--yes')).toEqual([{ queue: name, discarded: 1 }]);
+  });
+
+  it.each(['urgent', 'urgency.high'])('purges both priorities of %s, also jobs without a type', async (name) => {
+    const Jobs = queue(name, json<string>(), { sharing: 'partitions', priorities: true, partitions: 1 });
+    const bus = await start();
+    const worker = bus.work(Jobs, () => {});
+    await worker.ready();
+    await worker.close(1_000);
+    if (name === 'urgent') await cli.output('produce', 'urgent.high', '"raw"');
+    else await bus.enqueue(Jobs, 'first', { priority: 'high' });
+    await Promise.all([bus.enqueue(Jobs, 'high', { priority: 'high' }), bus.enqueue(Jobs, 'normal')]);
+    expect(await cli.json('queues', 'purge', name, '--yes')).toEqual([{ queue: name, discarded: 3 }]);
+  });
+
   it('does not purge a topic', async () => {
     await (await start()).publish(topic('orders', json()), 1);
     const result = await cli.run(['queues', 'purge', 'orders', '--yes']);

@@ -113,6 +113,19 @@ it('takes no job of another queue that is named like its high priority', async (
   expect([(await bus.backlog(Alerts)).jobs, (await bus.backlog(Urgent)).jobs]).toEqual([0, 1]);
 });
 
+it.each([0, 60_000])('takes no job of such a queue before its first worker (delayMs: %d)', async (delayMs) => {
+  const [Alerts, Urgent] = [queue('alerts', json<string>()), queue('alerts.high', json<string>())];
+  await leave(
+    (bus) => bus.enqueue(Urgent, 'job', { delayMs }),
+    (bus) => bus.work(Alerts, () => {}),
+  );
+  expect(await migrate('alerts')).toBe('migrated');
+  const handled: string[] = [];
+  await start((bus) => [Alerts, Urgent].forEach((each) => bus.work(each, () => void handled.push(each.name))));
+  await clock.pass(120_000);
+  expect(handled).toEqual(['alerts.high']);
+});
+
 it("leaves calls and the bus's own channels alone, but migrates a queue with such a suffix", async () => {
   await leave(
     async () => {},
