@@ -30,14 +30,34 @@ export async function restorePositions(
   if (!failure[1].is('UNKNOWN_MEMBER_ID', 'NON_EMPTY_GROUP', 'REBALANCE_IN_PROGRESS')) throw failure[1];
 }
 
+/** See `EngineCapabilities.expiringPositions`. */
+export async function expiringPositions(
+  cluster: Cluster,
+  admin: Admin,
+  groupId: string,
+  topic: string,
+): Promise<{ partition: number; offset: number; topicId: string }[]> {
+  const topicId = await topicIdOf(cluster, topic);
+  if (topicId === ZERO_UUID || (await findShareGroup(cluster, admin, groupId, READY_TIMEOUT_MS)) !== undefined)
+    return [];
+  const committed = (await admin.groups.listOffsets([{ groupId }], OPTIONS)).value(groupId);
+  return [...committed].flatMap(([at, { value }]) =>
+    at.topic === topic && value !== undefined ? { partition: at.partition, offset: value.offset, topicId } : [],
+  );
+}
+
+async function topicIdOf(cluster: Cluster, topic: string): Promise<string> {
+  await cluster.refresh([topic], true);
+  return cluster.image.topics.get(topic)?.topicId ?? ZERO_UUID;
+}
+
 /** The checkpoints in a topic. Without topic IDs there are none, because they might belong to a deleted topic. */
 async function checkpointsOf(
   cluster: Cluster,
   topic: string,
   checkpointOf: CheckpointLookup,
 ): Promise<{ topic: string; partition: number; offset: number }[]> {
-  await cluster.refresh([topic], true);
-  const topicId = cluster.image.topics.get(topic)?.topicId ?? ZERO_UUID;
+  const topicId = await topicIdOf(cluster, topic);
   const ranges = topicId === ZERO_UUID ? [] : await offsetRanges(cluster, topic, {});
   if (ranges.every(({ end }) => end === 0)) return [];
   const offsets = await Promise.all(ranges.map((range) => checkpointOf(topic, topicId, range)));

@@ -7,6 +7,7 @@ import { CliError } from '../core/errors.js';
 import { failIfUnknown, inspect } from '../core/inspection.js';
 import { sum } from '../core/lag.js';
 import type { Session } from '../core/session.js';
+import { keepOffsets } from '../groups/checkpoints.js';
 import { purge as cancelTracked } from '../jobs/jobs.js';
 import { isTracked } from '../jobs/tracked.js';
 import { requireTopic } from '../records/require-topic.js';
@@ -100,12 +101,14 @@ async function purgeTopics(
     if (!(reason instanceof KafkaError && reason.is('UNKNOWN_MEMBER_ID', 'NON_EMPTY_GROUP'))) throw reason;
     throw new CliError(`cannot purge group ${groupId}: its workers own partitions; stop them, then try again`);
   }
-  if (type !== 'share' && !(await hasJobStore((await session.client()).cluster)))
+  if (type !== 'share' && !(await hasJobStore((await session.client()).cluster))) {
+    await keepOffsets(session, groupId, topics);
     await deleteSkipped(admin, groupId, topics, targets);
+  }
   return sum(targets.map(({ count }) => count));
 }
 
-/** On Apache Kafka, the purged jobs stay in their topic, and would run if the offsets expired before a worker started. */
+/** On Apache Kafka, the purged jobs would stay in their topic until a worker starts. */
 async function deleteSkipped(
   admin: Admin,
   groupId: string,
@@ -115,7 +118,7 @@ async function deleteSkipped(
   const jobTopics = new JobTopics(admin, silentLogger);
   const own = await jobTopics.withoutRetention(await jobTopics.withoutSubscribers(topics));
   const wanted = ends.filter(({ topic }) => own.includes(topic));
-  const outcome = 'the jobs are skipped but not deleted, so start a worker within a week';
+  const outcome = 'the jobs are skipped but not deleted';
   if (wanted.length > 0) await requireNoReaders(admin, groupId, wanted, outcome);
   const [failure] = (await admin.topics.deleteRecords(wanted)).failures;
   if (failure !== undefined) throw new CliError(`${outcome}: ${failure[1].message}`);

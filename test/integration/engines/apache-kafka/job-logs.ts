@@ -1,3 +1,6 @@
+import { mkdtempDisposableSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll } from '@jest/globals';
 import { Bus, type Queue, combined } from '@trunkline/bus';
 import type { BusEngine } from '@trunkline/bus/engine';
@@ -5,6 +8,7 @@ import { KafkaEngine, type KafkaOptions } from '@trunkline/engine-kafka';
 import type { Clock } from '@trunkline/kernel';
 import { nodeClock, nodeRandom } from '@trunkline/platform';
 import { startApacheKafka, until } from '@trunkline/test-support';
+import { TestCli } from '../../../../apps/cli/src/in-process.js';
 import { freePortPair } from '../../../conformance/client/brokers.js';
 import { SecuredCluster, WAIT_MS } from '../permissions/secured-cluster.js';
 
@@ -47,8 +51,9 @@ export function createBus({
   user = 'admin',
   clock = nodeClock,
   rest,
+  prefix,
   ...options
-}: Partial<KafkaOptions> & { user?: string; clock?: Clock; rest?: BusEngine } = {}) {
+}: Partial<KafkaOptions> & { user?: string; clock?: Clock; rest?: BusEngine; prefix?: string } = {}) {
   const sasl = { mechanism: 'PLAIN', username: user, password: 'pw' } as const;
   const brokers = [cluster.server.bootstrap];
   const engine = new KafkaEngine({ brokers, sasl, partitions: 1, connectTimeoutMs: WAIT_MS, ...options }, { clock });
@@ -61,8 +66,18 @@ export function createBus({
     clock: nodeClock,
     random: nodeRandom,
     announcements: false,
+    ...(prefix !== undefined && { sharedTopicPrefix: prefix }),
   });
   buses.push(bus);
+  return bus;
+}
+
+export const upTo = (count: number, first = 0) => Array.from({ length: count }, (_, index) => first + index);
+export const sorted = (numbers: number[]) => numbers.toSorted((left, right) => left - right);
+
+export async function started(options?: Parameters<typeof createBus>[0]) {
+  const bus = createBus(options);
+  await bus.start();
   return bus;
 }
 
@@ -77,6 +92,18 @@ export async function startWorker(
   await bus.start();
   const ran = (count: number) => until(`${count} jobs have run`, () => seen.length >= count, WAIT_MS);
   return { bus, handler, seen, ran };
+}
+
+/** Runs a command of the CLI, and confirms it. */
+export async function trunkline(command: string, user = 'admin') {
+  using folder = mkdtempDisposableSync(join(tmpdir(), 'trunkline-login-'));
+  const login = join(folder.path, 'client.properties');
+  writeFileSync(
+    login,
+    `security.protocol=SASL_PLAINTEXT\nsasl.mechanisms=PLAIN\nsasl.username=${user}\nsasl.password=pw`,
+  );
+  const args = [...command.split(' '), '--yes', '--command-config', login];
+  return await new TestCli(() => cluster.server.bootstrap).run(args);
 }
 
 export async function retentionOf(name: string) {

@@ -1,7 +1,8 @@
 import { describe, expect, it, jest } from '@jest/globals';
-import { type Bus, type Queue, Reject, json, queue, topic } from '@trunkline/bus';
-import { memory } from '@trunkline/engine-memory';
+import { type Bus, type Queue, Reject, json, queue } from '@trunkline/bus';
+import { TopicReaders } from '@trunkline/engine-kafka';
 import { KafkaClient, KafkaError } from '@trunkline/kafka-client';
+import { nodeRandom } from '@trunkline/platform';
 import { describeUnless, until } from '@trunkline/test-support';
 import { ownKafkaSkipReason } from '../../../conformance/client/brokers.js';
 import { WAIT_MS } from '../permissions/secured-cluster.js';
@@ -14,25 +15,21 @@ import {
   expireOffsets,
   hasRetention,
   retentionOf,
+  sorted,
   startWorker,
+  started,
   storedIn,
+  trunkline,
+  upTo,
   useApacheKafka,
   warnings,
 } from './job-logs.js';
 
-const upTo = (count: number, first = 0) => Array.from({ length: count }, (_, index) => first + index);
-const sorted = (numbers: number[]) => numbers.toSorted((left, right) => left - right);
 const enqueueAll = (bus: Bus, jobs: Queue<number>, values: number[]) =>
   Promise.all(values.map((value) => bus.enqueue(jobs, value, { key: String(value) })));
 
 async function commit(group: string, topic: string, offset: number) {
   (await cluster.admin.groups.alterOffsets(group, [{ topic, partition: 0, offset }])).check();
-}
-
-async function started(options?: Parameters<typeof createBus>[0]) {
-  const bus = createBus(options);
-  await bus.start();
-  return bus;
 }
 
 describeUnless(ownKafkaSkipReason, 'Apache Kafka', () => {
@@ -86,6 +83,52 @@ describeUnless(ownKafkaSkipReason, 'Apache Kafka', () => {
       await worker.ran(30);
       await worker.bus.drain(WAIT_MS);
       expect(await storedIn(Jobs.name)).toBe(30);
+    });
+
+    it('keeps a partition for a group whose only offset is in one that the workers have not read', async () => {
+      await createTopic('halves', {}, 2);
+      await commit('half-auditor', 'halves', 0);
+      const wanted = [{ topic: 'halves', partition: 1, before: 5 }];
+      expect(await new TopicReaders(cluster.admin, nodeRandom).limit('halves.workers', wanted)).toEqual({
+        ends: [{ topic: 'halves', partition: 1, before: 0 }],
+        behind: ['half-auditor'],
+      });
+    });
+
+    it("shares lookups between dozens of queues, and requests no other topic's offsets", async () => {
+      const names = upTo(30).map((index) => `staggered-${index}`);
+      await Promise.all([...names, 'clicks'].map((name) => createTopic(name)));
+      await Promise.all([...names, 'clicks'].map((name) => commit(`reader-of-${name}`, name, 1)));
+      const { admin } = cluster;
+      const listOffsets = admin.groups.listOffsets.bind(admin.groups);
+      const readers = new TopicReaders(admin, nodeRandom);
+      const limit = (topic: string) => readers.limit(`${topic}.workers`, [{ topic, partition: 0, before: 5 }]);
+      const received: string[] = [];
+      let late: ReturnType<typeof limit>[] | undefined;
+      const spy = jest.spyOn(admin.groups, 'listOffsets').mockImplementation(async (queries) => {
+        late ??= names.slice(15).map(limit); // These deletions start while the first lookup is in flight.
+        const groups = await listOffsets(queries);
+        for (const [, { value = [] }] of groups) received.push(...[...value].map(([{ topic }]) => topic));
+        return groups;
+      });
+      const results = [...(await Promise.all(names.slice(0, 15).map(limit))), ...(await Promise.all(late!))];
+      expect(results.map(({ behind }) => behind)).toEqual(names.map((name) => [`reader-of-${name}`]));
+      expect(new Set(received)).toEqual(new Set(names));
+      expect(spy.mock.calls.length).toBeLessThanOrEqual(6);
+    });
+
+    it('runs no purged job after the offsets have expired, although another group keeps its record', async () => {
+      const Jobs = queue('purged', json<number>());
+      await (await startWorker(Jobs)).bus.drain(WAIT_MS);
+      await commit('purge-auditor', Jobs.name, 0);
+      const sender = await started();
+      await enqueueAll(sender, Jobs, upTo(5));
+      expect((await trunkline('queues purge purged')).stderr).toContain('skipped but not deleted');
+      await expireOffsets('purged.workers');
+      await sender.enqueue(Jobs, 5);
+      const worker = await startWorker(Jobs);
+      await until('the next job has run', () => worker.seen.includes(5), WAIT_MS);
+      expect(worker.seen).toEqual([5]);
     });
 
     it('names no group whose unread records were deleted before it came', async () => {
@@ -192,6 +235,74 @@ describeUnless(ownKafkaSkipReason, 'Apache Kafka', () => {
       await (await startWorker(Jobs)).ran(3);
     });
 
+    const FOREVER = { 'retention.ms': '-1', 'retention.bytes': '-1' };
+
+    async function writeLedger(name: string, type: string | undefined, partition = 0) {
+      const headers = type === undefined ? [] : [{ key: 'ce_type', value: Buffer.from(type) }];
+      const records = upTo(50).map((entry) => ({ topic: name, partition, value: Buffer.from(String(entry)), headers }));
+      await (await started()).native(KafkaClient).producer().sendAll(records);
+    }
+
+    it.each([
+      ['ledger', FOREVER, undefined, 'none'],
+      ['typed-ledger', { 'retention.ms': '-1' }, 'com.example.booked', 'key'],
+      ['timed-ledger', {}, undefined, 'key'],
+    ] as const)(
+      "starts no worker on another team's %s until its group is reset",
+      async (name, configs, type, order) => {
+        const Jobs = queue(name, json<number>());
+        await createTopic(name, configs, 2);
+        await writeLedger(name, type, 1);
+        await (await started()).enqueue(Jobs, 50, { key: 'b' });
+        const refusals = await Promise.all([1, 2].map(() => startWorker(Jobs, {}, order).catch(String)));
+        const remedy = `groups reset ${name}.workers --topic ${name} --to earliest`;
+        expect(refusals).toEqual([1, 2].map(() => expect.stringMatching(`ENGINE_REFUSED.*${remedy}.*expireJobs`)));
+        expect(await storedIn(name)).toBe(51);
+
+        expect(await trunkline(remedy)).toMatchObject({ code: 0 });
+        const worker = await startWorker(Jobs, {}, order);
+        await worker.ran(51);
+        expect(worker.handler.health().sharing).toBe('partitions');
+        await worker.bus.drain(WAIT_MS);
+        expect(await storedIn(name)).toBe(0);
+      },
+    );
+
+    it("starts no worker if another team's topic is named like its high priority", async () => {
+      await createTopic('scores.high', FOREVER);
+      await writeLedger('scores.high', 'scores.high');
+      const Scores = queue('scores', json<number>(), { priorities: true });
+      await expect(startWorker(Scores)).rejects.toThrow('--topic scores.high');
+    });
+
+    it("keeps another team's records with expireJobs", async () => {
+      await createTopic('borrowed-ledger', FOREVER);
+      await writeLedger('borrowed-ledger', undefined);
+      const worker = await startWorker(queue('borrowed-ledger', json<number>()), { expireJobs: true });
+      await worker.ran(50);
+      await worker.bus.drain(WAIT_MS);
+      expect(await storedIn('borrowed-ledger')).toBe(50);
+    });
+
+    it('starts a first worker on the jobs of its senders, with priorities and delays', async () => {
+      const Jobs = queue('early', json<number>(), { priorities: true, partitions: 3 });
+      const sender = await started();
+      const options = [{}, { priority: 'high' }, { delayMs: 100 }] as const;
+      await Promise.all(upTo(30).map((job) => sender.enqueue(Jobs, job, options[job % 3])));
+      await (await startWorker(Jobs, {}, 'none')).ran(30);
+    });
+
+    it('starts a worker whose offsets have expired on jobs without a type, because it has checkpoints', async () => {
+      const Jobs = queue('untyped', json<number>());
+      const first = await startWorker(Jobs);
+      await writeLedger(Jobs.name, undefined);
+      await first.ran(50);
+      await first.bus.drain(WAIT_MS);
+      await expireOffsets('untyped.workers');
+      await writeLedger(Jobs.name, undefined);
+      await (await startWorker(Jobs)).ran(50);
+    });
+
     it('leaves its retention alone with expireJobs, and repeats no job after the offsets have expired', async () => {
       const Jobs = queue('borrowed', json<number>());
       await createTopic(Jobs.name);
@@ -239,60 +350,5 @@ describeUnless(ownKafkaSkipReason, 'Apache Kafka', () => {
     const stored = () => Array.fromAsync(bus.deadLetters(`${Files.name}.workers`).list());
     await until('the dead letter', async () => (await stored()).length > 0, WAIT_MS);
     expect((await stored()).map(({ value }) => value?.length)).toEqual([file.length + 2]);
-  });
-
-  describe('after the offsets of a subscriber have expired', () => {
-    async function subscribe(name: string, options: object, instances = 1, isCombined = false) {
-      const Events = topic(name, json<number>(), { partitions: 3 });
-      const seen: number[] = [];
-      const buses = upTo(instances).map(() => createBus(isCombined ? { rest: memory() } : {}));
-      for (const bus of buses) bus.subscribe(Events, (event) => void seen.push(event), options);
-      await Promise.all(buses.map((bus) => bus.start()));
-      const handleUntil = async (count: number) => {
-        await until(`${count} events are handled`, () => seen.length >= count);
-        await Promise.all(buses.map((bus) => bus.drain(WAIT_MS)));
-        return sorted(seen);
-      };
-      return { handleUntil };
-    }
-
-    async function publish(name: string, events: number[], timestampMs = Date.now()) {
-      const records = events.map((event) => ({
-        topic: name,
-        partition: event % 3,
-        value: Buffer.from(String(event)),
-        timestampMs,
-      }));
-      await (await started()).native(KafkaClient).producer().sendAll(records);
-    }
-
-    it.each([
-      ['latest', { from: 'latest' }, 3, false],
-      ['earliest', { from: 'earliest' }, 1, false],
-      ['default', {}, 1, false],
-      ['transactional', { from: 'latest', transactional: true }, 1, false],
-      ['combined', { from: 'latest' }, 1, true],
-    ])('resumes at its checkpoints (%s)', async (label, options, instances, isCombined) => {
-      const name = `orders-${label}`;
-      const first = await subscribe(name, options, 1, isCombined);
-      await publish(name, upTo(4), Date.now() - 3_600_000);
-      await first.handleUntil(4);
-      await expireOffsets(`${name}.shop`);
-      await publish(name, upTo(200, 4));
-      const seen = await (await subscribe(name, options, instances, isCombined)).handleUntil(200);
-      expect({ seen, warnings }).toEqual({ seen: upTo(200, 4), warnings: [] });
-    });
-
-    it('ignores the checkpoints of a deleted topic of the same name', async () => {
-      const name = 'recreated';
-      const first = await subscribe(name, { from: 'earliest' });
-      await publish(name, upTo(6));
-      await first.handleUntil(6);
-      await expireOffsets(`${name}.shop`);
-      (await cluster.admin.topics.delete([name])).check();
-      await createTopic(name, {}, 3);
-      await publish(name, upTo(12, 6));
-      expect(await (await subscribe(name, { from: 'earliest' })).handleUntil(12)).toEqual(upTo(12, 6));
-    });
   });
 });

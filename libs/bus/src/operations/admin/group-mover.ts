@@ -9,6 +9,7 @@ import { typeName } from '../../core/options/input-types.js';
 import type { GroupMove, PositionTarget } from '../../core/port/positions.js';
 import type { SendBatcher } from '../../pipeline/send/send-batcher.js';
 import { deletedEventsSince } from './deleted-events.js';
+import { moveCheckpoints } from './move-checkpoints.js';
 import { replayWarnings } from './replay-warnings.js';
 
 /** A time, the oldest retained event, or an offset for each partition that is to move. */
@@ -76,6 +77,8 @@ export class GroupMover {
     } finally {
       await this.#request(null).catch(() => {}); // The members then rejoin by themselves.
     }
+    const unmoved = await moveCheckpoints(this.deps, group, [contract.name]);
+    if (unmoved !== undefined) onWarning(unmoved);
     if (unread.size === resolved.length) onWarning(unknownGroup(group, contract.name, skipUnfinished));
     const offsets = Array.isArray(target) ? (target as readonly Omit<PositionTarget, 'channel'>[]) : resolved;
     const targets = offsets.map(({ partition, offset }) => ({ channel: contract.name, partition, offset }));

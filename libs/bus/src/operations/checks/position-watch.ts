@@ -1,7 +1,7 @@
 import type { LogGap, PartitionRange, PositionListener } from '../../core/engine.js';
 import type { Checkpoint, CheckpointStore } from './checkpoint-store.js';
 
-interface PositionCheckpoint extends Checkpoint {
+export interface PositionCheckpoint extends Checkpoint {
   /** Tells the topic from a deleted one of the same name. Checkpoints before format 26 lack it. */
   readonly topicId?: string | undefined;
 }
@@ -21,6 +21,11 @@ export interface PositionWatchOptions {
   readonly from: 'earliest' | 'latest';
   /** Absent for jobs, which are deleted once they are finished. A gap after their checkpoint is therefore not a loss. */
   readonly lost?: ((gap: LogGap) => void) | undefined;
+}
+
+/** The key of a position's checkpoint. */
+export function positionKey(group: string, channel: string, partition: number): string {
+  return `${group}/${channel}/${partition}`;
 }
 
 /** Keeps checkpoints of a member's positions, because a broker does not say whether a group is new or was forgotten. */
@@ -97,6 +102,6 @@ export class PositionWatch implements PositionListener {
   }
 
   #keyOf({ channel, partition }: Pick<Position, 'channel' | 'partition'>): string {
-    return `${this.options.group}/${channel}/${partition}`;
+    return positionKey(this.options.group, channel, partition);
   }
 }
