@@ -59,6 +59,14 @@ const CASES: readonly Case[] = [
     fired: { 9: [], 12: ['FallingBehind sync'] },
   },
   {
+    name: 'without a console, that limit warns too',
+    series: {
+      [BACKLOG]: (at) => 100 + 50 * at,
+      [`trunkline_limit_oldest_postponed_seconds{${SYNC}}`]: (at) => 50 * at,
+    },
+    fired: { 9: [], 14: ['FallingBehind sync'] },
+  },
+  {
     name: 'an import that takes two hours at its limit does not warn',
     series: {
       trunkline_console_up: one,

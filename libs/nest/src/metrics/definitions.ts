@@ -110,6 +110,13 @@ export const METRICS: readonly MetricDefinition[] = [
   ),
   limitCounter('trunkline_limit_waits_total', 'Messages that had to wait for a named limit', 'limitWaits'),
   limitCounter('trunkline_limit_holds_total', 'Holds that a handler started with SlowDown', 'holds'),
+  handlerMetric(
+    'gauge',
+    'trunkline_limit_oldest_postponed_seconds',
+    'How long the oldest job has waited that a worker gave back to the store to wait for a rate limit',
+    ({ oldestPostponed: job }) => job && Math.max(0, Date.now() - job.sinceMs) / 1_000,
+    'max',
+  ),
   handlerMetric('gauge', 'trunkline_messages_in_flight', 'Messages being handled', ({ inFlight }) => inFlight),
   {
     name: 'trunkline_group_lag_messages',

@@ -2,6 +2,7 @@ import { joinConditions, shellCommand } from '@trunkline/kernel';
 import type { HandlerHealth } from '../../../core/monitoring/health.js';
 import type { ReportedWait } from './limit-accounts.js';
 import type { LimitPolicy } from './limit-policy.js';
+import type { RateLimiter } from './rate-limiter.js';
 
 /** The notice of a longer hold says how to end it. */
 const BRIEF_HOLD_MS = 60_000;
@@ -32,6 +33,20 @@ export function describeLimitWaits(policy: LimitPolicy, nowMs: number): WaitHeal
   const notice = joinConditions(notices);
   const holdsAll = policy.by === undefined && holds.length > 0;
   return { ...(holdsAll && { heldUntilMs: endOf(holds[0]!.waitMs, nowMs) }), ...(notice !== undefined && { notice }) };
+}
+
+/** Describes the job that has waited longest in the store. It leaves out the name from `rate.by`, which may be a secret. */
+export function describePostponed(
+  rate: RateLimiter | undefined,
+  policy: LimitPolicy | undefined,
+  nowMs: number,
+): Pick<HandlerHealth, 'oldestPostponed'> {
+  const job = rate?.oldestPostponed();
+  if (job === undefined) return {};
+  const { sinceMs, tenant, name } = job;
+  const holdMs = policy?.accounts.holdMs(name) ?? 0;
+  const hold = holdMs > 0 && { heldUntilMs: endOf(holdMs, nowMs) };
+  return { oldestPostponed: { sinceMs, ...(tenant !== '' && { tenant }), ...hold } };
 }
 
 function subjectOf({ name, by }: LimitPolicy, waits: readonly ReportedWait[], nowMs: number): string {
