@@ -49,7 +49,7 @@ beforeAll(async () => {
 }, 2 * WAIT_MS);
 
 const FALSE_CLAIMS =
-  /No (open )?dead letters|No (problems|messages|unfinished jobs|schedules|queues yet)|There is no|search complete|\b0 (waiting|failed|workers)|Dead letters\s+0|Idle/;
+  /No (open )?dead letters|No (calls are|services are|problems|messages|unfinished jobs|schedules|queues yet)|There is no|search complete|\b0 (waiting|failed|workers)|Dead letters\s+0|Idle/;
 
 /** Opens each path at a phone's width, waits for its explanation, and expects no claim that nothing is there. */
 async function expectUnknown(explanations: Record<string, RegExp>) {

@@ -1,14 +1,22 @@
-import { QueryClient, type UseQueryResult, keepPreviousData, useQuery } from '@tanstack/react-query';
+import { QueryCache, QueryClient, type UseQueryResult, keepPreviousData, useQuery } from '@tanstack/react-query';
 import type { ConsoleStatus } from '../../../../libs/console/src/core/api-types.js';
-import { type ApiError, type Params, getJson, withParams } from './client.js';
+import { type ApiError, type Params, getJson, toApiError, withParams } from './client.js';
 
 const REFRESH_MS = 3_000;
 const STATUS_REFRESH_MS = 2_000;
 const STATUS_TIMEOUT_MS = 8_000;
 
-/** `networkMode`: a console on this machine is reachable even if the browser is offline. */
+/**
+ * A result may hold data that is later erased. So it is dropped when its path responds with 404, and when it leaves the
+ * screen (`gcTime`). `networkMode`: a console on this machine is reachable even if the browser is offline.
+ */
 export const queryClient = new QueryClient({
-  defaultOptions: { queries: { retry: false, networkMode: 'always' }, mutations: { networkMode: 'always' } },
+  queryCache: new QueryCache({
+    onError(error, query) {
+      if (toApiError(error).status === 404) query.setState({ data: undefined });
+    },
+  }),
+  defaultOptions: { queries: { retry: false, gcTime: 0, networkMode: 'always' }, mutations: { networkMode: 'always' } },
 });
 
 export interface ApiOptions {
@@ -18,11 +26,9 @@ export interface ApiOptions {
   readonly enabled?: boolean;
   /** Keeps showing the previous result while the one for new parameters loads. */
   readonly keepPrevious?: boolean;
-  /** For the initial values of a form: it is not polled, and a form that opens later never starts with this result. */
-  readonly isSnapshot?: boolean;
 }
 
-/** Loads a path under `/api` and keeps it fresh. After a failed reload, `data` keeps its last value. */
+/** Loads a path under `/api` and keeps it fresh. After a failed reload other than a 404, `data` keeps its last value. */
 export function useApi<T>(target: string, options: ApiOptions = {}): UseQueryResult<T, ApiError> {
   const { params, refreshMs = REFRESH_MS, enabled = true, keepPrevious = false } = options;
   const url = withParams(target, params);
@@ -33,7 +39,6 @@ export function useApi<T>(target: string, options: ApiOptions = {}): UseQueryRes
     refetchOnWindowFocus: refreshMs !== false,
     enabled,
     ...(keepPrevious && { placeholderData: keepPreviousData }),
-    ...(options.isSnapshot && { gcTime: 0, refetchInterval: false, refetchOnWindowFocus: false }),
   });
 }
 

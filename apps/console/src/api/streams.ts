@@ -90,6 +90,7 @@ export interface Live<T> {
 export function useLive<T>(url: string): Live<T> {
   const [latest, setLatest] = useState<{ url: string; data: T }>();
   const { error, restart } = useStream<T>(url, { isLive: true, onValue: (data) => setLatest({ url, data }) });
+  if (error?.status === 404 && latest !== undefined) setLatest(undefined);
   return { data: latest?.url === url ? latest.data : undefined, error, refetch: restart };
 }
 

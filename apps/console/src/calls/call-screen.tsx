@@ -39,7 +39,13 @@ const SERVICE_COLUMNS: readonly Column<CallService>[] = [
     cell: ({ service }) => <Link href={withParams('/map', { node: `service:${service}` })}>{service}</Link>,
   },
   { id: 'role', header: 'Role', value: ({ role }) => role },
-  { id: 'instances', header: 'Instances', numeric: true, value: ({ instances }) => instances },
+  {
+    id: 'instances',
+    header: 'Instances',
+    numeric: true,
+    value: ({ instances }) => instances,
+    cell: ({ instances }) => formatCount(instances),
+  },
   {
     id: 'rate',
     header: 'Rate',

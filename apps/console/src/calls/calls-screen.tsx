@@ -1,7 +1,7 @@
 import type { ReactNode } from 'react';
 import type { CallList, CallSummary } from '../../../../libs/console/src/calls/api-types.js';
 import { useLive } from '../api/index.js';
-import { UncheckedNotice } from '../overview/unchecked-notice.js';
+import { UncheckedNotice, areGroupsListed } from '../overview/unchecked-notice.js';
 import { ArrowLeftRight } from '../ui/icons.js';
 import {
   Card,
@@ -38,9 +38,11 @@ function Calls({ list: { calls, windowMs, unchecked } }: { readonly list: CallLi
   const timeouts = total(({ outcomes, measuredBy }) => (measuredBy === 'callers' ? outcomes?.timeouts : undefined));
   const errors = total(({ outcomes }) => outcomes?.errors);
   const missing = total(({ responders }) => (responders === undefined ? undefined : Number(responders === 0)));
+  const isListed = areGroupsListed({ unchecked });
+  const none = isListed ? 'No calls are known' : 'The calls cannot be listed';
   const empty = (
-    <EmptyState icon={ArrowLeftRight} title={calls.length === 0 ? 'No calls are known' : 'No calls match the filter'}>
-      {calls.length === 0 && 'A call appears when a service sends a request or starts a responder.'}
+    <EmptyState icon={ArrowLeftRight} title={calls.length === 0 ? none : 'No calls match the filter'}>
+      {calls.length === 0 && isListed && 'A call appears when a service sends a request or starts a responder.'}
     </EmptyState>
   );
   return (

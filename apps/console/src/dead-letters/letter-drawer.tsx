@@ -30,7 +30,7 @@ interface LetterDrawerProps {
 }
 
 export function LetterDrawer({ group, offset, onResolve, onClose }: LetterDrawerProps): ReactNode {
-  const query = useApi<DeadLetterDetails>('/dead-letters/letter', { params: { group, offset }, refreshMs: false });
+  const query = useApi<DeadLetterDetails>('/dead-letters/letter', { params: { group, offset } });
   const disabled = useReadOnly() || query.data?.status !== 'open';
   const message = query.data?.message;
   const resolve = (kind: Resolution): void => {
@@ -97,7 +97,13 @@ function Details(details: DeadLetterDetails): ReactNode {
         ]}
       />
       <h3>Stack trace</h3>
-      {error.stack === undefined ? <p className="muted">The error had none.</p> : <CodeBlock text={error.stack} />}
+      {error.stack === undefined ? (
+        <p className="muted">
+          {message.payload.format === 'hidden' ? 'It is hidden with the payload.' : 'The error had none.'}
+        </p>
+      ) : (
+        <CodeBlock text={error.stack} />
+      )}
       <h3>Payload</h3>
       <Payload payload={message.payload} />
       <h3>Headers</h3>

@@ -60,7 +60,7 @@ export function ResolveDialog({ kind, selection, onSettled, onDone, onClose }: R
     >
       <p>
         {kind === 'discard'
-          ? 'A discarded dead letter can never be redriven, and its failed job is removed. The letter stays readable for a week, unless it expires sooner.'
+          ? 'A discarded dead letter can never be redriven, and its failed job is removed. Its payload, headers and error text are hidden immediately.'
           : 'Only the group that failed receives each message again. One that cannot run stays open.'}{' '}
         Dead letters that arrive after this dry run are not affected.
       </p>

@@ -1,7 +1,7 @@
 import type { ReactNode } from 'react';
 import type { ServiceMap } from '../../../../libs/console/src/map/api-types.js';
 import { useLive } from '../api/index.js';
-import { UncheckedNotice } from '../overview/unchecked-notice.js';
+import { UncheckedNotice, areGroupsListed } from '../overview/unchecked-notice.js';
 import { Waypoints } from '../ui/icons.js';
 import { Checkbox, EmptyState, Loaded, Page, SearchInput, formatCount, plural, useFilters } from '../ui/index.js';
 import { MapCanvas } from './canvas.js';
@@ -32,7 +32,6 @@ function MapView({ map }: { readonly map: ServiceMap }): ReactNode {
   const matches = (unread === '' ? map.nodes : unreadNodes).filter(({ name }) => name.toLowerCase().includes(text));
   const centers = selected !== undefined && map.nodes.length > DIMMED_NODES_MAX ? [selected] : matches;
   const graph = neighborhood(map, new Set(centers.map(({ id }) => id)));
-  const hasGroups = !map.unchecked.some(({ area }) => /groups/i.test(area));
   const services = map.nodes.filter(({ kind }) => kind === 'service').length;
   return (
     <>
@@ -44,7 +43,7 @@ function MapView({ map }: { readonly map: ServiceMap }): ReactNode {
           onChange={(value) => setFilters({ q: value, node: '' })}
         />
         <Checkbox
-          label={`Only unread contracts (${formatCount(hasGroups ? unreadNodes.length : undefined)})`}
+          label={`Only unread contracts (${formatCount(areGroupsListed(map) ? unreadNodes.length : undefined)})`}
           value={unread !== ''}
           onChange={(isOn) => setFilters({ unread: isOn ? '1' : '', node: '' })}
         />
@@ -71,7 +70,9 @@ function MapView({ map }: { readonly map: ServiceMap }): ReactNode {
   );
 }
 
-function placeholder(map: MapGraph, { nodes, edges }: MapGraph): ReactNode {
+function placeholder(map: ServiceMap, { nodes, edges }: MapGraph): ReactNode {
+  if (map.nodes.length === 0 && !areGroupsListed(map))
+    return <EmptyState icon={Waypoints} title="The services cannot be listed" />;
   if (map.nodes.length === 0) {
     return (
       <EmptyState icon={Waypoints} title="No services are known">

@@ -18,7 +18,7 @@ const KINDS = {
 /** The second line of a node. It has a tone if the node needs attention. */
 export function captionOf(node: MapNode): { readonly text: string; readonly tone?: Tone } {
   if (node.kind === 'service') {
-    return node.status === 'up'
+    return node.status === 'up' && node.instances !== undefined
       ? { text: plural(node.instances, 'instance') }
       : { text: node.status, tone: STATUS_TONES[node.status] };
   }

@@ -6,7 +6,7 @@ import type {
   Settings,
 } from '../../../../libs/console/src/map/api-types.js';
 import { path, useApi } from '../api/index.js';
-import { Badge, Facts, Loaded, Time, formatCount, formatDuration, formatRate } from '../ui/index.js';
+import { Badge, Facts, Loaded, Time, formatCount, formatDuration, formatRate, withLocalTimes } from '../ui/index.js';
 import { STATE_TONES, STATUS_TONES } from './tones.js';
 
 /** The instances, handlers and settings of a service. */
@@ -24,8 +24,11 @@ export function ServicePanel({ name }: { readonly name: string }): ReactNode {
           </section>
           <section aria-label="Handlers">
             <h3>Handlers</h3>
-            {handlers.length === 0 && <p className="muted">No handlers are running.</p>}
-            {handlers.map((handler) => (
+            {handlers === undefined && (
+              <p className="muted">The handlers are unknown, because no announcements reach the console.</p>
+            )}
+            {handlers?.length === 0 && <p className="muted">No handlers are running.</p>}
+            {handlers?.map((handler) => (
               <Handler key={`${handler.name} ${handler.group}`} handler={handler} />
             ))}
           </section>
@@ -83,7 +86,7 @@ function Handler({ handler }: { readonly handler: ServiceHandler }): ReactNode {
       </summary>
       <Facts
         items={[
-          ['Reason', reason],
+          ['Reason', reason && withLocalTimes(reason)],
           ['Group', group],
           ['Kinds', handler.eventKinds?.map((kind) => kind || '(all others)').join(', ')],
           ['Schedule', schedule],

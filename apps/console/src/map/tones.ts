@@ -6,6 +6,7 @@ export const STATUS_TONES: Readonly<Record<ServiceStatus, Tone>> = {
   down: 'danger',
   silent: 'warning',
   stopped: 'neutral',
+  unknown: 'neutral',
 };
 
 export const STATE_TONES: Readonly<Record<MapEdge['state'], Tone>> = {
@@ -15,6 +16,7 @@ export const STATE_TONES: Readonly<Record<MapEdge['state'], Tone>> = {
   stalled: 'danger',
   failed: 'danger',
   inactive: 'neutral',
+  unknown: 'neutral',
 };
 
 /** What it means for each kind of contract to be unread. */

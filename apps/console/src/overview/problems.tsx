@@ -1,7 +1,7 @@
 import { type ReactNode, useState } from 'react';
 import type { Overview, Problem } from '../../../../libs/console/src/overview/api-types.js';
 import { CircleAlert, CircleCheck, CircleHelp, LoaderCircle, TriangleAlert } from '../ui/icons.js';
-import { Badge, Button, ButtonLink, Card, plural } from '../ui/index.js';
+import { Badge, Button, ButtonLink, Card, plural, withLocalTimes } from '../ui/index.js';
 
 const COLLAPSED_COUNT = 5;
 
@@ -49,7 +49,7 @@ function ProblemItem({ problem: { severity, title, detail, action } }: { readonl
       </span>
       <div className="grow wrap">
         <strong>{title}</strong>
-        <p className="muted small">{detail}</p>
+        <p className="muted small">{withLocalTimes(detail)}</p>
       </div>
       <ButtonLink small href={action.href}>
         {action.label}

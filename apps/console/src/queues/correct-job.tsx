@@ -21,7 +21,7 @@ export function CorrectJobButton(props: JobProps): ReactNode {
 }
 
 function CorrectDialog({ queue, id, onClose }: JobProps & { readonly onClose: () => void }): ReactNode {
-  const query = useApi<PayloadDraft>(path`/queues/${queue}/job-draft`, { params: { id }, isSnapshot: true });
+  const query = useApi<PayloadDraft>(path`/queues/${queue}/job-draft`, { params: { id }, refreshMs: false });
   const [payload, setPayload] = useState<string>();
   return (
     <ActionDialog<EditResult>

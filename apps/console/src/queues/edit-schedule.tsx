@@ -24,7 +24,7 @@ export function EditScheduleButton(props: ScheduleProps): ReactNode {
 function EditDialog({ queue, id, onClose }: ScheduleProps & { readonly onClose: () => void }): ReactNode {
   const query = useApi<StoredScheduleView>(path`/queues/${queue}/schedule`, {
     params: { id, draft: '1' },
-    isSnapshot: true,
+    refreshMs: false,
   });
   const [recurrence, setRecurrence] = useState<string>();
   const [payload, setPayload] = useState<string>();

@@ -121,7 +121,7 @@ export function JobPage(): ReactNode {
             <Times job={details.job} />
             <div className="columns">
               <Card title="Payload">
-                <Loaded query={lookup}>{(found) => <JobMessage {...found} />}</Loaded>
+                <Loaded query={lookup}>{(found) => <JobMessage {...found} isStored={details.isStored} />}</Loaded>
               </Card>
               <Outcome {...details} />
             </div>
@@ -181,12 +181,13 @@ function Times({ job }: { readonly job: JobView }): ReactNode {
   );
 }
 
-function JobMessage({ message, isInQueue }: JobMessageLookup): ReactNode {
+function JobMessage({ message, isInQueue, isStored }: JobMessageLookup & Pick<JobDetails, 'isStored'>): ReactNode {
   if (message === undefined) {
     return (
       <EmptyState title="The payload is not available">
-        The job store keeps the payload of a completed or cancelled job only if its queue has keepPayloads: true. On the
-        log-based store, the message has expired, or is too deep in the backlog to search for.
+        {isStored
+          ? 'The job store keeps the payload of a completed or cancelled job only if its queue has keepPayloads: true.'
+          : 'The message has expired, or is too deep in the backlog to search for.'}
       </EmptyState>
     );
   }

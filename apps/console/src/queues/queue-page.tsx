@@ -127,7 +127,7 @@ function describe(stats: QueueStats | ScheduleStats): string {
   return `${stats.isTracked ? 'A tracked queue.' : 'An untracked queue.'}${sharing[stats.sharing ?? 'none']}`;
 }
 
-function Details({ stats, workers, waitReasons }: QueueDetails): ReactNode {
+function Details({ stats, workers, waitReasons, postponedMs = 0 }: QueueDetails): ReactNode {
   useEverySecond();
   const waitedMs = Date.now() - (stats.oldestWaiting?.sinceMs ?? stats.oldestAtMs ?? Infinity);
   return (
@@ -146,7 +146,7 @@ function Details({ stats, workers, waitReasons }: QueueDetails): ReactNode {
           Redrive them once the cause is fixed, or discard them.
         </Notice>
       )}
-      {(isBlocked(waitReasons) || waitedMs > NOTABLE_WAIT_MS) && (
+      {(isBlocked(waitReasons) || Math.max(waitedMs, postponedMs) > NOTABLE_WAIT_MS) && (
         <WaitNotice title="Why the oldest waiting job has not started" reasons={waitReasons} />
       )}
       <WorkerNotices workers={workers} />

@@ -1,6 +1,6 @@
 import type { ReactNode } from 'react';
 import type { WorkerView } from '../../../../libs/console/src/queues/api-types.js';
-import { Notice, plural } from '../ui/index.js';
+import { Notice, plural, withLocalTimes } from '../ui/index.js';
 
 /** Open breakers, and what else the workers report in their health, such as kinds that they do not handle. */
 export function WorkerNotices({ workers }: { readonly workers: readonly WorkerView[] }): ReactNode {
@@ -19,7 +19,7 @@ export function WorkerNotices({ workers }: { readonly workers: readonly WorkerVi
           tone="warning"
           title={`A notice from ${among(workers.filter((each) => each.notice === notice).length)}`}
         >
-          <span className="wrap">{notice}</span>
+          <span className="wrap">{withLocalTimes(notice)}</span>
         </Notice>
       ))}
     </>

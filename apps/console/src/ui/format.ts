@@ -58,6 +58,11 @@ export const formatDateTime = formatter((ms) => {
   return `${date.getFullYear()}-${pad(date.getMonth() + 1)}-${pad(date.getDate())} ${formatTime(ms).slice(0, 8)}`;
 });
 
+/** Replaces the UTC times in a text from a handler's health with local ones. */
+export function withLocalTimes(text: string): string {
+  return text.replaceAll(/\b\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z/g, (time) => formatDateTime(Date.parse(time)));
+}
+
 /** Takes a timestamp: `just now`, `12 s ago`, `in 3m 20s`. */
 export const formatAgo = formatter((ms) => {
   const seconds = Math.trunc((Date.now() - ms) / 1_000);

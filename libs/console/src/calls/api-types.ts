@@ -66,7 +66,8 @@ export interface CallStep {
 export interface CallService {
   readonly service: string;
   readonly role: 'caller' | 'responder';
-  readonly instances: number;
+  /** Absent while an outage keeps the service's announcements from the console. */
+  readonly instances?: number | undefined;
   readonly rate?: Rate | undefined;
   readonly outcomes: CallOutcomes;
 }

@@ -1,7 +1,7 @@
 import { notListed } from '../core/route.js';
 import { type CatalogEntry, consumerCount } from '../sampling/catalog.js';
 import { perSecond, reportedSteps, writeRate } from '../sampling/rates.js';
-import { type Sample, oncePerSample, uncheckedTopology } from '../sampling/sample.js';
+import { type Sample, hearsProcesses, oncePerSample, uncheckedTopology } from '../sampling/sample.js';
 import { instanceCount, totalRate } from '../services/directory.js';
 import type { OutcomeSum } from '../services/outcomes.js';
 import { HISTORY_MS, STEP_MS } from '../services/rate-history.js';
@@ -68,9 +68,8 @@ function servicesOf(sample: Sample, call: Call, role: CallService['role']): read
     const own = live.filter((each) => each.service === service);
     const keys = series.flatMap(([key, owner]) => (owner === service ? key : []));
     const buses = new Set(own.map(({ instance }) => instance));
-    const instances = instanceCount(
-      sample.directory.processes().filter((each) => buses.has(each.announcement.instance)),
-    );
+    const processes = sample.directory.processes().filter((each) => buses.has(each.announcement.instance));
+    const instances = processes.length > 0 || hearsProcesses(sample) ? instanceCount(processes) : undefined;
     return { service, role, instances, rate: totalRate(own), outcomes: outcomesOf(recent(sample, keys)) };
   });
 }

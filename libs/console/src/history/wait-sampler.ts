@@ -1,7 +1,9 @@
+import type { AnnouncedHandler } from '@trunkline/bus/engine';
 import { asError, sleep } from '@trunkline/kernel';
 import type { ConsoleContext } from '../core/context.js';
 import type { Inventory } from '../inventory/inventory.js';
 import { sum } from '../inventory/figures.js';
+import { postponedWait } from '../queues/limit-waits.js';
 import type { ServiceDirectory } from '../services/directory.js';
 import { OutcomeSum } from '../services/outcomes.js';
 import { type Backlog, QueueBacklogs } from './queue-backlogs.js';
@@ -32,12 +34,18 @@ export async function sampleWaits(
 function recordWaits(directory: ServiceDirectory, backlogs: readonly Backlog[], nowMs: number): void {
   for (const stats of backlogs) {
     const { name, workers } = stats;
-    const running = workers === 0 ? 0 : sum(directory.handlers(name).map(({ handler }) => handler.inFlight));
-    const waitMs = longestWaitMs(stats, running, nowMs);
+    const handlers = workers === 0 ? [] : directory.handlers(name).map(({ handler }) => handler);
+    const waitMs = shownWaitMs(stats, handlers, nowMs);
     if (waitMs !== undefined) directory.day.addWait(name, waitMs, nowMs);
     // No process reports on a queue without workers, but its throughput is known.
     if (workers === 0) directory.day.addOutcomes({ kind: 'queue', name }, new OutcomeSum(), nowMs - 1, nowMs);
   }
+}
+
+/** Unlike {@link longestWaitMs}, which autoscalers read, it includes the jobs that wait in the store for a rate limit. */
+export function shownWaitMs(stats: Backlog, handlers: readonly AnnouncedHandler[], atMs: number): number | undefined {
+  const waitMs = longestWaitMs(stats, sum(handlers.map(({ inFlight }) => inFlight)), atMs);
+  return waitMs === undefined ? undefined : Math.max(waitMs, postponedWait(handlers, atMs)?.waitMs ?? 0);
 }
 
 /** Only for a queue of the job store is it known which jobs wait. Otherwise the oldest unfinished one counts. */

@@ -8,8 +8,11 @@ export interface ServiceMap extends UncheckedAreas {
 
 export type MapNode = ServiceNode | ContractNode | GroupNode;
 
-/** `silent` means that it stopped announcing itself without a graceful shutdown. */
-export type ServiceStatus = 'up' | 'down' | 'stopped' | 'silent';
+/**
+ * `silent` means that it stopped announcing itself without a graceful shutdown. It is `unknown` instead while an outage
+ * keeps announcements from the console.
+ */
+export type ServiceStatus = 'up' | 'down' | 'stopped' | 'silent' | 'unknown';
 
 interface NamedNode {
   /** `service:`, `contract:` or `group:`, followed by the name. */
@@ -20,7 +23,8 @@ interface NamedNode {
 export interface ServiceNode extends NamedNode {
   readonly kind: 'service';
   readonly status: ServiceStatus;
-  readonly instances: number;
+  /** Absent if the status is `unknown`. */
+  readonly instances?: number | undefined;
 }
 
 export interface ContractNode extends NamedNode {
@@ -43,7 +47,7 @@ export interface MapEdge {
   readonly target: string;
   readonly rate?: Rate | undefined;
   readonly lag?: number | undefined;
-  readonly state: HandlerState;
+  readonly state: HandlerState | 'unknown';
 }
 
 export type Settings = Readonly<Record<string, string | number | boolean>>;
@@ -52,7 +56,8 @@ export type Settings = Readonly<Record<string, string | number | boolean>>;
 export interface ServiceDetail {
   readonly name: string;
   readonly instances: readonly ServiceInstance[];
-  readonly handlers: readonly ServiceHandler[];
+  /** Absent if the service's status is `unknown`. */
+  readonly handlers?: readonly ServiceHandler[] | undefined;
 }
 
 export interface ServiceInstance {

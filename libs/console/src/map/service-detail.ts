@@ -1,6 +1,7 @@
 import { notListed } from '../core/route.js';
 import { sum } from '../inventory/figures.js';
-import { type KnownHandler, type KnownProcess, type ServiceDirectory, totalRate } from '../services/directory.js';
+import { type Sample, hearsProcesses } from '../sampling/sample.js';
+import { type KnownHandler, type KnownProcess, totalRate } from '../services/directory.js';
 import { leastHealthy, uptimeMs } from '../services/handler-state.js';
 import { recentServices } from '../services/service-status.js';
 import type { ServiceDetail, ServiceHandler, ServiceInstance } from './api-types.js';
@@ -9,24 +10,32 @@ import type { ServiceDetail, ServiceHandler, ServiceInstance } from './api-types
 const DEPARTED_MAX = 5;
 
 /** Throws 404 unless the service is running or has recently stopped, and 503 if that cannot be told. */
-export function serviceDetail(directory: ServiceDirectory, name: string, nowMs: number): ServiceDetail {
-  const service = recentServices(directory, nowMs).find((each) => each.name === name);
+export function serviceDetail(sample: Sample, name: string): ServiceDetail {
+  const { directory } = sample;
+  const service = recentServices(sample).find((each) => each.name === name);
   if (service === undefined) throw notListed(`announced service ${JSON.stringify(name)}`, directory.whyIncomplete);
-  const live = service.live.map((process) => instanceOf(process, true));
-  const departed = service.departed.slice(-DEPARTED_MAX).map((process) => instanceOf(process, false));
+  const live = service.live.map((process) => instanceOf(process, undefined));
+  const silence = hearsProcesses(sample) ? 'silent' : 'unknown';
+  const departed = service.departed.slice(-DEPARTED_MAX).map((process) => instanceOf(process, silence));
   const handlers = directory.handlers().filter((handler) => handler.service === name);
   return {
     name,
     instances: [...live.sort((left, right) => (left.instance < right.instance ? -1 : 1)), ...departed.reverse()],
-    handlers: [...Map.groupBy(handlers, ({ series }) => series).values()]
-      .map(handlerOf)
-      .sort((left, right) => (left.name < right.name ? -1 : 1)),
+    ...(service.status !== 'unknown' && {
+      handlers: [...Map.groupBy(handlers, ({ series }) => series).values()]
+        .map(handlerOf)
+        .sort((left, right) => (left.name < right.name ? -1 : 1)),
+    }),
   };
 }
 
-function instanceOf({ announcement, seenAtMs }: KnownProcess, isLive: boolean): ServiceInstance {
+/** `silence` is the status of a process that no longer announces itself. */
+function instanceOf(
+  { announcement, seenAtMs }: KnownProcess,
+  silence: 'silent' | 'unknown' | undefined,
+): ServiceInstance {
   const { instance, host, pid, engine, reason, settings } = announcement;
-  const status = announcement.status === 'closed' ? 'stopped' : isLive ? announcement.status : 'silent';
+  const status = announcement.status === 'closed' ? 'stopped' : (silence ?? announcement.status);
   return { instance, host, pid, engine, status, reason, uptimeMs: uptimeMs(announcement), seenAtMs, settings };
 }
 

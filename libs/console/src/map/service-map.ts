@@ -17,7 +17,7 @@ interface Connections {
 }
 
 export const serviceMap = oncePerSample((sample): ServiceMap => {
-  const services = recentServices(sample.directory, sample.takenAtMs);
+  const services = recentServices(sample);
   const connections = services.map((service) => connectionsOf(service, sample.catalog));
   const contracts = new Set(connections.flatMap(({ sendsTo, reads }) => [...sendsTo, ...reads.keys()]));
   const announcedGroups = new Set(connections.flatMap(({ reads }) => [...reads.values()].flatMap((each) => [...each])));
@@ -32,7 +32,8 @@ export const serviceMap = oncePerSample((sample): ServiceMap => {
   }
   const nodes: MapNode[] = [
     ...services.map(({ name, status, live }) => {
-      return { id: `service:${name}`, kind: 'service', name, status, instances: instanceCount(live) } as const;
+      const instances = status === 'unknown' ? undefined : instanceCount(live);
+      return { id: `service:${name}`, kind: 'service', name, status, instances } as const;
     }),
     ...[...contracts].map((contract) => contractNode(sample, contract)),
     ...groups.values(),
@@ -54,13 +55,14 @@ function connectionsOf(service: KnownService, catalog: Catalog): Connections {
   return { service, sendsTo: [...new Set(sends.flatMap(({ contract }) => shown(contract)))], reads };
 }
 
-function edgesOf({ service: { name, live }, sendsTo, reads }: Connections): MapEdge[] {
+function edgesOf({ service: { name, status, live }, sendsTo, reads }: Connections): MapEdge[] {
+  const absent = status === 'unknown' ? status : 'inactive';
   const isOwn = ({ service }: { readonly service: string }): boolean => service === name;
   const outgoing = sendsTo.map((contract) => {
     const rate = totalRate(contract.sends.filter(isOwn));
     return edge(`service:${name}`, `contract:${contract.name}`, {
       rate,
-      state: live.length > 0 ? 'running' : 'inactive',
+      state: live.length > 0 ? 'running' : absent,
     });
   });
   const incoming = [...reads].map(([contract, groups]) => {
@@ -72,7 +74,7 @@ function edgesOf({ service: { name, live }, sendsTo, reads }: Connections): MapE
         handlers.filter(({ handler }) => handler.contracts.length === 1 && handler.settings['table'] !== true),
       ),
       lag: largestLag(readers),
-      state: leastHealthy(handlers)?.state ?? 'inactive',
+      state: leastHealthy(handlers)?.state ?? absent,
     });
   });
   return [...outgoing, ...incoming];

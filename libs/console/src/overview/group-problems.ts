@@ -1,5 +1,6 @@
 import { hasRole, workersGroup } from '@trunkline/kernel';
 import { sum } from '../inventory/figures.js';
+import { holdText } from '../queues/limit-waits.js';
 import type { CatalogEntry, Reader } from '../sampling/catalog.js';
 import type { Sample } from '../sampling/sample.js';
 import type { Problem } from './api-types.js';
@@ -35,10 +36,16 @@ function problemOf(sample: Sample, { name, handlers }: Readonly<CatalogEntry>, r
     const [title, detail] = [`The group ${group} is not consuming`, `It has no members, and is ${behind}.`];
     return [{ id: `members ${name} ${group}`, kind: 'group-without-members', title, detail, ...common }];
   }
-  const running = sum(handlers.map(({ handler }) => (handler.group === group ? handler.inFlight : 0)));
+  const own = handlers.map(({ handler }) => handler).filter((handler) => handler.group === group);
+  const running = sum(own.map(({ inFlight }) => inFlight));
   const ageMs = sample.takenAtMs - (sample.subscribers?.oldestAtMs.get(group)?.get(name) ?? Infinity);
   if (lag <= running || ageMs < BEHIND_MS) return [];
   const title = `The subscriber ${group} is ${duration(ageMs)} behind`;
-  const detail = `It is ${behind}. Retention deletes messages even if it has not read them.`;
+  const limited = own.find(({ limitWaits = 0 }) => limitWaits > 0);
+  // With `rate.by`, only the notice says that some names are held.
+  const limit =
+    limited && `It has the limit ${limited.limitName}${limited.notice ? `, and reports: ${limited.notice}` : ''}.`;
+  const reason = holdText(own, sample.takenAtMs) ?? limit;
+  const detail = `${reason === undefined ? '' : `${reason} `}It is ${behind}. Retention deletes messages even if it has not read them.`;
   return [{ id: `behind ${name} ${group}`, kind: 'subscriber-behind', title, detail, ...common }];
 }

@@ -1,11 +1,11 @@
 import { callList } from '../calls/call-views.js';
 import { sum, sumIfKnown } from '../inventory/figures.js';
 import type { QueueStats } from '../queues/api-types.js';
-import { longestWaitMs } from '../history/wait-sampler.js';
+import { shownWaitMs } from '../history/wait-sampler.js';
 import { backlogReasons } from '../queues/wait-reasons.js';
 import { type CatalogEntry, consumerCount, isNeverRead, largestLag } from '../sampling/catalog.js';
 import { reportedSteps, writeRate } from '../sampling/rates.js';
-import { type Sample, oncePerSample } from '../sampling/sample.js';
+import { type Sample, hearsProcesses, oncePerSample } from '../sampling/sample.js';
 import { instanceCount, totalRate } from '../services/directory.js';
 import type { Overview, QueueSummary, TopicSummary } from './api-types.js';
 import {
@@ -52,7 +52,7 @@ export const overview = oncePerSample((sample): Overview => {
     problems,
     unchecked,
     totals: {
-      ...(directory.whyIncomplete === undefined && {
+      ...(hearsProcesses(sample) && {
         services: new Set(processes.map(({ announcement }) => announcement.service)).size,
         instances: instanceCount(processes),
       }),
@@ -94,16 +94,17 @@ function queueSummary(
 ): QueueSummary {
   const { perSecond, trend } = writeRate(sample, queue, steps);
   const workers = consumerCount(queue);
-  const running = workers === 0 ? 0 : sum(queue.handlers.map(({ handler }) => handler.inFlight));
+  const handlers = workers === 0 ? [] : queue.handlers.map(({ handler }) => handler);
+  const running = sum(handlers.map(({ inFlight }) => inFlight));
   const waiting = statistics?.unfinished === undefined ? undefined : Math.max(0, statistics.unfinished - running);
-  const waitMs = statistics && waiting !== 0 ? longestWaitMs(statistics, running, sample.takenAtMs) : undefined;
+  const waitMs = statistics && waiting !== 0 ? shownWaitMs(statistics, handlers, sample.takenAtMs) : undefined;
   return {
     name: queue.name,
     addedPerSecond: perSecond,
     attempts: totalRate(queue.handlers),
     trend,
     waiting,
-    oldestWaitingMs: waitMs && Math.max(0, waitMs),
+    oldestWaitingMs: waitMs,
     waitReason: statistics && waiting !== 0 ? whyWaiting(sample, queue, statistics) : undefined,
     workers,
     isPaused: statistics?.isPaused ?? false,

@@ -31,10 +31,7 @@ export function overviewRoutes({ clock }: ConsoleContext, directory: ServiceDire
     {
       kind: 'query',
       path: '/services/:name',
-      async handle({ params }) {
-        await directory.ready();
-        return serviceDetail(directory, params['name']!, clock.nowMs());
-      },
+      handle: async ({ params, signal }) => serviceDetail(await sampler.current(signal), params['name']!),
     },
   ];
 }

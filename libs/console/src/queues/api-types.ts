@@ -130,6 +130,8 @@ export interface QueueDetails {
   readonly workers: readonly WorkerView[];
   /** Why its oldest waiting job has not started. Empty if no job waits. */
   readonly waitReasons: readonly WaitReason[];
+  /** How long the oldest job has waited that a worker gave back to the store to wait for a rate limit. */
+  readonly postponedMs?: number | undefined;
 }
 
 export type JobStateName = 'delayed' | 'waiting' | 'running' | 'retrying' | 'completed' | 'failed' | 'cancelled';

@@ -7,7 +7,7 @@ import type { PayloadDecoder } from '../payloads/decoder.js';
 import { readOutput } from './job-output.js';
 import { jobNameIn, requireJobName } from './job-names.js';
 import { searchNames } from './name-search.js';
-import { unknownJob } from './job-actions.js';
+import { unknownJob } from './unknown-job.js';
 import type { QueueDirectory } from './queue-directory.js';
 import { StoredSchedules } from './stored-schedules.js';
 

@@ -10,6 +10,7 @@ import { unchangedTargets } from './job-dry-run.js';
 import { type JobNames, isFiltered } from './job-names.js';
 import { PayloadEditor } from './payload-editor.js';
 import type { Cleaning, JobAction, QueueBackend } from './queue-backend.js';
+import { unknownJob } from './unknown-job.js';
 import type { QueueDirectory } from './queue-directory.js';
 
 const RULES: Readonly<Record<JobAction, string>> = {
@@ -130,13 +131,6 @@ async function changeInOrder(backend: QueueBackend, jobs: readonly JobTarget[], 
     step = [];
   }
   return outcomes;
-}
-
-export function unknownJob(queueName: string, id: string): HttpError {
-  return new HttpError(
-    404,
-    `${queueName} has no job ${id}. It was never enqueued, or it finished and is no longer kept.`,
-  );
 }
 
 async function rejection(backend: QueueBackend, name: string, id: string, action: JobAction): Promise<HttpError> {

@@ -31,6 +31,15 @@ export class QueueActions {
   async setLimits(name: string, changes: GroupLimitChanges): Promise<void> {
     const { queues, inventory } = this.deps;
     if ('title' in (await queues.stats(name))) throw new HttpError(409, `${name} is a schedule, not a queue.`);
+    const limited =
+      changes.rate && (await queues.facts(name)).handlers.find(({ limitName }) => limitName !== undefined);
+    if (limited) {
+      const advice = "Change that limit's numbers in the code, or leave the rate empty.";
+      throw new HttpError(
+        409,
+        `The workers of ${name} use the limit ${limited.limitName}, so they would ignore a rate. ${advice}`,
+      );
+    }
     // The bus would open the queue with a contract that is not the real one.
     if (changes.tenantConcurrency || changes.tenantRate) await queues.stored(name);
     await this.#checkPrefix();

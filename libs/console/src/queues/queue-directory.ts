@@ -9,6 +9,7 @@ import type { QueueDetails, QueueList, QueueStats, ScheduleStats, WorkerView } f
 import { allWithTrackedDelays, withTrackedDelays } from './delayed-counts.js';
 import { JobInspectors } from './job-inspectors.js';
 import { LogBackend, needsJobStore } from './log-backend.js';
+import { postponedWait } from './limit-waits.js';
 import type { QueueBackend } from './queue-backend.js';
 import { QueueMessages } from './queue-messages.js';
 import { StoredBackend } from './stored-backend.js';
@@ -70,7 +71,8 @@ export class QueueDirectory {
       };
     });
     const { handlers, nowMs } = await this.facts(name);
-    return { stats, workers, waitReasons: backlogReasons(stats, handlers, nowMs) };
+    const postponedMs = postponedWait(handlers, nowMs)?.waitMs;
+    return { stats, workers, waitReasons: backlogReasons(stats, handlers, nowMs), postponedMs };
   }
 
   async facts(name: string): Promise<QueueFacts> {

@@ -6,11 +6,12 @@ import type { PayloadDecoder } from '../payloads/decoder.js';
 import type { ServiceDirectory } from '../services/directory.js';
 import type { JobDetails, JobList, JobView } from './api-types.js';
 import type { JobTarget } from './bulk-api-types.js';
-import { type JobActions, unknownJob } from './job-actions.js';
+import type { JobActions } from './job-actions.js';
 import { dryRunOfFilter, dryRunOfIds } from './job-dry-run.js';
 import type { JobExplainer } from './job-explainer.js';
 import { jobFilterIn } from './job-names.js';
 import type { QueueActions } from './queue-actions.js';
+import { unknownJob } from './unknown-job.js';
 import type { JobAction } from './queue-backend.js';
 import type { QueueDirectory } from './queue-directory.js';
 

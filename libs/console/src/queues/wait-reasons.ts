@@ -2,6 +2,7 @@ import type { AnnouncedHandler } from '@trunkline/bus/engine';
 import { sum } from '../inventory/figures.js';
 import { counted, duration } from '../overview/wording.js';
 import type { JobView, QueueLimits, QueueStats, TenantView, WaitReason } from './api-types.js';
+import { postponedWait } from './limit-waits.js';
 
 export interface QueueFacts {
   readonly stats: Pick<QueueStats, 'isPaused' | 'workers' | 'limits'>;
@@ -36,6 +37,17 @@ export function waitReasons(queue: QueueFacts, job: JobFacts): WaitReason[] {
 
 /** The reasons of a queue's oldest waiting job. Empty if no job waits. */
 export function backlogReasons(stats: QueueStats, handlers: readonly AnnouncedHandler[], nowMs: number): WaitReason[] {
+  const reasons = reasonsInStore(stats, handlers, nowMs);
+  const postponed = postponedWait(handlers, nowMs);
+  if (postponed === undefined || postponed.waitMs <= (stats.oldestWaitingMs ?? 0)) return reasons;
+  return [
+    { code: 'rate', text: postponed.reason },
+    ...reasons.filter(({ code }) => code !== 'rate' && code !== 'unknown'),
+  ];
+}
+
+/** The reasons of the oldest job that the store counts as waiting. */
+function reasonsInStore(stats: QueueStats, handlers: readonly AnnouncedHandler[], nowMs: number): WaitReason[] {
   const { isStored, oldestWaiting, unfinished = 0 } = stats;
   const hasWaiting = isStored === true ? oldestWaiting !== undefined : unfinished > runningIn(handlers);
   const reasons = hasWaiting ? waitReasons({ stats, handlers, nowMs }, { state: 'waiting', ...oldestWaiting }) : [];

@@ -26,6 +26,14 @@ export function uncheckedTopology({ unchecked }: Sample): readonly UncheckedArea
   return unchecked.filter(({ area }) => !['Queues', 'Dead letters', 'Subscribers'].includes(area));
 }
 
+/**
+ * Whether a process that does not announce itself can be taken to have stopped. Without a quorum, the console may still
+ * read the announcements' topic while nobody can write to it.
+ */
+export function hearsProcesses({ directory, isQuorumLost }: Sample): boolean {
+  return directory.whyIncomplete === undefined && isQuorumLost !== true;
+}
+
 /** Computes a view once for each sample, however many viewers receive it. */
 export function oncePerSample<T extends object>(compute: (sample: Sample) => T): (sample: Sample) => T {
   const views = new WeakMap<Sample, T>();

@@ -1,19 +1,21 @@
-import type { KnownProcess, ServiceDirectory } from './directory.js';
+import type { ServiceStatus } from '../map/api-types.js';
+import { type Sample, hearsProcesses } from '../sampling/sample.js';
+import type { KnownProcess } from './directory.js';
 
 /** How long a process that has stopped or gone silent is still shown. */
 const DEPARTED_SHOWN_MS = 600_000;
 
 export interface KnownService {
   readonly name: string;
-  /** `silent` means that its last process stopped announcing itself without a graceful shutdown. */
-  readonly status: 'up' | 'down' | 'stopped' | 'silent';
+  readonly status: ServiceStatus;
   readonly live: readonly KnownProcess[];
   /** The latest one last. */
   readonly departed: readonly KnownProcess[];
 }
 
 /** The services that are running or have recently stopped, sorted by name. */
-export function recentServices(directory: ServiceDirectory, nowMs: number): readonly KnownService[] {
+export function recentServices(sample: Sample): readonly KnownService[] {
+  const { directory, takenAtMs: nowMs } = sample;
   const serviceOf = ({ announcement }: KnownProcess): string => announcement.service;
   const live = Map.groupBy(directory.processes(), serviceOf);
   const departed = Map.groupBy(
@@ -22,7 +24,8 @@ export function recentServices(directory: ServiceDirectory, nowMs: number): read
   );
   return [...new Set([...live.keys(), ...departed.keys()])].sort().map((name) => {
     const processes = { live: live.get(name) ?? [], departed: departed.get(name) ?? [] };
-    return { name, status: statusOf(processes), ...processes };
+    const isKnown = processes.live.length > 0 || hearsProcesses(sample);
+    return { name, status: isKnown ? statusOf(processes) : 'unknown', ...processes };
   });
 }
 
