@@ -4,6 +4,7 @@ import { BadRequestException } from '@nestjs/common';
 import {
   Respond,
   Schedule,
+  SlowDown,
   Subscribe,
   Work,
   call,
@@ -11,6 +12,7 @@ import {
   every,
   fixed,
   json,
+  limit,
   queue,
   schema,
   topic,
@@ -30,6 +32,7 @@ const NoFunds = callError('NO_FUNDS');
 const [Rare, Long, Retried] = [queue('ok-rare', value), queue('ok-long', value), queue('ok-retried', value)];
 const [Delayed, Burst, PausedJobs] = [queue('ok-delayed', value), queue('ok-burst', value), queue('ok-held', value)];
 const [Replay, PausedEvents] = [topic('ok-replay', value), topic('ok-paused', value)];
+const [Import, RefusedOnce] = [queue('ok-import', value), queue('ok-refused-once', value)];
 const Validated = call('ok-validated', { request: schema(z.number().positive()), reply: value });
 const Checked = call('ok-checked', { request: value, reply: value });
 const Charge = call('ok-charge', { request: value, reply: value, errors: [NoFunds] });
@@ -41,6 +44,7 @@ export const PROBLEMS = [
   'queue-without-workers ok-rare',
   'old-waiting-job ok-burst',
   'old-waiting-job ok-held',
+  'old-waiting-job ok-import',
   'subscriber-behind ok-replay.ok-steady',
   'subscriber-behind ok-paused.ok-steady',
   'handler-rejecting ok-validated.responders',
@@ -54,12 +58,17 @@ const times = (count: number, send: () => Promise<unknown>) => Promise.all(Array
 export async function stageHealthy(stage: Stage): Promise<() => Promise<unknown>> {
   const { shop } = stage;
   await times(BURST, () => shop.publish(Replay, 1));
+  let requests = 0;
   await stage.start('ok-steady', [
     handler(Work(Long), () => stage.never),
     handler(Work(Delayed)),
     handler(Work(Retried, { retry: { backoff: fixed(HOUR_MS) } }), () => Promise.reject(new Error('not yet'))),
     handler(Work(Burst, { concurrency: 1 }), () => sleep(500)),
     handler(Subscribe(Replay, { concurrency: 1 }), () => sleep(500)),
+    handler(Work(Import, { rate: { limit: limit('ok-import', { perMs: 1_000, runs: 1 }) } })),
+    handler(Work(RefusedOnce, { rate: { limit: limit('ok-provider') } }), () => {
+      if (++requests === 30) throw new SlowDown(60_000 / SPEED);
+    }),
     handler(Work(PausedJobs)),
     handler(Subscribe(PausedEvents)),
     handler(Respond(Validated), () => 1),
@@ -69,6 +78,8 @@ export async function stageHealthy(stage: Stage): Promise<() => Promise<unknown>
   await Promise.all([shop.group(PausedJobs).pause(), shop.group(PausedEvents, 'ok-steady').pause()]);
   await Promise.all([shop.enqueue(Long, 1), shop.enqueue(Retried, 1), shop.enqueue(Delayed, 1, { delayMs: HOUR_MS })]);
   await times(BURST, () => shop.enqueue(Burst, 1));
+  await times(BURST / 2, () => shop.enqueue(Import, 1, { tenant: 'acme' }));
+  stage.repeat(1_000, () => shop.enqueue(RefusedOnce, 1));
   stage.repeat(1_000, () => Promise.all([shop.enqueue(PausedJobs, 1), shop.publish(PausedEvents, 1)]));
   stage.repeat(1_000, () =>
     Promise.allSettled([shop.request(Validated, -1), shop.request(Checked, 1), shop.request(Charge, 1)]),

@@ -4,11 +4,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { busInternals } from '@trunkline/bus/internal';
 import * as healthy from './healthy.js';
-import { DECLARED, INCIDENTS, type Incident, SECRET, stageIncidents } from './incidents.js';
+import { DECLARED, INCIDENTS as LOUD_INCIDENTS, type Incident, SECRET, stageIncidents } from './incidents.js';
 import { DASHBOARD_FILE } from './prometheus.js';
+import { QUIET_INCIDENTS, stageQuietIncidents } from './quiet-incidents.js';
 import { replay } from './replay.js';
 import { type Engine, Stage, type View } from './stage.js';
 
+const INCIDENTS = [...LOUD_INCIDENTS, ...QUIET_INCIDENTS];
 const VIEWS: readonly View[] = ['both', 'console', 'services'];
 /** The longest shortened wait is under four minutes. */
 const INCIDENTS_MS = 420_000;
@@ -50,6 +52,7 @@ async function run(stage: Stage) {
   await stage.open([...DECLARED, ...healthy.DECLARED]);
   const deploy = await healthy.stageHealthy(stage);
   const deleteEvents = await stageIncidents(stage);
+  await stageQuietIncidents(stage);
   await stage.startMonitoring();
   const startedMs = performance.now();
   await sleep(30_000).then(deploy);
@@ -97,7 +100,7 @@ export function testOnCall(engine: Engine): void {
 
   testAlerts(() => result);
 
-  it('alerts on rejected sends, expired and postponed jobs, a dropped schedule and a crashed sender', () => {
+  it('alerts on rejected sends, expired and postponed jobs, stopped tenants, a dropped schedule, a slow deploy and a crashed sender', () => {
     expect(result.replayed).toContain('SUCCESS');
   });
 

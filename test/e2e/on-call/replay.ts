@@ -3,7 +3,19 @@
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Bus, type Message, RetryLater, Schedule, Work, every, json, queue, topic } from '@trunkline/nest';
+import {
+  type Bus,
+  type Message,
+  RetryLater,
+  Schedule,
+  SlowTenant,
+  Subscribe,
+  Work,
+  every,
+  json,
+  queue,
+  topic,
+} from '@trunkline/nest';
 import { until } from '@trunkline/test-support';
 import { handler } from '../../integration/health/scene.js';
 import { type Values, testRules, withLabel } from './promtool.js';
@@ -18,6 +30,7 @@ const TOO_LARGE = 'x'.repeat(1_200_000);
 const text = json<string>();
 const [Orders, Receipts] = [topic('orders', text), topic('receipts', text)];
 const [Codes, Reminders, Webhooks] = [queue('codes', text), queue('reminders', text), queue('webhooks', text)];
+const [Slowed, Paused] = [queue('slowed', text, { tracked: true }), queue('paused', text, { tracked: true })];
 const Polling = queue('ok-polling', text);
 const Limited = queue('ok-limited', text, { maxWaiting: 9, tracked: true });
 const Cancelled = queue('ok-cancelled', text, { tracked: true });
@@ -28,6 +41,10 @@ const LATE = [
   'SomeSendsRejected receipts',
   'JobsExpired reminders',
   'PostponedBacklog webhooks',
+  'PostponedBacklog slowed',
+  'PostponedBacklog paused',
+  'Problem payments.ledger',
+  'FallingBehind payments.ledger',
   'ScheduleOverdue mail.digest.schedule',
 ];
 
@@ -61,6 +78,8 @@ async function runRound(shop: Bus, worker: Bus, round: number): Promise<void> {
   await until('the job runs', () => healthOf(Cancelled).inFlight === 1, WAIT_MS);
   await shop.job(Cancelled, `job-${round}`).cancel();
 
+  await Promise.all([Slowed, Paused].map((each) => shop.enqueue(each, '', { tenant: 'acme' })));
+
   const expired = { expiresAt: new Date(Date.now() - 1_000) };
   await times(3, () => shop.enqueue(Codes, '', expired));
   await shop.enqueue(Reminders, '', expired);
@@ -79,6 +98,18 @@ async function dropSchedule(stage: Stage): Promise<void> {
   await until('a run', () => runs > 0, WAIT_MS);
   await old.stop();
   await stage.start('mail', [schedule('ok-kept')], { announcements: false });
+}
+
+/** Starts a deploy that adds a kind and never replaces its old instance. Resolves with a check that the instance is down. */
+async function deployKind(stage: Stage): Promise<() => boolean> {
+  const Payments = topic('payments', text, { partitions: 2 });
+  const [Paid, Refunded] = [Payments.eventKind('paid', text), Payments.eventKind('refunded', text)];
+  const old = await stage.start('ledger', [handler(Subscribe(Paid))]);
+  const next = await stage.start('ledger', [handler(Subscribe(Paid)), handler(Subscribe(Refunded))]);
+  const healthOf = ({ bus }: typeof old) => bus.health().lanes[0]!;
+  await until('each has a partition', () => [old, next].every((each) => healthOf(each).assigned.length === 1), WAIT_MS);
+  for (let key = 0; key < 20; key++) await next.bus.publish(Refunded, '', { key: String(key) });
+  return () => healthOf(old).state === 'failed';
 }
 
 async function killSender(stage: Stage): Promise<void> {
@@ -124,13 +155,18 @@ export async function replay(engine: Engine): Promise<string> {
       handler(Work(Reminders)),
       handler(Work(Webhooks), poll),
       handler(Work(Polling), poll),
+      handler(Work(Slowed), () => Promise.reject(new SlowTenant(3_600_000))),
+      handler(Work(Paused)),
       handler(Work(Cancelled), (_: string, { signal }: Message) => once(signal, 'abort')),
     ]);
     await times(20, () => stage.shop.enqueue(Polling, 'forever'));
+    await stage.shop.tenant(Paused, 'acme').pause();
+    const isDeployStuck = await deployKind(stage);
     await stage.startConsole();
     await dropSchedule(stage);
     await runRound(stage.shop, worker, 1);
     await killSender(stage);
+    await until('the old instance is down', isDeployStuck, WAIT_MS);
     const before = await scrape(stage);
     await runRound(stage.shop, worker, 2);
     await sleep(NEXT_CHECK_MS);
