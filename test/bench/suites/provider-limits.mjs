@@ -5,20 +5,17 @@ import { startMockProvider } from '../lib/mock-provider.mjs';
 import { isAvailable } from '../lib/report.mjs';
 import { DEFAULT_FLUSH, SYNC_ALWAYS, startBroker, startRedis, whyNoRedis } from '../lib/servers.mjs';
 
-const PROVIDER = { tokensPerMinute: 1_000_000, bucketMs: 2_000 };
+const PROVIDER = { tokensPerMinute: 1_000_000 };
 const QUEUES = [
   { name: 'cheap', tokensMin: 10, tokensMax: 500 },
   { name: 'expensive', tokensMin: 500, tokensMax: 5_000 },
 ];
 const WORKERS = 3;
-/** The provider's bucket starts full, so the first seconds would show more than its capacity. */
-const WARM_UP_MS = 3_000;
+/** Two of the provider's windows. Any other length would credit workers that use up each window at its start. */
+const MEASURED_MS = 120_000;
 /** Each queue's backlog alone outlasts the run by this long, which covers the start of the workers. */
 const SPARE_BACKLOG_MS = 30_000;
-const LOADS = [
-  { name: 'steady', measuredMs: 20_000 },
-  { name: 'crashes', measuredMs: 60_000, hasCrashes: true },
-];
+const LOADS = [{ name: 'steady' }, { name: 'crashes', hasCrashes: true }];
 const FIGURES = {
   refused: { name: 'requests refused', yardstick: 1, goal: { atMost: 1 } },
   used: { name: 'capacity used', yardstick: 90, goal: { atLeast: 1 } },
@@ -32,7 +29,7 @@ export async function providerLimitsSuite(report, _runs, options) {
   const withPolicy = (policy) => engines.map((system) => ({ system, policy }));
   const bullMq = engines.includes('redis') ? [{ system: 'redis', policy: 'BullMQ' }] : [];
   for (const load of LOADS) {
-    const measuredMs = scaled(load.measuredMs, options, 3_000);
+    const measuredMs = scaled(MEASURED_MS, options, 3_000);
     // The systems of a round run together, because they mostly wait for the provider.
     for (const round of [withPolicy('limit'), [...withPolicy('RetryLater'), ...bullMq]]) {
       const selected = round.filter(({ policy }) => options.isLoadSelected(`${load.name} ${policy}`));
@@ -63,10 +60,8 @@ async function measure({ system, policy }, { measuredMs, hasCrashes }) {
     await runRole('provider-client.mjs', { ...common, role: 'producer' });
     while (workers.length < WORKERS) workers.push(new Role('provider-client.mjs', { ...common, role: 'worker' }));
     await Promise.all(workers.map((worker) => worker.next()));
-    await sleep(WARM_UP_MS);
-    const fromMs = nowMs();
     await Promise.all([sleep(measuredMs), hasCrashes && crash(workers[0], server, measuredMs / 3)]);
-    return figuresOf(provider.requests, fromMs, nowMs());
+    return figuresOf(provider.requests, measuredMs);
   } finally {
     await Promise.all(workers.map((worker) => worker.stop()));
     provider.stop();
@@ -84,12 +79,13 @@ async function crash(worker, server, intervalMs) {
 const tokensIn = (ms) => (PROVIDER.tokensPerMinute * ms) / 60_000;
 const tokensOf = (requests) => requests.reduce((sum, { tokens }) => sum + tokens, 0);
 
-/** Refusals also count during the warm-up. The capacity includes the time in which the server was down. */
-function figuresOf(requests, fromMs, untilMs) {
-  const accepted = requests.filter(({ atMs, isRefused }) => atMs >= fromMs && !isRefused);
+/** The measured time starts with the first request. The capacity includes the time in which the server was down. */
+function figuresOf(all, measuredMs) {
+  const requests = all.filter(({ atMs }) => atMs < all[0].atMs + measuredMs);
+  const accepted = requests.filter(({ isRefused }) => !isRefused);
   return {
     refused: (100 * requests.filter(({ isRefused }) => isRefused).length) / requests.length,
-    used: (100 * tokensOf(accepted)) / tokensIn(untilMs - fromMs),
+    used: (100 * tokensOf(accepted)) / tokensIn(measuredMs),
     expensive: (100 * tokensOf(accepted.filter(({ queue }) => queue === 'expensive'))) / tokensOf(accepted),
   };
 }
