@@ -22,10 +22,13 @@ export class Provider {
     const response = await fetch(this.url + path, { method: 'POST', body: JSON.stringify(texts), signal });
     if (response.ok) return (await response.json()) as T;
     await response.body?.cancel();
-    if (response.status === 429) {
-      const waitSeconds = Number(response.headers.get('retry-after')) || 30;
-      throw new SlowDown(Math.min(waitSeconds, 3_600) * 1_000);
-    }
+    if (response.status === 429) throw new SlowDown(retryAfterMs(response.headers.get('retry-after') ?? ''));
     throw new Error(`the provider responded with ${response.status}`);
   }
+}
+
+/** `Retry-After` is a number of seconds or a date. This waits 1 s to 5 minutes, or 30 s if the header is missing. */
+function retryAfterMs(header: string): number {
+  const waitMs = /^[\d.]+$/.test(header) ? Number(header) * 1_000 : Date.parse(header) - Date.now();
+  return Number.isNaN(waitMs) ? 30_000 : Math.min(Math.max(waitMs, 1_000), 300_000);
 }
