@@ -7,6 +7,7 @@ export * from './broker/raw-client.js';
 export * from './broker/scripted-broker.js';
 export * from './broker/test-cluster.js';
 export * from './bus-world.js';
+export { TestClaims } from './conformance/bus/removed-payloads.js';
 export * from './conformance/suite.js';
 export * from './fakes/case-insensitive-disk.js';
 export * from './fakes/cluster-network.js';

@@ -5,6 +5,9 @@ import { checkDedupes } from '../pipeline/send/job-options.js';
 import type { Output, PendingSend } from '../pipeline/send/pending-send.js';
 import { checkTransactionServer } from '../pipeline/send/transaction-check.js';
 import type { AnyQueue, QueueBackend } from './queue-backend.js';
+import type { InOrder } from './tracked/call-order.js';
+
+const immediately: InOrder = (action) => action();
 
 /**
  * Passes a job to its queue's store, once that is ready. Only `options` shows whether the caller has chosen the id of a
@@ -24,10 +27,11 @@ export function enqueue(
     checkDedupes(queue.name, job.message, engine);
     return store.send(job, queue, options, id);
   };
-  if (!isTracked(queue)) return send.to(output);
-  const sending = store
-    .orderOf(queue)
-    .enqueue(options, id!, (inOrder) => send.to((job) => inOrder(() => output(job), job.message.value?.byteLength)));
+  const dropped = store.open?.dropped;
+  if (!isTracked(queue)) return send.to(dropped?.outputFor(id, output, immediately) ?? output);
+  const outputIn = (inOrder: InOrder): Output =>
+    dropped?.outputFor(id, output, inOrder) ?? ((job) => inOrder(() => output(job), job.message.value?.byteLength));
+  const sending = store.orderOf(queue).enqueue(options, id!, (inOrder) => send.to(outputIn(inOrder)));
   if (options.set !== undefined) store.open?.members.add(options.set, sending);
   return sending;
 }

@@ -98,10 +98,12 @@ export interface TenantHandle {
   purge(): Promise<number>;
   /**
    * Deletes the tenant's stored schedules and its jobs in all states, with their results, output, checkpoints and large
-   * payloads, and closes its dead letters. Running jobs are aborted. Its settings stay, and later jobs run as usual. If
-   * the call rejects or the process crashes, call it again.
+   * payloads, and closes its dead letters. Running jobs are aborted, and their sends for the tenant reject with
+   * `JOB_CANCELLED`. Its settings and dedupe ids stay, and later jobs run as usual. If the call rejects or the process
+   * crashes, call it again.
    *
-   * @throws {TrunklineError} `MISUSE` for an untracked queue; `ENGINE_REFUSED` without the rights of `manages`.
+   * @throws {TrunklineError} `MISUSE` for an untracked queue; `ENGINE_REFUSED` without the rights of `manages`;
+   *   `STORE_UNAVAILABLE` if a large payload cannot be deleted.
    */
   erase(): Promise<ErasedTenant>;
   /** Undefined if it has neither unfinished jobs nor settings. */

@@ -12,6 +12,7 @@ import type { PreparedMessage } from '../pipeline/send/message-builder.js';
 import type { CallOrder } from './tracked/call-order.js';
 import type { AnyTrackedQueue, JobStatus, JobStatusOptions, QueueJobs } from './tracked/job-types.js';
 import type { UnreadJobs } from './tracked/unread-jobs.js';
+import type { DroppedPayloads } from './job-store/dropped-payloads.js';
 import type { PendingMembers } from './pending-members.js';
 import type { Recurrence } from './schedules/recurrence.js';
 
@@ -85,6 +86,8 @@ export interface FeatureContext {
   readonly order: CallOrder;
   readonly members: PendingMembers;
   readonly unread: UnreadJobs;
+  /** Undefined for a bus without `claims`. */
+  readonly dropped: DroppedPayloads | undefined;
 }
 
 /** The operations of `QueueJobs` that every store has. */

@@ -30,6 +30,8 @@ import { SendValidator } from '../pipeline/send/send-validator.js';
 import { Sender } from '../pipeline/send/sender.js';
 import { EngineQueueBackend } from '../queues/job-store/engine-queue-backend.js';
 import { Semaphore } from '../calls/streams/semaphore.js';
+import { ErasedRuns } from '../pipeline/send/erased-runs.js';
+import { Uploads } from '../pipeline/send/uploads.js';
 import { FlowIds } from '../pipeline/telemetry/flow-ids.js';
 import { Journal } from '../pipeline/telemetry/journal.js';
 import { type TelemetrySettings, telemetrySettings } from '../pipeline/telemetry/telemetry-options.js';
@@ -91,6 +93,8 @@ export interface Components extends BusContext {
   readonly streamSlots: Semaphore;
   readonly telemetry: TelemetrySettings;
   readonly flowIds: FlowIds;
+  readonly erasedRuns: ErasedRuns;
+  readonly uploads: Uploads;
   /** Undefined unless `journal` is set. */
   readonly journal: Journal | undefined;
 }
@@ -112,7 +116,18 @@ function shutdownComponents(context: BusContext): Pick<Components, 'shutdownDead
 function sendComponents(
   context: BusContext & Pick<Components, 'sendSteps'>,
   options: BusOptions,
-): Pick<Components, 'encoder' | 'claimOrder' | 'validator' | 'codecs' | 'flowIds' | 'sendPipeline' | 'ownGroups'> {
+): Pick<
+  Components,
+  | 'encoder'
+  | 'claimOrder'
+  | 'validator'
+  | 'codecs'
+  | 'flowIds'
+  | 'sendPipeline'
+  | 'ownGroups'
+  | 'erasedRuns'
+  | 'uploads'
+> {
   const { engine, clock, limits, sendSteps } = context;
   const validates = booleanOption('validateOnSend', options.validateOnSend);
   const validator = validates ? new SendValidator(clock, limits) : undefined;
@@ -121,7 +136,12 @@ function sendComponents(
   const flowIds = new FlowIds(engine.capabilities, limits, hasFlowIds, propagatedHeaders(options.propagateHeaders));
   const sendPipeline = new SendPipeline({ ...context, flowIds, validator, codecs });
   const [encoder, claimOrder] = [new PayloadEncoder(context), createClaimOrder(context)];
-  return { encoder, claimOrder, validator, codecs, flowIds, sendPipeline, ownGroups: new OwnGroups() };
+  const [erasedRuns, uploads, ownGroups] = [
+    new ErasedRuns({ ...context, flowIds }),
+    new Uploads(context),
+    new OwnGroups(),
+  ];
+  return { encoder, claimOrder, validator, codecs, flowIds, sendPipeline, erasedRuns, uploads, ownGroups };
 }
 
 /** Wires a bus together. Only `Bus` sees the whole result; every other class declares the members that it uses. */

@@ -13,7 +13,10 @@ export interface SendOptions {
    * message that is being handled as the source of the root and cause ids.
    */
   readonly cause?: Message;
-  /** Starts a new flow: the message gets no root and cause ids, even if a handler sends it. Default: false. */
+  /**
+   * Starts a new flow: the message gets no root and cause ids, even if a handler sends it. The handler of an erased or
+   * removed job needs this to enqueue for its tenant. Default: false.
+   */
   readonly newFlow?: boolean;
 }
 
@@ -55,7 +58,7 @@ export interface EnqueueOptions extends PublishOptions {
    * Tenants take turns, whatever their backlog, and each has keys of its own. 1 to 256 bytes as UTF-8. It needs the job
    * store.
    */
-  readonly tenant?: string;
+  readonly tenant?: string | undefined;
 }
 
 export interface TrackedEnqueueOptions extends EnqueueOptions {

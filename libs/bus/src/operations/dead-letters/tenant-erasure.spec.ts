@@ -6,6 +6,7 @@ import type { Bus } from '../../bus.js';
 import { text } from '../../core/contracts/codec.js';
 import { queue } from '../../core/contracts/contract.js';
 import { Reject } from '../../core/errors/error.js';
+import type { JobWorker } from '../../core/port/job-store.js';
 import { every } from '../../queues/schedules/recurrence.js';
 
 const Pages = queue('pages', text(), { tracked: true });
@@ -144,3 +145,64 @@ it('erases a waiting job whose sender gave it no id', async () => {
   expect(await admin.tenant(Pages, 'ada').erase()).toMatchObject({ jobs: 1 });
   expect(await admin.jobs(Pages).counts()).toMatchObject({ waiting: 0 });
 });
+
+it('erases the job that a run sends before its worker learns of the erasure', async () => {
+  const [worker, runs, sent] = [
+    createRemoteBus(world, { joinOptions: { onRevoked: () => {} } }),
+    [] as string[],
+    gate(),
+  ];
+  const erased = gate();
+  worker.work(Pages, async (page) => {
+    runs.push(page);
+    await erased.promise;
+    if (page === 'first') await worker.enqueue(Pages, 'second', ADA).then(() => sent.resolve());
+  });
+  await worker.start();
+  await admin.enqueue(Pages, 'first', ADA);
+  await world.pass(10);
+  const racing = afterCancellations(async () => {
+    erased.resolve();
+    await sent.promise;
+    await sleep(world.clock, 25_000); // Longer than one slowdown of the tenant.
+  });
+  await racing.start();
+  await Promise.all([racing.tenant(Pages, 'ada').erase(), world.pass(60_000)]);
+  expect({ runs, ...(await remains()) }).toEqual({ runs: ['first'], jobs: 0, schedules: 0, letters: [] });
+});
+
+it("keeps a tenant's pause and its longer slowdown", async () => {
+  const tenant = admin.tenant(Pages, 'ada');
+  await Promise.all([admin.enqueue(Pages, 'page', ADA), tenant.pause(), tenant.slow(60_000)]);
+  await tenant.erase();
+  expect(await tenant.status()).toMatchObject({ isPaused: true, slowedUntilMs: world.clock.nowMs() + 60_000 });
+});
+
+it.each(['schedule', 'seal'])('adds no job for a %s that a worker has claimed before the erasure', async (carrier) => {
+  const slowClaims = (inner: JobWorker): Partial<JobWorker> => ({
+    async claim(...args) {
+      const claimed = await inner.claim(...args);
+      if (claimed.jobs.length > 0) await sleep(world.clock, 200);
+      return claimed;
+    },
+  });
+  if (carrier === 'seal') await admin.jobSet(Pages, 'import').seal({ ...ADA, queue: Pages, payload: 'end' });
+  else await admin.schedules(Pages).set('sync', { ...ADA, recurrence: every(60_000), payload: 'tick' });
+  await world.pass(60_000);
+  await startWorker(createRemoteBus(world, { worker: slowClaims }));
+  await world.pass(100);
+  await admin.tenant(Pages, 'ada').erase();
+  await world.pass(2_000);
+  expect(await remains()).toEqual({ jobs: 0, schedules: 0, letters: [] });
+});
+
+function gate() {
+  return Promise.withResolvers<void>();
+}
+
+/** A bus whose erasure runs `action` each time that it has cancelled the unfinished jobs. */
+function afterCancellations(action: () => Promise<void>): Bus {
+  return createRemoteBus(world, {
+    queue: ({ tenants }) => ({ tenants: { ...tenants, eraseJobs: (name) => tenants.eraseJobs(name).then(action) } }),
+  });
+}

@@ -54,10 +54,15 @@ export class FlowIds {
   }
 
   /** The cause of a send that starts now. */
-  causeOf({ cause, newFlow }: SendOptions): Identified | undefined {
-    if (newFlow === true || !this.isEnabled) return undefined;
-    if (cause === undefined) return this.#handling?.current() as Identified | undefined;
-    return cause instanceof DeliveredMessage ? cause.delivery : cause;
+  causeOf(options: SendOptions): Identified | undefined {
+    return this.isEnabled ? this.deliveryOf(options) : undefined;
+  }
+
+  /** Like `causeOf`, but a stated cause counts even without flow ids. */
+  deliveryOf({ cause, newFlow }: SendOptions): Identified | undefined {
+    if (newFlow === true) return undefined;
+    const found = cause ?? (this.#handling?.current() as Identified | undefined);
+    return found instanceof DeliveredMessage ? found.delivery : found;
   }
 
   /**

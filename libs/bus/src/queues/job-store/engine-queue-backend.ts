@@ -27,7 +27,9 @@ import type { PreparedMessage } from '../../pipeline/send/message-builder.js';
 import type { PayloadEncoder } from '../../pipeline/send/payload-encoder.js';
 import type { SendBatcher } from '../../pipeline/send/send-batcher.js';
 import { type Sender, checkTransactional, transactionOf } from '../../pipeline/send/sender.js';
+import type { Uploads } from '../../pipeline/send/uploads.js';
 import { sendAndCheck } from './admission.js';
+import { DroppedPayloads } from './dropped-payloads.js';
 import { runInternalJob } from './internal-actions.js';
 import { countStoredJobs, listStoredJobs } from './job-list.js';
 import { jobRecord } from './job-record.js';
@@ -50,6 +52,7 @@ export interface EngineQueueBackendDependencies extends Pick<
   readonly sender: Sender;
   readonly batcher: SendBatcher;
   readonly encoder: PayloadEncoder;
+  readonly uploads: Uploads;
   /** Called when a worker of the queue is about to subscribe. */
   readonly onWorker: (queue: AnyQueue, store: JobStoreBackend) => void;
   /** Sends the final job of a set to the queue that it was built for. */
@@ -86,7 +89,8 @@ export class EngineQueueBackend implements JobStoreBackend {
       order: new CallOrder(deps, channel),
     };
     this.#removedSchedules = new RemovedSchedules(this.#deps);
-    this.open = { stored, clock: storeClock, order: this.#deps.order, members: new PendingMembers(), unread };
+    const dropped = deps.claims && new DroppedPayloads(this.#deps);
+    this.open = { stored, clock: storeClock, order: this.#deps.order, members: new PendingMembers(), unread, dropped };
   }
 
   channelsOf(): readonly ChannelSpec[] {
@@ -193,7 +197,7 @@ export class EngineQueueBackend implements JobStoreBackend {
 
   /** Resolves with whether the job was added, if the store was asked and knows. Throws or rejects. */
   #add(prepared: PreparedMessage, queue?: AnyQueue, options?: TrackedEnqueueOptions): Promise<boolean | void> {
-    const { channel, storeClock, batcher, successors } = this.#deps;
+    const { channel, storeClock, batcher, successors, uploads } = this.#deps;
     // The builder has added `delayMs` to the time of this process.
     const isLocalTime = options === undefined ? prepared.isLocalTime === true : options.at === undefined;
     const job = isLocalTime ? this.#inStoreTime(prepared) : prepared;
@@ -208,7 +212,8 @@ export class EngineQueueBackend implements JobStoreBackend {
       return transaction.publish([record]);
     }
     const { maxWaiting } = queue;
-    const isDeduped = record.dedupe !== undefined && isTracked(queue);
+    // On a plain queue, only the deletion of a duplicate's large payload needs the outcome.
+    const isDeduped = record.dedupe !== undefined && (isTracked(queue) || uploads.ticketOf(prepared) !== undefined);
     const mayBeDropped =
       isDeduped || maxWaiting !== undefined || set !== undefined || (id !== undefined && ifExists !== 'replace');
     if (!mayBeDropped && ifExists !== 'replace') return batcher.send(record);

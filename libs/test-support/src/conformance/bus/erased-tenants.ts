@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { type Bus, Reject, every, queue, text } from '@trunkline/bus';
+import { type Bus, Reject, TrunklineError, every, queue, text } from '@trunkline/bus';
 import { until } from '../../until.js';
 import { Gate, type Kit, WAIT_MS, atLeast } from '../kit.js';
 import { logBasedBus } from './job-kinds.js';
@@ -19,6 +19,7 @@ async function openLetters(box: ReturnType<Bus['deadLetters']>): Promise<string[
 export function describeErasedTenants(kit: Kit): void {
   describe('erasing a tenant', () => {
     describeStoredData(kit);
+    describeFailingStore(kit);
     describeLaterEffects(kit);
     describeOtherTenants(kit);
     describeLimits(kit);
@@ -60,25 +61,45 @@ function describeStoredData(kit: Kit): void {
     expect(claims.texts).toEqual([]);
   });
 
-  it('deletes a large result before its job, because a second call could not find it', async () => {
+  it('deletes a large payload and result before their job, because a second call might not find them', async () => {
     const { pages, admin, claims, jobs, work, run } = await queueWithClaims(kit);
     work();
     await run('ask', ADA);
     const listed: number[] = [];
     claims.beforeRemoval = async () => void listed.push((await jobs.list(ADA)).jobs.length);
     await admin.tenant(pages, 'ada').erase();
-    expect({ listed, texts: claims.texts }).toEqual({ listed: [1, 0], texts: [] });
+    expect({ listed, texts: claims.texts }).toEqual({ listed: [1, 1], texts: [] });
   });
 
-  it('keeps a job that is sent after the cancellations, with its large payload', async () => {
-    const { pages, admin, claims, work, run } = await queueWithClaims(kit);
-    const worker = work();
-    await run('ask', ADA);
-    await worker.close(1_000);
-    claims.beforeRemoval = async () => void (await admin.enqueue(pages, 'ask later', { ...ADA, id: 'later' }));
+  it('erases a job that is sent before the cancellations, with its large payload', async () => {
+    const { pages, admin, claims, jobs } = await queueWithClaims(kit);
+    await admin.enqueue(pages, 'first', ADA);
+    claims.beforeRemoval = async () => {
+      claims.beforeRemoval = () => {};
+      await admin.enqueue(pages, 'meanwhile', ADA);
+    };
     await admin.tenant(pages, 'ada').erase();
-    work();
-    expect(await admin.job(pages, 'later').result()).toBe('answer to ask later');
+    expect({ jobs: (await jobs.list()).jobs, texts: claims.texts }).toEqual({ jobs: [], texts: [] });
+  });
+}
+
+function describeFailingStore(kit: Kit): void {
+  it.each([0, 2, 4])('rejects and keeps the jobs if the claim store fails after %i deletions', async (deletions) => {
+    const { pages, admin, claims, jobs, work, run } = await queueWithClaims(kit);
+    const worker = work();
+    for (const page of ['ask', 'bad']) await run(page, ADA);
+    await worker.close(1_000);
+    await admin.enqueue(pages, 'waiting', ADA);
+    await admin.enqueue(queue(pages.name, text()), 'without an id', ADA);
+    let left = deletions;
+    claims.beforeRemoval = () => {
+      if (left-- <= 0) throw new TrunklineError('STORE_UNAVAILABLE', 'the store is down');
+    };
+    await expect(admin.tenant(pages, 'ada').erase()).rejects.toMatchObject({ code: 'STORE_UNAVAILABLE' });
+    expect(await jobs.counts(ADA)).toMatchObject({ completed: 1, waiting: 2 });
+    left = Infinity;
+    expect(await admin.tenant(pages, 'ada').erase()).toMatchObject({ claims: 5 - deletions });
+    expect({ jobs: (await jobs.list()).jobs, texts: claims.texts }).toEqual({ jobs: [], texts: [] });
   });
 }
 

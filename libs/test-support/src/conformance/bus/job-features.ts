@@ -1,6 +1,8 @@
 import { describe } from '@jest/globals';
 import type { Kit } from '../kit.js';
 import { describeChangedContracts } from './changed-contracts.js';
+import { describeDroppedPayloads } from './dropped-payloads.js';
+import { describeErasedSenders } from './erased-senders.js';
 import { describeErasedTenants } from './erased-tenants.js';
 import { describeFailingEndpoints } from './failing-endpoints.js';
 import { describeJobAdmission } from './job-admission.js';
@@ -33,6 +35,8 @@ export function describeJobFeatures(kit: Kit): void {
     describeKeyStalls(kit);
     describeTenants(kit);
     describeErasedTenants(kit);
+    describeErasedSenders(kit);
+    describeDroppedPayloads(kit);
     describeFailingEndpoints(kit);
     describeJobHistory(kit);
     describeStoredSchedules(kit);

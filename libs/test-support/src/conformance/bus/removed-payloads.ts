@@ -4,13 +4,14 @@ import { silentLogger } from '@trunkline/kernel';
 import { Gate, type Kit, bytesOf, textOf } from '../kit.js';
 import { TRACKED, reaches } from './job-repairs.js';
 
-/** A claim check in memory, which takes every payload. */
+/** A claim check in memory. By default it takes every payload. */
 export class TestClaims implements ClaimCheck {
-  readonly overBytes = 0;
   /** Runs before each removal, which fails if this throws. */
   beforeRemoval: () => Promise<void> | void = () => {};
   readonly #stored = new Map<string, { readonly payload: Uint8Array; readonly queue: string | undefined }>();
   #puts = 0;
+
+  constructor(readonly overBytes = 0) {}
 
   /** The stored payloads, sorted. */
   get texts(): string[] {

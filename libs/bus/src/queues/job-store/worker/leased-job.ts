@@ -10,17 +10,16 @@ import type { Delivery } from '../../../core/engine.js';
 import { HEADER } from '../../../core/messages/headers.js';
 import type { ClaimedJob, JobRecord, JobWorker, LeaseReference } from '../../../core/port/job-store.js';
 import type { Lease, Settlement } from '../../../engine-kit/leases/lease-source.js';
+import { LEASE, type RevokedRun } from '../../../pipeline/send/erased-runs.js';
 import type { PermitWait } from './permit-wait.js';
 
-const JOB = Symbol('job');
 /** It never occurs in UTF-8. */
 const TENANT_END = 0xff;
 
 /** A record with one of these continues the message of an earlier job, which may have open dead letters. */
 const CONTINUATION_HEADERS = [JOB_HEADER.redrives, JOB_HEADER.corrects, JOB_HEADER.history];
 
-/** A symbol survives the copies that the dispatcher makes for redeliveries, and stays out of logs. */
-type JobDelivery = Delivery & { readonly [JOB]: LeasedJob };
+type JobDelivery = Delivery & { readonly [LEASE]: LeasedJob };
 
 /** A lease of a job store, and what its deliveries have found out for its settlement. */
 export class LeasedJob implements Lease, LeaseReference {
@@ -49,6 +48,8 @@ export class LeasedJob implements Lease, LeaseReference {
   permitWait: PermitWait | undefined;
   /** The job was cancelled or replaced. */
   isRevoked = false;
+  /** Set if a tenant's job was revoked while its handler ran. */
+  revokedRun: RevokedRun | undefined;
   /** Set while its handler runs. */
   onRevoked: (() => void) | undefined;
   /** Set once the job has completed or failed permanently. */
@@ -94,12 +95,12 @@ export class LeasedJob implements Lease, LeaseReference {
       crashes,
       repeatReason: crashes > 0 ? 'lease-expired' : starts > attempt ? 'interrupted' : undefined,
       fencingToken: token,
-      [JOB]: this,
+      [LEASE]: this,
     };
   }
 
   static of(delivery: Delivery): LeasedJob {
-    return (delivery as JobDelivery)[JOB];
+    return (delivery as JobDelivery)[LEASE];
   }
 
   /**

@@ -1,0 +1,75 @@
+import { hiddenChannelProblem, subscriberProbe } from '../../core/companion-channels.js';
+import type { BusEngine } from '../../core/engine.js';
+import { TrunklineError } from '../../core/errors/error.js';
+import { completeTicketOf } from '../../core/messages/claims.js';
+import type { EngineQueue } from '../../core/port/job-store.js';
+import { hasHadSubscriber } from '../../core/topic-of-group.js';
+import type { PreparedMessage } from '../../pipeline/send/message-builder.js';
+import type { Output } from '../../pipeline/send/pending-send.js';
+import type { Uploads } from '../../pipeline/send/uploads.js';
+import type { InOrder } from '../tracked/call-order.js';
+
+interface DroppedPayloadsDependencies {
+  readonly engine: BusEngine;
+  readonly channel: string;
+  readonly stored: EngineQueue;
+  readonly uploads: Uploads;
+}
+
+/**
+ * Deletes the large payload of a direct `enqueue` that has certainly added no job. Nothing may name that payload
+ * afterwards, so an erasure could not find it.
+ */
+export class DroppedPayloads {
+  constructor(private readonly deps: DroppedPayloadsDependencies) {}
+
+  /**
+   * The output for one `enqueue` of the job `id`, which runs `send` through `inOrder`. If an interceptor tries again, the
+   * payloads stay, because the tries share their headers and an earlier one may yet add the job.
+   */
+  outputFor(id: string | undefined, send: Output, inOrder: InOrder): Output {
+    let tries = 0;
+    return (job) => {
+      tries += 1;
+      if (this.deps.uploads.ticketOf(job) === undefined) return inOrder(() => send(job), job.message.value?.byteLength);
+      return this.#sendUploaded(job, id, { send, inOrder, isOnlyTry: () => tries === 1 });
+    };
+  }
+
+  async #sendUploaded(
+    job: PreparedMessage,
+    id: string | undefined,
+    {
+      send,
+      inOrder,
+      isOnlyTry,
+    }: { readonly send: Output; readonly inOrder: InOrder; readonly isOnlyTry: () => boolean },
+  ): Promise<unknown> {
+    let sending: Promise<unknown> | undefined;
+    const ordered = inOrder(() => (sending = Promise.try(send, job)));
+    const [{ status }] = await Promise.allSettled([ordered]);
+    // An enqueue that succeeds without a send was merged with another one of its id.
+    const isUnused = sending === undefined ? status === 'fulfilled' : await this.#isUnused(job, id, sending);
+    if (isUnused && isOnlyTry()) await this.deps.uploads.remove(job);
+    return await ordered;
+  }
+
+  async #isUnused(job: PreparedMessage, id: string | undefined, sending: Promise<unknown>): Promise<boolean> {
+    const isFull = (reason: unknown): boolean => reason instanceof TrunklineError && reason.code === 'QUEUE_FULL';
+    if (!(await sending.then((isAdded) => isAdded === false, isFull))) return false;
+    // Unlike a duplicate by `dedupeMs`, any other dropped job is in the queue's log, where an erasure finds its ticket.
+    return job.message.dedupe !== undefined || !(await this.#mayBeRead(job, id).catch(() => true));
+  }
+
+  /**
+   * A subscriber of the queue's topic also receives the records that the store drops. And the job that has the id may be
+   * this very one: a member of a cancelled set, or a record that the engine has written twice.
+   */
+  async #mayBeRead(job: PreparedMessage, id: string | undefined): Promise<boolean> {
+    const { engine, channel, stored, uploads } = this.deps;
+    if ((await hiddenChannelProblem(engine, channel, [subscriberProbe(channel)])) !== undefined) return true;
+    if (await hasHadSubscriber(engine, channel)) return true;
+    const holder = id === undefined ? undefined : (await stored.lookup(id, { withRecord: true }))?.record;
+    return holder !== undefined && completeTicketOf(holder.headers)?.key === uploads.ticketOf(job)?.key;
+  }
+}
