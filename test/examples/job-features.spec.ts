@@ -27,7 +27,7 @@ async function start(...providers: Provider[]) {
 it('reports a newsletter once its last retry has failed', async () => {
   const { test } = await start(Newsletters);
   const [newsletters, spy] = [app.get(Newsletters), test.spy.on(NewsletterDone)];
-  await newsletters.send('issue-12', ['ada@example.com', 'nobody']);
+  await newsletters.send('acme', 'issue-12', ['ada@example.com', 'nobody']);
   await test.idle();
   expect([newsletters.sent, newsletters.reports]).toEqual([['ada@example.com'], []]);
   await test.time.advance(5_000);
@@ -39,7 +39,7 @@ it('sends a newsletter to each reader once, even if the send is repeated', async
   const { test } = await start(Newsletters);
   const newsletters = app.get(Newsletters);
   for (const issue of ['issue-12', 'issue-12', 'issue-13']) {
-    await newsletters.send(issue, ['ada@example.com', 'bob@example.com']);
+    await newsletters.send('acme', issue, ['ada@example.com', 'bob@example.com']);
     await test.idle();
   }
   expect(newsletters.sent).toHaveLength(4);

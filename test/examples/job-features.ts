@@ -50,8 +50,8 @@ export class Flows {
 
   constructor(private readonly bus: Bus) {}
 
-  async enable() {
-    await this.bus.schedules(Runs).set('flow-7', { recurrence: cron('0 3 * * *'), payload: { flow: 7 } });
+  async enable(tenant = 'acme') {
+    await this.bus.schedules(Runs).set('flow-7', { recurrence: cron('0 3 * * *'), payload: { flow: 7 }, tenant });
   }
 
   async editAndRun() {

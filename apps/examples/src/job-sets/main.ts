@@ -17,7 +17,7 @@ const app = await NestFactory.createApplicationContext(AppModule, { logger: ['wa
 const newsletters = app.get(Newsletters);
 
 // The report waits for the retries of the invalid address.
-await newsletters.send('issue-12', ['ada@example.com', 'nobody', 'bob@example.com']);
+await newsletters.send('acme', 'issue-12', ['ada@example.com', 'nobody', 'bob@example.com']);
 while (newsletters.reports.length === 0) await sleep(50);
 console.log(`report for ${newsletters.reports[0]}`);
 await app.close();

@@ -12,11 +12,12 @@ export class Newsletters {
 
   constructor(private readonly bus: Bus) {}
 
-  async send(issue: string, readers: string[]) {
+  async send(tenant: string, issue: string, readers: string[]) {
     for (const to of readers) {
-      await this.bus.enqueue(SendEmail, { to }, { set: issue, dedupeId: `${issue}/${to}`, dedupeMs: 86_400_000 });
+      const once = { dedupeId: `${issue}/${to}`, dedupeMs: 86_400_000 };
+      await this.bus.enqueue(SendEmail, { to }, { ...once, set: issue, tenant });
     }
-    await this.bus.jobSet(SendEmail, issue).seal({ queue: NewsletterDone, payload: { issue } });
+    await this.bus.jobSet(SendEmail, issue).seal({ queue: NewsletterDone, payload: { issue }, tenant });
   }
 
   @Work(NewsletterDone)

@@ -1,6 +1,6 @@
 // The pipeline of docs/steps.md.
 import { Injectable } from '@nestjs/common';
-import { Bus, Reject, Work, json, queue } from 'trunkline';
+import { Bus, type Message, Reject, Work, json, queue } from 'trunkline';
 import { Media } from './media.js';
 
 type Video = { id: string };
@@ -34,13 +34,13 @@ export class Videos {
   }
 
   @Work(Split)
-  async split({ id }: Video): Promise<void> {
+  async split({ id }: Video, { tenant }: Message): Promise<void> {
     const jobIds: string[] = [];
     for (const height of await this.media.probeHeights(id)) {
-      const job = await this.bus.enqueue(Encode, { id, height }, { ...once(`${id}/${height}`), set: id });
+      const job = await this.bus.enqueue(Encode, { id, height }, { ...once(`${id}/${height}`), set: id, tenant });
       jobIds.push(job.id);
     }
-    await this.bus.jobSet(Encode, id).seal({ queue: Combine, payload: { id, jobIds }, id });
+    await this.bus.jobSet(Encode, id).seal({ queue: Combine, payload: { id, jobIds }, id, tenant });
   }
 
   @Work(Encode)
@@ -49,12 +49,12 @@ export class Videos {
   }
 
   @Work(Combine)
-  async combine({ id, jobIds }: Playlist): Promise<void> {
+  async combine({ id, jobIds }: Playlist, { tenant }: Message): Promise<void> {
     const { failed, cancelled } = await this.bus.jobSet(Encode, id).counts();
     if (failed + cancelled > 0) throw new Reject(`video ${id} lacks a rendition`);
     const files = await Promise.all(jobIds.map((jobId) => this.bus.job(Encode, jobId).result()));
     await this.media.writePlaylist(id, files);
-    await this.bus.enqueue(Notify, { id }, once(id));
+    await this.bus.enqueue(Notify, { id }, { ...once(id), tenant });
   }
 
   @Work(Notify)
