@@ -1,12 +1,14 @@
 import type { Environment } from './environment.js';
 import { Execution } from './execution.js';
 import { type Program, formatProgram, programOf } from './program.js';
+import * as erasure from './promises/erasure.js';
 import * as jobs from './promises/jobs.js';
 import * as limits from './promises/limits.js';
 import { shrink } from './shrink.js';
+import { watched } from './watchdog.js';
 
 /** Every function that these modules export is a check. */
-const CHECKS = Object.entries({ ...jobs, ...limits });
+const CHECKS = Object.entries({ ...jobs, ...limits, ...erasure });
 const SHRINK_MS = Number(process.env.SHRINK_MS ?? 20_000);
 
 export interface Outcome {
@@ -27,7 +29,7 @@ export async function runProgram(program: Program, open: () => Promise<Environme
   const execution = new Execution(program, environment);
   const { history } = execution;
   try {
-    await execution.run();
+    await watched(environment.clock, () => execution.run());
   } catch (reason) {
     return { promise: 'theProgramFinishes', violations: [String(reason)], trace: history.trace };
   } finally {

@@ -1,8 +1,17 @@
 import { setImmediate as nextTick } from 'node:timers/promises';
 import type { BusEngine } from '@trunkline/bus';
-import { MemoryStore, memory } from '@trunkline/engine-memory';
+import { MemoryStore } from '@trunkline/engine-memory';
 import type { Clock } from '@trunkline/kernel';
 import { VirtualClock } from '@trunkline/platform';
+import { killableProcess } from './killable-process.js';
+
+/** What one bus runs on. */
+export interface Process {
+  readonly engine: BusEngine;
+  readonly clock: Clock;
+  /** Ends the process abruptly. Absent on a real server, whose clients share the test's process. */
+  readonly kill?: () => Promise<void>;
+}
 
 /** An empty server for one program. */
 export interface Environment {
@@ -10,7 +19,7 @@ export interface Environment {
   /** How late a process may act, on a busy machine. */
   readonly slackMs: number;
   /** Connects another process. */
-  engine(): BusEngine;
+  connect(): Process;
   close(): Promise<void>;
 }
 
@@ -29,5 +38,5 @@ export function inVirtualTime(): Promise<Environment> {
     closing.abort();
     return advancing;
   };
-  return Promise.resolve({ clock, slackMs: 0, engine: () => memory({ store, clock }), close });
+  return Promise.resolve({ clock, slackMs: 0, connect: () => killableProcess(store, clock), close });
 }

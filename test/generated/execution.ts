@@ -1,9 +1,11 @@
-import { Bus, type HandlerGroup, type TrackedEnqueueOptions, TrunklineError, fixed, json, queue } from '@trunkline/bus';
+import { Bus, type HandlerGroup, type TrackedEnqueueOptions, fixed, json, queue } from '@trunkline/bus';
 import { type Clock, type Logger, silentLogger } from '@trunkline/kernel';
 import { SeededRandom } from '@trunkline/platform';
-import type { Environment } from './environment.js';
-import { History, type Job, type JobChange, NEVER, type Operation } from './history.js';
+import type { Environment, Process } from './environment.js';
+import { searchMarkers } from './erasures.js';
+import { History, type Job, type JobChange, NEVER, type Operation, codeOf } from './history.js';
 import { FAR_DELAY_MS, type JobOptions, KINDS, TENANTS, without } from './options.js';
+import { type Payload, createClaims, payloadOf } from './payloads.js';
 import type { Program } from './program.js';
 import { STEPS, type Step, type StepType } from './steps.js';
 import { Workers } from './workers.js';
@@ -11,12 +13,19 @@ import { Workers } from './workers.js';
 const SetEnded = queue('set-ended', json<string>());
 /** A program is stuck if something is unfinished, and nothing has happened for this long. */
 const STUCK_MS = 20_000;
+/** The permits of `globalConcurrency` that a crashed worker held have to expire. */
+const STUCK_AFTER_CRASH_MS = 90_000;
 const POLL_MS = 200;
 
-const trackedQueue = (options: object) =>
-  queue('jobs', json<number>(), { tracked: true, result: json<number>(), ...options });
+const trackedQueue = (name: string, options: object = {}) =>
+  queue(name, json<Payload>(), { tracked: true, result: json<Payload>(), ...options });
 /** A plain queue gets this type too. The generator leaves out the steps that need tracking. */
 type JobQueue = ReturnType<typeof trackedQueue>;
+
+export interface RunningProcess extends Pick<Process, 'kill'> {
+  readonly bus: Bus;
+  isKilled: boolean;
+}
 
 /** Runs one program through the public API, and records its history. */
 export class Execution {
@@ -24,11 +33,14 @@ export class Execution {
   readonly clock: Clock;
   readonly queue: JobQueue;
   readonly kinds: ReadonlyMap<string, JobQueue>;
+  /** It has no worker, so its jobs stay until they are erased. */
+  readonly followUps = trackedQueue('follow-ups');
+  readonly claims = createClaims();
   /** The process of the sender and the operator. It also has the failure hook. */
   readonly bus: Bus;
   readonly group: HandlerGroup;
   readonly workers = new Workers(this);
-  readonly #buses: Bus[] = [];
+  readonly #processes: RunningProcess[] = [];
   readonly #sealed = new Set<string>();
   readonly #dedupeIds = new Set<string>();
 
@@ -40,18 +52,20 @@ export class Execution {
     this.history = new History(program, this.clock, environment.slackMs);
     const { tracked, attempts = 1, backoffMs = 0, ...others } = program.queue;
     const options = { ...others, retry: { attempts, backoff: fixed(backoffMs) } };
-    this.queue = tracked ? trackedQueue(options) : (queue('jobs', json<number>(), options) as JobQueue);
-    this.kinds = new Map(KINDS.map((kind) => [kind, this.queue.jobKind(kind, json<number>()) as unknown as JobQueue]));
-    this.bus = this.createBus('sender');
+    this.queue = tracked ? trackedQueue('jobs', options) : (queue('jobs', json<Payload>(), options) as JobQueue);
+    this.kinds = new Map(KINDS.map((kind) => [kind, this.queue.jobKind(kind, json<Payload>()) as unknown as JobQueue]));
+    this.bus = this.createProcess('sender').bus;
     this.group = this.bus.group(this.queue);
   }
 
   /** Rejects if a step fails or the program is stuck. */
   async run(): Promise<void> {
     const { bus, history } = this;
-    bus.onJobFailed(this.queue, (number, { error }) => {
-      history.record(`the failure hook gets job ${number}: ${error.code}`);
-      history.jobs[number!]!.hookCalls.push(error.code);
+    bus.onJobFailed(this.queue, (payload, { error }) => {
+      history.record(`the failure hook gets job ${payload?.number}: ${error.code}`);
+      const code = error.text.includes('runs in a row were interrupted') ? 'POISON' : error.code;
+      // An erasure may have deleted a large payload.
+      if (payload !== undefined) history.jobs[payload.number]!.hookCalls.push(code);
     });
     bus.work(SetEnded, (set) => void history.finalJobs.push({ set, at: history.record(`the set ${set} has ended`) }));
     try {
@@ -59,20 +73,21 @@ export class Execution {
       for (const step of history.program.steps) await this.#perform(step);
       await this.#finish();
     } finally {
-      await Promise.all(this.#buses.map((each) => each.close()));
+      await Promise.all(this.#processes.filter(({ isKilled }) => !isKilled).map((each) => each.bus.close()));
     }
   }
 
-  createBus(service: string): Bus {
+  createProcess(service: string): RunningProcess {
     const warn = (text: string, fields?: object): void => {
-      this.history.warnings.push(`${text} ${JSON.stringify(fields) ?? ''}`);
+      if (!created.isKilled) this.history.warnings.push(`${text} ${JSON.stringify(fields) ?? ''}`);
     };
     const logger: Logger = { ...silentLogger, warn, error: warn };
-    const random = new SeededRandom(this.#buses.length + 1);
-    const engine = this.environment.engine();
-    const bus = new Bus({ service, engine, clock: this.clock, random, logger, announcements: false });
-    this.#buses.push(bus);
-    return bus;
+    const random = new SeededRandom(this.#processes.length + 1);
+    const { engine, clock, kill } = this.environment.connect();
+    const bus = new Bus({ service, engine, clock, random, logger, claims: this.claims, announcements: false });
+    const created: RunningProcess = { bus, isKilled: false, ...(kill && { kill }) };
+    this.#processes.push(created);
+    return created;
   }
 
   /** Resolves early if `signal` is aborted. */
@@ -96,7 +111,7 @@ export class Execution {
     const isDuplicate = sent.dedupeId !== undefined && this.#dedupeIds.has(sent.dedupeId);
     if (sent.dedupeId !== undefined) this.#dedupeIds.add(sent.dedupeId);
     try {
-      const enqueued = await this.bus.enqueue(this.kinds.get(options.kind ?? '') ?? this.queue, number, sent);
+      const enqueued = await this.bus.enqueue(this.kinds.get(options.kind ?? '') ?? this.queue, payloadOf(job), sent);
       const created = options.identity === undefined ? !isDuplicate : enqueued.created;
       job.admission = created === undefined ? 'unknown' : created ? 'added' : 'skipped';
       if (history.program.queue.tracked) job.id = enqueued.id;
@@ -165,6 +180,7 @@ export class Execution {
       if (job.id !== undefined && job.options.identity === undefined)
         job.status = await bus.job(this.queue, job.id).status();
     }
+    if (history.operationsOf('erase').length > 0) await searchMarkers(this);
   }
 
   async #unfinishedJobs(): Promise<string | undefined> {
@@ -204,10 +220,11 @@ export class Execution {
 
   async #until(describePending: () => Promise<string | undefined>): Promise<void> {
     const { history, clock } = this;
+    const stuckMs = history.workers.some(({ hasCrashed }) => hasCrashed) ? STUCK_AFTER_CRASH_MS : STUCK_MS;
     let [runs, sinceMs] = [history.runs.length, clock.nowMs()];
     for (let pending = await describePending(); pending !== undefined; pending = await describePending()) {
       if (history.runs.length > runs) [runs, sinceMs] = [history.runs.length, clock.nowMs()];
-      if (clock.nowMs() - sinceMs > STUCK_MS) throw new Error(`the program is stuck: ${pending}`);
+      if (clock.nowMs() - sinceMs > stuckMs) throw new Error(`the program is stuck: ${pending}`);
       if (runs > 20 * history.jobs.length) throw new Error('the jobs never stop running');
       await this.sleep(POLL_MS);
     }
@@ -227,8 +244,4 @@ function sendOptionsOf({ options, expiresAtMs }: Job): TrackedEnqueueOptions {
 
 function hasWaiter({ options, admission }: Job): boolean {
   return options.waiter !== undefined && admission === 'added';
-}
-
-function codeOf(reason: unknown): string {
-  return reason instanceof TrunklineError ? reason.code : String(reason);
 }

@@ -1,4 +1,4 @@
-import type { JobStatus } from '@trunkline/bus';
+import { type JobStatus, TrunklineError } from '@trunkline/bus';
 import type { Clock } from '@trunkline/kernel';
 import type { JobOptions } from './options.js';
 import type { Program } from './program.js';
@@ -24,7 +24,7 @@ export interface Job extends Interval {
   readonly options: JobOptions;
   readonly expiresAtMs: number;
   readonly runs: Run[];
-  /** The error codes with which the failure hook was called. */
+  /** The error codes with which the failure hook was called, or `POISON` for too many crashes. */
   readonly hookCalls: string[];
   id?: string;
   /** A `skipped` job has found its id taken, or is a duplicate. On `unknown`, the bus could not tell. */
@@ -46,7 +46,7 @@ export interface Run extends Interval {
   readonly attempt: number;
   readonly isLastAttempt: boolean;
   /** An error that names no index replaces the plans of its whole batch. */
-  plan: 'succeed' | NonNullable<JobOptions['failures']>[number];
+  plan: 'succeed' | 'SlowDown' | NonNullable<JobOptions['failures']>[number];
   /** Whether the handler threw one error for this job and others. */
   sharesError?: boolean;
   /** Whether the handler left the work on this job unfinished, because a signal was aborted. */
@@ -57,6 +57,10 @@ export interface Run extends Interval {
   mayBeRepeated?: boolean;
   /** The code with which the signal of its call was aborted. Its plan may then not be its outcome. */
   abortCode?: string;
+  /** Whether its worker crashed during the run, or before it may have stored the outcome. */
+  isCrashed?: boolean;
+  /** `sent`, or the code with which the enqueue of its follow-up was rejected. */
+  followUp?: string;
 }
 
 export interface Operation<Name extends StepName = StepName> extends Interval {
@@ -74,6 +78,7 @@ export interface JobChange extends Interval {
 export interface WorkerLife extends Interval {
   /** When its shutdown began. */
   stop: Moment;
+  hasCrashed?: boolean;
 }
 
 /** What happened in a program, as its own code saw it. */
@@ -84,6 +89,8 @@ export class History {
   readonly changes: JobChange[] = [];
   readonly workers: WorkerLife[] = [];
   readonly finalJobs: { readonly set: string; readonly at: Moment }[] = [];
+  /** Where the markers of jobs were visible at the end of a program with an erasure. */
+  readonly sightings: { readonly view: string; readonly job: Job }[] = [];
   readonly warnings: string[] = [];
   /** One line for each moment, for the report of a failure. */
   readonly trace: string[] = [];
@@ -112,6 +119,19 @@ export class History {
     return this.changes.filter((each) => each.name === name && each.id === job.id && isBefore(job.start, each.end));
   }
 
+  /** The first erasure of its tenant after its enqueue. */
+  erasureOf(job: Job): Operation | undefined {
+    return this.operationsOf('erase').find(
+      ({ argument, start }) => argument === job.options.tenant && isBefore(job.end, start),
+    );
+  }
+
+  /** The crashes between its enqueue and `moment`. A worker may have leased the job at each, even without a run. */
+  crashesOf(job: Job, moment: Moment = NEVER): number {
+    return this.workers.filter(({ hasCrashed, end }) => hasCrashed && isBefore(job.start, end) && isBefore(end, moment))
+      .length;
+  }
+
   /** Whether every process has had the time to notice at `moment` that `earlier` has happened. */
   isNoticed(earlier: Moment, moment: Moment): boolean {
     return earlier.ms + this.slackMs < moment.ms;
@@ -124,4 +144,17 @@ export function isBefore(first: Moment, second: Moment): boolean {
 
 export function contains({ start, end }: Interval, { order }: Moment): boolean {
   return start.order <= order && order < end.order;
+}
+
+/** Whether the program may have cancelled, purged, replaced or erased it. */
+export function mayBeRemoved(history: History, job: Job): boolean {
+  if (history.changesOf(job, 'cancel').length > 0 || history.erasureOf(job) !== undefined) return true;
+  if (history.operationsOf('purge').some(({ end }) => isBefore(job.start, end))) return true;
+  const takesItsId = ({ options: { identity }, admission }: Job): boolean =>
+    identity !== undefined && identity.id === job.id && identity.ifExists !== 'skip' && admission !== 'full';
+  return history.jobs.slice(job.number + 1).some(takesItsId);
+}
+
+export function codeOf(reason: unknown): string {
+  return reason instanceof TrunklineError ? reason.code : String(reason);
 }

@@ -21,6 +21,9 @@ export const KINDS = ['resize', 'crop'] as const;
 /** Longer than any program. The last steps run such a job early. */
 export const FAR_DELAY_MS = 3_600_000;
 
+/** How long `SlowDown` holds a named limit. */
+export const HOLD_MS = 1_200;
+
 export const concurrency = oneOf(1, 2, 4, 8);
 export const globalConcurrency = oneOf(1, 2, 3);
 export const rate = fc.record({ count: oneOf(3, 5, 10), perMs: oneOf(300, 600), global: fc.boolean() });
@@ -44,6 +47,8 @@ export const WORKER_OPTIONS = {
   batch: sometimes(30, fc.record({ size: oneOf(2, 5, 20), waitMs: oneOf(10, 50, 400) })),
   globalConcurrency: sometimes(30, globalConcurrency),
   rate: sometimes(35, rate),
+  /** The numbers of a named limit, which takes the place of `rate`. */
+  limit: sometimes(30, fc.record({ runs: oneOf(40, 15), perMs: oneOf(1_000) })),
   rateBy: sometimes(40, oneOf('key', 'tenant')),
   tenantConcurrency: sometimes(30, tenantConcurrency),
   tenantRate: sometimes(20, tenantRate),
@@ -71,6 +76,14 @@ export const JOB_OPTIONS = {
   observesSignal: sometimes(60, oneOf(true)),
   /** How its first runs end. The next one succeeds. */
   failures: sometimes(30, fc.array(oneOf('throw', 'throw', 'Reject', 'RetryLater', 'SlowTenant'), { maxLength: 3 })),
+  /** Its first run throws `SlowDown`, before any of its `failures`. */
+  slowsDown: sometimes(8, oneOf(true)),
+  /** Each run throws, after its `failures` too. */
+  isBad: sometimes(8, oneOf(true)),
+  /** Its payload and its result go to the claim store. */
+  isLarge: sometimes(40, oneOf(true)),
+  /** Each run ends by enqueuing its payload for its tenant in a second queue, even if it was aborted. */
+  hasFollowUp: sometimes(50, oneOf(true)),
   waiter: sometimes(30, oneOf('result', 'watch')),
 };
 
@@ -88,7 +101,8 @@ export function allowedWorker(worker: WorkerOptions): WorkerOptions {
   const isSingle = worker.batch === undefined;
   return without(worker, {
     globalConcurrency: !isSingle,
-    rateBy: worker.rate === undefined,
+    rate: worker.limit !== undefined,
+    rateBy: worker.rate === undefined && worker.limit === undefined,
     stopsOnAbort: isSingle,
     namesNoIndex: isSingle,
   });
@@ -105,6 +119,9 @@ export function allowedJob(job: JobOptions, queue: QueueOptions, worker: WorkerO
     identity: isPlain,
     set: isPlain,
     waiter: isPlain,
+    slowsDown: worker.limit === undefined,
+    // A cancelled run is not recognized as erased if its tenant has used the id again.
+    hasFollowUp: isPlain || job.identity !== undefined,
   });
 }
 

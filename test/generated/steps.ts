@@ -1,5 +1,6 @@
 // The steps of a program. To add one, add a row, and a check to `promises` if it promises something.
 import * as fc from 'fast-check';
+import { erase } from './erasures.js';
 import type { Execution } from './execution.js';
 import * as options from './options.js';
 
@@ -43,6 +44,12 @@ export const STEPS = {
   }),
   startWorker: step({ weight: 4, isBasic: true, argument: workerSlot, run: ({ workers }, at) => workers.start(at) }),
   stopWorker: step({ weight: 3, argument: workerSlot, run: ({ workers }, at) => workers.stop(at) }),
+  /** The worker ends abruptly, and so may the one that replaces it. Its jobs are then suspects. */
+  crashWorker: step({
+    weight: 2,
+    argument: fc.record({ slot: workerSlot, times: fc.constantFrom(1, 2, 2) }),
+    run: ({ workers }, { slot, times }) => workers.crash(slot, times),
+  }),
   pause: step({ weight: 1, argument: none, run: ({ group }) => group.pause() }),
   drain: step({ weight: 1, argument: none, run: ({ group }) => group.drain({ timeoutMs: 30_000 }) }),
   resume: step({ weight: 3, isBasic: true, argument: none, run: ({ group }) => group.resume() }),
@@ -62,6 +69,7 @@ export const STEPS = {
   runNow: step({ weight: 2, needsTracking: true, argument: recentJob, run: (it, age) => it.change(age, 'runNow') }),
   retry: step({ weight: 3, needsTracking: true, argument: recentJob, run: (it, age) => it.change(age, 'retry') }),
   purge: step({ weight: 1, needsTracking: true, argument: none, run: ({ bus, queue }) => bus.jobs(queue).purge() }),
+  erase: step({ weight: 2, needsTracking: true, argument: tenant, run: erase }),
   seal: step({
     weight: 1,
     needsTracking: true,

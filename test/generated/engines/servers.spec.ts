@@ -25,13 +25,21 @@ describeUnless(whyLeftOut('redis-server'), 'on Redis', () => {
 
   keepPromises(async () => {
     const prefix = `program-${++programs}`;
-    return { ...REAL_TIME, engine: () => redis({ url: server.url, prefix }), close: async () => {} };
+    return {
+      ...REAL_TIME,
+      connect: () => ({ engine: redis({ url: server.url, prefix }), clock: nodeClock }),
+      close: async () => {},
+    };
   });
 });
 
 describe('on embedded()', () => {
   keepPromises(async () => {
     const broker = await EmbeddedBroker.start({ memory: true });
-    return { ...REAL_TIME, engine: () => broker.engine(), close: () => broker.close() };
+    return {
+      ...REAL_TIME,
+      connect: () => ({ engine: broker.engine(), clock: nodeClock }),
+      close: () => broker.close(),
+    };
   });
 });

@@ -1,9 +1,13 @@
 // What the manual promises about each job. A check yields a sentence for each violation.
-import { type History, type Job, type Run, isBefore } from '../history.js';
+import { type History, type Job, type Run, isBefore, mayBeRemoved } from '../history.js';
+
+/** After this many crashes, a job is dead-lettered without a run. */
+const POISON_CRASHES = 5;
 
 /** Whether its run has ended the job, by success or by a final failure. */
-function isFinal(history: History, { plan, isLastAttempt, abortCode, isStoppedByOther, sharesError }: Run): boolean {
-  if (abortCode !== undefined || isStoppedByOther) return false;
+function isFinal(history: History, run: Run): boolean {
+  const { plan, isLastAttempt, abortCode, isStoppedByOther, sharesError, isUnfinished } = run;
+  if (abortCode !== undefined || isStoppedByOther || isUnfinished) return false;
   if (sharesError && (history.program.queue.attempts ?? 1) > 1) return false;
   return plan === 'succeed' || plan === 'Reject' || (plan === 'throw' && isLastAttempt);
 }
@@ -15,15 +19,6 @@ function usesAttempt({ plan, isLastAttempt, isStoppedByOther, sharesError }: Run
 
 function mayHaveTimedOut({ abortCode }: Run): boolean {
   return abortCode === 'TIMED_OUT';
-}
-
-/** Whether the program may have cancelled, purged or replaced it. */
-function mayBeRemoved(history: History, job: Job): boolean {
-  if (history.changesOf(job, 'cancel').length > 0) return true;
-  if (history.operationsOf('purge').some(({ end }) => isBefore(job.start, end))) return true;
-  const takesItsId = ({ options: { identity }, admission }: Job): boolean =>
-    identity !== undefined && identity.id === job.id && identity.ifExists !== 'skip' && admission !== 'full';
-  return history.jobs.slice(job.number + 1).some(takesItsId);
 }
 
 function wasRetried(history: History, job: Job): boolean {
@@ -57,7 +52,7 @@ export function* noJobIsRepeated(history: History): Iterable<string> {
       const run = runs[index]!;
       const isRetried = run.plan !== 'succeed' && wasRetried(history, job);
       if (isBefore(next.start, run.call.end)) yield `two runs of job ${number} overlap`;
-      if (isFinal(history, run) && !isRetried && !run.mayBeRepeated)
+      if (isFinal(history, run) && !isRetried && !run.mayBeRepeated && !run.isCrashed)
         yield `job ${number} ran again after its outcome was ${run.plan}`;
     }
   }
@@ -68,10 +63,13 @@ export function* onlyFailedJobsReachTheHook(history: History): Iterable<string> 
     const [code, ...repeats] = job.hookCalls;
     if (code === undefined || wasRetried(history, job)) continue;
     const last = job.runs.at(-1);
-    if (repeats.length > 0) yield `job ${job.number} reached the hook ${job.hookCalls.length} times`;
+    if (code === 'POISON' && history.crashesOf(job) >= POISON_CRASHES) continue;
+    if (repeats.length > job.runs.filter(({ isCrashed }) => isCrashed).length)
+      yield `job ${job.number} reached the hook ${job.hookCalls.length} times`;
     const hasFailed =
       last !== undefined && (mayHaveTimedOut(last) || (isFinal(history, last) && last.plan !== 'succeed'));
-    const mayHaveExpired = job.expiresAtMs < Infinity && (last === undefined || !isFinal(history, last));
+    const mayHaveExpired =
+      job.expiresAtMs < Infinity && (last === undefined || last.isCrashed || !isFinal(history, last));
     if (!(code === 'EXPIRED' ? mayHaveExpired : hasFailed)) yield `job ${job.number} failed with ${code} for no reason`;
   }
 }
@@ -82,6 +80,7 @@ export function* attemptsAreCounted(history: History): Iterable<string> {
     if (wasRetried(history, job)) continue;
     for (const [index, run] of job.runs.entries()) {
       const earlier = job.runs.slice(0, index);
+      if (history.crashesOf(job, run.start) > 0) break;
       if (run.attempt !== index + 1) yield `run ${index + 1} of job ${job.number} had the attempt ${run.attempt}`;
       const isLast = earlier.filter(usesAttempt).length + 1 >= attempts;
       if (!earlier.some(mayHaveTimedOut) && run.isLastAttempt !== isLast)
@@ -135,6 +134,7 @@ export function* statusesMatchTheRuns(history: History): Iterable<string> {
   for (const job of history.jobs) {
     const { number, status, runs, waiterSaw } = job;
     if (job.id === undefined || job.options.identity !== undefined || job.admission !== 'added') continue;
+    if (history.erasureOf(job) !== undefined) continue;
     if (status === undefined) {
       yield `job ${number} has no status`;
       continue;
@@ -152,7 +152,10 @@ export function* statusesMatchTheRuns(history: History): Iterable<string> {
       yield `job ${number} is ${state}, but its waiter saw ${waiterSaw}`;
     // A run alone may keep the lease of its failed batch, and the store then does not count it.
     const mayBeUncounted = runs.filter(({ sharesError }) => sharesError).length;
-    if (state !== 'cancelled' && (attempt > runs.length || attempt < runs.length - mayBeUncounted))
+    if (
+      state !== 'cancelled' &&
+      (attempt > runs.length + history.crashesOf(job) || attempt < runs.length - mayBeUncounted)
+    )
       yield `job ${number} ran ${runs.length} times, but shows ${attempt}`;
   }
 }
@@ -168,6 +171,13 @@ export function* aSetEndsOnceAfterItsMembers(history: History): Iterable<string>
 }
 
 export function* onlyFailuresAreLogged(history: History): Iterable<string> {
-  const expected = /planned failure|timeoutMs|globalConcurrency is ignored, because the handler takes batches/;
-  for (const warning of history.warnings) if (!expected.test(warning)) yield `a process logged: ${warning}`;
+  const { workers, program } = history;
+  const expected = [
+    /planned failure|timeoutMs|globalConcurrency is ignored, because the handler takes batches/,
+    program.worker.limit !== undefined && /rate is ignored, because the handler follows the limit/,
+    workers.some(({ hasCrashed }) => hasCrashed) && /its worker exited|runs in a row were interrupted/,
+    history.runs.some(({ followUp }) => followUp === 'JOB_CANCELLED') && /was erased or removed/,
+  ];
+  for (const warning of history.warnings)
+    if (!expected.some((pattern) => pattern && pattern.test(warning))) yield `a process logged: ${warning}`;
 }
