@@ -1,31 +1,35 @@
 // Recognizes columns about consent by their names. The patterns down to EMAIL match a name without its spaces.
 
 const SUBJECT =
-  /consent(?:ement|imiento|ed|s)?|permissions?|newsletters?|mail(?:ing)?lists?|opt(?:ed)?in|einwilligung|zustimmung/;
+  /consent(?:ement|imiento|ed|s)?|permissions?|newsletters?|mail(?:ing)?lists?|opt(?:ed)?in|oktocontact|einwilligung|zustimmung/;
 /** The words that may surround a subject without making it about something else, as "photo" would. */
 const NEUTRAL =
-  /marketing|e?mail(?:ing|s)?|contact(?:ed)?|communications?|gdpr|dsgvo|double|explicit|customer|user|given|gave|granted|obtained|confirmed|status|state|member|flag|send|from|has|for|the|our|is|on|to|in|be|do/;
+  /marketing|e?mail(?:ing|s)?|contact(?:ed)?|communications?|gdpr|dsgvo|double|explicit|customer|user|given|gave|granted|obtained|confirmed|status|state|preferences?|abonniert|member|flag|send|from|has|for|the|our|is|on|to|in|be|do/;
 const ONLY_KNOWN_WORDS = new RegExp(`^(?:${SUBJECT.source}|subscribed?|${NEUTRAL.source})+$`);
 /** A name with a word of each of these two patterns asks whether the reader wants e-mail, whatever else it says. */
 const AGREEMENT =
-  /consent|permi(ssion|t)|opt(ed)?in|agree|accept|allow|want|wish|like|receive(?!d)|sign(ed|me)?up|join|add(me)?to|subscri(be(?!r)|ption)/;
+  /consent|permi(ssion|t)|opt(ed)?in|(can|may)we|okto|agree|accept|allow|want|wish|like|receive(?!d)|sign(ed|me)?up|join|add(me)?to|subscri(be(?!r)|ption)/;
 const EMAIL = /email|newsletter|mailing|maillist|marketing/;
 const REVERSAL =
-  /withdr[ae]wn?(?:al)?|revoked?|denied|refus(?:ed|al)|declined?|rejected|removed?|excluded?|disabled|blocked|stop(?:ped)?|cancell?ed|widerrufen/;
+  /withdr[ae]wn?(?:al)?|revoked?|denied|refus(?:ed|al)|declined?|rejected|removed?|excluded?|disabled|blocked|stop(?:ped)?|cancell?ed|expired|lapsed|missing|paused|skip|object(?:s|ed|ion)|\bleft\b|\boff\b|widerrufen/;
 /** A "no" counts only at the start of a name, because at the end it abbreviates "number". */
 const NEGATION = new RegExp(
   String.raw`^non?\b|^no(?=consent|news|marketing|e?mail)|\b(?:not|dont|never|without|keine?n?)\b|donot|${REVERSAL.source}`,
   'g',
 );
 const DOUBLE_NEGATION = new RegExp(String.raw`\b(?:not|never) (?:${REVERSAL.source})`, 'g');
+/** In a sentence, only a negation beside the agreement surely reverses it. "Don't miss out, sign up" has another. */
+const NEGATED_AGREEMENT = new RegExp(
+  String.raw`\b(?:not|dont) (?:${AGREEMENT.source})|(?:consent|permission) (?:${REVERSAL.source})`,
+);
 /** The end of a name whose column says when or how a reader has decided, and may be empty for one who has agreed. */
 const DETAIL = / (date|time|timestamp|at|on|source|method|ip|text|version|level|reason)$/;
 /** Columns about what happened to an earlier e-mail. */
 const DELIVERY = /\b(open(ed|s)?|click(ed|s)?|sent|bounce[ds]?|complain(ed|ts?))\b/;
 
 export interface ConsentColumn {
-  /** Whether a yes in the column is a refusal, as in "Consent withdrawn". */
-  readonly isNegated: boolean;
+  /** The answer that refuses: a yes under "Consent withdrawn", and either one if the name can be read both ways. */
+  readonly refusal: 'no' | 'yes' | 'either';
   /** False if the column may be about something other than e-mail, as "Photo consent" is. */
   readonly isCertain: boolean;
 }
@@ -42,7 +46,12 @@ export function consentColumn(name: string): ConsentColumn | undefined {
   const asksForEmail = AGREEMENT.test(topic) && EMAIL.test(topic);
   const isPlainRefusal = isNegated && isPlain && (EMAIL.test(topic) || topic.includes('subscribe'));
   if (!SUBJECT.test(topic) && !asksForEmail && !isPlainRefusal) return undefined;
-  return { isNegated, isCertain: (isPlain || asksForEmail) && (isNegated || !DETAIL.test(words)) };
+  if (isNegated && !isPlain && asksForEmail && !NEGATED_AGREEMENT.test(words))
+    return { refusal: 'either', isCertain: false };
+  return {
+    refusal: isNegated ? 'yes' : 'no',
+    isCertain: (isPlain || asksForEmail) && (isNegated || !DETAIL.test(words)),
+  };
 }
 
 /** The words of a name in lower case, without a hint at its values such as "(yes/no)". */

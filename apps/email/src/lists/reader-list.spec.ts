@@ -159,6 +159,13 @@ it.each([
   ['Newsletter opt-out', 'no', 'yes'],
   ['Consent not withdrawn', 'yes', 'no'],
   ['Not opted out', 'TRUE', 'FALSE'],
+  ['Acme newsletter consent withdrawn', 'no', 'yes'],
+  ['Consent expired', 'no', 'yes'],
+  ['Objects to marketing', 'no', 'yes'],
+  ['Can we email you?', 'yes', 'no'],
+  ['OK to contact', 'yes', 'no'],
+  ['I agree to receive e-mails and can withdraw at any time', 'yes', 'no'],
+  ['I want the newsletter (you may unsubscribe with its link)', 'yes', 'no'],
 ])('leaves out every row of an address that the column %s marks', async (name, stays, leaves) => {
   const list = `email,${name}\nB@a.example,${stays}\na@a.example,${stays}\nb@a.example,${leaves}`;
   expect(await read(list, 'Hi')).toMatchObject({
@@ -186,6 +193,9 @@ it.each([
   ['Consent', 'granted', 'pending'],
   ['Wants newsletter', 'yes', ''],
   ['Photo consent', 'yes', 'no'],
+  ["Don't miss out - join our newsletter", '', 'no'],
+  ['Newsletter consent - untick to stop', '', 'no'],
+  ['Newsletter consent - untick to stop', '', 'yes'],
   ['Photo consent withdrawn', 'no', 'yes'],
   ['E-mail and SMS consent', 'yes', 'no'],
   ['Status', 'active', 'withdrawn'],
