@@ -1,5 +1,6 @@
 import { isFirstTime } from '@trunkline/kernel';
 import type { BusContext } from '../../core/context.js';
+import type { MessageHeaders } from '../../core/engine.js';
 import { errorMessage } from '../../core/errors/thrown-value.js';
 import { type ClaimTicket, completeTicketOf, keepsJobPayloads } from '../../core/messages/claims.js';
 import type { PreparedMessage } from './message-builder.js';
@@ -23,15 +24,26 @@ export class Uploads {
     return this.#uploads.get(job)?.ticket;
   }
 
-  /** Deletes the payload of a job that was not added. Never rejects: after a failure, it stays until the workers' scan. */
+  /** Deletes the payload of a job that was not added. Never rejects. */
   async remove(job: PreparedMessage): Promise<void> {
     const upload = this.#uploads.get(job);
     if (upload === undefined) return;
     const { queue, ticket } = upload;
+    const owner = keepsJobPayloads(this.deps) ? queue : undefined;
+    await this.#remove(queue, ticket, owner, 'payload of a job that was not added');
+  }
+
+  /** Deletes a result that was uploaded for a job of `queue`, and that the store will not take. Never rejects. */
+  async removeResult(queue: string, headers: MessageHeaders): Promise<void> {
+    const ticket = completeTicketOf(headers);
+    if (ticket !== undefined) await this.#remove(queue, ticket, undefined, 'result of a cancelled job');
+  }
+
+  async #remove(queue: string, ticket: ClaimTicket, owner: string | undefined, subject: string): Promise<void> {
     try {
-      await this.deps.claims?.removeUnused?.(ticket, { queue: keepsJobPayloads(this.deps) ? queue : undefined });
+      await this.deps.claims?.removeUnused?.(ticket, { queue: owner });
     } catch (reason) {
-      const text = `${queue}: the large payload of a job that was not added could not be deleted, and stays until it expires`;
+      const text = `${queue}: the large ${subject} could not be deleted, and stays until it expires`;
       if (isFirstTime(this, queue)) this.deps.logger.warn(text, { key: ticket.key, error: errorMessage(reason) });
     }
   }

@@ -1,11 +1,11 @@
 import { describe, expect, it } from '@jest/globals';
-import { type Bus, Reject, TrunklineError, every, queue, text } from '@trunkline/bus';
+import { type Bus, type ClaimCheck, Reject, TrunklineError, every, queue, text } from '@trunkline/bus';
 import { until } from '../../until.js';
 import { Gate, type Kit, WAIT_MS, atLeast } from '../kit.js';
 import { logBasedBus } from './job-kinds.js';
 import { MISUSE, UNSUPPORTED } from './job-names.js';
 import { TRACKED, reaches } from './job-repairs.js';
-import { queueWithClaims } from './removed-payloads.js';
+import { TestClaims, queueWithClaims } from './removed-payloads.js';
 import { started } from './tracked-jobs.js';
 
 const HOUR_MS = 3_600_000;
@@ -19,7 +19,7 @@ async function openLetters(box: ReturnType<Bus['deadLetters']>): Promise<string[
 export function describeErasedTenants(kit: Kit): void {
   describe('erasing a tenant', () => {
     describeStoredData(kit);
-    describeFailingStore(kit);
+    describeClaimStoreFaults(kit);
     describeLaterEffects(kit);
     describeOtherTenants(kit);
     describeLimits(kit);
@@ -83,7 +83,24 @@ function describeStoredData(kit: Kit): void {
   });
 }
 
-function describeFailingStore(kit: Kit): void {
+function describeClaimStoreFaults(kit: Kit): void {
+  it('deletes a large result whose upload outlasts the erasure', async () => {
+    const pages = queue(kit.name('pages'), text(), { ...TRACKED, result: text() });
+    const [claims, gate] = [new TestClaims(), new Gate()];
+    const put: ClaimCheck['put'] = (...args) => claims.put(...args).then((ticket) => gate.passed.then(() => ticket));
+    const bus = kit.bus('worker', {
+      claims: { overBytes: 10, put, get: claims.get, removeUnused: claims.removeUnused },
+    });
+    bus.work(pages, () => 'a long answer');
+    await bus.start();
+    await bus.enqueue(pages, 'ask', ADA);
+    await until('the result is being uploaded', () => claims.texts.length > 0, WAIT_MS);
+    await bus.tenant(pages, 'ada').erase();
+    gate.open();
+    await until('the result is deleted', () => claims.texts.length === 0, WAIT_MS);
+    expect((await bus.jobs(pages).list()).jobs).toEqual([]);
+  });
+
   it.each([0, 2, 4])('rejects and keeps the jobs if the claim store fails after %i deletions', async (deletions) => {
     const { pages, admin, claims, jobs, work, run } = await queueWithClaims(kit);
     const worker = work();
