@@ -7,6 +7,7 @@ export interface Payload {
   /** Occurs nowhere else, so a search for it finds each copy of the payload. */
   readonly marker: string;
   readonly padding?: string;
+  readonly isResult?: true;
 }
 
 const LARGE_BYTES = 100;

@@ -162,10 +162,11 @@ export class Workers {
     const isLate = clock.nowMs() - call.start.ms + history.slackMs / 2 >= (history.program.queue.timeoutMs ?? Infinity);
     if (isLate) for (const run of runs) run.abortCode = 'TIMED_OUT';
     if (stopsOnAbort === 'throw') anySignal?.throwIfAborted();
-    if (anySignal?.aborted) return payloads;
+    const results = payloads.map((payload): Payload => ({ ...payload, isResult: true }));
+    if (anySignal?.aborted) return results;
     if (namesNoIndex) failTogether(runs);
-    if (failures.size > 0) throw new BatchFailed(failures, payloads);
-    return payloads;
+    if (failures.size > 0) throw new BatchFailed(failures, results);
+    return results;
   }
 
   async #work(process: RunningProcess, run: Run, signal: AbortSignal | undefined): Promise<void> {

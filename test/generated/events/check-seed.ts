@@ -1,6 +1,7 @@
 import type { Outcome } from '../check-seed.js';
 import { inVirtualTime } from '../environment.js';
 import { withoutEachPart } from '../shrink.js';
+import { watched } from '../watchdog.js';
 import { Execution } from './execution.js';
 import { type Program, programOf } from './program.js';
 import * as promises from './promises.js';
@@ -12,7 +13,7 @@ export async function runProgram(program: Program): Promise<Outcome> {
   const execution = new Execution(program, environment.clock);
   const { trace } = execution.system;
   try {
-    await execution.run();
+    await watched(environment.clock, () => execution.run());
   } catch (reason) {
     return { promise: 'theProgramFinishes', violations: [String(reason)], trace };
   } finally {

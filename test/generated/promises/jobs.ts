@@ -64,10 +64,12 @@ export function* onlyFailedJobsReachTheHook(history: History): Iterable<string> 
     if (code === undefined || wasRetried(history, job)) continue;
     const last = job.runs.at(-1);
     if (code === 'POISON' && history.crashesOf(job) >= POISON_CRASHES) continue;
-    if (repeats.length > job.runs.filter(({ isCrashed }) => isCrashed).length)
+    if (repeats.length > history.crashesOf(job))
       yield `job ${job.number} reached the hook ${job.hookCalls.length} times`;
-    const hasFailed =
-      last !== undefined && (mayHaveTimedOut(last) || (isFinal(history, last) && last.plan !== 'succeed'));
+    // A worker may crash after it has written the dead letter. The job then runs again.
+    const hasFailed = job.runs
+      .filter((run) => run === last || run.isCrashed)
+      .some((run) => mayHaveTimedOut(run) || (isFinal(history, run) && run.plan !== 'succeed'));
     const mayHaveExpired =
       job.expiresAtMs < Infinity && (last === undefined || last.isCrashed || !isFinal(history, last));
     if (!(code === 'EXPIRED' ? mayHaveExpired : hasFailed)) yield `job ${job.number} failed with ${code} for no reason`;
