@@ -33,3 +33,15 @@ it('instanceof follows the hierarchy across copies', async () => {
   expect(new Reject('')).not.toBeInstanceOf(Invalid);
   expect(Object.create(null)).not.toBeInstanceOf(Reject);
 });
+
+it('every error class that the package exports is recognized across copies', async () => {
+  const load = async () => {
+    jest.resetModules();
+    return (await import('../../index.js')) as Record<string, { prototype?: object }>;
+  };
+  const [first, second] = [await load(), await load()];
+  const names = Object.keys(first).filter((name) => first[name]?.prototype instanceof Error);
+  const unshared = names.filter((name) => !(Object.create(second[name]!.prototype!) instanceof (first[name] as never)));
+  expect(names).toContain('BatchFailed');
+  expect(unshared).toEqual([]);
+});

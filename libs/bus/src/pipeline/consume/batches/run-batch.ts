@@ -1,4 +1,5 @@
 import { Reject, RetryLater, TrunklineError } from '../../../core/errors/error.js';
+import { shareAcrossCopies } from '../../../core/errors/shared-class.js';
 import type { BatchHandler } from '../../../core/options/handler-options.js';
 import { isHandlerTimeout } from '../../../core/options/timeouts.js';
 import { InnerSignal } from '../../../core/messages/inner-signal.js';
@@ -23,6 +24,7 @@ export class BatchFailed extends Error {
     this.name = 'BatchFailed';
   }
 }
+shareAcrossCopies(BatchFailed, 'BatchFailed');
 
 /** Dead-letters a whole batch whose handler has reported outcomes that cannot be matched to its messages. */
 export class BatchMisuse extends Reject {}
