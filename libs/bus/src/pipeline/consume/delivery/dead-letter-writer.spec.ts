@@ -118,12 +118,21 @@ describe('a large message', () => {
     expect(lengths).toEqual([100_000, 100_000]);
   });
 
-  it('is otherwise truncated, marked and never redriven', async () => {
-    const bus = await failLargeJob({ engine: engineWith(tooLarge) });
-    expect(await lettersOf(bus)).toMatchObject([
-      { truncatedFromBytes: 100_000, error: { text: 'declined' }, origin: { channel: 'jobs', offset: 0 } },
-    ]);
-    expect(await bus.deadLetters('jobs.workers').redrive()).toMatchObject({ redriven: 0, quarantined: 1 });
+  it('otherwise waits, with the remedy in health, until its dead letter fits', async () => {
+    let [isRaised, runs] = [false, 0];
+    const engine = engineWith((letter) => (isRaised ? undefined : tooLarge(letter)));
+    const bus = await failLargeJob({ engine }, () => {
+      runs += 1;
+      fail();
+    });
+    await harness.pass(600_000);
+    const reason = expect.stringMatching(/jobs.workers.dead rejects a dead letter.*raise max.message.bytes/);
+    expect(bus.health()).toMatchObject({ status: 'down', lanes: [{ reason }] });
+    expect(await lettersOf(bus)).toEqual([]);
+    isRaised = true;
+    await harness.pass(30_000);
+    const sizes = (await lettersOf(bus)).map(({ value }) => value?.byteLength);
+    expect({ sizes, runs, status: bus.health().status }).toEqual({ sizes: [100_000], runs: 1, status: 'up' });
   });
 });
 
