@@ -2,7 +2,7 @@ import { JOB_HEADER, JOB_LIMITS } from '@trunkline/job-store';
 import { fromUtf8, utf8 } from '@trunkline/kernel';
 import type { BusContext } from '../../../core/context.js';
 import { RedeliverAfter } from '../../../core/errors/engine-errors.js';
-import type { Deliver, Delivery, OutgoingMessage } from '../../../core/engine.js';
+import type { Dedupe, Deliver, Delivery, OutgoingMessage } from '../../../core/engine.js';
 import { HEADER } from '../../../core/messages/headers.js';
 import type { EngineQueue, StoredJob } from '../../../core/port/job-store.js';
 import { headerText } from '../../../core/messages/message.js';
@@ -17,6 +17,9 @@ import { sendUntraced } from '../../../pipeline/telemetry/untraced.js';
 
 /** On the retry of a run: its attempt, the number of its failures, and the time of the first one. */
 const RETRY_HEADER = 'tl-run-retry';
+
+/** How long a tick's id is deduplicated. A tick that is purged or removed cannot be added again within that time. */
+const DEDUPE_MS = 60_000;
 
 export interface DeclaredTicksDependencies extends Pick<BusContext, 'engine' | 'clock'> {
   readonly channel: string;
@@ -56,7 +59,8 @@ export class DeclaredTicks {
     if ((await stored.lookup(id).catch(ignoreRefusal)) !== undefined) return;
     await sendUntraced(engine, () =>
       sender.build(this.schedule.ticks, { atMs }, { at: new Date(atMs), newFlow: true }, async ({ message }) => {
-        await this.#send(runMessage(message, { jobId: id }), atMs);
+        // Another process may add the tick, and finish its run, between the lookup and the arrival of this send.
+        await this.#send(runMessage(message, { jobId: id }), atMs, { id, windowMs: DEDUPE_MS });
       }),
     );
   }
@@ -103,9 +107,15 @@ export class DeclaredTicks {
     };
   }
 
-  #send({ value, headers: given }: Pick<OutgoingMessage, 'value' | 'headers'>, dueAtMs: number): Promise<void> {
+  #send(
+    { value, headers: given }: Pick<OutgoingMessage, 'value' | 'headers'>,
+    dueAtMs: number,
+    dedupe?: Dedupe,
+  ): Promise<void> {
     const headers = new Map(given).set(JOB_HEADER.dueAt, utf8(String(Math.ceil(dueAtMs))));
-    return this.deps.batcher.send(tickRecord(this.deps.channel, this.schedule.name, { value, headers }));
+    return this.deps.batcher.send(
+      tickRecord(this.deps.channel, this.schedule.name, { value, headers, ...(dedupe && { dedupe }) }),
+    );
   }
 
   #idOf(atMs: number): string {
