@@ -46,6 +46,7 @@ describe('PayloadDecoder', () => {
     [stored(INVOICE.subarray(0, 2), {}, 'invoices'), 'hex', 'Not decoded as shop.Invoice'],
     [stored(INVOICE, {}, 'broken'), 'hex', 'does not define shop.Other'],
     [stored('{"a":', { 'content-type': 'application/json' }), 'text', 'not valid JSON'],
+    [stored('', { 'tl-dropped': 'too large' }), 'text', 'a result that could not be stored'],
     [stored('{"a":', { 'tl-truncated-from': '5000' }), 'text', 'beginning of a payload of 5000 bytes'],
     [stored(`"${'x'.repeat(3_000_000)}"`), 'text', 'over 2 MiB'],
   ])('says why it falls back (%#)', (message, format, note) => {

@@ -44,6 +44,8 @@ export function payloadView(
       bytes,
       note: "The payload is not stored. To see those of later requests and replies, set record: 'payloads' on the call.",
     };
+  if (headers.has(HEADER.dropped))
+    return { ...undecoded(value, options, 'The handler returned a result that could not be stored.'), bytes };
   const originalBytes = headerText(headers, HEADER.truncatedFrom);
   if (originalBytes !== undefined) {
     const note = `This dead letter holds only the beginning of a payload of ${Number(originalBytes)} bytes.`;

@@ -128,7 +128,9 @@ export const HEADER = {
   errorFirst: 'tl-error-first',
   /** When a dead letter's message last failed. */
   errorLast: 'tl-error-last',
-  /** Marks a dead letter that was too large to store in full. It holds the size of the original value. */
+  /** Marks the empty result of a job whose handler returned a value that could not be stored. It holds the reason. */
+  dropped: 'tl-dropped',
+  /** Marks a dead letter or an expiry notice that was too large to store in full. It holds the size of the original value. */
   truncatedFrom: 'tl-truncated-from',
   /** The channel of a dead letter's original message. */
   originChannel: 'tl-origin-channel',

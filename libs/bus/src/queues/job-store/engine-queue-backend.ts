@@ -37,7 +37,6 @@ import { subscribeToJobs } from './worker/job-subscription.js';
 import { LeaseTracker, SlowedTenants } from './worker/lease-tracker.js';
 import { RemovedSchedules } from './schedules/removed-schedules.js';
 import { SentSuccessors } from './sent-successors.js';
-import { InvalidValues } from '../tracked/invalid-values.js';
 import { UnreadJobs } from '../tracked/unread-jobs.js';
 import { StoreClock } from './store-clock.js';
 import { StoredJobOperations } from './stored-job.js';
@@ -68,7 +67,6 @@ export class EngineQueueBackend implements JobStoreBackend {
     readonly order: CallOrder;
     readonly storeClock: StoreClock;
     readonly successors: SentSuccessors;
-    readonly invalid: InvalidValues;
     readonly unread: UnreadJobs;
   };
   readonly #removedSchedules: RemovedSchedules;
@@ -77,7 +75,6 @@ export class EngineQueueBackend implements JobStoreBackend {
     const storeClock = new StoreClock(deps.clock, stored);
     const successors = new SentSuccessors(stored);
     const unread = new UnreadJobs(deps.clock);
-    const invalid = new InvalidValues(deps.logger);
     this.#deps = {
       ...deps,
       channel,
@@ -85,7 +82,6 @@ export class EngineQueueBackend implements JobStoreBackend {
       storeClock,
       successors,
       unread,
-      invalid,
       order: new CallOrder(deps, channel),
     };
     this.#removedSchedules = new RemovedSchedules(this.#deps);

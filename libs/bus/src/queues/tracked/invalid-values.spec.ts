@@ -1,10 +1,9 @@
-import { afterEach, describe, expect, it } from '@jest/globals';
+import { afterEach, expect, it } from '@jest/globals';
 import { silentLogger } from '@trunkline/kernel';
 import { BusWorld } from '@trunkline/test-support';
 import { json, text } from '../../core/contracts/codec.js';
 import { queue } from '../../core/contracts/contract.js';
 import { allKinds } from '../../core/contracts/job-kinds.js';
-import { TrunklineError } from '../../core/errors/error.js';
 
 let harness: BusWorld;
 afterEach(() => harness.close());
@@ -63,50 +62,30 @@ it("stores a kind's result with its queue's codec, and fails the job only for a 
     settled(bus.enqueue(kind, page, { id: page }).then(() => bus.job(kind, page).result()));
   expect(await run(Index, 'home')).toBe('home');
   expect(await settled(bus.job(Pages, 'home').result())).toBe('home');
-  expect(await run(Index, 'invalid')).toBeUndefined();
+  await expect(run(Index, 'invalid')).rejects.toThrow(
+    /ENCODE_FAILED.*has completed, but its result was not stored.*bigint/i,
+  );
+  expect(await settled(bus.job(Index, 'invalid').status())).toMatchObject({ state: 'completed', attempt: 1 });
   expect(warnings).toEqual([expect.stringContaining('kind "index": a result is dropped')]);
   await expect(run(Count, 'invalid')).rejects.toThrow("the job's result cannot be stored");
 });
 
-describe('a result that its codec stores but cannot read', () => {
-  /** Like `dto()`, it validates only when it decodes. */
-  const failing = (error: Error) => ({ ...json(), decode: () => Promise.reject(error) });
+it("rejects for a kind's result that is too large, also through its queue", async () => {
+  const { bus, settled } = await start();
+  const Reports = queue('reports', text(), { tracked: true, result: text() });
+  const Monthly = Reports.jobKind('monthly', text());
+  bus.work(Monthly, () => 'x'.repeat(2_000_000));
+  await settled(bus.enqueue(Monthly, 'may', { id: 'may' }));
+  for (const job of [bus.job(Monthly, 'may'), bus.job(Reports, 'may')])
+    await expect(settled(job.result())).rejects.toThrow(/its result was not stored.*maxMessageBytes/);
+});
 
-  async function resultOf(error: Error, hasOwnCodec: boolean) {
-    const { bus, warnings, settled } = await start();
-    const result = failing(error);
-    const Pages = queue('pages', text(), { tracked: true, result });
-    const Index = Pages.jobKind('index', text(), hasOwnCodec ? { result } : {});
-    bus.work(Index, () => ({ affectedRows: 1 }));
-    await settled(bus.enqueue(Index, 'home', { id: 'home' }));
-    const read = () => settled(bus.job(Index, 'home').result());
-    return { results: [await read(), await read()], warnings };
-  }
-
-  it.each([new Error('no title'), new TrunklineError('INVALID_PAYLOAD', 'no title')])(
-    'is undefined, with one warning, for a kind that inherits the codec: %s',
-    async (error) => {
-      expect(await resultOf(error, false)).toEqual({
-        results: [undefined, undefined],
-        warnings: [expect.stringMatching(/kind "index": a result is ignored.*no title/)],
-      });
-    },
-  );
-
-  it('is also undefined on a log-based queue', async () => {
-    const { bus, settled } = await start(false);
-    const Pages = queue('pages', text(), { tracked: true, result: failing(new Error('no title')) });
-    bus.work(Pages, () => ({ affectedRows: 1 }));
-    await settled(bus.enqueue(Pages, 'home', { id: 'home' }));
-    expect(await settled(bus.job(Pages.jobKind('index', text()), 'home').result())).toBeUndefined();
-  });
-
-  it("is an error for a kind's own codec", async () => {
-    await expect(resultOf(new Error('no title'), true)).rejects.toMatchObject({ code: 'DECODE_FAILED' });
-  });
-
-  it('is an error during an outage', async () => {
-    const outage = new TrunklineError('STORE_UNAVAILABLE', 'the registry is down');
-    await expect(resultOf(outage, false)).rejects.toBe(outage);
-  });
+it.each([true, false])('rejects for a result that its codec stores but cannot read (own codec: %s)', async (isOwn) => {
+  const { bus, settled } = await start();
+  // Like `dto()`, this codec validates only when it decodes.
+  const result = { ...json(), decode: () => Promise.reject(new Error('no title')) };
+  const Index = queue('pages', text(), { tracked: true, result }).jobKind('index', text(), isOwn ? { result } : {});
+  bus.work(Index, () => ({ affectedRows: 1 }));
+  await settled(bus.enqueue(Index, 'home', { id: 'home' }));
+  await expect(settled(bus.job(Index, 'home').result())).rejects.toThrow(/DECODE_FAILED.*no title/);
 });

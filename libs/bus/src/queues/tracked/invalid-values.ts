@@ -4,10 +4,14 @@ import type { Contract } from '../../core/contracts/contract-types.js';
 import { inheritsResult, labelOf } from '../../core/contracts/job-kinds.js';
 import { checkJson } from '../../core/contracts/json-encoding.js';
 import { stringifyWithDigits } from '../../core/contracts/large-integers.js';
-import { Reject, TrunklineError } from '../../core/errors/error.js';
+import type { MessageHeaders } from '../../core/engine.js';
+import { Reject } from '../../core/errors/error.js';
 import { errorMessage } from '../../core/errors/thrown-value.js';
+import { HEADER, boundedText } from '../../core/messages/headers.js';
 
-/** Decides about the progress and results that cannot be stored or read. It warns once of each problem. */
+const REASON_LENGTH_MAX = 1_000;
+
+/** Decides about the progress and results that cannot be stored. It warns once of each problem. */
 export class InvalidValues {
   constructor(private readonly logger: Logger | undefined) {}
 
@@ -26,24 +30,15 @@ export class InvalidValues {
     return undefined;
   }
 
-  /** Throws `Reject`, unless the job's kind only inherits its codec: its handler may return a value by accident. */
-  dropResult(contract: Contract, reason: unknown): undefined {
+  /**
+   * Throws `Reject`, unless the job's kind only inherits its codec: its handler may return a value by accident. Such a job
+   * completes, and these are the headers of its empty result, with which `result()` rejects.
+   */
+  dropResult(contract: Contract, reason: unknown): MessageHeaders {
     const problem = `the job's result cannot be stored: ${errorMessage(reason)}`;
     if (!inheritsResult(contract)) throw new Reject(problem, { cause: reason });
-    this.#warn(`work ${labelOf(contract)}: a result is dropped`, `${problem}; give the kind its own result codec`);
-  }
-
-  /** Some codecs, such as `dto()`, validate only when they decode, so an accidental value may have been stored. */
-  async readResult(contract: Contract, decode: () => unknown): Promise<unknown> {
-    try {
-      return await decode();
-    } catch (reason) {
-      const { code, message } = TrunklineError.from(reason);
-      if (!inheritsResult(contract) || (code !== 'DECODE_FAILED' && code !== 'INVALID_PAYLOAD')) throw reason;
-      const problem = `the queue's result codec cannot read it: ${message}`;
-      this.#warn(`${labelOf(contract)}: a result is ignored`, `${problem}; give the kind its own result codec`);
-      return undefined;
-    }
+    this.#warn(`work ${labelOf(contract)}: a result is dropped`, `${problem}; return nothing, or a value that fits`);
+    return new Map([[HEADER.dropped, boundedText(errorMessage(reason), REASON_LENGTH_MAX)]]);
   }
 
   #warn(subject: string, detail: string): void {

@@ -5,7 +5,6 @@ import type { Delivery } from '../../../core/engine.js';
 import type { TrunklineError } from '../../../core/errors/error.js';
 import type { CallOrder } from '../../tracked/call-order.js';
 import type { FailureRecords } from '../../tracked/failure-records.js';
-import type { InvalidValues } from '../../tracked/invalid-values.js';
 import type { Correction } from '../../tracked/job-correction.js';
 import { jobCancelled, jobFailed, jobNotFound } from '../../tracked/job-errors.js';
 import type { JobOperations } from '../../queue-backend.js';
@@ -26,7 +25,6 @@ export interface JobHandleDependencies extends Pick<BusContext, 'clock' | 'limit
   readonly sender: JobSender;
   readonly correctionOf: (payload: () => unknown) => Correction;
   readonly failures: FailureRecords;
-  readonly invalid: InvalidValues;
   readonly order: CallOrder;
 }
 
@@ -59,7 +57,7 @@ export class LoggedJob implements JobOperations {
         ? inlineRecord(queue.name, result)
         : await reader.attachment(attachmentKey(result.attachment, enqueueId, this.id));
     if (record === undefined) throw this.#notFound();
-    return await this.#deps.invalid.readResult(queue, () => decodePayload(codec, record, this.#deps));
+    return await decodePayload(codec, record, this.#deps);
   }
 
   change(change: JobChange): Promise<boolean> {
