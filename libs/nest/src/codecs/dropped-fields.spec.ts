@@ -213,3 +213,32 @@ describe('an instance that nothing strips', () => {
     expect(() => dto(Summary).encode(new Account())).toThrow('token has @Exclude() in Account');
   });
 });
+
+describe('an object of nested classes by their keys', () => {
+  class Price {
+    @IsOptional() @IsString() amount?: string;
+  }
+  class List {
+    @IsOptional() @ValidateNested({ each: true }) @Type(() => Price) each?: Record<string, object>;
+    @IsOptional() @ValidateNested() @Type(() => Price) single?: Record<string, object>;
+    @IsOptional() @ValidateNested({ each: true }) @Type(() => Price) map?: Map<string, Price>;
+  }
+  const prices = { eur: { amount: '9.90' }, usd: { amount: '10.90' } };
+
+  it.each([
+    ['each', prices],
+    ['each', { eur: {}, usd: null }],
+    ['each', { eur: [prices.eur] }],
+    ['single', prices],
+  ])('fails the send, and advises a Map: %s, %j', (property, record) => {
+    expect(() => dto(List).encode({ [property]: record })).toThrow(
+      new RegExp(`List\\.${property}.*Map<string, Price>`),
+    );
+  });
+
+  it('is told from a Map, an empty object, and one object with undeclared fields', async () => {
+    expect(await stored(List, { map: prices, each: {} })).toEqual({ map: prices, each: {} });
+    expect(await stored(List, { each: { amount: '1', former: prices.eur } })).toEqual({ each: { amount: '1' } });
+    expect(await stored(List, { single: { shop: { name: 'a' } } })).toEqual({ single: {} });
+  });
+});

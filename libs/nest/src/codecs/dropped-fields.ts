@@ -111,9 +111,31 @@ function nested(parent: Decoding, fields: Fields, key: string, path: readonly ob
     if (!type || type === Date) return item;
     const isUntagged = declared.options?.discriminator?.subTypes.every(({ value }) => value !== type) === true;
     const [readers, isDoubtful] = [[...parent.readers, DecodingRules.of(type)], isUntagged || isPlainClass(type)];
-    return omitted(item, { type, isValidated, readers, isDoubtful, isStored: parent.isStored }, path);
+    const sent = omitted(item, { type, isValidated, readers, isDoubtful, isStored: parent.isStored }, path);
+    if (sent === item || parent.isStored === true || declared.reflectedType === type) return sent;
+    if (!isEmptiedRecord(type, item, sent, item === field && validatesEach(parent.type, property))) return sent;
+    const problem = `its keys would be removed as undeclared fields of ${type.name}`;
+    throw new TypeError(`${parent.type.name}.${property}: ${problem}; declare it as Map<string, ${type.name}>`);
   };
   return mapNested(declared, field, omit);
+}
+
+/**
+ * Whether `item` is a record of objects of the class `type`, whose entries `sent` lacks. class-transformer takes the record
+ * itself for such an object. One that merely has undeclared relations has other fields too, or relations of another shape.
+ */
+function isEmptiedRecord(type: Function, item: unknown, sent: unknown, isCollection: boolean): boolean {
+  if (!isObject(item) || !isObject(sent) || Array.isArray(item)) return false;
+  const entries = Object.entries(item).filter(([, value]) => value !== undefined && value !== null);
+  if (entries.length === 0 || !entries.every(([key, value]) => isObject(value) && sent[key] === undefined))
+    return false;
+  const hasField = (value: unknown): boolean =>
+    isObject(value) && Object.keys(value).some((key) => validationsOf(type).has(key));
+  return isCollection || entries.every(([, value]) => hasField(value));
+}
+
+function validatesEach(type: Function, property: string): boolean {
+  return (validationsOf(type).get(property) ?? []).some((rule) => rule.type === 'nestedValidation' && rule.each);
 }
 
 /** Whether a property has `@ValidateNested`, and no `@ValidateIf` that could skip it. */
