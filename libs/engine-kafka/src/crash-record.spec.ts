@@ -12,6 +12,7 @@ it('round-trips through its text form', () => {
     record,
     { begun: [], crashes: new Map([[7, 1]]) },
     { holder: 'a', begun: [], crashes: new Map() },
+    { crashedAtMs: 1_800_000_000_000, begun: [], crashes: new Map([[7, 1]]) },
   ]) {
     expect(decodeCrashRecord(encodeCrashRecord(each))).toEqual(each);
   }

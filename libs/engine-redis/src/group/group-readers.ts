@@ -59,6 +59,7 @@ export class GroupReaders implements PartitionOwner {
       isTransactional: false,
       deliver: options.deliver,
       logger,
+      clock: context.settings.clock,
       commit: (channel, partition) =>
         this.#leases.get(partitionName(channel, partition))?.commitNow() ?? Promise.reject(revokedError()),
     });

@@ -6,6 +6,8 @@ export interface CrashRecord {
   readonly begun: readonly number[];
   /** By offset, the number of processes that crashed while the message was in flight. */
   readonly crashes: ReadonlyMap<number, number>;
+  /** After a graceful release: when an earlier owner crashed, if no message has been delivered since. */
+  readonly crashedAtMs?: number;
 }
 
 export const NO_CRASH_RECORD: CrashRecord = { begun: [], crashes: new Map() };

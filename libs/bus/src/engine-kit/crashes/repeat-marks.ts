@@ -16,6 +16,12 @@ export class RepeatMarks {
   readonly interrupted = new Set<number>();
   /** `cleared` holds the offsets that were reported, or cannot have been running. */
   #crash: { readonly atMs: number; readonly cleared: Set<number> } | undefined;
+  #hasDelivered = false;
+
+  /** The time of the previous owner's crash, until this owner delivers a message. */
+  get untouchedCrashMs(): number | undefined {
+    return this.#hasDelivered ? undefined : this.#crash?.atMs;
+  }
 
   get isEmpty(): boolean {
     return this.#crash === undefined && this.interrupted.size === 0;
@@ -39,6 +45,7 @@ export class RepeatMarks {
   }
 
   deliver(delivery: Delivery, deliver: Deliver): Promise<void> {
+    this.#hasDelivered = true;
     const repeatReason = this.#take(delivery);
     if (repeatReason === undefined) return deliver(delivery);
     return deliver({ ...delivery, repeatReason }).catch((reason: unknown) => {
