@@ -142,7 +142,7 @@ export function testMissedEvents(fixture: LossFixture): void {
 export function testExpiredLetters(fixture: LossFixture): void {
   const { server } = fixture;
 
-  it('counts each dead letter that expires unresolved once, across downtime, instances and restarts', async () => {
+  it('counts each dead letter that expires while open once, across downtime, instances and restarts', async () => {
     const { group, operator } = fixture;
     await fixture.handle([-1, -2, -3, -4, -5, 0]);
     for (const offset of [3, 1]) await operator.deadLetters(group).discard(offset);
@@ -156,7 +156,7 @@ export function testExpiredLetters(fixture: LossFixture): void {
     await next.checked();
     await server.deleteBefore(`${group}.dead`, 5);
     await next.checked();
-    expect(next.bus.health()).toMatchObject({ status: 'up', lanes: [{ notice: '1 dead letter expired unresolved' }] });
+    expect(next.bus.health()).toMatchObject({ status: 'up', lanes: [{ notice: '1 dead letter expired while open' }] });
     expect(fixture.reports).toEqual(['2 dead letters expired', '1 dead letter expired']);
   });
 

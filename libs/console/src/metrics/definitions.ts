@@ -94,7 +94,7 @@ function problems({ sample, unreachable }: Findings): readonly Series[] {
 }
 
 /**
- * The number of unresolved dead letters of each group. A group without any gets a zero, so that a chart shows when the
+ * The number of open dead letters of each group. A group without any gets a zero, so that a chart shows when the
  * last one was resolved.
  */
 function openDeadLetters(sample: Sample): readonly Series[] {

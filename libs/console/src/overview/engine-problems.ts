@@ -9,7 +9,7 @@ import { counted, duration, href, someOf } from './wording.js';
 
 /** A queue is behind if its oldest wait is longer than this. */
 const OLD_JOB_MS = 60_000;
-/** Unresolved dead letters are new until the latest is this old. */
+/** Open dead letters are new until the latest is this old. */
 const NEW_DEAD_LETTER_MS = 86_400_000;
 
 export function queueProblems(sample: Sample, queue: QueueSummary): readonly Problem[] {

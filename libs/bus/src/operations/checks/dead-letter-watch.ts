@@ -17,7 +17,7 @@ export interface DeadLetterWatchOptions {
 }
 
 /**
- * Counts a group's dead letters that expired unresolved: the offsets that the start of their log has passed since the last
+ * Counts a group's dead letters that expired while open: the offsets that the start of their log has passed since the last
  * checkpoint, minus those with a marker. Markers outlive their letters, so this also works after a downtime.
  * The watch also maintains the retention of both channels, and deletes the resolved letters.
  */
@@ -84,7 +84,7 @@ export class DeadLetterWatch {
     if (!isRepeatable) return this.options.expired(channel, count);
     // Without a checkpoint, every start would raise the same alert.
     const advice = 'to have them reported once, grant what "trunkline plan" lists as optional';
-    this.deps.logger.warn(`${channel}: so far, ${count} of its dead letters expired unresolved; ${advice}`);
+    this.deps.logger.warn(`${channel}: so far, ${count} of its dead letters expired while open; ${advice}`);
   }
 
   async #count(last: Checkpoint, start: number, range: PartitionRange): Promise<{ count: number; next: Checkpoint }> {

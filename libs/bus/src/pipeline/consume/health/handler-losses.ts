@@ -11,7 +11,7 @@ export const LOSS_NOTICE_MS = 86_400_000;
 const LOG_INTERVAL_MS = 10_000;
 
 /**
- * Logs and counts the messages that a handler has missed, and its dead letters that expired unresolved. Neither makes the
+ * Logs and counts the messages that a handler has missed, and its dead letters that expired while open. Neither makes the
  * handler unhealthy, because a restart cannot bring them back.
  */
 export class HandlerLosses {
@@ -70,7 +70,7 @@ export class HandlerLosses {
     this.#expiredLetters += count;
     this.#expiredAtMs = this.deps.clock.nowMs();
     this.deps.logger.error(
-      `${this.handler.name}: ${counted(count, 'dead letter')} expired unresolved; ` +
+      `${this.handler.name}: ${counted(count, 'dead letter')} expired while open; ` +
         `redrive or discard dead letters sooner, or raise the retention of ${channel}`,
     );
   }
@@ -79,7 +79,7 @@ export class HandlerLosses {
     const sinceMs = this.deps.clock.nowMs() - LOSS_NOTICE_MS;
     return [
       this.#missedAtMs > sinceMs ? `missed ${counted(this.#missed, 'message')}` : undefined,
-      this.#expiredAtMs > sinceMs ? `${counted(this.#expiredLetters, 'dead letter')} expired unresolved` : undefined,
+      this.#expiredAtMs > sinceMs ? `${counted(this.#expiredLetters, 'dead letter')} expired while open` : undefined,
     ];
   }
 
