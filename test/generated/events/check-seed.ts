@@ -2,7 +2,6 @@ import type { Outcome } from '../check-seed.js';
 import { inVirtualTime } from '../environment.js';
 import { withoutEachPart } from '../shrink.js';
 import { watched } from '../watchdog.js';
-import { watched } from '../watchdog.js';
 import { Execution } from './execution.js';
 import { type Program, programOf } from './program.js';
 import * as promises from './promises.js';
