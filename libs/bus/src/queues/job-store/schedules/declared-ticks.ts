@@ -55,12 +55,14 @@ export class DeclaredTicks {
     const { engine, clock, stored, sender } = this.deps;
     const id = this.#idOf(atMs);
     if (atMs - clock.nowMs() > DELAY_MS_MAX) return;
+    // Another process may add the tick, and finish its run, between the lookup and the arrival of this send. A later tick
+    // would outlast the window, which would then only keep a deploy from restoring it after a purge.
+    const dedupe = atMs - clock.nowMs() <= DEDUPE_MS ? { id, windowMs: DEDUPE_MS } : undefined;
     // The store skips the id of an unfinished job only. A process whose clock is behind must not repeat a run.
     if ((await stored.lookup(id).catch(ignoreRefusal)) !== undefined) return;
     await sendUntraced(engine, () =>
       sender.build(this.schedule.ticks, { atMs }, { at: new Date(atMs), newFlow: true }, async ({ message }) => {
-        // Another process may add the tick, and finish its run, between the lookup and the arrival of this send.
-        await this.#send(runMessage(message, { jobId: id }), atMs, { id, windowMs: DEDUPE_MS });
+        await this.#send(runMessage(message, { jobId: id }), atMs, dedupe);
       }),
     );
   }
