@@ -22,10 +22,12 @@ export function postponedWait(handlers: readonly AnnouncedHandler[], nowMs: numb
   return { waitMs: Math.max(0, nowMs - sinceMs), reason: `${subject} for ${limit}${hold}.` };
 }
 
-/** Describes a hold that stops all messages of one of the handlers. */
+/** Describes a hold that stops all messages of one of the handlers. A short one may end before it is announced again. */
 export function holdText(handlers: readonly AnnouncedHandler[], nowMs: number): string | undefined {
-  const held = handlers.find(({ heldUntilMs = 0 }) => heldUntilMs > nowMs);
+  const held = handlers.find(({ heldUntilMs }) => heldUntilMs !== undefined);
   if (held === undefined) return undefined;
   const subject = held.limitName === undefined ? 'its handler' : `the limit ${held.limitName}`;
-  return `A SlowDown holds ${subject} for ${duration(held.heldUntilMs! - nowMs)}.`;
+  const remainingMs = held.heldUntilMs! - nowMs;
+  if (remainingMs <= 0) return `A SlowDown held ${subject} at the last report.`;
+  return `A SlowDown holds ${subject} for ${duration(remainingMs)}.`;
 }

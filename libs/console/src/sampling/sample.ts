@@ -28,7 +28,7 @@ export function uncheckedTopology({ unchecked }: Sample): readonly UncheckedArea
 
 /**
  * Whether a process that does not announce itself can be taken to have stopped. Without a quorum, the console may still
- * read the announcements' topic while nobody can write to it.
+ * read the announcements' topic while no process can write to it.
  */
 export function hearsProcesses({ directory, isQuorumLost }: Sample): boolean {
   return directory.whyIncomplete === undefined && isQuorumLost !== true;
