@@ -46,9 +46,12 @@ const STAGING: [string, Values][] = [
 ];
 
 const FIRED = 'max_over_time(ALERTS{alertstate="firing",env!="staging"}[1d])';
-/** The value of `ALERTS_FOR_STATE` is the time at which an alert's wait has begun. */
-const firedTwice = (minutes: number) =>
-  `changes((ALERTS_FOR_STATE and ignoring (alertstate) ALERTS{alertstate="firing"})[${minutes}m:30s]) > 0`;
+/**
+ * The value of `ALERTS_FOR_STATE` is the time at which an alert's wait has begun. One query for all environments would
+ * exceed promtool's limit of samples.
+ */
+const firedTwice = (env: string, minutes: number) =>
+  `changes((ALERTS_FOR_STATE{env="${env}"} and ignoring (alertstate) ALERTS{env="${env}",alertstate="firing"})[${minutes}m:30s]) > 0`;
 
 export function withLabel(series: string, name: string, value: string): string {
   if (value === '') return series;
@@ -82,7 +85,14 @@ export async function testRules({ files = [RULES_FILE], series, fired }: Scenari
       series: name,
       values: minutes.map((minute) => valueAt(minute) ?? 'stale').join(' '),
     })),
-    promql_expr_test: [...expectations, { expr: firedTwice(lastMinute), eval_time: `${lastMinute}m`, exp_samples: [] }],
+    promql_expr_test: [
+      ...expectations,
+      ...Object.keys(ENVIRONMENTS).map((env) => ({
+        expr: firedTwice(env, lastMinute),
+        eval_time: `${lastMinute}m`,
+        exp_samples: [],
+      })),
+    ],
   };
   const folder = mkdtempSync(join(tmpdir(), 'trunkline-promtool-'));
   const file = join(folder, 'test.json');

@@ -25,10 +25,10 @@ export const QUIET_INCIDENTS: readonly Incident[] = [
   },
   {
     name: "a queue's failure hook and its subscriber have stopped",
-    alerts: ['NoSubscribers scans.failures.auditor', 'NoSubscribers scans.auditor'],
+    alerts: ['NoSubscribers scans.failures.auditor', 'NoSubscribers scans.archivist'],
     withoutConsole: [],
     optional: ['DeadLetters scans.workers'],
-    problems: ['group-without-members scans.failures.auditor', 'group-without-members scans.auditor'],
+    problems: ['group-without-members scans.failures.auditor', 'group-without-members scans.archivist'],
   },
   {
     name: 'a table has an invalid value',
@@ -74,16 +74,16 @@ export async function stageQuietIncidents(stage: Stage): Promise<void> {
 
 /** Both readers handle one job first, so that their groups have a position. */
 async function stopReaders(stage: Stage): Promise<void> {
-  const auditor = await stage.start('auditor', [
-    handler(OnJobFailed(Scans)),
-    handler(Subscribe(topic('scans', value))),
-  ]);
+  const readers = [
+    await stage.start('auditor', [handler(OnJobFailed(Scans))]),
+    await stage.start('archivist', [handler(Subscribe(topic('scans', value)))]),
+  ];
   await stage.shop.enqueue(Scans, SECRET);
   await until(
     'both have read the job',
-    () => auditor.bus.health().lanes.every(({ handled }) => handled === 1),
+    () => readers.every(({ bus }) => bus.health().lanes[0]!.handled === 1),
     WAIT_MS,
   );
-  await auditor.stop();
+  await Promise.all(readers.map((each) => each.stop()));
   await stage.shop.enqueue(Scans, SECRET);
 }

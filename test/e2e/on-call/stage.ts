@@ -14,7 +14,7 @@ import { type Server, startServer } from '../../integration/health/servers.js';
 import { CommandLine } from '../command.js';
 import { type Prometheus, startPrometheus } from './prometheus.js';
 
-const INSTANCES_MAX = 18;
+const INSTANCES_MAX = 20;
 const TOKEN = 'on-call-token-0123456789';
 
 export type Engine = 'redis' | 'broker';
