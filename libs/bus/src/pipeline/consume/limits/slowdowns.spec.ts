@@ -112,7 +112,7 @@ describe('SlowDown', () => {
     worker.pause();
     expect(worker.health().state).toBe('paused');
     worker.resume();
-    expect(worker.health()).toMatchObject({ state: 'running', heldUntilMs: expect.any(Number) });
+    expect(worker.health()).toMatchObject({ state: 'running', isHeld: true, heldUntilMs: expect.any(Number) });
     second.work(Embed, record);
     await world.pass(1_000);
     expect(runs).toMatchObject([{ costs: [1] }]);

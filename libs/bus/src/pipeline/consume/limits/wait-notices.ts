@@ -7,13 +7,17 @@ import type { RateLimiter } from './rate-limiter.js';
 /** The notice of a longer hold says how to end it. */
 const BRIEF_HOLD_MS = 60_000;
 
-type WaitHealth = Pick<HandlerHealth, 'heldUntilMs' | 'notice'>;
+type WaitHealth = Pick<HandlerHealth, 'isHeld' | 'heldUntilMs' | 'notice'>;
 
 /** Describes the hold of a handler without a named limit. */
 export function describeOwnHold(holdMs: number, nowMs: number): WaitHealth {
   const heldUntilMs = endOf(holdMs, nowMs);
   const advice = holdMs > BRIEF_HOLD_MS ? ' (to end that, restart this process)' : '';
-  return { heldUntilMs, notice: `SlowDown holds this handler until ${new Date(heldUntilMs).toISOString()}${advice}` };
+  return {
+    isHeld: true,
+    heldUntilMs,
+    notice: `SlowDown holds this handler until ${new Date(heldUntilMs).toISOString()}${advice}`,
+  };
 }
 
 /** Describes the holds of a named limit, and the waits that its current numbers do not explain. */
@@ -32,7 +36,11 @@ export function describeLimitWaits(policy: LimitPolicy, nowMs: number): WaitHeal
   }
   const notice = joinConditions(notices);
   const holdsAll = policy.by === undefined && holds.length > 0;
-  return { ...(holdsAll && { heldUntilMs: endOf(holds[0]!.waitMs, nowMs) }), ...(notice !== undefined && { notice }) };
+  return {
+    ...(holds.length > 0 && { isHeld: true }),
+    ...(holdsAll && { heldUntilMs: endOf(holds[0]!.waitMs, nowMs) }),
+    ...(notice !== undefined && { notice }),
+  };
 }
 
 /** Describes the job that has waited longest in the store. It leaves out the name from `rate.by`, which may be a secret. */
