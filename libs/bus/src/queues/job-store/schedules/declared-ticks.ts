@@ -55,11 +55,13 @@ export class DeclaredTicks {
     const { engine, clock, stored, sender } = this.deps;
     const id = this.#idOf(atMs);
     if (atMs - clock.nowMs() > DELAY_MS_MAX) return;
+    // The store skips the id of an unfinished job only. A process whose clock is behind must not repeat a run.
+    const found = await stored.lookup(id).catch(ifQueueDeleted);
+    if (typeof found === 'object') return;
     // Another process may add the tick, and finish its run, between the lookup and the arrival of this send. A later tick
     // would outlast the window, which would then only keep a deploy from restoring it after a purge.
-    const dedupe = atMs - clock.nowMs() <= DEDUPE_MS ? { id, windowMs: DEDUPE_MS } : undefined;
-    // The store skips the id of an unfinished job only. A process whose clock is behind must not repeat a run.
-    if ((await stored.lookup(id).catch(ignoreRefusal)) !== undefined) return;
+    const mayRace = found !== 'deleted' && atMs - clock.nowMs() <= DEDUPE_MS;
+    const dedupe = mayRace ? { id, windowMs: DEDUPE_MS } : undefined;
     await sendUntraced(engine, () =>
       sender.build(this.schedule.ticks, { atMs }, { at: new Date(atMs), newFlow: true }, async ({ message }) => {
         await this.#send(runMessage(message, { jobId: id }), atMs, dedupe);
@@ -125,10 +127,10 @@ export class DeclaredTicks {
   }
 }
 
-/** A queue that was deleted refuses lookups, and only a send creates it again. The send reports any other refusal. */
-function ignoreRefusal(reason: unknown): undefined {
+/** A deleted queue refuses lookups, and only a send without `dedupe` creates it again. The send reports any other refusal. */
+function ifQueueDeleted(reason: unknown): 'deleted' {
   if (propertyOf(reason, 'code') !== 'ENGINE_REFUSED') throw reason;
-  return undefined;
+  return 'deleted';
 }
 
 /** Restores the attempts of a retry, and removes the headers that a later retry or a redrive must not inherit. */
