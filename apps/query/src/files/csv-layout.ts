@@ -14,8 +14,9 @@ const AMOUNT = /^[+-]?\d+([.,]\d{3})*[.,]\d\d$/;
 const NUMERIC_NAME = /^(0[.,]\d\d|(19|20)\d\d\.(0[1-9]|1[0-2]))$/;
 /** A year or a month, which may name any column but the first. */
 const PERIOD = /^(19|20)\d\d([-/]\d\d)?$/;
-/** Digits with any signs but no letter, or an e-mail address. */
-const SINGLE_VALUE = /^[^\p{L}\d]*\d\P{L}*$|^[^\s@]+@[^\s@]+\.\p{L}+$/u;
+/** Digits with any signs but no letter, an e-mail address, a boolean or a UUID. */
+const SINGLE_VALUE =
+  /^[^\p{L}\d]*\d\P{L}*$|^[^\s@]+@[^\s@]+\.\p{L}+$|^(true|false|[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12})$/iu;
 
 export interface CsvLayout {
   readonly delimiter: string;
@@ -57,7 +58,11 @@ function singleColumn(start: string, delimiter: string): CsvLayout {
   const rows = parse(start, delimiter);
   const skippedRows = Math.max(0, rows.findIndex(hasText));
   const header = rows[skippedRows] ?? [''];
-  if (header.some((cell) => SINGLE_VALUE.test(cell.trim()))) throw unclearHeader(skippedRows);
+  const [name = ''] = header;
+  const [value = ''] = rows.slice(skippedRows + 1).find(hasText) ?? [];
+  // Codes such as INV-999 and INV-1000 differ only in their digits, which a name and a value do not.
+  const isCode = /\d/.test(name) && name.replaceAll(/\d+/g, '0') === value.replaceAll(/\d+/g, '0');
+  if (isCode || SINGLE_VALUE.test(name.trim())) throw unclearHeader(skippedRows);
   assertClearHeader(rows, skippedRows);
   return { delimiter, skippedRows, names: uniqueNames(header) };
 }
