@@ -57,6 +57,8 @@ const SUMS_AND_COMPARISONS: [string, unknown[]][] = [
   ['a + b, a - b, a * b FROM ledger WHERE id = 3', [-7.05, -7.15, -0.355]],
   ['sum(a * b) FROM rates', [625_002.091_75]],
   ['sum(a * (1 - coalesce(b, 0.015))) FROM ledger', [102.6925]],
+  ['a = 0.5, a > b, abs(a - b) FROM ledger WHERE id = 2', [true, false, 3.25]],
+  ['min(a), max(b), sum(b), sum(a::DECIMAL(18, 4)) FROM rates', [0.0825, 1_250_000.5, 1_250_020.5, 3.6859]],
   ['sum(a) FROM large', ['1123456789012.3449']],
 ];
 /** A DECIMAL with only the decimals of its column rounds these, or overflows. */
@@ -74,6 +76,11 @@ const MIXED_SCALES: [string, unknown[]][] = [
   ['lag(a, 1, 0.125) OVER (ORDER BY id) FROM ledger ORDER BY id', [0.125, 12.5, 0.5, -7.1]],
   ['a IN (0.54, 7.46), a BETWEEN 0.51 AND 7.49, nullif(a, 0.54) FROM ledger WHERE id = 2', [false, false, 0.5]],
   ['median(a), quantile_cont(a, 0.75) FROM shifts', [4.25, 6.75]],
+  ['sum(CASE WHEN a > 7 THEN a * 1.25 ELSE a END) FROM shifts', [31.875]],
+  ['coalesce(b, a), greatest(a, b), a / b FROM shifts WHERE id IN (2, 4) ORDER BY id', [8, 8, null, 3, 4.5, 1.5]],
+  ['a / 3 FROM ledger WHERE id = 2', [0.5 / 3]],
+  ['quantile_cont(a, 0.9) FROM rates', [1.731_02]],
+  ['stddev(a) FROM shifts', [expect.closeTo(Math.sqrt(103 / 15), 12)]],
   ['median(a), avg(a) FROM rates', [0.8017, 0.921475]],
   ['a / 8, round(a * 1.075, 2), floor(a), ceil(a) FROM ledger WHERE id = 1', [1.5625, 13.44, 12, 13]],
   ['b * b, b * b * b FROM rates WHERE id = 3', [1_562_501_250_000.25, '1953127343750937500.125']],
@@ -85,6 +92,9 @@ it.each([...SUMS_AND_COMPARISONS, ...MIXED_SCALES])('SELECT %s is exact', async 
 
 it('has the limits that the README names', async () => {
   expect(await valuesOf('a::VARCHAR FROM ledger WHERE id = 1')).toEqual(['12.500000']);
+  expect(await valuesOf('a::INTEGER FROM ledger ORDER BY id')).toEqual([13, 1, -7, 100]);
+  expect(await valuesOf('quantile_cont(a, 0.333) FROM rates')).toEqual([0.499_582]);
+  expect(await valuesOf('coalesce(sum(a * a), sum(a)) FROM rates')).toEqual([5.474_298]);
   await expect(valuesOf('b * b * b * b FROM rates WHERE id = 3')).rejects.toThrow(/Overflow|Out of Range/);
   expect(await valuesOf('b::DOUBLE * b * b * b FROM rates WHERE id = 3')).toEqual([expect.any(Number)]);
 });
